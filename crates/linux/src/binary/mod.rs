@@ -11,6 +11,7 @@ mod symbols;
 
 use std::collections::BTreeMap;
 use std::hash::{Hash as _, Hasher as _};
+use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -215,6 +216,12 @@ impl Binary {
     pub(crate) fn blocks_of(&self, function: &Function) -> &[u32] {
         let position = |offset| self.blocks().partition_point(|it| *it < offset);
         &self.blocks()[position(function.offset)..position(function.offset + function.len)]
+    }
+
+    /// As much of a range as the file has.
+    pub(crate) fn bytes_in(&self, offsets: Range<u64>) -> &[u8] {
+        let bytes = &self.contents().bytes;
+        bytes.get(offsets.start as usize..bytes.len().min(offsets.end as usize)).unwrap_or_default()
     }
 
     pub(crate) fn byte_at(&self, offset: u32) -> Option<u8> {

@@ -2,18 +2,21 @@
 //!
 //! One kind lets a thread stall, or logs it. The other shows that a basic block or a line was reached,
 //! and goes at its first hit. Neither is ever looked for: a process gets the wanted ones before its
-//! next turn, and loses one that is no longer wanted when a thread hits it.
+//! next turn, and loses one that is no longer wanted when a thread hits it. Where the blocks of a
+//! large binary are watched, both kinds are in a [copy](CodeCopy) that its processes share.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
+use std::rc::Rc;
+use std::sync::Arc;
 
-use quorate_engine::campaign::FeatureKind;
 use quorate_engine::trace::{Entity, Kind};
 use syscalls::Sysno;
 
+use super::code_copy::CodeCopy;
 use super::code_map::{Code, CodeMap, actor};
-use super::coverage::{CodeWatch, block_name};
+use super::coverage::CodeWatch;
 use super::line_coverage::LineWatch;
 use super::stalls::{Site, Stalls, Verdict};
 use crate::kernel::Kernel;
@@ -36,6 +39,8 @@ pub struct Breakpoints {
     pub stalled: Vec<(Stall, Place)>,
     pub coverage: Option<CodeWatch>,
     pub(super) lines: Option<LineWatch>,
+    /// The copies in which this run has set its breakpoints for coverage.
+    watched_copies: Vec<Rc<CodeCopy>>,
     /// The names of the programs that have listened.
     servers: BTreeSet<String>,
     spaces: BTreeMap<AddressSpace, Space>,
@@ -88,6 +93,7 @@ impl Breakpoints {
     /// Begins to watch the code of all processes, or ends that.
     pub fn watch(&mut self, coverage: Option<CodeWatch>) {
         self.coverage = coverage;
+        self.watched_copies.clear();
         self.spaces
             .values_mut()
             .flat_map(|space| &mut space.map.code)
@@ -101,6 +107,18 @@ impl Breakpoints {
             .values_mut()
             .flat_map(|space| &mut space.map.code)
             .for_each(|it| it.lines = None);
+    }
+
+    /// Gives the copies the breakpoints for stalls that they had when this was saved. Preparing the
+    /// processes again would read their mappings earlier than a run without a checkpoint does.
+    pub(super) fn restore_stalls(&self) {
+        let generation = self.stalls.generation;
+        let is_prepared = |space: &&Space| space.generation.is_some_and(|it| it.0 == generation);
+        for code in self.spaces.values().filter(is_prepared).flat_map(|space| &space.map.code) {
+            if let Some(copy) = &code.copy {
+                copy.add_stalls(generation, &code.stalls_in_copy);
+            }
+        }
     }
 
     pub fn note_server(&mut self, name: &str) {
@@ -127,7 +145,13 @@ impl Breakpoints {
     }
 
     /// Sets the breakpoints that a thread needs for its next turn.
-    pub(super) fn prepare(&mut self, kernel: &Kernel, thread: ThreadId, tracee: &Tracee) {
+    pub(super) fn prepare(
+        &mut self,
+        kernel: &Kernel,
+        thread: ThreadId,
+        (tracee, tracer): (&mut Tracee, &mut Tracer),
+        scratch: u64,
+    ) {
         let process = &kernel.processes[kernel.processes[thread].process];
         self.resumed_before = self.stalled_before.remove(&thread);
         self.stalls.advance(kernel);
@@ -160,9 +184,6 @@ impl Breakpoints {
         let is_compiled = !space.map.code.iter().any(|it| it.binary.is_interpreter());
         for code in &mut space.map.code {
             let mut offsets = Vec::new();
-            if may_stall {
-                offsets = self.stalls.wanted(process.node, &code.binary, can_race);
-            }
             if can_race && is_compiled && code.log_round != log_round {
                 code.log_round = log_round;
                 offsets.extend(code.binary.project_places());
@@ -172,15 +193,23 @@ impl Breakpoints {
             {
                 code.is_watched = true;
                 coverage.programs.insert(code.binary.path.display().to_string());
-                offsets.extend(coverage.unknown_blocks(&code.binary, kernel));
+                // A log would not set the breakpoints again that the process loses by this.
+                if code.copy.is_none() && log_round.is_none() {
+                    code.copy =
+                        CodeCopy::map(&code.binary, &code.addresses, (tracee, tracer), scratch);
+                }
+                let watches = (&**coverage, lines.as_deref_mut());
+                offsets.extend(watch_code(code, watches, &mut self.watched_copies, kernel, tracee));
             }
             if let Some(lines) = lines.as_mut().filter(|_| code.lines.is_none()) {
                 offsets.extend(lines.watch(code, tracee));
             }
-            offsets.sort_unstable();
-            tracee.set_breakpoints(&Vec::from_iter(
-                offsets.into_iter().filter_map(|it| code.address_of(it)),
-            ));
+            let mut stalls = Vec::new();
+            if may_stall {
+                stalls = self.stalls.wanted(process.node, &code.binary, can_race);
+            }
+            offsets.extend(code.share_stalls(tracee, self.stalls.generation, stalls));
+            code.set_breakpoints(tracee, offsets);
         }
     }
 
@@ -197,21 +226,22 @@ impl Breakpoints {
             let (code, offset) = space.map.find(address)?;
             Some((space, code, offset, code.binary.hidden_byte(offset)?))
         });
-        let Some((space, Code { binary, is_watched, lines, .. }, offset, hidden)) =
-            found.filter(|_| tracee.is_after_int3())
-        else {
+        let Some((space, code, offset, hidden)) = found.filter(|_| tracee.is_after_int3()) else {
             return Trap::Other(Stop::Signal(nix::libc::SIGTRAP));
         };
-        if *is_watched && binary.blocks().binary_search(&offset).is_ok() {
-            kernel.world.note_feature(FeatureKind::Code, block_name(binary, offset), 0);
+        let Code { binary, is_watched, lines, copy, .. } = code;
+        if let Some(coverage) = self.coverage.as_ref().filter(|_| *is_watched) {
+            coverage.note_hit(binary, offset, kernel);
         }
         if let Some((watch, lines)) = self.lines.as_mut().zip(lines.as_ref()) {
             watch.hits.ids.extend(lines.ids_at(offset));
         }
         let stalls = &mut self.stalls;
+        let may_be_wanted = stalls.may_want(binary, offset);
+        let may_stall = may_be_wanted && stalls.are_possible(kernel.processes[thread].node);
         let verdict = if self.resumed_before.take_if(|it| *it == address).is_some() {
             Verdict::Pass
-        } else if stalls.log.is_on() || stalls.are_possible(kernel.processes[thread].node) {
+        } else if stalls.log.is_on() || may_stall {
             let is_shared = !space.map.shared.is_empty()
                 && binary
                     .address_at(offset, &tracee.registers)
@@ -227,6 +257,11 @@ impl Breakpoints {
             Verdict::Unwanted
                 if !stalls.log.keeps(space_id, address, thread, kernel.world.steps) =>
             {
+                // Another process may still have to stall there, or to report the block.
+                let is_needed = may_be_wanted || self.coverage.is_some() && !is_watched;
+                if let Some(copy) = copy.as_ref().filter(|_| !is_needed) {
+                    copy.remove(offset, hidden);
+                }
                 tracee.remove_breakpoint(hidden);
                 Trap::Passed
             }
@@ -235,7 +270,7 @@ impl Breakpoints {
                 self.stalled_before.insert(thread, address);
                 Trap::Stalls(stall, place())
             }
-            verdict => match (tracee.step_over(tracer, hidden), verdict) {
+            verdict => match (step_over(code, offset, hidden, (tracee, tracer)), verdict) {
                 (Err(stop), _) => Trap::Other(stop),
                 (Ok(()), Verdict::Stall(stall)) => Trap::Stalls(stall, place()),
                 (Ok(()), _) => Trap::Passed,
@@ -256,8 +291,6 @@ impl Breakpoints {
 
     /// May let a thread stall whose sleep has just ended.
     pub(super) fn wake_up(&mut self, kernel: &mut Kernel, thread: ThreadId, tracee: &Tracee) {
-        // Its process may have had no turn since the stalls have begun.
-        self.prepare(kernel, thread, tracee);
         if let Some((stall, place)) = self.stall_at_site(kernel, thread, tracee, WAKE_UP) {
             self.begin_stall(kernel, thread, stall, place);
         }
@@ -325,6 +358,45 @@ impl Breakpoints {
         trace_stall(&mut kernel.world, thread, &stall, &place);
         self.stalls.log.begin_stall(thread, kernel.now() + stall.lasts);
         self.stalled.push((stall, place));
+    }
+}
+
+/// Sets the breakpoints for coverage in the code's copy, if it has one. Returns those that are left
+/// to be written into the process.
+fn watch_code(
+    code: &mut Code,
+    (blocks, mut lines): (&CodeWatch, Option<&mut LineWatch>),
+    watched_copies: &mut Vec<Rc<CodeCopy>>,
+    kernel: &Kernel,
+    tracee: &Tracee,
+) -> Vec<u32> {
+    let Some(copy) = &code.copy else { return blocks.unknown_blocks(&code.binary, kernel) };
+    code.lines = lines.as_mut().map(|watch| watch.lines_of(&code.binary));
+    code.line_breakpoints = Arc::default();
+    if !watched_copies.iter().any(|it| Rc::ptr_eq(it, copy)) {
+        watched_copies.push(Rc::clone(copy));
+        let mut offsets = blocks.unknown_blocks(&code.binary, kernel);
+        if let Some((watch, lines)) = lines.zip(code.lines.as_ref()) {
+            offsets.extend(watch.unknown_offsets(lines));
+            // The stable sort only has to merge the two lists.
+            offsets.sort();
+            offsets.dedup();
+        }
+        copy.set_coverage(&offsets);
+    }
+    code.private_pages(tracee).into_iter().flat_map(|page| copy.coverage_in_page(page)).collect()
+}
+
+/// A step that changes the copy instead of the process leaves the page shared.
+fn step_over(
+    code: &Code,
+    offset: u32,
+    hidden: u8,
+    (tracee, tracer): (&mut Tracee, &mut Tracer),
+) -> Result<(), Stop> {
+    match code.copy.as_ref().filter(|copy| copy.has_stall(offset)) {
+        Some(copy) => tracee.step_over(tracer, hidden, |byte| copy.write(offset.into(), &[byte])),
+        None => tracee.step_over(tracer, hidden, |_| {}),
     }
 }
 

@@ -104,6 +104,7 @@ impl Supervisor {
     pub fn restore(&mut self, saved: &mut SavedSupervisor, kernel: &mut Kernel) -> io::Result<()> {
         let (tracees, mut copies) = (&mut self.tracees, MemoryCopies::default());
         (tracees.pages, tracees.breakpoints) = (Rc::clone(&saved.pages), saved.breakpoints.clone());
+        tracees.breakpoints.restore_stalls();
         self.slices = saved.slices.clone();
         self.endless_turns.borrow_mut().known.clone_from(&saved.endless_turns);
         tracees.hooks = saved.hooks.clone();

@@ -2,8 +2,11 @@
 
 use std::ops::Range;
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::sync::Arc;
 
+use super::code_copy::CodeCopy;
+use crate::PAGE_BYTES;
 use crate::binary::{Binary, Frame, OwnLines};
 use crate::kernel::Kernel;
 use crate::kernel::features::name_of;
@@ -46,9 +49,47 @@ pub(super) struct Code {
     pub(super) lines: Option<Arc<OwnLines>>,
     /// The offsets that have got breakpoints for those, perhaps before a checkpoint.
     pub(super) line_breakpoints: Arc<[u32]>,
+    /// What the process has mapped in the place of the binary.
+    pub(super) copy: Option<Rc<CodeCopy>>,
+    /// The offsets at which it has last asked the copy for stalls.
+    pub(super) stalls_in_copy: Rc<[u32]>,
 }
 
 impl Code {
+    /// Writes breakpoints into the process itself.
+    pub(super) fn set_breakpoints(&self, tracee: &Tracee, mut offsets: Vec<u32>) {
+        offsets.sort_unstable();
+        tracee.set_breakpoints(&Vec::from_iter(
+            offsets.into_iter().filter_map(|it| self.address_of(it)),
+        ));
+    }
+
+    /// The offsets of the pages that a change of the copy may not reach, in order.
+    pub(super) fn private_pages(&self, tracee: &Tracee) -> Vec<u32> {
+        let all = |_| self.addresses.clone().step_by(PAGE_BYTES as usize).collect();
+        let pages = tracee.private_pages(&self.addresses).unwrap_or_else(all);
+        pages.into_iter().filter_map(|it| self.offset_of(it)).collect()
+    }
+
+    /// Sets the breakpoints for stalls in the copy, if there is one. Returns those that are left to
+    /// be written into the process.
+    pub(super) fn share_stalls(
+        &mut self,
+        tracee: &Tracee,
+        generation: u64,
+        mut offsets: Vec<u32>,
+    ) -> Vec<u32> {
+        let Some(copy) = &self.copy else { return offsets };
+        offsets.sort_unstable();
+        copy.add_stalls(generation, &offsets);
+        self.stalls_in_copy = offsets.as_slice().into();
+        if !offsets.is_empty() {
+            let private = self.private_pages(tracee);
+            offsets.retain(|it| private.binary_search(&(it - it % PAGE_BYTES as u32)).is_ok());
+        }
+        offsets
+    }
+
     fn offset_of(&self, address: u64) -> Option<u32> {
         self.addresses
             .contains(&address)
@@ -70,9 +111,9 @@ impl CodeMap {
         self.shared = ranges(|it| it.is_shared && it.is_writable && !SharedPages::is_mapped_by(it));
         self.read_only = ranges(|it| !it.is_writable && !it.is_shared && it.inode != 0);
         self.program = tracee.program().unwrap_or_default();
-        for Mapping { addresses, offset, path, .. } in
-            mappings.into_iter().filter(|it| it.is_executable && !it.is_shared)
-        {
+        for mapping in mappings.into_iter().filter(|it| it.is_executable && !it.is_shared) {
+            let copy = CodeCopy::mapped_by(&mapping);
+            let Mapping { addresses, offset, path, .. } = mapping;
             if self.find(addresses.start).is_none()
                 && let Some(binary) = Binary::at(&path)
             {
@@ -89,6 +130,8 @@ impl CodeMap {
                         log_round: None,
                         lines: None,
                         line_breakpoints: Arc::default(),
+                        copy,
+                        stalls_in_copy: Rc::default(),
                     },
                 );
             }

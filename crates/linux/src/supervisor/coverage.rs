@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use quorate_engine::NodeId;
-use quorate_engine::campaign::Coverage;
+use quorate_engine::campaign::{Coverage, FeatureKind};
 
 use crate::binary::Binary;
 use crate::kernel::Kernel;
@@ -22,11 +22,20 @@ pub struct CodeWatch {
 }
 
 /// The name of the feature of a basic block. Those of one binary lie together.
-pub(super) fn block_name(binary: &Binary, offset: u32) -> u64 {
+fn block_name(binary: &Binary, offset: u32) -> u64 {
     u64::from(binary.id) << 32 | u64::from(offset)
 }
 
 impl CodeWatch {
+    /// Notes the hit of a breakpoint. Whether a common block still has one depends on earlier runs,
+    /// so that is no feature.
+    pub(super) fn note_hit(&self, binary: &Binary, offset: u32, kernel: &mut Kernel) {
+        let name = block_name(binary, offset);
+        if binary.blocks().binary_search(&offset).is_ok() && !self.common.contains(&(name << 8)) {
+            kernel.world.note_feature(FeatureKind::Code, name, 0);
+        }
+    }
+
     /// The blocks that need a breakpoint.
     pub(super) fn unknown_blocks(&self, binary: &Binary, kernel: &Kernel) -> Vec<u32> {
         let ids = block_name(binary, 0) << 8..=block_name(binary, u32::MAX) << 8;

@@ -9,7 +9,7 @@ use quorate_engine::NodeId;
 use quorate_engine::campaign::{FileCoverage, LineHits, SourceCoverage};
 
 use super::code_map::Code;
-use crate::binary::Binary;
+use crate::binary::{Binary, OwnLines};
 use crate::project_files::ProjectFiles;
 use crate::tracee::Tracee;
 
@@ -38,13 +38,8 @@ impl LineWatch {
     /// Returns the offsets that need a breakpoint. It removes those of a checkpoint whose lines are
     /// known by now, so the caller has to set all breakpoints of other kinds afterwards.
     pub(super) fn watch(&mut self, code: &mut Code, tracee: &Tracee) -> Vec<u32> {
-        let lines = code.binary.own_lines(&self.project);
-        if !lines.probes.is_empty() {
-            self.hits.programs.insert(code.binary.path.display().to_string());
-        }
-        let is_known = |id| self.known.contains(id) || self.hits.ids.contains(id);
-        let unknown = lines.probes.iter().filter(|(_, id)| !is_known(id));
-        let mut wanted = Vec::from_iter(unknown.map(|(offset, _)| *offset));
+        let lines = self.lines_of(&code.binary);
+        let mut wanted = self.unknown_offsets(&lines);
         let earlier = std::mem::replace(&mut code.line_breakpoints, wanted.as_slice().into());
         let stale = earlier.iter().filter(|it| wanted.binary_search(it).is_err());
         let original = |at: &u32| code.address_of(*at).zip(code.binary.byte_at(*at));
@@ -52,6 +47,21 @@ impl LineWatch {
         wanted.retain(|it| earlier.binary_search(it).is_err());
         code.lines = Some(lines);
         wanted
+    }
+
+    /// The project's lines in a binary, which counts as watched from now on.
+    pub(super) fn lines_of(&mut self, binary: &Binary) -> Arc<OwnLines> {
+        let lines = binary.own_lines(&self.project);
+        if !lines.probes.is_empty() {
+            self.hits.programs.insert(binary.path.display().to_string());
+        }
+        lines
+    }
+
+    /// Where the lines begin that no run has reached, in order.
+    pub(super) fn unknown_offsets(&self, lines: &OwnLines) -> Vec<u32> {
+        let is_known = |id| self.known.contains(id) || self.hits.ids.contains(id);
+        lines.probes.iter().filter(|(_, id)| !is_known(id)).map(|(offset, _)| *offset).collect()
     }
 }
 

@@ -13,6 +13,7 @@ mod call;
 mod calls;
 mod checkpoint;
 mod clock_readings;
+mod code_copy;
 mod code_map;
 mod coverage;
 mod deadlocks;

@@ -119,8 +119,7 @@ impl Tracees {
         id: ThreadId,
         mut resume: impl FnMut(&mut Kernel, &mut Tracees) -> Stop,
     ) -> (Stop, Option<(Stall, Place)>) {
-        let tracee = &mut self.threads[id].tracee;
-        self.breakpoints.prepare(kernel, id, tracee);
+        self.prepare_breakpoints(kernel, id);
         loop {
             let stop = resume(kernel, self);
             let tracee = &mut self.threads[id].tracee;
@@ -146,7 +145,14 @@ impl Tracees {
 
     /// May let a thread stall whose sleep has just ended.
     pub(super) fn wake_up(&mut self, kernel: &mut Kernel, id: ThreadId) {
+        // Its process may have had no turn since the stalls have begun.
+        self.prepare_breakpoints(kernel, id);
         self.breakpoints.wake_up(kernel, id, &self.threads[id].tracee);
+    }
+
+    fn prepare_breakpoints(&mut self, kernel: &Kernel, id: ThreadId) {
+        let RealThread { tracee, scratch, .. } = &mut self.threads[id];
+        self.breakpoints.prepare(kernel, id, (tracee, &mut self.tracer), *scratch);
     }
 
     /// Kills the processes that have ended in the kernel.

@@ -22,11 +22,14 @@ impl Tracee {
         File::options().read(true).write(true).open(format!("/proc/{}/mem", self.tid))
     }
 
-    /// Changes one byte of code. ptrace writes only whole words.
+    /// Changes one byte of code. ptrace writes only whole words. A needless write would give the
+    /// process a page of its own.
     pub(super) fn write_code(&self, address: u64, byte: u8) {
         let (word, shift) = ((address & !7) as ptrace::AddressType, address % 8 * 8);
-        let change =
-            |old| ptrace::write(self.tid, word, old & !(0xff << shift) | i64::from(byte) << shift);
+        let change = |old| {
+            let new = old & !(0xff << shift) | i64::from(byte) << shift;
+            if new == old { Ok(()) } else { ptrace::write(self.tid, word, new) }
+        };
         let _ = ptrace::read(self.tid, word).and_then(change);
     }
 
@@ -74,10 +77,18 @@ impl Tracee {
 
     /// Carries out the instruction behind the breakpoint that the thread has hit, and keeps that.
     /// The error is another stop, such as that of a bad address.
-    pub(crate) fn step_over(&mut self, tracer: &mut Tracer, hidden: u8) -> Result<(), Stop> {
+    /// `write_file` changes the byte in the mapped file, if the breakpoint is there.
+    pub(crate) fn step_over(
+        &mut self,
+        tracer: &mut Tracer,
+        hidden: u8,
+        write_file: impl Fn(u8),
+    ) -> Result<(), Stop> {
         let address = self.breakpoint_address();
+        write_file(hidden);
         self.remove_breakpoint(hidden);
         let stepped = self.step(tracer);
+        write_file(INT3);
         self.write_code(address, INT3);
         stepped
     }

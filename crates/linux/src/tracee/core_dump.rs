@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use nix::libc;
 
-use super::shared_memory::PAGE_IS_USED;
+use super::remapping::PAGE_IS_USED;
 use super::{Mapping, Tracee};
 use crate::PAGE_BYTES;
 

@@ -1,16 +1,21 @@
 //! Reads what a process has mapped.
 
 use std::ffi::OsStr;
+use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::ffi::OsStrExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::Tracee;
 
 /// How Linux names anonymous memory that is shared. A file in memory with this name stands in for it
 /// after a checkpoint.
 pub(super) const ANONYMOUS_NAME: &str = "/dev/zero";
+/// The name of a copy of code is this, and the path of its original.
+const CODE_COPY_PREFIX: &[u8] = b"quorate-code:";
 
 #[derive(Debug)]
 pub(crate) struct Mapping {
@@ -23,7 +28,9 @@ pub(crate) struct Mapping {
     pub(crate) offset: u64,
     /// Linux's number of its file. Anonymous memory has one if it is shared.
     pub(crate) inode: u64,
+    /// For a copy of code it is that of the original.
     pub(crate) path: PathBuf,
+    pub(crate) is_code_copy: bool,
 }
 
 impl Mapping {
@@ -61,11 +68,25 @@ impl Tracee {
     }
 }
 
+/// An empty file in memory whose mappings have the path of the original. It fails if that is too
+/// long for a name, which has at most 249 bytes.
+pub(crate) fn create_code_copy(original: &Path) -> io::Result<File> {
+    let name = [CODE_COPY_PREFIX, original.as_os_str().as_bytes()].concat();
+    Ok(memfd_create(name, MemfdFlags::CLOEXEC)?.into())
+}
+
+fn original_of_code_copy(name: &[u8]) -> Option<&[u8]> {
+    name.strip_prefix(b"/memfd:")?.strip_prefix(CODE_COPY_PREFIX)?.strip_suffix(b" (deleted)")
+}
+
 fn parse(line: &[u8]) -> Option<Mapping> {
     let mut fields = line.splitn(6, |byte| *byte == b' ');
     let mut next = || str::from_utf8(fields.next()?).ok();
     let hexadecimal = |digits| u64::from_str_radix(digits, 16).ok();
     let ((start, end), modes, offset, _) = (next()?.split_once('-')?, next()?, next()?, next()?);
+    let inode = next()?.parse().ok()?;
+    let name = fields.next().unwrap_or_default().trim_ascii_start();
+    let original = original_of_code_copy(name);
     Some(Mapping {
         addresses: hexadecimal(start)?..hexadecimal(end)?,
         is_readable: modes.contains('r'),
@@ -73,8 +94,9 @@ fn parse(line: &[u8]) -> Option<Mapping> {
         is_executable: modes.contains('x'),
         is_shared: modes.ends_with('s'),
         offset: hexadecimal(offset)?,
-        inode: next()?.parse().ok()?,
-        path: path(fields.next().unwrap_or_default().trim_ascii_start()),
+        inode,
+        path: path(original.unwrap_or(name)),
+        is_code_copy: original.is_some(),
     })
 }
 

@@ -12,18 +12,14 @@ use std::sync::Arc;
 
 use nix::libc;
 use rustix::fs::{MemfdFlags, SeekFrom, memfd_create, seek};
-use syscalls::Sysno;
 
 use super::memory_map::ANONYMOUS_NAME;
-use super::{Mapping, SharedPages, Tracee, Tracer, io_result};
+use super::{Mapping, SharedPages, Tracee, Tracer};
 use crate::PAGE_BYTES;
 
 const CHUNK_BYTES: u64 = 256 << 10;
 /// Reading anonymous memory allocates it.
 const MAX_ANONYMOUS_BYTES: u64 = 1 << 30;
-/// In `/proc/PID/pagemap`, a page is in memory or swapped out, and it is a file's.
-pub(super) const PAGE_IS_USED: u64 = 3 << 62;
-const PAGE_IS_OF_FILE: u64 = 1 << 61;
 
 /// Copies of files in memory, by the inodes of the originals.
 #[derive(Debug, Default)]
@@ -135,8 +131,11 @@ impl SharedMapping {
             copies.fill(name, &mapping, process)?;
         }
         let Some(file) = copies.files.get(&mapping.inode).cloned() else { return Ok(None) };
-        let changed =
-            if mapping.is_shared { Vec::new() } else { changed_pages(&mapping, process)? };
+        let changed = if mapping.is_shared {
+            Vec::new()
+        } else {
+            process.read_private_pages(&mapping.addresses)?
+        };
         Ok(Some(SharedMapping { mapping, file, may_write: flags.contains("mw"), changed }))
     }
 
@@ -149,40 +148,8 @@ impl SharedMapping {
     ) -> io::Result<()> {
         let (mapping, mut file) = (&self.mapping, Arc::clone(&self.file));
         copies.replace(&mut file)?;
-        process.memory().write(scratch, &SharedPages::path_of(&file))?;
         let access =
             if mapping.is_shared && self.may_write { libc::O_RDWR } else { libc::O_RDONLY };
-        let descriptor = io_result(process.open_beyond_limit(tracer, scratch, access))?;
-        let protection = (libc::PROT_READ * i32::from(mapping.is_readable))
-            | (libc::PROT_WRITE * i32::from(mapping.is_writable))
-            | (libc::PROT_EXEC * i32::from(mapping.is_executable));
-        let flags =
-            libc::MAP_FIXED | if mapping.is_shared { libc::MAP_SHARED } else { libc::MAP_PRIVATE };
-        let Range { start, end } = mapping.addresses;
-        let arguments =
-            [start, end - start, protection as u64, flags as u64, descriptor, mapping.offset];
-        process.try_execute(tracer, Sysno::mmap, &arguments)?;
-        process.try_execute(tracer, Sysno::close, &[descriptor])?;
-        self.changed
-            .iter()
-            .try_for_each(|(at, page)| process.memory_file()?.write_all_at(page, *at))
+        process.map_over(tracer, scratch, mapping, (&file, access), &self.changed)
     }
-}
-
-fn changed_pages(mapping: &Mapping, process: &Tracee) -> io::Result<Vec<(u64, Vec<u8>)>> {
-    let Range { start, end } = mapping.addresses;
-    let (memory, mut states) =
-        (process.memory_file()?, vec![0; ((end - start) / PAGE_BYTES * 8) as usize]);
-    File::open(format!("/proc/{}/pagemap", process.tid))?
-        .read_exact_at(&mut states, start / PAGE_BYTES * 8)?;
-    let states = states.as_chunks().0.iter().map(|state| u64::from_le_bytes(*state));
-    let pages = (start..end).step_by(PAGE_BYTES as usize).zip(states);
-    let read = |(address, _)| {
-        let mut page = vec![0; PAGE_BYTES as usize];
-        memory.read_exact_at(&mut page, address).map(|()| (address, page))
-    };
-    pages
-        .filter(|(_, state)| state & PAGE_IS_USED != 0 && state & PAGE_IS_OF_FILE == 0)
-        .map(read)
-        .collect()
 }

@@ -1,6 +1,6 @@
 //! Stalls, checkpoints and guidance find what unguided runs miss, and change no run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -33,6 +33,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         stalls_end_with_the_faults,
         breakpoints_leave_the_signals_of_a_program_alone,
         a_run_from_a_checkpoint_is_the_run_from_the_start,
+        shared_breakpoints_change_no_run_and_no_later_one,
         the_states_of_a_file_guide_to_a_deep_bug_at_any_number_of_jobs,
         an_idle_soak_run_lasts_for_hours,
         a_busy_soak_run_has_many_operations,
@@ -159,6 +160,30 @@ fn a_run_from_a_checkpoint_is_the_run_from_the_start() {
             [false, true, true].map(|is_from_checkpoint| (is_from_checkpoint, whole.trace_hash));
         assert_eq!(runs.map(|run| (run.is_from_checkpoint, run.trace_hash)), expected);
     }
+}
+
+fn shared_breakpoints_change_no_run_and_no_later_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let program = compile("large_code", folder.path());
+    let cluster = cluster(&format!(
+        "length = '500ms'\ntime_unit = '50ms'\nsettle = '0s'\nfails_on = 'quorate-code'\n\
+         [nodes]\ncount = 2\ncommand = 'exec {program}'\nready = 'ready'\n{CRASHES}"
+    ));
+    for seed in 1..=3 {
+        // A run that does not explore has its breakpoints in each process.
+        let plain = run(&cluster, seed).unwrap();
+        let plan = Arc::new(cluster.schedule(Seed(seed)));
+        let [first, second] = [(); 2].map(|()| plan.try_explore(BTreeSet::new()).unwrap());
+        assert_eq!(first.features, second.features);
+        for outcome in [first, second, plan.rerun().unwrap()] {
+            assert_eq!(outcome.trace_hash, plain.trace_hash);
+        }
+    }
+    let [(found, report, searches), other] = [1, 3].map(|jobs| search(&cluster, 12, jobs));
+    assert!(found.is_none() && report.total().faults["stall"] > 0, "{found:?}");
+    assert_eq!(searches, other.2);
+    let [coverage] = searches["test"].coverage() else { panic!("{searches:?}") };
+    assert_eq!(coverage.unreached, ["never"]);
 }
 
 /// One unguided run in several thousand has enough starts that each lead down.

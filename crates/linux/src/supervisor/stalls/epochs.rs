@@ -127,15 +127,16 @@ impl Epoch {
         }
     }
 
+    fn has_instruction(&self, binary: &Binary, offset: u32) -> bool {
+        self.places.get(&binary.checksum()).is_some_and(|it| it.binary_search(&offset).is_ok())
+    }
+
     fn has_in_sample(&self, place: &Place, site: Site<'_>) -> bool {
         match site {
             Site::Call { name, callers } => self
                 .sites_one_in
                 .is_some_and(|it| name_of((self.seed, (name, callers))).is_multiple_of(it)),
-            Site::Instruction { binary, .. } => self
-                .places
-                .get(&binary.checksum())
-                .is_some_and(|it| it.binary_search(&place.number).is_ok()),
+            Site::Instruction { binary, .. } => self.has_instruction(binary, place.number),
             // Nobody knows how many places a hook has, so the share ranges from all to one in 32.
             Site::Hook if self.targets.is_empty() => {
                 name_of((self.seed, place.id())).is_multiple_of(1 << (self.seed % 6))
@@ -221,6 +222,16 @@ impl Epochs {
             places.dedup();
             places
         })
+    }
+
+    /// Whether a further hit of an instruction can change anything in this epoch.
+    pub(super) fn may_want(&self, binary: &Binary, offset: u32) -> bool {
+        let epoch = &self.epoch;
+        let has_hits_left = || {
+            let hits = epoch.hits.get(&PlaceId::of(&binary.name, offset, None));
+            epoch.hits_left > 0 && hits.is_none_or(|it| it.count < PLACE_HITS)
+        };
+        epoch.has_instruction(binary, offset) && (epoch.is_for_shared || has_hits_left())
     }
 
     pub(super) fn judge(

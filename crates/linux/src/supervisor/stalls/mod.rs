@@ -124,6 +124,14 @@ impl Stalls {
         offsets
     }
 
+    /// Whether a hit of an instruction can matter in any process before the next generation.
+    pub(super) fn may_want(&self, binary: &Binary, offset: u32) -> bool {
+        self.log.is_on()
+            || self.rules.is_some()
+            || self.pending.iter().any(|it| it.offset == offset)
+            || self.epochs.as_ref().is_some_and(|it| it.may_want(binary, offset))
+    }
+
     /// Judges a hit in the present turn.
     pub(super) fn judge(
         &mut self,

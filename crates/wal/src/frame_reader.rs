@@ -254,7 +254,9 @@ impl<'a> Reader<'a> {
         while at < self.data_end {
             let len = (self.data_end - at).min(CHUNK_BYTES);
             let chunk = self.disk.read(self.file, at, len as usize)?;
-            if chunk.iter().any(|byte| *byte != 0) {
+            // Where the file system reports no holes, this reads the whole preallocated space.
+            // Without an early exit, the compiler compares many bytes at once.
+            if chunk.iter().fold(0, |bits, byte| bits | byte) != 0 {
                 return Ok(false);
             }
             at += len;

@@ -7,6 +7,8 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorate_wal::WalOptions;
+
 use crate::options::{Options, Url};
 pub(crate) use addresses::{ListenAddress, PortKind};
 pub(crate) use tls::TlsSettings;
@@ -34,6 +36,8 @@ pub struct Settings {
     /// How often the member reads all of its files from the disk, to find damage before it needs
     /// them; `None` for never.
     pub scrub_interval: Option<Duration>,
+    /// The size from which the log goes on in a new file, in bytes. It may change between starts.
+    pub wal_segment_bytes: u64,
     /// The cost of the hashes of new passwords, from 4 to 31. As in etcd, any other stands for 10.
     pub bcrypt_cost: u32,
     /// The URLs that serve the JSON gateway, health and metrics. If there are any,
@@ -119,6 +123,7 @@ impl Settings {
             force_new_cluster: false,
             unsafe_no_fsync: false,
             scrub_interval: Some(DEFAULT_SCRUB_INTERVAL),
+            wal_segment_bytes: WalOptions::default().segment_bytes,
             bcrypt_cost: DEFAULT_BCRYPT_COST,
             listen_client_http_urls: Vec::new(),
             enable_grpc_gateway: true,

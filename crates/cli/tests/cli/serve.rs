@@ -225,6 +225,12 @@ pub(crate) fn kv_client(url: &str) -> KvClient<Channel> {
 /// Starts a member, writes a thousand bytes to one key ten times, and stops it.
 fn write_and_stop(data_dir: &Path) {
     let serving = with_snapshots(data_dir);
+    write_ten_times(&serving);
+    let (_, said) = serving.stop(Signal::TERM);
+    assert!(said.contains("took a snapshot, as of entry"), "{said}");
+}
+
+fn write_ten_times(serving: &Serving) {
     let ready: Value = serde_json::from_str(&serving.ready).expect("a line of JSON");
     let url = ready["client_urls"][0].as_str().expect("a URL").to_owned();
     let runtime =
@@ -237,8 +243,22 @@ fn write_and_stop(data_dir: &Path) {
             client.put(put).await.expect("it is ready");
         }
     });
-    let (_, said) = serving.stop(Signal::TERM);
-    assert!(said.contains("took a snapshot, as of entry"), "{said}");
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "a test that counts files")]
+fn the_size_of_the_logs_files_may_change_between_starts() {
+    let folder = TempDir::new().expect("a folder");
+    let mut files = Vec::new();
+    for (size, revision) in [("64MiB", 11), ("4KiB", 21), ("1MiB", 31)] {
+        let flags = ["--format", "json", "--wal-segment-bytes", size];
+        let serving = Serving::start(serve(folder.path()).args(flags));
+        write_ten_times(&serving);
+        assert_eq!(read_key(&serving.ready).0, revision);
+        serving.stop(Signal::TERM);
+        files.push(std::fs::read_dir(folder.path().join("member/wal")).expect("a log").count());
+    }
+    assert!(files[0] == 1 && files[1] >= 3 && files[2] == files[1], "{files:?}");
 }
 
 #[test]

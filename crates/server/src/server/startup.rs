@@ -113,7 +113,9 @@ fn recover(
     clock: &Clock,
 ) -> Result<(Member, Recovery), StartError> {
     let data_dir = settings.options.data_dir.display().to_string();
-    let (mut member, recovery) = Member::start(config.clone(), disk, clock.now())
+    let mut config = config.clone();
+    config.wal.segment_bytes = settings.wal_segment_bytes;
+    let (mut member, recovery) = Member::start(config, disk, clock.now())
         .map_err(|error| StartError::Recovery { data_dir, error })?;
     member.set_strict_reconfiguration(settings.strict_reconfig_check);
     member.set_scrub_interval(settings.scrub_interval.map(nanos));

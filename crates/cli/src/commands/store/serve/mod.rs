@@ -181,6 +181,9 @@ pub(crate) struct ServeArgs {
     /// How often the member reads all of its files from the disk, to find damage [0: never]
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = parse_interval)]
     scrub_interval: Duration,
+    /// The size of each file of the log, from 4 KiB to 1 GiB
+    #[arg(long, value_name = "BYTES", default_value = "64MiB", value_parser = parse_segment_bytes)]
+    wal_segment_bytes: u64,
     /// How many log entries to keep before a snapshot's index, for members that lag a little
     /// [default: half of --snapshot-count]
     #[arg(long, value_name = "N", value_parser = parse_number::<u64>)]
@@ -260,6 +263,13 @@ fn parse_answer_bytes(text: &str) -> Result<u64, String> {
     if bytes < MIN_BYTES { Err("give at least 2MiB".to_owned()) } else { Ok(bytes) }
 }
 
+/// The bounds are those that the simulator's scenarios have.
+fn parse_segment_bytes(text: &str) -> Result<u64, String> {
+    let bytes = parse_bytes(text)?;
+    let is_valid = (4 << 10..=1 << 30).contains(&bytes);
+    if is_valid { Ok(bytes) } else { Err("give 4KiB to 1GiB".to_owned()) }
+}
+
 /// Parses a value, and appends the remedy to the error message.
 fn parse<T: FromStr<Err = OptionsError>>(text: &str) -> Result<T, String> {
     text.parse().map_err(|error: OptionsError| match error.remedy() {
@@ -310,6 +320,7 @@ fn to_settings(args: &ServeArgs) -> Result<Settings, Error> {
     settings.force_new_cluster = args.force_new_cluster;
     settings.unsafe_no_fsync = args.unsafe_no_fsync;
     settings.scrub_interval = Some(args.scrub_interval).filter(|interval| !interval.is_zero());
+    settings.wal_segment_bytes = args.wal_segment_bytes;
     settings.list_memory_bytes = args.list_memory_bytes;
     settings.max_list_bytes = args.max_answer_bytes;
     settings.bcrypt_cost = args.bcrypt_cost;

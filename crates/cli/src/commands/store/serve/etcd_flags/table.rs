@@ -162,6 +162,7 @@ pub(super) const FLAGS: &[(&str, Handling)] = &[
     // Flags that only quorate has.
     ("list-memory-bytes", Supported),
     ("scrub-interval", Supported),
+    ("wal-segment-bytes", Supported),
     ("max-answer-bytes", Supported),
     ("max-client-connections", Supported),
     ("client-cert-allowed-cn", Supported),

@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use crate::connections::Cluster;
 use crate::error::Error;
 use crate::event_log::EventLog;
+use crate::lease_holder::LeaseHolder;
 use crate::request_loop::{Requester, RequiredEndpoints};
 use crate::settings::{Access, Feature, Workload};
 use crate::shared_state::{Client, RunContext};
@@ -57,6 +58,9 @@ pub fn run_client(
         watcher::spawn_all(&client, &mut tasks);
         if process.number == 0 && !run.workload.without.contains(&Feature::Watches) {
             Watcher::of_all_keys(&client).spawn(&mut tasks);
+        }
+        if run.mix.has_lease_holders() {
+            tasks.spawn(LeaseHolder::new(&client).run());
         }
         let required =
             if process.quorum_only { RequiredEndpoints::Any } else { RequiredEndpoints::Every };

@@ -6,6 +6,7 @@
 use std::io;
 use std::net::ToSocketAddrs as _;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -44,6 +45,15 @@ impl Cluster {
         let tls = needs_tls.then(|| tls::connector(&access)).transpose()?;
         let tokens = Mutex::new(vec![None; access.endpoints.len()]);
         Ok(Arc::new(Self { access, tls, tokens }))
+    }
+
+    /// The same cluster for a task that has its own timeout, and logs in by itself.
+    pub(crate) fn with_timeout(&self, timeout: Duration) -> Arc<Self> {
+        Arc::new(Self {
+            access: Access { timeout, ..self.access.clone() },
+            tls: self.tls.clone(),
+            tokens: Mutex::new(vec![None; self.members()]),
+        })
     }
 
     pub(crate) fn members(&self) -> usize {

@@ -7,7 +7,8 @@
 //!
 //! The seed gives the run's `operation_mix`. Each client has a `request_loop`, which sends the
 //! requests of its `request_generator` one at a time, and some `watcher`s, each with a stream of
-//! watches. They reach members through `connections`, and record to the `event_log`.
+//! watches. A client process may also have a `lease_holder`. They reach members through
+//! `connections`, and record to the `event_log`.
 //! `protobuf_conversion` translates between the history's types and etcd's messages, and
 //! `error_classification` decides whether a failed request may have had an effect.
 
@@ -17,6 +18,7 @@ mod error;
 mod error_classification;
 mod event_log;
 mod grpc;
+mod lease_holder;
 mod observed_state;
 mod operation_mix;
 mod padded_values;

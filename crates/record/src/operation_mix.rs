@@ -108,6 +108,12 @@ const KINDS: [(RequestKind, u32, &[Feature]); 20] = [
 /// simulated run has only a few hundred requests, and its faults would hardly ever meet a rare kind.
 const MIN_UNSHARED_WEIGHTS: [u32; 3] = [10, 50, 200];
 
+/// Half of those runs also replace the percentage of padded values, and their limit. A write can
+/// only tear, or fail half way, if it spans sectors. And a few hundred requests have to be large to
+/// fill a store's buffers, messages and files.
+const UNSHARED_PADDINGS: [Option<(u32, usize)>; 6] =
+    [None, None, None, Some((100, 2_000)), Some((100, 2_000)), Some((70, 40_000))];
+
 /// Each feature, and the percentage of runs that have it.
 const FEATURES: [(Feature, u32); 11] = [
     (Feature::SerializableReads, 70),
@@ -150,6 +156,10 @@ pub(crate) struct OperationMix {
     pub(crate) slow_percent: u32,
     /// The mean time between two actions of a watcher.
     pub(crate) watcher_think: Duration,
+    /// Whether clients go on writing after an error, so that writes also meet a member that has
+    /// only just started.
+    pub(crate) writes_in_outages: bool,
+    holds_leases: bool,
 }
 
 impl OperationMix {
@@ -181,7 +191,7 @@ impl OperationMix {
         let keys = choose(rng, &[2, 3, 5, 5, 8, 8, 16, 40]);
         let period = Duration::from_millis(rng.random_range(1_000..6_000));
         let quiet = (period, period * rng.random_range(10..50) / 100);
-        Self {
+        let mut mix = Self {
             features,
             without: workload.without.clone(),
             weights,
@@ -197,7 +207,28 @@ impl OperationMix {
             quiet: rng.random_ratio(1, 3).then_some(quiet),
             slow_percent: choose(rng, &[0, 0, 30, 70]),
             watcher_think: Duration::from_millis(choose(rng, &[100, 400, 2_000])),
+            writes_in_outages: false,
+            holds_leases: false,
+        };
+        if workload.prefix.is_empty() {
+            mix.draw_for_unshared_store(rng);
         }
+        mix
+    }
+
+    /// Adds what only a short run under faults needs, and a store that others use should be spared.
+    fn draw_for_unshared_store(&mut self, rng: &mut Rng) {
+        if let Some(padding) = choose(rng, &UNSHARED_PADDINGS) {
+            (self.padded_percent, self.max_padding_bytes) = padding;
+        }
+        self.writes_in_outages = rng.random_ratio(1, 3);
+        self.holds_leases = rng.random_ratio(3, 4);
+    }
+
+    /// Whether each client keeps a lease throughout. Those have no keys, so they hide no other bug,
+    /// and do not depend on the features that the run has drawn.
+    pub(crate) fn has_lease_holders(&self) -> bool {
+        self.holds_leases && self.allows(Feature::Leases) && self.allows(Feature::KeepAlive)
     }
 
     pub(crate) fn has(&self, feature: Feature) -> bool {

@@ -9,6 +9,9 @@ use quorate_history::Data;
 
 /// No client pads a value with more bytes.
 pub(crate) const MAX_PADDING_BYTES: usize = 65_536;
+/// The padding repeats after this many bytes, since copying is far quicker than drawing. It is a
+/// prime, so no two blocks of 512 bytes in a value are equal.
+const PERIOD_BYTES: usize = 131;
 
 /// The short form of a value. `name` is unique, and consists of digits and dots.
 pub(crate) fn short_form(name: &str, padding_bytes: usize) -> Data {
@@ -21,10 +24,12 @@ pub(crate) fn expand(short: &[u8]) -> Bytes {
     if let Some(length) = padding_bytes(short) {
         value.push(b':');
         let mut state = short.iter().fold(0_u32, |sum, &byte| sum.rotate_left(5) ^ u32::from(byte));
-        value.extend((1..length).map(|_| {
+        let period: [u8; PERIOD_BYTES] = std::array::from_fn(|_| {
             state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
             (state >> 24) as u8
-        }));
+        });
+        value.extend_from_slice(&period.repeat(length.div_ceil(PERIOD_BYTES)));
+        value.truncate(short.len() + length.max(1));
     }
     value.into()
 }
@@ -62,6 +67,13 @@ mod tests {
             assert_ne!(abbreviate(&damaged), short, "a bit of byte {at}");
             assert_ne!(abbreviate(&value[..at]), short, "cut at {at}");
         }
+    }
+
+    #[test]
+    fn no_sector_of_a_value_can_stand_in_for_another() {
+        let value = expand(&short_form("3.0.17", MAX_PADDING_BYTES));
+        let sectors = std::collections::BTreeSet::from_iter(value.chunks(512));
+        assert_eq!(sectors.len(), value.len().div_ceil(512));
     }
 
     #[test]

@@ -18,8 +18,8 @@ use crate::shared_state::{Client, Route};
 
 const MAX_BURST_REQUESTS: u32 = 40;
 const MEAN_PAUSE: Duration = Duration::from_secs(1);
-/// After an error a client only reads until a quorum answers, except for one request in this many.
-/// Writes would mostly have an unknown outcome, and each of those slows the checker.
+/// In most runs, a client only reads after an error until a quorum answers, except for one request
+/// in this many. Writes would mostly have an unknown outcome, and each of those slows the checker.
 const WRITES_ANYWAY_ONE_IN: u32 = 6;
 
 /// Which endpoints have to answer in the final round.
@@ -159,7 +159,9 @@ impl Requester {
 
     fn draw(&mut self) -> Action {
         let run = &self.client.run;
-        let only_reads = self.suspects_outage && !self.rng.random_ratio(1, WRITES_ANYWAY_ONE_IN);
+        let only_reads = self.suspects_outage
+            && !run.mix.writes_in_outages
+            && !self.rng.random_ratio(1, WRITES_ANYWAY_ONE_IN);
         let is_quiet = run.mix.is_quiet(run.began.elapsed());
         let is_allowed = |kind: RequestKind| match kind {
             _ if kind.only_reads() => true,

@@ -50,6 +50,13 @@ impl Interrupt {
         Ok(interrupt)
     }
 
+    /// Lets the signals pass, in a process that another one will end. Slurm and systemd send theirs
+    /// to all processes of a campaign.
+    #[doc(hidden)]
+    pub fn leave_to_parent() {
+        let _ = ctrlc::set_handler(|| {});
+    }
+
     /// Whether the command should end.
     pub fn is_raised(&self) -> bool {
         self.0.load(Relaxed)

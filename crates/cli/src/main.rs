@@ -27,6 +27,7 @@ use std::process::ExitCode;
 
 use clap::{ColorChoice, CommandFactory, FromArgMatches};
 use quorate_cli_core::exit_codes::{Exit, conclude};
+use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{ColorWhen, Format, Output, exit_with_usage};
 use quorate_history::Error;
 
@@ -37,7 +38,14 @@ use commands::{
     verify_certificate, view,
 };
 
+/// With this one argument, a campaign starts the program again as one of its jobs.
+const JOB_ARGUMENT: &str = "--job-of-campaign";
+
 fn main() -> ExitCode {
+    if env::args_os().skip(1).eq([JOB_ARGUMENT]) {
+        return serve_as_job().into();
+    }
+    quorate_run::use_job_processes(JOB_ARGUMENT);
     // The help is colored before the arguments are parsed, so the color option is looked up first.
     let grammar = args::grammar().color(help_color());
     let line = with_help_flag(env::args_os().collect());
@@ -59,6 +67,13 @@ fn main() -> ExitCode {
         output.warning(warning);
     }
     conclude(&output, &|| run(&cli.command, &output))
+}
+
+fn serve_as_job() -> Exit {
+    Interrupt::leave_to_parent();
+    let Err(error) = quorate_run::serve_as_job() else { return Exit::Success };
+    Output::new(Format::default(), ColorWhen::default()).error(&error);
+    Exit::Error
 }
 
 /// Parses the command line. clap prints help and usage errors itself and exits, unless an error has

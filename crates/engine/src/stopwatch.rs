@@ -8,6 +8,7 @@
 )]
 
 use std::cell::Cell;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use cpu_time::{ProcessTime, ThreadTime};
@@ -38,7 +39,7 @@ impl Stopwatch {
 }
 
 /// The processor time of this process so far, as `time` counts it: that of all its threads and, on
-/// Linux, of the children that it has waited for.
+/// Linux, of the children that it has waited for. The jobs of a campaign count while they run, too.
 #[must_use]
 pub fn process_time() -> Duration {
     const TICK_MS: u64 = 10;
@@ -46,7 +47,31 @@ pub fn process_time() -> Duration {
     // The fields `cutime` and `cstime`, counted from the end of the program's name.
     let children = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(13).take(2);
     let ticks: u64 = children.filter_map(|ticks| ticks.parse::<u64>().ok()).sum();
-    ProcessTime::now().as_duration() + Duration::from_millis(ticks * TICK_MS)
+    ProcessTime::now().as_duration()
+        + Duration::from_millis(ticks * TICK_MS + RUNNING_CHILDREN_MS.load(Relaxed))
+}
+
+static RUNNING_CHILDREN_MS: AtomicU64 = AtomicU64::new(0);
+
+/// Adds a child's time to [`process_time`]. Drop it once the child has been waited for.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct RunningChildTime {
+    time_ms: u64,
+}
+
+impl RunningChildTime {
+    /// Notes the child's processor time so far.
+    pub fn set(&mut self, time: Duration) {
+        let before = std::mem::replace(&mut self.time_ms, time.as_millis() as u64);
+        RUNNING_CHILDREN_MS.fetch_add(self.time_ms.wrapping_sub(before), Relaxed);
+    }
+}
+
+impl Drop for RunningChildTime {
+    fn drop(&mut self) {
+        self.set(Duration::ZERO);
+    }
 }
 
 thread_local! {

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::campaign::{
-    Coverage, Expected, Fork, Limits, LineHits, Outcome, Program, RunName, RunOptions, Schedule,
-    ShrinkLimits, Shrinker, Size, SourceCoverage, Subject, repro,
+    BranchPoint, Counted, Coverage, Expected, Fork, Limits, LineHits, Outcome, Program, RunName,
+    RunOptions, RunRequest, Schedule, ShrinkLimits, Shrinker, Size, SourceCoverage, Subject, repro,
 };
 use quorate_engine::trace::{DiskAction, Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
@@ -130,7 +130,23 @@ impl Schedule for Plan {
     }
 
     fn try_explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, Error> {
-        Ok(self.simulate(RunMode::FromCheckpoint { common: Some(common) })?.outcome)
+        self.try_explore_shared(&Arc::new(common))
+    }
+
+    fn try_explore_shared(self: &Arc<Self>, common: &Arc<BTreeSet<u64>>) -> Result<Outcome, Error> {
+        Ok(self.simulate(RunMode::FromCheckpoint { common: Some(Arc::clone(common)) })?.outcome)
+    }
+
+    fn run_in_job_process(
+        self: &Arc<Self>,
+        request: &RunRequest,
+        jobs: usize,
+    ) -> Option<Result<Counted, Error>> {
+        simulation::run_in_job_process(self, request, jobs)
+    }
+
+    fn checkpoints(&self) -> Vec<(Seed, BranchPoint)> {
+        simulation::checkpoints_of(self.scenario.clone())
     }
 
     fn run_until_error(self: &Arc<Self>) -> Option<Outcome> {
@@ -205,6 +221,7 @@ impl Schedule for Plan {
 
     fn drop_checkpoints() {
         drop_checkpoints();
+        simulation::end_job_process();
     }
 
     fn rerun(self: &Arc<Self>) -> Result<Outcome, String> {

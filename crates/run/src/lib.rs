@@ -85,7 +85,7 @@ pub use quorate_linux::strace_line::StraceLine;
 #[doc(hidden)]
 pub use recording::{Change, Recording};
 #[doc(hidden)]
-pub use simulation::try_strace;
+pub use simulation::{serve_as_job, try_strace, use_job_processes};
 pub use simulation::{try_check_machine, try_debug};
 #[doc(hidden)]
 pub use strace_options::StraceOptions;

@@ -41,6 +41,6 @@ pub(crate) enum RunMode {
     /// has no trace, which would lack all that came before.
     FromCheckpoint {
         /// If these are given, the run collects all other features, from its last branch on.
-        common: Option<BTreeSet<u64>>,
+        common: Option<Arc<BTreeSet<u64>>>,
     },
 }

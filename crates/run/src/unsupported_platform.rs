@@ -3,8 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use quorate_engine::campaign::{Coverage, LineHits, Outcome, SourceCoverage};
-use quorate_engine::{Nanos, WorldTime};
+use quorate_engine::campaign::{
+    BranchPoint, Counted, Coverage, LineHits, Outcome, RunRequest, SourceCoverage,
+};
+use quorate_engine::{Nanos, Seed, WorldTime};
 use quorate_history::Error;
 use quorate_linux::machine_settings::{ComputingThreads, Stall};
 use quorate_linux::places::LoggedHit;
@@ -53,6 +55,31 @@ pub(crate) fn trial(_: Arc<Plan>, _: bool) -> (Option<Run>, Vec<ComputingThreads
 }
 
 pub(crate) fn drop_checkpoints() {}
+
+pub(crate) fn checkpoints_of(_: String) -> Vec<(Seed, BranchPoint)> {
+    Vec::new()
+}
+
+/// Has no effect on this system.
+pub fn use_job_processes(_: &'static str) {}
+
+/// Serves a campaign.
+///
+/// # Errors
+/// Always, on this system.
+pub fn serve_as_job() -> Result<(), Error> {
+    Err(unsupported())
+}
+
+pub(crate) fn run_in_job_process(
+    _: &Arc<Plan>,
+    _: &RunRequest,
+    _: usize,
+) -> Option<Result<Counted, Error>> {
+    None
+}
+
+pub(crate) fn end_job_process() {}
 
 pub(crate) fn coverage_of(_: &Path, _: &dyn Fn(u64) -> bool) -> Option<Coverage> {
     None

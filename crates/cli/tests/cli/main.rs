@@ -14,6 +14,7 @@ mod failure_reports;
 mod gdb;
 mod generate_history;
 mod inspect_store;
+mod job_processes;
 mod json_logs;
 mod known_failures;
 mod maelstrom;

@@ -25,10 +25,9 @@ pub fn save_aborted<S: Subject>(
     // The report has all runs before that one.
     let Some(task) = options.queue(report).next() else { return error };
     let subject = &*options.batches[task.batch].scenario;
-    let assignment = subject.is_guided().then(|| searches.wait_for(subject.name(), task)).flatten();
-    let lineage = assignment.as_ref().map(|it| &it.lineage);
+    let lineage = subject.is_guided().then(|| searches.wait_for(subject.name(), task)).flatten();
     let name = name_of_next_run(subject.name(), task, searches, options);
-    let schedule = Arc::new(schedule_of(subject, lineage, task.seed).with_run_name(name));
+    let schedule = Arc::new(schedule_of(subject, lineage.as_ref(), task.seed).with_run_name(name));
     let folder = out.join(name.file_name(subject.name()));
     write_aborted(error, &schedule, &folder, program)
 }

@@ -116,6 +116,11 @@ impl Budgets {
         self.0.values().map(|budget| budget.steps).fold(0, u64::saturating_add)
     }
 
+    /// The mean cost of a kind's runs, if it has had any.
+    pub(super) fn mean_steps(&self, kind: FeatureKind) -> Option<u64> {
+        self.0.get(&kind)?.mean_steps()
+    }
+
     /// The kind that has used the smallest part of its budget; `None` until a run has ended.
     ///
     /// The `pending` runs count with an estimate, or all runs that are planned together would go to

@@ -89,13 +89,36 @@ impl Lineage {
         self.forks.last().map_or(self.root, |(_, seed)| *seed)
     }
 
+    pub(super) fn with_own_seed(&self, seed: Seed) -> Lineage {
+        let mut lineage = self.clone();
+        *lineage.forks.last_mut().map_or(&mut lineage.root, |(_, own)| own) = seed;
+        lineage
+    }
+
+    /// The kind of features that its run looks for.
+    pub(super) fn kind(&self) -> FeatureKind {
+        self.last_fork().map_or(FeatureKind::Start, |fork| fork.kind)
+    }
+
+    /// The steps up to its last branch point.
+    pub(super) fn inherited_steps(&self) -> u64 {
+        self.last_fork().map_or(0, |fork| fork.moment.step)
+    }
+
+    /// The seeds of the runs that it repeats, each with the point at which it leaves that run.
+    pub(super) fn ancestors(&self) -> impl Iterator<Item = (Seed, BranchPoint)> {
+        let parents = std::iter::once(self.root).chain(self.forks.iter().map(|(_, seed)| *seed));
+        parents.zip(self.forks.iter().map(|(fork, _)| fork.moment))
+    }
+
+    /// The seed that has drawn what comes just before a time.
+    pub(super) fn seed_before(&self, time: Nanos) -> Seed {
+        self.ancestors().find(|(_, left)| left.at >= time).map_or(self.own_seed(), |(seed, _)| seed)
+    }
+
     /// Whether it repeats the run of a seed up to a time.
     fn repeats(&self, seed: Seed, until: Nanos) -> bool {
-        // Each fork leaves the run of the seed before it.
-        let parents = std::iter::once(self.root).chain(self.forks.iter().map(|(_, seed)| *seed));
-        parents
-            .zip(&self.forks)
-            .any(|(parent, (fork, _))| parent == seed && fork.moment.at >= until)
+        self.ancestors().any(|(parent, left)| parent == seed && left.at >= until)
     }
 }
 
@@ -167,6 +190,9 @@ struct RarePoint {
     #[serde(rename = "moment")]
     point: BranchPoint,
     features: Vec<u64>,
+    /// The hits of the rarest of them. Looking them up for each choice would take most of its time.
+    #[serde(default)]
+    hits: u64,
     /// How many runs have branched off here.
     forks: u64,
     /// Whether one of them has entered the corpus, for more than its work or age.
@@ -176,13 +202,14 @@ struct RarePoint {
 
 impl RarePoint {
     fn new(kind: FeatureKind, point: BranchPoint) -> RarePoint {
-        RarePoint { kind, point, features: Vec::new(), forks: 0, is_superseded: false }
+        RarePoint { kind, point, features: Vec::new(), hits: 0, forks: 0, is_superseded: false }
     }
 
-    /// The hits of its rarest feature.
-    fn hits(&self, rare: &Rarities) -> u64 {
-        let rarities = self.features.iter().filter_map(|id| rare.get(id));
-        rarities.map(Rarity::weighted_hits).min().unwrap_or(u64::MAX)
+    /// Forgets the features that are not rare any more, and looks up the hits of the others.
+    fn refresh(&mut self, rare: &Rarities) {
+        self.features.retain(|id| rare.contains_key(id));
+        let hits = self.features.iter().map(|id| rare[id].weighted_hits());
+        self.hits = hits.min().unwrap_or(u64::MAX);
     }
 
     /// The power schedule: a branch point is chosen in proportion to its energy, which is about
@@ -191,10 +218,10 @@ impl RarePoint {
     /// Hits show that runs get here without help, so they count squared. Forks that found nothing
     /// show less: a step that succeeds in one fork of twenty needs many of them. So they lower the
     /// energy only linearly.
-    fn energy(&self, rare: &Rarities) -> u64 {
+    fn energy(&self) -> u64 {
         let superseded = if self.is_superseded { SUPERSEDED_DIVISOR } else { 1 };
         let divisor = self
-            .hits(rare)
+            .hits
             .saturating_pow(2)
             .saturating_mul(self.forks.saturating_add(1))
             .saturating_mul(superseded);
@@ -253,7 +280,7 @@ impl Corpus {
         for Entry { lineage, points } in &mut self.entries {
             let bonus = depth_bonus(lineage);
             for point in points.iter_mut().filter(|point| point.kind == kind) {
-                let energy = point.energy(&self.rare) * bonus;
+                let energy = point.energy() * bonus;
                 total_energy = energy.saturating_add(total_energy);
                 if chance.below(total_energy) < energy {
                     chosen = Some((&*lineage, point));
@@ -262,7 +289,7 @@ impl Corpus {
         }
         let (parent, chosen) = chosen?;
         chosen.forks = chosen.forks.saturating_add(1);
-        let hits = chosen.hits(&self.rare);
+        let hits = chosen.hits;
         let attempt = chosen.forks.wrapping_add(self.attempt_offset);
         Some(Choice { parent, point: chosen.point, attempt, hits })
     }
@@ -270,6 +297,8 @@ impl Corpus {
     /// Takes in the features of the run with this number. Returns whether any is new.
     pub(super) fn learn(&mut self, number: u64, lineage: &Lineage, features: &[Feature]) -> bool {
         let mut points = BTreeMap::new();
+        let mut changed = BTreeSet::new();
+        let noisy_before = self.noisy.len();
         let mut has_new_feature = false;
         for &Feature { kind, id, moment: point } in features {
             if self.common.contains(&id) || self.noisy.contains(&name_of(id)) {
@@ -284,6 +313,7 @@ impl Corpus {
             if rarity.entry.is_some_and(|(seed, at)| lineage.repeats(seed, at)) {
                 continue;
             }
+            changed.extend(rarity.entry);
             has_new_feature |= rarity.hits == 0;
             rarity.hits = rarity.hits.saturating_add(1);
             if lineage.depth() > 0 {
@@ -299,6 +329,7 @@ impl Corpus {
                 && lineage.forks.len() < MAX_FORKS
             {
                 rarity.entry = Some((lineage.own_seed(), point.at));
+                changed.extend(rarity.entry);
                 let shared = points.entry((kind, point.at)).or_insert(RarePoint::new(kind, point));
                 shared.features.push(id);
             }
@@ -309,7 +340,8 @@ impl Corpus {
         }
         let points = points.into_values().collect();
         self.entries.push(Entry { lineage: lineage.clone(), points });
-        self.cull();
+        let has_new_noise = self.noisy.len() > noisy_before;
+        self.cull(|seed, at| has_new_noise || changed.contains(&(seed, at)));
         has_new_feature
     }
 
@@ -338,19 +370,26 @@ impl Corpus {
         is_noisy
     }
 
+    /// Looks up the hits of all branch points, which older records lack.
+    pub(super) fn refresh_all(&mut self) {
+        self.cull(|_, _| true);
+    }
+
     /// Drops what has no rare feature any more, and from a full corpus the entries with the least
-    /// energy.
-    fn cull(&mut self) {
+    /// energy. `has_changed` says whether the features at a time of a seed's run may have changed.
+    fn cull(&mut self, has_changed: impl Fn(Seed, Nanos) -> bool) {
         let Corpus { rare, entries, .. } = self;
         entries.retain_mut(|entry| {
             entry.points.retain_mut(|point| {
-                point.features.retain(|id| rare.contains_key(id));
+                if has_changed(entry.lineage.own_seed(), point.point.at) {
+                    point.refresh(rare);
+                }
                 !point.features.is_empty()
             });
             !entry.points.is_empty()
         });
         if entries.len() > MAX_ENTRIES {
-            let energy = |entry: &Entry| entry.points.iter().map(|it| it.energy(rare)).max();
+            let energy = |entry: &Entry| entry.points.iter().map(RarePoint::energy).max();
             entries.sort_by_cached_key(|entry| Reverse(energy(entry)));
             entries.truncate(ENTRIES_AFTER_CULLING);
         }
@@ -384,6 +423,6 @@ impl Corpus {
             }
             self.entries.push(entry);
         }
-        self.cull();
+        self.refresh_all();
     }
 }

@@ -16,7 +16,7 @@ pub(super) const PANIC: &str = "Panic";
 pub(super) const NONDETERMINISM: &str = "Nondeterminism";
 
 /// The failure of a run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
     /// The kind of the failure.
     pub kind: FailureKind,

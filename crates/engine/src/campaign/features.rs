@@ -42,7 +42,7 @@ impl FeatureKind {
 }
 
 /// Something that a run has done, and that other runs may not do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Feature {
     /// Its kind.

@@ -14,11 +14,16 @@ mod budget;
 mod classified_failure;
 mod corpus;
 mod counted_runs;
+mod dispatcher;
 mod failure;
 mod failure_files;
 mod failure_report;
 mod features;
 mod foreign_text;
+mod held_checkpoints;
+mod job;
+#[cfg(test)]
+mod many_jobs;
 mod merge;
 mod nondeterminism;
 mod outcome;
@@ -26,6 +31,7 @@ mod report;
 mod report_steps;
 pub mod repro;
 mod resume_file;
+mod run_log;
 mod run_name;
 mod run_tally;
 mod search;
@@ -40,7 +46,9 @@ mod source_coverage;
 mod stale_files;
 mod subject_traits;
 mod task;
+mod task_source;
 mod twin;
+mod window;
 mod workers;
 
 use std::io::{self, Write as _};
@@ -93,7 +101,9 @@ pub use signature::{Case, Signature};
 #[doc(hidden)]
 pub use source_coverage::{FileCoverage, LineHits, SourceCoverage, SourceFile};
 pub use subject_traits::{Limits, Schedule, Subject};
-use task::{Counted, run_task, schedule_of};
+use task::schedule_of;
+#[doc(hidden)]
+pub use task::{Counted, RunRequest, Runner};
 use workers::{Spawn, Workers};
 
 /// [`until_failure`] prints its progress each time this many seconds have passed.
@@ -334,9 +344,8 @@ fn run_batches<'a, S: Subject + 'a>(
     report.ended = Ended::Stopped;
     let mut hangs = false;
     while !is_full(report) && !hangs && !is_complete(report) && is_time() && !is_stopped() {
-        let shared = (subjects.clone(), searches.clone());
-        let run = move |task: Task| (task, run_task(&*shared.0[task.batch], &shared.1, task));
-        let mut workers = Workers::start(options.queue(report), options.jobs, spawn, is_time, run);
+        let queue = options.queue(report);
+        let mut workers = Workers::start(queue, &subjects, searches, options.jobs, spawn, is_time);
         // Runs after the last failure that counts are left out: their number depends on the
         // threads.
         while !is_full(report)
@@ -345,7 +354,7 @@ fn run_batches<'a, S: Subject + 'a>(
         {
             let subject = &subjects[task.batch];
             let name = name_of_next_run(subject.name(), task, searches, options);
-            let Counted { tally, failure, group, observed } = match result {
+            let Counted { tally, failure, group, observed, .. } = match result {
                 Ok(run) => run,
                 Err(error) => {
                     workers.finish(&hang_after);

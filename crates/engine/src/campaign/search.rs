@@ -9,8 +9,8 @@
 //! 3. A run without one is unguided. It shares only the start of the system with an earlier run,
 //!    or starts the system anew.
 //!
-//! A run is planned from the results of the runs that lie a fixed distance before it, whichever
-//! have ended meanwhile. So the runs do not depend on the number of threads.
+//! A run is planned from the results of the runs that lie [some distance](super::window) before it,
+//! whichever have ended meanwhile. So the runs do not depend on the number of threads.
 //!
 //! `docs/internals/search.md` has the whole design, and what was measured. The numbers here were
 //! chosen by judgement, and none was measured by itself. Campaign records store these types, so a
@@ -23,12 +23,12 @@ use serde::{Deserialize, Serialize};
 use super::budget::{self, Budgets, PendingRun, RUN_OVERHEAD_STEPS};
 use super::corpus::{Corpus, Lineage};
 use super::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork};
+use super::seed_queue::Task;
 use super::source_coverage::{LineHits, SourceCoverage};
+use super::window::{self, Window};
 use super::{Failure, NO_CHECK, Outcome, RunName, Subject};
 use crate::{Nanos, NoiseSeed, Seed, Stream};
 
-/// This many runs are planned ahead at the beginning. See [`Search::lookahead`].
-const MIN_LOOKAHEAD_RUNS: u64 = 4;
 /// New starts of the system may use one in this many of the campaign's steps. See
 /// [`Search::can_afford_new_start`].
 const STEPS_PER_START_STEP: u64 = 8;
@@ -58,6 +58,17 @@ pub struct Search {
     runs: u64,
     /// The runs that come after those.
     planned: VecDeque<PlannedRun>,
+    /// Long runs that are planned further ahead, by their indexes.
+    #[serde(default)]
+    postponed: BTreeMap<u64, PlannedRun>,
+    /// One run in this many is [independent](window::is_independent). It is 0 until the cost of a
+    /// start is known, and never changes afterwards.
+    #[serde(default)]
+    independent_interval: u64,
+    /// Whether it plans only for a few jobs, to compare with.
+    #[cfg(test)]
+    #[serde(skip)]
+    pub(super) is_narrow: bool,
     corpus: Corpus,
     /// The latest seeds that have started the system, each with the point at which it was up.
     starts: Vec<(Seed, BranchPoint)>,
@@ -95,9 +106,19 @@ impl PlannedRun {
         PlannedRun { lineage, penalty: 1 }
     }
 
+    /// The same fork with the future of another seed, or a new start if the subject refuses that.
+    fn with_seed(self, seed: Seed, subject: &impl Subject) -> PlannedRun {
+        let lineage = self.lineage.with_own_seed(seed);
+        let may_be_refused = lineage != self.lineage && self.kind() == FeatureKind::Start;
+        if may_be_refused && !has_schedule(&lineage, subject) {
+            return PlannedRun::unguided(Lineage::of(seed));
+        }
+        PlannedRun { lineage, ..self }
+    }
+
     /// The kind whose budget it uses.
     fn kind(&self) -> FeatureKind {
-        self.lineage.last_fork().map_or(FeatureKind::Start, |fork| fork.kind)
+        self.lineage.kind()
     }
 
     fn as_pending(&self) -> PendingRun {
@@ -106,16 +127,36 @@ impl PlannedRun {
     }
 }
 
+/// A planned run, and how long it may take.
+#[derive(Debug)]
+pub(super) struct Forecast {
+    pub(super) lineage: Lineage,
+    /// The steps that are expected after its branch point.
+    pub(super) own_steps: u64,
+    /// Those of the mean run so far.
+    pub(super) mean_steps: u64,
+}
+
 /// What the search needs of a run's outcome.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Observed {
-    features: Vec<Feature>,
+    pub(super) features: Vec<Feature>,
     programs: Vec<String>,
     line_hits: LineHits,
-    steps: u64,
+    pub(super) steps: u64,
 }
 
 impl Observed {
+    /// The point at which the system was up.
+    pub(super) fn start(&self) -> Option<BranchPoint> {
+        self.features.iter().find(|feature| feature.kind == FeatureKind::Start)?.moment
+    }
+
+    /// The ids of its features and lines.
+    pub(super) fn ids(&self) -> Vec<u64> {
+        self.features.iter().map(|it| it.id).chain(self.line_hits.ids.iter().copied()).collect()
+    }
+
     /// A run that has failed, or has tested nothing, offers no branch points: its forks would mostly
     /// end in the same way. Its features still count as seen.
     pub(super) fn take(outcome: &mut Outcome, has_failed: bool) -> Observed {
@@ -227,7 +268,9 @@ impl Search {
         if self.runs != runs {
             self.runs = runs;
             self.planned.clear();
+            self.postponed.clear();
         }
+        self.corpus.refresh_all();
         self.plan_ahead(subject, seed_of);
     }
 
@@ -239,6 +282,28 @@ impl Search {
     /// The lineage of the run that comes `ahead` runs after the counted ones, if it is planned.
     pub(super) fn planned(&self, ahead: u64) -> Option<&Lineage> {
         self.planned.get(ahead as usize).map(|run| &run.lineage)
+    }
+
+    /// The run of a task, if it is planned and not counted.
+    pub(super) fn forecast(&self, task: Task) -> Option<Forecast> {
+        let near = self.planned(task.index.checked_sub(self.runs)?);
+        let planned = near.or(self.postponed.get(&task.index).map(|run| &run.lineage)).cloned();
+        let lineage =
+            planned.or(self.is_independent(task.index).then(|| Lineage::of(task.seed)))?;
+        let own_steps = self.expected_steps(&lineage);
+        Some(Forecast { lineage, own_steps, mean_steps: self.window().mean_steps() })
+    }
+
+    /// The indexes that have a [forecast](Search::forecast), at least up to `last`.
+    pub(super) fn planned_indexes(&self, last: u64) -> impl Iterator<Item = u64> {
+        let end = self.runs + self.planned.len() as u64;
+        let independent = window::independent_indexes(end..=last, self.independent_interval);
+        (self.runs..end).chain(self.postponed.keys().copied()).chain(independent)
+    }
+
+    /// Whether an id is one of the [common ones](Search::common_features).
+    pub(super) fn is_common(&self, id: u64) -> bool {
+        self.corpus.common().contains(&id) || self.line_hits.ids.contains(&id)
     }
 
     /// The ids of the features and lines that runs need not report any more.
@@ -304,26 +369,82 @@ impl Search {
 
     /// Plans as many runs as may be under way. `seed_of` has the seed of each number.
     pub(super) fn plan_ahead(&mut self, subject: &impl Subject, seed_of: impl Fn(u64) -> Seed) {
-        while (self.planned.len() as u64) < self.lookahead() {
-            let seed = seed_of(self.runs + self.planned.len() as u64);
-            let new_start = || PlannedRun::unguided(Lineage::of(seed));
-            let next = self.plan_fork(subject, seed).unwrap_or_else(new_start);
+        if let (0, Some((_, up))) = (self.independent_interval, self.starts.last()) {
+            let other_steps = cost_of_start(*up).saturating_mul(STEPS_PER_START_STEP);
+            self.independent_interval = self.window().independent_interval(other_steps);
+        }
+        while (self.planned.len() as u64) < self.window().width() {
+            let index = self.runs + self.planned.len() as u64;
+            let next = match self.postponed.remove(&index) {
+                Some(run) => run,
+                None if self.is_independent(index) => {
+                    PlannedRun::unguided(Lineage::of(seed_of(index)))
+                }
+                None => self.plan_short_run(index, subject, &seed_of),
+            };
             self.planned.push_back(next);
         }
     }
 
-    /// How many runs are planned before their predecessors have ended, and so can run in parallel.
-    ///
-    /// A discovery guides only the runs that are planned after it, so each step of a deep bug waits
-    /// for this many runs. Twice the square root lets a long campaign use many processors, while
-    /// the delay becomes an ever smaller part of it.
-    fn lookahead(&self) -> u64 {
-        MIN_LOOKAHEAD_RUNS.max(2 * self.runs.isqrt())
+    /// Plans the run with this index. Any that would hold up the runs after it is postponed, and
+    /// another is drawn in its place.
+    fn plan_short_run(
+        &mut self,
+        index: u64,
+        subject: &impl Subject,
+        seed_of: impl Fn(u64) -> Seed,
+    ) -> PlannedRun {
+        let mut seed = seed_of(index);
+        loop {
+            let new_start = || PlannedRun::unguided(Lineage::of(seed));
+            let run = self.plan_fork(subject, seed).unwrap_or_else(new_start);
+            let Some(later) = self.later_index(index, &run.lineage) else {
+                return run.with_seed(seed_of(index), subject);
+            };
+            // No run will be drawn for the later index, so its seed is free for the next draw.
+            seed = seed_of(later);
+            self.postponed.insert(later, run.with_seed(seed, subject));
+        }
+    }
+
+    /// The last free index after this one that is within the distance for a run. The job that gets
+    /// the run may have no checkpoint, so its inherited steps count too.
+    fn later_index(&self, index: u64, lineage: &Lineage) -> Option<u64> {
+        let steps = self.expected_steps(lineage).saturating_add(lineage.inherited_steps());
+        let last = self.runs.saturating_add(self.window().distance_for(steps));
+        let is_free = |it: &u64| !self.postponed.contains_key(it) && !self.is_independent(*it);
+        (index + 1..=last).rfind(is_free)
+    }
+
+    fn expected_steps(&self, lineage: &Lineage) -> u64 {
+        let soak_steps = lineage.last_fork().and_then(Fork::soak_steps);
+        soak_steps.or(self.budgets.mean_steps(lineage.kind())).unwrap_or(self.window().mean_steps())
+    }
+
+    fn is_independent(&self, index: u64) -> bool {
+        #[cfg(test)]
+        if self.is_narrow {
+            return false;
+        }
+        window::is_independent(index, self.independent_interval)
+    }
+
+    fn window(&self) -> Window {
+        #[cfg(test)]
+        if self.is_narrow {
+            return Window { runs: self.runs, steps: 0 };
+        }
+        Window { runs: self.runs, steps: self.budgets.total_steps() }
+    }
+
+    /// The runs that are planned, and whose costs are not known yet.
+    fn pending(&self) -> impl Iterator<Item = &PlannedRun> {
+        self.planned.iter().chain(self.postponed.values())
     }
 
     /// Plans the run of a seed as a fork of an earlier one; `None` if it has to start the system.
     fn plan_fork(&mut self, subject: &impl Subject, seed: Seed) -> Option<PlannedRun> {
-        let pending = Vec::from_iter(self.planned.iter().map(PlannedRun::as_pending));
+        let pending = Vec::from_iter(self.pending().map(PlannedRun::as_pending));
         let Some(kind) = self.budgets.least_used(&pending) else {
             return self.share_planned_start(subject, seed).map(PlannedRun::unguided);
         };
@@ -358,7 +479,7 @@ impl Search {
     }
 
     fn planned_starts(&self) -> impl Iterator<Item = &Lineage> {
-        self.planned.iter().map(|run| &run.lineage).filter(|lineage| lineage.is_new_start())
+        self.pending().map(|run| &run.lineage).filter(|lineage| lineage.is_new_start())
     }
 
     /// Decides whether a run is a soak run, and returns the limit of its steps if it is.

@@ -13,13 +13,15 @@ const STEPS: u64 = 6;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 struct Chain {
     depth: u8,
+    /// Each of its steps counts as this many steps of a simulation.
+    step_cost: u64,
     is_unguided: bool,
     /// Its exploring runs say that they began at a checkpoint, and go wrong.
     has_bad_checkpoints: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-struct Walk {
+pub(super) struct Walk {
     chain: Chain,
     seed: Seed,
     draws: Vec<u8>,
@@ -47,7 +49,7 @@ impl Subject for Chain {
 
     fn fork(&self, parent: &Walk, fork: &Fork, seed: Seed) -> Option<Walk> {
         let future = self.schedule(seed);
-        let inherited = fork.moment.step as usize;
+        let inherited = fork.moment.at.as_nanos() as usize;
         Some(Walk {
             draws: [&parent.draws[..inherited], &future.draws].concat(),
             inherited,
@@ -64,14 +66,15 @@ impl Schedule for Walk {
     }
 
     fn run(self: &Arc<Self>, _: RunOptions) -> Result<Outcome, String> {
-        let point = |step| Some(BranchPoint { at: Nanos::from_nanos(step), step });
+        let cost = self.chain.step_cost;
+        let point = |step| Some(BranchPoint { at: Nanos::from_nanos(step), step: step * cost });
         let mut outcome = Outcome::default();
         let mut level = 0;
         outcome.features.push(Feature::new(FeatureKind::Start, 0, 0, point(0)));
         for (draw, step) in self.draws.iter().zip(1..) {
             level = if *draw < 25 { level + 1 } else { 0 };
             outcome.trace_hash.mix((*draw).into());
-            outcome.events = step;
+            outcome.events = step * cost;
             // The level stands among names whose values mean nothing.
             let values = [(0, level), (1, *draw), (2, draw.wrapping_mul(7))];
             for (name, value) in values.into_iter().filter(|_| step as usize > self.inherited) {
@@ -110,7 +113,8 @@ impl Schedule for Walk {
     }
 }
 
-const DEEP: Chain = Chain { depth: 7, is_unguided: false, has_bad_checkpoints: false };
+const DEEP: Chain =
+    Chain { depth: 7, step_cost: 1, is_unguided: false, has_bad_checkpoints: false };
 
 fn options(chain: Chain, from: u64, seeds: u64, jobs: usize) -> CampaignOptions<Chain> {
     CampaignOptions {
@@ -163,6 +167,48 @@ fn a_search_is_the_same_at_any_number_of_jobs_and_across_a_resumption() {
     let (learnt, found) = search(&mut report, BTreeMap::new(), &first_part);
     assert_eq!(found, None);
     assert_eq!(search(&mut report, learnt, &options(DEEP, 1, 3_000, 2)), whole);
+}
+
+#[test]
+fn a_wide_window_with_postponed_runs_is_the_same_across_jobs_and_a_resumption() {
+    let endless = Chain { depth: u8::MAX, step_cost: 10_000, ..DEEP };
+    let first_part = options(endless, 1, 700, 9);
+    let mut report = Report::new(&first_part);
+    let (learnt, _) = search(&mut report, BTreeMap::new(), &first_part);
+    assert_ne!(serde_json::json!(learnt)["chain"]["postponed"], serde_json::json!({}));
+    let resumed = search(&mut report, learnt, &options(endless, 1, 1_000, 2));
+    assert_eq!(resumed, search_anew(&options(endless, 1, 1_000, 1)));
+}
+
+/// What planning for many jobs costs one job, with runs as long as those of Redis and of etcd.
+#[test]
+#[ignore = "it is a benchmark"]
+fn median_runs_until_a_deep_bug() {
+    for step_cost in [1_500, 8_000] {
+        for depth in [3, 5, 7, 9] {
+            let chain = Chain { depth, step_cost, ..DEEP };
+            let [narrow, wide] = [true, false].map(|is_narrow| {
+                let mut runs = Vec::from_iter(
+                    (0..61).map(|it| runs_until_failure(chain, it << 32, is_narrow)),
+                );
+                runs.sort_unstable();
+                runs[runs.len() / 2]
+            });
+            println!(
+                "{} steps a run, depth {depth}: {narrow} narrow, {wide} wide",
+                STEPS * step_cost
+            );
+        }
+    }
+}
+
+fn runs_until_failure(chain: Chain, from: u64, is_narrow: bool) -> u64 {
+    let options = options(chain, from, 3_000, 1);
+    let mut report = Report::new(&options);
+    let mut fresh = Search::default();
+    fresh.is_narrow = is_narrow;
+    search(&mut report, [("chain".to_owned(), fresh)].into(), &options);
+    report.total().seeds
 }
 
 #[test]

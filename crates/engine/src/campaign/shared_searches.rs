@@ -26,20 +26,22 @@ struct Shared {
     by_scenario: Mutex<BTreeMap<String, Search>>,
     /// Wakes the workers when further runs are planned.
     has_planned: Condvar,
+    /// Its lock is taken after that of the searches.
+    common: Mutex<BTreeMap<String, CommonFeatures>>,
 }
 
-/// What a worker needs for a run of a search.
-#[derive(Debug)]
-pub(super) struct Assignment {
-    pub(super) lineage: Lineage,
-    /// The ids of the features that the run need not report.
-    pub(super) common_features: BTreeSet<u64>,
+/// The ids of the features that runs need not report. A large program has tens of thousands, so a
+/// job fetches only those that were added since its last run.
+#[derive(Debug, Default)]
+struct CommonFeatures {
+    all: BTreeSet<u64>,
+    in_order: Vec<u64>,
 }
 
 impl From<BTreeMap<String, Search>> for Searches {
     fn from(searches: BTreeMap<String, Search>) -> Searches {
         let by_scenario = Mutex::new(searches);
-        Searches(Arc::new(Shared { by_scenario, has_planned: Condvar::new() }))
+        Searches(Arc::new(Shared { by_scenario, ..Shared::default() }))
     }
 }
 
@@ -74,18 +76,29 @@ impl Searches {
             let mut all = self.lock();
             let search = all.entry(subject.name().to_owned()).or_default();
             search.resume_after(runs, subject, seed_of);
+            self.add_common(subject.name(), search.common_features());
         }
     }
 
+    fn add_common(&self, name: &str, ids: impl IntoIterator<Item = u64>) {
+        let mut common = self.0.common.lock().unwrap_or_else(PoisonError::into_inner);
+        let CommonFeatures { all, in_order } = common.entry(name.to_owned()).or_default();
+        in_order.extend(ids.into_iter().filter(|id| all.insert(*id)));
+    }
+
+    /// The common features of a subject, without the first `known` ones.
+    pub(super) fn common_after(&self, name: &str, known: usize) -> Vec<u64> {
+        let common = self.0.common.lock().unwrap_or_else(PoisonError::into_inner);
+        common.get(name).map(|it| it.in_order[known..].to_vec()).unwrap_or_default()
+    }
+
     /// Waits until a task is planned; `None` if the wait is cancelled.
-    pub(super) fn wait_for(&self, name: &str, task: Task) -> Option<Assignment> {
+    pub(super) fn wait_for(&self, name: &str, task: Task) -> Option<Lineage> {
         let mut all = self.lock();
         while !Cancellation::current().is_due() {
-            let search = all.get(name)?;
-            let ahead = task.index.checked_sub(search.runs())?;
-            if let Some(lineage) = search.planned(ahead) {
-                let common_features = search.common_features();
-                return Some(Assignment { lineage: lineage.clone(), common_features });
+            let search = all.get(name).filter(|search| task.index >= search.runs())?;
+            if let Some(run) = search.forecast(task) {
+                return Some(run.lineage);
             }
             let woken = self.0.has_planned.wait_timeout(all, POLL_INTERVAL);
             all = woken.unwrap_or_else(PoisonError::into_inner).0;
@@ -109,7 +122,9 @@ impl Searches {
     ) -> Option<Lineage> {
         let mut all = self.lock();
         let search = all.get_mut(subject.name()).filter(|_| subject.is_guided())?;
+        let reported = observed.ids();
         let lineage = search.count(observed)?;
+        self.add_common(subject.name(), reported.into_iter().filter(|id| search.is_common(*id)));
         search.note_failure(&lineage, failure);
         search.plan_ahead(subject, seed_of);
         self.0.has_planned.notify_all();

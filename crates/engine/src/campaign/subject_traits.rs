@@ -12,8 +12,8 @@ use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 
 use super::{
-    Coverage, Expected, Failure, Fork, Happening, LineHits, Outcome, Program, RunName, RunOptions,
-    ShrinkLimits, Shrinker, Size, SourceCoverage,
+    BranchPoint, Counted, Coverage, Expected, Failure, Fork, Happening, LineHits, Outcome, Program,
+    RunName, RunOptions, RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage,
 };
 use crate::trace::TraceEvent;
 use crate::{NodeId, ScheduledFault, Seed};
@@ -171,6 +171,31 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// Like [`Schedule::run`].
     fn try_explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, Error> {
         self.explore(common).map_err(Error::new)
+    }
+
+    /// Like [`Schedule::try_explore`], for a schedule that needs no copy of the set.
+    #[doc(hidden)]
+    fn try_explore_shared(self: &Arc<Self>, common: &Arc<BTreeSet<u64>>) -> Result<Outcome, Error> {
+        self.try_explore(BTreeSet::clone(common))
+    }
+
+    /// Has a [`Runner`](super::Runner) in another process do a run of this thread, which is one of
+    /// so many `jobs`. `None` if the thread has to do it. [`Schedule::drop_checkpoints`] ends that
+    /// process.
+    #[doc(hidden)]
+    fn run_in_job_process(
+        self: &Arc<Self>,
+        _request: &RunRequest,
+        _jobs: usize,
+    ) -> Option<Result<Counted, Error>> {
+        None
+    }
+
+    /// This thread's checkpoints of the schedule's subject, each with the seed of the run that has
+    /// left it.
+    #[doc(hidden)]
+    fn checkpoints(&self) -> Vec<(Seed, BranchPoint)> {
+        Vec::new()
     }
 
     /// Repeats a run that has ended with an error, and returns its trace and its files up to there.

@@ -1,16 +1,17 @@
-//! One run of a campaign, with its repetition.
+//! One run of a campaign, with its repetition. The request and the result are plain data, so the
+//! run can take place in another process.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_history::Error;
+use serde::{Deserialize, Serialize};
 
 use super::corpus::Lineage;
 use super::search::Observed;
-use super::seed_queue::Task;
-use super::shared_searches::Searches;
 use super::subject_traits::group_of;
 use super::{
-    CHECKPOINT_DIFFERED, Case, Failure, NEW_START, RunOptions, Schedule, Subject, Tally,
+    BranchPoint, CHECKPOINT_DIFFERED, Case, Failure, RunOptions, Schedule, Subject, Tally,
     nondeterminism,
 };
 use crate::stopwatch::CpuStopwatch;
@@ -19,14 +20,55 @@ use crate::{NoiseSeed, Seed, Stream};
 /// One repetition of a pass in this many begins at the very start, and so checks the checkpoints.
 const FROM_START_IN: u64 = 5;
 
+/// What a run needs beside its schedule.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RunRequest {
+    pub(super) subject: String,
+    /// The number of the subject's runs before this one.
+    pub(super) index: u64,
+    pub(super) seed: Seed,
+    /// See [`Limits::twice_in`](super::Limits::twice_in).
+    pub(super) twice_in: u64,
+    /// For a run of a search, the features that have become common since the job's last one.
+    pub(super) newly_common: Option<Vec<u64>>,
+}
+
 /// What a campaign counts of a run.
-#[derive(Debug)]
-pub(super) struct Counted {
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Counted {
     pub(super) tally: Tally,
     pub(super) failure: Option<Failure>,
     /// The key under which the failure is grouped; empty if there is none.
     pub(super) group: String,
     pub(super) observed: Observed,
+    /// See [`Schedule::checkpoints`].
+    pub(super) checkpoints: Vec<(Seed, BranchPoint)>,
+}
+
+/// Carries out the requests of one job.
+#[derive(Debug, Default)]
+pub struct Runner {
+    /// For each subject, the features that runs need not report. One that is missing only costs time.
+    common: BTreeMap<String, Arc<BTreeSet<u64>>>,
+}
+
+impl Runner {
+    /// Runs a schedule on the calling thread, and repeats it if that is due.
+    ///
+    /// # Errors
+    /// Like [`Schedule::try_run`].
+    pub fn run<S: Schedule>(
+        &mut self,
+        schedule: &Arc<S>,
+        request: RunRequest,
+    ) -> Result<Counted, Error> {
+        let common = request.newly_common.as_ref().map(|ids| {
+            let common = self.common.entry(request.subject.clone()).or_default();
+            Arc::make_mut(common).extend(ids);
+            &*common
+        });
+        run_task(schedule, &request, common)
+    }
 }
 
 pub(super) fn schedule_of<S: Subject>(
@@ -37,27 +79,22 @@ pub(super) fn schedule_of<S: Subject>(
     lineage.and_then(|it| it.schedule(subject)).unwrap_or_else(|| subject.schedule(seed))
 }
 
-pub(super) fn run_task<S: Subject>(
-    subject: &S,
-    searches: &Searches,
-    task: Task,
+fn run_task<S: Schedule>(
+    schedule: &Arc<S>,
+    request: &RunRequest,
+    common: Option<&Arc<BTreeSet<u64>>>,
 ) -> Result<Counted, Error> {
-    let planned = subject.is_guided().then(|| searches.wait_for(subject.name(), task));
-    let cancelled = || Error::with_remedy("the run was cancelled", "run it again");
-    let planned = planned.map(|assignment| assignment.ok_or_else(cancelled)).transpose()?;
     let cpu = CpuStopwatch::start();
-    let lineage = planned.as_ref().map(|assignment| &assignment.lineage);
-    let schedule = Arc::new(schedule_of(subject, lineage, task.seed));
-    let run = || match &planned {
-        Some(assignment) => schedule.try_explore(assignment.common_features.clone()),
+    let run = || match common {
+        Some(common) => schedule.try_explore_shared(common),
         None => schedule.try_run(RunOptions::default()),
     };
     let mut outcome = run()?;
     // The choice depends on the seed, so that shards make no difference, and on the name, so that
     // the seeds differ from subject to subject.
-    let purpose = format!("campaign/twice/{}", subject.name());
-    let mut stream = Stream::new(NoiseSeed(task.seed.0), &purpose, 0, 0);
-    let one_in = subject.limits().twice_in;
+    let purpose = format!("campaign/twice/{}", request.subject);
+    let mut stream = Stream::new(NoiseSeed(request.seed.0), &purpose, 0, 0);
+    let one_in = request.twice_in;
     let twice = outcome.failure.is_some() || one_in > 0 && stream.below(one_in) == 0;
     if twice {
         let from_start = || schedule.try_run(RunOptions::default());
@@ -73,16 +110,13 @@ pub(super) fn run_task<S: Subject>(
         }
         if !nondeterminism::are_equal(&outcome, &second) {
             let ends = [outcome.failure.as_ref(), second.failure.as_ref()];
-            let differs = nondeterminism::explain(&schedule, ends);
+            let differs = nondeterminism::explain(schedule, ends);
             outcome.set_failure(Some(differs.in_case(Case::Any)));
         }
     }
     let failure = outcome.failure.clone();
-    let group = group_of::<S::Schedule>(&outcome).unwrap_or_default();
+    let group = group_of::<S>(&outcome).unwrap_or_default();
     let observed = Observed::take(&mut outcome, failure.is_some());
-    let mut tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
-    if lineage.is_some_and(Lineage::is_new_start) {
-        tally.runs_with.insert(NEW_START.to_owned(), 1);
-    }
-    Ok(Counted { tally, failure, group, observed })
+    let tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
+    Ok(Counted { tally, failure, group, observed, checkpoints: schedule.checkpoints() })
 }

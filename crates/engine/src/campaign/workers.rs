@@ -8,18 +8,19 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
 use quorate_history::Error;
 
-use super::search::Observed;
+use super::job::Job;
 use super::seed_queue::{Queue, Task};
 use super::task::Counted;
-use super::{Failure, Tally};
+use super::task_source::TaskSource;
+use super::{Failure, Searches, Subject, Tally};
 use crate::Cancellation;
 use crate::stopwatch::Stopwatch;
 
@@ -42,6 +43,7 @@ pub(super) struct Workers {
     over: Arc<AtomicBool>,
     /// How many of the threads share a processor.
     sharing: u32,
+    tasks: Arc<TaskSource>,
     results: Receiver<thread::Result<TaskResult>>,
     /// The tasks whose results are still due, in order.
     expected: Queue,
@@ -50,35 +52,47 @@ pub(super) struct Workers {
 }
 
 impl Workers {
-    /// Starts threads that `run` the queue's tasks while `is_time` returns true.
-    pub(super) fn start<'a>(
+    /// Starts threads that run the queue's tasks while `is_time` returns true.
+    pub(super) fn start<'a, S: Subject + 'a>(
         queue: Queue,
+        subjects: &[Arc<S>],
+        searches: &Searches,
         jobs: NonZeroUsize,
         spawn: Spawn<'_, 'a>,
         is_time: impl Fn() -> bool + Copy + Send + 'a,
-        run: impl Fn(Task) -> TaskResult + Clone + Send + 'a,
     ) -> Workers {
-        let (over, tasks) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(queue.clone())));
+        let over = Arc::new(AtomicBool::new(false));
+        let guided =
+            subjects.iter().map(|it| it.is_guided().then(|| it.name().to_owned())).collect();
+        // A single run needs no process of its own, and a few runs share the memory among few.
+        let used_jobs = queue.left().unwrap_or(u64::MAX).min(jobs.get() as u64) as usize;
+        let tasks = Arc::new(TaskSource::new(queue.clone(), used_jobs, searches, guided));
         let (sender, results) = mpsc::sync_channel(MAX_WAITING_RESULTS);
-        for _ in 0..jobs.get() {
-            let (over, tasks, sender, run) =
-                (over.clone(), tasks.clone(), sender.clone(), run.clone());
-            let next = move || tasks.lock().unwrap_or_else(PoisonError::into_inner).next();
+        for number in 0..used_jobs {
+            let over = Arc::clone(&over);
+            let tasks = Arc::clone(&tasks);
+            let sender = sender.clone();
+            let mut job = Job::new(subjects.to_vec(), searches.clone(), used_jobs);
             let is_over = Cancellation::when(move || over.load(Relaxed));
             spawn(Box::new(move || {
-                while !is_over.is_due()
-                    && is_time()
-                    && let Some(task) = next()
+                let mut run = |task| {
+                    let result = job.run(task);
+                    tasks.finish(number, task, result.as_ref().map_or(&[], |it| &it.checkpoints));
+                    (task, result)
+                };
+                while let Some(task) = tasks.next(number, || !is_over.is_due() && is_time())
                     && let result = catch_unwind(AssertUnwindSafe(|| is_over.scope(|| run(task))))
                     // A run that was cancelled has no true result.
                     && !is_over.is_due()
                     && sender.send(result).is_ok()
                 {}
+                // The job's processes end before its sender does, for which the campaign waits.
+                drop(job);
             }));
         }
         let processors = thread::available_parallelism().map_or(1, NonZeroUsize::get);
         let sharing = jobs.get().div_ceil(processors) as u32;
-        Workers { over, sharing, results, expected: queue, waiting: BTreeMap::new() }
+        Workers { over, sharing, tasks, results, expected: queue, waiting: BTreeMap::new() }
     }
 
     pub(super) fn begin_no_more(&self) {
@@ -96,6 +110,7 @@ impl Workers {
         hang_after: HangAfter<'_>,
     ) -> Option<TaskResult> {
         let task = self.expected.next()?;
+        self.tasks.refill(task.number);
         let mut waited = Duration::ZERO;
         while waited <= hang_after(task, waited) {
             if stop.load(Relaxed) {
@@ -117,11 +132,7 @@ impl Workers {
         }
         let tally = Tally::of_hang(waited);
         let failure = Failure::of_hang(hang_after(task, waited));
-        let group = String::new();
-        Some((
-            task,
-            Ok(Counted { tally, failure: Some(failure), group, observed: Observed::default() }),
-        ))
+        Some((task, Ok(Counted { tally, failure: Some(failure), ..Counted::default() })))
     }
 
     /// Waits for the runs that were begun and do not count, so that they can clean up after
@@ -129,6 +140,19 @@ impl Workers {
     pub(super) fn finish(mut self, hang_after: HangAfter<'_>) -> bool {
         let stop = AtomicBool::new(true);
         let mut runs = std::iter::from_fn(|| self.next(&stop, hang_after));
-        !runs.any(|run| matches!(run, (_, Ok(Counted { failure: Some(failure), .. })) if failure.is_hang()))
+        let is_hang = |run: Counted| run.failure.is_some_and(|failure| failure.is_hang());
+        if runs.any(|(_, result)| result.is_ok_and(is_hang)) {
+            return false;
+        }
+        // The processor time of a job's processes is known only once they have ended.
+        self.begin_no_more();
+        self.results.iter().for_each(drop);
+        true
+    }
+}
+
+impl Drop for Workers {
+    fn drop(&mut self) {
+        self.begin_no_more();
     }
 }

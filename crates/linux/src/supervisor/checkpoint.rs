@@ -127,6 +127,11 @@ impl Supervisor {
 }
 
 impl SavedSupervisor {
+    /// Its memory now, with only its share of the pages that others have too. This is slow.
+    pub fn proportional_bytes(&self) -> u64 {
+        self.bytes - self.processes.iter().map(|(process, _)| process.shared_bytes()).sum::<u64>()
+    }
+
     pub fn processes(&self) -> usize {
         self.processes.len()
     }

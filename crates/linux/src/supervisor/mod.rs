@@ -58,7 +58,7 @@ use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice, RequestKind};
 use crate::strace::Strace;
-pub use crate::tracee::{Program, adopt_orphans, try_tracing};
+pub use crate::tracee::{ProcessorClaim, Program, adopt_orphans, try_tracing};
 use crate::tracee::{Stop, Stuck, core_dump, host_limit, launch, launch_without_program};
 
 /// It must stay on the thread that made it, and that thread must have no other children.

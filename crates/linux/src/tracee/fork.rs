@@ -125,6 +125,15 @@ impl SavedProcess {
         Ok(threads)
     }
 
+    /// How much less than `bytes` it takes now, since other processes have the same pages.
+    pub(crate) fn shared_bytes(&self) -> u64 {
+        match self.child.proportional_bytes() {
+            // Linux has not told.
+            0 => 0,
+            own => self.bytes.saturating_sub(own),
+        }
+    }
+
     /// The files that stand in for its anonymous shared memory.
     pub(crate) fn anonymous_memory(&self) -> impl Iterator<Item = &Arc<File>> {
         let anonymous = self.shared.iter().filter(|it| it.mapping.is_anonymous_and_shared());

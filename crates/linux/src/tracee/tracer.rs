@@ -3,16 +3,16 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use nix::libc;
-use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
+use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::sys::ptrace;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rustix::process::{WaitOptions, wait, waitpid};
 
+use super::processors::ProcessorClaim;
 use super::watchdog::{Stuck, Watchdog, is_first_of_its_process, state_of};
 use super::{Counter, UntracedCall};
 
@@ -41,9 +41,6 @@ pub(crate) enum Stop {
     /// The thread has ended, with this status of `wait`.
     Gone(i32),
 }
-
-/// For each processor, the number of this program's tracers that use it.
-static TRACERS: Mutex<BTreeMap<usize, usize>> = Mutex::new(BTreeMap::new());
 
 thread_local! {
     /// The ids of this thread's [`Parked`] processes that are not reaped yet.
@@ -79,8 +76,7 @@ pub(crate) struct Tracer {
     pub(crate) counter: Option<Counter>,
     /// While there is a list, it gets the calls that the filter lets pass.
     pub(crate) untraced_calls: Option<Vec<UntracedCall>>,
-    /// The processor that it keeps to, and those that its thread had before.
-    processor: Option<(usize, CpuSet)>,
+    _processor: Option<ProcessorClaim>,
 }
 
 impl Tracer {
@@ -96,7 +92,7 @@ impl Tracer {
             watchdog,
             counter: None,
             untraced_calls: None,
-            processor: keep_to_one_processor(),
+            _processor: ProcessorClaim::least_used(),
         })
     }
 
@@ -243,11 +239,6 @@ impl Drop for Tracer {
         {
             let _ = waitpid(Some(zombie), WaitOptions::NOHANG);
         }
-        let mut tracers = TRACERS.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((processor, before)) = self.processor {
-            tracers.entry(processor).and_modify(|count| *count -= 1);
-            let _ = sched_setaffinity(Pid::from_raw(0), &before);
-        }
     }
 }
 
@@ -260,22 +251,4 @@ pub fn adopt_orphans() {
 /// Campaigns report the processor time of the programs as well.
 fn charge_process_of(thread: Pid) {
     state_of(thread).into_iter().for_each(|state| quorate_engine::stopwatch::charge(state.used));
-}
-
-/// Keeps the calling thread and its children on one processor. They take turns anyway, and a turn
-/// costs several times as much if it wakes another processor.
-fn keep_to_one_processor() -> Option<(usize, CpuSet)> {
-    let allowed = sched_getaffinity(Pid::from_raw(0)).ok()?;
-    let current = sched_getcpu().ok();
-    let mut tracers = TRACERS.lock().unwrap_or_else(PoisonError::into_inner);
-    let processors =
-        (0..CpuSet::count()).filter(|processor| allowed.is_set(*processor) == Ok(true));
-    let load = |processor: &usize| tracers.get(processor).copied().unwrap_or(0);
-    let chosen =
-        processors.min_by_key(|processor| (load(processor), Some(*processor) != current))?;
-    let mut only = CpuSet::new();
-    only.set(chosen).ok()?;
-    sched_setaffinity(Pid::from_raw(0), &only).ok()?;
-    *tracers.entry(chosen).or_default() += 1;
-    Some((chosen, allowed))
 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use quorate_checker::SetFigures;
 use quorate_engine::campaign::{Case, Failure, FailureKind, Outcome};
 use quorate_engine::{Count, Seed, WorldTime};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The violation of a run in which too few operations have succeeded.
 pub(crate) const UNAVAILABLE: &str = "Unavailable";
@@ -34,7 +34,7 @@ pub(super) struct MessageCounts {
 }
 
 /// The figures of one run of Maelstrom's nodes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RunFigures {
     /// The operations that clients began.
@@ -62,7 +62,7 @@ impl FiguresLog {
         self.lock().clone()
     }
 
-    pub(super) fn add(&self, seed: Seed, figures: RunFigures) {
+    pub(crate) fn add(&self, seed: Seed, figures: RunFigures) {
         self.lock().entry(seed).or_insert(figures);
     }
 

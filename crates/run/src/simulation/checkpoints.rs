@@ -3,18 +3,17 @@
 //! They are only a shortcut: a run from one is the run from the start. So real time may decide
 //! which are taken and kept, and one that cannot be taken or restored is simply missing.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_engine::WorldTime;
+use quorate_engine::campaign::BranchPoint;
+use quorate_engine::{Seed, WorldTime};
 use quorate_linux::supervisor::SavedSupervisor;
 
+use super::checkpoint_memory::MemoryBudget;
 use super::{Simulation, State};
 use crate::Plan;
 
-/// All checkpoints together take at most one part in this many of the machine's memory.
-const MEMORY_SHARE: u64 = 4;
 /// Each is a child of the tracer, and slows some of its waits down.
 const MAX_PROCESSES: usize = 200;
 /// Beside those that it is asked for, a run takes one after this many times the last one's cost.
@@ -23,18 +22,9 @@ const INTERVAL_FACTOR: u32 = 40;
 const ENTRY_INTERVAL_FACTOR: u32 = 8;
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
-static MEMORY_BYTES: LazyLock<u64> = LazyLock::new(|| {
-    let read = |path| std::fs::read_to_string(path).unwrap_or_default();
-    let machine =
-        read("/proc/meminfo").split_whitespace().nth(1).and_then(|it| it.parse::<u64>().ok());
-    let container = read("/sys/fs/cgroup/memory.max").trim().parse().ok();
-    [machine.map(|it| it << 10), container].into_iter().flatten().min().unwrap_or(0)
-});
-/// The number of threads that have checkpoints.
-static OWNERS: AtomicU64 = AtomicU64::new(0);
-
 pub(super) struct Checkpoints {
     all: Vec<Checkpoint>,
+    memory: MemoryBudget,
     /// The worth of the last one that was dropped. New ones begin above it, so old ones age.
     floor: Duration,
     /// When the present run has begun or taken its last one, and what that has cost.
@@ -57,13 +47,13 @@ struct Checkpoint {
 
 impl Checkpoints {
     pub(super) fn new() -> Checkpoints {
-        OWNERS.fetch_add(1, Relaxed);
         // Each mapped file of each checkpoint takes a descriptor.
         let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
         let raised = rustix::process::Rlimit { current: limit.maximum, ..limit };
         let _ = rustix::process::setrlimit(rustix::process::Resource::Nofile, raised);
         Checkpoints {
             all: Vec::new(),
+            memory: MemoryBudget::new(),
             floor: Duration::ZERO,
             last: (Instant::now(), Duration::ZERO),
             saved_until: None,
@@ -126,6 +116,15 @@ impl Checkpoints {
                 || !it.plan.agrees_until(plan, it.until)
                 || it.plan.start() != start
         });
+    }
+
+    /// Where those of a scenario are, each with the seed of the run that has left it.
+    pub(super) fn points_of(&self, scenario: &str) -> Vec<(Seed, BranchPoint)> {
+        let point = |it: &Checkpoint| {
+            let at = it.until.since(WorldTime::ZERO);
+            (it.plan.seed, BranchPoint { at, step: it.state.kernel.world.steps })
+        };
+        self.all.iter().filter(|it| it.plan.scenario == scenario).map(point).collect()
     }
 
     fn begin_run(&mut self) {
@@ -195,7 +194,9 @@ impl Checkpoints {
 
     /// Drops those that save the least, as the cache GreedyDual does.
     fn keep_to_budget(&mut self) {
-        let budget = *MEMORY_BYTES / MEMORY_SHARE / OWNERS.load(Relaxed).max(1);
+        let sum = self.all.iter().map(|it| it.bytes).sum();
+        let measure = || self.all.iter_mut().map(Checkpoint::proportional_bytes).sum();
+        let budget = self.memory.limit(sum, measure);
         self.all.sort_by_key(|it| std::cmp::Reverse(it.worth));
         while (self.all.iter().map(|it| it.bytes).sum::<u64>() > budget
             || self.all.iter().map(|it| it.supervisor.processes()).sum::<usize>() > MAX_PROCESSES)
@@ -206,8 +207,9 @@ impl Checkpoints {
     }
 }
 
-impl Drop for Checkpoints {
-    fn drop(&mut self) {
-        OWNERS.fetch_sub(1, Relaxed);
+impl Checkpoint {
+    fn proportional_bytes(&mut self) -> u64 {
+        let files = self.state.kernel.storage.proportional_bytes();
+        self.supervisor.proportional_bytes() + files + self.state.history.bytes()
     }
 }

@@ -37,7 +37,6 @@ pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
         // Maelstrom's figures are those of whole runs, so its runs have no past in common.
         RunMode::FromCheckpoint { common } if plan.maelstrom.is_none() => {
             with_checkpoints(move |checkpoints| {
-                let common = common.map(Arc::new);
                 attempts_with(checkpoints, &plan, |checkpoints, turns| {
                     from_checkpoint(&plan, common.clone(), checkpoints, turns)
                 })

@@ -6,6 +6,7 @@
 //!
 //! | module | job |
 //! | --- | --- |
+//! | `job_process` | gives each job of a campaign a process for its runs |
 //! | `strace` | streams the system calls of a run |
 //! | `launch`, `threads`, `checkpoints` | begin a run at its start or at a checkpoint |
 //! | this one, `outcome` | advance the run from event to event, and conclude it |
@@ -24,6 +25,7 @@
 
 mod agenda;
 mod assertions;
+mod checkpoint_memory;
 mod checkpoints;
 mod clients;
 mod command_execution;
@@ -32,6 +34,7 @@ mod dispatch;
 mod faults;
 mod features;
 mod history;
+mod job_process;
 mod jobs;
 mod launch;
 mod line_extent;
@@ -68,6 +71,8 @@ use self::agenda::{Phase, ScheduledEvent};
 use self::context::{Checks, Context, RunResult};
 use self::dispatch::Dispatcher;
 use self::history::HistoryLines;
+pub(crate) use self::job_process::{end_job_process, run_in_job_process};
+pub use self::job_process::{serve_as_job, use_job_processes};
 use self::jobs::Jobs;
 pub(crate) use self::launch::{simulate, trial};
 pub use self::launch::{try_check_machine, try_debug};
@@ -75,7 +80,7 @@ pub(crate) use self::outcome::Run;
 use self::parts::Parts;
 use self::phases::Phases;
 pub use self::strace::try_strace;
-pub(crate) use self::threads::drop_checkpoints;
+pub(crate) use self::threads::{checkpoints_of, drop_checkpoints};
 use self::timeline::Planned;
 use crate::early_exit::EarlyExit;
 use crate::plan::Plan;

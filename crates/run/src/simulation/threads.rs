@@ -7,8 +7,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc;
 use std::thread::{Builder, JoinHandle};
 
-use quorate_engine::Cancellation;
+use quorate_engine::campaign::BranchPoint;
 use quorate_engine::stopwatch::{self, CpuStopwatch};
+use quorate_engine::{Cancellation, Seed};
 
 use super::checkpoints::Checkpoints;
 
@@ -76,6 +77,11 @@ pub(super) fn with_checkpoints<T: Send + 'static>(
     let result = runner.run(|checkpoints| work(checkpoints.get_or_insert_with(Checkpoints::new)));
     KEPT.set(Some(runner));
     Ok(result)
+}
+
+/// The calling thread's checkpoints of a scenario, each with the seed of the run that has left it.
+pub(crate) fn checkpoints_of(scenario: String) -> Vec<(Seed, BranchPoint)> {
+    with_checkpoints(move |checkpoints| checkpoints.points_of(&scenario)).unwrap_or_default()
 }
 
 /// Ends the processes of the calling thread's checkpoints.

@@ -53,6 +53,11 @@ impl Pages {
         &mut Arc::make_mut(self.0.entry(number).or_insert_with(|| ZEROS.clone()))[..]
     }
 
+    /// Their memory, with only their share of the pages that others have too.
+    pub(super) fn proportional_bytes(&self) -> u64 {
+        self.0.values().map(|page| PAGE_BYTES / Arc::strong_count(page) as u64).sum()
+    }
+
     pub(super) fn numbers(&self, pages: Range<u64>) -> Vec<u64> {
         self.0.range(pages).map(|(number, _)| *number).collect()
     }

@@ -67,6 +67,13 @@ impl Storages {
         contents.map(|contents| contents.cache.len() as u64 * PAGE_BYTES).sum()
     }
 
+    /// The same, with only their share of the pages that clones have too.
+    pub fn proportional_bytes(&mut self) -> u64 {
+        let contents = self.all.iter_mut().flat_map(|storage| storage.tree.all_contents());
+        // A synced page has a second owner in each clone: the disk.
+        contents.map(|contents| 2 * contents.cache.proportional_bytes()).sum()
+    }
+
     pub(in crate::kernel) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Storage> {
         self.all.iter_mut()
     }

@@ -70,6 +70,8 @@ impl Subject for Cluster {
         let mut limits = Limits::default();
         // The watchdog and the budget of steps end a run long before.
         limits.hang_after = Duration::from_secs(3600);
+        // With one in twenty, repeating took a tenth of a campaign.
+        limits.twice_in = 100;
         limits.shrink = ShrinkLimits { reruns: 150, steps: 1_500_000, time: None };
         limits
     }
@@ -147,6 +149,10 @@ impl Schedule for Plan {
 
     fn checkpoints(&self) -> Vec<(Seed, BranchPoint)> {
         simulation::checkpoints_of(self.scenario.clone())
+    }
+
+    fn abridged(&self) -> Option<Plan> {
+        self.with_short_settling()
     }
 
     fn run_until_error(self: &Arc<Self>) -> Option<Outcome> {

@@ -80,6 +80,9 @@ pub struct Plan {
     /// How long the cluster is left alone after it has recovered, until the last reads.
     #[serde(default, rename = "settle_ns")]
     pub(crate) settle: Nanos,
+    /// Whether a campaign is content if the run passes with less settling. A replay ignores it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) may_skip_settling: bool,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) variables: BTreeMap<String, String>,
     pub(crate) machines: Machines,
@@ -494,6 +497,7 @@ impl Plan {
         start.machines.spin_limit = Nanos::ZERO;
         start.machines.loss_seed = 0;
         start.settle = Nanos::ZERO;
+        start.may_skip_settling = false;
         start.clients.floor = 0;
         start
     }

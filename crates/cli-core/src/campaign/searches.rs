@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use quorate_engine::Seed;
 use quorate_engine::campaign::{
-    Coverage, Finding, NEW_START, Record, Report, RunName, Search, Searches,
+    Coverage, Finding, NEW_FAULT_NS, NEW_START, Record, Report, RunName, Search, Searches,
 };
 use serde_json::{Value, json};
 
@@ -90,8 +90,11 @@ pub(super) fn to_json(report: &Report, searches: &ByScenario) -> Value {
     let program = |it: &Coverage| json!({ "program": it.program, "functions": it.functions, "reached": it.reached() });
     let of_search = |name: &str, search: &Search| {
         let scenario = report.scenarios.iter().find(|it| it.name == name);
+        let counted =
+            |name: &str| scenario.and_then(|it| it.runs.runs_with.get(name)).unwrap_or(&0);
         json!({
-            "starts": scenario.and_then(|it| it.runs.runs_with.get(NEW_START)).unwrap_or(&0),
+            "starts": counted(NEW_START),
+            "fault_ns": counted(NEW_FAULT_NS),
             "features": search.features(),
             "runs_since_discovery": search.runs_since_discovery(),
             "coverage": Vec::from_iter(search.coverage().iter().map(program)),

@@ -4,8 +4,8 @@
 use std::fmt::Write;
 
 use quorate_engine::campaign::{
-    ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, MarkList, NEW_START, NO_CHECK, Report, RunName,
-    STAYED_DOWN, Shard, Shortcoming, Tally, only_counts_runs,
+    ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, MarkList, NEW_FAULT_NS, NEW_START, NO_CHECK,
+    Report, RunName, STAYED_DOWN, Shard, Shortcoming, Tally, only_counts_runs,
 };
 use quorate_engine::trace::excerpt;
 use quorate_history::user_text::{printable, shell_path};
@@ -131,6 +131,9 @@ impl Summary<'_> {
         );
         let mut lines = wrapped(&work, WIDTH - LABEL_WIDTH);
         lines.push(time);
+        if let Some(fault_ns) = self.total.runs_with.get(NEW_FAULT_NS).filter(|_| self.is_verbose) {
+            lines.push(format!("{} of the simulated time had faults", RoundedNanos(*fault_ns)));
+        }
         if let Some(starts) = self.total.runs_with.get(NEW_START).filter(|it| **it < seeds) {
             let others = "the other runs share one, and what programs drew at it";
             lines.push(format!("{} of the cluster; {others}", plural(*starts, "start")));

@@ -9,6 +9,7 @@
 //! tests.
 
 mod aborted_run;
+mod abridged;
 mod blame;
 mod budget;
 mod classified_failure;
@@ -21,6 +22,7 @@ mod failure_report;
 mod features;
 mod foreign_text;
 mod held_checkpoints;
+mod inherited;
 mod job;
 #[cfg(test)]
 mod many_jobs;
@@ -79,10 +81,12 @@ pub use features::Moment;
 pub use features::{BranchPoint, Coverage, Feature, FeatureKind, Fork, MAX_VALUES};
 #[doc(hidden)]
 pub use foreign_text::Source;
+#[doc(hidden)]
+pub use inherited::Inherited;
 pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use outcome::{
-    ANSWERED, CHECKPOINT_DIFFERED, NEW_START, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, PAIR_PREFIX,
-    RunOptions, STAYED_DOWN, UNDECIDED, owned_names,
+    ANSWERED, CHECKPOINT_DIFFERED, NEW_FAULT_NS, NEW_START, NO_ANSWER, NO_CHECK, NO_SERVER,
+    Outcome, PAIR_PREFIX, RunOptions, STAYED_DOWN, UNDECIDED, owned_names,
 };
 pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};
 pub use repro::{Expected, Program};

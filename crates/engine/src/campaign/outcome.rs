@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_history::{EventKind, History, OperationId, Step};
 
-use super::{ClassifiedFailure, Failure, FailureKind, Feature, LineHits, Signature};
+use super::{ClassifiedFailure, Failure, FailureKind, Feature, Inherited, LineHits, Signature};
 use crate::trace::TraceEvent;
 use crate::{Nanos, System, TraceHash, World, WorldTime};
 
@@ -28,6 +28,10 @@ pub const CHECKPOINT_DIFFERED: &str = "checkpoint_differed";
 /// started the system anew.
 #[doc(hidden)]
 pub const NEW_START: &str = "new_start";
+/// The entry there that has the sum of [`Outcome::new_fault_time`]. A tally can get no new field,
+/// since programs may build one.
+#[doc(hidden)]
+pub const NEW_FAULT_NS: &str = "new_fault_ns";
 /// [`Outcome::empty`] of a run whose history the checker could not decide.
 pub const UNDECIDED: &str = "the history stayed undecided";
 
@@ -76,6 +80,12 @@ pub struct Outcome {
     /// The project's own lines that the run has executed.
     #[doc(hidden)]
     pub line_hits: LineHits,
+    /// The part of the counts above that a fork has from its parent.
+    #[doc(hidden)]
+    pub inherited: Inherited,
+    /// For how long faults have struck since the last branch point.
+    #[doc(hidden)]
+    pub new_fault_time: Nanos,
     /// Whether the run began at a checkpoint.
     pub is_from_checkpoint: bool,
     /// What a traced run has noted of its surroundings, for the table `[recorded]` of its repro file.
@@ -145,6 +155,8 @@ impl Outcome {
         });
         let count = Some(answers.clone().count() as u64).filter(|count| *count > 0);
         self.marks.extend(count.map(|count| (ANSWERED.to_owned(), count)));
+        let inherited = answers.clone().take_while(|time| *time < self.inherited.lived.as_nanos());
+        self.inherited.marks.insert(ANSWERED.to_owned(), inherited.count() as u64);
         if answers.max().is_none_or(|last| last < faults_end.as_nanos()) {
             self.empty.get_or_insert(NO_ANSWER);
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::Outcome;
+use super::{NEW_FAULT_NS, Outcome};
 
 /// The sum of some runs; a single run is such a sum as well.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,23 +42,27 @@ impl Tally {
         Tally { seeds: 1, cpu_ns: nanos(took), ..Tally::default() }
     }
 
-    /// The tally of one run.
+    /// The tally of one run, without what it has inherited.
     pub(super) fn of(outcome: Outcome, compared: bool, failed: bool, cpu: Duration) -> Tally {
-        let runs_with: BTreeMap<_, _> =
+        let mut runs_with: BTreeMap<_, _> =
             outcome.faults.keys().map(|name| (name.clone(), 1)).collect();
+        let failed_with = if failed { runs_with.clone() } else { BTreeMap::new() };
+        let fault_ns = outcome.new_fault_time.as_nanos();
+        runs_with.extend((fault_ns > 0).then(|| (NEW_FAULT_NS.to_owned(), fault_ns)));
+        let inherited = outcome.inherited;
         // A run that failed was cut short; it has tested enough.
         let empty = outcome.empty.filter(|_| !failed);
         Tally {
             seeds: 1,
             compared: compared.into(),
             empty: empty.into_iter().map(|floor| (floor.to_owned(), 1)).collect(),
-            operations: outcome.operations,
-            events: outcome.events,
-            virtual_ns: outcome.lived.as_nanos().into(),
+            operations: outcome.operations.saturating_sub(inherited.operations),
+            events: outcome.events.saturating_sub(inherited.events),
+            virtual_ns: outcome.lived.as_nanos().saturating_sub(inherited.lived.as_nanos()).into(),
             cpu_ns: nanos(cpu),
-            faults: outcome.faults,
-            reached: outcome.marks,
-            failed_with: if failed { runs_with.clone() } else { BTreeMap::new() },
+            faults: inherited.own_faults(outcome.faults),
+            reached: inherited.own_marks(outcome.marks),
+            failed_with,
             runs_with,
         }
     }

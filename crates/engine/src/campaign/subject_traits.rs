@@ -204,6 +204,13 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
         None
     }
 
+    /// The schedule without a costly end that few failures need. A campaign runs that first, and the
+    /// whole only if it does not pass.
+    #[doc(hidden)]
+    fn abridged(&self) -> Option<Self> {
+        None
+    }
+
     /// The schedule's faults.
     fn faults(&self) -> &[ScheduledFault];
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use quorate_history::Error;
 use serde::{Deserialize, Serialize};
 
+use super::abridged::run_abridged_first;
 use super::corpus::Lineage;
 use super::search::Observed;
 use super::subject_traits::group_of;
@@ -85,11 +86,15 @@ fn run_task<S: Schedule>(
     common: Option<&Arc<BTreeSet<u64>>>,
 ) -> Result<Counted, Error> {
     let cpu = CpuStopwatch::start();
-    let run = || match common {
+    let run = |schedule: &Arc<S>| match common {
         Some(common) => schedule.try_explore_shared(common),
         None => schedule.try_run(RunOptions::default()),
     };
-    let mut outcome = run()?;
+    // The first run is whole, since it may be the only one.
+    let (schedule, mut outcome) = match request.index {
+        0 => (Arc::clone(schedule), run(schedule)?),
+        _ => run_abridged_first(schedule, run)?,
+    };
     // The choice depends on the seed, so that shards make no difference, and on the name, so that
     // the seeds differ from subject to subject.
     let purpose = format!("campaign/twice/{}", request.subject);
@@ -99,7 +104,7 @@ fn run_task<S: Schedule>(
     if twice {
         let from_start = || schedule.try_run(RunOptions::default());
         let is_from_start = outcome.failure.is_some() || stream.below(FROM_START_IN) == 0;
-        let mut second = if is_from_start { from_start()? } else { run()? };
+        let mut second = if is_from_start { from_start()? } else { run(&schedule)? };
         // A checkpoint is only a shortcut, so the runs from the start are those that count.
         if (outcome.is_from_checkpoint || second.is_from_checkpoint)
             && !nondeterminism::are_equal(&outcome, &second)
@@ -110,7 +115,7 @@ fn run_task<S: Schedule>(
         }
         if !nondeterminism::are_equal(&outcome, &second) {
             let ends = [outcome.failure.as_ref(), second.failure.as_ref()];
-            let differs = nondeterminism::explain(schedule, ends);
+            let differs = nondeterminism::explain(&schedule, ends);
             outcome.set_failure(Some(differs.in_case(Case::Any)));
         }
     }

@@ -15,7 +15,6 @@ use quorate_engine::campaign::{FeatureKind, Fork};
 use quorate_engine::{Nanos, NoiseSeed, ScheduledFault, Seed, Stream, WorldTime};
 
 use super::Cluster;
-use crate::maelstrom::Workload;
 use crate::plan::{Branch, Plan};
 
 /// No soak run begins after this many steps of a run, or at this age, since a failure has to be
@@ -49,10 +48,6 @@ const MAX_REPEATED_FAULTS: u64 = 3;
 /// The fractional part of the golden ratio, times 2^64. Its multiples fill an interval evenly.
 const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// One in this many runs lets the cluster settle, of those that are free not to.
-const UNGUIDED_SETTLE_ONE_IN: u64 = 2;
-const GUIDED_SETTLE_ONE_IN: u64 = 4;
-
 impl Cluster {
     /// The parent's plan up to the branch point, and then a future from the plan of `seed`. `None`
     /// if an unguided run of this seed needs another start than the parent's.
@@ -81,11 +76,11 @@ impl Cluster {
 
         let may_soak = point.step < MAX_STEPS_BEFORE_SOAK && point.at < MAX_AGE_BEFORE_SOAK;
         if fork.kind == FeatureKind::Start {
-            if !self.starts_alike(parent, &future) {
+            if !self.may_share_start(parent, &future, fork) {
                 return None;
             }
-            // An application's start can take half of a run, so it serves for any number of drivers.
-            branch.parallel = future.has_services().then_some(future.clients.parallel);
+            // A start can take half of a run, so it serves for any number of drivers.
+            branch.parallel = Some(future.clients.parallel).filter(|count| *count > 0);
             // Clients that draw their own operations may keep the pauses of their start.
             future.clients.floor = future.clients.floor.min(parent.clients.floor);
         } else if fork.soak_steps().is_some() && may_soak {
@@ -93,9 +88,7 @@ impl Cluster {
         } else {
             self.shorten(&mut future, &past, fork, chance);
         }
-        if skips_settling(&future, fork, chance) {
-            future.settle = Nanos::ZERO;
-        }
+        self.draw_settling_of_fork(&mut future);
         Some(self.splice(past, branch, future))
     }
 
@@ -117,19 +110,25 @@ impl Cluster {
         plan.world.fault_time = branch.at.since(WorldTime::ZERO) + future.world.fault_time;
         plan.seed = branch.seed;
         plan.settle = future.settle;
+        plan.may_skip_settling = future.may_skip_settling;
         plan.clients.floor = future.clients.floor;
         plan.branches.push(branch);
         plan
     }
 
-    /// Whether two plans differ in nothing at their start that the file asks to vary.
-    fn starts_alike(&self, one: &Plan, other: &Plan) -> bool {
+    /// Whether an unguided run can begin at the start of `parent`.
+    ///
+    /// The search asks for that when it cannot afford another start, so the run does without its own
+    /// variables and processors. Only the first runs insist on them: they are planned before the
+    /// steps of any start are known.
+    fn may_share_start(&self, parent: &Plan, own: &Plan, fork: &Fork) -> bool {
+        let is_cost_known = fork.moment.step > 0;
+        let varies_alike = parent.variables == own.variables
+            && parent.machines.processors == own.machines.processors;
         let uses_seed = self.text.contains("{seed}");
-        one.variables == other.variables
-            && one.clients.template == other.clients.template
-            && (one.has_services() || one.clients.parallel == other.clients.parallel)
-            && one.machines.processors == other.machines.processors
-            && (!uses_seed || one.workload_seed == other.workload_seed)
+        (is_cost_known || varies_alike)
+            && parent.clients.template == own.clients.template
+            && (!uses_seed || parent.workload_seed == own.workload_seed)
     }
 
     /// Makes a future without faults, in which the clients are busy or idle. It is for bugs that
@@ -222,16 +221,4 @@ fn repeat_last_faults(
         at = at + chance.between(Nanos::ZERO, max_gap);
     }
     repeated
-}
-
-/// Heartbeats make settling cost as much as the rest of a run, so only some forks do it. But a
-/// command or a final read may fail only because the cluster has not settled, so those always do.
-fn skips_settling(future: &Plan, fork: &Fork, chance: &mut Stream) -> bool {
-    let has_final_reads = future.maelstrom_workload().is_some_and(Workload::has_final_reads);
-    let must_settle = !future.clients.has_history() || future.check.is_some() || has_final_reads;
-    let settle_one_in = match fork.kind {
-        FeatureKind::Start => UNGUIDED_SETTLE_ONE_IN,
-        _ => GUIDED_SETTLE_ONE_IN,
-    };
-    !must_settle && chance.below(settle_one_in) != 0
 }

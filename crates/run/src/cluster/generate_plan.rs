@@ -32,7 +32,8 @@ impl SeedStreams {
 
 impl Cluster {
     pub(crate) fn plan(&self, seed: Seed) -> Plan {
-        let plan = self.plan_of_cluster(seed);
+        let mut plan = self.plan_of_cluster(seed);
+        self.draw_settling(&mut plan);
         if plan.test.is_some() { self.adapt_to_test(plan) } else { plan }
     }
 
@@ -87,6 +88,7 @@ impl Cluster {
                 .map_or(settle.unwrap_or(MIN_SETTLE.max(description.time_unit * 20)), |settle| {
                     settle.draw(&mut draw.stream("settle", 0))
                 }),
+            may_skip_settling: false,
             variables: description.vary.iter().map(variable).collect(),
             machines: Machines {
                 processors: *description

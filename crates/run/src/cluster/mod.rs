@@ -13,6 +13,7 @@ mod generate_plan;
 mod groups;
 mod mixture;
 mod node_specs;
+mod settling;
 mod test_plan;
 mod validate;
 mod validate_clients;

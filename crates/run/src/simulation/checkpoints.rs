@@ -17,10 +17,10 @@ use crate::Plan;
 /// Each is a child of the tracer, and slows some of its waits down.
 const MAX_PROCESSES: usize = 200;
 /// Beside those that it is asked for, a run takes one after this many times the last one's cost.
-const INTERVAL_FACTOR: u32 = 40;
+const INTERVAL_FACTOR: u32 = 20;
 /// The same at the entries of a shrinker's plan, where the next runs are likely to begin.
 const ENTRY_INTERVAL_FACTOR: u32 = 8;
-const MIN_INTERVAL: Duration = Duration::from_millis(100);
+const MIN_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) struct Checkpoints {
     all: Vec<Checkpoint>,

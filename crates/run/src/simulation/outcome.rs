@@ -139,6 +139,10 @@ pub(super) fn conclude(
         false => kernel.now() + Nanos::from_millis(1),
     };
     let fault_time = phases.timeline.plan_time(end).since(WorldTime::ZERO);
+    if phase >= Phase::Faults {
+        outcome.new_fault_time = new_fault_time(plan, phases.timeline.plan_time(end));
+    }
+    outcome.inherited = phases.timeline.inherited;
 
     if has_forbidden_line && !supervisor.has_debugger() {
         finish_stack_trace(&mut supervisor, &mut kernel, &mut jobs)?;
@@ -159,6 +163,15 @@ pub(super) fn conclude(
     let faults_began = phases.timeline.began;
     let run = Run { outcome, core_files, stage, faults_began, fault_time, stalled, hits };
     Ok(run.with_errors(&unmet, plan, &jobs.output))
+}
+
+/// The time from the plan's last branch until the faults have ended. Tests and soak runs have none.
+fn new_fault_time(plan: &Plan, end: WorldTime) -> Nanos {
+    let last = plan.branches.last();
+    if plan.test.is_some() || last.is_some_and(|branch| branch.steps.is_some()) {
+        return Nanos::ZERO;
+    }
+    end.since(last.map_or(WorldTime::ZERO, |branch| branch.at))
 }
 
 /// Concludes a traced run that was expected to be aborted. It is not judged.

@@ -1,6 +1,7 @@
 //! What the plan has for the time of the faults. It stands apart from the agenda, so that a run's
 //! state at any moment depends only on the part of the plan before that moment.
 
+use quorate_engine::campaign::{Inherited, owned_names};
 use quorate_engine::{EventQueue, NodeId, NoiseSeed, Seed, WorldTime};
 use quorate_linux::machine_settings::{Preemption, Stall};
 
@@ -14,6 +15,8 @@ pub(super) struct Timeline {
     pub(super) began: WorldTime,
     /// The step at which the faults end early.
     last_step: u64,
+    /// The run's counts at its last branch.
+    pub(super) inherited: Inherited,
 }
 
 /// The entries of the plan, by their numbers. Those of one time come in this order.
@@ -42,7 +45,12 @@ impl Planned {
 
 impl Timeline {
     pub(super) fn new() -> Timeline {
-        Timeline { entries: EventQueue::new(), began: WorldTime::ZERO, last_step: u64::MAX }
+        Timeline {
+            entries: EventQueue::new(),
+            began: WorldTime::ZERO,
+            last_step: u64::MAX,
+            inherited: Inherited::default(),
+        }
     }
 
     pub(super) fn begin(&mut self, plan: &Plan, now: WorldTime) {
@@ -94,6 +102,13 @@ impl Timeline {
 
     /// Gives the machines the seed and the settings of a branch.
     pub(super) fn begin_branch(&mut self, cx: &mut Context<'_>, branch: &Branch) {
+        self.inherited = Inherited {
+            events: cx.kernel.world.steps,
+            lived: cx.now().since(WorldTime::ZERO),
+            operations: cx.history.operations,
+            faults: owned_names(cx.kernel.world.faults.counts().clone()),
+            marks: cx.checks.marks.clone(),
+        };
         cx.note(|| format!("the run goes on with seed {}", branch.seed));
         cx.kernel.branch(NoiseSeed(branch.seed.0), |config| {
             config.scheduling = branch.scheduling;

@@ -12,6 +12,7 @@
 mod assertions;
 mod bad_input;
 mod callers_view;
+mod campaign_work;
 #[cfg(unix)]
 mod containers;
 mod coverage;
@@ -101,6 +102,7 @@ fn main() {
                 printed_errors::tests(),
                 killed_writes::tests(),
                 last_reads::tests(),
+                campaign_work::tests(),
                 traffic::tests(),
                 unfinished_lines::tests(),
                 unsimulated_calls::tests(),

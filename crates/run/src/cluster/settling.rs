@@ -1,0 +1,64 @@
+//! Which runs leave the recovered cluster alone for all of `settle`.
+//!
+//! Heartbeats make settling cost as much as the rest of a run, and few bugs need it. So most runs of a
+//! campaign do without. Where that could cause a false alarm, it is only a first try.
+
+use quorate_engine::{Nanos, NoiseSeed, Stream};
+
+use super::Cluster;
+use crate::maelstrom::Workload;
+use crate::plan::Plan;
+
+/// One in this many runs of the usual length settles, and fewer of the shorter ones. With one in
+/// two, settling took over a quarter of a campaign of etcd.
+const SETTLE_ONE_IN: u64 = 8;
+/// A command that checks the cluster is first tried after this part of `settle`. By default that is
+/// five `time_unit`s, in which most systems elect a leader and catch up.
+const SHORT_SETTLE_DIVISOR: u64 = 8;
+
+impl Cluster {
+    /// Decides about a plan that starts the cluster. It keeps its `settle`, so that its seed alone
+    /// gives a whole run.
+    pub(super) fn draw_settling(&self, plan: &mut Plan) {
+        // Maelstrom's figures are those of whole runs.
+        let is_free = plan.maelstrom.is_none() && plan.test.is_none();
+        // A file that names the time is taken at its word.
+        plan.may_skip_settling =
+            is_free && self.description.settle.is_none() && !self.is_drawn_to_settle(plan);
+    }
+
+    /// Decides about the future of a fork, once that has its length.
+    pub(super) fn draw_settling_of_fork(&self, future: &mut Plan) {
+        self.draw_settling(future);
+        if !future.needs_settled_cluster() && !self.is_drawn_to_settle(future) {
+            future.settle = Nanos::ZERO;
+            future.may_skip_settling = false;
+        }
+    }
+
+    fn is_drawn_to_settle(&self, plan: &Plan) -> bool {
+        let length = self.description.length;
+        let mut chance = Stream::new(NoiseSeed(plan.seed.0), "cluster/settles", 0, 0);
+        chance.between(Nanos::ZERO, length * SETTLE_ONE_IN) <= plan.world.fault_time.min(length)
+    }
+}
+
+impl Plan {
+    /// Whether a command or a final read could fail only because the cluster has not settled.
+    pub(crate) fn needs_settled_cluster(&self) -> bool {
+        let has_final_reads = self.maelstrom_workload().is_some_and(Workload::has_final_reads);
+        !self.clients.has_history() || self.check.is_some() || has_final_reads
+    }
+
+    /// The plan with little or no settling, if a campaign may try that first.
+    pub(crate) fn with_short_settling(&self) -> Option<Plan> {
+        if !self.may_skip_settling || self.settle == Nanos::ZERO {
+            return None;
+        }
+        let settle = match self.needs_settled_cluster() {
+            true => Nanos::from_nanos(self.settle.as_nanos() / SHORT_SETTLE_DIVISOR),
+            false => Nanos::ZERO,
+        };
+        Some(Plan { settle, may_skip_settling: false, ..self.clone() })
+    }
+}

@@ -1,0 +1,59 @@
+//! A campaign seldom settles, raises no false alarm by that, and counts only its own work.
+
+use libtest_mimic::Trial;
+use quorate_engine::campaign::{ANSWERED, NEW_FAULT_NS, NEW_START, Schedule as _, Subject as _};
+use quorate_engine::{Nanos, Seed};
+use quorate_run::Cluster;
+
+use crate::search::search;
+use crate::{cluster, run, tests};
+
+pub(crate) fn tests() -> Vec<Trial> {
+    tests![
+        a_check_that_needs_a_settled_cluster_raises_no_false_alarm,
+        the_first_run_settles_and_so_do_some_others,
+        a_fork_does_not_count_the_start_that_it_inherits,
+    ]
+}
+
+/// Its node makes a file when most of the usual `settle` is over.
+fn slow_node(settings: &str) -> Cluster {
+    cluster(&format!(
+        "length = '100ms'\nleave_out = ['stall']\n{settings}\n[faults]\n[nodes]\nready = 'up'\n\
+         command = 'echo up; sleep 15; : > /tmp/late; exec sleep 99999999'"
+    ))
+}
+
+fn a_check_that_needs_a_settled_cluster_raises_no_false_alarm() {
+    let cluster = slow_node("check = 'test -e /tmp/late'");
+    let abridged = (2..12).find_map(|seed| cluster.schedule(Seed(seed)).abridged()).unwrap();
+    assert!(std::sync::Arc::new(abridged).run(Default::default()).unwrap().failure.is_some());
+    let (found, report, _) = search(&cluster, 12, 1);
+    assert!(found.is_none() && report.total().empty.is_empty(), "{found:?}");
+}
+
+fn the_first_run_settles_and_so_do_some_others() {
+    let check = "check = 'test ! -e /tmp/late'";
+    let settling = |cluster: &Cluster| {
+        (0..400).filter(|seed| cluster.schedule(Seed(*seed)).abridged().is_none()).count()
+    };
+    assert!((30..70).contains(&settling(&slow_node(check))));
+    assert_eq!(settling(&slow_node(&format!("{check}\nsettle = '20s'"))), 400);
+    assert!(slow_node(check).schedule(Seed(1)).abridged().is_some());
+    assert_eq!(search(&slow_node(check), 1, 1).0.unwrap().failure.violation, "CheckFailed");
+}
+
+fn a_fork_does_not_count_the_start_that_it_inherits() {
+    let cluster = cluster(
+        "length = '1s'\nsettle = '0s'\n[faults]\n[nodes]\n\
+         command = 'sleep 50; {quorate} @register none'\n\
+         [clients]\nmodel = 'register'\noperations = ['read', 'write']\n\
+         command = '{quorate} @register-client {addresses}'",
+    );
+    assert!(run(&cluster, 1).unwrap().lived > Nanos::from_secs(50));
+    let total = search(&cluster, 4, 1).1.total();
+    assert_eq!(total.runs_with[NEW_START], 1);
+    assert_eq!(total.runs_with[NEW_FAULT_NS], 4_000_000_000);
+    assert!((54..70).contains(&(total.virtual_ns / 1_000_000_000)), "{total:?}");
+    assert!(total.reached[ANSWERED] > 0);
+}

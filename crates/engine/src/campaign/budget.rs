@@ -56,7 +56,7 @@ pub(super) fn penalty(kind: FeatureKind, hits: u64, runs_so_far: u64) -> u64 {
     // and age are exempt: a longer run always has new features of theirs.
     let stale = if kind.grows_by_soaking() { 1 } else { hits.div_ceil(2).min(MAX_STALE_PENALTY) };
     // At first every feature looks rare, so the search begins with mostly unguided runs.
-    let warm_up = 1 + WARM_UP_PENALTY * WARM_UP_RUNS / (WARM_UP_RUNS + runs_so_far);
+    let warm_up = 1 + WARM_UP_PENALTY * WARM_UP_RUNS / WARM_UP_RUNS.saturating_add(runs_so_far);
     stale * warm_up
 }
 
@@ -124,16 +124,19 @@ impl Budgets {
     /// The kind that has used the smallest part of its budget; `None` until a run has ended.
     ///
     /// The `pending` runs count with an estimate, or all runs that are planned together would go to
-    /// the same kind.
+    /// the same kind. So does the run that is to be planned: a kind has to earn it first, or each
+    /// would get one at the very beginning, when guidance is worth the least.
     pub(super) fn least_used(&self, pending: &[PendingRun]) -> Option<FeatureKind> {
         let unguided_mean = self.0.get(&FeatureKind::Start)?.mean_steps()?;
+        let runs_so_far = self.0.values().map(|budget| budget.runs).fold(0, u64::saturating_add);
         let used = |kind: FeatureKind, budget: &Budget| {
             let mean = budget.mean_steps().unwrap_or(unguided_mean);
             let estimates = pending
                 .iter()
                 .filter(|run| run.kind == kind)
                 .map(|run| run.soak_steps.unwrap_or(mean).saturating_mul(run.penalty));
-            estimates.fold(budget.penalized_steps, u64::saturating_add) / share(kind)
+            let next = mean.saturating_mul(penalty(kind, 1, runs_so_far));
+            estimates.chain([next]).fold(budget.penalized_steps, u64::saturating_add) / share(kind)
         };
         self.0.iter().min_by_key(|(kind, budget)| used(**kind, budget)).map(|(kind, _)| *kind)
     }
@@ -156,13 +159,17 @@ mod tests {
     }
 
     #[test]
-    fn a_pending_run_counts_against_the_budget_of_its_kind() {
+    fn a_kind_has_to_earn_its_run_and_a_pending_one_counts_against_it() {
         let mut budgets = Budgets::default();
         assert_eq!(budgets.least_used(&[]), None);
         budgets.spend(FeatureKind::Start, 900, 1);
         budgets.open(FeatureKind::Code);
+        assert_eq!(budgets.least_used(&[]), Some(FeatureKind::Start));
+        (0..4).for_each(|_| budgets.spend(FeatureKind::Start, 900, 1));
+        assert_eq!(budgets.least_used(&[]), Some(FeatureKind::Start));
+        budgets.spend(FeatureKind::Start, 900, 1);
         assert_eq!(budgets.least_used(&[]), Some(FeatureKind::Code));
-        let pending = PendingRun { kind: FeatureKind::Code, soak_steps: None, penalty: 1 };
+        let pending = PendingRun { kind: FeatureKind::Code, soak_steps: None, penalty: 3 };
         assert_eq!(budgets.least_used(&[pending]), Some(FeatureKind::Start));
     }
 }

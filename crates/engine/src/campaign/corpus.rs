@@ -253,6 +253,7 @@ pub(super) struct Choice<'a> {
     pub(super) point: BranchPoint,
     /// How often it has been chosen, this time included.
     pub(super) attempt: u64,
+    pub(super) is_first: bool,
     /// The hits of its rarest feature.
     pub(super) hits: u64,
 }
@@ -291,7 +292,7 @@ impl Corpus {
         chosen.forks = chosen.forks.saturating_add(1);
         let hits = chosen.hits;
         let attempt = chosen.forks.wrapping_add(self.attempt_offset);
-        Some(Choice { parent, point: chosen.point, attempt, hits })
+        Some(Choice { parent, point: chosen.point, attempt, is_first: chosen.forks == 1, hits })
     }
 
     /// Takes in the features of the run with this number. Returns whether any is new.

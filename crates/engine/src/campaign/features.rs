@@ -99,6 +99,10 @@ pub struct Fork {
     pub attempt: u64,
     /// The same as [`Fork::soak_steps`], under the name that campaign records have.
     pub life: Option<u64>,
+    /// Whether no other run of the search has branched off at this point.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_first: bool,
 }
 
 impl Fork {
@@ -108,7 +112,7 @@ impl Fork {
         attempt: u64,
         soak_steps: Option<u64>,
     ) -> Fork {
-        Fork { kind, moment: point, attempt, life: soak_steps }
+        Fork { kind, moment: point, attempt, life: soak_steps, is_first: false }
     }
 
     /// If set, the run is a soak run: it goes on without faults for up to this many steps, with busy

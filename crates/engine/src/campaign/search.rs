@@ -452,7 +452,7 @@ impl Search {
         let soak_steps = self.draw_soak_steps(kind, chance);
         if let Some(choice) = self.corpus.choose(kind, chance) {
             let fork = Fork::new(kind, choice.point, choice.attempt, soak_steps);
-            let lineage = choice.parent.forked(fork, seed);
+            let lineage = choice.parent.forked(Fork { is_first: choice.is_first, ..fork }, seed);
             let penalty = budget::penalty(kind, choice.hits, self.runs);
             return Some(PlannedRun { lineage, penalty });
         }

@@ -5,7 +5,7 @@
 //!
 //! - An unguided run keeps it whole.
 //! - A soak run has no faults, and keeps the clients busy or idle for long.
-//! - Any other guided run is short, and has its first fault soon after the branch point.
+//! - Any other guided run has its first fault soon after the branch point, and may be short.
 //!
 //! `docs/internals/search.md` has the whole design, and what was measured. The numbers here were
 //! chosen by judgement, and none was measured by itself. The order of the draws is part of every
@@ -33,16 +33,16 @@ const IDLE_THINK_DIVISOR: u64 = 8;
 const MAX_BUSY_TIME: Nanos = Nanos::from_secs(600);
 const BUSY_THINK: Nanos = Nanos::from_micros(100);
 
-/// A rare state is soon over, so the first fault of a short future comes within this many
+/// A rare state is soon over, so the first fault of a guided run comes within this many
 /// `time_unit`s. Repeated faults are at most as far apart.
 const FAULT_WINDOW_UNITS: u64 = 4;
-/// Some states last for only microseconds. So in one of this many short futures, the delay of the
+/// Some states last for only microseconds. So in one of this many guided runs, the delay of the
 /// first fault is halved up to `MAX_DELAY_HALVINGS` times.
 const EARLY_FAULT_ONE_IN: u64 = 5;
 const MAX_DELAY_HALVINGS: u64 = 15;
 /// A short future is an ordinary one, halved at least once and at most this often.
 const MAX_LENGTH_HALVINGS: u64 = 4;
-/// One short future in this many repeats up to `MAX_REPEATED_FAULTS` of its parent's last faults.
+/// One guided run in this many repeats up to `MAX_REPEATED_FAULTS` of its parent's last faults.
 const REPEAT_ONE_IN: u64 = 3;
 const MAX_REPEATED_FAULTS: u64 = 3;
 /// The fractional part of the golden ratio, times 2^64. Its multiples fill an interval evenly.
@@ -86,7 +86,7 @@ impl Cluster {
         } else if fork.soak_steps().is_some() && may_soak {
             self.soak(&mut future, &mut branch, fork, chance);
         } else {
-            self.shorten(&mut future, &past, fork, chance);
+            self.aim_at_point(&mut future, &past, fork, chance);
         }
         self.draw_settling_of_fork(&mut future);
         Some(self.splice(past, branch, future))
@@ -155,21 +155,29 @@ impl Cluster {
         }
     }
 
-    /// Makes a future short, with its first fault near its beginning. A rare state is soon over, and
-    /// what comes long after it is no different from an unguided run.
-    fn shorten(&self, future: &mut Plan, past: &Plan, fork: &Fork, chance: &mut Stream) {
+    /// Moves a future's first fault near its beginning, since a rare state is soon over.
+    ///
+    /// What comes long after it is no different from an unguided run, so a point that is tried again
+    /// and again gets short futures. But a large program has more points than runs, and its recovery
+    /// costs more than a short future. So the first fork of a point keeps its length.
+    fn aim_at_point(&self, future: &mut Plan, past: &Plan, fork: &Fork, chance: &mut Stream) {
         let window = self.description.time_unit * FAULT_WINDOW_UNITS;
         let first_at = time_of_first_fault(fork, window, chance);
         let whole = future.world.fault_time;
         let halved = Nanos::from_nanos(whole.as_nanos() >> (1 + chance.below(MAX_LENGTH_HALVINGS)));
         // The future has to last until its first fault.
-        let length = halved.max(whole.min(window));
+        let length = if fork.is_first { whole } else { halved.max(whole.min(window)) };
         let faults = &mut future.world.faults;
         if chance.below(REPEAT_ONE_IN) == 0 && !past.world.faults.is_empty() {
-            *faults = repeat_last_faults(&past.world.faults, first_at, window, chance);
+            let repeated = repeat_last_faults(&past.world.faults, first_at, window, chance);
+            let end = repeated.last().map_or(first_at, |last| last.at) + window;
+            faults.splice(..faults.partition_point(|fault| fault.at < end), repeated);
         } else if !faults.is_empty() {
-            // Any fault of the first half may come first. The rest keep their distances from it.
-            faults.drain(..chance.below(faults.len() as u64 / 2 + 1) as usize);
+            // Any fault of the first half may come first, and those before it move to the end. All
+            // keep their distances.
+            let skipped = chance.below(faults.len() as u64 / 2 + 1) as usize;
+            faults[..skipped].iter_mut().for_each(|fault| fault.at = fault.at + whole);
+            faults.sort_by_key(|fault| fault.at);
             let drawn_at = faults[0].at;
             for fault in faults {
                 fault.at = first_at + fault.at.since(drawn_at);

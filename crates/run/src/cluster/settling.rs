@@ -12,8 +12,8 @@ use crate::plan::Plan;
 /// One in this many runs of the usual length settles, and fewer of the shorter ones. With one in
 /// two, settling took over a quarter of a campaign of etcd.
 const SETTLE_ONE_IN: u64 = 8;
-/// A command that checks the cluster is first tried after this part of `settle`. By default that is
-/// five `time_unit`s, in which most systems elect a leader and catch up.
+/// Without a proof of recovery, checks are first tried after this part of `settle`. By default that
+/// is five `time_unit`s, in which most systems elect a leader and catch up.
 const SHORT_SETTLE_DIVISOR: u64 = 8;
 
 impl Cluster {
@@ -46,8 +46,13 @@ impl Cluster {
 impl Plan {
     /// Whether a command or a final read could fail only because the cluster has not settled.
     pub(crate) fn needs_settled_cluster(&self) -> bool {
+        self.check.is_some() || !self.has_proof_of_recovery()
+    }
+
+    /// Whether the clients' answers at the end of the recovery show that the cluster has caught up.
+    fn has_proof_of_recovery(&self) -> bool {
         let has_final_reads = self.maelstrom_workload().is_some_and(Workload::has_final_reads);
-        !self.clients.has_history() || self.check.is_some() || has_final_reads
+        self.clients.has_history() && !has_final_reads
     }
 
     /// The plan with little or no settling, if a campaign may try that first.
@@ -55,9 +60,9 @@ impl Plan {
         if !self.may_skip_settling || self.settle == Nanos::ZERO {
             return None;
         }
-        let settle = match self.needs_settled_cluster() {
-            true => Nanos::from_nanos(self.settle.as_nanos() / SHORT_SETTLE_DIVISOR),
-            false => Nanos::ZERO,
+        let settle = match self.has_proof_of_recovery() {
+            false => Nanos::from_nanos(self.settle.as_nanos() / SHORT_SETTLE_DIVISOR),
+            true => Nanos::ZERO,
         };
         Some(Plan { settle, may_skip_settling: false, ..self.clone() })
     }

@@ -1,12 +1,13 @@
 # Runs a campaign on a Kubernetes cluster, 1.29 or later: a Job with a shard for each index, and one that
 # waits for all of them and merges them.
 #
-#     kubectl apply -f kubernetes.yaml
+#     sed "s/LAUNCH: ''/LAUNCH: '$(date +%s)'/" kubernetes.yaml | kubectl apply -f -
 #     kubectl logs --follow job/quorate-merge
 #
 # Set the image (the Dockerfile beside this file makes one), COMMAND and its args. For 'run' and 'test',
 # change the shards' seccompProfile too. Shards whose pods are lost go on where they were. To go on with a
-# campaign whose Jobs have ended, delete these, and not the volume, and apply the file again:
+# campaign whose Jobs have ended, delete these, and not the volume, add --continue to the args, and apply
+# the file in the same way. For a new campaign, as after a rebuild, delete the volume too.
 #
 #     kubectl delete job quorate quorate-merge
 apiVersion: v1
@@ -15,6 +16,7 @@ metadata:
   name: quorate
 data:
   COMMAND: sim # or run, or test
+  LAUNCH: '' # new each time, so that nothing takes earlier results for those of these Jobs
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -67,7 +69,8 @@ spec:
             - -euc
             - |
               shard=$((JOB_COMPLETION_INDEX + 1))/$SHARDS
-              exec quorate "${COMMAND:-sim}" --shard "$shard" --shared /results/campaign "$@"
+              exec quorate "${COMMAND:-sim}" --shard "$shard" --shared /results/campaign \
+                --launch "$LAUNCH" "$@"
             - sh
           # Of run:  [compose.yaml, --images, saved, --from, "1", --for, 8h]
           # Of test: [--from, "1", --for, 1h, --, go, test, ./...]
@@ -134,7 +137,8 @@ spec:
             - sh
             - -uc
             - |
-              exec quorate "${COMMAND:-sim}" --merge /results/campaign --wait "${MAX_IDLE_SECONDS}s"
+              exec quorate "${COMMAND:-sim}" --merge /results/campaign \
+                --launch "$LAUNCH" --wait "${MAX_IDLE_SECONDS}s"
           envFrom:
             - configMapRef:
                 name: quorate

@@ -10,14 +10,16 @@
 #     ./slurm.sbatch shop 16 run compose.yaml --images saved --from 1 --for 8h
 #     ./slurm.sbatch flaky 16 test --from 1 --for 1h -- go test ./...
 #
-# The arguments are those of that command of quorate, which is 'sim' by default. The same line goes on
-# with a campaign that was ended by Slurm's time limit, scancel or a lost node. All nodes have to see DIR
+# The arguments are those of that command of quorate, which is 'sim' by default. Each campaign needs a
+# new DIR. The same line with --continue as its first ARGUMENT goes on with one that was ended by Slurm's
+# time limit, scancel or a lost node. A requeued job goes on by itself. All nodes have to see DIR
 # and the working directory. The result is DIR/summary.txt, and the exit code of the job merge-DIR.
 # The lines above are sbatch's options for each job: add your partition and account.
 set -eu
 
-# The job that merges gets only DIR and the command.
+# The job that merges gets DIR, the array's ID and the command. By hand, the ID may be left out.
 case $#:${2-} in
+    4:--launch) exec quorate "$4" --merge "$1" --launch "$3" ;;
     1: | 2:sim | 2:run | 2:test) exec quorate "${2-sim}" --merge "$1" ;;
     0: | 2:* | *:*[!0-9]*)
         echo "usage: $0 DIR SHARDS [sim|run|test] ARGUMENT..." >&2
@@ -38,7 +40,7 @@ esac
 if [ -n "${SLURM_ARRAY_TASK_ID-}" ]; then
     # In the place of the shell, so that Slurm's signal reaches it.
     exec quorate "$command" --shard "$SLURM_ARRAY_TASK_ID/$shards" --shared "$dir" \
-        --jobs "$SLURM_CPUS_PER_TASK" "$@"
+        --launch "$SLURM_ARRAY_JOB_ID" --jobs "$SLURM_CPUS_PER_TASK" "$@"
 fi
 
 mkdir -p "$dir"
@@ -50,5 +52,5 @@ array=$(sbatch --parsable --job-name="quorate-$dir" ${earlier:+"--dependency=aft
     --array="1-$shards" --output="$dir/%a.log" --open-mode=append \
     "$0" "$dir" "$shards" "$command" "$@")
 sbatch --job-name="merge-$dir" --dependency="afterany:${array%%;*}" --cpus-per-task=1 \
-    --output="$dir/summary.txt" "$0" "$dir" "$command"
+    --output="$dir/summary.txt" "$0" "$dir" --launch "${array%%;*}" "$command"
 echo "The result will be in $dir/summary.txt."

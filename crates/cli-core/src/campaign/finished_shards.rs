@@ -21,14 +21,19 @@ pub(super) fn below(path: &Path) -> Vec<ShardFolder> {
 /// Waits until all shards in these directories have ended, or none has saved anything for
 /// `max_idle`. The directories need not exist yet.
 #[expect(clippy::disallowed_methods, reason = "other machines take real time")]
-pub(super) fn wait(paths: &[PathBuf], max_idle: Duration, output: &Output) -> Result<(), Error> {
+pub(super) fn wait(
+    paths: &[PathBuf],
+    launch: Option<&str>,
+    max_idle: Duration,
+    output: &Output,
+) -> Result<(), Error> {
     if let Some(path) = paths.iter().find(|path| Record::find(path).is_ok()) {
         let what = format!("{}: --wait cannot wait for a single campaign", path.display());
         return Err(Error::with_remedy(what, "name the --shared directory of the shards"));
     }
     let mut idle = Stopwatch::start();
     let mut last_saves = Vec::new();
-    while !paths.iter().all(|path| have_all_ended(path)) {
+    while !paths.iter().all(|path| have_all_ended(path, launch)) {
         // These times are only compared with each other, since the machines' clocks may differ.
         let folders = paths.iter().flat_map(|path| ShardFolder::all(path));
         let saves = Vec::from_iter(folders.map(|it| it.record().metadata().ok()?.modified().ok()));
@@ -45,7 +50,7 @@ pub(super) fn wait(paths: &[PathBuf], max_idle: Duration, output: &Output) -> Re
     Ok(())
 }
 
-fn have_all_ended(shared: &Path) -> bool {
-    let ending = |number| ShardFolder::new(shared, number).ending();
+fn have_all_ended(shared: &Path, launch: Option<&str>) -> bool {
+    let ending = |number| ShardFolder::new(shared, number).ending(launch);
     ending(1).is_some_and(|first| (2..=first.shard.count()).all(|number| ending(number).is_some()))
 }

@@ -56,6 +56,7 @@ pub(crate) struct Campaign<S> {
 /// How a shard works with the others.
 pub(crate) struct Sharing {
     pub(crate) directory: PathBuf,
+    pub(crate) launch: Option<String>,
     /// How long it waits for one that is behind.
     pub(crate) max_wait: Duration,
 }
@@ -96,10 +97,9 @@ impl<'a, S: Subject> Observer<'a, S> {
             reporter,
             output,
             progress: Progress::new(campaign.options.planned()),
-            pooling: campaign
-                .sharing
-                .as_ref()
-                .map(|it| Pooling::new(&it.directory, it.max_wait, &campaign.report)),
+            pooling: campaign.sharing.as_ref().map(|it| {
+                Pooling::new(&it.directory, it.launch.clone(), it.max_wait, &campaign.report)
+            }),
             done: 0,
             announced: BTreeSet::new(),
             file: campaign.file.clone(),
@@ -119,7 +119,8 @@ impl<'a, S: Subject> Observer<'a, S> {
         if let Some(folder) = self.shard_folder() {
             // Claiming a name would leave an empty file if the shard were killed just then.
             self.file = Some(folder.record());
-            if let Err(error) = folder.remove_ending().and_then(|()| self.write(report)) {
+            let begun = folder.remove_ending().and_then(|()| folder.write_launch(self.launch()));
+            if let Err(error) = begun.and_then(|()| self.write(report)) {
                 self.report_write_error(&error);
             }
         }
@@ -178,6 +179,10 @@ impl<'a, S: Subject> Observer<'a, S> {
         pooling.on_run(options, &counted)
     }
 
+    fn launch(&self) -> Option<&str> {
+        self.campaign.sharing.as_ref()?.launch.as_deref()
+    }
+
     fn shard_folder(&self) -> Option<ShardFolder> {
         let Campaign { sharing, options, .. } = self.campaign;
         Some(ShardFolder::new(&sharing.as_ref()?.directory, options.shard.number()))
@@ -190,7 +195,8 @@ impl<'a, S: Subject> Observer<'a, S> {
         };
         let unsaved = (self.exit == Exit::Error).then(|| "some results were not saved".to_owned());
         let error = error.map(|error| error.what.clone()).or(unsaved);
-        folder.write_ending(&Ending { shard: self.campaign.options.shard, error })
+        let launch = self.launch().map(str::to_owned);
+        folder.write_ending(&Ending { shard: self.campaign.options.shard, launch, error })
     }
 
     fn to_json(&self, finding: &Finding, scenario: &str, seed: Seed) -> serde_json::Value {
@@ -426,9 +432,11 @@ impl<'a, S: Subject> Observer<'a, S> {
 fn how_to_continue_shard(ended: Ended) -> Option<&'static str> {
     match ended {
         Ended::Complete => None,
-        Ended::TimeLimit => Some("the same command with a longer --for"),
-        Ended::TooManyFailures => Some("the same command with a larger --max-failures"),
-        Ended::InPart | Ended::Stopped => Some("the same command"),
+        Ended::TimeLimit => Some("the same command with --continue and a longer --for"),
+        Ended::TooManyFailures => {
+            Some("the same command with --continue and a larger --max-failures")
+        }
+        Ended::InPart | Ended::Stopped => Some("the same command with --continue"),
     }
 }
 

@@ -20,6 +20,7 @@ use quorate_history::Error;
 /// Merges the campaigns at these paths. A shared directory stands for its shards.
 pub(crate) fn run<S: Subject>(
     paths: &[PathBuf],
+    launch: Option<&str>,
     detail: Detail,
     show: &dyn Fn(&Report) -> Result<(), Error>,
     lcov_file: Option<&Path>,
@@ -27,8 +28,13 @@ pub(crate) fn run<S: Subject>(
     output: &Output,
 ) -> Result<Exit, Error> {
     let inputs = Inputs::read(paths)?;
-    let report = add_up(&inputs, reporter.map(|it| it.command()), output)?;
-    let aborted = report_aborted_shards(&inputs.shards, output);
+    let mut report = add_up(&inputs, reporter.map(|it| it.command()), output)?;
+    let aborted = report_aborted_shards(&inputs.shards, launch, output);
+    let lacks_shards =
+        launch.is_some_and(|name| report_absent_shards(&inputs.shards, name, output));
+    if lacks_shards || aborted == Exit::Error {
+        report.ended = report.ended.max(Ended::InPart);
+    }
     let mut learnt = searches::ByScenario::new();
     inputs.records.iter().for_each(|record| searches::add(&mut learnt, &record.searches));
     if let Some(reporter) = reporter {
@@ -110,7 +116,7 @@ fn add_up(inputs: &Inputs, command: Option<&str>, output: &Output) -> Result<Rep
     for at in stopped {
         let file = &files[at];
         let remedy = if shards.iter().any(|shard| shard.path() == paths[at]) {
-            "start its shard again".to_owned()
+            "start its shard again with --continue".to_owned()
         } else {
             let command = command.unwrap_or(records[at].subject());
             format!("quorate {command} --resume {}", shell_path(file))
@@ -125,13 +131,23 @@ fn add_up(inputs: &Inputs, command: Option<&str>, output: &Output) -> Result<Rep
     Ok(report)
 }
 
+/// Names the shards that have not ended in this launch, and returns whether there are any.
+fn report_absent_shards(shards: &[ShardFolder], launch: &str, output: &Output) -> bool {
+    let absent = Vec::from_iter(shards.iter().filter(|it| it.ending(Some(launch)).is_none()));
+    for shard in &absent {
+        let path = shard.path().display();
+        output.message(format_args!("{path} has not ended in launch {launch}: see its log"));
+    }
+    !absent.is_empty()
+}
+
 /// Prints the errors with which shards have ended, each text once.
-fn report_aborted_shards(shards: &[ShardFolder], output: &Output) -> Exit {
+fn report_aborted_shards(shards: &[ShardFolder], launch: Option<&str>, output: &Output) -> Exit {
     let mut printed = BTreeSet::new();
-    for Ending { shard, error } in shards.iter().filter_map(ShardFolder::ending) {
+    for Ending { shard, error, .. } in shards.iter().filter_map(|it| it.ending(launch)) {
         if let Some(error) = error.filter(|error| printed.insert(error.clone())) {
             let what = format!("shard {shard}: {error}");
-            output.error(&Error::with_remedy(what, "see its log, and start it again"));
+            output.error(&Error::with_remedy(what, "see its log"));
         }
     }
     if printed.is_empty() { Exit::Success } else { Exit::Error }

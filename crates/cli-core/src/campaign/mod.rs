@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Args};
 use quorate_engine::Seed;
 use quorate_engine::campaign::{
@@ -36,7 +37,7 @@ use self::live_reporting::{Campaign, Observer, Sharing};
 pub use self::live_reporting::{format_failure, shrink_further};
 #[doc(hidden)]
 pub use self::reporter::Reporter;
-use self::shared_directory::ShardFolder;
+use self::shared_directory::{Ending, ShardFolder};
 use self::summary::Detail;
 pub use self::tables::Pairs;
 use crate::build_info;
@@ -87,10 +88,18 @@ pub struct CampaignArgs {
     pub shard: Option<Shard>,
     /// A directory that all shards see, through which their searches pool what they learn
     ///
-    /// Shard K writes to DIR/K, and continues there if it is started again. '--merge DIR' sums up
-    /// all of them.
+    /// Shard K writes to DIR/K. '--merge DIR' sums up all of them.
     #[arg(long, value_name = "DIR", requires = "shard", conflicts_with_all = ["out", "resume", "seed"])]
     pub shared: Option<PathBuf>,
+    /// Let a shard go on from its results in --shared; the tested programs must be unchanged
+    #[arg(long = "continue", requires = "shared", conflicts_with_all = ["out", "resume", "seed", "merge"])]
+    pub continues: bool,
+    /// A new name for each time that you start the shards, such as the ID of their job
+    ///
+    /// A shard that is restarted under the same name needs no --continue. --merge passes only if
+    /// all shards have ended under this name.
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new(), requires = "with_shards")]
+    pub launch: Option<String>,
     /// How long to wait for a shard that is behind [default: 30s; with --merge, not at all]
     ///
     /// --merge then waits until all shards have ended, or none has made progress for this long.
@@ -205,14 +214,16 @@ pub fn run_with<S: Subject + 'static>(
 ) -> Result<Exit, Error> {
     let detail = Detail { is_verbose: args.verbose, pairs };
     if !args.merge.is_empty() {
+        let launch = args.launch.as_deref();
         if let Some(max_idle) = args.wait {
-            finished_shards::wait(&args.merge, max_idle, output)?;
+            finished_shards::wait(&args.merge, launch, max_idle, output)?;
         }
-        return merge::run(&args.merge, detail, show, lcov_file, reporter, output);
+        return merge::run(&args.merge, launch, detail, show, lcov_file, reporter, output);
     }
     let mut campaign = match &args.resume {
         Some(path) => resume(path, find, args)?,
-        None => begin(names, default_seeds, find, args)?,
+        None => begin(names, default_seeds, find, args)
+            .inspect_err(|error| record_refusal(args, error, output))?,
     };
     campaign.searches = searches::pooled(&campaign.searches, &campaign.report, pool)?;
     if let Some(known) = campaign.searches.read(searches::discoveries).filter(|_| !pool.is_empty())
@@ -272,6 +283,16 @@ pub fn run_with<S: Subject + 'static>(
     Ok(Exit::of_campaign(&report).and(written))
 }
 
+/// Replaces the ending of a shard's earlier start, which a merge would take for that of this one.
+fn record_refusal(args: &CampaignArgs, error: &Error, output: &Output) {
+    let folder = args.shard_folder().filter(|folder| folder.record().exists());
+    let Some((folder, shard)) = folder.zip(args.shard) else { return };
+    let ending = Ending { shard, launch: args.launch.clone(), error: Some(error.what.clone()) };
+    if let Err(error) = folder.write_ending(&ending) {
+        output.warning(format_args!("{}: cannot write: {error}", folder.path().display()));
+    }
+}
+
 fn begin<S: Subject>(
     scenarios: Vec<String>,
     default_seeds: u64,
@@ -312,12 +333,24 @@ fn begin<S: Subject>(
         saves_at_start: args.shard.is_some(),
         shrink_time: args.shrink_for,
         diagnoses: BTreeMap::new(),
-        sharing: args.shared.clone().map(|directory| Sharing { directory, max_wait }),
+        sharing: args.shared.clone().map(|directory| Sharing {
+            directory,
+            max_wait,
+            launch: args.launch.clone(),
+        }),
     };
-    match args.shard_folder().map(|folder| folder.record()).filter(|file| file.exists()) {
-        Some(file) => continue_shard(fresh, file),
-        None => Ok(fresh),
+    let Some(folder) = args.shard_folder().filter(|folder| folder.record().exists()) else {
+        return Ok(fresh);
+    };
+    // No digest covers the host's programs, so only the user knows whether old results still hold.
+    let is_retry = args.launch.is_some() && args.launch == folder.launch();
+    if !args.continues && !is_retry {
+        let what = format!("{}: this shard has earlier results", folder.path().display());
+        let remedy = "name a new directory with --shared, or add --continue if the tested \
+                      programs are unchanged";
+        return Err(Error::with_remedy(what, remedy));
     }
+    continue_shard(fresh, folder.record())
 }
 
 /// Lets a shard go on from its record. Its limits are those of the command line, for all its starts

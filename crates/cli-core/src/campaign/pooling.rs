@@ -34,6 +34,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// One shard's part in the rounds.
 pub(super) struct Pooling {
     shared: PathBuf,
+    launch: Option<String>,
     max_wait: Duration,
     /// The runs of each scenario when it last looked.
     runs: Vec<u64>,
@@ -80,9 +81,15 @@ pub(super) struct Counted<'a> {
 }
 
 impl Pooling {
-    pub(super) fn new(shared: &Path, max_wait: Duration, report: &Report) -> Pooling {
+    pub(super) fn new(
+        shared: &Path,
+        launch: Option<String>,
+        max_wait: Duration,
+        report: &Report,
+    ) -> Pooling {
         Pooling {
             shared: shared.to_owned(),
+            launch,
             max_wait,
             runs: report.scenarios.iter().map(|scenario| scenario.runs.seeds).collect(),
             late: BTreeSet::new(),
@@ -141,7 +148,8 @@ impl Pooling {
         loop {
             missing.retain(|peer| {
                 let folder = self.folder(*peer);
-                !folder.round(scenario, runs).exists() && folder.ending().is_none()
+                !folder.round(scenario, runs).exists()
+                    && folder.ending(self.launch.as_deref()).is_none()
             });
             if missing.is_subset(&self.late)
                 || watch.elapsed() >= self.max_wait

@@ -11,6 +11,7 @@ use quorate_engine::files;
 use serde::{Deserialize, Serialize};
 
 const ENDING_FILE: &str = "ended.json";
+const LAUNCH_FILE: &str = "launch.json";
 
 /// The output directory of one shard.
 pub(super) struct ShardFolder(PathBuf);
@@ -20,6 +21,7 @@ pub(super) struct ShardFolder(PathBuf);
 #[derive(Serialize, Deserialize)]
 pub(super) struct Ending {
     pub(super) shard: Shard,
+    pub(super) launch: Option<String>,
     /// Why it could not go on.
     pub(super) error: Option<String>,
 }
@@ -51,8 +53,20 @@ impl ShardFolder {
         self.0.join(format!("rounds/{scenario}-{runs}.json"))
     }
 
-    pub(super) fn ending(&self) -> Option<Ending> {
-        serde_json::from_str(&files::read(&self.0.join(ENDING_FILE)).ok()?).ok()
+    /// The `--launch` under which the shard last ran.
+    pub(super) fn launch(&self) -> Option<String> {
+        serde_json::from_str(&files::read(&self.0.join(LAUNCH_FILE)).ok()?).ok()
+    }
+
+    pub(super) fn write_launch(&self, launch: Option<&str>) -> io::Result<()> {
+        files::replace(&self.0.join(LAUNCH_FILE), &serde_json::to_vec(&launch)?)
+    }
+
+    /// How the shard has ended in this launch, or in any if none is named.
+    pub(super) fn ending(&self, launch: Option<&str>) -> Option<Ending> {
+        let text = files::read(&self.0.join(ENDING_FILE)).ok()?;
+        let ending: Ending = serde_json::from_str(&text).ok()?;
+        (launch.is_none() || ending.launch.as_deref() == launch).then_some(ending)
     }
 
     pub(super) fn write_ending(&self, ending: &Ending) -> io::Result<()> {

@@ -84,7 +84,11 @@ fn shards_in_step_learn_the_same_at_any_number_of_jobs_and_after_a_restart() {
     // A shard that is killed goes back to its last save, and pools the later rounds again.
     together("--seeds 10 --shared all/c");
     folder.write("all/b/1/campaign.json", &folder.read("all/c/1/campaign.json"));
-    assert!(shard(&folder, 1, "--seeds 54 --shared all/b").stderr.contains("after 5 schedules"));
+    assert!(
+        shard(&folder, 1, "--seeds 54 --shared all/b --continue")
+            .stderr
+            .contains("after 5 schedules")
+    );
     assert_eq!(corpus("all/a"), corpus("all/b"));
 }
 
@@ -100,14 +104,15 @@ fn the_rounds_of_a_damaged_or_foreign_shard_are_left_out() {
     folder.write("cluster.toml", &NAMED_STARTS.replace("400ms", "500ms"));
     let run = shard(&folder, 1, "--seeds 34 --shared foreign");
     assert!(run.stderr.contains("is not pooled: its shard has other files"), "{run}");
-    let run = folder.run(&shard_command(2, "--seeds 16 --shared foreign")).expect_refusal();
+    let run =
+        folder.run(&shard_command(2, "--seeds 16 --shared foreign --continue")).expect_refusal();
     assert!(run.stderr.contains("this shard began with other files or arguments"), "{run}");
 }
 
 #[test]
 fn a_restart_gives_a_shard_no_more_time() {
     let Some(folder) = folder() else { return };
-    let start = || folder.run(&shard_command(1, "--for 200ms --shared all --wait 1h"));
+    let start = || folder.run(&shard_command(1, "--for 200ms --launch a --shared all --wait 1h"));
     let first = start();
     let second = start();
     assert!(second.stderr.contains("has used up its time"), "{second}");
@@ -125,6 +130,40 @@ fn a_merge_of_tests_is_undecided_until_all_shards_have_passed() {
     folder.run(&test(2)).expect_code(0);
     assert!(merge().expect_code(0).stdout.ends_with("passed: no failure in 4 runs\n"));
     assert!(!folder.read("all.xml").contains("<error"));
+}
+
+#[test]
+fn earlier_results_pass_only_in_their_launch_or_with_continue() {
+    let Some(folder) = folder() else { return };
+    let test =
+        |args: &str| folder.run(&format!("test --from 1 --shard 1/1 --shared all {args} -- true"));
+    test("--seeds 2 --launch a").expect_code(0);
+    test("--seeds 2 --launch a").expect_code(0);
+    // A refusal must not turn the next attempt into a retry.
+    for args in ["--seeds 2", "--seeds 2 --launch b", "--seeds 2 --launch b"] {
+        let run = test(args).expect_refusal();
+        assert!(run.stderr.contains("this shard has earlier results"), "{run}");
+    }
+    let merged = folder.run("test --merge all").expect_code(2);
+    assert!(!merged.stdout.contains("passed:"), "{merged}");
+    test("--seeds 2 --continue").expect_code(0);
+    folder.run("test --merge all").expect_code(0);
+}
+
+#[test]
+fn a_merge_waits_for_the_shards_of_its_own_launch() {
+    let Some(folder) = folder() else { return };
+    let test =
+        |args: &str| folder.run(&format!("test --seeds 2 --shard 1/1 --shared all {args} -- true"));
+    let merge = || folder.run("test --merge all --launch b --wait 1ms");
+    test("--from 1 --launch a").expect_code(0);
+    let early = merge().expect_code(3);
+    assert!(early.stderr.contains("no shard has made progress"), "{early}");
+    assert!(early.stderr.contains("all/1 has not ended in launch b"), "{early}");
+    test("--from 2 --launch b --continue").expect_refusal();
+    assert!(merge().expect_code(2).stderr.contains("began with other files or arguments"));
+    test("--from 1 --launch b --continue").expect_code(0);
+    merge().expect_code(0);
 }
 
 #[test]

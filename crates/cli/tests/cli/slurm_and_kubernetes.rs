@@ -25,6 +25,7 @@ fn run(workdir: &Workdir, program: &str, args: &[&str], variables: &[(&str, &str
     path.push(env::var_os("PATH").unwrap_or_default());
     let mut command = Command::new(program);
     command.current_dir(workdir.path()).args(args).env("PATH", path);
+    command.env("SLURM_ARRAY_JOB_ID", "40").env("LAUNCH", "40");
     finish(command.envs(variables.iter().copied()), "")
 }
 
@@ -41,7 +42,7 @@ fn the_jobs_of_a_slurm_array_run_their_shards_once_and_another_merges_them() {
     assert!(shard("1").stdout.contains("in 8 schedules of shard 1/2 from seed 1 on\n"));
     assert!(merge().stderr.contains("shards are missing, like 2/2\n"));
     shard("2");
-    // The same job may be submitted again.
+    // The same job may be requeued.
     assert!(shard("1").stderr.contains("all/1/campaign.json is complete after 8 schedules"));
     let merged = merge();
     assert_eq!(merged.stderr, "");
@@ -63,6 +64,7 @@ fn a_slurm_array_waits_for_earlier_arrays_of_its_campaign_and_for_nothing_else()
             .lines()
             .map(|job| job.split(' ').find_map(|word| word.strip_prefix("--dependency=")));
         assert_eq!(dependencies.collect::<Vec<_>>(), [expected, Some("afterany:40")]);
+        assert!(submitted.ends_with(" all --launch 40 sim\n"), "{submitted}");
         assert!(submitted.contains("--array=1-16"), "{submitted}");
     }
 }
@@ -124,7 +126,7 @@ fn both_examples_take_run_and_test() {
         }
         let kubernetes = [("MAX_IDLE_SECONDS", "1800"), ("COMMAND", command)];
         for merged in [
-            run(&workdir, "bash", &[&script, "all", command], &[]),
+            run(&workdir, "bash", &[&script, "all", "--launch", "40", command], &[]),
             run(&workdir, "sh", &["-uc", merging_pod], &kubernetes),
         ] {
             let merged = merged.expect_code(0);

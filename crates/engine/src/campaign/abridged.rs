@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_history::Error;
 
-use super::{KNOWN_FAILURE_PREFIX, Outcome, Schedule};
+use super::{KNOWN_FAILURE_PREFIX, NO_CHECK, Outcome, Schedule};
 
 /// Returns the schedule that counts, and its outcome. Only a clear pass of the abridged form counts,
 /// so whatever a campaign reports has happened in a whole run.
@@ -17,6 +17,7 @@ pub(super) fn run_abridged_first<S: Schedule>(
     };
     let continued = match run(&abridged) {
         Ok(outcome) if is_clear_pass(&outcome) => return Ok((abridged, outcome)),
+        Ok(outcome) if outcome.has_ended_early => Some(outcome),
         // A rerun begins at the last checkpoint of the first try, and so collects no features.
         Ok(Outcome { features, programs, line_hits, .. }) => {
             whole.rerun().ok().map(|outcome| Outcome { features, programs, line_hits, ..outcome })
@@ -30,5 +31,7 @@ fn is_clear_pass(outcome: &Outcome) -> bool {
     let mut marks = outcome.marks.iter();
     let has_known_failure =
         marks.any(|(name, count)| *count > 0 && name.starts_with(KNOWN_FAILURE_PREFIX));
-    outcome.failure.is_none() && outcome.empty.is_none() && !has_known_failure
+    outcome.failure.is_none()
+        && outcome.empty.is_none_or(|why| why == NO_CHECK)
+        && !has_known_failure
 }

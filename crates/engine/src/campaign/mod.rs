@@ -391,6 +391,9 @@ fn run_batches<'a, S: Subject + 'a>(
             if is_new && is_stopped() {
                 break;
             }
+            if !is_time() {
+                workers.note_time_is_over();
+            }
             let is_further = report.scenarios[task.batch].runs.seeds > options.share(task.batch);
             if is_further && !options.needs_more_seeds(task.batch, report) {
                 break;

@@ -86,6 +86,9 @@ pub struct Outcome {
     /// For how long faults have struck since the last branch point.
     #[doc(hidden)]
     pub new_fault_time: Nanos,
+    /// Whether the run has ended before the part that [abridging](super::Schedule::abridged) changes.
+    #[doc(hidden)]
+    pub has_ended_early: bool,
     /// Whether the run began at a checkpoint.
     pub is_from_checkpoint: bool,
     /// What a traced run has noted of its surroundings, for the table `[recorded]` of its repro file.

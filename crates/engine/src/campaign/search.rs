@@ -408,9 +408,11 @@ impl Search {
     }
 
     /// The last free index after this one that is within the distance for a run. The job that gets
-    /// the run may have no checkpoint, so its inherited steps count too.
+    /// the run may have no checkpoint, so the steps that it inherits after the start count too.
     fn later_index(&self, index: u64, lineage: &Lineage) -> Option<u64> {
-        let steps = self.expected_steps(lineage).saturating_add(lineage.inherited_steps());
+        let start_steps = self.starts.last().map_or(0, |(_, up)| up.step);
+        let replay_steps = lineage.inherited_steps().saturating_sub(start_steps);
+        let steps = self.expected_steps(lineage).saturating_add(replay_steps);
         let last = self.runs.saturating_add(self.window().distance_for(steps));
         let is_free = |it: &u64| !self.postponed.contains_key(it) && !self.is_independent(*it);
         (index + 1..=last).rfind(is_free)

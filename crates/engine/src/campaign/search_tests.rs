@@ -18,6 +18,8 @@ struct Chain {
     is_unguided: bool,
     /// Its exploring runs say that they began at a checkpoint, and go wrong.
     has_bad_checkpoints: bool,
+    /// The runs of the seeds 1 and 2 take as many seconds, and that of 3 fails at once.
+    fails_ahead: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -69,6 +71,11 @@ impl Schedule for Walk {
         let cost = self.chain.step_cost;
         let point = |step| Some(BranchPoint { at: Nanos::from_nanos(step), step: step * cost });
         let mut outcome = Outcome::default();
+        match (self.chain.fails_ahead, self.seed.0) {
+            (true, seconds @ (1 | 2)) => thread::sleep(Duration::from_secs(seconds)),
+            (true, 3) => outcome.failure = Some(Failure::of_invariant("early".to_owned())),
+            _ => {}
+        }
         let mut level = 0;
         outcome.features.push(Feature::new(FeatureKind::Start, 0, 0, point(0)));
         for (draw, step) in self.draws.iter().zip(1..) {
@@ -113,8 +120,13 @@ impl Schedule for Walk {
     }
 }
 
-const DEEP: Chain =
-    Chain { depth: 7, step_cost: 1, is_unguided: false, has_bad_checkpoints: false };
+const DEEP: Chain = Chain {
+    depth: 7,
+    step_cost: 1,
+    is_unguided: false,
+    has_bad_checkpoints: false,
+    fails_ahead: false,
+};
 
 fn options(chain: Chain, from: u64, seeds: u64, jobs: usize) -> CampaignOptions<Chain> {
     CampaignOptions {
@@ -167,6 +179,13 @@ fn a_search_is_the_same_at_any_number_of_jobs_and_across_a_resumption() {
     let (learnt, found) = search(&mut report, BTreeMap::new(), &first_part);
     assert_eq!(found, None);
     assert_eq!(search(&mut report, learnt, &options(DEEP, 1, 3_000, 2)), whole);
+}
+
+#[test]
+fn a_failure_that_a_job_has_found_ahead_counts_after_the_time_is_over() {
+    let mut options = options(Chain { fails_ahead: true, ..DEEP }, 1, 100, 4);
+    options.time_limit = Some(Duration::from_millis(900));
+    assert_eq!(search_anew(&options).1.expect("it counts").seed, Seed(3));
 }
 
 #[test]

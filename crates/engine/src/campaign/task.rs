@@ -20,6 +20,9 @@ use crate::{NoiseSeed, Seed, Stream};
 
 /// One repetition of a pass in this many begins at the very start, and so checks the checkpoints.
 const FROM_START_IN: u64 = 5;
+/// A search repeats the run with this index from the start in any case, so that no campaign of the
+/// usual length goes without that check. By then most runs begin at checkpoints.
+const CHECKED_INDEX: u64 = 24;
 
 /// What a run needs beside its schedule.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -100,10 +103,12 @@ fn run_task<S: Schedule>(
     let purpose = format!("campaign/twice/{}", request.subject);
     let mut stream = Stream::new(NoiseSeed(request.seed.0), &purpose, 0, 0);
     let one_in = request.twice_in;
-    let twice = outcome.failure.is_some() || one_in > 0 && stream.below(one_in) == 0;
+    let is_checked = outcome.failure.is_some()
+        || one_in > 0 && common.is_some() && request.index == CHECKED_INDEX;
+    let twice = is_checked || one_in > 0 && stream.below(one_in) == 0;
     if twice {
         let from_start = || schedule.try_run(RunOptions::default());
-        let is_from_start = outcome.failure.is_some() || stream.below(FROM_START_IN) == 0;
+        let is_from_start = is_checked || stream.below(FROM_START_IN) == 0;
         let mut second = if is_from_start { from_start()? } else { run(&schedule)? };
         // A checkpoint is only a shortcut, so the runs from the start are those that count.
         if (outcome.is_from_checkpoint || second.is_from_checkpoint)

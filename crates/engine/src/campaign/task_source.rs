@@ -41,6 +41,10 @@ impl TaskSource {
         }
     }
 
+    pub(super) fn is_in_order(&self) -> bool {
+        matches!(self, TaskSource::InOrder(_))
+    }
+
     /// Hands out what the searches have planned, now that this many tasks are counted.
     pub(super) fn refill(&self, counted: u64) {
         let TaskSource::Dispatched { dispatcher, has_changed, searches, guided } = self else {

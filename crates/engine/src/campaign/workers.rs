@@ -5,7 +5,7 @@
 //! the seed when that is far too long, and ends without the thread. This is the only verdict that
 //! depends on a real clock.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
@@ -49,10 +49,15 @@ pub(super) struct Workers {
     expected: Queue,
     /// Results that arrived before those of earlier tasks.
     waiting: BTreeMap<u64, TaskResult>,
+    /// The groups of the failures that were handed on.
+    groups: BTreeSet<String>,
+    /// Once the time is over, the number of the first task that does not count.
+    end: Option<u64>,
 }
 
 impl Workers {
-    /// Starts threads that run the queue's tasks while `is_time` returns true.
+    /// Starts threads that run the queue's tasks while `is_time` returns true, or until
+    /// [`Workers::note_time_is_over`] says.
     pub(super) fn start<'a, S: Subject + 'a>(
         queue: Queue,
         subjects: &[Arc<S>],
@@ -80,7 +85,8 @@ impl Workers {
                     tasks.finish(number, task, result.as_ref().map_or(&[], |it| &it.checkpoints));
                     (task, result)
                 };
-                while let Some(task) = tasks.next(number, || !is_over.is_due() && is_time())
+                let goes_on = || !is_over.is_due() && (is_time() || !tasks.is_in_order());
+                while let Some(task) = tasks.next(number, goes_on)
                     && let result = catch_unwind(AssertUnwindSafe(|| is_over.scope(|| run(task))))
                     // A run that was cancelled has no true result.
                     && !is_over.is_due()
@@ -92,7 +98,35 @@ impl Workers {
         }
         let processors = thread::available_parallelism().map_or(1, NonZeroUsize::get);
         let sharing = jobs.get().div_ceil(processors) as u32;
-        Workers { over, sharing, tasks, results, expected: queue, waiting: BTreeMap::new() }
+        Workers {
+            over,
+            sharing,
+            tasks,
+            results,
+            expected: queue,
+            waiting: BTreeMap::new(),
+            groups: BTreeSet::new(),
+            end: None,
+        }
+    }
+
+    /// Decides which runs still count, now that the time is over.
+    ///
+    /// Jobs that take their tasks in order just begin no more. Others may have found a new failure
+    /// far ahead, and have to go on until it can be counted.
+    pub(super) fn note_time_is_over(&mut self) {
+        if self.tasks.is_in_order() || self.end.is_some() {
+            return;
+        }
+        for result in self.results.try_iter() {
+            let done = result.unwrap_or_else(|panic| resume_unwind(panic));
+            self.waiting.insert(done.0.number, done);
+        }
+        let is_new = |run: &Counted| run.failure.is_some() && !self.groups.contains(&run.group);
+        let failed = self.waiting.values().find(|(_, result)| result.as_ref().is_ok_and(is_new));
+        let missing = self.expected.clone().find(|task| !self.waiting.contains_key(&task.number));
+        let after_failure = failed.map_or(0, |(task, _)| task.number + 1);
+        self.end = missing.map(|task| task.number.max(after_failure));
     }
 
     pub(super) fn begin_no_more(&self) {
@@ -109,7 +143,7 @@ impl Workers {
         stop: &AtomicBool,
         hang_after: HangAfter<'_>,
     ) -> Option<TaskResult> {
-        let task = self.expected.next()?;
+        let task = self.expected.next().filter(|it| self.end.is_none_or(|end| it.number < end))?;
         self.tasks.refill(task.number);
         let mut waited = Duration::ZERO;
         while waited <= hang_after(task, waited) {
@@ -117,6 +151,8 @@ impl Workers {
                 self.begin_no_more();
             }
             if let Some(done) = self.waiting.remove(&task.number) {
+                let failed = done.1.as_ref().ok().filter(|run| run.failure.is_some());
+                self.groups.extend(failed.map(|run| run.group.clone()));
                 return Some(done);
             }
             let poll = Stopwatch::start();
@@ -139,6 +175,7 @@ impl Workers {
     /// themselves. Returns `false` if one of them hangs.
     pub(super) fn finish(mut self, hang_after: HangAfter<'_>) -> bool {
         let stop = AtomicBool::new(true);
+        self.end = None;
         let mut runs = std::iter::from_fn(|| self.next(&stop, hang_after));
         let is_hang = |run: Counted| run.failure.is_some_and(|failure| failure.is_hang());
         if runs.any(|(_, result)| result.is_ok_and(is_hang)) {

@@ -59,12 +59,16 @@ impl Idleness {
 
     /// How late a poll ends that begins to wait for `timeout`.
     pub(super) fn begin_poll(&mut self, timeout: Nanos) -> Nanos {
-        let lateness = if self.rounds_down { POLL_UNIT } else { Nanos::ZERO };
+        let lateness = self.lateness_of_poll();
         let is_long = timeout > POLL_UNIT;
         let follows_timeout = self.was_poll_long && self.last_wait == Some(WaitKind::ExpiredPoll);
         self.rounds_down |= follows_timeout && !is_long;
         self.was_poll_long = is_long;
         lateness
+    }
+
+    pub(super) fn lateness_of_poll(&self) -> Nanos {
+        if self.rounds_down { POLL_UNIT } else { Nanos::ZERO }
     }
 
     /// How late a sleep of less than a millisecond ends.

@@ -392,7 +392,8 @@ impl Scheduler {
     fn slack_of_call(&mut self, world: &World, id: ThreadId, siblings: &[ThreadId]) -> Nanos {
         let Scheduling { slack, delays_idle_threads, .. } = world.config.scheduling;
         let task = &self.tasks[id];
-        let Some(Progress { deadline: Some(deadline), has_slack, wait, .. }) = task.call else {
+        let Some(Progress { deadline: Some(deadline), has_slack, wait, is_retry, .. }) = task.call
+        else {
             return Nanos::ZERO;
         };
         if has_slack {
@@ -403,6 +404,10 @@ impl Scheduler {
                 (false, false) => slack,
             }
         } else if delays_idle_threads && wait == Some(WaitKind::Poll) {
+            // What is left of a poll that waits again is no timeout that the thread has chosen.
+            if is_retry {
+                return task.idleness.lateness_of_poll().min(slack);
+            }
             let timeout = world.clocks(task.node).left_until(deadline, world.now);
             self.tasks[id].idleness.begin_poll(Nanos::from_nanos(timeout)).min(slack)
         } else {

@@ -127,7 +127,7 @@ impl SavedProcess {
 
     /// How much less than `bytes` it takes now, since other processes have the same pages.
     pub(crate) fn shared_bytes(&self) -> u64 {
-        match self.child.proportional_bytes() {
+        match self.child.bytes_in_rollup("Pss_Anon:") {
             // Linux has not told.
             0 => 0,
             own => self.bytes.saturating_sub(own),

@@ -253,9 +253,14 @@ impl Tracee {
 
     /// The same, with only its share of the pages that others have too. Linux counts that slowly.
     pub(crate) fn proportional_bytes(&self) -> u64 {
+        self.bytes_in_rollup("Pss:")
+    }
+
+    /// A figure of its `smaps_rollup`, or 0 if Linux does not tell it.
+    pub(super) fn bytes_in_rollup(&self, label: &str) -> u64 {
         let text = std::fs::read_to_string(format!("/proc/{}/smaps_rollup", self.tid));
         let kibibytes =
-            |line: &str| line.strip_prefix("Pss:")?.strip_suffix("kB")?.trim().parse().ok();
+            |line: &str| line.strip_prefix(label)?.strip_suffix("kB")?.trim().parse().ok();
         text.unwrap_or_default().lines().find_map(kibibytes).unwrap_or(0_u64) << 10
     }
 }

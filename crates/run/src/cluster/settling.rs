@@ -12,6 +12,8 @@ use crate::plan::Plan;
 /// One in this many runs of the usual length settles, and fewer of the shorter ones. With one in
 /// two, settling took over a quarter of a campaign of etcd.
 const SETTLE_ONE_IN: u64 = 8;
+/// The same if the file names a `settle`, and so expects something of it.
+const NAMED_SETTLE_ONE_IN: u64 = 2;
 /// Without a proof of recovery, checks are first tried after this part of `settle`. By default that
 /// is five `time_unit`s, in which most systems elect a leader and catch up.
 const SHORT_SETTLE_DIVISOR: u64 = 8;
@@ -22,7 +24,7 @@ impl Cluster {
     pub(super) fn draw_settling(&self, plan: &mut Plan) {
         // Maelstrom's figures are those of whole runs.
         let is_free = plan.maelstrom.is_none() && plan.test.is_none();
-        // A file that names the time is taken at its word.
+        // If the file names the time, no check comes early.
         plan.may_skip_settling =
             is_free && self.description.settle.is_none() && !self.is_drawn_to_settle(plan);
     }
@@ -39,13 +41,14 @@ impl Cluster {
     fn is_drawn_to_settle(&self, plan: &Plan) -> bool {
         let length = self.description.length;
         let mut chance = Stream::new(NoiseSeed(plan.seed.0), "cluster/settles", 0, 0);
-        chance.between(Nanos::ZERO, length * SETTLE_ONE_IN) <= plan.world.fault_time.min(length)
+        let one_in = self.description.settle.map_or(SETTLE_ONE_IN, |_| NAMED_SETTLE_ONE_IN);
+        chance.between(Nanos::ZERO, length * one_in) <= plan.world.fault_time.min(length)
     }
 }
 
 impl Plan {
     /// Whether a command or a final read could fail only because the cluster has not settled.
-    pub(crate) fn needs_settled_cluster(&self) -> bool {
+    fn needs_settled_cluster(&self) -> bool {
         self.check.is_some() || !self.has_proof_of_recovery()
     }
 

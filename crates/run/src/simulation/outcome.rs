@@ -88,6 +88,8 @@ pub(super) fn conclude(
         *message += &supervisor.stacks_of_loops(&kernel);
     }
     let has_forbidden_line = matches!(ended, Err(EarlyExit::ForbiddenOutput(_)));
+    // The budget of steps depends on `settle`.
+    outcome.has_ended_early = phase <= Phase::Faults && !matches!(ended, Err(EarlyExit::Storm(_)));
     let is_hang = matches!(ended, Err(EarlyExit::TestHangs(_)));
     let failure = ended.err().map_or(Ok(None), EarlyExit::into_failure);
     let unmet = unmet_requests::lines(plan, &kernel.world.unmet_requests);

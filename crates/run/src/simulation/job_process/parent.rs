@@ -44,6 +44,8 @@ pub(crate) fn run_in_job_process(
     jobs: usize,
 ) -> Option<Result<Counted, Error>> {
     let argument = JOB_ARGUMENT.get().filter(|_| jobs > 1 && can_be_sent(plan))?;
+    // The shrinker has its checkpoints in this process.
+    super::super::checkpoint_memory::share_among_jobs(jobs);
     // Linux may kill a job for lack of memory. A new one has no checkpoints, and gives the same run.
     let mut is_second_try = false;
     loop {

@@ -436,6 +436,17 @@ fn values_and_leases_differ_between_clients_and_between_starts() {
 }
 
 #[test]
+fn a_long_lease_is_renewed_after_the_final_round_unless_renewals_are_left_out() {
+    for (without, is_held) in [("watches", true), ("watches,keep-alive", false)] {
+        let store = Store::start();
+        let args = ["--seed", "1", "--number", "1", "--clients", "2", "--without", without];
+        let events = ClientProcess::start(&store.url, Stdio::piped(), &args).events(200);
+        let last = events.last().expect("there are events");
+        assert_eq!(last["result"]["ttl"] == 600, is_held, "{last}");
+    }
+}
+
+#[test]
 fn the_final_round_waits_for_each_endpoint_unless_a_quorum_is_enough() {
     let store = Store::start();
     let (_socket, closed) = closed_port();

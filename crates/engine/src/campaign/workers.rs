@@ -124,7 +124,9 @@ impl Workers {
         }
         let is_new = |run: &Counted| run.failure.is_some() && !self.groups.contains(&run.group);
         let failed = self.waiting.values().find(|(_, result)| result.as_ref().is_ok_and(is_new));
-        let missing = self.expected.clone().find(|task| !self.waiting.contains_key(&task.number));
+        let mut due = self.expected.clone();
+        let missing =
+            std::iter::from_fn(|| due.next()).find(|task| !self.waiting.contains_key(&task.number));
         let after_failure = failed.map_or(0, |(task, _)| task.number + 1);
         self.end = missing.map(|task| task.number.max(after_failure));
     }

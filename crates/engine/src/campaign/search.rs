@@ -500,10 +500,10 @@ impl Search {
     /// Runs that share a start share all that a program draws there: the seeds of its generators and
     /// hash tables, and its ids. The clocks differ only between starts too. But booting tests little
     /// else. With a fixed part of the steps, a small program starts for most runs, and one that is
-    /// slow to boot seldom. A planned start is taken to cost as much as the latest.
+    /// slow to boot seldom. The planned starts and this one are taken to cost as much as the latest.
     fn can_afford_new_start(&self) -> bool {
         let cost = self.starts.last().map_or(0, |(_, up)| cost_of_start(*up));
-        let planned = cost.saturating_mul(self.planned_starts().count() as u64);
+        let planned = cost.saturating_mul(self.planned_starts().count() as u64 + 1);
         let runs = self.runs + self.planned.len() as u64;
         let credit = runs.min(RUNS_WITH_START_CREDIT) * START_CREDIT_STEPS;
         let share = self.budgets.total_steps() / STEPS_PER_START_STEP;

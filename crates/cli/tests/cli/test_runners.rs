@@ -45,9 +45,12 @@ fn the_manuals_flaky_test_fails_at_its_two_lines_replays_and_passes_once_fixed()
     assert_eq!([text(&failure, "test"), text(&failure, "verdict")], ["last_seat", "flaky"]);
     assert!(text(&failure, "message").contains("the last seat was sold twice"), "{failure}");
     assert!(failure["long_stall_ns"].is_null(), "{failure}");
-    for side in ["waiting", "overtaking"].map(|side| &failure["switches"][0][side]) {
-        assert_eq!(side["function"], "seats::book", "{failure}");
-    }
+    // Some runs also need a stall of the thread that starts the other two.
+    let switches = failure["switches"].as_array().unwrap();
+    let has_race = switches.iter().any(|switch| {
+        ["waiting", "overtaking"].iter().all(|side| switch[side]["function"] == "seats::book")
+    });
+    assert!(has_race && switches.len() <= 2, "{failure}");
     assert_same_run(folder.run(&format!("replay {}", text(&failure, "out"))));
 
     let book = flaky.find("pub fn").unwrap()..flaky.find("#[test]").unwrap();

@@ -72,6 +72,7 @@ impl Schedule for Walk {
         let point = |step| Some(BranchPoint { at: Nanos::from_nanos(step), step: step * cost });
         let mut outcome = Outcome::default();
         match (self.chain.fails_ahead, self.seed.0) {
+            #[expect(clippy::disallowed_methods, reason = "a campaign's time limit is real time")]
             (true, seconds @ (1 | 2)) => thread::sleep(Duration::from_secs(seconds)),
             (true, 3) => outcome.failure = Some(Failure::of_invariant("early".to_owned())),
             _ => {}

@@ -52,10 +52,15 @@ fn names_of_starts(run: &Run) -> BTreeSet<String> {
 #[test]
 fn a_shard_goes_on_from_what_another_has_found() {
     let Some(folder) = folder() else { return };
+    let if_listed = "echo 'start {seed}' | grep -qxf names || exec sleep 9999999\nexec >>";
+    folder.write("cluster.toml", &NAMED_STARTS.replace("exec >>", if_listed));
+    folder.write("names", ".*");
     let first = shard(&folder, 1, "--seeds 90 --shared all --wait 1ms");
     assert_eq!(first.stderr.matches("going on without late shards (2)").count(), 1, "{first}");
     let found = names_of_starts(&first);
-    assert!(found.is_disjoint(&names_of_starts(&shard(&folder, 2, "--seeds 90 --out alone"))));
+    // With assertions of its own, the second shard would choose among both shards' by chance.
+    folder.write("names", &Vec::from_iter(found.clone()).join("\n"));
+    assert!(names_of_starts(&shard(&folder, 2, "--seeds 90 --out alone")).is_empty());
     assert!(!found.is_disjoint(&names_of_starts(&shard(&folder, 2, "--seeds 90 --shared all"))));
     let merged = folder.run("run --merge all --wait 1h --format json").expect_code(0);
     assert_eq!(summary(&merged)["seeds"], 90);

@@ -83,6 +83,9 @@ pub struct Plan {
     /// Whether a campaign is content if the run passes with less settling. A replay ignores it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_skip_settling: bool,
+    /// Whether the run ends after the recovery, without settling, if an answer is wrong by then.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) settles_only_if_valid: bool,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) variables: BTreeMap<String, String>,
     pub(crate) machines: Machines,

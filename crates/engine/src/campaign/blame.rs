@@ -45,6 +45,13 @@ impl Failure {
         ClassifiedFailure::of_history(history).map(|(it, refuting)| (it.failure, refuting))
     }
 
+    /// Whether a history is invalid. Unlike [`Failure::of_history`], it explains nothing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn refutes(history: &History) -> bool {
+        matches!(verdict(history), (Verdict::Invalid(_), _))
+    }
+
     /// The failure as a page shows it, with the answer that is to blame if it is one of `history`.
     #[must_use]
     pub fn finding(&self, history: &History) -> Finding {

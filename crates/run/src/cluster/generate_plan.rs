@@ -89,6 +89,8 @@ impl Cluster {
                     settle.draw(&mut draw.stream("settle", 0))
                 }),
             may_skip_settling: false,
+            // A wrong answer that is set aside must not hide a later failure.
+            settles_only_if_valid: description.known_failures.is_empty(),
             variables: description.vary.iter().map(variable).collect(),
             machines: Machines {
                 processors: *description

@@ -2,6 +2,7 @@
 //! clients print.
 
 use quorate_engine::WorldTime;
+use quorate_engine::campaign::Failure;
 use quorate_engine::trace::TraceEvent;
 use quorate_history::{History, ReadError};
 use serde_json::{Map, Value, json};
@@ -91,6 +92,11 @@ impl HistoryLines {
             Some(edn) => edn.read(trace),
             None => History::read([self.header.as_str(), &self.events].concat().as_bytes()),
         }
+    }
+
+    /// Whether the checker refutes the history so far.
+    pub(super) fn is_invalid(&self) -> bool {
+        self.read(&mut []).is_ok_and(|history| Failure::refutes(&history))
     }
 
     /// The name and the contents of a file for other tools.

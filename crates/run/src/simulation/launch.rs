@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use quorate_engine::campaign::{Failure, Outcome};
+use quorate_engine::campaign::Outcome;
 use quorate_engine::{Nanos, WorldTime};
 use quorate_history::Error;
 use quorate_linux::debugger::{self, Link};
@@ -226,8 +226,7 @@ fn candidate(
 }
 
 fn has_invalid_history(run: &Simulation<'_>) -> bool {
-    run.state.parts.clients.are_recorded()
-        && run.state.history.read(&mut []).is_ok_and(|it| Failure::of_history(&it).is_some())
+    run.state.parts.clients.are_recorded() && run.state.history.is_invalid()
 }
 
 /// Stops a run at `time` or at its end, and serves gdb for a process: `NODE`, `NODE/PROGRAM` or its

@@ -252,6 +252,10 @@ impl Phases {
             Phase::Recovery | Phase::LastReads if parts.nodes.has_lost_one() => {
                 *cx.phase = Phase::Over;
             }
+            // A failing run is repeated several times, and settling can be half of each.
+            Phase::Recovery if settle > Nanos::ZERO && are_programs && has_failed_already(cx) => {
+                *cx.phase = Phase::Over;
+            }
             Phase::Recovery if settle > Nanos::ZERO => {
                 *cx.phase = Phase::Settling;
                 cx.note(|| format!("the cluster is left alone for {settle}"));
@@ -308,6 +312,11 @@ impl Phases {
         parts.nodes.check_services_again(cx);
         self.go_on_if_ready(cx, parts)
     }
+}
+
+/// Whether the clients have had a wrong answer, which no settling can put right.
+fn has_failed_already(cx: &Context<'_>) -> bool {
+    cx.plan.settles_only_if_valid && cx.history.is_invalid()
 }
 
 /// How much longer a phase may take whose usual time is over. A template's commands have a time of

@@ -1,7 +1,9 @@
 //! A campaign seldom settles, raises no false alarm by that, and counts only its own work.
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::{ANSWERED, NEW_FAULT_NS, NEW_START, Schedule as _, Subject as _};
+use quorate_engine::campaign::{
+    ANSWERED, FailureKind, NEW_FAULT_NS, NEW_START, Schedule as _, Subject as _,
+};
 use quorate_engine::{Nanos, Seed};
 use quorate_run::Cluster;
 
@@ -12,6 +14,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     tests![
         a_check_that_needs_a_settled_cluster_raises_no_false_alarm,
         the_first_run_settles_and_so_do_some_others,
+        a_run_with_a_wrong_answer_does_not_settle,
         a_fork_does_not_count_the_start_that_it_inherits,
     ]
 }
@@ -41,6 +44,19 @@ fn the_first_run_settles_and_so_do_some_others() {
     assert_eq!(settling(&slow_node(&format!("{check}\nsettle = '20s'"))), 400);
     assert!(slow_node(check).schedule(Seed(1)).abridged().is_some());
     assert_eq!(search(&slow_node(check), 1, 1).0.unwrap().failure.violation, "CheckFailed");
+}
+
+fn a_run_with_a_wrong_answer_does_not_settle() {
+    // The two nodes know nothing of each other's writes.
+    let cluster = cluster(
+        "length = '2s'\nsettle = '100s'\n[faults]\n[nodes]\ncount = 2\n\
+         command = '{quorate} @register none'\n\
+         [clients]\ncount = 4\nmodel = 'register'\noperations = ['read', 'write']\n\
+         command = '{quorate} @register-client {addresses}'",
+    );
+    let outcome = run(&cluster, 1).unwrap();
+    assert_eq!(outcome.failure.unwrap().kind, FailureKind::History);
+    assert!(outcome.lived < Nanos::from_secs(100));
 }
 
 fn a_fork_does_not_count_the_start_that_it_inherits() {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use quorate_history::Error;
 
-use super::{KNOWN_FAILURE_PREFIX, NO_CHECK, Outcome, Schedule};
+use super::{FailureKind, KNOWN_FAILURE_PREFIX, NO_CHECK, Outcome, Schedule};
 
-/// Returns the schedule that counts, and its outcome. Only a clear pass of the abridged form counts,
-/// so whatever a campaign reports has happened in a whole run.
+/// Returns the schedule that counts, and its outcome. A check may fail only because the run was
+/// abridged, so a failure has to show in the whole run. The exception is a crash, which nothing excuses.
 pub(super) fn run_abridged_first<S: Schedule>(
     whole: &Arc<S>,
     run: impl Fn(&Arc<S>) -> Result<Outcome, Error>,
@@ -15,16 +15,22 @@ pub(super) fn run_abridged_first<S: Schedule>(
     let Some(abridged) = whole.abridged().map(Arc::new) else {
         return Ok((Arc::clone(whole), run(whole)?));
     };
-    let continued = match run(&abridged) {
-        Ok(outcome) if is_clear_pass(&outcome) => return Ok((abridged, outcome)),
-        Ok(outcome) if outcome.has_ended_early => Some(outcome),
-        // A rerun begins at the last checkpoint of the first try, and so collects no features.
-        Ok(Outcome { features, programs, line_hits, .. }) => {
-            whole.rerun().ok().map(|outcome| Outcome { features, programs, line_hits, ..outcome })
-        }
-        Err(_) => None,
-    };
-    Ok((Arc::clone(whole), continued.map_or_else(|| run(whole), Ok)?))
+    let Ok(first) = run(&abridged) else { return Ok((Arc::clone(whole), run(whole)?)) };
+    if is_clear_pass(&first) {
+        return Ok((abridged, first));
+    } else if first.has_ended_early {
+        return Ok((Arc::clone(whole), first));
+    }
+    let Ok(mut second) = whole.rerun() else { return Ok((Arc::clone(whole), run(whole)?)) };
+    let has_crashed = first.failure.as_ref().is_some_and(|it| it.kind == FailureKind::Panic);
+    if has_crashed && second.failure.is_none() {
+        return Ok((abridged, first));
+    }
+    // A rerun begins at the last checkpoint of the first try, and so collects no features.
+    second.features = first.features;
+    second.programs = first.programs;
+    second.line_hits = first.line_hits;
+    Ok((Arc::clone(whole), second))
 }
 
 fn is_clear_pass(outcome: &Outcome) -> bool {

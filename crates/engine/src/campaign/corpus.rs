@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Subject;
 use super::features::{BranchPoint, Feature, FeatureKind, Fork, MAX_VALUES, ids_of, name_of};
+use super::{Schedule as _, Subject};
 use crate::{Nanos, Seed, Stream};
 
 /// A feature is common once it has more hits than `MIN_RARE_HITS` and one in `COMMON_ONE_IN` of the
@@ -51,23 +51,27 @@ pub(super) struct Lineage {
     pub(super) root: Seed,
     /// Each with the seed that draws what follows its branch point.
     forks: Vec<(Fork, Seed)>,
+    /// Whether it stands for the abridged form of its schedule. Only that of a failure does.
+    #[serde(skip)]
+    pub(super) is_abridged: bool,
 }
 
 impl Lineage {
     pub(super) fn of(root: Seed) -> Lineage {
-        Lineage { root, forks: Vec::new() }
+        Lineage { root, forks: Vec::new(), is_abridged: false }
     }
 
     pub(super) fn forked(&self, fork: Fork, seed: Seed) -> Lineage {
-        Lineage { root: self.root, forks: [&self.forks[..], &[(fork, seed)]].concat() }
+        Lineage { forks: [&self.forks[..], &[(fork, seed)]].concat(), ..Lineage::of(self.root) }
     }
 
     /// `None` if the subject refuses a fork.
     pub(super) fn schedule<S: Subject>(&self, subject: &S) -> Option<S::Schedule> {
         let mut forks = self.forks.iter();
-        forks.try_fold(subject.schedule(self.root), |parent, (fork, seed)| {
+        let whole = forks.try_fold(subject.schedule(self.root), |parent, (fork, seed)| {
             subject.fork(&parent, fork, *seed)
-        })
+        })?;
+        if self.is_abridged { whole.abridged() } else { Some(whole) }
     }
 
     /// Whether its run starts the system itself, and inherits nothing.

@@ -358,20 +358,23 @@ fn run_batches<'a, S: Subject + 'a>(
         {
             let subject = &subjects[task.batch];
             let name = name_of_next_run(subject.name(), task, searches, options);
-            let Counted { tally, failure, group, observed, .. } = match result {
+            let Counted { tally, failure, group, fails_abridged, observed, .. } = match result {
                 Ok(run) => run,
                 Err(error) => {
                     workers.finish(&hang_after);
                     return Err(error.about(format_args!("{}, {name}", subject.name())));
                 }
             };
+            // The seed alone would give the whole run.
+            let name = if fails_abridged { name_in_campaign(task, options) } else { name };
             let hang = failure.as_ref().filter(|it| it.is_hang());
             hangs = hang.is_some();
             // A run that hangs has no outcome from which its thread could take the group.
             let group = hang.map_or(group, S::Schedule::signature);
             report.count(task, &tally);
             let named_failure = failure.as_ref().map(|failure| (name, failure));
-            let lineage = searches.count(&**subject, observed, named_failure, seed_of);
+            let lineage =
+                searches.count(&**subject, observed, named_failure, fails_abridged, seed_of);
             let schedule = || {
                 let schedule = schedule_of(&**subject, lineage.as_ref(), task.seed);
                 Arc::new(schedule.with_run_name(name))
@@ -422,10 +425,14 @@ fn name_of_next_run<S>(
     options: &CampaignOptions<S>,
 ) -> RunName {
     if searches.is_next_a_fork(subject) {
-        RunName::InCampaign { from: options.from, shard: options.shard, number: task.index + 1 }
+        name_in_campaign(task, options)
     } else {
         RunName::Seed(task.seed)
     }
+}
+
+fn name_in_campaign<S>(task: Task, options: &CampaignOptions<S>) -> RunName {
+    RunName::InCampaign { from: options.from, shard: options.shard, number: task.index + 1 }
 }
 
 #[cfg(test)]

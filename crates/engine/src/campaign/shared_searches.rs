@@ -118,12 +118,14 @@ impl Searches {
         subject: &impl Subject,
         observed: Observed,
         failure: Option<(RunName, &Failure)>,
+        fails_abridged: bool,
         seed_of: impl Fn(u64) -> Seed,
     ) -> Option<Lineage> {
         let mut all = self.lock();
         let search = all.get_mut(subject.name()).filter(|_| subject.is_guided())?;
         let reported = observed.ids();
-        let lineage = search.count(observed)?;
+        let mut lineage = search.count(observed)?;
+        lineage.is_abridged = fails_abridged;
         self.add_common(subject.name(), reported.into_iter().filter(|id| search.is_common(*id)));
         search.note_failure(&lineage, failure);
         search.plan_ahead(subject, seed_of);

@@ -44,6 +44,8 @@ pub struct Counted {
     pub(super) failure: Option<Failure>,
     /// The key under which the failure is grouped; empty if there is none.
     pub(super) group: String,
+    /// Whether only the [abridged](Schedule::abridged) form of the schedule has the failure.
+    pub(super) fails_abridged: bool,
     pub(super) observed: Observed,
     /// See [`Schedule::checkpoints`].
     pub(super) checkpoints: Vec<(Seed, BranchPoint)>,
@@ -84,7 +86,7 @@ pub(super) fn schedule_of<S: Subject>(
 }
 
 fn run_task<S: Schedule>(
-    schedule: &Arc<S>,
+    whole: &Arc<S>,
     request: &RunRequest,
     common: Option<&Arc<BTreeSet<u64>>>,
 ) -> Result<Counted, Error> {
@@ -95,8 +97,8 @@ fn run_task<S: Schedule>(
     };
     // The first run is whole, since it may be the only one.
     let (schedule, mut outcome) = match request.index {
-        0 => (Arc::clone(schedule), run(schedule)?),
-        _ => run_abridged_first(schedule, run)?,
+        0 => (Arc::clone(whole), run(whole)?),
+        _ => run_abridged_first(whole, run)?,
     };
     // The choice depends on the seed, so that shards make no difference, and on the name, so that
     // the seeds differ from subject to subject.
@@ -128,5 +130,7 @@ fn run_task<S: Schedule>(
     let group = group_of::<S>(&outcome).unwrap_or_default();
     let observed = Observed::take(&mut outcome, failure.is_some());
     let tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
-    Ok(Counted { tally, failure, group, observed, checkpoints: schedule.checkpoints() })
+    let fails_abridged = failure.is_some() && !Arc::ptr_eq(&schedule, whole);
+    let checkpoints = schedule.checkpoints();
+    Ok(Counted { tally, failure, group, fails_abridged, observed, checkpoints })
 }

@@ -2,7 +2,7 @@
 
 use libtest_mimic::Trial;
 use quorate_engine::campaign::{
-    ANSWERED, FailureKind, NEW_FAULT_NS, NEW_START, Schedule as _, Subject as _,
+    ANSWERED, FailureKind, NEW_FAULT_NS, NEW_START, RunName, Schedule as _, Subject as _,
 };
 use quorate_engine::{Nanos, Seed};
 use quorate_run::Cluster;
@@ -13,6 +13,7 @@ use crate::{cluster, run, tests};
 pub(crate) fn tests() -> Vec<Trial> {
     tests![
         a_check_that_needs_a_settled_cluster_raises_no_false_alarm,
+        a_crash_that_an_early_check_provokes_is_reported_and_replays,
         the_first_run_settles_and_so_do_some_others,
         a_run_with_a_wrong_answer_does_not_settle,
         a_fork_does_not_count_the_start_that_it_inherits,
@@ -33,6 +34,18 @@ fn a_check_that_needs_a_settled_cluster_raises_no_false_alarm() {
     assert!(std::sync::Arc::new(abridged).run(Default::default()).unwrap().failure.is_some());
     let (found, report, _) = search(&cluster, 12, 1);
     assert!(found.is_none() && report.total().empty.is_empty(), "{found:?}");
+}
+
+fn a_crash_that_an_early_check_provokes_is_reported_and_replays() {
+    let cluster = cluster(
+        "length = '100ms'\nleave_out = ['stall']\ncheck = ': > /tmp/asked; sleep 15'\n\
+         [faults]\n[nodes]\nready = 'up'\n\
+         command = 'echo up; sleep 10; test ! -e /tmp/asked && exec sleep 99999999'",
+    );
+    let found = search(&cluster, 12, 1).0.expect("the node ends");
+    assert_eq!(found.failure.violation, "NodeEnded");
+    assert!(matches!(found.schedule.run_name(), RunName::InCampaign { .. }));
+    assert_eq!(found.schedule.run(Default::default()).unwrap().failure, Some(found.failure));
 }
 
 fn the_first_run_settles_and_so_do_some_others() {

@@ -16,7 +16,7 @@ use quorate_engine::campaign::{
 use quorate_engine::stopwatch::{Stopwatch, process_time};
 use quorate_history::user_text::shell_path;
 
-use super::pooling::{Counted, Pooling};
+use super::pooling::{AfterRun, Pooling};
 use super::reporter::Reporter;
 use super::searches;
 use super::shared_directory::{Ending, ShardFolder};
@@ -169,7 +169,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         let Some(pooling) = &mut self.pooling else { return Ok(()) };
         let Campaign { plan, options, searches, .. } = self.campaign;
         let left_ns = plan.time_limit_ns.map(|limit| limit.saturating_sub(report.wall_ns));
-        let counted = Counted {
+        let counted = AfterRun {
             report,
             searches,
             time_left: left_ns.map(Duration::from_nanos),

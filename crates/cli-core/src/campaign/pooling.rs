@@ -72,7 +72,7 @@ impl Origin {
 }
 
 /// The campaign of a shard, just after a run was counted.
-pub(super) struct Counted<'a> {
+pub(super) struct AfterRun<'a> {
     pub(super) report: &'a Report,
     pub(super) searches: &'a Searches,
     pub(super) time_left: Option<Duration>,
@@ -101,7 +101,7 @@ impl Pooling {
     pub(super) fn on_run<S: Subject>(
         &mut self,
         options: &CampaignOptions<S>,
-        counted: &Counted<'_>,
+        counted: &AfterRun<'_>,
     ) -> io::Result<()> {
         let report = counted.report;
         let mut scenarios = report.scenarios.iter().zip(&self.runs);
@@ -133,7 +133,7 @@ impl Pooling {
         ShardFolder::new(&self.shared, number)
     }
 
-    fn publish(&self, scenario: usize, counted: &Counted<'_>) -> io::Result<()> {
+    fn publish(&self, scenario: usize, counted: &AfterRun<'_>) -> io::Result<()> {
         let origin = Origin::of(counted.report, scenario);
         let search = counted.searches.read(|all| all[&origin.scenario].for_other_shards());
         let file = self.folder(counted.report.shard.number()).round(scenario, self.runs[scenario]);
@@ -142,7 +142,7 @@ impl Pooling {
 
     /// Waits until each peer has published its round of so many runs, has ended, or is late.
     #[expect(clippy::disallowed_methods, reason = "other machines take real time")]
-    fn wait_for_peers(&mut self, scenario: usize, runs: u64, counted: &Counted<'_>) {
+    fn wait_for_peers(&mut self, scenario: usize, runs: u64, counted: &AfterRun<'_>) {
         let watch = Stopwatch::start();
         let mut missing = BTreeSet::from_iter(peers(counted.report.shard));
         loop {
@@ -172,7 +172,7 @@ impl Pooling {
     }
 
     /// Adds the last of these rounds that each peer has. It contains the earlier ones.
-    fn pool(&mut self, scenario: usize, rounds: &[u64], counted: &Counted<'_>) {
+    fn pool(&mut self, scenario: usize, rounds: &[u64], counted: &AfterRun<'_>) {
         let origin = Origin::of(counted.report, scenario);
         let shard = counted.report.shard;
         for peer in peers(shard) {

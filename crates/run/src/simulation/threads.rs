@@ -16,18 +16,18 @@ use super::checkpoints::Checkpoints;
 type Work = Box<dyn FnOnce(&mut Option<Checkpoints>) + Send>;
 
 /// A thread that does the runs of another one, until this is dropped.
-struct Runner {
+struct RunThread {
     /// `None` ends the thread.
     work: mpsc::Sender<Option<Work>>,
     thread: Option<JoinHandle<()>>,
 }
 
 thread_local! {
-    static KEPT: RefCell<Option<Runner>> = const { RefCell::new(None) };
+    static KEPT: RefCell<Option<RunThread>> = const { RefCell::new(None) };
 }
 
-impl Runner {
-    fn start() -> io::Result<Runner> {
+impl RunThread {
+    fn start() -> io::Result<RunThread> {
         quorate_linux::supervisor::adopt_orphans();
         let (work, queue) = mpsc::channel::<Option<Work>>();
         let serve = move || {
@@ -35,7 +35,7 @@ impl Runner {
             queue.into_iter().map_while(|work| work).for_each(|work| work(&mut checkpoints));
         };
         let thread = Builder::new().name("supervisor".to_owned()).spawn(serve)?;
-        Ok(Runner { work, thread: Some(thread) })
+        Ok(RunThread { work, thread: Some(thread) })
     }
 
     fn run<T: Send + 'static>(
@@ -56,7 +56,7 @@ impl Runner {
     }
 }
 
-impl Drop for Runner {
+impl Drop for RunThread {
     fn drop(&mut self) {
         let _ = self.work.send(None);
         self.thread.take().map(JoinHandle::join);
@@ -66,14 +66,14 @@ impl Drop for Runner {
 pub(super) fn on_own_thread<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
-    Ok(Runner::start()?.run(|_| work()))
+    Ok(RunThread::start()?.run(|_| work()))
 }
 
 /// Works with the checkpoints of the calling thread, which it keeps until it ends.
 pub(super) fn with_checkpoints<T: Send + 'static>(
     work: impl FnOnce(&mut Checkpoints) -> T + Send + 'static,
 ) -> io::Result<T> {
-    let runner = KEPT.take().map_or_else(Runner::start, Ok)?;
+    let runner = KEPT.take().map_or_else(RunThread::start, Ok)?;
     let result = runner.run(|checkpoints| work(checkpoints.get_or_insert_with(Checkpoints::new)));
     KEPT.set(Some(runner));
     Ok(result)

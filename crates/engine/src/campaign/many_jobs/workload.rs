@@ -64,7 +64,9 @@ impl Workload {
             let is_unguided = lineage.kind() == FeatureKind::Start;
             run.soak_steps.is_none() && (run.kind == FeatureKind::Start) == is_unguided
         };
-        let like = *chance.pick(&Vec::from_iter(self.runs.iter().filter(is_alike)));
+        let alike = Vec::from_iter(self.runs.iter().filter(is_alike));
+        // A very short log has only unguided runs.
+        let like = if alike.is_empty() { chance.pick(&self.runs) } else { *chance.pick(&alike) };
         let began = lineage.inherited_steps().max(self.start_steps);
         // A short log has only short soak runs. Here each goes on to its limit.
         let soak_steps = lineage.last_fork().and_then(Fork::soak_steps);

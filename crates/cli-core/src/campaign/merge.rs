@@ -147,7 +147,10 @@ fn report_aborted_shards(shards: &[ShardFolder], launch: Option<&str>, output: &
     for Ending { shard, error, .. } in shards.iter().filter_map(|it| it.ending(launch)) {
         if let Some(error) = error.filter(|error| printed.insert(error.clone())) {
             let what = format!("shard {shard}: {error}");
-            output.error(&Error::with_remedy(what, "see its log"));
+            output.error(&Error::with_remedy(
+                what,
+                "see its log, start that shard again, and merge again",
+            ));
         }
     }
     if printed.is_empty() { Exit::Success } else { Exit::Error }

@@ -247,6 +247,10 @@ pub fn run_with<S: Subject + 'static>(
         } else {
             output.message(format_args!("going on with {file} after {done}"));
         }
+        if S::Schedule::SUBJECT == "run" {
+            output
+                .message("its runs count as they are: if a tested program has changed, begin anew");
+        }
         campaign.searches.read(|searches| summary::failed_runs(&campaign.report, searches, output));
     } else if args.from.is_none() && args.seed.is_none() {
         output.message(format_args!("the first seed is {}", campaign.options.from));

@@ -4,8 +4,8 @@
 use std::fmt::Write;
 
 use quorate_engine::campaign::{
-    ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, MarkList, NEW_FAULT_NS, NEW_START, NO_CHECK,
-    Report, RunName, STAYED_DOWN, Shard, Shortcoming, Tally, only_counts_runs,
+    ABRIDGED, ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, MarkList, NEW_FAULT_NS, NEW_START,
+    NO_CHECK, Report, RunName, STAYED_DOWN, Shard, Shortcoming, Tally, only_counts_runs,
 };
 use quorate_engine::trace::excerpt;
 use quorate_history::user_text::{printable, shell_path};
@@ -272,6 +272,12 @@ impl Summary<'_> {
             };
             let tables = if self.is_verbose { "" } else { "; --verbose has the tables" };
             steps.push(format!("{step}{tables}"));
+            if self.total.runs_with.contains_key(ABRIDGED) {
+                steps.push(
+                    "runs end soon after the faults; for bugs that show later, set `settle`"
+                        .to_owned(),
+                );
+            }
         }
         self.add("next", Paint::bold, steps);
     }

@@ -85,8 +85,8 @@ pub use foreign_text::Source;
 pub use inherited::Inherited;
 pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use outcome::{
-    ANSWERED, CHECKPOINT_DIFFERED, NEW_FAULT_NS, NEW_START, NO_ANSWER, NO_CHECK, NO_SERVER,
-    Outcome, PAIR_PREFIX, RunOptions, STAYED_DOWN, UNDECIDED, owned_names,
+    ABRIDGED, ANSWERED, CHECKPOINT_DIFFERED, NEW_FAULT_NS, NEW_START, NO_ANSWER, NO_CHECK,
+    NO_SERVER, Outcome, PAIR_PREFIX, RunOptions, STAYED_DOWN, UNDECIDED, owned_names,
 };
 pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};
 pub use repro::{Expected, Program};

@@ -28,6 +28,9 @@ pub const CHECKPOINT_DIFFERED: &str = "checkpoint_differed";
 /// started the system anew.
 #[doc(hidden)]
 pub const NEW_START: &str = "new_start";
+/// The entry there that counts the runs which were [abridged](super::Schedule::abridged).
+#[doc(hidden)]
+pub const ABRIDGED: &str = "abridged";
 /// The entry there that has the sum of [`Outcome::new_fault_time`]. A tally can get no new field,
 /// since programs may build one.
 #[doc(hidden)]

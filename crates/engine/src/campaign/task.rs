@@ -12,8 +12,8 @@ use super::corpus::Lineage;
 use super::search::Observed;
 use super::subject_traits::group_of;
 use super::{
-    BranchPoint, CHECKPOINT_DIFFERED, Case, Failure, RunOptions, Schedule, Subject, Tally,
-    nondeterminism,
+    ABRIDGED, BranchPoint, CHECKPOINT_DIFFERED, Case, Failure, RunOptions, Schedule, Subject,
+    Tally, nondeterminism,
 };
 use crate::stopwatch::CpuStopwatch;
 use crate::{NoiseSeed, Seed, Stream};
@@ -129,8 +129,10 @@ fn run_task<S: Schedule>(
     let failure = outcome.failure.clone();
     let group = group_of::<S>(&outcome).unwrap_or_default();
     let observed = Observed::take(&mut outcome, failure.is_some());
-    let tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
-    let fails_abridged = failure.is_some() && !Arc::ptr_eq(&schedule, whole);
+    let mut tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
+    let is_abridged = !Arc::ptr_eq(&schedule, whole);
+    tally.runs_with.extend(is_abridged.then(|| (ABRIDGED.to_owned(), 1)));
+    let fails_abridged = is_abridged && failure.is_some();
     let checkpoints = schedule.checkpoints();
     Ok(Counted { tally, failure, group, fails_abridged, observed, checkpoints })
 }

@@ -162,7 +162,10 @@ impl Reporter<Cluster> for TestReporter {
         let mut lines = Vec::from_iter(rows.into_iter().map(row));
         lines.extend(report.failures.iter().map(|finding| self.line_of_failure(report, finding)));
         if report.failures.is_empty() {
-            let runs = plural(total.seeds, "run");
+            let mut runs = plural(total.seeds, "run");
+            if report.shard.count() > 1 {
+                runs += &format!(" of shard {}", report.shard);
+            }
             let is_unfinished = matches!(report.ended, Ended::Stopped | Ended::InPart);
             lines.push(match gap.is_some() || is_unfinished {
                 true => format!("{}: no failure in {runs} so far", self.paint.yellow("undecided")),

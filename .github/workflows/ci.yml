@@ -22,7 +22,7 @@ jobs:
           - { cache: workbench, steps: workbench all-scripts }
           - { cache: tests, steps: public-histories kill-nine upgrade packages }
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }
-          - { cache: canaries, steps: canaries models debug-equals-release }
+          - { cache: canaries, steps: canaries mutants models debug-equals-release }
           - { cache: canaries, steps: programs antithesis postgres debian pages }
           - { cache: peers, steps: peers }
     uses: ./.github/workflows/steps.yml

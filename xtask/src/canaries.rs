@@ -12,6 +12,7 @@ use crate::hunt::{Hunt, Report, Symptom, Tally};
 use crate::program::{Program, Quorate};
 use crate::resource_limits::End;
 use crate::results::Results;
+use crate::shard::Shard;
 use crate::{Error, in_parallel, root};
 
 /// A campaign has to report a mistake within this number of runs.
@@ -41,8 +42,8 @@ pub(crate) struct Options {
     quick: bool,
     /// Controls, and of the mistakes only each N-th, from the K-th on
     #[arg(long, value_name = "K/N", default_value = "1/1", hide_default_value = true)]
-    #[arg(conflicts_with = "names", value_parser = shard)]
-    shard: (usize, usize),
+    #[arg(conflicts_with = "names")]
+    shard: Shard,
     /// Write the results to canaries/results/canaries.tsv
     #[arg(long)]
     record: bool,
@@ -51,21 +52,12 @@ pub(crate) struct Options {
     server: bool,
 }
 
-/// Reads `2/3` as the second of three parts.
-pub(crate) fn shard(text: &str) -> Result<(usize, usize), String> {
-    let parts = text.split_once('/').and_then(|(part, parts)| {
-        let (part, parts) = (part.parse().ok()?, parts.parse().ok()?);
-        (1..=parts).contains(&part).then_some((part, parts))
-    });
-    parts.ok_or_else(|| "write '2/3' for the second of three parts".to_owned())
-}
-
 /// Keeps the controls, and one part of the mistakes.
-pub(crate) fn keep_shard(chosen: &mut Vec<Canary>, (part, parts): (usize, usize)) {
+pub(crate) fn keep_shard(chosen: &mut Vec<Canary>, shard: Shard) {
     let mut mistakes = 0;
     chosen.retain(|canary| {
         mistakes += usize::from(!canary.is_control());
-        canary.is_control() || mistakes % parts == part % parts
+        canary.is_control() || shard.has(mistakes - 1)
     });
 }
 

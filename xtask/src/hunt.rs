@@ -2,7 +2,6 @@
 //!
 //! It uses only exit codes and JSON lines, so that it judges the program that people run.
 
-use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -31,6 +30,12 @@ pub(crate) struct Limits {
     pub(crate) jobs: NonZeroUsize,
 }
 
+impl Limits {
+    pub(crate) fn micros(self) -> u64 {
+        u64::from(self.seconds) * 1_000_000
+    }
+}
+
 pub(crate) struct Hunt {
     /// `sim` or `run`, and the scenarios, which take turns.
     pub(crate) command: Vec<String>,
@@ -46,10 +51,6 @@ pub(crate) struct Hunt {
 pub(crate) struct Tally {
     pub(crate) runs: u64,
     pub(crate) cpu_ns: u64,
-    /// The marks that scenarios have to reach, and that the last campaign did not.
-    pub(crate) unreached: BTreeSet<String>,
-    /// The marks and faults that any run reached.
-    pub(crate) reached: BTreeSet<String>,
 }
 
 /// How a mistake has shown.
@@ -124,10 +125,6 @@ fn first_report(answer: &Answer, tally: &mut Tally) -> Result<Option<Report>, St
     let count = |key: &str| summary[key].as_u64().ok_or_else(|| format!("gives no {key}"));
     tally.runs += count("seeds")?;
     tally.cpu_ns += count("cpu_ns")?;
-    let unreached = summary["unreached"].as_array().into_iter().flatten();
-    tally.unreached = unreached.filter_map(|mark| mark.as_str().map(str::to_owned)).collect();
-    let counts = ["reached", "faults"].into_iter().filter_map(|key| summary[key].as_object());
-    tally.reached.extend(counts.flatten().map(|(mark, _)| mark.clone()));
     // If a mistake prevents a mark, a campaign without a failure ends with 3.
     match (answer.end, failures) {
         (End::Code(0 | 3), []) => Ok(None),
@@ -157,7 +154,7 @@ pub(crate) struct Hunter {
 }
 
 impl Hunter {
-    pub(crate) fn is_at_limit(&self, tally: &Tally) -> bool {
+    fn is_at_limit(&self, tally: &Tally) -> bool {
         tally.runs >= self.limits.runs || self.is_time_over(tally)
     }
 
@@ -165,12 +162,11 @@ impl Hunter {
         tally.cpu_ns >= u64::from(self.limits.seconds) * 1_000_000_000
     }
 
-    /// Runs the scenarios from seed 1 on, until the mistake shows, a limit is reached, or `is_done`.
+    /// Runs the scenarios from seed 1 on, until the mistake shows or a limit is reached.
     pub(crate) fn hunt(
         &self,
         mistake: &str,
         scenarios: &[String],
-        is_done: impl Fn(&Tally) -> bool,
     ) -> Result<(Option<Symptom>, Tally), Error> {
         let part = RUNS_PER_PART.min(self.limits.runs).div_ceil(scenarios.len() as u64);
         let hunt = Hunt { part, ..self.plan(mistake, scenarios, 1..u64::MAX) };
@@ -182,30 +178,24 @@ impl Hunter {
                 Symptom::Broke(..) => (scenarios, seeds),
             };
             let original = self.plan(&format!("without-{mistake}"), scenarios, seeds);
-            self.original_passes(&original, None, &mut Tally::default())
+            self.original_passes(&original)
         };
-        let quorate = &mut |arguments: &[String]| self.confined(&hunt, mistake, None, arguments);
+        let quorate = &mut |arguments: &[String]| self.confined(&hunt, mistake, arguments);
         let mut tally = Tally::default();
-        let symptom =
-            hunt.run(quorate, &mut tally, |it| self.is_at_limit(it) || is_done(it), counts)?;
+        let symptom = hunt.run(quorate, &mut tally, |it| self.is_at_limit(it), counts)?;
         Ok((symptom, tally))
     }
 
     /// One campaign, whose files are called `name`.
-    pub(crate) fn plan(&self, name: &str, scenarios: &[String], seeds: Range<u64>) -> Hunt {
+    fn plan(&self, name: &str, scenarios: &[String], seeds: Range<u64>) -> Hunt {
         let command = [&["sim".to_owned()], scenarios].concat();
         Hunt { command, part: seeds.end - seeds.start, seeds, out: self.program.out.join(name) }
     }
 
     /// Runs the program without a mistake. Hunts go on after its report, but not if it breaks.
-    pub(crate) fn original_passes(
-        &self,
-        hunt: &Hunt,
-        variable: Option<(&str, &str)>,
-        tally: &mut Tally,
-    ) -> Result<bool, Error> {
-        let quorate = &mut |arguments: &[String]| self.confined(hunt, "", variable, arguments);
-        match hunt.run(quorate, tally, |_| false, |_, _, _| Ok(true))? {
+    fn original_passes(&self, hunt: &Hunt) -> Result<bool, Error> {
+        let quorate = &mut |arguments: &[String]| self.confined(hunt, "", arguments);
+        match hunt.run(quorate, &mut Tally::default(), |_| false, |_, _, _| Ok(true))? {
             None => Ok(true),
             Some(Symptom::Reported(Report { violation, scenario, seed, .. })) => {
                 eprintln!("warning: the original fails: {violation} in {scenario}, seed {seed}");
@@ -218,16 +208,9 @@ impl Hunter {
         }
     }
 
-    fn confined(
-        &self,
-        hunt: &Hunt,
-        mistake: &str,
-        variable: Option<(&str, &str)>,
-        arguments: &[String],
-    ) -> Result<Answer, Error> {
+    fn confined(&self, hunt: &Hunt, mistake: &str, arguments: &[String]) -> Result<Answer, Error> {
         std::fs::create_dir_all(&hunt.out).map_err(Error::io("create", &hunt.out))?;
-        let mut command = self.program.command(mistake, arguments);
-        command.envs(variable);
+        let command = self.program.command(mistake, arguments);
         resource_limits::run(&command, self.limits.seconds.into(), &hunt.out.join("stdout.jsonl"))
     }
 }

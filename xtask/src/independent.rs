@@ -35,7 +35,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let hunter = Hunter { program: Program::with_canaries(&root, false)?, limits: options.limits };
     let state = Mutex::new((Results::read(&root, "independent")?, 0));
     in_parallel(options.limits.jobs, &chosen, |mistake| {
-        let (symptom, tally) = hunter.hunt(&mistake.name, &scenarios, |_| false)?;
+        let (symptom, tally) = hunter.hunt(&mistake.name, &scenarios)?;
         let (results, caught) = &mut *state.lock().unwrap_or_else(PoisonError::into_inner);
         *caught += usize::from(symptom.is_some());
         let result = match symptom {

@@ -23,6 +23,7 @@ mod program;
 mod reach;
 mod resource_limits;
 mod results;
+mod shard;
 mod source_tree_copy;
 
 #[cfg(test)]

@@ -1,148 +1,185 @@
-//! Mutants: changes of the core's code by rule. A campaign hunts each; survivors show code that no check
-//! covers.
+//! Mutants: changes of the core's code by rule. Those that survive show what no check covers.
+//!
+//! [`mutation_operators`] finds them, and [`building`] makes one program with a switch for each. The
+//! [`baseline`] notes which runs reach which mutant, and [`simulation`] gives each mutant only those.
+//! `docs/internals/mutants.md` explains the method.
 
+mod baseline;
 mod building;
 mod equivalent;
+mod journal;
 mod mutation_operators;
+mod options;
+mod outcome;
+mod passes;
 mod report;
-mod run_campaigns;
 mod run_tests;
+mod runner;
 mod runtime_switches;
 pub(crate) mod selection;
+mod simulation;
 
 #[cfg(test)]
 mod tests;
 
-use std::hash::{BuildHasher, RandomState};
+use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
-use clap::Args;
-
-use crate::hunt::{Hunter, Limits};
-use crate::program::Program;
+use crate::results::Results;
 use crate::source_tree_copy::{self, Files};
-use crate::{Error, in_parallel, root, scenarios};
+use crate::{Error, root, scenarios};
+use baseline::Baseline;
 use mutation_operators::Mutant;
+pub(crate) use options::Options;
+use outcome::Judged;
 use report::Format;
-use run_campaigns::{Original, Outcome};
 use run_tests::Tests;
+use selection::Half;
+use simulation::Simulation;
 
 /// The crates whose code is changed.
 const CORE: [&str; 5] = ["auth", "member", "mvcc", "raft", "wal"];
+/// The other crates on which the verdict of a run depends.
+const SIMULATOR: [&str; 7] = ["checker", "engine", "history", "proto", "sim", "spec", "vfs"];
+/// The crates whose tests run against mutants. Those of the server wait for real time.
+const TESTED: [&str; 6] = ["auth", "backup", "member", "mvcc", "raft", "wal"];
+/// The name of the list of missed mutants in `canaries/results`.
+const MISSED: &str = "mutants";
 
-#[derive(Args)]
-pub(crate) struct Options {
-    /// Only mutants of these files; '*' stands for anything, also for several folders
-    #[arg(long = "file", value_name = "GLOB")]
-    files: Vec<String>,
-    /// Only mutants on lines that a diff adds: what 'git diff' takes, or a file with its output
-    #[arg(long, value_name = "RANGE|FILE")]
-    in_diff: Option<String>,
-    /// Hunt this number of them, drawn by the seed
-    #[arg(long, value_name = "N", default_value = "100")]
-    sample: usize,
-    /// Draws the sample [default: a fresh one, which is printed]
-    #[arg(long, value_name = "S")]
-    seed: Option<u64>,
-    #[command(flatten)]
-    limits: Limits,
-    /// Run the core's tests against the mutants that campaigns miss or do not reach
-    #[arg(long)]
-    tests: bool,
-    /// The form of the results
-    #[arg(long, value_enum, default_value = "text")]
-    format: Format,
-}
-
-/// Builds the code with many mutants in it, and hunts one after the other. True if none survived.
+/// Hunts the mutants that the options choose. True if none survived.
 pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let root = root();
     let files = source_tree_copy::tracked(&root)?;
     let mutants = of_core(&files)?;
-    let chosen = choose(&root, &mutants, options)?;
-    if chosen.is_empty() {
-        eprintln!("the chosen code has no mutants");
-        return Ok(true);
+    let mut chosen = choose(&root, &mutants, options)?;
+    // A diff is hunted once. Other hunts get all switches, and so share their program and their baseline.
+    let planted = match &options.in_diff {
+        Some(diff) => selection::in_diff(&root, diff, &mutants)?,
+        None => (0..mutants.len()).collect(),
+    };
+    let mut judged = Vec::new();
+    if chosen.iter().any(|number| planted.contains(number)) {
+        let work = root.join("target").join("mutants");
+        let built = building::plant_what_compiles(&root, &work, &files, &mutants, planted)?;
+        chosen.retain(|number| built.contains(number));
+        let count = options.sample.unwrap_or(usize::MAX);
+        let hunted = options.shard.part(selection::sample(&mutants, chosen, count, options.seed));
+        let results = work.join("results").join(simulator_digest(&files, &built, options.seeds));
+        eprintln!("keeps its results in {}", results.display());
+        judged = hunt(options, &files, &mutants, &hunted, &work, &results)?;
     }
-    let work = root.join("target").join("mutants");
-    let built = building::build(&root, &work, &files, &mutants)?;
-    let hunted = chosen.into_iter().filter(|number| built.contains(number)).collect();
-    let seed = options.seed.unwrap_or_else(|| RandomState::new().hash_one("mutants") >> 32);
-    let sample = selection::sample(&mutants, hunted, options.sample, seed);
-    eprintln!("hunts {} of them, drawn by --seed {seed}", sample.len());
+    judged.sort_by_key(|it| it.hunt.number);
+    match options.format {
+        Format::Text if judged.is_empty() => println!("the chosen code has no mutants"),
+        Format::Text => print!("{}", report::text(&mutants, &judged)),
+        Format::Json => print!("{}", report::json_lines(&mutants, &judged, options.seed)),
+    }
+    if options.record {
+        record(&root, &mutants, &judged)?;
+    }
+    Ok(!judged.iter().any(Judged::has_survived))
+}
 
-    let out = work.join("out");
-    if out.exists() {
-        std::fs::remove_dir_all(&out).map_err(Error::io("remove", &out))?;
+fn hunt(
+    options: &Options,
+    files: &Files,
+    mutants: &[Mutant],
+    numbers: &[usize],
+    work: &Path,
+    results: &Path,
+) -> Result<Vec<Judged>, Error> {
+    let Options { limits, seeds, shard, .. } = *options;
+    let runner = &building::runner(&root(), work)?;
+    let folder = results.join("baseline");
+    let runs = baseline::measure(runner, &scenarios(files), seeds, limits.jobs, &folder)?;
+    let simulation = Simulation { runner, baseline: &Baseline::new(runs, mutants), limits };
+    let mut judged = passes::simulate(&simulation, numbers, &results.join("hunts"), shard)?;
+    if options.tests && judged.iter().any(Judged::has_survived) {
+        let digest = digest_of_files(files, |file| is_of(&TESTED, file));
+        let results = results.join(format!("tests-{digest:016x}"));
+        let programs = building::tests(&root(), work, &TESTED)?;
+        let tests = Tests::measure(programs, limits.jobs, &results.join("baseline"))?;
+        passes::test(&tests, &mut judged, limits, &results.join("hunts"), shard)?;
     }
-    std::fs::create_dir_all(&out).map_err(Error::io("create", &out))?;
-    let tests = options.tests.then(|| Tests::build(&root, &work, out.clone())).transpose()?;
-    let (binary, tree) = (work.join("release/quorate"), work.join("tree"));
-    let program = Program { binary, tree, out, choice: runtime_switches::CHOICE_VARIABLE };
-    let hunter = Hunter { program, limits: options.limits };
-    let original = Original::measure(&hunter, &scenarios(&files))?;
-    let judged = Mutex::new(Vec::new());
-    in_parallel(options.limits.jobs, &sample, |&number| {
-        let mut outcome = run_campaigns::hunt(&hunter, number, &original)?;
-        if let Some(tests) = tests.as_ref().filter(|_| !outcome.is_caught())
-            && let Some(test) = tests.first_failure(number, &mutants[number].file)?
-        {
-            outcome = Outcome::FailsTest { test, is_reached: outcome != Outcome::NotReached };
+    Ok(judged)
+}
+
+/// Changes with all that the simulator's results depend on, but not with a new test.
+fn simulator_digest(files: &Files, built: &BTreeSet<usize>, seeds: u64) -> String {
+    let sources = digest_of_files(files, |file| {
+        let is_code = file.contains("/src/") && !is_test(file);
+        let is_scenario = Path::new(file).parent() == Some(Path::new("sim-scenarios"));
+        is_code && (is_of(&CORE, file) || is_of(&SIMULATOR, file))
+            || is_scenario && file.ends_with(".toml")
+            || file.ends_with("/mutation_operators.rs")
+    });
+    format!("{:016x}", selection::stable_hash([format!("{sources} {built:?} {seeds}")]))
+}
+
+fn digest_of_files(files: &Files, counts: impl Fn(&str) -> bool) -> u64 {
+    selection::stable_hash(files.iter().filter(|(file, _)| counts(file)).map(|(_, bytes)| bytes))
+}
+
+fn is_of(crates: &[&str], file: &str) -> bool {
+    let name = file.strip_prefix("crates/").and_then(|rest| rest.split('/').next());
+    name.is_some_and(|name| crates.contains(&name))
+}
+
+/// Updates the list of work. It leaves out the held-out half, of which only the rate may be known.
+fn record(root: &Path, mutants: &[Mutant], judged: &[Judged]) -> Result<(), Error> {
+    let mut results = Results::read(root, MISSED)?;
+    let equivalent = equivalent::names(root)?;
+    let names = BTreeSet::from_iter(mutants.iter().map(Mutant::name));
+    results.rows.retain(|name, _| names.contains(name) && !equivalent.contains(name));
+    for Judged { hunt, failing_test } in judged {
+        let mutant = &mutants[hunt.number];
+        if hunt.outcome.is_caught() {
+            results.rows.remove(&mutant.name());
+        } else if Half::of(mutant) == Half::Working {
+            let tests = if failing_test.is_some() { "caught" } else { "missed" };
+            results.rows.insert(mutant.name(), vec![hunt.outcome.name().into(), tests.into()]);
         }
-        println!("{}", report::line(number, &mutants[number], &outcome, options.format));
-        judged.lock().unwrap_or_else(PoisonError::into_inner).push((number, outcome));
-        Ok(())
-    })?;
-    let mut judged = judged.into_inner().unwrap_or_else(PoisonError::into_inner);
-    judged.sort_by_key(|(number, _)| *number);
-    println!("{}", report::summary(&mutants, &judged, seed, options.format));
-    Ok(report::are_all_caught(&judged))
+    }
+    results.write()
 }
 
 /// All mutants of the core, by file.
 fn of_core(files: &Files) -> Result<Vec<Mutant>, Error> {
     let mut mutants = Vec::new();
     for (file, content) in files {
-        let is_core = CORE.iter().any(|name| file.starts_with(&format!("crates/{name}/src/")));
+        let is_core = is_of(&CORE, file) && file.contains("/src/");
         if is_core && file.ends_with(".rs") && !is_test(file) {
             let found = mutation_operators::mutants(file, &String::from_utf8_lossy(content));
             mutants.extend(found.map_err(|error| Error::Mutants(format!("{file}: {error}")))?);
         }
     }
+    assert!(mutants.len() <= mutant_switches::MAX_MUTANTS, "raise MAX_MUTANTS");
     Ok(mutants)
 }
 
 /// Whether a file contains only tests.
 fn is_test(file: &str) -> bool {
-    file.ends_with("/tests.rs") || file.contains("/tests/")
+    file.ends_with("tests.rs") || file.contains("/tests/")
 }
 
 /// The numbers of the mutants that the options choose, without those that are known to be equivalent.
 fn choose(root: &Path, mutants: &[Mutant], options: &Options) -> Result<Vec<usize>, Error> {
-    let equivalent = equivalent::load(root)?;
-    for known in &equivalent {
-        if !mutants.iter().any(|mutant| known.is(mutant)) {
-            let (function, change) = (&known.function, &known.change);
-            eprintln!("canaries/equivalent.toml: no mutant matches any more: {function}: {change}");
-        }
+    let equivalent = equivalent::names(root)?;
+    for name in equivalent.difference(&mutants.iter().map(Mutant::name).collect()) {
+        eprintln!("canaries/equivalent.toml: no mutant matches any more: {name}");
     }
     for form in &options.files {
         if !mutants.iter().any(|mutant| selection::fits(form, &mutant.file)) {
             return Err(Error::Mutants(format!("{form}: no file of the core has this name")));
         }
     }
-    let changed = match &options.in_diff {
-        Some(given) => Some(selection::changed_lines(root, given)?),
-        None => None,
-    };
+    let missed = Results::read(root, MISSED)?.rows;
     let is_chosen = |mutant: &Mutant| {
-        let Mutant { file, line, .. } = mutant;
-        (options.files.is_empty() || options.files.iter().any(|form| selection::fits(form, file)))
-            && changed
-                .as_ref()
-                .is_none_or(|lines| lines.get(file).is_some_and(|lines| lines.contains(line)))
-            && !equivalent.iter().any(|known| known.is(mutant))
+        let fits = |form: &String| selection::fits(form, &mutant.file);
+        (options.files.is_empty() || options.files.iter().any(fits))
+            && options.half.is_none_or(|half| half == Half::of(mutant))
+            && (!options.missed || missed.contains_key(&mutant.name()))
+            && !equivalent.contains(&mutant.name())
     };
     let numbered = mutants.iter().enumerate();
     Ok(numbered.filter(|(_, mutant)| is_chosen(mutant)).map(|(number, _)| number).collect())

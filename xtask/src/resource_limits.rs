@@ -9,6 +9,8 @@ use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
+use tempfile::{NamedTempFile, TempPath};
+
 use crate::Error;
 
 /// More than any campaign needs.
@@ -56,7 +58,8 @@ impl Answer {
 /// `stdout`, so that it never waits for us.
 pub(crate) fn run(command: &Command, cpu_s: u64, stdout: &Path) -> Result<Answer, Error> {
     let file = std::fs::File::create(stdout).map_err(Error::io("write", stdout))?;
-    let limits = format!("ulimit -t {cpu_s}; ulimit -v {MAX_MEMORY_KIB}; exec \"$0\" \"$@\"");
+    let limits =
+        format!("ulimit -c 0; ulimit -t {cpu_s}; ulimit -v {MAX_MEMORY_KIB}; exec \"$0\" \"$@\"");
     let mut confined = Command::new("sh");
     confined.arg("-c").arg(limits).arg(command.get_program()).args(command.get_args());
     for (key, value) in command.get_envs() {
@@ -82,11 +85,21 @@ pub(crate) fn run(command: &Command, cpu_s: u64, stdout: &Path) -> Result<Answer
             // It may have ended by itself just now.
             let _ = child.kill();
         }
-        std::thread::sleep(Duration::from_millis(5));
+        std::thread::sleep(Duration::from_millis(2));
     };
     let stdout = std::fs::read(stdout).map_err(Error::io("read", stdout))?;
     let stdout = String::from_utf8_lossy(&stdout).into_owned();
     Ok(Answer { end: end_of(status), stdout, stderr: String::new() })
+}
+
+/// Like [`run`], for thousands of programs whose output nobody looks at afterwards.
+pub(crate) fn run_and_keep_nothing(command: &Command, cpu_s: u64) -> Result<Answer, Error> {
+    run(command, cpu_s, &temporary_file()?)
+}
+
+pub(crate) fn temporary_file() -> Result<TempPath, Error> {
+    let file = NamedTempFile::new().map_err(Error::io("write into", &std::env::temp_dir()))?;
+    Ok(file.into_temp_path())
 }
 
 pub(crate) fn end_of(status: ExitStatus) -> End {

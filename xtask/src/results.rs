@@ -29,6 +29,10 @@ impl Results {
     /// Sets a row and writes the file, so that an interrupted task keeps what it has measured.
     pub(crate) fn record(&mut self, name: &str, cells: Vec<String>) -> Result<(), Error> {
         self.rows.insert(name.to_owned(), cells);
+        self.write()
+    }
+
+    pub(crate) fn write(&self) -> Result<(), Error> {
         let rows = self.rows.iter().map(|(name, cells)| format!("{name}\t{}\n", cells.join("\t")));
         let text = format!("{}\n{}", self.columns, String::from_iter(rows));
         std::fs::write(&self.path, text).map_err(Error::io("write", &self.path))

@@ -275,14 +275,14 @@ fn the_shards_cover_all_canaries_and_each_has_the_controls() {
         vec![mistake("a"), named("control", vec![]), mistake("b"), mistake("c"), mistake("d")];
     let names = |text: &str| {
         let mut chosen = all.clone();
-        canaries::keep_shard(&mut chosen, canaries::shard(text).expect("it is one"));
+        canaries::keep_shard(&mut chosen, text.parse().expect("it is one"));
         chosen.into_iter().map(|canary| canary.name).collect::<Vec<_>>()
     };
     assert_eq!(names("1/3"), ["a", "control", "d"]);
     assert_eq!(names("2/3"), ["control", "b"]);
     assert_eq!(names("3/3"), ["control", "c"]);
     assert_eq!(names("1/1").len(), all.len());
-    assert!(canaries::shard("4/3").is_err() && canaries::shard("0/3").is_err());
+    assert!(["4/3", "0/3"].iter().all(|text| text.parse::<crate::shard::Shard>().is_err()));
 }
 
 #[test]

@@ -1,83 +1,105 @@
-//! Builds `quorate` with many mutants in it: removes the mutants that the compiler refuses, and builds again,
-//! until there are no errors.
+//! Builds programs with many mutants in them. It removes the mutants that the compiler refuses, and tries
+//! again, until there are no errors.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::path::Path;
-use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
 use super::mutation_operators::Mutant;
-use super::runtime_switches::{self, Switched};
+use super::run_tests::Program;
+use super::runner::Runner;
+use super::runtime_switches::Switched;
 use crate::source_tree_copy::{self, Files};
 use crate::{Error, cargo_build};
 
-/// The optimisation levels of the crates that cargo rebuilds when the core changes. Higher ones would take
-/// longer than the hunts. No campaign runs the last three.
-const OPTIMISED: [(&str, u8); 9] = [
-    ("auth", 1),
-    ("member", 1),
-    ("mvcc", 1),
-    ("raft", 1),
-    ("sim", 1),
-    ("wal", 1),
-    ("models", 0),
-    ("spec", 0),
-    ("verifier", 0),
-];
+/// Hunts spend no time in these crates.
+const UNOPTIMISED: [&str; 3] = ["quorate-judge", "quorate-page", "quorate-verifier"];
+const SWITCHES_DEPENDENCY: &str =
+    "\n[dependencies.mutant-switches]\npath = \"../../xtask/mutant-switches\"\n";
 
-/// Builds all mutants in `work`, and returns the numbers of those that compile. It builds all of them even if
-/// the hunt needs only some, so that the next hunt can use the same program.
-pub(crate) fn build(
+/// Leaves a tree with switches in `work`, and returns those of the `numbers` that compile.
+pub(crate) fn plant_what_compiles(
     root: &Path,
     work: &Path,
     files: &Files,
     mutants: &[Mutant],
+    mut numbers: BTreeSet<usize>,
 ) -> Result<BTreeSet<usize>, Error> {
     let mut refused = Refused::load(work)?;
-    let is_left = |number: &usize| !refused.has(files, &mutants[*number]);
-    let mut numbers: BTreeSet<usize> = (0..mutants.len()).filter(is_left).collect();
+    numbers.retain(|number| !refused.has(files, &mutants[*number]));
     loop {
-        eprintln!("builds quorate with {} mutants in it", numbers.len());
+        eprintln!("checks the core with {} mutants in it", numbers.len());
         let (mut tree, switched) = plant(files, mutants, &numbers);
         source_tree_copy::rename_versions(&mut tree, "mutants");
         source_tree_copy::write(&work.join("tree"), &tree)?;
-        let output = self::cargo(root, work, &cargo_build::PROGRAM)
-            // So one build finds the errors of all crates.
-            .args(["--message-format", "json", "--keep-going"])
-            .stderr(Stdio::inherit())
-            .output()
-            .map_err(Error::io("start cargo in", work))?;
-        if output.status.success() {
-            return Ok(numbers);
-        }
-        let errors = errors(&String::from_utf8_lossy(&output.stdout));
-        let blamed: BTreeSet<usize> =
-            errors.iter().flat_map(|error| error.blamed(&switched)).collect();
+        // The member depends on all of the core.
+        let check = ["check", "--package=quorate-member", "--keep-going"];
+        let Err(errors) = cargo(root, work, &check)? else { return Ok(numbers) };
+        let blamed = BTreeSet::from_iter(errors.iter().flat_map(|error| error.blamed(&switched)));
         if blamed.is_empty() {
-            return Err(failure(&errors));
+            return Err(failure(errors));
         }
-        eprintln!("{} of them do not compile", blamed.len());
         refused.add(files, blamed.iter().map(|&number| &mutants[number]))?;
         numbers.retain(|number| !blamed.contains(number));
     }
 }
 
-/// A build that has failed for these reasons.
-pub(super) fn failure(errors: &[CompileError]) -> Error {
-    let said: Vec<&str> = errors.iter().map(|error| error.text.as_str()).collect();
-    Error::Build(format!(": {}", said.join("\n")))
+pub(crate) fn runner(root: &Path, work: &Path) -> Result<Runner, Error> {
+    eprintln!("builds the simulator");
+    cargo(root, work, &["build", "--package=mutant-runner"])?.map_err(failure)?;
+    Ok(Runner(work.join("release/mutant-runner")))
 }
 
-/// Runs cargo with these arguments in the tree with the mutants.
-pub(super) fn cargo(root: &Path, work: &Path, arguments: &[&str]) -> Command {
-    let optimised =
-        |(name, level): &(&str, u8)| cargo_build::optimised(&format!("quorate-{name}"), *level);
-    let mut command = cargo_build::in_copy(root, work, arguments);
-    command.args(OPTIMISED.iter().flat_map(optimised));
-    command
+pub(crate) fn tests(root: &Path, work: &Path, crates: &[&str]) -> Result<Vec<Program>, Error> {
+    eprintln!("builds the tests");
+    let packages = Vec::from_iter(crates.iter().map(|name| format!("--package=quorate-{name}")));
+    let mut arguments = vec!["test", "--no-run", "--tests"];
+    arguments.extend(packages.iter().map(String::as_str));
+    // As in `cargo test`, an overflow panics. More optimisation would take longer than the hunts.
+    arguments.push("--config=profile.release.overflow-checks=true");
+    arguments.push("--config=profile.release.opt-level=1");
+    let lines = cargo(root, work, &arguments)?.map_err(failure)?;
+    Ok(lines.lines().filter_map(test_program).collect())
+}
+
+/// The program that a line of cargo's output names, if it names one.
+fn test_program(line: &str) -> Option<Program> {
+    let line: Value = serde_json::from_str(line).ok()?;
+    let name = line["target"]["name"].as_str().filter(|_| line["profile"]["test"] == true)?;
+    Some(Program {
+        name: name.to_owned(),
+        file: line["executable"].as_str()?.into(),
+        folder: Path::new(line["manifest_path"].as_str()?).parent()?.to_owned(),
+    })
+}
+
+/// A build that has failed for these reasons.
+fn failure(errors: Vec<CompileError>) -> Error {
+    Error::Build(format!(":\n{}", String::from_iter(errors.into_iter().map(|error| error.text))))
+}
+
+/// Runs cargo in the tree with the mutants. Returns its lines of JSON, or its errors.
+fn cargo(
+    root: &Path,
+    work: &Path,
+    arguments: &[&str],
+) -> Result<Result<String, Vec<CompileError>>, Error> {
+    let output = cargo_build::in_copy(root, work, arguments)
+        .args(UNOPTIMISED.iter().flat_map(|package| cargo_build::optimised(package, 0)))
+        .args(["--quiet", "--message-format", "json"])
+        .output()
+        .map_err(Error::io("start cargo in", work))?;
+    let lines = String::from_utf8_lossy(&output.stdout).into_owned();
+    if output.status.success() {
+        return Ok(Ok(lines));
+    }
+    let mut errors = errors(&lines);
+    let text = String::from_utf8_lossy(&output.stderr).into_owned();
+    errors.push(CompileError { text, places: BTreeMap::new() });
+    Ok(Err(errors))
 }
 
 /// The files with switches for the mutants in them, and these by file.
@@ -97,9 +119,14 @@ fn plant(
         switched.insert(file.to_owned(), new);
     }
     let roots = switched.keys().filter_map(|file| file.split_once("/src/"));
-    let roots: BTreeSet<String> = roots.map(|(root, _)| format!("{root}/src/lib.rs")).collect();
-    for root in roots {
-        tree.entry(root).or_default().extend(runtime_switches::choice(mutants.len()).into_bytes());
+    for manifest in BTreeSet::from_iter(roots.map(|(root, _)| format!("{root}/Cargo.toml"))) {
+        tree.entry(manifest).or_default().extend(SWITCHES_DEPENDENCY.bytes());
+    }
+    // The switches would draw thousands of warnings, and a mutant may well overflow.
+    let allowed = ["unused_braces", "unused_parens", "arithmetic_overflow", "unconditional_panic"];
+    for lint in allowed {
+        let table = format!("\n[workspace.lints.rust.{lint}]\nlevel = \"allow\"\n");
+        tree.entry("Cargo.toml".to_owned()).or_default().extend(table.bytes());
     }
     (tree, switched)
 }

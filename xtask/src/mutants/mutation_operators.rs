@@ -60,8 +60,52 @@ pub(crate) struct Mutant {
     pub(crate) place: Range<usize>,
     /// The code that replaces them.
     pub(crate) code: String,
+    pub(crate) rule: Rule,
+}
+
+impl Mutant {
+    /// What files call it. Unlike its number, that stays when other code changes.
+    pub(crate) fn name(&self) -> String {
+        mutant_name(&self.file, &self.function, &self.change)
+    }
+
     /// Whether the place is one of a statement, not of an expression.
-    pub(crate) is_statement: bool,
+    pub(crate) fn is_statement(&self) -> bool {
+        matches!(self.rule, Rule::EarlyReturn | Rule::DroppedStatement)
+    }
+}
+
+pub(crate) fn mutant_name(file: &str, function: &str, change: &str) -> String {
+    format!("{file} {function}: {change}")
+}
+
+/// The kind of a mutant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Rule {
+    /// `<` for `<=`, and the like, at these bytes of the file.
+    Boundary {
+        operator: Range<usize>,
+    },
+    Condition,
+    DroppedStatement,
+    EarlyReturn,
+    Method,
+    Operator,
+    SwappedArguments,
+}
+
+impl Rule {
+    pub(crate) fn name(&self) -> &'static str {
+        match self {
+            Rule::Boundary { .. } => "boundary",
+            Rule::Condition => "condition",
+            Rule::DroppedStatement => "dropped statement",
+            Rule::EarlyReturn => "early return",
+            Rule::Method => "other method",
+            Rule::Operator => "other operator",
+            Rule::SwappedArguments => "swapped arguments",
+        }
+    }
 }
 
 /// All mutants of a file, in the order of their places.
@@ -109,20 +153,13 @@ impl<'a> Finder<'a> {
         shorten(self.source(part))
     }
 
-    fn replace(&mut self, part: &impl Spanned, code: String, change: String) {
-        self.add(part.span().byte_range(), part.span().start().line, code, change, false);
+    fn replace(&mut self, part: &impl Spanned, code: String, change: String, rule: Rule) {
+        self.add(part.span().byte_range(), part.span().start().line, code, change, rule);
     }
 
-    fn add(
-        &mut self,
-        place: Range<usize>,
-        line: usize,
-        code: String,
-        change: String,
-        is_statement: bool,
-    ) {
+    fn add(&mut self, place: Range<usize>, line: usize, code: String, change: String, rule: Rule) {
         let (file, function) = (self.file.to_owned(), self.scope.join("::"));
-        self.found.push(Mutant { file, function, line, change, place, code, is_statement });
+        self.found.push(Mutant { file, function, line, change, place, code, rule });
     }
 
     /// A function that returns at once.
@@ -138,7 +175,7 @@ impl<'a> Finder<'a> {
             let end = open.byte_range().end;
             let code = format!("return {value};");
             let change = format!("returns {value} at once").replace("  ", " ");
-            self.add(end..end, open.start().line, code, change, true);
+            self.add(end..end, open.start().line, code, change, Rule::EarlyReturn);
         }
     }
 
@@ -163,7 +200,7 @@ impl<'a> Finder<'a> {
 
     fn invert(&mut self, condition: &Expr) {
         let change = format!("{} becomes its opposite", self.name(condition));
-        self.replace(condition, format!("!({})", self.source(condition)), change);
+        self.replace(condition, format!("!({})", self.source(condition)), change, Rule::Condition);
     }
 
     fn changes_operator(&mut self, whole: &Expr, both: &ExprBinary) {
@@ -173,7 +210,11 @@ impl<'a> Finder<'a> {
         let (left, right) = (self.name(&both.left), self.name(&both.right));
         let operator = self.source(&both.op);
         let change = format!("{left} {operator} {right} becomes {left} {other} {right}");
-        self.replace(whole, self.with(whole, &both.op, other), change);
+        let rule = match operator {
+            "<" | "<=" | ">" | ">=" => Rule::Boundary { operator: both.op.span().byte_range() },
+            _ => Rule::Operator,
+        };
+        self.replace(whole, self.with(whole, &both.op, other), change, rule);
     }
 
     fn changes_method(&mut self, whole: &Expr, call: &ExprMethodCall) {
@@ -183,7 +224,7 @@ impl<'a> Finder<'a> {
             let arguments = arguments.join(", ");
             let receiver = self.name(&call.receiver);
             let change = format!("{receiver}.{method}({arguments}) becomes {other}");
-            self.replace(whole, self.with(whole, &call.method, other), change);
+            self.replace(whole, self.with(whole, &call.method, other), change, Rule::Method);
         }
     }
 
@@ -212,7 +253,7 @@ impl<'a> Finder<'a> {
             ];
             let (first, second) = (shorten(first), shorten(second));
             let change = format!("{name}({first}, {second}) becomes {name}({second}, {first})");
-            self.replace(whole, code.concat(), change);
+            self.replace(whole, code.concat(), change, Rule::SwappedArguments);
         }
     }
 
@@ -244,14 +285,14 @@ impl<'ast> Visit<'ast> for Finder<'_> {
             }
             Expr::Unary(ExprUnary { op: UnOp::Not(_), expr: inner, .. }) => {
                 let change = format!("{} loses its !", self.name(whole));
-                self.replace(whole, self.source(inner).to_owned(), change);
+                self.replace(whole, self.source(inner).to_owned(), change, Rule::Condition);
             }
             Expr::Macro(ExprMacro { mac, .. }) if mac.path.is_ident("matches") => {
                 self.invert(whole);
             }
             Expr::Lit(ExprLit { lit: Lit::Bool(literal), .. }) => {
                 let change = format!("{} becomes {}", literal.value, !literal.value);
-                self.replace(whole, (!literal.value).to_string(), change);
+                self.replace(whole, (!literal.value).to_string(), change, Rule::Condition);
             }
             _ => {}
         }
@@ -262,7 +303,13 @@ impl<'ast> Visit<'ast> for Finder<'_> {
         if is_droppable(statement) {
             let change = format!("{} is dropped", self.name(statement));
             let span = statement.span();
-            self.add(span.byte_range(), span.start().line, String::new(), change, true);
+            self.add(
+                span.byte_range(),
+                span.start().line,
+                String::new(),
+                change,
+                Rule::DroppedStatement,
+            );
         }
         visit::visit_stmt(self, statement);
     }
@@ -271,7 +318,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
         if let Some((_, guard)) = arm.guard.as_ref().filter(|(_, guard)| !has_let(guard)) {
             for always in ["true", "false"] {
                 let change = format!("the guard {} becomes {always}", self.name(&**guard));
-                self.replace(&**guard, always.to_owned(), change);
+                self.replace(&**guard, always.to_owned(), change, Rule::Condition);
             }
         }
         visit::visit_arm(self, arm);

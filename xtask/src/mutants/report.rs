@@ -1,12 +1,13 @@
-//! Prints the results of the hunts: a line for each mutant, and at the end the survivors.
+//! Prints the results of the hunts: the survivors, and the counts by file and by kind.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use clap::ValueEnum;
 use serde_json::{Value, json};
 
 use super::mutation_operators::Mutant;
-use super::run_campaigns::Outcome;
+use super::outcome::{Hunt, Judged, Outcome};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
@@ -15,138 +16,119 @@ pub(crate) enum Format {
     Json,
 }
 
-impl Outcome {
-    fn name(&self) -> &'static str {
-        match self {
-            Outcome::Caught { .. } | Outcome::Prevents { .. } => "caught",
-            Outcome::Hung => "timed-out",
-            Outcome::Died(_) => "died",
-            Outcome::FailsTest { .. } => "fails-test",
-            Outcome::Survived { .. } => "survived",
-            Outcome::NotReached => "not-reached",
-        }
-    }
-
-    /// Whether the campaign showed the mistake.
-    pub(crate) fn is_caught(&self) -> bool {
-        !matches!(self, Outcome::FailsTest { .. } | Outcome::Survived { .. } | Outcome::NotReached)
-    }
-}
-
-/// The line of a mutant.
-pub(crate) fn line(number: usize, mutant: &Mutant, outcome: &Outcome, format: Format) -> String {
-    if format == Format::Json {
-        return json(number, mutant, outcome).to_string();
-    }
-    let Mutant { file, line, function, change, .. } = mutant;
-    let by = match outcome {
-        Outcome::Caught { violation, scenario, runs } => {
-            format!(": {violation} in {scenario}, run {runs}")
-        }
-        Outcome::Prevents { mark, runs } => format!(": no run of {runs} reached {mark}"),
-        Outcome::Died(how) => format!(": {how}"),
-        Outcome::FailsTest { test, is_reached: true } => format!(": {test}"),
-        Outcome::FailsTest { test, is_reached: false } => format!(": {test}; no run reached it"),
-        Outcome::Survived { runs } => format!(": {runs} runs"),
-        Outcome::Hung | Outcome::NotReached => String::new(),
-    };
-    format!("{:11} {number:5} {file}:{line} {function}: {change}{by}", outcome.name())
-}
-
-fn json(number: usize, mutant: &Mutant, outcome: &Outcome) -> Value {
-    let Mutant { file, line, function, change, .. } = mutant;
-    let mut value = json!({
-        "number": number, "file": file, "line": line, "function": function, "change": change,
-        "outcome": outcome.name(),
-    });
-    match outcome {
-        Outcome::Caught { violation, scenario, runs } => {
-            value["violation"] = json!(violation);
-            value["scenario"] = json!(scenario);
-            value["runs"] = json!(runs);
-        }
-        Outcome::Prevents { mark, runs } => {
-            value["unreached"] = json!(mark);
-            value["runs"] = json!(runs);
-        }
-        Outcome::Died(how) => value["how"] = json!(how),
-        Outcome::FailsTest { test, is_reached } => {
-            value["test"] = json!(test);
-            value["reached"] = json!(is_reached);
-        }
-        Outcome::Survived { runs } => value["runs"] = json!(runs),
-        Outcome::Hung | Outcome::NotReached => {}
-    }
-    value
-}
-
-/// How many mutants there were of each kind.
+/// The first four are the simulator's, and add up to all mutants. The last is a part of those it missed.
 #[derive(Default)]
 struct Counts {
     caught: usize,
-    fail_tests: usize,
-    survived: usize,
+    unreported: usize,
+    no_effect: usize,
     not_reached: usize,
+    fail_tests: usize,
 }
 
 impl Counts {
-    fn of(judged: &Judged) -> Counts {
+    fn of<'a>(all: impl IntoIterator<Item = &'a Judged>) -> Counts {
         let mut counts = Counts::default();
-        for (_, outcome) in judged {
-            match outcome {
-                outcome if outcome.is_caught() => counts.caught += 1,
-                Outcome::FailsTest { .. } => counts.fail_tests += 1,
+        for judged in all {
+            match judged.hunt.outcome {
+                Outcome::Unreported { .. } => counts.unreported += 1,
+                Outcome::NoEffect => counts.no_effect += 1,
                 Outcome::NotReached => counts.not_reached += 1,
-                _ => counts.survived += 1,
+                _ => counts.caught += 1,
             }
+            counts.fail_tests += usize::from(judged.failing_test.is_some());
         }
         counts
     }
 }
 
-/// The results of the mutants of these numbers, in their order.
-type Judged = [(usize, Outcome)];
-
-/// Whether none survived.
-pub(crate) fn are_all_caught(judged: &Judged) -> bool {
-    Counts::of(judged).survived == 0
+pub(crate) fn text(mutants: &[Mutant], all: &[Judged]) -> String {
+    let Counts { caught, fail_tests, .. } = Counts::of(all);
+    let percent = |count: usize| 100.0 * count as f64 / all.len().max(1) as f64;
+    let seconds = all.iter().map(|it| it.hunt.cpu_us).sum::<u64>() / 1_000_000;
+    let mut text = survivors(mutants, all);
+    text += &table(all, |it| &mutants[it.hunt.number].file);
+    text += &table(all, |it| mutants[it.hunt.number].rule.name());
+    let _ = writeln!(
+        text,
+        "\nthe simulator caught {caught} of {} mutants ({:.1} %) in {seconds} s of processor time",
+        all.len(),
+        percent(caught)
+    );
+    if fail_tests > 0 {
+        let together = percent(caught + fail_tests);
+        let _ = writeln!(text, "tests caught {fail_tests} more ({together:.1} % together)");
+    }
+    text
 }
 
-/// The number of mutants in each file, and the survivors.
-pub(crate) fn summary(mutants: &[Mutant], judged: &Judged, seed: u64, format: Format) -> String {
-    let all = Counts::of(judged);
-    if format == Format::Json {
-        let Counts { caught, fail_tests, survived, not_reached } = all;
-        return json!({
-            "summary": true, "seed": seed, "mutants": judged.len(),
-            "caught": caught, "fail_tests": fail_tests, "survived": survived, "not_reached": not_reached,
-        })
-        .to_string();
+fn table<'a>(all: &[Judged], group_of: impl Fn(&Judged) -> &'a str) -> String {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for judged in all {
+        groups.entry(group_of(judged)).or_default().push(judged);
     }
-    let mut text = String::from("\n  caught  fail tests  survived  not reached\n");
-    let mut row = |Counts { caught, fail_tests, survived, not_reached }: Counts, name: &str| {
-        let _ = writeln!(text, "{caught:8} {fail_tests:11} {survived:9} {not_reached:12}  {name}");
-    };
-    for of_file in judged.chunk_by(|(one, _), (next, _)| mutants[*one].file == mutants[*next].file)
-    {
-        row(Counts::of(of_file), &mutants[of_file[0].0].file);
+    let mut text = String::from("\ncaught  unreported  no effect  not reached  fail tests\n");
+    for (name, group) in groups {
+        let Counts { caught, unreported, no_effect, not_reached, fail_tests } = Counts::of(group);
+        let _ = writeln!(
+            text,
+            "{caught:6} {unreported:11} {no_effect:10} {not_reached:12} {fail_tests:11}  {name}"
+        );
     }
-    row(all, "all");
-    text + &survivors(mutants, judged)
+    text
 }
 
 /// Survivors by file and function.
-fn survivors(mutants: &[Mutant], judged: &Judged) -> String {
-    let (mut text, mut last) = (String::new(), None);
-    for (number, _) in
-        judged.iter().filter(|(_, outcome)| matches!(outcome, Outcome::Survived { .. }))
-    {
-        let Mutant { file, function, line, change, .. } = &mutants[*number];
-        if last != Some((file, function)) {
+fn survivors(mutants: &[Mutant], all: &[Judged]) -> String {
+    let mut text = String::new();
+    let mut last = None;
+    for Judged { hunt, .. } in all.iter().filter(|it| it.has_survived()) {
+        let Mutant { file, function, line, change, .. } = &mutants[hunt.number];
+        if last.replace((file, function)) != Some((file, function)) {
             let _ = writeln!(text, "\nsurvived in {file}, {function}");
-            last = Some((file, function));
         }
-        let _ = writeln!(text, "{line:6}  {change}  [{number}]");
+        let _ = writeln!(text, "{line:6}  {change}  [{}]: {}", hunt.number, why_missed(hunt));
     }
     text
+}
+
+fn why_missed(Hunt { outcome, runs, possible_runs, .. }: &Hunt) -> String {
+    match outcome {
+        Outcome::Unreported { changed_runs } => format!("changed {changed_runs} of {runs} runs"),
+        Outcome::NoEffect if *possible_runs == 0 => "the two sides are never equal".to_owned(),
+        Outcome::NoEffect => format!("no effect in {runs} of {possible_runs} runs"),
+        _ => "never reached".to_owned(),
+    }
+}
+
+pub(crate) fn json_lines(mutants: &[Mutant], all: &[Judged], seed: u64) -> String {
+    let Counts { caught, unreported, no_effect, not_reached, fail_tests } = Counts::of(all);
+    let summary = json!({
+        "summary": true, "seed": seed, "mutants": all.len(), "caught": caught,
+        "unreported": unreported, "no_effect": no_effect, "not_reached": not_reached,
+        "fail_tests": fail_tests, "survived": all.iter().filter(|it| it.has_survived()).count(),
+    });
+    let lines = all.iter().map(|it| json(&mutants[it.hunt.number], it)).chain([summary]);
+    lines.map(|line| format!("{line}\n")).collect()
+}
+
+fn json(mutant: &Mutant, Judged { hunt, failing_test }: &Judged) -> Value {
+    let Mutant { file, line, function, change, rule, .. } = mutant;
+    let mut value = json!({
+        "number": hunt.number, "file": file, "line": line, "function": function, "change": change,
+        "kind": rule.name(), "outcome": hunt.outcome.name(), "test": failing_test,
+        "runs": hunt.runs, "possible_runs": hunt.possible_runs, "cpu_us": hunt.cpu_us,
+    });
+    match &hunt.outcome {
+        Outcome::Caught { violation, scenario, seed } => {
+            value["violation"] = json!(violation);
+            value["scenario"] = json!(scenario);
+            value["seed"] = json!(seed);
+        }
+        Outcome::Prevents { mark } => value["unreached"] = json!(mark),
+        Outcome::Died(how) => value["how"] = json!(how),
+        Outcome::Unreported { changed_runs } => value["changed_runs"] = json!(changed_runs),
+        Outcome::Hung | Outcome::NoEffect | Outcome::NotReached => {}
+    }
+    value
 }

@@ -6,12 +6,7 @@
 
 use std::ops::Range;
 
-use super::mutation_operators::Mutant;
-
-/// The variable that chooses the mutant to run; without it, the original code runs.
-pub(crate) const CHOICE_VARIABLE: &str = "QUORATE_MUTANT";
-/// The variable with the file to which the program adds the number of each mutant whose place it executes.
-pub(crate) const REACHED: &str = "QUORATE_REACHED";
+use super::mutation_operators::{Mutant, Rule};
 
 /// A source with switches, and the places of the mutants in it.
 #[derive(Default)]
@@ -42,21 +37,47 @@ impl Switched {
             self.text += &source[at..place.start];
             at = place.end;
             let start = self.text.len();
-            self.text += if first.is_statement { "" } else { "(" };
+            self.text += if first.is_statement() { "" } else { "(" };
             for (number, mutant) in here {
-                self.text += &format!("if crate::is_mutated({number}) {{ ");
+                self.text += &format!("if mutant_switches::is_mutated({number}) {{ ");
                 let start = self.text.len();
                 self.text += &mutant.code;
                 self.codes.push((start..self.text.len(), vec![*number]));
                 self.text += " } else ";
             }
             self.text += "{ ";
-            self.copy(source, place, left);
-            self.text += if first.is_statement { " }" } else { " })" };
+            let boundary = here.iter().find_map(|(number, mutant)| match &mutant.rule {
+                Rule::Boundary { operator } => Some((*number, operator.clone())),
+                _ => None,
+            });
+            match boundary {
+                Some((number, operator)) => {
+                    self.copy_comparison(source, place, operator, number, left)
+                }
+                None => self.copy(source, place, left),
+            }
+            self.text += if first.is_statement() { " }" } else { " })" };
             let numbers = here.iter().map(|(number, _)| *number).collect();
             self.switches.push((start..self.text.len(), numbers));
         }
         self.text += &source[at..part.end];
+    }
+
+    /// Copies a comparison so that it notes a tie. Each side is still evaluated once.
+    fn copy_comparison(
+        &mut self,
+        source: &str,
+        whole: Range<usize>,
+        operator: Range<usize>,
+        number: usize,
+        left: &mut &[(usize, &Mutant)],
+    ) {
+        self.text += "match (&(";
+        self.copy(source, whole.start..operator.start, left);
+        self.text += "), &(";
+        self.copy(source, operator.end..whole.end, left);
+        let note = format!("if *x == *y {{ mutant_switches::note_tie({number}); }}");
+        self.text += &format!(")) {{ (x, y) => {{ {note} *x {} *y }} }}", &source[operator]);
     }
 
     /// The mutants that may have caused a compiler error at these places: those whose code contains one of
@@ -73,40 +94,4 @@ impl Switched {
         let smallest = self.switches.iter().filter(is_hit).min_by_key(|(around, _)| around.len());
         smallest.map_or_else(Vec::new, |(_, numbers)| numbers.clone())
     }
-}
-
-/// The code, for the root of a crate, that reads the choice among `count` mutants.
-pub(crate) fn choice(count: usize) -> String {
-    format!(
-        "
-/// Whether the environment chooses the mutant of this number.
-#[inline]
-pub(crate) fn is_mutated(mutant: usize) -> bool {{
-    static CHOSEN: std::sync::LazyLock<Option<usize>> =
-        std::sync::LazyLock::new(|| std::env::var(\"{CHOICE_VARIABLE}\").ok()?.parse().ok());
-    match *CHOSEN {{
-        Some(chosen) => chosen == mutant,
-        None => {{
-            note_reached(mutant);
-            false
-        }}
-    }}
-}}
-
-#[cold]
-fn note_reached(mutant: usize) {{
-    use std::sync::atomic::{{AtomicBool, Ordering}};
-    static REACHED: [AtomicBool; {count}] = [const {{ AtomicBool::new(false) }}; {count}];
-    if !REACHED[mutant].load(Ordering::Relaxed)
-        && !REACHED[mutant].swap(true, Ordering::Relaxed)
-        && let Some(path) = std::env::var_os(\"{REACHED}\")
-    {{
-        let file = std::fs::OpenOptions::new().append(true).create(true).open(path);
-        let line = format!(\"{{mutant}}\\n\");
-        let written = file.and_then(|mut file| std::io::Write::write_all(&mut file, line.as_bytes()));
-        written.expect(\"the file of reached mutants is writable\");
-    }}
-}}
-"
-    )
 }

@@ -1,15 +1,36 @@
-//! Selects the mutants to hunt: by file, by changed lines, and by a random sample.
+//! Selects the mutants to hunt: by file, by changed lines, by halves, and by a random sample.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
 use std::process::Command;
 
+use clap::ValueEnum;
 use diffy::Line;
 use diffy::patch_set::{FileOperation, ParseOptions, PatchKind, PatchSet};
+use sha2::{Digest as _, Sha256};
 
 use super::mutation_operators::Mutant;
 use crate::Error;
+
+/// Checks that are written for known survivors catch those, which says little about new mistakes. So
+/// one half of the mutants steers the work, and the other measures it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Half {
+    Working,
+    HeldOut,
+}
+
+impl Half {
+    pub(crate) fn of(mutant: &Mutant) -> Half {
+        if stable_hash([mutant.name()]).is_multiple_of(2) { Half::Working } else { Half::HeldOut }
+    }
+}
+
+/// A hash that is the same on each machine, and with each version of Rust.
+pub(crate) fn stable_hash(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> u64 {
+    let digest = parts.into_iter().fold(Sha256::new(), Sha256::chain_update).finalize();
+    u64::from_be_bytes(*digest.first_chunk().expect("it has 32 bytes"))
+}
 
 /// Whether a path has this form, where `*` stands for anything.
 pub(crate) fn fits(form: &str, path: &str) -> bool {
@@ -25,8 +46,19 @@ pub(crate) fn fits(form: &str, path: &str) -> bool {
 /// Lines by file.
 pub(crate) type Lines = BTreeMap<String, BTreeSet<usize>>;
 
+/// The numbers of the mutants on the lines that a diff adds.
+pub(crate) fn in_diff(
+    root: &Path,
+    given: &str,
+    mutants: &[Mutant],
+) -> Result<BTreeSet<usize>, Error> {
+    let lines = changed_lines(root, given)?;
+    let is_new = |it: &Mutant| lines.get(&it.file).is_some_and(|lines| lines.contains(&it.line));
+    Ok((0..mutants.len()).filter(|number| is_new(&mutants[*number])).collect())
+}
+
 /// The lines that a diff adds. `given` is an argument for `git diff`, or a file with its output.
-pub(crate) fn changed_lines(root: &Path, given: &str) -> Result<Lines, Error> {
+fn changed_lines(root: &Path, given: &str) -> Result<Lines, Error> {
     let path = Path::new(given);
     if path.is_file() {
         let diff = std::fs::read_to_string(path).map_err(Error::io("read", path))?;
@@ -78,12 +110,7 @@ pub(crate) fn sample(
     count: usize,
     seed: u64,
 ) -> Vec<usize> {
-    numbers.sort_by_cached_key(|&number| {
-        let Mutant { file, function, change, .. } = &mutants[number];
-        let mut hasher = DefaultHasher::new();
-        (seed, file, function, change).hash(&mut hasher);
-        hasher.finish()
-    });
+    numbers.sort_by_cached_key(|&number| stable_hash([seed.to_string(), mutants[number].name()]));
     numbers.truncate(count);
     numbers
 }

@@ -1,17 +1,14 @@
-//! The rules on small sources, and the hunt with a script in the place of `quorate`.
+//! The rules on small sources, and the choice of mutants.
+
+mod hunts;
 
 use std::collections::BTreeMap;
-use std::num::NonZeroUsize;
 
 use super::building::errors;
 use super::equivalent;
 use super::mutation_operators::{Mutant, mutants};
-use super::report::{self, Format};
-use super::run_campaigns::{Original, Outcome, hunt};
-use super::run_tests::{Program, Tests};
 use super::runtime_switches::Switched;
-use super::selection::{added_lines, fits, sample};
-use crate::hunt::{Hunter, Limits};
+use super::selection::{Half, added_lines, fits, sample};
 
 fn find(source: &str) -> Vec<Mutant> {
     mutants("vote.rs", source).expect("it is Rust")
@@ -110,8 +107,10 @@ fn each_change_has_a_unique_description_within_its_function() {
 }
 
 const NESTED: &str = "fn new() { f(a < b); }";
-const SWITCHED: &str = "fn new() { if crate::is_mutated(0) {  } else { \
-                        f((if crate::is_mutated(1) { a <= b } else { a < b })); } }";
+const SWITCHED: &str = "fn new() { if mutant_switches::is_mutated(0) {  } else { \
+                        f((if mutant_switches::is_mutated(1) { a <= b } else { \
+                        match (&(a ), &( b)) { (x, y) => { \
+                        if *x == *y { mutant_switches::note_tie(1); } *x < *y } } })); } }";
 
 fn switched(source: &str) -> Switched {
     let found = find(source);
@@ -122,8 +121,8 @@ fn switched(source: &str) -> Switched {
 fn a_switch_contains_the_switches_of_nested_mutants() {
     assert_eq!(switched(NESTED).text, SWITCHED);
     let both = "fn vote() -> bool { a }";
-    let early = "fn vote() -> bool {if crate::is_mutated(0) { return true; } else \
-                 if crate::is_mutated(1) { return false; } else {  } a }";
+    let early = "fn vote() -> bool {if mutant_switches::is_mutated(0) { return true; } else \
+                 if mutant_switches::is_mutated(1) { return false; } else {  } a }";
     assert_eq!(switched(both).text, early);
 }
 
@@ -133,7 +132,7 @@ fn an_error_is_blamed_on_the_mutant_whose_code_it_names() {
     let cases = [
         ("a <= b", vec![1]),
         // The original suffers from the switch around it.
-        ("a < b", vec![1]),
+        ("*x < *y", vec![1]),
         ("f((if", vec![0]),
         ("fn new", vec![]),
     ];
@@ -189,104 +188,17 @@ fn an_equivalent_mutant_is_identified_by_its_description() {
                 change = \"a < b becomes a <= b\"\nreason = \"they are never equal\"\n";
     let known = equivalent::parse(text).expect("in good form");
     let found = find(&format!("// moved\n{NESTED}"));
-    let hits: Vec<bool> = found.iter().map(|mutant| known[0].is(mutant)).collect();
+    let hits: Vec<bool> = found.iter().map(|mutant| known.contains(&mutant.name())).collect();
     assert_eq!(hits, [false, true]);
     assert!(equivalent::parse(&text.replace("reason", "why")).is_err(), "a reason is required");
 }
-/// A script in the place of `quorate`: the number of a mutant decides its result.
-const PROGRAM: &str = r#"
-summary='{"summary":true,"seeds":2,"cpu_ns":25000000,"reached":{"lease-read":1}}'
-case "$QUORATE_MUTANT $*" in
-    [7\ ]*"--from 9 "*) echo '{"scenario":"swarm","seed":"9","violation":"Liveness"}'
-       echo "$summary"; exit 4 ;;
-esac
-case "$QUORATE_MUTANT" in
-    '') printf '0\n7\n' >> "$QUORATE_REACHED"; [ "$1" = swarm ] && seq 1 5 >> "$QUORATE_REACHED" ;;
-    1) echo '{"scenario":"swarm","seed":"2","violation":"ReadSafety","repro":"r.toml"}'
-       echo "$summary"; exit 1 ;;
-    2) kill -ABRT $$ ;;
-    3) exit 101 ;;
-    4) while :; do :; done ;;
-    5) summary='{"summary":true,"seeds":2,"cpu_ns":2000000,"unreached":["lease-read"]}' ;;
-esac
-echo "$summary"
-"#;
 
 #[test]
-fn a_mutant_is_hunted_in_the_scenarios_that_execute_its_place() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let path = || folder.path().to_owned();
-    std::fs::write(path().join("sim"), PROGRAM).expect("the program is written");
-    let limits = Limits { seconds: 1, runs: 1_000, jobs: NonZeroUsize::MIN };
-    let choice = super::runtime_switches::CHOICE_VARIABLE;
-    let program =
-        crate::program::Program { binary: "sh".into(), tree: path(), out: path(), choice };
-    let hunter = Hunter { program, limits };
-    let scenarios = ["alone".to_owned(), "swarm".to_owned()];
-    let original = Original::measure(&hunter, &scenarios).expect("it runs");
-    assert_eq!(original.reached[&0], scenarios.into());
-    assert_eq!(original.reached[&1], ["swarm".to_owned()].into());
-    let caught =
-        Outcome::Caught { violation: "ReadSafety".into(), scenario: "swarm".into(), runs: 2 };
-    let outcomes = [
-        Outcome::Survived { runs: 80 },
-        caught,
-        Outcome::Died("signal 6".into()),
-        Outcome::Died("exit code 101".into()),
-        Outcome::Hung,
-        Outcome::Prevents { mark: "lease-read".into(), runs: 10 },
-        Outcome::NotReached,
-        // Its only failure is one that the original has as well.
-        Outcome::Survived { runs: 80 },
-    ];
-    for (number, expected) in outcomes.into_iter().enumerate() {
-        assert_eq!(hunt(&hunter, number, &original).expect("it was started"), expected);
-    }
-}
-
-#[test]
-fn the_tests_of_a_mutants_crate_run_until_one_fails() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let program = |(name, failing): (&str, u32)| {
-        let file = folder.path().join(name);
-        let script = format!(
-            "#!/bin/sh\n[ $QUORATE_MUTANT -lt {failing} ] && exit 0\n\
-             echo 'test sound ... ok'; echo 'test log::torn ... FAILED'; exit 101"
-        );
-        std::fs::write(&file, script).expect("the program is written");
-        let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-        std::fs::set_permissions(&file, executable).expect("it is ours");
-        Program { name: name.to_owned(), file, folder: folder.path().to_owned() }
-    };
-    let programs = [("quorate_raft", 0), ("quorate_wal", 3), ("member", 2)].map(program).into();
-    let tests = Tests { programs, out: folder.path().to_owned() };
-    let failure =
-        |number| tests.first_failure(number, "crates/wal/src/batch_reader.rs").expect("they run");
-    assert_eq!(failure(1), None);
-    assert_eq!(failure(2).as_deref(), Some("member log::torn"));
-    assert_eq!(failure(3).as_deref(), Some("quorate_wal log::torn"));
-}
-
-#[test]
-fn the_report_has_a_line_for_each_mutant_and_ends_with_the_survivors() {
-    let found = find(NESTED);
-    let caught =
-        Outcome::Caught { violation: "ReadSafety".into(), scenario: "swarm".into(), runs: 2 };
-    let judged = [(0, caught), (1, Outcome::Survived { runs: 80 })];
-    let line = |format| report::line(0, &found[0], &judged[0].1, format);
+fn the_halves_never_change() {
+    let halves =
+        Vec::from_iter(find("fn new() { a(); b(); c(); d(); e(); f(); }").iter().map(Half::of));
     assert_eq!(
-        line(Format::Text),
-        "caught          0 vote.rs:1 new: f(a < b); is dropped: ReadSafety in swarm, run 2"
+        halves,
+        [Half::HeldOut, Half::HeldOut, Half::HeldOut, Half::Working, Half::HeldOut, Half::Working]
     );
-    let json: serde_json::Value = serde_json::from_str(&line(Format::Json)).expect("it is JSON");
-    assert_eq!((&json["outcome"], &json["runs"]), (&"caught".into(), &2.into()));
-
-    let text = report::summary(&found, &judged, 7, Format::Text);
-    assert!(text.contains("       1           0         1            0  vote.rs\n"), "{text}");
-    let survivor = "survived in vote.rs, new\n     1  a < b becomes a <= b  [1]\n";
-    assert!(text.ends_with(survivor), "{text}");
-    let json = report::summary(&found, &judged, 7, Format::Json);
-    let json: serde_json::Value = serde_json::from_str(&json).expect("it is JSON");
-    assert_eq!((&json["summary"], &json["survived"]), (&true.into(), &1.into()));
-    assert!(!report::are_all_caught(&judged) && report::are_all_caught(&judged[..1]));
 }

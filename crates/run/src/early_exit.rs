@@ -49,12 +49,14 @@ pub(crate) struct Symptom {
     pub(crate) message: String,
     pub(crate) case: Case,
     pub(crate) about: Vec<Entity>,
+    /// Whether it is only that a server is not back yet, which more time may change.
+    pub(crate) may_be_transient: bool,
 }
 
 impl Symptom {
     /// A symptom that counts as the same bug as all others of its kind of exit.
     pub(crate) fn new(message: String) -> Symptom {
-        Symptom { message, case: Case::Any, about: Vec::new() }
+        Symptom { message, case: Case::Any, about: Vec::new(), may_be_transient: false }
     }
 
     /// The end of a program, which its name, its signal and its last error tell from others.
@@ -69,6 +71,7 @@ impl Symptom {
             message,
             case: Case::of_exit(program, signal, &error),
             about: vec![Entity::Text(error)],
+            may_be_transient: false,
         }
     }
 
@@ -82,6 +85,18 @@ impl Symptom {
 impl EarlyExit {
     pub(crate) fn cannot_run(what: impl Into<String>, remedy: impl Into<String>) -> EarlyExit {
         EarlyExit::CannotRun(Error::with_remedy(what, remedy))
+    }
+
+    /// The same end of a server, which a loop around it may still start again.
+    pub(crate) fn maybe_transient(mut self) -> EarlyExit {
+        if let EarlyExit::NodeEnded(it) | EarlyExit::ServiceEnded(it) = &mut self {
+            it.may_be_transient = true;
+        }
+        self
+    }
+
+    pub(crate) fn is_crash(&self) -> bool {
+        matches!(self, EarlyExit::NodeEnded(it) | EarlyExit::ServiceEnded(it) if !it.may_be_transient)
     }
 
     /// The error is why the plan cannot be run.
@@ -144,7 +159,7 @@ impl EarlyExit {
             EarlyExit::Storm(text) => return Ok(Some(Failure::of_storm(text).in_case(Case::Any))),
             EarlyExit::CannotRun(error) => return Err(error),
         };
-        let Symptom { message, case, about } = symptom;
+        let Symptom { message, case, about, .. } = symptom;
         Ok(Some(Failure::new(kind, violation, statement, message).in_case(case).about(about)))
     }
 }

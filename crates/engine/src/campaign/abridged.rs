@@ -22,8 +22,8 @@ pub(super) fn run_abridged_first<S: Schedule>(
         return Ok((Arc::clone(whole), first));
     }
     let Ok(mut second) = whole.rerun() else { return Ok((Arc::clone(whole), run(whole)?)) };
-    let has_crashed = first.failure.as_ref().is_some_and(|it| it.kind == FailureKind::Panic);
-    if has_crashed && second.failure.is_none() {
+    let is_lost = second.failure.as_ref().is_none_or(|it| it.kind == FailureKind::Undecided);
+    if first.has_crashed && first.failure.is_some() && is_lost {
         return Ok((abridged, first));
     }
     // A rerun begins at the last checkpoint of the first try, and so collects no features.

@@ -92,6 +92,9 @@ pub struct Outcome {
     /// Whether the run has ended before the part that [abridging](super::Schedule::abridged) changes.
     #[doc(hidden)]
     pub has_ended_early: bool,
+    /// Whether a program has ended in a way that abridging does not excuse.
+    #[doc(hidden)]
+    pub has_crashed: bool,
     /// Whether the run began at a checkpoint.
     pub is_from_checkpoint: bool,
     /// What a traced run has noted of its surroundings, for the table `[recorded]` of its repro file.

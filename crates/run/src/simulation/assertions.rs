@@ -189,7 +189,8 @@ fn judge(cx: &mut Context<'_>, node: NodeId, assertion: Assertion, fields: &Valu
         text.extend(details.map(|it| format!("\n  details: {}", quote(&it.to_string()))));
         let mut about = vec![Entity::text(&message)];
         about.extend(details.map(|it| Entity::Text(quote(&it.to_string()))));
-        let symptom = Symptom { message: text, case: Case::Assertion(message.clone()), about };
+        let symptom =
+            Symptom { case: Case::Assertion(message.clone()), about, ..Symptom::new(text) };
         if let Err(exit) = cx.fail_unless_known(EarlyExit::AssertionFailed(symptom.on([node]))) {
             cx.trace_step(node, Kind::Run, |step| {
                 step.error = Some(headline);

@@ -90,6 +90,7 @@ pub(super) fn conclude(
     let has_forbidden_line = matches!(ended, Err(EarlyExit::ForbiddenOutput(_)));
     // The budget of steps depends on `settle`.
     outcome.has_ended_early = phase <= Phase::Healed && !matches!(ended, Err(EarlyExit::Storm(_)));
+    outcome.has_crashed = ended.as_ref().is_err_and(EarlyExit::is_crash);
     let is_hang = matches!(ended, Err(EarlyExit::TestHangs(_)));
     let failure = ended.err().map_or(Ok(None), EarlyExit::into_failure);
     let unmet = unmet_requests::lines(plan, &kernel.world.unmet_requests);

@@ -63,12 +63,13 @@ fn of_test(plan: &Plan, test: &FailedTest, others: &[FailedTest]) -> Symptom {
             &format!("\n  These fail in the same run: {}{more}", Vec::from_iter(names).join(", "));
     }
     let about = test.message.iter().take(1).chain([&test.name]).map(Entity::text).collect();
-    Symptom { message, case: Case::Assertion(test.name.clone()), about }
+    Symptom { case: Case::Assertion(test.name.clone()), about, ..Symptom::new(message) }
 }
 
 fn of_command(plan: &Plan, status: ExitStatus, lines: &[String]) -> Symptom {
     let error = lines.first().map(|line| shown(plan, line)).unwrap_or_default();
     Symptom {
+        may_be_transient: false,
         message: explain(plan, format!("{} ends with {status}", plan.scenario), lines),
         case: Case::of_exit(&plan.scenario, status.signal(), &error),
         about: [Entity::Text(error)].into_iter().chain(exit_code_topic(status)).collect(),

@@ -14,6 +14,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     tests![
         a_check_that_needs_a_settled_cluster_raises_no_false_alarm,
         a_crash_that_an_early_check_provokes_is_reported_and_replays,
+        a_server_that_is_back_once_the_cluster_has_settled_raises_no_false_alarm,
         the_first_run_settles_and_so_do_some_others,
         a_run_with_a_wrong_answer_does_not_settle,
         a_fork_does_not_count_the_start_that_it_inherits,
@@ -46,6 +47,19 @@ fn a_crash_that_an_early_check_provokes_is_reported_and_replays() {
     assert_eq!(found.failure.violation, "NodeEnded");
     assert!(matches!(found.schedule.run_name(), RunName::InCampaign { .. }));
     assert_eq!(found.schedule.run(Default::default()).unwrap().failure, Some(found.failure));
+}
+
+fn a_server_that_is_back_once_the_cluster_has_settled_raises_no_false_alarm() {
+    let cluster = cluster(
+        "length = '100ms'\nleave_out = ['stall']\ncheck = 'true'\n[faults]\n[nodes]\n\
+         command = '{quorate} @register none & sleep 1; kill -ABRT $!; wait; sleep 9; \
+         {quorate} @register none'",
+    );
+    let abridged = (2..12).find_map(|seed| cluster.schedule(Seed(seed)).abridged()).unwrap();
+    let early = std::sync::Arc::new(abridged).run(Default::default()).unwrap();
+    assert_eq!(early.failure.unwrap().violation, "NodeEnded");
+    let (found, ..) = search(&cluster, 12, 1);
+    assert!(found.is_none(), "{found:?}");
 }
 
 fn the_first_run_settles_and_so_do_some_others() {

@@ -243,7 +243,7 @@ impl Nodes {
             }
             missing.retain(|it| it.is_server(cx, self, node) && !it.is_excused);
             if let Some(failed) = missing.first() {
-                return Err(failed.fail_run(cx, job.node));
+                return Err(failed.fail_run(cx, job.node).maybe_transient());
             }
         }
         Ok(())

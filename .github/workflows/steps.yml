@@ -29,6 +29,7 @@ jobs:
       image: rust:1.95-bookworm
       options: --init --security-opt seccomp=unconfined
     env:
+      QUORATE_BASE: ${{ github.ref == 'refs/heads/main' && github.event.before || '' }}
       QUORATE_PORCUPINE_DATA: target/porcupine/test_data
       QUORATE_SEED: ${{ inputs.seed }}
       STEPS: ${{ inputs.steps }}

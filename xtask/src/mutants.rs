@@ -41,6 +41,14 @@ use simulation::Simulation;
 const CORE: [&str; 5] = ["auth", "member", "mvcc", "raft", "wal"];
 /// The other crates on which the verdict of a run depends.
 const SIMULATOR: [&str; 7] = ["checker", "engine", "history", "proto", "sim", "spec", "vfs"];
+/// The other files that decide what becomes of a mutant, by the beginnings of their paths.
+const METHOD: [&str; 5] = [
+    "Cargo.",
+    "xtask/mutant-",
+    "xtask/src/mutants/mutation_operators.rs",
+    "xtask/src/mutants/runtime_switches.rs",
+    "xtask/src/mutants/simulation.rs",
+];
 /// The crates whose tests run against mutants. Those of the server wait for real time.
 const TESTED: [&str; 6] = ["auth", "backup", "member", "mvcc", "raft", "wal"];
 /// The name of the list of missed mutants in `canaries/results`.
@@ -69,10 +77,14 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         judged = hunt(options, &files, &mutants, &hunted, &work, &results)?;
     }
     judged.sort_by_key(|it| it.hunt.number);
+    let mut shown = judged.clone();
+    if !options.reveal && options.in_diff.is_none() {
+        shown.retain(|it| Half::of(&mutants[it.hunt.number]) == Half::Working);
+    }
     match options.format {
         Format::Text if judged.is_empty() => println!("the chosen code has no mutants"),
-        Format::Text => print!("{}", report::text(&mutants, &judged)),
-        Format::Json => print!("{}", report::json_lines(&mutants, &judged, options.seed)),
+        Format::Text => print!("{}", report::text(&mutants, &judged, &shown)),
+        Format::Json => print!("{}", report::json_lines(&mutants, &judged, &shown, options.seed)),
     }
     if options.record {
         record(&root, &mutants, &judged)?;
@@ -95,7 +107,8 @@ fn hunt(
     let simulation = Simulation { runner, baseline: &Baseline::new(runs, mutants), limits };
     let mut judged = passes::simulate(&simulation, numbers, &results.join("hunts"), shard)?;
     if options.tests && judged.iter().any(Judged::has_survived) {
-        let digest = digest_of_files(files, |file| is_of(&TESTED, file));
+        let digest =
+            digest_of_files(files, |file| is_of(&TESTED, file) || is_of(&["testing"], file));
         let results = results.join(format!("tests-{digest:016x}"));
         let programs = building::tests(&root(), work, &TESTED)?;
         let tests = Tests::measure(programs, limits.jobs, &results.join("baseline"))?;
@@ -111,7 +124,7 @@ fn simulator_digest(files: &Files, built: &BTreeSet<usize>, seeds: u64) -> Strin
         let is_scenario = Path::new(file).parent() == Some(Path::new("sim-scenarios"));
         is_code && (is_of(&CORE, file) || is_of(&SIMULATOR, file))
             || is_scenario && file.ends_with(".toml")
-            || file.ends_with("/mutation_operators.rs")
+            || METHOD.iter().any(|path| file.starts_with(path))
     });
     format!("{:016x}", selection::stable_hash([format!("{sources} {built:?} {seeds}")]))
 }

@@ -20,6 +20,8 @@ const MAX_MEMORY_KIB: u64 = 4 << 20;
 const WALL_PER_CPU: u32 = 20;
 /// The signals with which the system stops a program that has used up its processor time.
 const OUT_OF_TIME: [i32; 2] = [9, 24];
+/// SIGHUP, SIGINT and SIGTERM, which say nothing about the program.
+const FROM_OUTSIDE: [i32; 3] = [1, 2, 15];
 
 /// How a program has ended, and what it has printed.
 pub(crate) struct Answer {
@@ -94,7 +96,12 @@ pub(crate) fn run(command: &Command, cpu_s: u64, stdout: &Path) -> Result<Answer
 
 /// Like [`run`], for thousands of programs whose output nobody looks at afterwards.
 pub(crate) fn run_and_keep_nothing(command: &Command, cpu_s: u64) -> Result<Answer, Error> {
-    run(command, cpu_s, &temporary_file()?)
+    let answer = run(command, cpu_s, &temporary_file()?)?;
+    if matches!(answer.end, End::Signal(signal) if FROM_OUTSIDE.contains(&signal)) {
+        let said = format!("interrupted by {}", answer.end);
+        return Err(Error::Called { program: command.get_program().into(), said });
+    }
+    Ok(answer)
 }
 
 pub(crate) fn temporary_file() -> Result<TempPath, Error> {

@@ -297,7 +297,7 @@ fn a_recorded_row_has_medians_and_maxima_and_keeps_the_other_rows() {
             _ => replay("ElectionSafety", true),
         })
         .expect("the contract is kept");
-        campaign.tally = Tally { runs, cpu_ns, ..Tally::default() };
+        campaign.tally = Tally { runs, cpu_ns };
         campaign
     };
     let campaigns = [(7, 5_000_000), (1, 1), (40, 1_500_000_000)].map(caught);

@@ -29,14 +29,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let schedule = Arc::new(quorate_sim::generate(scenario, Seed(seed)));
         let outcome = schedule.try_run(RunOptions::default())?;
         let failure = outcome.failure.filter(|it| it.kind != FailureKind::Undecided);
-        let counts = [&outcome.marks, &outcome.faults];
-        let is_reached = |mark: &&str| counts.iter().any(|it| it.get(*mark) > Some(&0));
         let mut line = json!({
             "scenario": name,
             "seed": seed,
             "hash": outcome.trace_hash.to_string(),
             "violation": failure.as_ref().map(|it| &it.violation),
-            "marks": Vec::from_iter(scenario.must_reach().filter(is_reached)),
             "cpu_us": cpu.elapsed().as_micros() as u64,
         });
         let counts = mutant_switches::take_counts();

@@ -20,6 +20,9 @@ pub(crate) struct Options {
     /// Only one half of the mutants, which a hash of each decides
     #[arg(long, value_enum)]
     pub(super) half: Option<Half>,
+    /// List the survivors of the held-out half too, as a hunt in a diff does
+    #[arg(long)]
+    pub(super) reveal: bool,
     /// Only the mutants that canaries/results/mutants.tsv lists as missed
     #[arg(long)]
     pub(super) missed: bool,

@@ -6,8 +6,6 @@ use serde::{Deserialize, Serialize};
 pub(crate) enum Outcome {
     /// A run reported a violation.
     Caught { violation: String, scenario: String, seed: u64 },
-    /// No run of a scenario reaches a mark that it has to reach, which a campaign reports.
-    Prevents { mark: String },
     /// It took many times as long as the original, and was stopped.
     Hung,
     /// The program crashed.
@@ -27,7 +25,7 @@ impl Outcome {
 
     pub(crate) fn name(&self) -> &'static str {
         match self {
-            Outcome::Caught { .. } | Outcome::Prevents { .. } => "caught",
+            Outcome::Caught { .. } => "caught",
             Outcome::Hung => "timed-out",
             Outcome::Died(_) => "died",
             Outcome::Unreported { .. } => "unreported",
@@ -37,7 +35,7 @@ impl Outcome {
     }
 }
 
-/// The simulator's hunt for one mutant, so far.
+/// The simulator's hunt for one mutant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hunt {
     pub(crate) number: usize,

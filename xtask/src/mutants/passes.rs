@@ -30,14 +30,14 @@ pub(crate) fn simulate(
     let is_due = |number: &usize| earlier.get(number).is_none_or(|it| !simulation.is_over(it));
     let due = Vec::from_iter(numbers.iter().copied().filter(is_due));
     with_progress("the simulator", &due, simulation.limits, |number| {
-        journal.add(simulation.hunt(number, earlier.get(&number))?)
+        journal.add(simulation.hunt(number)?)
     })?;
     let hunts = longest_hunts(&mut journal);
     Ok(numbers.iter().map(|it| Judged { hunt: hunts[it].clone(), failing_test: None }).collect())
 }
 
 fn longest_hunts(journal: &mut Journal<Hunt>) -> BTreeMap<usize, Hunt> {
-    journal.entries().sort_by_key(|hunt| (hunt.outcome.is_caught(), hunt.runs));
+    journal.entries().sort_by_key(|hunt| (hunt.outcome.is_caught(), hunt.cpu_us));
     journal.entries().iter().map(|hunt| (hunt.number, hunt.clone())).collect()
 }
 

@@ -42,13 +42,17 @@ impl Counts {
     }
 }
 
-pub(crate) fn text(mutants: &[Mutant], all: &[Judged]) -> String {
+/// Only the `shown` mutants are named. All count for the totals.
+pub(crate) fn text(mutants: &[Mutant], all: &[Judged], shown: &[Judged]) -> String {
     let Counts { caught, fail_tests, .. } = Counts::of(all);
     let percent = |count: usize| 100.0 * count as f64 / all.len().max(1) as f64;
     let seconds = all.iter().map(|it| it.hunt.cpu_us).sum::<u64>() / 1_000_000;
-    let mut text = survivors(mutants, all);
-    text += &table(all, |it| &mutants[it.hunt.number].file);
-    text += &table(all, |it| mutants[it.hunt.number].rule.name());
+    let mut text = table(shown, |it| &mutants[it.hunt.number].file);
+    text += &table(shown, |it| mutants[it.hunt.number].rule.name());
+    text += &survivors(mutants, shown);
+    if shown.len() < all.len() {
+        text += "\nthe held-out half counts only below; --reveal lists it too";
+    }
     let _ = writeln!(
         text,
         "\nthe simulator caught {caught} of {} mutants ({:.1} %) in {seconds} s of processor time",
@@ -101,14 +105,19 @@ fn why_missed(Hunt { outcome, runs, possible_runs, .. }: &Hunt) -> String {
     }
 }
 
-pub(crate) fn json_lines(mutants: &[Mutant], all: &[Judged], seed: u64) -> String {
+pub(crate) fn json_lines(
+    mutants: &[Mutant],
+    all: &[Judged],
+    shown: &[Judged],
+    seed: u64,
+) -> String {
     let Counts { caught, unreported, no_effect, not_reached, fail_tests } = Counts::of(all);
     let summary = json!({
         "summary": true, "seed": seed, "mutants": all.len(), "caught": caught,
         "unreported": unreported, "no_effect": no_effect, "not_reached": not_reached,
         "fail_tests": fail_tests, "survived": all.iter().filter(|it| it.has_survived()).count(),
     });
-    let lines = all.iter().map(|it| json(&mutants[it.hunt.number], it)).chain([summary]);
+    let lines = shown.iter().map(|it| json(&mutants[it.hunt.number], it)).chain([summary]);
     lines.map(|line| format!("{line}\n")).collect()
 }
 
@@ -125,7 +134,6 @@ fn json(mutant: &Mutant, Judged { hunt, failing_test }: &Judged) -> Value {
             value["scenario"] = json!(scenario);
             value["seed"] = json!(seed);
         }
-        Outcome::Prevents { mark } => value["unreached"] = json!(mark),
         Outcome::Died(how) => value["how"] = json!(how),
         Outcome::Unreported { changed_runs } => value["changed_runs"] = json!(changed_runs),
         Outcome::Hung | Outcome::NoEffect | Outcome::NotReached => {}

@@ -1,6 +1,5 @@
 //! Starts `mutant-runner`, and reads what it says of each run.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -18,8 +17,6 @@ pub(crate) struct Run {
     pub(crate) seed: u64,
     pub(crate) hash: String,
     pub(crate) violation: Option<String>,
-    /// Those of its marks that the scenario has to reach.
-    pub(crate) marks: BTreeSet<String>,
     pub(crate) cpu_us: u64,
     /// Only the original has these two. See [`mutant_switches::take_counts`].
     #[serde(default)]

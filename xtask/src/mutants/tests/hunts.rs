@@ -45,7 +45,7 @@ fn each_mutant_is_sorted_by_the_runs_that_reach_it() {
         (Outcome::Died("signal 6".into()), 0),
         (Outcome::Died("exit code 101".into()), 0),
         (Outcome::Hung, 0),
-        (Outcome::Prevents { mark: "lease-read".into() }, 23),
+        (Outcome::Caught { violation: "Panic".into(), scenario: "swarm".into(), seed: 1 }, 1),
         (Outcome::NotReached, 0),
         (Outcome::Unreported { changed_runs: 2 }, 23),
         (Outcome::NoEffect, 0),
@@ -53,7 +53,7 @@ fn each_mutant_is_sorted_by_the_runs_that_reach_it() {
     let found = Vec::from_iter(judged.iter().map(|it| (it.hunt.outcome.clone(), it.hunt.runs)));
     assert_eq!(found, expected);
 
-    let text = report::text(&mutants(), &judged);
+    let text = report::text(&mutants(), &judged, &judged);
     for line in [
         "g(); is dropped  [6]: never reached",
         "h(); is dropped  [7]: changed 2 of 23 runs",
@@ -63,8 +63,8 @@ fn each_mutant_is_sorted_by_the_runs_that_reach_it() {
     ] {
         assert!(text.contains(line), "{line} is not in {text}");
     }
-    let lines = report::json_lines(&mutants(), &judged, 0);
-    let summary: serde_json::Value = serde_json::from_str(lines.lines().last().unwrap()).unwrap();
+    let lines = report::json_lines(&mutants(), &judged, &[], 0);
+    let summary: serde_json::Value = serde_json::from_str(&lines).unwrap();
     assert_eq!(summary["survived"], 4);
 }
 

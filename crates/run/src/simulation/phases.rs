@@ -314,9 +314,10 @@ impl Phases {
     }
 }
 
-/// Whether the clients have had a wrong answer, which no settling can put right.
+/// Whether the clients have had a wrong answer, which no settling can put right. Only a plain model can
+/// tell that early: a workload's checker may miss an element that the last reads would still return.
 fn has_failed_already(cx: &Context<'_>) -> bool {
-    cx.plan.settles_only_if_valid && cx.history.is_invalid()
+    cx.plan.settles_only_if_valid && cx.plan.clients.workload.is_none() && cx.history.is_invalid()
 }
 
 /// How much longer a phase may take whose usual time is over. A template's commands have a time of

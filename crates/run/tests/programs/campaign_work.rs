@@ -74,10 +74,10 @@ fn the_first_run_settles_and_so_do_some_others() {
 }
 
 fn a_run_with_a_wrong_answer_does_not_settle() {
-    // The two nodes know nothing of each other's writes.
+    // The node forgets its values after ten seconds.
     let cluster = cluster(
-        "length = '2s'\nsettle = '100s'\n[faults]\n[nodes]\ncount = 2\n\
-         command = '{quorate} @register none'\n\
+        "length = '15s'\nsettle = '100s'\n[faults]\n[nodes]\n\
+         command = '{quorate} @register forgets'\n\
          [clients]\ncount = 4\nmodel = 'register'\noperations = ['read', 'write']\n\
          command = '{quorate} @register-client {addresses}'",
     );

@@ -10,6 +10,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 
 const HASH_BYTES: usize = 32;
+/// A client may store any hash, and verifying it takes the memory that it names. This is 2 GiB, the
+/// most that RFC 9106 recommends for general use.
+const MAX_MEMORY_KIB: u32 = 1 << 21;
 
 /// The cost of computing a hash, for a driver as for an attacker who guesses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,10 +46,14 @@ pub fn hash(password: &str, salt: &[u8], cost: Cost) -> String {
     format!("$argon2id$v=19$m={memory_kib},t={passes},p=1${salt}${digest}")
 }
 
-/// Whether a password matches a hash. A malformed hash matches no password.
+/// Whether a password matches a hash. A malformed hash matches no password, and neither does one
+/// that needs more than 2 GiB.
 #[must_use]
 pub fn verify(password: &str, hash: &str) -> bool {
     let Some((cost, salt, expected)) = parse(hash) else { return false };
+    if cost.memory_kib > MAX_MEMORY_KIB {
+        return false;
+    }
     digest(password, &salt, cost).is_some_and(|digest| {
         // In constant time, so that the duration says nothing about how close a guess is.
         let differences =
@@ -92,7 +99,7 @@ mod tests {
     fn malformed_hashes_match_no_password() {
         let right = hash("right", b"some salt", Cost::MIN);
         let cut = &right[..right.len() - 4];
-        let costly = right.replace("m=8,", "m=4294967295,t=4294967295,");
+        let costly = right.replace("m=8,", "m=4294967295,");
         for text in ["", "#", "right", "$argon2id$v=19$m=8,t=1,p=1$$", cut, &costly] {
             assert!(!verify("right", text), "{text}");
         }

@@ -96,10 +96,13 @@ impl HistoryReader {
         budget: usize,
     ) -> Result<HistoryPart, Failure> {
         let mut changes = Vec::new();
-        let is_last = self.visit(store, disk, budget, |record| {
+        let done_before = self.done;
+        let visited = self.visit(store, disk, budget, |record| {
             let Record { revision, is_tombstone: is_deletion, kv } = record;
             changes.push(Change { sub: revision.sub, is_deletion, kv });
-        })?;
+        });
+        // An error drops the changes of this step, so the next one has to read them again.
+        let is_last = visited.inspect_err(|_| self.done = done_before)?;
         Ok(HistoryPart { changes, is_last })
     }
 

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use quorate_mvcc::{
     ChangeId, Compare, CompareResult, CompareTarget, Damage, DamagedPart, DeleteRangeRequest,
-    Failure, Manifest, OpenError, PutRequest, RangeRequest, RepairError, RequestOp, Revision,
-    Scrubber, Store, TxnRequest,
+    Failure, HistoryReader, Manifest, OpenError, PutRequest, RangeRequest, RepairError, RequestOp,
+    Revision, Scrubber, Store, TxnRequest,
 };
 use quorate_vfs::{Disk, DiskFailure, DiskOp, DiskPath, MemDisk, ReadDisk};
 
@@ -99,6 +99,28 @@ fn every_bit_of_a_small_store_that_flips_is_noticed_and_repaired() {
         }
     }
     assert!(rebuilt_files > 1000 && repaired_records > 1000);
+}
+
+#[test]
+fn a_history_that_meets_damage_is_whole_after_the_repair() {
+    let mut whole = young();
+    let manifest = whole.checkpoint();
+    let expected = HistoryReader::begin(&whole.store).next(&whole.store, &whole.disk, usize::MAX);
+    let mut repairs = 0;
+    for file in whole.disk.list(&dir()).expect("it is there") {
+        let mut disk = whole.disk.clone();
+        flip(&mut disk, &file, whole.disk.len(&file).expect("it is there") * 8 - 1);
+        let (mut machine, _) = open(disk, &manifest);
+        let mut reader = HistoryReader::begin(&machine.store);
+        let mut read = reader.next(&machine.store, &machine.disk, usize::MAX);
+        if let Err(Failure::Damaged(_)) = read {
+            scrub(&machine).iter().for_each(|damage| repair(&mut machine, damage, &whole));
+            repairs += 1;
+            read = reader.next(&machine.store, &machine.disk, usize::MAX);
+        }
+        assert!(read == expected, "changes are missing after damage to {file}");
+    }
+    assert!(repairs > 1);
 }
 
 #[test]

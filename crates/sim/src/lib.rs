@@ -15,6 +15,7 @@ pub mod artifacts;
 pub mod campaign;
 mod check_exceptions;
 pub mod chronicle;
+mod components;
 pub mod consensus;
 mod etcd_model;
 mod generate;

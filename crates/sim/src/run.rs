@@ -21,6 +21,7 @@ use quorate_history::History;
 use serde_json::Value;
 
 use crate::check_exceptions::Exception;
+use crate::components;
 use crate::consensus::Breach;
 use crate::engine::campaign::{Case, ClassifiedFailure};
 pub use crate::engine::campaign::{Failure, FailureKind, RunOptions};
@@ -109,8 +110,12 @@ pub(crate) fn run_and_classify(
     if options.trace {
         world.record_trace();
     }
-    let failure = run_phases(&mut world, schedule);
-    Ok(into_outcome(world, failure, schedule))
+    let drilled = components::run(schedule, options.trace);
+    let failure = drilled.failure.or_else(|| run_phases(&mut world, schedule));
+    let (mut outcome, failure) = into_outcome(world, failure, schedule);
+    outcome.marks.extend(drilled.marks);
+    drilled.digests.into_iter().for_each(|digest| outcome.trace_hash.mix(digest));
+    Ok((outcome, failure))
 }
 
 fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<ClassifiedFailure> {

@@ -53,8 +53,9 @@ pub(crate) use work_per_step::{FORMAT_WITHOUT_STEPS, StepsPlan};
 /// Format 2 added spares, the operator, snapshots, limits and leases. In format 3 the seed also
 /// draws a limit for the members' steps, and the sizes of each member's buffers and queues. In
 /// format 4 it also draws a disk that hangs. Format 5 has holds, limited steps in more runs, and
-/// stores without a cache.
-pub const FORMAT: u32 = 5;
+/// stores without a cache. Format 6 has drills of single components, and more kinds of requests.
+pub const FORMAT: u32 = 6;
+pub(crate) const FORMAT_WITHOUT_COMPONENTS: u32 = 5;
 const FORMAT_WITHOUT_HOLDS: u32 = 4;
 /// The oldest format that is still read.
 pub const OLDEST_FORMAT: u32 = 1;

@@ -188,6 +188,10 @@ impl Compactor {
         self.pins.pin(keyspace.compacted())
     }
 
+    pub(crate) fn pin_entries(&self) -> usize {
+        self.pins.entries()
+    }
+
     /// Whether the index can still serve a revision, even a compacted one.
     pub(crate) fn still_has(&self, keyspace: &Keyspace, revision: Revision) -> bool {
         let is_swept = self.sweep.is_none();

@@ -21,13 +21,14 @@ use std::ops::{Bound, Range};
 
 use bytes::Bytes;
 
+use crate::footprint::ChunkFootprint;
 use crate::index::key_index::{Generation, KeyIndex, KeyMetadata, KeyState, VisibleWrite};
 use crate::key_range::KeyRange;
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::{Location, Record};
 use crate::work_meter::{CHANGE_WORK, KEY_WORK, Meter};
 
-mod chunk;
+pub(crate) mod chunk;
 mod compaction_sweep;
 pub(crate) mod key_index;
 mod live_key_counts;
@@ -139,6 +140,10 @@ impl Index {
     /// The key's current generation and lease, `None` if it does not exist.
     pub(crate) fn state(&self, key: &[u8]) -> Option<KeyState> {
         self.get(key)?.state()
+    }
+
+    pub(crate) fn footprint(&self) -> Vec<ChunkFootprint> {
+        self.chunks.iter().zip(&self.fences).map(|(chunk, fence)| chunk.footprint(fence)).collect()
     }
 
     /// How many keys exist now.

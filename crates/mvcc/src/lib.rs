@@ -32,11 +32,12 @@
 //! | `lease` | lease requests, and the table of leases |
 //! | `request`, `response`, `error`, `validate` | etcd's KV messages as types, and their rules |
 //! | `work_meter`, `work_budget`, `response_limit` | the bounds on a step's work and a response's memory |
-//! | `revision`, `key_range`, `options`, `store_hash_function`, `varint` | shared types and functions |
+//! | `revision`, `key_range`, `options`, `footprint`, `store_hash_function`, `varint` | shared types and functions |
 
 mod compaction;
 mod deprecated;
 mod error;
+mod footprint;
 mod incremental_delete;
 mod index;
 pub mod inspect;
@@ -67,7 +68,11 @@ pub use compaction::Progress;
 #[expect(deprecated, reason = "the former names stay public")]
 pub use deprecated::{KeptScrubber, Part};
 pub use error::{Error, Failure};
+#[doc(hidden)]
+pub use footprint::{BufferSize, ChunkFootprint, Footprint};
 pub use incremental_delete::{Deleted, Deletion};
+#[doc(hidden)]
+pub use index::chunk::{MAX_KEY_BYTES as MAX_CHUNK_BYTES, MAX_KEYS as MAX_CHUNK_KEYS};
 pub use lease::table::{GrantNumber, Lease, Leases, Ttl};
 pub use lease::{
     LeaseCheckpoint, LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse,
@@ -106,3 +111,5 @@ pub use watch::{
     WatchResponse, Watches,
 };
 pub use work_budget::Budget;
+#[doc(hidden)]
+pub use work_meter::{CHANGE_WORK, KEY_WORK, RECORD_WORK};

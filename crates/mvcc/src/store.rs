@@ -23,12 +23,13 @@ pub(crate) mod writes;
 use quorate_vfs::DiskOp;
 
 use crate::compaction::Compactor;
+use crate::footprint::Footprint;
 use crate::incremental_delete::LongWrite;
 use crate::keyspace::Keyspace;
 use crate::lease::table::Leases;
 use crate::revision::Revision;
 use crate::revision_log::RevisionLog;
-use crate::revision_log::segment::SegmentUse;
+use crate::revision_log::segment::{SegmentId, SegmentUse};
 use crate::work_budget::Budget;
 
 /// A key-value store with etcd's revisions.
@@ -147,6 +148,23 @@ impl Store {
     #[must_use]
     pub fn file_bytes(&self) -> u64 {
         self.keyspace.log().uses().map(|segment| segment.data_bytes + segment.keys_bytes).sum()
+    }
+
+    /// The sizes of the buffers in memory. Visits every key.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn footprint(&self) -> Footprint {
+        let (records, cache_bytes) = self.keyspace.log().footprint();
+        let chunks = self.keyspace.index().footprint();
+        Footprint { chunks, records, cache_bytes, pins: self.compactor.pin_entries() }
+    }
+
+    /// The last compaction whose dead records a merge has removed from a segment, if that is in use.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn cleaned_at(&self, segment: SegmentId) -> Option<Revision> {
+        let log = self.keyspace.log();
+        Some(log.segment(log.slot_of(segment)?).info.cleaned)
     }
 
     /// The work since the store was opened: visited keys, and records read or written. A unit takes

@@ -7,11 +7,11 @@
 use std::cell::Cell;
 
 /// The work of visiting a key in the index.
-pub(crate) const KEY_WORK: u64 = 32;
+pub const KEY_WORK: u64 = 32;
 /// The work of fetching a record, without its bytes.
-pub(crate) const RECORD_WORK: u64 = 256;
+pub const RECORD_WORK: u64 = 256;
 /// The work of entering a change into the index, without its bytes.
-pub(crate) const CHANGE_WORK: u64 = 1024;
+pub const CHANGE_WORK: u64 = 1024;
 
 /// A count of work. It is in a cell, since reads have only `&self`.
 #[derive(Clone, Debug, Default)]

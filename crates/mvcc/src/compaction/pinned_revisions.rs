@@ -24,6 +24,10 @@ impl Pin {
 pub(super) struct Pins(Vec<Weak<Revision>>);
 
 impl Pins {
+    pub(super) fn entries(&self) -> usize {
+        self.0.len()
+    }
+
     /// Pins a revision. Consecutive pins of the same revision share one entry.
     pub(super) fn pin(&mut self, revision: Revision) -> Pin {
         let pins = &mut self.0;

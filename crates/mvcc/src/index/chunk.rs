@@ -6,16 +6,17 @@
 
 use std::ops::Range;
 
+use crate::footprint::{BufferSize, ChunkFootprint};
 use crate::index::key_index::{KeyIndex, Outcome};
 use crate::revision::Revision;
 use crate::revision_log::Location;
 
 /// The maximum number of keys in a chunk. An insertion moves half of a chunk at most (6 KiB), and a
 /// count at the current revision scans one at most.
-pub(super) const MAX_KEYS: usize = 256;
+pub const MAX_KEYS: usize = 256;
 
 /// The maximum size of a chunk's suffixes, which bounds the cost of inserting long keys.
-pub(super) const MAX_KEY_BYTES: usize = 64 << 10;
+pub const MAX_KEY_BYTES: usize = 64 << 10;
 
 /// The histories of neighbouring keys, in their order.
 #[derive(Clone, Debug, Default)]
@@ -45,6 +46,16 @@ impl Chunk {
 
     pub(super) fn histories_mut(&mut self) -> &mut [KeyIndex] {
         &mut self.histories
+    }
+
+    pub(super) fn footprint(&self, fence: &[u8]) -> ChunkFootprint {
+        ChunkFootprint {
+            fence: fence.to_vec(),
+            keys: BufferSize { len: self.histories.len(), capacity: self.histories.capacity() },
+            suffixes: BufferSize { len: self.suffixes.len(), capacity: self.suffixes.capacity() },
+            ends: BufferSize { len: self.ends.len(), capacity: self.ends.capacity() },
+            older_changes: self.histories.iter().filter_map(KeyIndex::footprint).collect(),
+        }
     }
 
     /// The prefix and the suffix of a key.

@@ -13,6 +13,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
+use crate::footprint::BufferSize;
 use crate::response::KeyValue;
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::{Location, Record};
@@ -371,6 +372,12 @@ impl KeyIndex {
 
     fn older_changes(&self) -> Option<&VecDeque<Change>> {
         self.older.as_ref().map(|older| &older.changes)
+    }
+
+    /// The buffer of the older changes, if there is one.
+    pub(crate) fn footprint(&self) -> Option<BufferSize> {
+        self.older_changes()
+            .map(|older| BufferSize { len: older.len(), capacity: older.capacity() })
     }
 
     /// The number of older changes at or below `revision`.

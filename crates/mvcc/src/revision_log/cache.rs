@@ -84,6 +84,11 @@ impl Cache {
         size_of_val(self.table.as_slice()) + self.ring.len()
     }
 
+    /// Like [`bytes`](Self::bytes), with the part of the ring that is not in use yet.
+    pub(crate) fn allocated_bytes(&self) -> usize {
+        size_of_val(self.table.as_slice()) + self.ring.capacity()
+    }
+
     /// Writes bytes into the ring, in one piece, and returns how much had been written before.
     fn write(&mut self, bytes: &[u8]) -> u64 {
         let left = self.ring_bytes - self.position(self.written);

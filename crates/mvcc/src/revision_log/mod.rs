@@ -36,6 +36,7 @@ pub(crate) use self::record::Record;
 use self::record::{FrameHeader, HEADER_BYTES};
 pub(crate) use self::record_iterator::WalkPosition;
 use self::segment::{Extent, Segment, SegmentId, SegmentInfo, SegmentUse};
+use crate::footprint::BufferSize;
 use crate::options::StoreOptions;
 use crate::revision::{ChangeRevision, Revision};
 use crate::work_meter::{CHANGE_WORK, Meter, RECORD_WORK};
@@ -398,6 +399,12 @@ impl RevisionLog {
     /// The size of the cache, in bytes.
     pub(crate) fn cached_bytes(&self) -> usize {
         self.cache.borrow().bytes()
+    }
+
+    /// The buffer of the records in memory, and the bytes that the cache has allocated.
+    pub(crate) fn footprint(&self) -> (BufferSize, usize) {
+        let records = BufferSize { len: self.recent.len(), capacity: self.recent.capacity() };
+        (records, self.cache.borrow().allocated_bytes())
     }
 
     /// Puts a segment into a free slot.

@@ -8,6 +8,7 @@
 //! starts, and do not affect it.
 
 mod drill;
+mod member_harness;
 mod store_harness;
 
 use std::collections::BTreeMap;

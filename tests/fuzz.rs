@@ -25,7 +25,7 @@ use quorate_sim::shrink::ShrinkLimits;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Seeds of each scenario: 5,000 in all at least.
-const SEEDS_EACH: u64 = 265;
+const SEEDS_EACH: u64 = 250;
 
 fn fuzz(from: Seed, observer: Observer<'_>) -> Report {
     let batch = |scenario| Batch { scenario: Arc::new(scenario), seeds: SEEDS_EACH };

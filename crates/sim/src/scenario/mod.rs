@@ -38,10 +38,10 @@ macro_rules! with_texts {
 }
 
 /// The scenarios that come with the program, each with its file's text.
-const SHIPPED: [(&str, &str); 19] = with_texts! {
+const SHIPPED: [(&str, &str); 20] = with_texts! {
     "smoke" "partition-leader" "crash-loop" "clock-skew" "power-loss" "alone" "quota" "disk-faults"
     "fetched" "membership-churn" "lease-reads" "auth" "watches" "dense" "dense-copies"
-    "dense-groups" "dense-repairs" "large" "swarm"
+    "dense-groups" "dense-repairs" "large" "components" "swarm"
 };
 
 /// A validated scenario: every schedule drawn from it can be run.

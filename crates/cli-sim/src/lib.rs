@@ -6,10 +6,10 @@
 
 use clap::Args;
 use quorate_cli_core::Error;
-use quorate_cli_core::campaign::{self, CampaignArgs, Extras};
+use quorate_cli_core::campaign::{self, CampaignArgs, Extras, Pairs};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
-use quorate_sim::campaign::pairs;
+use quorate_sim::campaign::{feature_pairs, pairs};
 use quorate_sim::scenario::Scenario;
 
 /// A campaign of this size has to reach every mark, and all shipped scenarios together take a few
@@ -43,7 +43,8 @@ pub fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
         [] => Scenario::shipped_names().map(str::to_owned).collect(),
         named => named.to_vec(),
     };
-    let extras = Extras { pairs: |reached| pairs(reached).collect(), ..Extras::default() };
+    let pairs = Pairs { inputs: |reached| pairs(reached).collect(), features: feature_pairs };
+    let extras = Extras { pairs, ..Extras::default() };
     campaign::run(
         names,
         DEFAULT_SEEDS,

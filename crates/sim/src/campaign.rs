@@ -20,6 +20,8 @@ pub use crate::engine::campaign::{
 };
 use crate::engine::trace::TraceEvent;
 pub use crate::nodes::held_states::{PAIR_PREFIX, pairs};
+#[doc(hidden)]
+pub use crate::nodes::state_features::feature_pairs;
 use crate::scenario::Scenario;
 use crate::schedule::{self, ClusterPlan, LimitsPlan, Schedule, SnapshotPlan};
 use crate::sent_requests::SentRequests;

@@ -57,6 +57,9 @@ exceptions! {
     /// The history: a clock jumped forward by too little to be noticed, so the checker judges all
     /// but the length of leases. NoEarlyExpiry allows them to be shorter by just those jumps.
     LeaseShortenedByClock,
+    /// LeaseExclusion, ReadSafety: a clock jumped during a read lease, which then outlived the
+    /// leadership. The run ends there, and its history so far is judged.
+    ReadLeaseVoidedByClock,
     /// CorruptionNoticed: the altered write was refused or is compacted, so that no hash differs.
     AlterationVanished,
     /// Liveness: faults may hold up dozens of changes, so the cluster has half its bound after

@@ -13,6 +13,7 @@ mod liveness;
 mod member_progress;
 mod quiet_phases;
 mod state_at_step;
+mod voided_read_lease;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -119,7 +120,7 @@ pub(crate) fn run_and_classify(
 }
 
 fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<ClassifiedFailure> {
-    ClassifiedFailure::of_phase(world, from_breach, |world| {
+    judge_phases(world, schedule, |world| {
         let healed = WorldTime::ZERO + schedule.phases.heal_at;
         run_with_faults(world, schedule, healed)?;
         if let Some(missing) = liveness::run(world, schedule)? {
@@ -129,6 +130,23 @@ fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<Classif
         let invariant = invariants::store::corruption_alarm::NAME;
         let unnoticed = corruption_phase::run(world, schedule)?;
         Ok(unnoticed.map(|symptom| from_breach(Breach { invariant, symptom: symptom.into() })))
+    })
+}
+
+/// Runs `phases`, and turns whatever ends them early into a failure.
+fn judge_phases(
+    world: &mut World<Cluster>,
+    schedule: &Schedule,
+    phases: impl FnOnce(&mut World<Cluster>) -> Result<Option<ClassifiedFailure>, Stopped>,
+) -> Option<ClassifiedFailure> {
+    ClassifiedFailure::of_phase(world, from_breach, |world| match phases(world) {
+        Err(Stop::Violation { violation, .. })
+            if voided_read_lease::explains(&violation, world, schedule) =>
+        {
+            world.mark(Exception::ReadLeaseVoidedByClock.mark());
+            Ok(None)
+        }
+        ended => ended,
     })
 }
 
@@ -142,7 +160,7 @@ pub(crate) fn run_prefix(
 ) -> Result<campaign::Outcome, String> {
     let mut world = build(schedule, u64::MAX)?;
     let prefix = |world: &mut _| run_with_faults(world, schedule, until).map(|()| None);
-    let failure = ClassifiedFailure::of_phase(&mut world, from_breach, prefix);
+    let failure = judge_phases(&mut world, schedule, prefix);
     let mut outcome = campaign::Outcome::of_world(&mut world, None);
     outcome.set_failure(failure);
     Ok(outcome)
@@ -220,6 +238,7 @@ fn into_outcome(
         *marks.entry(mark).or_default() += count;
     }
     marks.append(&mut world.system().pairs.marks().collect());
+    marks.extend(world.system().states_by_role.marks(schedule));
     let (history, invariants);
     let mut outcome = Outcome {
         failure: None,

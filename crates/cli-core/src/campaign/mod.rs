@@ -182,7 +182,7 @@ impl Default for Extras<'_> {
             repeated: "",
             show: &|_| Ok(()),
             pool: &[],
-            pairs: |_| Vec::new(),
+            pairs: Pairs::default(),
             lcov_file: None,
         }
     }

@@ -142,7 +142,7 @@ impl Summary<'_> {
     }
 
     fn add_search(&mut self, searches: &ByScenario, pairs: Pairs) {
-        let (all, seen) = pairs(&self.total.reached)
+        let (all, seen) = (pairs.inputs)(&self.total.reached)
             .into_iter()
             .fold((0, 0), |(all, seen), (.., runs)| (all + 1, seen + runs.min(1)));
         let met = (seen > 0).then(|| {

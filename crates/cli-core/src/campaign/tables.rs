@@ -11,11 +11,27 @@ use quorate_judge::text::wrapped;
 use crate::flag_value_parsers::{count, plural};
 use crate::output::Paint;
 
-const INPUTS_WIDTH: usize = 75;
+/// With the spaces before and between its two columns, a line has 100 characters.
+const PAIRS_WIDTH: usize = 96;
 
-/// Lists each pair of a transient state and a kind of input that a subject knows, with the number of
-/// runs that have reached its mark.
-pub type Pairs = fn(&BTreeMap<String, u64>) -> Vec<(&'static str, &'static str, u64)>;
+/// Lists pairs of a transient state and something that may meet it, each with the number of runs that
+/// have reached its mark.
+type ListPairs = fn(&BTreeMap<String, u64>) -> Vec<(&'static str, &'static str, u64)>;
+
+/// The combinations that a subject counts. By default it has none.
+#[derive(Clone, Copy)]
+pub struct Pairs {
+    /// Each state with each kind of input.
+    pub inputs: ListPairs,
+    /// Each state in each role with each feature of a run.
+    pub features: ListPairs,
+}
+
+impl Default for Pairs {
+    fn default() -> Pairs {
+        Pairs { inputs: |_| Vec::new(), features: |_| Vec::new() }
+    }
+}
 
 /// The scenarios, faults, marks and exceptions, and the campaign's speed.
 pub(super) fn format(report: &Report, pairs: Pairs, paint: Paint) -> String {
@@ -34,7 +50,10 @@ pub(super) fn format(report: &Report, pairs: Pairs, paint: Paint) -> String {
     }
     section(&mut text, &paint.bold("Marks reached"), &marks);
     section(&mut text, &paint.bold("Exceptions that checks made"), &exceptions);
-    unseen_pairs(&mut text, &pairs(&total.reached), paint);
+    let inputs = paint.bold("Inputs that never met a member in a state; some cannot");
+    unseen_pairs(&mut text, &inputs, &(pairs.inputs)(&total.reached));
+    let features = paint.bold("Features that were never on while a member had a state and a role");
+    unseen_pairs(&mut text, &features, &(pairs.features)(&total.reached));
     speed(&mut text, report, &total);
     text
 }
@@ -113,24 +132,21 @@ fn section(text: &mut String, title: &str, entries: &[(String, String)]) {
     }
 }
 
-/// Writes, for each transient state of a member, the kinds of inputs that have never met it.
-fn unseen_pairs(text: &mut String, pairs: &[(&str, &str, u64)], paint: Paint) {
+/// Writes, for each transient state of a member, what has never met it.
+fn unseen_pairs(text: &mut String, title: &str, pairs: &[(&str, &str, u64)]) {
     let mut unseen: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (state, input, _) in pairs.iter().filter(|(.., runs)| *runs == 0) {
-        unseen.entry(state).or_default().push(input);
+    for (state, other, _) in pairs.iter().filter(|(.., runs)| *runs == 0) {
+        unseen.entry(state).or_default().push(other);
     }
-    if pairs.iter().any(|(.., runs)| *runs > 0) {
-        let _ = writeln!(
-            text,
-            "\n{}",
-            paint.bold("Inputs that never met a member in a state; some cannot")
-        );
-        for (state, inputs) in unseen {
-            let lines = wrapped(&inputs.join(", "), INPUTS_WIDTH);
-            for (line, label) in lines.iter().zip([state].into_iter().chain(std::iter::repeat("")))
-            {
-                let _ = writeln!(text, "  {label:<23}{line}");
-            }
+    if unseen.is_empty() || pairs.iter().all(|(.., runs)| *runs == 0) {
+        return;
+    }
+    let _ = writeln!(text, "\n{title}");
+    let width = pairs.iter().map(|(state, ..)| state.len()).max().unwrap_or(0);
+    for (state, others) in unseen {
+        let lines = wrapped(&others.join(", "), PAIRS_WIDTH - width);
+        for (line, label) in lines.iter().zip([state].into_iter().chain(std::iter::repeat(""))) {
+            let _ = writeln!(text, "  {label:<width$}  {line}");
         }
     }
 }

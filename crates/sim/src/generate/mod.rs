@@ -202,11 +202,10 @@ fn alarms_seen_every(draw: Draw) -> Option<Nanos> {
     do_last.then_some(every)
 }
 
-/// Draws the member whose store is corrupted at the end. Runs that damage disks have none, since
-/// members may still be repairing that damage.
+/// Draws the member whose store is corrupted at the end.
 fn altered(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<NodeId> {
     let mut stream = draw.stream("altered", 0, 0);
-    let is_wanted = stream.chance(spec.phases.altered.0) && !schedule.damages_disks();
+    let is_wanted = stream.chance(spec.phases.altered.0);
     let node = NodeId(stream.below(u64::from(schedule.cluster.members)) as u32);
     is_wanted.then_some(node)
 }
@@ -294,7 +293,7 @@ fn priorities(spec: &Spec, draw: Draw, nodes: u32) -> Vec<u32> {
 fn lease(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<LeasePlan> {
     let leases = spec.leases.as_ref()?;
     let wanted = draw.stream("leases", 0, 0).chance(leases.share.0);
-    let bound = leases.bound.map(|bound| bound.0).or_else(|| schedule.clock_bound());
+    let bound = leases.bound.map(|bound| bound.0).or_else(|| schedule.drift_bound());
     bound.filter(|_| wanted).map(|clock_drift_ppm| LeasePlan { clock_drift_ppm })
 }
 

@@ -279,7 +279,7 @@ fn names_are_odd_in_some_runs_and_ranges_stay_in_order() {
 }
 
 #[test]
-fn leader_leases_are_drawn_only_if_clocks_keep_to_a_bound_and_assume_that_bound() {
+fn leader_leases_are_drawn_with_the_bound_on_drift_that_clocks_keep_to() {
     let leases = "[leases]\nshare = '100%'\n[clocks]\ndrift = '1%'\n";
     let lease = |tables: &str| {
         let schedule = generate(&scenario(&format!("{leases}{tables}")), Seed(1));
@@ -288,7 +288,7 @@ fn leader_leases_are_drawn_only_if_clocks_keep_to_a_bound_and_assume_that_bound(
     assert_eq!(lease(""), Some(10_000));
     let drift = "[faults.clock_drift]\ncount = 1\nlasts = '1s'\ndrift = '2%'\n";
     assert_eq!(lease(drift), Some(30_000), "on top of the clock's own");
-    assert_eq!(lease("[faults.clock_jump]\ncount = 1\nby = '1ms'\n"), None);
+    assert_eq!(lease("[faults.clock_jump]\ncount = 1\nby = '1ms'\n"), Some(10_000));
     let never = generate(&scenario("[leases]\nshare = '0%'"), Seed(1));
     assert_eq!(never.cluster.lease, None);
     let wrong =

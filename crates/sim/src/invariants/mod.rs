@@ -135,6 +135,9 @@ invariants! { |schedule, members|
     refuses_lost_disk => refuses_lost_disk::LostDisk::new(NoiseSeed(schedule.noise_seed.0));
 }
 
+/// The invariants that are the first to break if a read lease lasts too long.
+pub(crate) const RELY_ON_READ_LEASE: [&str; 2] = [lease_exclusion::NAME, no_stale_reads::NAME];
+
 /// The statement of an invariant, in one sentence.
 pub(crate) fn statement(invariant: &str) -> &'static str {
     let found = STATEMENTS.iter().find(|(name, _)| *name == invariant);

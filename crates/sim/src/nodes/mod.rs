@@ -14,6 +14,7 @@ pub(crate) mod member_settings;
 mod message;
 mod raft_to_spec_messages;
 mod request_translation;
+pub(crate) mod state_features;
 pub(crate) mod step_descriptions;
 mod watch_streams;
 

@@ -20,6 +20,10 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
     let Some(node) = schedule.phases.altered.and_then(|first| follower(world, first)) else {
         return Ok(None);
     };
+    // A repair may replace the altered store, or keep a member from hashing.
+    if world.system().shadow().members.iter().any(|member| member.damage.is_some()) {
+        return Ok(None);
+    }
     world.system_mut().enter(Phase::Corruption);
     world.system_mut().altered = Some(node);
     let within = schedule.phases.live_within;

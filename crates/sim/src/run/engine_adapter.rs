@@ -22,6 +22,7 @@ use crate::engine::{
 };
 use crate::invariants::{Event, Invariants, Observation, ShadowCluster};
 use crate::nodes::held_states::Pairs;
+use crate::nodes::state_features::StatesByRole;
 use crate::nodes::step_descriptions::{self, MemberState};
 use crate::nodes::{
     ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message, NodeKind,
@@ -68,6 +69,7 @@ pub(crate) struct Cluster {
     /// Each member's transient states after its last step.
     states: Vec<u32>,
     pub(super) pairs: Pairs,
+    pub(super) states_by_role: StatesByRole,
 }
 
 impl Cluster {
@@ -103,6 +105,7 @@ impl Cluster {
             held_until: WorldTime::ZERO,
             states: vec![0; members],
             pairs: Pairs::new(),
+            states_by_role: StatesByRole::default(),
             nodes,
             schedule,
         }
@@ -327,6 +330,7 @@ impl System for Cluster {
                     return self.aim(member, io);
                 }
                 self.pairs.note_input(states, &input);
+                self.states_by_role.note(states, &member.member);
                 if self.shared.held == Some(io.node()) {
                     member.control_compactions(io);
                 }

@@ -1,7 +1,7 @@
 //! Transient states that are held open, and the requests and faults that are aimed at them.
 
 use quorate_member::Member;
-use quorate_sim::campaign::pairs;
+use quorate_sim::campaign::{feature_pairs, pairs};
 use quorate_sim::engine::Trigger;
 use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::Moment;
@@ -49,6 +49,14 @@ fn a_few_runs_meet_most_states_and_count_each_pair() {
     assert!(pairs(&reached).all(|(.., runs)| runs <= 20));
     let is_met = |state: &&&str| pairs(&reached).any(|it| it.0 == **state && it.2 > 0);
     assert!(Member::TRANSIENT_STATES.iter().filter(is_met).count() > 20);
+    let runs = |state, feature| {
+        let mut pairs = feature_pairs(&reached).into_iter();
+        pairs.find(|it| (it.0, it.1) == (state, feature)).map(|it| it.2)
+    };
+    let schedules = (1..=20).map(|seed| quorate_sim::generate(&dense, Seed(seed)));
+    let with_lease = schedules.filter(|it| it.cluster.lease.is_some()).count() as u64;
+    assert_eq!(runs("log-writing/leader", "lease-reads"), Some(with_lease));
+    assert_eq!(runs("new-leader/learner", "lease-reads"), None);
 }
 
 #[test]

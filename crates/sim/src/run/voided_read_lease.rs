@@ -1,0 +1,38 @@
+//! Runs in which leaders read by their lease although clocks jump.
+//!
+//! A jump voids the lease's promise (`docs/limits.md`), but seldom does harm: the leader has to be
+//! deposed at just that time. So such runs are judged like all others, and end if it happens.
+
+use super::engine_adapter::Cluster;
+use crate::consensus::Breach;
+use crate::engine::{Fault, Nanos, World, WorldTime};
+use crate::invariants::RELY_ON_READ_LEASE;
+use crate::schedule::{FORMAT_WITHOUT_COMPONENTS, Schedule};
+
+/// A lease is shorter than an election timeout, by a clock that runs at half speed at least.
+const MAX_LEASE_TIMEOUTS: u64 = 2;
+
+/// Whether a clock has jumped within the lease that this violation is about.
+pub(super) fn explains(breach: &Breach, world: &World<Cluster>, schedule: &Schedule) -> bool {
+    let stated = schedule.cluster.lease.as_ref().map(|lease| lease.clock_drift_ppm);
+    let drift_is_as_stated = schedule.drift_bound().is_some_and(|drift| Some(drift) <= stated);
+    if schedule.format <= FORMAT_WITHOUT_COMPONENTS
+        || !drift_is_as_stated
+        || !RELY_ON_READ_LEASE.contains(&breach.invariant)
+    {
+        return false;
+    }
+    let healed = WorldTime::ZERO + schedule.phases.heal_at;
+    let mut last_jump = None;
+    let mut lease = schedule.cluster.election_timeout;
+    for (scheduled, (_, took_effect)) in schedule.faults.iter().zip(world.faults()) {
+        if let (Fault::ClockJump { by, .. }, true) = (&scheduled.fault, took_effect) {
+            // A fault that waits for a moment may have struck at any time.
+            last_jump =
+                last_jump.max(Some(if scheduled.on.is_some() { healed } else { scheduled.at }));
+            // A leader that takes no step meanwhile does not notice that its clock was set back.
+            lease = lease + Nanos::from_nanos(by.as_nanos().min(0).unsigned_abs());
+        }
+    }
+    last_jump.is_some_and(|at| world.now() <= at + lease * MAX_LEASE_TIMEOUTS)
+}

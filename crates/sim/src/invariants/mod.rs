@@ -42,7 +42,7 @@
 //!   Simulated time does not measure work, and rereading the log in each step costs too much.
 //!   Nothing, for work that is not metered.
 
-mod disk;
+pub(crate) mod disk;
 pub(crate) mod fault_model;
 mod invariant_trait;
 mod membership;
@@ -114,7 +114,8 @@ invariants! { |schedule, members|
     quorum_has_committed => quorum_has_committed::QuorumLog;
     no_disjoint_quorums => no_disjoint_quorums::NoDisjointQuorums;
     rot_repaired => rot_repaired::RotRepaired::new(members);
-    starts_after_faults => starts_after_faults::StartsAgain;
+    starts_after_faults, starts_as_previewed => starts_after_faults::StartsAgain;
+    damage_has_cause => damage_has_cause::DamageHasCause;
     stores_agree, restart_preserves_state, scrubber_finds_rot, sole_member_repairs, corruption_alarm
         => stores_agree::StoresAgree::default();
     no_stale_reads => no_stale_reads::check;
@@ -164,8 +165,7 @@ pub(crate) struct Observation<'a> {
 impl Invariants {
     pub(crate) fn new(schedule: Arc<Schedule>) -> Invariants {
         let members = schedule.cluster.member_nodes() as usize;
-        let seed = NoiseSeed(schedule.noise_seed.0);
-        let drills = recovery_drills::Drills::new(members, schedule.phases.drills, seed);
+        let drills = recovery_drills::Drills::new(&schedule);
         let all = RefCell::new(all(&schedule, members));
         Invariants { shadow: ShadowCluster::new(members), all, drills, schedule }
     }

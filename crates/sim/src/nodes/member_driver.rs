@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use quorate_member::{
     Alarm, AlarmKind, BatchId, Error, HaltReason, Input as MemberInput, LeaseResponse, Member,
-    Output, PeerMessage, RecoveryError, Request, RequestToken, Response, ResponseBody,
+    Output, PeerMessage, Recovery, RecoveryError, Request, RequestToken, Response, ResponseBody,
     StreamRequest, StreamResponse, Ticket, Time, Timer,
 };
 use quorate_mvcc::{OpenError, Revision, StreamId, WatchResponse};
@@ -116,6 +116,8 @@ pub(crate) struct Activity {
     pub(crate) unreadable: Vec<DiskPath>,
     /// Whether the member repaired its log at its start.
     pub(crate) repaired_log: bool,
+    /// The member's report of its start, in that step.
+    pub(crate) recovery: Option<Box<Recovery>>,
 }
 
 /// An Append message with at least one entry.
@@ -202,6 +204,7 @@ impl Activity {
         self.batch_failed = false;
         self.halted = None;
         self.unreadable.clear();
+        self.recovery = None;
     }
 }
 
@@ -257,6 +260,7 @@ impl MemberNode {
             monitor: Monitor::new(settings, now),
             member,
             activity: Activity {
+                recovery: Some(Box::new(report.clone())),
                 unreadable: report.damaged_snapshots.into_iter().map(|found| found.file).collect(),
                 repaired_log: report.torn_tail.is_some() || !report.log_damage.is_empty(),
                 ..Activity::default()

@@ -25,9 +25,12 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
         // A peer that missed the member's removal may report that the replaced member has run
         // before.
         HaltReason::AlreadyStarted(_) => shadow.members[member].was_replaced,
-        _ => shadow
-            .exceptions
-            .allow(Exception::StopsForDamage, shadow.members[member].damage.is_some()),
+        _ => {
+            // A running member can write its log and its snapshots' files anew.
+            let replica = &shadow.members[member];
+            let is_in_store = replica.damage.is_some() && replica.had_damaged_store;
+            shadow.exceptions.allow(Exception::StopsForDamage, is_in_store)
+        }
     };
     ensure(is_disks, NAME, "halts", &[&member, &reason.to_string()], || {
         format!("n{member} stops, though its disk neither failed nor is damaged\n  {reason}")

@@ -1,6 +1,7 @@
 //! Invariants of durability, recovery and repair.
 
 pub(super) mod acknowledged_is_durable;
+pub(crate) mod damage_has_cause;
 pub(super) mod halts_only_on_disk_fault;
 pub(super) mod recovery_drills;
 pub(super) mod refuses_lost_disk;
@@ -9,3 +10,4 @@ pub(super) mod rot_repaired;
 pub(super) mod scrubber_finds_rot;
 pub(super) mod sole_member_repairs;
 pub(super) mod starts_after_faults;
+pub(crate) mod starts_as_previewed;

@@ -2,18 +2,20 @@
 //!
 //! Recovery bugs need a rare log and a rare fault at once: entries rot just after a truncation, or
 //! new damage interrupts a repair. Runs hardly ever combine the two. So soon after a rare change to
-//! a log, a copy of the disk loses power, rots and is recovered, several times in a row. The
-//! invariants judge each of these starts like a real one. The run itself is not affected.
+//! a log, a copy of the disk loses its process or its power, is damaged and is recovered, several
+//! times in a row. The invariants judge each of these starts like a real one, and compare it with
+//! its preview. The run itself is not affected.
 
 use quorate_member::{Config, Member, Time};
-use quorate_vfs::{DiskFailure, DiskPath, MemDisk};
+use quorate_vfs::{Disk, DiskFailure, DiskPath, MemDisk};
 
-use super::starts_after_faults;
+use super::{starts_after_faults, starts_as_previewed};
 use crate::consensus::{common_prefix, state_machine_safety};
 use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
 use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Breach, Checked, check_recovery, ensure};
-use crate::nodes::{exposed, is_set_aside};
+use crate::nodes::{directory, exposed, is_set_aside};
+use crate::schedule::{FORMAT_WITHOUT_COMPONENTS, Schedule};
 
 /// A drill follows the rare event within this many disk batches.
 const MAX_DELAY_BATCHES: u64 = 6;
@@ -22,6 +24,10 @@ const COMMON_EVENT_PPM: u32 = 20_000;
 const STARTS_PER_DRILL: usize = 3;
 const ROT_PPM: u32 = 700_000;
 const FILES: [FileKind; 4] = [FileKind::Log, FileKind::Log, FileKind::LogEnd, FileKind::Snapshot];
+/// The chance of each departure from the usual course: the power stays on, other files rot, or a
+/// whole file is lost.
+const VARIATION_PPM: u32 = 250_000;
+const OTHER_FILES: [FileKind; 3] = [FileKind::Store, FileKind::Store, FileKind::LogSeal];
 /// The chance that a start is interrupted, and the disk operations that it may complete first.
 const INTERRUPTION_PPM: u32 = 300_000;
 const MAX_START_OPERATIONS: u64 = 10;
@@ -33,11 +39,18 @@ pub(crate) struct Drills {
     /// For each member, the number of batches that its disk completes before its next drill.
     due: Vec<Option<u64>>,
     stream: Stream,
+    /// Schedules of earlier formats keep the drills that they had.
+    has_variations: bool,
 }
 
 impl Drills {
-    pub(crate) fn new(members: usize, count: u32, seed: NoiseSeed) -> Drills {
-        Drills { left: count, due: vec![None; members], stream: Stream::new(seed, "drills", 0, 0) }
+    pub(crate) fn new(schedule: &Schedule) -> Drills {
+        Drills {
+            left: schedule.phases.drills,
+            due: vec![None; schedule.cluster.member_nodes() as usize],
+            stream: Stream::new(NoiseSeed(schedule.noise_seed.0), "drills", 0, 0),
+            has_variations: schedule.format > FORMAT_WITHOUT_COMPONENTS,
+        }
     }
 
     /// Plans a drill after a rare change, and says whether one is due.
@@ -78,7 +91,15 @@ impl Drills {
         disk.disarm();
         disk.set_full(false);
         let (member, stream) = (node.index(), &mut self.stream);
-        let mut drill = Drill { shadow, member, config, disk, stream, events: Vec::new() };
+        let mut drill = Drill {
+            shadow,
+            member,
+            config,
+            disk,
+            stream,
+            has_variations: self.has_variations,
+            events: Vec::new(),
+        };
         let held = drill.run().map_err(|Breach { invariant, symptom }| {
             let events = drill.events.join(", ");
             let describe = |text| format!("{text}\n  in a drill on a copy of its disk: {events}");
@@ -95,6 +116,7 @@ struct Drill<'a> {
     config: &'a Config,
     disk: MemDisk,
     stream: &'a mut Stream,
+    has_variations: bool,
     /// The drill's events so far, for the report.
     events: Vec<String>,
 }
@@ -102,7 +124,7 @@ struct Drill<'a> {
 impl Drill<'_> {
     fn run(&mut self) -> Checked {
         for _ in 0..STARTS_PER_DRILL {
-            self.lose_power();
+            self.stop();
             // A copy needs no repair, so the limits of the fault model do not apply.
             if self.stream.chance(ROT_PPM) && !self.shadow.members[self.member].durable.is_empty() {
                 self.rot();
@@ -111,18 +133,27 @@ impl Drill<'_> {
                 self.interrupt_a_start();
             }
             self.events.push("it starts".to_owned());
-            match Member::start(self.config.clone(), &mut self.disk, Time(0)) {
+            match starts_as_previewed::start(self.config, &mut self.disk)?.1 {
                 Ok((member, _)) => self.judge(&member)?,
                 Err(error) => {
                     let Drill { shadow, member, disk, .. } = self;
-                    return starts_after_faults::check(shadow, *member, &error.to_string(), disk);
+                    let reason = &error.to_string();
+                    starts_after_faults::check(shadow, *member, reason, disk)?;
+                    return starts_after_faults::check_log_is_lost(shadow, *member, reason, disk);
                 }
             }
         }
         Ok(())
     }
 
-    fn lose_power(&mut self) {
+    fn varies(&mut self) -> bool {
+        self.has_variations && self.stream.chance(VARIATION_PPM)
+    }
+
+    fn stop(&mut self) {
+        if self.varies() {
+            return self.events.push("the process dies".to_owned());
+        }
         self.disk.power_loss(|_| self.stream.chance(500_000));
         self.events.push("the power fails".to_owned());
     }
@@ -130,13 +161,22 @@ impl Drill<'_> {
     /// Flips two bits, since checksums correct a single one. Prefers the newest bytes, which the
     /// rare event has written.
     fn rot(&mut self) {
-        let files = *self.stream.pick(&FILES);
+        let kinds: &[FileKind] = if self.varies() { &OTHER_FILES } else { &FILES };
+        let files = *self.stream.pick(kinds);
         let mut parts = exposed(&self.disk, files);
         parts.retain(|part| !is_set_aside(&part.file));
         let Some((file, bit)) = late_bit(self.stream, &parts) else { return };
-        self.disk.flip_bit(file, bit);
-        self.disk.flip_bit(file, bit + 1);
         self.shadow.damage(self.member, files);
+        if matches!(files, FileKind::Store | FileKind::Snapshot) && self.varies() {
+            self.disk.remove(file).expect("the file is there");
+            self.disk.sync_dir(directory(files)).expect("the copy does not fail");
+            return self.events.push(format!("{file} is lost"));
+        }
+        self.disk.flip_bit(file, bit);
+        // More damage to the last seal could hide a vote.
+        if files != FileKind::LogSeal {
+            self.disk.flip_bit(file, bit + 1);
+        }
         self.events.push(format!("byte {} of {file} rots", bit / 8));
     }
 
@@ -148,7 +188,7 @@ impl Drill<'_> {
         let _ = Member::start(self.config.clone(), &mut self.disk, Time(0));
         self.disk.disarm();
         self.events.push(format!("a start ends after {after} changes of the disk"));
-        self.lose_power();
+        self.stop();
     }
 
     fn judge(&mut self, started: &Member) -> Checked {

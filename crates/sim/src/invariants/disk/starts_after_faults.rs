@@ -8,6 +8,7 @@ use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk};
 use quorate_wal::Wal;
 
+use super::damage_has_cause::may_misread;
 use crate::check_exceptions::Exception;
 use crate::consensus::slot_at;
 use crate::engine::FileKind;
@@ -35,7 +36,12 @@ impl Invariant for StartsAgain {
         match event {
             Event::Started(node) => check_snapshots(shadow, member, &node.activity.unreadable),
             Event::Refused(reason) => {
-                check(shadow, member, reason, run.cluster.disk(run.step.node))
+                let disk = run.cluster.disk(run.step.node);
+                check(shadow, member, reason, disk)?;
+                if may_misread(run.schedule, FileKind::Log) {
+                    return Ok(());
+                }
+                check_log_is_lost(shadow, member, reason, disk)
             }
             Event::End => (run.cluster.members())
                 .try_for_each(|(node, _, disk)| check_set_aside(shadow, node.index(), disk)),
@@ -75,6 +81,22 @@ pub(crate) fn check(
             )
         },
     )
+}
+
+/// A damaged log excuses a refusal only if the vote or the peers may be lost. A log that can be read
+/// has the vote, and no lost entry can hide a peer that has been in every group.
+pub(crate) fn check_log_is_lost(
+    shadow: &ShadowCluster,
+    member: usize,
+    reason: &str,
+    disk: &MemDisk,
+) -> Checked {
+    let is_permanent = |other| shadow.groups.all().all(|it| it.group.contains(other));
+    let has_peer = (0..shadow.members.len()).any(|other| other != member && is_permanent(other));
+    let may_refuse = !has_peer || Wal::read(disk, directory(FileKind::Log)).is_err();
+    ensure(may_refuse, NAME, "refuses-readable-log", &[&member], || {
+        format!("n{member} does not start, though it has a peer and knows its vote\n  {reason}")
+    })
 }
 
 /// Whether an intact record of the log names another member that has stayed since: a snapshot's

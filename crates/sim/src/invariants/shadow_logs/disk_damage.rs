@@ -44,6 +44,9 @@ impl ShadowCluster {
         let is_alone = self.groups_after(log, hard.commit).any(|group| group.is_only(member));
         self.members[member].was_damaged = true;
         self.members[member].had_damaged_snapshots |= files == FileKind::Snapshot;
+        self.members[member].had_damaged_store |= files == FileKind::Store;
+        self.members[member].had_damaged_log |=
+            matches!(files, FileKind::Log | FileKind::LogEnd | FileKind::LogSeal);
         let damage = self.members[member].damage.get_or_insert_default();
         damage.in_log |= files == FileKind::Log;
         damage.may_be_alone |= is_alone || matches!(files, FileKind::Log | FileKind::LogEnd);

@@ -64,6 +64,10 @@ pub(crate) struct ShadowMember {
     pub(crate) was_replaced: bool,
     /// A snapshot file has ever been damaged, repaired or not.
     pub(crate) had_damaged_snapshots: bool,
+    /// The same for the log.
+    pub(crate) had_damaged_log: bool,
+    /// The same for the store.
+    pub(crate) had_damaged_store: bool,
     /// The durable log before each loss to damage, until the member has recovered.
     pub(crate) lost: Vec<Vec<Slot>>,
     /// The highest entry that the member may ever have had and lost.

@@ -209,6 +209,8 @@ fn stops_for_its_disk_reports_a_member_that_stops_after_a_wrong_request_to_its_d
     assert_eq!(check(&shadow, HaltReason::Disk(DiskError::NoSpace { path: path() })), Ok(()));
     let damaged = || HaltReason::Snapshot(OpenError::Disk(DiskError::NotFound { path: path() }));
     assert_reports(check(&shadow, damaged()), halts_only_on_disk_fault::NAME, "cannot be opened");
+    shadow.damage(0, FileKind::Log);
+    assert_reports(check(&shadow, damaged()), halts_only_on_disk_fault::NAME, "cannot be opened");
     shadow.damage(0, FileKind::Store);
     assert_eq!(check(&shadow, damaged()), Ok(()));
     assert_reports(check(&shadow, gone()), halts_only_on_disk_fault::NAME, message);

@@ -2,6 +2,7 @@
 
 mod administration;
 mod differential;
+mod passwords;
 mod tokens;
 
 use bytes::Bytes;

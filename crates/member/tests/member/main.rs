@@ -6,6 +6,7 @@ mod auto_compaction;
 mod bounded_step_work;
 mod cluster_harness;
 mod crash_points;
+mod defaults;
 mod disk_space;
 mod durable_before_sending;
 mod first_start_check;

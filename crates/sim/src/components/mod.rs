@@ -8,7 +8,10 @@
 //! starts, and do not affect it.
 
 mod drill;
+mod maintenance;
+mod member_checks;
 mod member_harness;
+mod server;
 mod store_harness;
 
 use std::collections::BTreeMap;
@@ -21,7 +24,7 @@ use crate::schedule::{FORMAT_WITHOUT_COMPONENTS, Schedule};
 use drill::Drill;
 
 /// Each has a module with a constant `COMPONENT`.
-const COMPONENTS: &[Component] = &[];
+const COMPONENTS: &[Component] = &[maintenance::COMPONENT, server::COMPONENT];
 
 /// Shrinking a drill may take this many reruns, which are about a second.
 const MAX_RERUNS: u32 = 300;

@@ -8,3 +8,4 @@ mod hosted_workflow;
 mod layers;
 mod seeded_tests;
 mod shared_builds;
+mod simulator_asks_what_server_asks;

@@ -48,9 +48,10 @@ exceptions! {
     /// AsDocumented: a refusal depends on the leader's progress and contacts, which the model
     /// lacks.
     ChangeRefused,
-    /// AsDocumented: the model does not count queued hashes or bytes, so their queue may be full.
+    /// AsDocumented: the member's disk is busy, and the model does not count the bytes that wait for it.
     QueueMayBeFull,
-    /// AsDocumented: a write has waited for its token, and the store may have filled up meanwhile.
+    /// AsDocumented: a write has waited for its token, and the step that refuses it has also
+    /// applied a compaction or a snapshot, before which the store may have been full.
     StoreMayBeFull,
     /// BoundedSteps: the step has work that the store does not divide (`docs/limits.md`).
     IndivisibleWork,

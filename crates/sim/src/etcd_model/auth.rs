@@ -33,7 +33,7 @@ pub(crate) struct Auth {
 pub(crate) struct User {
     /// The hash of the password. A user without one cannot log in.
     password: Option<String>,
-    pub(super) roles: BTreeSet<String>,
+    pub(crate) roles: BTreeSet<String>,
     /// Logins before this revision are invalid. Adding the user, changing the password and
     /// disabling authentication advance it.
     logged_out: AuthRevision,

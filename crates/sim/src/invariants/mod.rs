@@ -14,7 +14,7 @@
 //! cases the member decides whether a check applies. Each item says why, and what limits the harm
 //! of a wrong answer.
 //! - Queue length, for AsDocumented, for `TooManyRequests`. The queues also hold the member's own
-//!   requests and its peers'. They have to be empty at rest.
+//!   requests and its peers'. They have to be empty at rest, and the drills of requests count them.
 //! - Store size and files, for AsDocumented, for `NoSpace`; `SlowHash`, `SlowScrub`. The size
 //!   includes what is not swept yet. FullOnlyWithData compares it with the readable history after
 //!   each sweep, and at rest the real files are compared with that too.
@@ -74,6 +74,7 @@ use crate::consensus::{
     state_machine_safety,
 };
 use crate::engine::{Cause, FileKind, NoiseSeed, Step};
+use crate::etcd_model::Model;
 use crate::nodes::{
     ClusterNode, ClusterView, MemberNode, directory, log_is_durable, member_settings,
 };
@@ -196,6 +197,11 @@ impl Invariants {
 
     pub(crate) fn on(&self, event: Event<'_>, seen: Observation<'_>) -> Checked {
         self.all.borrow_mut().on(event, &self.context(seen))
+    }
+
+    /// The reference model, from which clients draw arguments.
+    pub(crate) fn model(&mut self) -> &Model {
+        self.all.get_mut().model().expect("AsDocumented keeps the model")
     }
 
     /// All changes of keys that the reference model has derived from the committed log.

@@ -11,17 +11,18 @@ use quorate_member::{AlarmKind, Error, Request};
 use serde_json::{Value as Json, json};
 
 use crate::engine::{Input, LocalTime, Nanos, NodeId, TimerId};
-use crate::etcd_model::Route;
+use crate::etcd_model::{Model, Route};
 use crate::nodes::alarm_recovery::AlarmRecovery;
 use crate::nodes::client_session::{ClientSession, Reply};
 use crate::nodes::knowledge::Knowledge;
 use crate::nodes::login::is_login;
 use crate::nodes::message::{Io, Message};
-use crate::nodes::request_translation::{AnyRequest, to_request};
+use crate::nodes::request_translation::{AnyRequest, LiveArguments, to_request};
 use crate::nodes::{Attempt, QUIET_POLL_INTERVAL, SharedState, to_raft_id};
 use crate::run_phase::Phase;
 use crate::schedule::{
-    Action, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
+    Action, FORMAT_WITHOUT_COMPONENTS, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT,
+    Schedule, Value,
 };
 
 const NEXT: TimerId = ClientNode::NEXT;
@@ -126,11 +127,17 @@ impl ClientNode {
         client
     }
 
-    pub(crate) fn handle(&mut self, input: Input<Message>, run: &mut SharedState, io: &mut Io<'_>) {
+    pub(crate) fn handle(
+        &mut self,
+        input: Input<Message>,
+        model: &Model,
+        run: &mut SharedState,
+        io: &mut Io<'_>,
+    ) {
         match input {
             Input::Timer(NEXT) => {
                 if !self.is_idle(run, io) {
-                    self.invoke(run, io);
+                    self.invoke(model, run, io);
                 }
             }
             Input::Timer(_) => self.give_up(run, io),
@@ -177,7 +184,7 @@ impl ClientNode {
         run.phase.is_quiet()
     }
 
-    fn invoke(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
+    fn invoke(&mut self, model: &Model, run: &mut SharedState, io: &mut Io<'_>) {
         let Some(planned) = self.planned().map(|planned| planned.member) else { return };
         let planned = match run.held {
             Some(held) if planned == PlannedOperation::HELD => held,
@@ -208,7 +215,7 @@ impl ClientNode {
             run.counts.invoked += 1;
             return self.session.begin(member, login, None, run, io);
         }
-        if !ends_alarm && self.send_unrecorded(planned, run.held, io) {
+        if !ends_alarm && self.send_unrecorded(planned, run.held, model, io) {
             return self.proceed(Attempt::Answered, run, io);
         }
         self.is_recovering = ends_alarm;
@@ -230,14 +237,24 @@ impl ClientNode {
     }
 
     /// Sends the planned request without waiting for an answer, if only the model judges it.
-    fn send_unrecorded(&mut self, member: NodeId, held: Option<NodeId>, io: &mut Io<'_>) -> bool {
+    fn send_unrecorded(
+        &mut self,
+        member: NodeId,
+        held: Option<NodeId>,
+        model: &Model,
+        io: &mut Io<'_>,
+    ) -> bool {
         let Some(planned) = self.planned().filter(|_| self.forced_reads == 0) else { return false };
         let Action::Anything(key, Key::ANY, value, number) = planned.action else { return false };
         let mut any = AnyRequest::new(key, value.bytes(), number, &self.knowledge);
         if any.is_recorded {
             return false;
         }
-        let (mut request, credential) = any.draw(self.session.login.token.as_deref());
+        let (mut request, mut credential) = any.draw(self.session.login.token.as_deref());
+        if self.schedule.format > FORMAT_WITHOUT_COMPONENTS {
+            let has_fixed_members = self.schedule.operator.operations.is_empty();
+            LiveArguments::new(model, has_fixed_members, number).aim(&mut request, &mut credential);
+        }
         if let Some(held) = held.filter(|_| number % MOVED_LEADER_ONE_IN == 0) {
             request = Request::TransferLeadership(to_raft_id(held));
         }

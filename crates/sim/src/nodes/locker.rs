@@ -30,7 +30,7 @@ use crate::nodes::message::{Frame, Io, Message};
 use crate::nodes::request_translation::{header, lease, to_watch, to_watch_response};
 use crate::nodes::watch_streams::ClientStream;
 use crate::nodes::{QUIET_POLL_INTERVAL, SharedState, world_time};
-use crate::schedule::{Ending, LockerPlan, ROOT, Schedule, Turn, Wants};
+use crate::schedule::{Ending, FORMAT_WITHOUT_COMPONENTS, LockerPlan, ROOT, Schedule, Turn, Wants};
 use crate::symptom::Symptom;
 
 const ADVANCE: TimerId = TimerId(0);
@@ -178,6 +178,12 @@ impl LockerNode {
     /// Whether this turn is a campaign in an election, and not a lock.
     fn campaigns(&self) -> bool {
         self.turn().wants == Wants::Lead
+    }
+
+    /// Whether this turn mixes the two services, which share their keys: it acquires its name a
+    /// second time with the other one, and resigns from a lock.
+    fn mixes_services(&self) -> bool {
+        self.schedule.format > FORMAT_WITHOUT_COMPONENTS && self.turns.is_multiple_of(2)
     }
 
     fn name(&self) -> Bytes {
@@ -421,7 +427,8 @@ impl LockerNode {
             self.requested_at = now;
         }
         self.operation = Some(run.recorder.invoke(now, client(self.index, 0), op));
-        self.state = TurnState::Acquiring(if self.campaigns() {
+        let switches = self.reacquired_from.is_some() && self.mixes_services();
+        self.state = TurnState::Acquiring(if self.campaigns() != switches {
             Acquisition::campaign(name, id, self.value_of_write(0))
         } else {
             Acquisition::lock(name, id)
@@ -500,7 +507,7 @@ impl LockerNode {
             }
             Ending::Release | Ending::Sleep | Ending::AskAgain => {
                 let place = hold.place.clone();
-                let departure = if self.campaigns() {
+                let departure = if self.campaigns() || self.mixes_services() {
                     Departure::resign(&place)
                 } else {
                     Departure::unlock(place.key.clone())

@@ -94,6 +94,8 @@ pub(crate) struct Activity {
     pub(crate) details: (Detail, Vec<Detail>),
     /// The forwarded change or transfer with which the step began.
     pub(crate) asked: Option<(RaftId, Term, Ticket)>,
+    /// The leader's refusal of a forwarded request with which the step began.
+    pub(crate) refusal: Option<Error>,
     /// The messages sent about clients' requests, which followers pass on to their leader.
     pub(crate) forwarded: Vec<PeerMessage>,
     /// The successful answers to clients.
@@ -193,6 +195,7 @@ impl Activity {
         self.details.1.clear();
         self.forwarded.clear();
         self.asked = None;
+        self.refusal = None;
         self.repaired_log = false;
         self.answers.clear();
         self.scans_begun.clear();
@@ -284,7 +287,7 @@ impl MemberNode {
         self.is_short_of_space
     }
 
-    fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.schedule.cluster.quota.is_some_and(|quota| self.member.store().taken_bytes() > quota)
     }
 
@@ -314,6 +317,9 @@ impl MemberNode {
                 }
                 if let PeerMessage::Ask { from, term: term @ Term(1..), ticket, .. } = message {
                     self.activity.asked = Some((from, term, ticket));
+                }
+                if let PeerMessage::Refuse { error, .. } = message {
+                    self.activity.refusal = Some(error);
                 }
                 MemberInput::Peer(message)
             }

@@ -18,7 +18,9 @@ use crate::nodes::message::{Frame, Io, Message};
 use crate::nodes::request_translation::{header, key_range, to_watch, to_watch_response};
 use crate::nodes::watch_streams::ClientStream;
 use crate::nodes::{SharedState, world_time};
-use crate::schedule::{PlannedWatch, ROOT, Schedule, WatchStart, WatcherPlan};
+use crate::schedule::{
+    FORMAT_WITHOUT_COMPONENTS, PlannedWatch, ROOT, Schedule, WatchStart, WatcherPlan,
+};
 use crate::symptom::Symptom;
 
 const CONNECT: TimerId = TimerId(0);
@@ -59,6 +61,8 @@ struct OpenStream {
     unread: u64,
     /// The watches that the member has not confirmed yet, in the order of their requests.
     unconfirmed: VecDeque<usize>,
+    /// How many watches the watcher has asked for.
+    requested: usize,
     ids: BTreeMap<WatchId, usize>,
     /// Whether the watcher ends its watches, to go on at another member.
     is_leaving: bool,
@@ -214,6 +218,7 @@ impl WatcherNode {
             pings: 0,
             unread: 0,
             unconfirmed: VecDeque::new(),
+            requested: 0,
             ids: BTreeMap::new(),
             is_leaving: false,
         });
@@ -229,11 +234,26 @@ impl WatcherNode {
         io.set_timer(LEAVE, stays);
     }
 
+    /// The id that the watcher gives a watch, unless it leaves that to the member.
+    ///
+    /// Some streams mix both styles, so that the member has to skip ids that are taken. Such a
+    /// stream chooses only the ids of its first requests, which the member cannot have handed out. It
+    /// chooses none for a passing watch, whose late cancellation could hit the id's next owner.
+    fn chosen_id(&self, at: usize) -> Option<WatchId> {
+        let mixes =
+            self.schedule.format > FORMAT_WITHOUT_COMPONENTS && self.connections.is_multiple_of(3);
+        if !mixes {
+            return self.index.is_multiple_of(2).then_some(WatchId(at as i64 + 1));
+        }
+        let is_early = self.connection.as_ref()?.requested < self.watches.len() / 2;
+        (is_early && !self.watches[at].planned.passing).then_some(WatchId(at as i64))
+    }
+
     /// Asks for a watch from the revision that it needs next.
     fn open(&mut self, at: usize, run: &mut SharedState, io: &mut Io<'_>) {
-        let ids = self.index.is_multiple_of(2);
+        let id = self.chosen_id(at);
         let watch = &mut self.watches[at];
-        watch.request.id = ids.then_some(WatchId(at as i64 + 1));
+        watch.request.id = id;
         let first = |revision: i64| Some(Revision(revision.max(1)));
         watch.request.start = match (watch.next, watch.planned.start) {
             // A watch from a future revision would block the others' progress requests.
@@ -251,7 +271,9 @@ impl WatcherNode {
         watch.operation = Some(run.recorder.invoke(now, client, to_watch(&watch.request)));
         watch.next = watch.request.start;
         let create = StreamRequest::Create(watch.request.clone());
-        self.connection.as_mut().expect("the watcher is connected").unconfirmed.push_back(at);
+        let connection = self.connection.as_mut().expect("the watcher is connected");
+        connection.unconfirmed.push_back(at);
+        connection.requested += 1;
         self.send(Frame::Ask(create), io);
     }
 

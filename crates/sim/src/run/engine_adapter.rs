@@ -342,7 +342,9 @@ impl System for Cluster {
                     step_descriptions::note_step(&before, member, io);
                 }
             }
-            ClusterNode::Client(client) => client.handle(input, &mut self.shared, io),
+            ClusterNode::Client(client) => {
+                client.handle(input, self.invariants.model(), &mut self.shared, io)
+            }
             ClusterNode::Watcher(watcher) => watcher.handle(input, &mut self.shared, io),
             ClusterNode::Locker(locker) => locker.handle(input, &mut self.shared, io),
             ClusterNode::Operator(operator) => {

@@ -9,6 +9,7 @@
 //! | `log_entries` | Each entry is a request that a client sent, or one that members make themselves. |
 //! | `forwarded_requests` | Each request that a follower passes on is one that a client waits for. |
 //! | `response_checks` | Each field of each response, and the reason of each refusal. |
+//! | `overload` | The cause of each refusal for lack of room. |
 //! | `membership_changes` | The answers to membership changes and leadership transfers. |
 //! | `state_comparison` | The state of each member. |
 //! | `token_lifetimes` | How long a member honours a token. |
@@ -17,6 +18,7 @@
 mod forwarded_requests;
 mod log_entries;
 mod membership_changes;
+mod overload;
 mod response_checks;
 mod state_comparison;
 #[cfg(test)]
@@ -78,6 +80,7 @@ struct MemberRecord {
     /// How often the member has found damage in its store.
     damage_found: u64,
     watch_prefix: WatchPrefix,
+    load: overload::Load,
 }
 
 impl Invariant for AsDocumented {
@@ -117,6 +120,7 @@ impl AsDocumented {
             watches: BTreeSet::new(),
             damage_found: 0,
             watch_prefix: WatchPrefix::default(),
+            load: overload::Load::default(),
         };
         AsDocumented {
             model: Model::new(),
@@ -154,6 +158,7 @@ impl AsDocumented {
         if is_reloaded || has_met_damage {
             self.compare_keys(member, disk, true)?;
         }
+        self.check_load(step, &run.shadow.exceptions)?;
         for reply in &activity.replies {
             self.check_reply(reply, &Responder::of(change, member, reply, run.shadow))?;
         }

@@ -18,8 +18,8 @@ use crate::invariants::{Change, ShadowCluster};
 use crate::nodes::{Call, Reply};
 use crate::symptom::Symptom;
 
-/// No run has a backlog of this size, so a higher limit cannot justify a refusal.
-const MAX_BACKLOG_BYTES: u64 = 64 << 20;
+/// A member queues 32 hashes. Half of them leaves room for those that members ask of each other.
+const MIN_QUEUED_HASHES: usize = 16;
 /// A report truncates a request or a response to this many characters.
 const MAX_REPORT_CHARS: usize = 1_500;
 
@@ -224,6 +224,7 @@ impl AsDocumented {
     /// Whether the member's own condition explains a refusal.
     fn has_cause(&self, refusal: Error, call: &Call, by: &Responder<'_>) -> bool {
         let (config, kind) = (&self.members[by.member].config, Kind::of(&call.request));
+        let load = self.members[by.member].load;
         let needs_leader = !matches!(call.route, Route::Linearizable | Route::Serializable);
         let is_late = by.now - call.time >= config.request_timeout_ns;
         match refusal {
@@ -234,13 +235,14 @@ impl AsDocumented {
                 let may_hand_over = |leader| leader == by.id() && call.route != Route::Log;
                 needs_leader && (!by.at_once || by.leader.is_none_or(may_hand_over))
             }
+            Error::TooManyRequests if matches!(kind, Kind::Hash | Kind::HashKv) => {
+                load.hashes > MIN_QUEUED_HASHES
+            }
             Error::TooManyRequests => {
-                let mut limits = self.members.iter().map(|it| {
-                    it.config.max_unwritten_bytes.min(it.config.raft.max_uncommitted_bytes)
-                });
-                let may_be_full = matches!(kind, Kind::Hash | Kind::HashKv)
-                    || needs_leader && limits.any(|limit| limit < MAX_BACKLOG_BYTES);
-                by.shadow.exceptions.allow(Exception::QueueMayBeFull, may_be_full)
+                let bytes = encoded_bytes(&call.request);
+                needs_leader
+                    && (load.is_leader_overloaded
+                        || load.may_refuse_entry(bytes, config, &by.shadow.exceptions))
             }
             Error::TooLarge => {
                 call.route == Route::Log && encoded_bytes(&call.request) > config.max_request_bytes
@@ -250,9 +252,10 @@ impl AsDocumented {
                     call.credential.is_some() && !(by.at_once && by.applied == call.applied);
                 needs_space(&call.request)
                     && (call.is_full
+                        || has_waited && load.is_over_quota
                         || by.shadow.exceptions.allow(
                             Exception::StoreMayBeFull,
-                            has_waited && config.quota_bytes.is_some(),
+                            has_waited && load.may_have_freed_space && config.quota_bytes.is_some(),
                         ))
             }
             Error::Auth(AuthError::InvalidToken) => self.may_refuse_token(call, by),

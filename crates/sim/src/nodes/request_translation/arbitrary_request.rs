@@ -327,6 +327,7 @@ mod tests {
     use super::*;
     use crate::etcd_model::Model;
     use crate::etcd_model::validation::validate;
+    use crate::nodes::request_translation::LiveArguments;
     use crate::nodes::{Message, step_descriptions};
 
     #[test]
@@ -355,7 +356,11 @@ mod tests {
         for number in 0..5_000 {
             let key = Key(number % 5 + number / 7 % 2 * Key::ODD);
             let mut any = AnyRequest::new(key, "v".into(), number, &knowledge);
-            let ((request, _), before) = (any.draw(None), model.events.len());
+            let (mut request, mut credential) = any.draw(None);
+            if !any.is_recorded {
+                LiveArguments::new(&model, true, number).aim(&mut request, &mut credential);
+            }
+            let before = model.events.len();
             let _ = validate(&request).and_then(|()| model.apply(None, &request));
             assert!(any.is_recorded || model.events.len() == before, "{request:?}");
         }

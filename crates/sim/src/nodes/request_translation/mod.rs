@@ -6,6 +6,7 @@ mod auth;
 mod kv;
 mod kv_parts;
 mod leases;
+mod live_arguments;
 mod options;
 mod random_kv_requests;
 mod watches;
@@ -23,6 +24,7 @@ pub(super) use arbitrary_request::AnyRequest;
 pub(super) use kv::to_request;
 pub(super) use kv_parts::KEY_RANGES;
 use kv_parts::{END_KEY, FIRST_KEY};
+pub(super) use live_arguments::LiveArguments;
 pub(super) use watches::{key_range, to_watch_response};
 pub(crate) use watches::{to_watch, to_watch_event};
 

@@ -5,8 +5,8 @@ use quorate_raft::{NodeId, Role};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
 use quorate_member::{
-    Error, LeaseRequest, LeaseResponse, PeerMessage, Request, RequestToken, Response, ResponseBody,
-    Time, Timer,
+    Alarm, AlarmKind, AlarmRequest, Error, LeaseRequest, LeaseResponse, PeerMessage, Request,
+    RequestToken, Response, ResponseBody, Time, Timer,
 };
 
 const TICK_NS: u64 = SECOND / 4;
@@ -313,6 +313,29 @@ fn a_question_whose_answer_was_lost_is_asked_again() {
     settle_without(&mut group, Some(1));
     assert!(group.replies.is_empty());
     group.now = Time(group.now.0 + SECOND);
+    group.fire(1, Timer::Housekeeping);
+    group.settle();
+    assert!(matches!(of_lease(group.answer(renewal)), LeaseResponse::KeptAlive { .. }));
+}
+
+#[test]
+fn a_renewal_that_meets_an_alarm_adds_no_entries_and_succeeds_after_it() {
+    let mut group = Group::with(3, |config| config.lease_checkpoint_ns = 2 * SECOND);
+    group.campaign(0);
+    group.settle();
+    group.write([grant(1, 20)]);
+    pass(&mut group, 5 * SECOND, None);
+    let alarm = Alarm { member: NodeId(3), kind: AlarmKind::Corrupt };
+    let renewal = group.ask(1, keep_alive(1));
+    let forwarded = group.messages.pop_back().expect("the follower asks its leader");
+    group.write([Request::Alarm(AlarmRequest::Activate(alarm))]);
+    let last = group.members[0].view().log.last_index();
+    group.deliver(forwarded);
+    while group.sync_or_deliver() {
+        assert_eq!(group.members[0].view().log.last_index(), last, "the alarm would refuse it");
+    }
+    group.write([Request::Alarm(AlarmRequest::Disarm(alarm))]);
+    pass(&mut group, SECOND, None);
     group.fire(1, Timer::Housekeeping);
     group.settle();
     assert!(matches!(of_lease(group.answer(renewal)), LeaseResponse::KeptAlive { .. }));

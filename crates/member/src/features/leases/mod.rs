@@ -160,6 +160,11 @@ impl Leases {
             if lease.remaining.is_some() {
                 let whole = LeaseCheckpoint { id, grant: lease.grant, remaining: None };
                 let request = LeaseRequest::Checkpoint(Checkpoint(vec![whole]));
+                // The renewal would propose an entry that an alarm refuses again and again. Only a
+                // peer's renewal gets here under an alarm, and the peer repeats it.
+                if core.state.cluster.refuses(&Request::Lease(request.clone())).is_some() {
+                    return None;
+                }
                 return Some(Proposal { request, on_append: OnAppend::AnswersRenewal(query) });
             }
         }

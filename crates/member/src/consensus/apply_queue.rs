@@ -91,3 +91,65 @@ impl ApplyQueue {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn range(first: u64, last: u64) -> EntryRange {
+        EntryRange { first: LogIndex(first), last: LogIndex(last) }
+    }
+
+    /// The entries from 3 to 8, of which damage blocks the first.
+    fn blocked() -> ApplyQueue {
+        let mut queue = ApplyQueue::default();
+        queue.push_entries(range(6, 8));
+        queue.block(range(3, 5), Time(10));
+        queue
+    }
+
+    fn drain(queue: &mut ApplyQueue) -> Vec<EntryRange> {
+        let entries = |item| match item {
+            ApplyItem::Entries(range) => range,
+            ApplyItem::Snapshot(_) => panic!("no snapshot was queued"),
+        };
+        std::iter::from_fn(|| queue.take_next()).map(entries).collect()
+    }
+
+    #[test]
+    fn a_block_counts_from_the_first_attempt_at_its_entry() {
+        let mut queue = blocked();
+        for (first, now, since) in [(3, 20, 10), (4, 30, 30), (4, 40, 30)] {
+            queue.take_next();
+            queue.block(range(first, 5), Time(now));
+            assert_eq!(queue.blocked_since(), Some(Time(since)));
+        }
+        assert_eq!(drain(&mut queue), [range(4, 5), range(6, 8)]);
+        assert_eq!(queue.blocked_since(), None);
+    }
+
+    #[test]
+    fn entries_that_only_wait_for_a_step_are_not_blocked() {
+        let mut queue = blocked();
+        queue.take_next();
+        queue.put_back(ApplyItem::Entries(range(4, 5)));
+        assert_eq!(queue.blocked_since(), None);
+        assert_eq!(drain(&mut queue), [range(4, 5), range(6, 8)]);
+    }
+
+    #[test]
+    fn a_peers_snapshot_leaves_just_the_later_entries() {
+        for (index, left) in [
+            (4, vec![range(5, 5), range(6, 8)]),
+            (5, vec![range(6, 8)]),
+            (6, vec![range(7, 8)]),
+            (8, vec![]),
+        ] {
+            let mut queue = blocked();
+            assert!(queue.reaches(LogIndex(index)) && !queue.reaches(LogIndex(9)));
+            queue.forget_through(LogIndex(index));
+            assert_eq!(queue.blocked_since(), None);
+            assert_eq!(drain(&mut queue), left);
+        }
+    }
+}

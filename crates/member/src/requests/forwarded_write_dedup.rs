@@ -94,6 +94,14 @@ mod tests {
     }
 
     #[test]
+    fn a_new_term_frees_the_windows_of_the_last() {
+        let mut accepted_tickets = AcceptedTickets::default();
+        assert!(accepted_tickets.accept(Term(3), FOLLOWER, ticket(5)));
+        assert!(accepted_tickets.accept(Term(4), NodeId(3), ticket(5)));
+        assert_eq!(accepted_tickets.windows.len(), 1);
+    }
+
+    #[test]
     fn processes_and_followers_count_apart() {
         let mut accepted_tickets = AcceptedTickets::default();
         assert!(accepted_tickets.accept(Term(3), FOLLOWER, ticket(5)));

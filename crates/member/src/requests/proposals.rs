@@ -129,3 +129,28 @@ impl Proposals {
         ids.iter().filter_map(|id| self.waiting.remove(id)).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn after_a_snapshot_only_the_writes_that_were_refused_are_repeated() {
+        let mut proposals = Proposals::new(0);
+        let [sent, refused, change] = [0, 1, 2].map(|token| {
+            let id = proposals.next_id();
+            proposals.wait(id, RequestToken(token), Time(9));
+            id
+        });
+        proposals.sent(sent, Term(1), Bytes::new());
+        proposals.sent(refused, Term(1), Bytes::new());
+        assert!(proposals.take_lost(Term(1)).is_empty());
+        assert!(proposals.refused(refused));
+        assert!(!proposals.refused(change), "a change of the members is never repeated");
+        proposals.skipped_entries();
+        let lost: Vec<_> = proposals.take_lost(Term(2)).iter().map(|it| it.token).collect();
+        assert_eq!(lost, [RequestToken(1)]);
+        assert!(proposals.is_awaited(sent) && !proposals.is_awaited(refused));
+        assert!(proposals.take_own_removals().is_empty());
+    }
+}

@@ -169,3 +169,41 @@ impl Reads {
         expired
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_answer_confirms_the_earlier_reads_while_its_request_is_remembered() {
+        for retries in [MAX_READ_INDEX_REQUESTS - 1, MAX_READ_INDEX_REQUESTS] {
+            let mut reads = Reads::new(0);
+            reads.push(Read::CatchUp);
+            let first = reads.next_request(Time(0)).expect("a read waits");
+            let retry = |_| {
+                reads.push(Read::CatchUp);
+                reads.retry(Time(0), Time(0)).expect("there is no answer")
+            };
+            let later: Vec<_> = (0..retries).map(retry).collect();
+            reads.confirm(first, LogIndex(1));
+            reads.confirm(later[0], LogIndex(2));
+            let by_first = usize::from(retries < MAX_READ_INDEX_REQUESTS);
+            assert_eq!(reads.ready(LogIndex(1)).len(), by_first);
+            assert_eq!(reads.ready(LogIndex(2)).len(), 2 - by_first);
+            assert_eq!(reads.len(), retries - 1);
+        }
+    }
+
+    #[test]
+    fn only_the_last_request_is_repeated_when_it_is_dropped() {
+        let mut reads = Reads::new(0);
+        reads.push(Read::CatchUp);
+        let first = reads.next_request(Time(0)).expect("a read waits");
+        let second = reads.retry(Time(5), Time(0)).expect("there is no answer");
+        reads.dropped(first);
+        assert_eq!(reads.retry_dropped(Time(5)), None);
+        reads.dropped(second);
+        assert!(reads.retry_dropped(Time(5)).is_some());
+        assert_eq!(reads.retry_dropped(Time(5)), None);
+    }
+}

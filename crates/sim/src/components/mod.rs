@@ -7,6 +7,7 @@
 //! A run's noise seed chooses one component and all steps of its drills. They come before the cluster
 //! starts, and do not affect it.
 
+mod clients;
 mod drill;
 mod maintenance;
 mod member_checks;
@@ -24,7 +25,8 @@ use crate::schedule::{FORMAT_WITHOUT_COMPONENTS, Schedule};
 use drill::Drill;
 
 /// Each has a module with a constant `COMPONENT`.
-const COMPONENTS: &[Component] = &[maintenance::COMPONENT, server::COMPONENT];
+const COMPONENTS: &[Component] =
+    &[clients::REQUESTS, clients::LEASES, maintenance::COMPONENT, server::COMPONENT];
 
 /// Shrinking a drill may take this many reruns, which are about a second.
 const MAX_RERUNS: u32 = 300;

@@ -65,6 +65,17 @@ impl Cohorts {
         self.by_id[&cohort].position
     }
 
+    /// Panics if something is left of a cohort that has no watchers.
+    pub(super) fn audit(&self) {
+        for cohort in self.by_id.values() {
+            assert_ne!(cohort.index.len(), 0, "a cohort has a watcher");
+            cohort.index.audit();
+        }
+        for id in self.blocked.iter().chain(self.by_position.values()) {
+            assert!(self.by_id.contains_key(id), "a listed cohort exists");
+        }
+    }
+
     fn begin(&mut self, position: Revision) -> CohortId {
         self.last_id += 1;
         let id = CohortId(self.last_id);

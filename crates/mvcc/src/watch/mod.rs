@@ -191,6 +191,20 @@ impl Watches {
         })
     }
 
+    /// Checks what no response shows: that lookups stay fast, and that ended watches and closed
+    /// streams take no memory. Call it once all responses were polled.
+    ///
+    /// # Panics
+    /// If that is not so.
+    #[doc(hidden)]
+    pub fn audit(&self) {
+        self.synced.audit();
+        self.cohorts.audit();
+        for stream in self.with_credit.union(&self.progress_requests) {
+            assert!(self.streams.contains_key(stream), "a listed stream is open");
+        }
+    }
+
     /// Creates a watch, and queues its confirmation or refusal.
     ///
     /// # Panics

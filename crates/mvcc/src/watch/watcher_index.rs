@@ -109,6 +109,15 @@ impl WatcherIndex {
         Node::visit(self.ranges.as_deref(), key, visitor);
     }
 
+    /// Panics if the index keeps keys that nobody watches, or if its tree is out of balance.
+    pub(super) fn audit(&self) {
+        assert_eq!(self.len, self.ids().len(), "the index counts its watchers");
+        assert!(self.keys.values().all(|ids| !ids.is_empty()), "each key has a watcher");
+        if let Some(root) = &self.ranges {
+            root.audit();
+        }
+    }
+
     /// All watchers.
     pub(super) fn ids(&self) -> Vec<WatcherId> {
         let mut ids: Vec<_> = self.keys.values().flatten().copied().collect();
@@ -183,6 +192,16 @@ impl Node {
             }
         }
         Some(node.balanced())
+    }
+
+    /// Checks a subtree, and returns its height.
+    fn audit(&self) -> u32 {
+        let left = self.left.as_deref().map_or(0, Node::audit);
+        let right = self.right.as_deref().map_or(0, Node::audit);
+        assert!(left.abs_diff(right) <= 1, "the tree of ranges is balanced");
+        assert_eq!(self.height, 1 + left.max(right), "a node knows its height");
+        assert!(!self.watchers.is_empty(), "each range has a watcher");
+        self.height
     }
 
     /// Removes the first node. Returns the remaining tree, and that node.

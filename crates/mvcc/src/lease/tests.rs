@@ -9,6 +9,7 @@ use crate::options::StoreOptions;
 use crate::request::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
 use crate::snapshot::open::Opened;
 use crate::store::Store;
+use crate::varint::put_varint;
 
 fn id(number: i64) -> LeaseId {
     LeaseId::from_wire(number).expect("not zero")
@@ -166,4 +167,37 @@ fn malformed_lease_tables_are_refused() {
     let mut unknown_grant = bytes.to_vec();
     unknown_grant[0] = 1;
     assert!(Leases::decode(unknown_grant.into()).is_err());
+}
+
+#[test]
+fn each_field_of_a_lease_table_is_valid_up_to_its_limit() {
+    let max = Ttl::MAX.0;
+    let id_zero = i64::MIN.unsigned_abs();
+    // The second of two leases: the distance of its id, its grant, its TTL, and what remains plus 1.
+    let cases = [
+        ([1, 1, max, max], true),
+        ([1, 1, 0, 0], true),
+        ([u64::MAX - 1, 1, 60, 1], true),
+        ([u64::MAX, 1, 60, 0], false),
+        ([id_zero - 1, 1, 60, 0], false),
+        ([0, 1, 60, 0], false),
+        ([1, 2, 60, 0], false),
+        ([1, 1, max + 1, 0], false),
+        ([1, 1, 60, 61], false),
+    ];
+    for (second, is_valid) in cases {
+        let mut bytes = Vec::new();
+        for number in [2, 1, 0, 60, 0].into_iter().chain(second) {
+            put_varint(number, &mut bytes);
+        }
+        let bytes = Bytes::from(bytes);
+        let encoded_again = Leases::decode(bytes.clone()).map(|leases| leases.encode());
+        assert_eq!(encoded_again.ok(), is_valid.then_some(bytes), "{second:?}");
+    }
+}
+
+#[test]
+fn a_ttl_that_the_other_side_cannot_hold_becomes_the_nearest_one() {
+    assert_eq!([-1, 0, 7].map(Ttl::from_wire), [0, 0, 7].map(Ttl));
+    assert_eq!([7, u64::MAX].map(|seconds| Ttl(seconds).to_wire()), [7, i64::MAX]);
 }

@@ -110,7 +110,8 @@ impl Cohorts {
         None
     }
 
-    /// Adds a cohort that waits for a repair. No watcher joins it.
+    /// Adds a cohort that waits for a repair. No watcher joins it: that one might keep its
+    /// stream's credit reserved until the repair.
     fn block(&mut self, cohort: Cohort) -> CohortId {
         self.last_id += 1;
         let id = CohortId(self.last_id);
@@ -166,11 +167,9 @@ impl Watches {
                 self.synced.insert(&self.watchers[&id].keys, id);
                 self.set_state(id, WatcherState::Synced, cohort.position);
             }
+        } else if reached.is_blocked {
+            self.block(cohort.position, &cohort.index.ids());
         } else {
-            if reached.is_blocked {
-                self.cohorts.blocked.insert(id);
-                cohort.index.ids().into_iter().for_each(|watcher| self.release_credit(watcher));
-            }
             self.cohorts.add(id, cohort);
         }
         damage

@@ -1,5 +1,6 @@
 //! The store on a disk: its answers, its durability, and how it detects damage.
 
+mod blocked_watches;
 mod crash;
 mod damage;
 mod format_stability;

@@ -12,8 +12,10 @@ mod drill;
 mod maintenance;
 mod member_checks;
 mod member_harness;
+mod reads;
 mod server;
 mod store_harness;
+mod watches;
 
 use std::collections::BTreeMap;
 
@@ -25,8 +27,14 @@ use crate::schedule::{FORMAT_WITHOUT_COMPONENTS, Schedule};
 use drill::Drill;
 
 /// Each has a module with a constant `COMPONENT`.
-const COMPONENTS: &[Component] =
-    &[clients::REQUESTS, clients::LEASES, maintenance::COMPONENT, server::COMPONENT];
+const COMPONENTS: &[Component] = &[
+    clients::REQUESTS,
+    clients::LEASES,
+    maintenance::COMPONENT,
+    reads::COMPONENT,
+    server::COMPONENT,
+    watches::COMPONENT,
+];
 
 /// Shrinking a drill may take this many reruns, which are about a second.
 const MAX_RERUNS: u32 = 300;

@@ -4,6 +4,7 @@
 //! says so.
 
 mod counting_disk;
+mod frames;
 mod workload;
 
 use bytes::Bytes;
@@ -17,7 +18,8 @@ use quorate_vfs::{Disk, DiskOp, DiskPath};
 use super::drill::Drill;
 use crate::consensus::{Checked, ensure};
 use crate::etcd_model::{Model, State};
-pub(super) use counting_disk::CountingDisk;
+pub(super) use counting_disk::{CountingDisk, LoggedRead};
+pub(super) use frames::{Frame, frames};
 pub(super) use workload::Workload;
 
 /// Far more steps than the compaction of any drill's store takes.

@@ -33,6 +33,11 @@ impl Model {
         let within = from.take_while(move |(key, _)| contains(range, key));
         within.filter_map(move |(_, versions)| versions.at(at))
     }
+
+    /// How many keys of a range have ever existed.
+    pub(crate) fn ever_written(&self, range: (&[u8], &[u8])) -> u64 {
+        self.keys.keys().filter(|key| contains(range, key)).count() as u64
+    }
 }
 
 impl Execution<'_> {

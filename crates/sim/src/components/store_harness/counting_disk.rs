@@ -1,6 +1,7 @@
 //! A simulated disk that counts its operations, so that no drill takes a store's word for its cost.
 
 use std::cell::RefCell;
+use std::fmt;
 
 use bytes::Bytes;
 use quorate_vfs::{Disk, DiskError, DiskPath, MemDisk, ReadDisk};
@@ -10,6 +11,25 @@ pub(crate) struct CountingDisk {
     /// Faults and checks use it directly, and are not counted.
     pub(crate) inner: MemDisk,
     counts: RefCell<DiskCounts>,
+    /// Reads fail for the files whose names end like this.
+    pub(crate) unreadable: Option<&'static str>,
+    log: RefCell<Option<Vec<LoggedRead>>>,
+}
+
+/// A read that has succeeded.
+#[derive(Clone, Debug)]
+pub(crate) struct LoggedRead {
+    pub(crate) file: DiskPath,
+    pub(crate) offset: u64,
+    /// What the reader has asked for. The file may end before that.
+    pub(crate) asked: u64,
+    pub(crate) bytes: Bytes,
+}
+
+impl fmt::Display for LoggedRead {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} bytes at {} of {}", self.asked, self.offset, self.file)
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -29,6 +49,13 @@ impl CountingDisk {
         self.counts.take()
     }
 
+    /// The result of an action, and its reads.
+    pub(crate) fn log_reads<T>(&self, action: impl FnOnce() -> T) -> (T, Vec<LoggedRead>) {
+        self.log.replace(Some(Vec::new()));
+        let result = action();
+        (result, self.log.take().unwrap_or_default())
+    }
+
     fn count_read(&self, read: Result<Bytes, DiskError>) -> Result<Bytes, DiskError> {
         let mut counts = self.counts.borrow_mut();
         counts.reads += 1;
@@ -46,7 +73,21 @@ impl ReadDisk for CountingDisk {
     }
 
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        self.count_read(self.inner.read(file, offset, len))
+        if self.unreadable.is_some_and(|suffix| file.name().ends_with(suffix)) {
+            let message = "the drill fails it".to_owned();
+            let error = DiskError::Io { path: file.clone(), operation: "read", message };
+            return self.count_read(Err(error));
+        }
+        let bytes = self.count_read(self.inner.read(file, offset, len))?;
+        if let Some(log) = &mut *self.log.borrow_mut() {
+            log.push(LoggedRead {
+                file: file.clone(),
+                offset,
+                asked: len as u64,
+                bytes: bytes.clone(),
+            });
+        }
+        Ok(bytes)
     }
 
     fn read_uncached(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {

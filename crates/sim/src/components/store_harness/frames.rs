@@ -1,0 +1,43 @@
+//! Finds the records in the bytes of a data file, by the documented format.
+
+use bytes::{Buf, Bytes};
+use quorate_mvcc::{KeyValue, Revision};
+
+const HEADER_BYTES: usize = 12;
+/// Where the key begins in the body of a put, and in that of a tombstone.
+const PUT_KEY_OFFSET: usize = 41;
+const TOMBSTONE_KEY_OFFSET: usize = 25;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Frame {
+    pub(crate) offset: u64,
+    pub(crate) len: u64,
+    pub(crate) revision: Revision,
+    pub(crate) key: Bytes,
+}
+
+impl Frame {
+    pub(crate) fn end(&self) -> u64 {
+        self.offset + self.len
+    }
+
+    pub(crate) fn holds(&self, kv: &KeyValue) -> bool {
+        self.revision == kv.mod_revision && self.key == kv.key
+    }
+}
+
+/// The whole frames in intact bytes that begin with one.
+pub(crate) fn frames(bytes: &Bytes) -> Vec<Frame> {
+    std::iter::successors(frame_at(bytes, 0), |last| frame_at(bytes, last.end() as usize)).collect()
+}
+
+fn frame_at(bytes: &Bytes, offset: usize) -> Option<Frame> {
+    let (header, rest) = bytes[offset..].split_at_checked(HEADER_BYTES)?;
+    let body = rest.get(..header.get(8..)?.get_u32_le() as usize)?;
+    let mut fields = body.get(..TOMBSTONE_KEY_OFFSET)?;
+    let revision = Revision(fields.get_i64_le());
+    let _sub_revision = fields.get_u32_le();
+    let key_offset = if fields.get_u8() == 0 { PUT_KEY_OFFSET } else { TOMBSTONE_KEY_OFFSET };
+    let key = bytes.slice_ref(body.get(key_offset..key_offset + fields.get_u32_le() as usize)?);
+    Some(Frame { offset: offset as u64, len: (HEADER_BYTES + body.len()) as u64, revision, key })
+}

@@ -15,6 +15,7 @@ mod edge_cases;
 mod event_batches;
 mod harness;
 mod initial_state_and_cloning;
+mod interface;
 mod invariants;
 mod lease_reads;
 mod random_walk_steps;

@@ -45,8 +45,8 @@ exceptions! {
     /// AsDocumented: while authentication is off, a follower may refuse a renewal by its own, older
     /// state.
     RenewalJudgedLocally,
-    /// AsDocumented: a refusal depends on the leader's progress and contacts, which the model
-    /// lacks.
+    /// RefusalHasCause: a follower seems fit again, but has reported lost entries in this term, or
+    /// was silent, which a leader whose clock was set back remembers longer.
     ChangeRefused,
     /// AsDocumented: the member's disk is busy, and the model does not count the bytes that wait for it.
     QueueMayBeFull,

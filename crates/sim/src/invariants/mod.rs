@@ -20,9 +20,9 @@
 //!   each sweep, and at rest the real files are compared with that too.
 //! - `holds_lease()`, for LeaseExclusion. An unused lease has no visible effect. ReadsConfirmed
 //!   derives the lease of each read.
-//! - A pending change, no commit in its term, missing voters, a lagging learner, for AsDocumented
-//!   (`ChangeRefused`). The leader decides at a moment that the response does not show. The
-//!   operator has to finish after the faults.
+//! - The health of a follower that was silent or has lost entries in the leader's term, for
+//!   RefusalHasCause (`ChangeRefused`). The check may see more time pass than the leader, and cannot
+//!   tell a late report of a loss. The operator has to finish after the faults.
 //! - A read fails for damage, for comparisons of stores, which skip it; RepairsAlone. The simulator
 //!   does not map damaged bytes to records. RotRepaired goes by the bits that the disk flipped.
 //! - Scrubs completed, known damage, having caught up, for the fault model, RotRepaired,
@@ -130,6 +130,7 @@ invariants! { |schedule, members|
     reference_model, no_early_expiry, watch_prefix => reference_model::AsDocumented::new(schedule);
     place_kept => place_kept::PlaceKept;
     removal_keeps_quorum, read_index_confirmed => removal_keeps_quorum::KeepsQuorum::new(schedule);
+    refusal_has_cause => refusal_has_cause::RefusalHasCause::new(members);
     removed_if_committed => removed_if_committed::RemovedIfCommitted;
     follows_specification => follows_specification::Specification::default();
     bounded_step_work => bounded_step_work::BoundedSteps::new(schedule);

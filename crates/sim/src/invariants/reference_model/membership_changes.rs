@@ -5,7 +5,6 @@ use quorate_raft::{Change as MemberChange, ChangeError, LogIndex, Transition};
 
 use super::AsDocumented;
 use super::response_checks::{Answer, Responder, agrees, is_refusal, window};
-use crate::check_exceptions::Exception;
 use crate::consensus::quorum::Group;
 use crate::nodes::Call;
 
@@ -90,15 +89,14 @@ fn may_refuse(request: &Request, refusal: Error, by: &Responder<'_>) -> bool {
         Request::Members(MembersRequest::Remove(id)) => vec![MemberChange::Remove(id)],
         _ => return false,
     };
-    let explains = |group| explains(group, &changes, refusal, by);
+    let explains = |group| explains(group, &changes, refusal);
     match by.at_once {
         true => by.groups.iter().any(|id| explains(by.shadow.groups.get(*id).group)),
         false => by.shadow.groups.all().any(|it| explains(it.group)),
     }
 }
 
-fn explains(group: Group, changes: &[MemberChange], refusal: Error, by: &Responder<'_>) -> bool {
-    let trust_leader = || by.shadow.exceptions.allow(Exception::ChangeRefused, true);
+fn explains(group: Group, changes: &[MemberChange], refusal: Error) -> bool {
     let adds_voter = |change: &MemberChange| matches!(change, MemberChange::AddVoter(_));
     let is_in_force = |change: &MemberChange| match *change {
         MemberChange::AddVoter(id) => group.voters.has(id),
@@ -118,8 +116,8 @@ fn explains(group: Group, changes: &[MemberChange], refusal: Error, by: &Respond
         }
         Error::LearnerNotReady => {
             changes.iter().any(|it| adds_voter(it) && group.learners.has(it.member()))
-                && trust_leader()
         }
-        _ => trust_leader(),
+        // `RefusalHasCause` has judged the others in the leader's step.
+        _ => true,
     }
 }

@@ -9,9 +9,11 @@
 
 mod clients;
 mod drill;
+mod group_rules;
 mod maintenance;
 mod member_checks;
 mod member_harness;
+mod raft;
 mod reads;
 mod server;
 mod store_harness;
@@ -28,9 +30,10 @@ use drill::Drill;
 
 /// Each has a module with a constant `COMPONENT`.
 const COMPONENTS: &[Component] = &[
-    clients::REQUESTS,
     clients::LEASES,
+    clients::REQUESTS,
     maintenance::COMPONENT,
+    raft::COMPONENT,
     reads::COMPONENT,
     server::COMPONENT,
     watches::COMPONENT,

@@ -13,6 +13,7 @@ mod group_rules;
 mod maintenance;
 mod member_checks;
 mod member_harness;
+mod membership;
 mod raft;
 mod reads;
 mod server;
@@ -33,6 +34,7 @@ const COMPONENTS: &[Component] = &[
     clients::LEASES,
     clients::REQUESTS,
     maintenance::COMPONENT,
+    membership::COMPONENT,
     raft::COMPONENT,
     reads::COMPONENT,
     server::COMPONENT,

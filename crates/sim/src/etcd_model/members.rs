@@ -22,7 +22,7 @@ pub(crate) struct Members {
 
 impl Members {
     /// The members after a change. One that joins has these URLs and no name.
-    pub(super) fn reconfigured(&self, configuration: Configuration, urls: &[String]) -> Members {
+    pub(crate) fn reconfigured(&self, configuration: Configuration, urls: &[String]) -> Members {
         let Configuration { voters, outgoing, learners, .. } = &configuration;
         let known = voters.iter().chain(outgoing).chain(learners).map(|&id| {
             let new = || Attributes { peer_urls: urls.to_vec(), ..Attributes::default() };
@@ -33,7 +33,7 @@ impl Members {
     }
 
     /// Executes a request. It only validates membership changes; `reconfigured` applies them.
-    pub(super) fn execute(self: &mut Arc<Members>, request: &MembersRequest) -> Result<(), Error> {
+    pub(crate) fn execute(self: &mut Arc<Members>, request: &MembersRequest) -> Result<(), Error> {
         let Configuration { voters, learners, .. } = &self.configuration;
         let has_started = |id: &NodeId| !self.known[id].attributes.name.is_empty();
         let started = voters.iter().filter(|id| has_started(id)).count();

@@ -31,6 +31,7 @@ use quorate_mvcc::{
 use quorate_raft::{Configuration, LogIndex};
 
 pub(crate) use kv::contains;
+pub(crate) use members::Members;
 pub(crate) use request_kinds::{Kind, Part, Route, any_part, needs_space};
 
 /// A response, or the reason for a refusal.
@@ -59,7 +60,7 @@ pub(crate) struct State {
     grants: u64,
     pub(crate) alarms: BTreeSet<Alarm>,
     pub(crate) auth: Arc<auth::Auth>,
-    pub(crate) members: Arc<members::Members>,
+    pub(crate) members: Arc<Members>,
 }
 
 /// The versions of a key or a lease, each with its start; `None` marks a deletion.

@@ -81,6 +81,7 @@ use crate::nodes::{
 use crate::schedule::Schedule;
 pub(crate) use invariant_trait::Event;
 use invariant_trait::{Context, Invariant, MemberStep};
+pub(crate) use membership::follower_contacts::Contacts;
 pub(crate) use shadow_logs::ShadowCluster;
 use shadow_logs::{Change, Recovered, ballot};
 

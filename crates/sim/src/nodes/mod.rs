@@ -54,6 +54,7 @@ pub(crate) use member_driver::{
 pub(crate) use member_settings::{MAX_REQUEST_BYTES, store_segment_bytes};
 pub use message::{Connection, Frame, Message};
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
+pub(crate) use raft_to_spec_messages::to_trace;
 pub(crate) use request_translation::{to_watch, to_watch_event};
 pub(crate) use watcher::WatcherNode;
 

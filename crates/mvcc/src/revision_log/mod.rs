@@ -386,8 +386,9 @@ impl RevisionLog {
     /// How many bytes of records are in memory because they are not on the disk yet.
     pub(crate) fn unwritten_bytes(&self) -> u64 {
         let unwritten = |slot: &Slot| self.segment(*slot).end - self.segment(*slot).written;
-        let of_segments = self.order.iter().rev().map(unwritten);
-        of_segments.take_while(|bytes| *bytes > 0).map(u64::from).sum()
+        // A new tail is empty while the segments before it still wait for the disk.
+        let filled = self.order.iter().rev().filter(|slot| self.segment(**slot).end > 0);
+        filled.map(unwritten).take_while(|bytes| *bytes > 0).map(u64::from).sum()
     }
 
     /// How many changes one step of a sweep visits.

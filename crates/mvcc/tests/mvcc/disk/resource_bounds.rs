@@ -254,3 +254,17 @@ fn the_limit_on_responses_does_not_affect_what_a_request_changes() {
     assert_eq!((whole.0.revision(), whole.0.digest()), (lean.0.revision(), lean.0.digest()));
     assert_eq!(lean.0.reader(&lean.1).range(&everything(None)).map(|answer| answer.count), Ok(1));
 }
+
+#[test]
+fn records_count_as_unwritten_when_their_segment_has_ended() {
+    let (mut store, mut disk) = filled(0, 0);
+    for number in 0..500 {
+        apply(&mut store, &disk, &put(number));
+        let logged: u64 = store.segments().iter().map(|segment| segment.data_bytes).sum();
+        assert_eq!(store.unwritten_bytes(), logged, "after put {number}");
+    }
+    assert!(store.segments().len() > 2);
+    store.checkpoint(Bytes::new());
+    write(&mut store, &mut disk);
+    assert_eq!(store.unwritten_bytes(), 0);
+}

@@ -280,6 +280,7 @@ impl Chunk {
         self.ends.extend(after.ends.iter().map(|end| start + end));
         self.histories.append(&mut after.histories);
         self.living += after.living;
+        self.shrink();
     }
 
     /// Shortens the prefix to `len`, and moves the rest of it into each suffix.

@@ -247,3 +247,40 @@ pub(crate) struct KeptTombstones {
     /// The revision of the newest one.
     pub(crate) newest: Revision,
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_names_that_a_store_makes_are_taken_for_its_files() {
+        let dir = DiskPath::new("store").unwrap();
+        let id = SegmentId(0xab);
+        for file in [id.data_file(&dir), id.keys_file(&dir), id.new_keys_file(&dir)] {
+            assert_eq!(SegmentId::of_file(file.name()), Some(id));
+        }
+        for name in
+            ["ab.data", "00000000000000AB.data", "+0000000000000ab.keys", "00000000000000ab"]
+        {
+            assert_eq!(SegmentId::of_file(name), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn an_extent_has_the_checksum_of_all_appended_bytes() {
+        let mut extent = Extent::default();
+        extent.append(b"1234");
+        extent.append(b"56789");
+        assert_eq!(extent, Extent { len: 9, crc: crc32c::crc32c(b"123456789") });
+    }
+
+    #[test]
+    fn marks_keep_their_spacing_and_lie_at_or_before_a_revision() {
+        let segment = Segment::empty(SegmentId(1));
+        for (revision, offset) in [(2, 99), (3, 100), (4, 199), (5, 250)] {
+            segment.mark(Revision(revision), offset, 100);
+        }
+        let begins = [2, 3, 4, 5, 6].map(|revision| segment.begin_of(Revision(revision)));
+        assert_eq!(begins, [0, 100, 100, 250, 250]);
+    }
+}

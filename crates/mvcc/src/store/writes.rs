@@ -243,3 +243,17 @@ impl Applier<'_> {
         write.finish(keyspace, compactor).map(Some)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "no write comes between the parts of a long one")]
+    fn a_put_during_a_long_write_panics() {
+        let mut store = Store::new();
+        let delete = DeleteRangeRequest { key: "a".into(), ..DeleteRangeRequest::default() };
+        store.applier(&MemDisk::new()).begin_long_write(Deletion::Range(&delete)).unwrap();
+        store.put(&PutRequest { key: "b".into(), ..PutRequest::default() }).unwrap();
+    }
+}

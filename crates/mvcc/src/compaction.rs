@@ -175,12 +175,9 @@ impl Compactor {
     }
 
     /// Resumes merging, after a repair or after the store was opened.
-    pub(crate) fn resume(&mut self, log: &RevisionLog) {
+    pub(crate) fn resume(&mut self) {
         self.is_blocked = false;
         self.has_candidates = true;
-        if let Some(merge) = &mut self.merge {
-            merge.resume(log);
-        }
     }
 
     /// Pins the oldest revision that is readable now.

@@ -197,7 +197,7 @@ impl LongWrite {
             keyspace.commit_long_write();
         }
         if keyspace.log_mut().release_tail() {
-            compactor.resume(keyspace.log());
+            compactor.resume();
         }
         let revision = keyspace.current();
         let mut responses = self.responses.into_iter();

@@ -184,7 +184,7 @@ impl<'a> Repairer<'a> {
     }
 
     fn resume_merges(&mut self) {
-        self.compactor.resume(self.keyspace.log());
+        self.compactor.resume();
     }
 }
 

@@ -60,7 +60,7 @@ impl Store {
     fn with_keyspace(keyspace: Keyspace) -> Store {
         let mut compactor = Compactor::default();
         if keyspace.log().infos().next().is_some() {
-            compactor.resume(keyspace.log());
+            compactor.resume();
         }
         Store { keyspace, compactor, long_write: None, last_long_write: None }
     }

@@ -134,14 +134,6 @@ impl Merge {
         None
     }
 
-    /// Restarts the switching after a repair. It skips the changes that already point to the
-    /// target.
-    pub(super) fn resume(&mut self, log: &RevisionLog) {
-        if let (Phase::Switching(reader), Some(target)) = (&mut self.phase, self.target) {
-            *reader = keys_reader(log, target);
-        }
-    }
-
     /// Copies the next live records, and enters the next phase after the last one.
     fn copy_step(
         &mut self,
@@ -222,7 +214,9 @@ fn switch_step(
     let mut looked_up = 0;
     while looked_up < limit {
         let id = keyspace.log().segment(target).info.id;
-        let block = reader.next_block(disk);
+        // After damage the merge goes on with the same block, since it has counted the dead copies in
+        // earlier ones. A target's keys file has the same blocks when it is rebuilt.
+        let block = reader.next_block(disk).inspect_err(|_| reader.discard_buffer());
         let block = block.map_err(|what| Damage::of_keys(id, what))?;
         if block.is_empty() {
             return Ok(MergeStatus::Done);
@@ -237,7 +231,6 @@ fn switch_step(
                     let is_moved = keyspace.index_mut().relocate_change(key, revision, from, to);
                     assert!(is_moved, "the record was found there just now");
                 }
-                None if from == Some(to) => {}
                 None if entry.record.is_tombstone => note_kept(keyspace.log_mut(), target, &entry),
                 None => keyspace.log_mut().note_dead_copy(to),
             }

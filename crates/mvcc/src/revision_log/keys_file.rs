@@ -210,6 +210,11 @@ impl KeysReader {
         self.read
     }
 
+    /// Lets the next block come from the disk again, after it has failed.
+    pub(crate) fn discard_buffer(&mut self) {
+        self.buffer = Bytes::new();
+    }
+
     /// The entries of the next block; none at the end of the file.
     ///
     /// # Errors

@@ -4,6 +4,7 @@ mod blocked_watches;
 mod crash;
 mod damage;
 mod format_stability;
+mod interrupted_merges;
 mod local_repair;
 mod random_operations;
 mod resource_bounds;

@@ -17,7 +17,9 @@ mod membership;
 mod raft;
 mod reads;
 mod server;
+mod store;
 mod store_harness;
+mod store_memory;
 mod watches;
 
 use std::collections::BTreeMap;
@@ -38,6 +40,8 @@ const COMPONENTS: &[Component] = &[
     raft::COMPONENT,
     reads::COMPONENT,
     server::COMPONENT,
+    store::COMPONENT,
+    store_memory::COMPONENT,
     watches::COMPONENT,
 ];
 

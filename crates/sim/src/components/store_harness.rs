@@ -7,6 +7,8 @@ mod counting_disk;
 mod frames;
 mod workload;
 
+use std::ops::RangeInclusive;
+
 use bytes::Bytes;
 use quorate_member::{Error, LeaseRequest, LeaseResponse, Request, ResponseBody};
 use quorate_mvcc::{
@@ -24,6 +26,11 @@ pub(super) use workload::Workload;
 
 /// Far more steps than the compaction of any drill's store takes.
 const MAX_WORK_STEPS: u32 = 200_000;
+
+/// The fixed parts of a record in a data file, by the documented format.
+pub(super) const FRAME_HEADER_BYTES: u64 = 12;
+const PUT_FRAME_BYTES: u64 = FRAME_HEADER_BYTES + 41;
+const TOMBSTONE_FRAME_BYTES: u64 = FRAME_HEADER_BYTES + 25;
 
 pub(super) struct StoreHarness {
     /// The name under which the harness reports a failure.
@@ -122,6 +129,18 @@ impl StoreHarness {
         ensure(agree, self.invariant, "keys", &[], || {
             let expected = Vec::from_iter(self.keys_at(revision));
             format!("at revision {revision} the store has {found:?}, and the model {expected:?}")
+        })
+    }
+
+    /// Fails unless a figure is within its bounds. The case is the figure's name.
+    pub(super) fn check_within(
+        &self,
+        case: &str,
+        found: u64,
+        bounds: RangeInclusive<u64>,
+    ) -> Checked {
+        ensure(bounds.contains(&found), self.invariant, case, &[], || {
+            format!("the figure '{case}' is {found}, and has to be within {bounds:?}")
         })
     }
 
@@ -237,12 +256,21 @@ pub(super) fn all_keys(revision: Revision) -> RangeRequest {
     }
 }
 
-/// The size of a change in a data file, by the documented format.
+/// The size of a change in a data file.
 pub(super) fn frame_bytes(event: &Event) -> u64 {
-    const PUT_FRAME_BYTES: usize = 53;
-    const TOMBSTONE_FRAME_BYTES: usize = 37;
-    let fixed = if event.kind == EventKind::Put { PUT_FRAME_BYTES } else { TOMBSTONE_FRAME_BYTES };
-    (fixed + event.kv.key.len() + event.kv.value.len()) as u64
+    match event.kind {
+        EventKind::Put => put_bytes(&event.kv),
+        EventKind::Delete => TOMBSTONE_FRAME_BYTES + event.kv.key.len() as u64,
+    }
+}
+
+pub(super) fn put_bytes(kv: &KeyValue) -> u64 {
+    PUT_FRAME_BYTES + (kv.key.len() + kv.value.len()) as u64
+}
+
+/// How far the index may be off about the size of records: one part in 128.
+pub(super) fn rounding(bytes: u64) -> u64 {
+    bytes / 128
 }
 
 /// A request in one line of a report.

@@ -38,8 +38,11 @@ impl Keyspace {
         compacted: Revision,
     ) -> Result<(), &'static str> {
         let revision = record.revision;
+        if revision.main <= Revision::INITIAL {
+            return Err("a change is not newer than the empty store");
+        }
         let last = self.log.last_change();
-        if self.current > Revision::INITIAL && revision <= last {
+        if revision <= last {
             return Err("a change is not newer than the one before");
         }
         if last.main < revision.main {

@@ -3,6 +3,7 @@
 
 mod deprecated;
 mod disk;
+mod import;
 mod kv_guarantees;
 mod tombstones;
 mod watches;

@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use quorate_vfs::Disk;
 
 use crate::manifest::Manifest;
-use crate::revision_log::segment::{Extent, SegmentId};
+use crate::revision_log::segment::{Extent, SegmentId, SegmentInfo};
 use crate::store::Store;
 
 /// Verifies the files that only snapshots refer to, in repeated rounds of small steps.
@@ -17,6 +17,8 @@ use crate::store::Store;
 pub struct SnapshotScrubber {
     /// The last segment that this round has verified.
     done: Option<SegmentId>,
+    /// The segment that the following fields are about.
+    current: Option<SegmentInfo>,
     /// The part of the current file that was read.
     read: Extent,
     /// Whether the current file is the keys file, which follows the data file.
@@ -55,6 +57,11 @@ impl SnapshotScrubber {
             *self = SnapshotScrubber { rounds: self.rounds + 1, ..SnapshotScrubber::default() };
             return false;
         };
+        if self.current != Some(*info) {
+            // Snapshots and merges may change the next segment in the middle of a file.
+            let SnapshotScrubber { done, rounds, .. } = *self;
+            *self = SnapshotScrubber { done, rounds, current: Some(*info), ..Self::default() };
+        }
         let (file, whole) = match self.is_keys_file {
             true => (info.id.keys_file(&storage.dir), info.keys),
             false => (info.id.data_file(&storage.dir), info.data),
@@ -76,7 +83,6 @@ impl SnapshotScrubber {
         self.is_rereading = false;
         if self.is_keys_file || !is_intact {
             self.done = Some(info.id);
-            self.is_keys_file = false;
         } else {
             self.is_keys_file = true;
         }

@@ -8,6 +8,7 @@ mod interrupted_merges;
 mod local_repair;
 mod random_operations;
 mod resource_bounds;
+mod snapshot_scrubber;
 mod snapshot_transfer;
 mod support;
 mod watches;

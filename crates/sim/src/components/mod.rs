@@ -9,6 +9,7 @@
 
 mod clients;
 mod drill;
+mod files;
 mod group_rules;
 mod maintenance;
 mod member_checks;
@@ -35,6 +36,8 @@ use drill::Drill;
 const COMPONENTS: &[Component] = &[
     clients::LEASES,
     clients::REQUESTS,
+    files::COPIES,
+    files::DAMAGE,
     maintenance::COMPONENT,
     membership::COMPONENT,
     raft::COMPONENT,

@@ -32,6 +32,7 @@ pub(super) const FRAME_HEADER_BYTES: u64 = 12;
 const PUT_FRAME_BYTES: u64 = FRAME_HEADER_BYTES + 41;
 const TOMBSTONE_FRAME_BYTES: u64 = FRAME_HEADER_BYTES + 25;
 
+#[derive(Clone)]
 pub(super) struct StoreHarness {
     /// The name under which the harness reports a failure.
     invariant: &'static str,

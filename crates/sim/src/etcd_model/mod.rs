@@ -37,7 +37,7 @@ pub(crate) use request_kinds::{Kind, Part, Route, any_part, needs_space};
 /// A response, or the reason for a refusal.
 pub(crate) type Outcome = Result<ResponseBody, Error>;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Model {
     /// The state after each entry; the first one is that of the empty log.
     states: Vec<State>,
@@ -64,7 +64,7 @@ pub(crate) struct State {
 }
 
 /// The versions of a key or a lease, each with its start; `None` marks a deletion.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Versions<Time, T>(Vec<(Time, Option<T>)>);
 
 impl<Time: Ord, T> Versions<Time, T> {

@@ -10,13 +10,17 @@ use quorate_vfs::{Disk, DiskError, DiskPath, MemDisk, ReadDisk};
 pub(crate) struct CountingDisk {
     /// Faults and checks use it directly, and are not counted.
     pub(crate) inner: MemDisk,
+    /// What uncached reads see, if that differs from the page cache.
+    pub(crate) medium: Option<MemDisk>,
     counts: RefCell<DiskCounts>,
     /// Reads fail for the files whose names end like this.
     pub(crate) unreadable: Option<&'static str>,
     log: RefCell<Option<Vec<LoggedRead>>>,
+    /// A file, and how many of its reads come before one that goes wrong.
+    misread: RefCell<Option<(DiskPath, u32)>>,
 }
 
-/// A read that has succeeded.
+/// A read in the log. That of a missing file has no bytes.
 #[derive(Clone, Debug)]
 pub(crate) struct LoggedRead {
     pub(crate) file: DiskPath,
@@ -29,6 +33,12 @@ pub(crate) struct LoggedRead {
 impl fmt::Display for LoggedRead {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes at {} of {}", self.asked, self.offset, self.file)
+    }
+}
+
+impl LoggedRead {
+    pub(crate) fn returned(&self) -> u64 {
+        self.bytes.len() as u64
     }
 }
 
@@ -51,9 +61,49 @@ impl CountingDisk {
 
     /// The result of an action, and its reads.
     pub(crate) fn log_reads<T>(&self, action: impl FnOnce() -> T) -> (T, Vec<LoggedRead>) {
-        self.log.replace(Some(Vec::new()));
+        self.begin_read_log();
         let result = action();
-        (result, self.log.take().unwrap_or_default())
+        (result, self.take_reads())
+    }
+
+    /// Keeps each read from now until [`take_reads`](Self::take_reads).
+    pub(crate) fn begin_read_log(&self) {
+        self.log.replace(Some(Vec::new()));
+    }
+
+    pub(crate) fn take_reads(&self) -> Vec<LoggedRead> {
+        self.log.take().unwrap_or_default()
+    }
+
+    /// Lets one read of a file return wrong bytes, after so many right ones.
+    pub(crate) fn misread(&self, file: &DiskPath, after: u32) {
+        self.misread.replace(Some((file.clone(), after)));
+    }
+
+    pub(crate) fn cancel_misread(&self) {
+        self.misread.take();
+    }
+
+    fn read_from(
+        &self,
+        disk: &MemDisk,
+        file: &DiskPath,
+        offset: u64,
+        len: usize,
+    ) -> Result<Bytes, DiskError> {
+        let read = disk.read(file, offset, len);
+        if let Some(log) = &mut *self.log.borrow_mut() {
+            let bytes = read.clone().unwrap_or_default();
+            log.push(LoggedRead { file: file.clone(), offset, asked: len as u64, bytes });
+        }
+        let bytes = read?;
+        let misread = self.misread.borrow_mut().take_if(|(target, _)| target == file);
+        match misread {
+            Some((_, 0)) => return Ok(bytes.iter().map(|byte| !byte).collect()),
+            Some((_, after)) => self.misread(file, after - 1),
+            None => {}
+        }
+        Ok(bytes)
     }
 
     fn count_read(&self, read: Result<Bytes, DiskError>) -> Result<Bytes, DiskError> {
@@ -78,20 +128,12 @@ impl ReadDisk for CountingDisk {
             let error = DiskError::Io { path: file.clone(), operation: "read", message };
             return self.count_read(Err(error));
         }
-        let bytes = self.count_read(self.inner.read(file, offset, len))?;
-        if let Some(log) = &mut *self.log.borrow_mut() {
-            log.push(LoggedRead {
-                file: file.clone(),
-                offset,
-                asked: len as u64,
-                bytes: bytes.clone(),
-            });
-        }
-        Ok(bytes)
+        self.count_read(self.read_from(&self.inner, file, offset, len))
     }
 
     fn read_uncached(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        self.count_read(self.inner.read_uncached(file, offset, len))
+        let medium = self.medium.as_ref().unwrap_or(&self.inner);
+        self.count_read(self.read_from(medium, file, offset, len))
     }
 }
 

@@ -135,6 +135,23 @@ fn a_member_that_cannot_be_repaired_takes_another_members_store() {
 }
 
 #[test]
+fn an_idle_member_frees_the_files_of_its_replaced_store() {
+    let (mut group, _) = held_up(|config| {
+        seldom(config);
+        config.store.segment_bytes = 4 << 10;
+    });
+    // The scrubber would find the old files damaged, and free them for that reason.
+    group.members[BLOCKED_MEMBER].set_scrub_interval(None);
+    let old = group.members[BLOCKED_MEMBER].store().segments()[0].id;
+    let file = old.data_file(&DiskPath::new("member/store").expect("a valid name"));
+    wait(&mut group, 0);
+    for _ in 0..3 {
+        pass(&mut group, 0);
+    }
+    assert!(group.disks[BLOCKED_MEMBER].len(&file).is_err(), "{file} is still there");
+}
+
+#[test]
 fn a_leader_that_is_held_up_takes_a_followers_store() {
     let (mut group, _) = held_up(seldom);
     group.campaign(BLOCKED_MEMBER);

@@ -190,6 +190,8 @@ impl Replacement {
         keyspace.log_mut().skip_ids(old.log().unused_id());
         let (disk, opened) = (&mut ReadOnlyDisk(disk), &mut Opened::default());
         Opener { disk, dir, manifest, opened }.finish(&manifest.segments, &mut keyspace)?;
+        // An older snapshot may keep the old store's files.
+        measure_obsolete(keyspace.log_mut(), disk)?;
         // The old meter already includes the work of loading.
         keyspace.count_work(old.work_done() - keyspace.work_done());
         Ok(keyspace)

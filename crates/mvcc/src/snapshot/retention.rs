@@ -61,8 +61,11 @@ pub(crate) fn is_crowded_by(log: &RevisionLog, manifests: &[&Manifest]) -> bool 
     let Some(storage) = &log.storage else { return false };
     let own: BTreeMap<SegmentId, u64> = log.sizes().collect();
     let named = manifests.iter().flat_map(|manifest| &manifest.segments);
-    let others = BTreeSet::from_iter(named.map(|info| info.id).filter(|id| !own.contains_key(id)));
-    let obsolete: u64 = others.iter().filter_map(|id| log.obsolete.get(id)).sum();
+    let others = named.filter(|info| !own.contains_key(&info.id));
+    let others = BTreeMap::from_iter(others.map(|info| (info.id, info.data.len + info.keys.len)));
+    // The log has not measured the files of a received store that never replaced it.
+    let obsolete: u64 =
+        others.iter().map(|(id, named)| log.obsolete.get(id).unwrap_or(named)).sum();
     let minimum = u64::from(storage.options.segment_bytes) / MIN_OBSOLETE_DIVISOR;
     obsolete > minimum && obsolete * 3 >= own.values().sum()
 }

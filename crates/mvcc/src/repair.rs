@@ -161,7 +161,11 @@ impl<'a> Repairer<'a> {
             self.resume_merges();
             return Ok(());
         }
-        let lost = |(at, what)| RepairError::Lost { at, what };
+        // The entries that describe damaged records may still be on their way to the disk.
+        let lost = |(at, what)| match self.keyspace.log().is_being_written(slot) {
+            true => RepairError::NotYet,
+            false => RepairError::Lost { at, what },
+        };
         let (info, keys) = rebuild_keys(&dir, &segment.info, disk).map_err(lost)?;
         self.keyspace.log_mut().segment_mut(slot).info = info;
         let (new, file) = (id.new_keys_file(&dir), id.keys_file(&dir));

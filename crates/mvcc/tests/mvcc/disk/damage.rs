@@ -604,6 +604,26 @@ fn the_keys_file_of_the_tail_is_written_anew_once_the_tail_has_ended() {
 }
 
 #[test]
+fn a_segment_is_not_lost_while_its_keys_are_on_their_way_to_the_disk() {
+    let mut disk = MemDisk::new();
+    let options = quorate_mvcc::StoreOptions { flush_bytes: 1, ..OPTIONS };
+    let (store, _) = Store::open(&mut disk, &dir(), None, options).expect("the disk is empty");
+    let mut machine = Machine { disk, store };
+    let put = PutRequest { key: Bytes::from_static(b"a"), ..PutRequest::default() };
+    machine.store.applier(&machine.disk).put(&put).expect("it is valid");
+    machine.write();
+    let segment = machine.store.segments()[0].id;
+    flip(&mut machine.disk, &segment.data_file(&dir()), 7);
+    let keys = Damage::of_keys(segment, quorate_mvcc::Defect::Missing);
+    // The first attempt ends the tail, and so queues its keys.
+    for _ in 0..2 {
+        assert_eq!(machine.store.repair(&keys, &[], &machine.disk), Err(RepairError::NotYet));
+    }
+    machine.write();
+    assert_eq!(machine.store.repair(&keys, &[], &machine.disk), Ok(()));
+}
+
+#[test]
 fn a_keys_file_that_was_only_read_wrongly_is_not_written_anew() {
     let mut machine = young();
     machine.checkpoint();

@@ -8,6 +8,7 @@
 //! starts, and do not affect it.
 
 mod clients;
+mod damage;
 mod drill;
 mod files;
 mod group_rules;
@@ -38,6 +39,8 @@ const COMPONENTS: &[Component] = &[
     clients::REQUESTS,
     files::COPIES,
     files::DAMAGE,
+    damage::RECOVERY,
+    damage::REPAIR,
     maintenance::COMPONENT,
     membership::COMPONENT,
     raft::COMPONENT,

@@ -6,7 +6,7 @@
 
 use std::cmp::Ordering;
 
-use crate::batch_reader::{Cursor, Item, Scan};
+use crate::batch_reader::{Cursor, HEADER, Item, Scan};
 use crate::disk::{DiskError, DiskPath, ReadDisk};
 use crate::error::Corruption;
 use crate::segment::SegmentName;
@@ -170,6 +170,10 @@ fn read(
         }
         match scan.next()? {
             Item::Record { .. } => {}
+            // The next segment's chain reveals a lost end only if this one's was read.
+            Item::Stop(None) if scan.header < HEADER.len() => {
+                return Ok(ReadOutcome::Rotten(scan.at, Corruption::NoHeader));
+            }
             // A seal that could be corrected is damaged all the same.
             Item::Seal(_) => {
                 if let Some((offset, _)) = scan.flipped.first() {

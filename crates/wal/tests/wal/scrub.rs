@@ -109,3 +109,12 @@ fn a_damaged_log_goes_on_in_a_new_segment_until_snapshots_make_the_old_ones_supe
     let recovered = recovered.expect("it continues the older snapshot");
     assert_eq!((recovered.entries.len(), recovered.hard_state), (1, state(1, 1, 14)));
 }
+
+#[test]
+fn an_oldest_segment_that_has_lost_everything_is_found() {
+    let (mut disk, wal) = written();
+    let segment = segments(&disk).remove(0);
+    disk.set_len(&segment, 0).expect("the file is there");
+    let what = quorate_wal::Corruption::NoHeader.into();
+    assert_eq!(look(&wal, &disk), [Rot { segment, offset: 0, what }]);
+}

@@ -28,6 +28,9 @@ pub(crate) struct Replay {
     pub(crate) stated_last: Option<u64>,
     /// Whether the last seal's last index matches the entries.
     pub(crate) agrees: bool,
+    /// A snapshot since the last seal is of the unknown entry just before `entries`. Only its seal
+    /// tells whether it has replaced them.
+    may_be_replaced: bool,
     /// The records since the last seal. They are applied at their seal, or at the end of the log.
     buffered: Vec<UnsealedRecord>,
 }
@@ -54,6 +57,7 @@ impl Replay {
             doubtful_up_to: 0,
             stated_last: None,
             agrees: true,
+            may_be_replaced: false,
             buffered: Vec::new(),
         }
     }
@@ -83,6 +87,7 @@ impl Replay {
         self.doubtful_up_to = statement.doubtful_up_to;
         self.stated_last = Some(statement.last_index);
         self.agrees = self.range.is_unknown() || self.range.last() == statement.last_index;
+        self.may_be_replaced = false;
         Ok(())
     }
 
@@ -142,6 +147,9 @@ impl Replay {
     }
 
     fn snapshot(&mut self, snapshot: walpb::Snapshot) {
+        self.may_be_replaced |= snapshot.index > 0
+            && snapshot.index == self.range.floor()
+            && self.range.term(snapshot.index).is_none();
         match self.range.snapshot(snapshot.index, snapshot.term) {
             SnapshotFit::OfThisLog => {}
             SnapshotFit::ReplacesLog => self.entries.clear(),
@@ -177,7 +185,7 @@ impl Replay {
         if self.range.is_unknown() {
             return (self.stated_last? <= index).then_some(&[]);
         }
-        self.entries_after(index, term).filter(|_| self.agrees)
+        self.entries_after(index, term).filter(|_| self.agrees && !self.may_be_replaced)
     }
 }
 

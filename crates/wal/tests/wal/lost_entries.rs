@@ -432,3 +432,23 @@ fn a_loss_of_power_at_any_step_of_the_repair_leaves_the_same_log() {
     }
     assert!(interrupted > 1000 && resumed > 100, "{interrupted} {resumed}");
 }
+
+#[test]
+fn entries_after_damage_do_not_continue_a_snapshot_whose_seal_is_torn() {
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
+    let first_batch = wal.end().offset as usize;
+    save(&mut disk, &mut wal, None, &[entry(1, 1, "damaged")]);
+    save(&mut disk, &mut wal, None, &[entry(2, 1, "discarded by the leader's snapshot")]);
+    wal.append_snapshot(&quorate_proto::walpb::Snapshot { index: 1, term: 2, conf_state: None });
+    save(&mut disk, &mut wal, None, &[]);
+    let file = segments(&disk).remove(0);
+    disk.set_len(&file, wal.end().offset - 8).expect("the file is there");
+    overwrite(&mut disk, &file, first_batch + 16, b"rot");
+
+    let contents = Wal::read(&disk, &dir()).expect("seals follow the damage");
+    let start = quorate_wal::SnapshotId { index: 1, term: 2 };
+    let recovered =
+        contents.open_damaged(&mut disk, start, SMALL_SEGMENTS).expect("it is recorded");
+    assert_eq!(recovered.entries, []);
+    assert_eq!(recovered.doubtful_up_to, 2);
+}

@@ -155,6 +155,19 @@ impl<'a> Scan<'a> {
         Ok(Item::Record { at, kind, data: begin + data.start..begin + data.end })
     }
 
+    /// The first valid seal at or after `from` that can end the present batch or a later one.
+    ///
+    /// If the sync fails that erases a torn batch, its seal may come back after a loss of power.
+    /// Newer batches have taken that batch's place, and the seal would undo their votes.
+    pub(crate) fn find_seal(&self, mut from: u64) -> Result<Option<LocatedSeal>, DiskError> {
+        loop {
+            match self.reader.find_seal(from)? {
+                Some(stale) if stale.start < self.batch.start.offset => from = stale.end,
+                found => return Ok(found),
+            }
+        }
+    }
+
     /// The data of the record that was read last.
     pub(crate) fn data(&self, data: Range<usize>) -> Bytes {
         self.reader.chunk().slice(data)

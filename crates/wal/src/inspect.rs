@@ -174,7 +174,7 @@ pub fn segment_until(
             true => Corruption::NoHeader,
             false => Corruption::Length { field: 0 },
         });
-        let Some(next) = scan.reader.find_seal(offset)? else {
+        let Some(next) = scan.find_seal(offset)? else {
             let end = scan.reader.end_of_data(offset)?;
             show(SegmentItem { offset, what: ItemKind::Unreadable { end, found } });
             return Ok(None);

@@ -260,7 +260,7 @@ impl<'a> LogReader<'a> {
             None if self.was_continued_by_etcd(segment_index, scan)? => Witness::Unsealed,
             None => Witness::None,
             Some(next) if next.is_later => Witness::Later,
-            Some(next) => match scan.reader.find_seal(next.found.end)? {
+            Some(next) => match scan.find_seal(next.found.end)? {
                 Some(_) => Witness::Later,
                 None if next.found.lacks_sectors => Witness::Own,
                 None => Witness::OwnComplete,
@@ -298,7 +298,7 @@ impl<'a> LogReader<'a> {
         segment_index: usize,
         scan: &Scan<'_>,
     ) -> Result<Option<NextSeal>, WalError> {
-        if let Some(found) = scan.reader.find_seal(scan.at)? {
+        if let Some(found) = scan.find_seal(scan.at)? {
             let broken_chain = found.is_intact && scan.chain.is_some();
             let is_later = found.start > scan.at || (found.start == scan.at && broken_chain);
             return Ok(Some(NextSeal { segment_index, found, is_later }));

@@ -57,3 +57,22 @@ fn a_misdirected_read_is_never_written_back() {
         assert_eq!(content(&disk, &segments(&disk)[0]), before);
     }
 }
+
+#[test]
+fn the_seal_of_a_torn_batch_that_comes_back_does_not_undo_a_later_vote() {
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
+    let start = wal.end().offset as usize;
+    save(&mut disk, &mut wal, Some(state(1, 0, 0)), &[large_entry(1), large_entry(2)]);
+    let file = segments(&disk).remove(0);
+    overwrite(&mut disk, &file, start, &[0; 512][start..]);
+    disk.arm(DiskFailure::SyncKeepingCache { spared: 0 });
+    open(&mut disk).expect_err("the erasure of the torn batch reaches only the cache");
+
+    let mut wal = open(&mut disk).expect("the cache shows an empty log").wal;
+    save(&mut disk, &mut wal, Some(state(1, 7, 0)), &[]);
+    disk.power_loss(|_| false);
+    let contents = Wal::read(&disk, &dir()).expect("a log with a torn tail");
+    let preview = contents.preview_open(quorate_wal::SnapshotId::BEGINNING).expect("it is there");
+    assert_eq!(preview.hard_state, state(1, 7, 0));
+    assert_eq!(contents.damage(), []);
+}

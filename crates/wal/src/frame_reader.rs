@@ -297,3 +297,49 @@ fn has_lost_sector(data: &[u8], at: u64, end: u64) -> bool {
     }
     false
 }
+
+#[cfg(test)]
+mod tests {
+    use bytes::BytesMut;
+
+    use super::*;
+    use crate::disk::{Disk, MemDisk};
+    use RecordType::{Entry, Snapshot, State};
+
+    /// Whether a later save follows an entry of `len` bytes whose frame is damaged at `byte`.
+    fn has_later_save(len: usize, byte: usize, later: &[RecordType]) -> bool {
+        let mut frames = BytesMut::new();
+        let mut chain = 0;
+        record::put(&mut frames, &mut chain, Entry, &vec![1; len], &[]);
+        for kind in later {
+            record::put(&mut frames, &mut chain, *kind, &[2; 60], &[]);
+        }
+        frames[byte] ^= 1;
+        let mut disk = MemDisk::new();
+        let file = DiskPath::new("segment").unwrap();
+        disk.create(&file).unwrap();
+        disk.write(&file, 0, &frames).unwrap();
+        let name = SegmentName { sequence: 0, first_index: 0 };
+        Reader::open(&disk, &file, name).unwrap().has_later_save(0).unwrap()
+    }
+
+    #[test]
+    fn only_an_entry_after_a_hard_state_proves_a_later_save() {
+        // The record's first key, its checksum, and its data.
+        for byte in [8, 11, 30] {
+            assert!(has_later_save(100, byte, &[State, Entry]));
+            assert!(has_later_save(100, byte, &[Entry, State, Snapshot, Entry]));
+            for later in [&[][..], &[State], &[Entry, Entry, State], &[State, Snapshot, State]] {
+                assert!(!has_later_save(100, byte, later), "{later:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_frame_proves_nothing_if_it_may_be_a_hard_state_or_has_lost_its_length() {
+        assert!(!has_later_save(36, 8, &[State, Entry]), "a frame of 56 bytes");
+        assert!(has_later_save(44, 8, &[State, Entry]), "a frame of 64 bytes");
+        assert!(!has_later_save(100, 0, &[State, Entry]), "an impossible length");
+        assert!(!has_later_save(100, 3, &[State, Entry]), "a length beyond the file");
+    }
+}

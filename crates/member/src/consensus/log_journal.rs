@@ -214,6 +214,7 @@ impl Journal {
             let raised = raftpb::HardState { commit: index, ..state };
             self.wal.append(Some(raised), std::iter::empty::<raftpb::Entry>());
         }
+        assert!(self.wal.hard_state().commit >= index, "the log commits what a snapshot covers");
     }
 
     /// Writes or overwrites a snapshot's file.
@@ -304,6 +305,9 @@ impl Journal {
             self.entries.drain(forgotten);
             self.base = through;
         }
+        assert!(self.get(through).is_none(), "a compacted entry leaves the memory");
+        let held: usize = self.entries.iter().map(|entry| entry.payload.len()).sum();
+        assert_eq!(self.bytes(), held as u64, "the count of bytes follows the entries");
     }
 
     /// Adds operations that are done before the next writes to the log.
@@ -351,6 +355,8 @@ impl Journal {
         let (last, end) = (self.unsubmitted.take(), self.wal.end());
         self.submitted = Some(InFlightBatch { batch, last, has_store_ops, end, log_bytes });
         operations.append(&mut self.after_log);
+        assert!(!self.is_durable(batch), "a batch in flight is not durable");
+        assert_eq!(self.unwritten_bytes(), log_bytes, "the batch takes all of the log that waits");
         Some((batch, operations))
     }
 
@@ -398,3 +404,6 @@ fn to_record(hard_state: HardState) -> raftpb::HardState {
         commit: hard_state.commit.0,
     }
 }
+
+#[cfg(test)]
+mod tests;

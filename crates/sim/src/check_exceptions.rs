@@ -22,15 +22,16 @@ exceptions! {
     AnswerAboutFormerMachine,
     /// Fault model: for the same reason, a peer that has missed an id's return does not refuse it.
     RemovedIdReturns,
-    /// StartsAgain: only the log holds the vote, so a member may refuse to start if damage has made
-    /// it unreadable, or may hide the entries that name its peers.
+    /// StartsAgain: a member may refuse to start if damage to the newest header or the last seal
+    /// has made its log unreadable, or if damage may hide the entries that name its peers.
     RefusesDamagedLog,
     /// StartsAgain: a damaged member whose log names no peer cannot fetch what it lost.
     RefusesAsSoleMember,
     /// StopsForItsDisk: a member may halt on damage to its store, so that its next start skips the
     /// file.
     StopsForDamage,
-    /// AcknowledgedIsDurable: damage has destroyed entries. The member has to abstain instead.
+    /// AcknowledgedIsDurable: damage has destroyed entries from the log's first rot on, or all
+    /// snapshots. The member has to abstain instead.
     EntriesLostToDamage,
     /// MonotonicMatch: a follower has reported such a loss, so its match index goes back.
     MatchLostToDamage,

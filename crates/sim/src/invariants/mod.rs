@@ -28,8 +28,9 @@
 //! - Scrubs completed, known damage, having caught up, for the fault model, RotRepaired,
 //!   StopsForItsDisk. The end of a repair has no output. No rot may remain at rest.
 //! - Snapshots' manifests; the log's seals, read by `wal`, for RotRepaired, StartsAgain,
-//!   AcknowledgedIsDurable, the choice of bytes that rot. It would take a second parser of the
-//!   formats. Recovered entries are compared with the simulator's copy of the log.
+//!   AcknowledgedIsDurable, the choice of bytes that rot. The log's drill checks that reader, and
+//!   `log_rot` bounds refusals and losses without it.
+//!   Recovered entries are compared with the simulator's copy of the log.
 //! - Abstaining, for QuorumLog, NoDisjointQuorums, TimeBounds. It depends on what the damage
 //!   destroyed. Only a member with a damaged disk may abstain, and Specification derives when it
 //!   has to.
@@ -188,6 +189,7 @@ impl Invariants {
             }
             (Cause::Damage(files), _) => {
                 self.shadow.damage(member, files);
+                self.shadow.locate_damage(member, seen.cluster.disk(seen.step.node));
                 Some(Event::Damaged)
             }
             (_, Some(ClusterNode::Member(node))) => return self.observe_member(seen, node),

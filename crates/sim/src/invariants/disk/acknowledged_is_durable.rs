@@ -52,6 +52,7 @@ pub(crate) fn check_recovery(
     if !kept
         && shadow.exceptions.allow(Exception::EntriesLostToDamage, damaged && recovered.abstains)
     {
+        check_spared(shadow, member, recovered)?;
         let LogIndex(doubtful) = recovered.doubtful;
         return ensure(
             doubtful >= untouched as u64,
@@ -72,6 +73,21 @@ pub(crate) fn check_recovery(
             recovered.log.len()
         )
     })
+}
+
+/// A member keeps the committed entries before the first rot in its log, unless it has no usable
+/// snapshot and starts over. Uncommitted ones may have been replaced since.
+fn check_spared(shadow: &ShadowCluster, member: usize, recovered: &Recovered) -> Checked {
+    let spared = shadow.members[member].damage.and_then(|damage| damage.spared);
+    let spared = spared.map_or(0, |index| index.0).min(shadow.untouched(member) as u64);
+    let kept = recovered.log.len() as u64;
+    ensure(
+        kept == 0 || kept >= spared,
+        NAME,
+        "intact-entries-lost",
+        &[&member, &LogIndex(spared)],
+        || format!("n{member} restarts with {kept} entries, but the damage has spared {spared}"),
+    )
 }
 
 /// A member with an undamaged disk never abstains: no leader counts on entries that it lacks.

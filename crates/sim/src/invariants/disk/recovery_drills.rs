@@ -177,6 +177,7 @@ impl Drill<'_> {
         if files != FileKind::LogSeal {
             self.disk.flip_bit(file, bit + 1);
         }
+        self.shadow.locate_damage(self.member, &self.disk);
         self.events.push(format!("byte {} of {file} rots", bit / 8));
     }
 

@@ -1,8 +1,8 @@
 //! StartsAgain: a member recovers from any crash, power loss and failed disk operation.
 //!
 //! It also starts after damage, and fetches the lost data from its peers. It may refuse only if it
-//! knows no peer, or if the damage is in its log, which alone holds its vote. It sets no intact
-//! file aside after a bad read, and a start leaves nothing in the log to repair.
+//! knows no peer, or if its log has lost the header with its id or the seal with its vote. It sets
+//! no intact file aside after a bad read, and a start leaves nothing in the log to repair.
 
 use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk};
@@ -12,7 +12,7 @@ use super::damage_has_cause::may_misread;
 use crate::check_exceptions::Exception;
 use crate::consensus::slot_at;
 use crate::engine::FileKind;
-use crate::invariants::shadow_logs::ShadowCluster;
+use crate::invariants::shadow_logs::{ShadowCluster, log_rot};
 use crate::invariants::{Breach, Checked, Context, Event, Invariant, MemberStep, ensure, files};
 use crate::nodes::{directory, is_set_aside};
 
@@ -58,8 +58,17 @@ pub(crate) fn check(
     disk: &MemDisk,
 ) -> Checked {
     let damage = shadow.members[member].damage.unwrap_or_default();
-    if shadow.exceptions.allow(Exception::RefusesDamagedLog, damage.in_log) {
-        return Ok(());
+    if damage.in_log {
+        let may_refuse = damage.in_last_seal
+            || log_rot::is_in_newest_header(disk)
+            || !has_permanent_peer(shadow, member);
+        return ensure(
+            shadow.exceptions.allow(Exception::RefusesDamagedLog, may_refuse),
+            NAME,
+            "refuses-intact-vote",
+            &[&member, &reason.to_string()],
+            || format!("n{member} does not start, though its id and vote are intact\n  {reason}"),
+        );
     }
     let mut groups = shadow.groups_after(&shadow.members[member].durable, LogIndex::ZERO);
     ensure(
@@ -91,12 +100,17 @@ pub(crate) fn check_log_is_lost(
     reason: &str,
     disk: &MemDisk,
 ) -> Checked {
-    let is_permanent = |other| shadow.groups.all().all(|it| it.group.contains(other));
-    let has_peer = (0..shadow.members.len()).any(|other| other != member && is_permanent(other));
+    let has_peer = has_permanent_peer(shadow, member);
     let may_refuse = !has_peer || Wal::read(disk, directory(FileKind::Log)).is_err();
     ensure(may_refuse, NAME, "refuses-readable-log", &[&member], || {
         format!("n{member} does not start, though it has a peer and knows its vote\n  {reason}")
     })
+}
+
+/// Whether another member was in every group, so that no loss of entries can hide it.
+fn has_permanent_peer(shadow: &ShadowCluster, member: usize) -> bool {
+    let is_permanent = |other| shadow.groups.all().all(|it| it.group.contains(other));
+    (0..shadow.members.len()).any(|other| other != member && is_permanent(other))
 }
 
 /// Whether an intact record of the log names another member that has stayed since: a snapshot's

@@ -4,7 +4,7 @@ use quorate_raft::LogIndex;
 use quorate_vfs::MemDisk;
 
 use super::ShadowCluster;
-use super::update_checks;
+use super::{log_rot, update_checks};
 use crate::engine::FileKind;
 use crate::invariants::Checked;
 use crate::nodes::{MemberNode, doubtful};
@@ -14,6 +14,10 @@ use crate::nodes::{MemberNode, doubtful};
 pub(crate) struct Damage {
     /// The log was damaged since the last start, so a vote may be lost.
     pub(crate) in_log: bool,
+    /// A seal was damaged since the last start, when it was the log's last.
+    pub(crate) in_last_seal: bool,
+    /// The damage to the log has spared the entries up to this one, as far as it was located.
+    pub(crate) spared: Option<LogIndex>,
     /// The member may know of no peer: it has none, or the entries that name them may be lost.
     pub(crate) may_be_alone: bool,
     /// The member has to start again, since it reads log and snapshots only then.
@@ -33,7 +37,14 @@ impl Damage {
     /// The damage after a restart, which resets the member's count of scrubs.
     pub(crate) fn after_start(self) -> Damage {
         let needs_scrub = self.needs_scrub || self.is_known;
-        Damage { in_log: false, needs_start: false, needs_scrub, scrubbed_after: None, ..self }
+        Damage {
+            in_log: false,
+            in_last_seal: false,
+            needs_start: false,
+            needs_scrub,
+            scrubbed_after: None,
+            ..self
+        }
     }
 }
 
@@ -49,12 +60,21 @@ impl ShadowCluster {
             matches!(files, FileKind::Log | FileKind::LogEnd | FileKind::LogSeal);
         let damage = self.members[member].damage.get_or_insert_default();
         damage.in_log |= files == FileKind::Log;
+        damage.in_last_seal |= files == FileKind::LogSeal;
         damage.may_be_alone |= is_alone || matches!(files, FileKind::Log | FileKind::LogEnd);
         match files {
             FileKind::Log | FileKind::LogEnd | FileKind::LogSeal | FileKind::Snapshot => {
                 damage.needs_start = true;
             }
             FileKind::Store => (damage.needs_scrub, damage.scrubbed_after) = (true, None),
+        }
+    }
+
+    /// Notes where the [damage](Self::damage) has struck, before a start sets the files aside.
+    pub(crate) fn locate_damage(&mut self, member: usize, disk: &MemDisk) {
+        if let Some(damage) = &mut self.members[member].damage {
+            let spared = log_rot::spared_entries(disk);
+            damage.spared = Some(damage.spared.map_or(spared, |earlier| earlier.min(spared)));
         }
     }
 

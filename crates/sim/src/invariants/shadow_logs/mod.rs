@@ -5,6 +5,7 @@
 //! batch is durable once the disk has completed it and holds nothing unsynced.
 
 mod disk_damage;
+pub(super) mod log_rot;
 pub(super) mod update_checks;
 
 use std::hash::{Hash as _, Hasher as _};

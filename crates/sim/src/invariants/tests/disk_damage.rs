@@ -53,6 +53,30 @@ fn a_damaged_member_may_restart_without_entries_that_it_counts_as_doubtful() {
 }
 
 #[test]
+fn rot_excuses_only_the_loss_of_later_entries_and_a_refusal_only_in_the_header() {
+    let mut shadow = shadow(&[&[1, 1, 1], &[], &[]]);
+    let mut disk = MemDisk::new();
+    let dir = directory(FileKind::Log);
+    disk.create_dir(&dir.parent_dir().unwrap()).unwrap();
+    let mut wal = Wal::create(&mut disk, dir, "n0".into(), WalOptions::default()).unwrap();
+    for index in 1..=3 {
+        let state = quorate_proto::raftpb::HardState { term: 1, vote: 0, commit: index };
+        wal.append(Some(state), [Entry { term: 1, index, ..Entry::default() }]);
+        DiskOp::execute_all(&wal.take_ops(), &mut disk).unwrap();
+    }
+    let file = disk.files().next().unwrap().clone();
+    disk.flip_bit(&file, 8 * (wal.end().offset - 100));
+    shadow.damage(0, FileKind::Log);
+    shadow.locate_damage(0, &disk);
+    let restarts = |found| acknowledged_is_durable::check_recovery(&shadow, 0, &found);
+    assert_eq!(restarts(abstaining(&[1, 1], 3)), Ok(()));
+    assert_reports(restarts(abstaining(&[1], 3)), acknowledged_is_durable::NAME, "has spared 2");
+    assert!(starts_after_faults::check(&shadow, 0, "it is corrupt", &disk).is_err());
+    disk.flip_bit(&file, 0);
+    assert_eq!(starts_after_faults::check(&shadow, 0, "it is corrupt", &disk), Ok(()));
+}
+
+#[test]
 fn a_damaged_member_keeps_its_term_and_its_vote() {
     let mut shadow = shadow(&[&[2], &[2], &[2]]);
     shadow.members[0].durable_hard.vote = Some(raft_id(1));
@@ -164,6 +188,8 @@ fn only_a_member_whose_log_is_damaged_may_refuse_to_start() {
         assert_may_not(&shadow);
     }
     shadow.damage(0, FileKind::Log);
+    assert_reports(check(&shadow), starts_after_faults::NAME, "its id and vote are intact");
+    shadow.damage(0, FileKind::LogSeal);
     assert_eq!(check(&shadow), Ok(()));
     shadow.boot(0, recovered(log(&[1])), true);
     assert_may_not(&shadow);

@@ -22,6 +22,7 @@ mod server;
 mod store;
 mod store_harness;
 mod store_memory;
+mod wal;
 mod watches;
 
 use std::collections::BTreeMap;
@@ -48,6 +49,7 @@ const COMPONENTS: &[Component] = &[
     server::COMPONENT,
     store::COMPONENT,
     store_memory::COMPONENT,
+    wal::COMPONENT,
     watches::COMPONENT,
 ];
 

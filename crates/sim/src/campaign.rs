@@ -134,6 +134,10 @@ impl campaign::Schedule for Schedule {
     }
 
     fn describe(&self) -> Vec<String> {
+        if let Some(steps) = crate::components::explain(self) {
+            // As one entry, since a report counts equal entries, and the steps have an order.
+            return vec![steps.join("\n  ")];
+        }
         let mut lines =
             vec![format!("{}, heal at {}", settings(&self.cluster), self.phases.heal_at)];
         lines.extend(self.faults.iter().map(ToString::to_string));

@@ -2,8 +2,9 @@
 //!
 //! The [`engine`] owns time, randomness, the network, the disks and the faults. In this crate a
 //! [`scenario`] and a seed [`generate`] a [`schedule`]. `run` executes it on `nodes`, under
-//! `invariants`, which use [`consensus`], `etcd_model` and `time_bounds`. A [`campaign`] runs many
-//! seeds; [`shrink`], [`chronicle`], [`repro`] and [`artifacts`] reduce and report a failure.
+//! `invariants`, which use [`consensus`], `etcd_model` and `time_bounds`. `components` has drills of
+//! single parts of a member. A [`campaign`] runs many seeds;
+//! [`shrink`], [`chronicle`], [`repro`] and [`artifacts`] reduce and report a failure.
 //!
 //! A workload, such as `leases`, has a module of its name in each layer: `schedule` has its entries,
 //! `scenario` its settings, `generate` its draws, and `nodes` its clients and requests.
@@ -46,6 +47,8 @@ pub use quorate_vfs as disk;
 
 use quorate_engine::files;
 
+#[doc(hidden)]
+pub use components::drilled_component;
 #[expect(deprecated, reason = "a released path")]
 pub use document::Place;
 pub use document::{DocumentError, Location};

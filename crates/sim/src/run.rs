@@ -111,7 +111,7 @@ pub(crate) fn run_and_classify(
     if options.trace {
         world.record_trace();
     }
-    let drilled = components::run(schedule, options.trace);
+    let drilled = components::run(schedule);
     let failure = drilled.failure.or_else(|| run_phases(&mut world, schedule));
     let (mut outcome, failure) = into_outcome(world, failure, schedule);
     outcome.marks.extend(drilled.marks);

@@ -4,7 +4,7 @@
 //! many inputs has caused a cost or a delay. In a drill the simulator makes every input itself. So it
 //! can predict each output exactly, aim at boundaries, and take far more steps in the same time.
 //!
-//! A run's noise seed chooses one component and all steps of its drills. They come before the cluster
+//! A run's seed chooses one component, and its noise seed the steps. The drills come before the cluster
 //! starts, and do not affect it.
 
 mod clients;
@@ -29,7 +29,7 @@ use std::collections::BTreeMap;
 
 use crate::consensus::Checked;
 use crate::engine::campaign::{Case, ClassifiedFailure, Failure, FailureKind};
-use crate::engine::{NoiseSeed, Stream, minimize};
+use crate::engine::{NoiseSeed, minimize};
 use crate::panics;
 use crate::schedule::{FORMAT_WITHOUT_COMPONENTS, Schedule};
 use drill::Drill;
@@ -75,33 +75,42 @@ pub(crate) struct Drilled {
     pub(crate) digests: Vec<u64>,
 }
 
-/// Runs the drills of a schedule. With `explain`, a failure lists the fewest steps that lead to it.
-pub(crate) fn run(schedule: &Schedule, explain: bool) -> Drilled {
-    let seed = NoiseSeed(schedule.noise_seed.0);
-    if schedule.format <= FORMAT_WITHOUT_COMPONENTS || COMPONENTS.is_empty() {
-        return Drilled::default();
+/// Runs the drills of a schedule, up to the first that fails.
+pub(crate) fn run(schedule: &Schedule) -> Drilled {
+    let mut drilled = Drilled::default();
+    for mut drill in drills(schedule) {
+        drilled.failure = Component::of(schedule).judge(&mut drill);
+        drilled.digests.push(drill.digest());
+        for (mark, count) in drill.marks() {
+            *drilled.marks.entry(mark).or_default() += count;
+        }
+        if drilled.failure.is_some() {
+            break;
+        }
     }
-    let component = Stream::new(seed, "component", 0, 0).pick(COMPONENTS);
-    component.run_drills(seed, schedule.phases.drills, explain)
+    drilled
+}
+
+/// If a drill of the schedule fails, lines with the fewest steps that lead to that failure.
+pub(crate) fn explain(schedule: &Schedule) -> Option<Vec<String>> {
+    drills(schedule).find_map(|drill| Component::of(schedule).explain(drill))
+}
+
+/// The name of the component that a schedule's drills are of.
+pub fn drilled_component(schedule: &Schedule) -> &'static str {
+    Component::of(schedule).name
+}
+
+fn drills(schedule: &Schedule) -> impl Iterator<Item = Drill> {
+    let count =
+        if schedule.format > FORMAT_WITHOUT_COMPONENTS { schedule.phases.drills } else { 0 };
+    (0..count).map(|number| Drill::new(NoiseSeed(schedule.noise_seed.0), number))
 }
 
 impl Component {
-    fn run_drills(&self, seed: NoiseSeed, count: u32, explain: bool) -> Drilled {
-        let mut drilled = Drilled::default();
-        for number in 0..count {
-            let mut drill = Drill::new(seed, number);
-            let failure = self.judge(&mut drill);
-            drilled.digests.push(drill.digest());
-            for (mark, count) in drill.marks() {
-                *drilled.marks.entry(mark).or_default() += count;
-            }
-            if let Some(failure) = failure {
-                drilled.failure =
-                    Some(if explain { self.explain(&drill, failure) } else { failure });
-                break;
-            }
-        }
-        drilled
+    /// The components take turns, so that a short campaign has them all.
+    fn of(schedule: &Schedule) -> &'static Component {
+        &COMPONENTS[(schedule.seed.0 % COMPONENTS.len() as u64) as usize]
     }
 
     fn judge(&self, drill: &mut Drill) -> Option<ClassifiedFailure> {
@@ -117,21 +126,20 @@ impl Component {
         }
     }
 
-    /// Removes the steps that a failure does not need, and adds the others to its message.
-    fn explain(&self, failed: &Drill, failure: ClassifiedFailure) -> ClassifiedFailure {
-        let signature = failure.signature();
+    /// Removes the steps that a drill's failure does not need, and describes the others.
+    fn explain(&self, mut drill: Drill) -> Option<Vec<String>> {
+        let signature = self.judge(&mut drill)?.signature();
         let mut reruns = 0..MAX_RERUNS;
-        let needed = minimize(&failed.steps_taken(), |steps| {
+        let needed = minimize(&drill.steps_taken(), |steps| {
             reruns.next().is_some()
-                && self
-                    .judge(&mut failed.again(steps))
-                    .is_some_and(|it| it.signature() == signature)
+                && self.judge(&mut drill.again(steps)).is_some_and(|it| it.signature() == signature)
         });
-        let mut shortest = failed.again(&needed).with_notes();
-        let mut failure = self.judge(&mut shortest).unwrap_or(failure);
-        let message = &mut failure.failure.message;
-        *message += &format!("\n  in a drill of the component '{}' alone:", self.name);
-        message.extend(shortest.notes().iter().map(|note| format!("\n    {note}")));
-        failure
+        let mut shortest = drill.again(&needed).with_notes();
+        let failure = self.judge(&mut shortest)?.failure;
+        let mut lines =
+            vec![format!("A drill of the component '{}' fails with only these steps:", self.name)];
+        lines.extend(shortest.notes().iter().map(|note| format!("- {note}")));
+        lines.push(format!("Then: {}", failure.message));
+        Some(lines)
     }
 }

@@ -92,6 +92,15 @@ type OperationIndex = (usize, usize);
 pub(crate) fn search(shrinker: &mut Shrinker) {
     // Floors do not affect a run, and a shrunk run need not reach them.
     shrinker.best.floors = Floors::default();
+    if crate::components::run(&shrinker.best).failure.is_some() {
+        // The drill fails before the cluster starts. Its own steps shrink when they are described.
+        shrinker.attempt_with(|schedule| {
+            schedule.faults.clear();
+            schedule.operator.operations.clear();
+            schedule.clients.fill(ClientPlan::default());
+        });
+        return;
+    }
     remove_what_comes_later(shrinker);
     shrinker.simplify(&SIMPLIFICATIONS);
     shrinker.attempt_with(|schedule| schedule.clients.fill(ClientPlan::default()));
@@ -127,7 +136,9 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
 pub(crate) fn long_enough(candidate: &Schedule, failure: &Failure) -> Option<WorldTime> {
     let until = failure.at + Nanos::from_nanos(failure.at.as_nanos() / 4) + CANDIDATE_EXTRA_TIME;
     let is_early = until < WorldTime::ZERO + candidate.phases.heal_at;
-    (is_seen_at_once(failure.kind) && is_early).then_some(until)
+    // Only a whole run has the drills of components, which come before any time passes.
+    let is_of_cluster = failure.at > WorldTime::ZERO;
+    (is_seen_at_once(failure.kind) && is_early && is_of_cluster).then_some(until)
 }
 
 /// Faults and operations after the violation cannot have caused it.

@@ -1,6 +1,7 @@
 //! Clients' leases and the clocks by which they end.
 
 use super::*;
+use quorate_sim::engine::SignedNanos;
 use quorate_sim::scenario::Scenario;
 
 /// Clocks whose speeds differ by up to a factor of three, and clients who hold leases.
@@ -27,4 +28,30 @@ fn guarantee_25_clocks_beyond_the_stated_bound_end_leases_early_and_that_is_seen
     let understated = failures("bound = '0%'");
     assert!(understated.iter().any(|violation| violation == "NoEarlyExpiry"), "{understated:?}");
     assert_eq!(failures(""), Vec::<String>::new(), "the bound that the clocks keep to is enough");
+}
+
+#[test]
+fn a_run_ends_with_an_exception_if_a_clock_jump_lets_a_read_lease_outlive_its_leader() {
+    let deposed = |leader: u32, format| {
+        let mut schedule = Schedule { format, ..quiet() };
+        schedule.cluster.lease = Some(LeasePlan { clock_drift_ppm: 0 });
+        let mut strike = |millis, fault| {
+            let at = WorldTime::ZERO + Nanos::from_millis(millis);
+            schedule.faults.push(ScheduledFault { at, on: None, fault });
+        };
+        let others = [1, 2].map(|next| NodeId((leader + next) % 3));
+        let groups = vec![vec![NodeId(leader)], others.to_vec()];
+        strike(1_000, Fault::Partition { groups, lasts: Nanos::from_millis(500) });
+        for (node, millis) in others.into_iter().zip([1_010, 1_030]) {
+            strike(millis, Fault::ClockJump { node, by: SignedNanos::from_nanos(400_000_000) });
+        }
+        lived(schedule)
+    };
+    // Format 5 has no such exception.
+    let failed = (0..3).find_map(|leader| Some((leader, deposed(leader, 5).failure?)));
+    let (leader, failure) = failed.expect("one of the three leads");
+    assert_eq!(failure.violation, "LeaseExclusion");
+    let outcome = deposed(leader, 6);
+    assert_eq!(outcome.failure, None);
+    assert_eq!(outcome.marks["exception:ReadLeaseVoidedByClock"], 1);
 }

@@ -16,6 +16,9 @@ use serde_json::json;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// The scenario whose runs are little more than their drills.
+const DRILLS_SCENARIO: &str = "components";
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut scenarios = BTreeMap::new();
     for argument in std::env::args().skip(1) {
@@ -32,6 +35,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let mut line = json!({
             "scenario": name,
             "seed": seed,
+            "component": (name == DRILLS_SCENARIO).then(|| quorate_sim::drilled_component(&schedule)),
             "hash": outcome.trace_hash.to_string(),
             "violation": failure.as_ref().map(|it| &it.violation),
             "cpu_us": cpu.elapsed().as_micros() as u64,

@@ -78,7 +78,8 @@ impl<'a> Baseline<'a> {
     /// The runs that a mutant may change, the most promising first.
     ///
     /// A run promises much if it is short, meets the mutant often, and reaches rare code of the same file.
-    /// Runs of one scenario resemble each other, so its second promises half as much, and so on.
+    /// Runs of one scenario or component resemble each other, so its second promises half as much, and so on.
+    /// Drills and clusters see different mistakes in the same code, so they take turns.
     pub(crate) fn runs_for(&self, number: usize) -> Vec<&Run> {
         let mutant = &self.mutants[number];
         let runs = self.runs.iter().zip(&self.worths[&*mutant.file]);
@@ -89,11 +90,23 @@ impl<'a> Baseline<'a> {
         promises.sort_by_key(|(promise, _)| Reverse(*promise));
         let mut ranks = BTreeMap::new();
         for (promise, run) in &mut promises {
-            let rank = ranks.entry(&run.scenario).or_insert(0);
+            let rank = ranks.entry((&run.scenario, &run.component)).or_insert(0);
             *rank += 1;
             *promise /= *rank;
         }
         promises.sort_by_key(|(promise, _)| Reverse(*promise));
-        promises.into_iter().map(|(_, run)| run).collect()
+        in_turns(promises.into_iter().map(|(_, run)| run))
     }
+}
+
+/// Mixes the runs of drills and those of clusters so that both get the same time. Each keep their order.
+fn in_turns<'a>(runs: impl Iterator<Item = &'a Run>) -> Vec<&'a Run> {
+    let mut spent_us = [0, 0];
+    let mut ends = Vec::from_iter(runs.map(|run| {
+        let of_kind = &mut spent_us[usize::from(run.component.is_some())];
+        *of_kind += run.cpu_us;
+        (*of_kind, run)
+    }));
+    ends.sort_by_key(|(end_us, _)| *end_us);
+    ends.into_iter().map(|(_, run)| run).collect()
 }

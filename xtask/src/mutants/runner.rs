@@ -15,6 +15,8 @@ use crate::resource_limits::{self, End};
 pub(crate) struct Run {
     pub(crate) scenario: String,
     pub(crate) seed: u64,
+    /// The component, if the run consists of drills of one.
+    pub(crate) component: Option<String>,
     pub(crate) hash: String,
     pub(crate) violation: Option<String>,
     pub(crate) cpu_us: u64,

@@ -70,9 +70,11 @@ impl Contents {
             disk.write(&bit.segment, bit.offset, &[bit.was])?;
         }
         wal.opened_in = wal.latest_term();
-        if let Some(torn) = &torn {
-            // No remains of the torn frames may follow future frames.
-            disk.write(&file, torn.offset, &vec![0; torn.bytes as usize])?;
+        // No remains of torn frames may follow future frames. If an earlier start could not sync, only
+        // the cache has the zeros with which it erased them, so zeros are written again too.
+        let remains = disk.data_end(&file)?.saturating_sub(end.at);
+        if remains > 0 {
+            disk.write(&file, end.at, &vec![0; remains as usize])?;
         }
         // Writes of a process that died may be in the page cache only. In earlier segments such a
         // write can only be a corrected bit.

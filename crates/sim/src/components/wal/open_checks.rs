@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use quorate_proto::raftpb::{ConfState, Entry};
 use quorate_proto::walpb::Snapshot;
-use quorate_vfs::{Disk, DiskFailure, DiskOp, MemDisk, ReadDisk, SECTOR_BYTES};
+use quorate_vfs::{Disk, DiskFailure, DiskOp, MemDisk, ReadDisk};
 use quorate_wal::{Recovered, TornTail, Wal, WalError};
 
 use super::faults;
@@ -50,8 +50,9 @@ impl ReadLog<'_> {
             last.bytes.len()
         } else {
             let last_batch = last.batch_before(last.frames.len() - 1).len() + SEAL_FRAME_BYTES;
-            let torn = self.reading.torn.as_ref().map_or(0, |torn| torn.bytes as usize);
-            last_batch + torn + self.reading.flipped.len()
+            let data_end = self.disk.data_end(&last.file).map_err(failed)? as usize;
+            let erased = (data_end + SEAL_FRAME_BYTES).saturating_sub(last.bytes.len());
+            last_batch + erased + self.reading.flipped.len()
         };
         at_most("bytes-written-by-start", written_bytes(&changes), needed)?;
         // Erasing a part of a damaged tail may restore a frame, if the damage has struck its zeros.
@@ -201,11 +202,6 @@ impl ReadLog<'_> {
             expected.hard_state.vote ^= 2;
             wal.append::<Entry>(Some(expected.hard_state), []);
             DiskOp::execute_all(&wal.take_ops(), &mut disk).map_err(failed)?;
-        }
-        // So may the erased sectors of a torn tail. Right after the last frame, they cannot be told
-        // from a damaged batch.
-        if self.reading.torn.is_some() && wal.end().offset.is_multiple_of(SECTOR_BYTES) {
-            return Ok(());
         }
         drill.note(|| format!("the power fails when the log ends at {:?}", wal.end()));
         disk.power_loss(|_| false);

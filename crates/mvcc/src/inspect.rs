@@ -16,7 +16,7 @@ use crate::repair::check_record;
 use crate::revision_log::damage::{Damage, Defect};
 use crate::revision_log::keys_file::{KeysEntry, KeysReader};
 use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo, SegmentUse};
-use crate::revision_log::{DataScan, Location, RevisionLog, Storage};
+use crate::revision_log::{Location, RevisionLog, Storage, scan_entries};
 
 /// The result of a survey.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -97,16 +97,10 @@ fn entries(
         }
     };
     survey.damage.push(Damage::of_keys(info.id, what));
-    entries.clear();
-    let mut scan = DataScan::new(dir, info);
-    loop {
-        match scan.next(disk) {
-            Ok(Some(scanned)) => entries.push(scanned.into_entry()),
-            Ok(None) if scan.extent() == info.data => return entries,
-            Ok(None) | Err(_) => {
-                survey.lost.push(info.id);
-                return Vec::new();
-            }
-        }
+    let mut entries = Vec::new();
+    if scan_entries(dir, info, disk, |entry| entries.push(entry)).is_err() {
+        survey.lost.push(info.id);
+        return Vec::new();
     }
+    entries
 }

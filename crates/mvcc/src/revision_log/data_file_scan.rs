@@ -31,12 +31,10 @@ impl ScannedRecord {
     }
 }
 
-/// Rebuilds a keys file from the data, and returns the updated info and the file's bytes. One
-/// misdirected write may damage both files, so a damaged record is skipped if an intact part of the
-/// keys file describes it.
+/// Rebuilds a keys file from the data, and returns the updated info and the file's bytes.
 ///
 /// # Errors
-/// The offset and the kind of any other damage to the data.
+/// Those of [`scan_entries`].
 pub(crate) fn rebuild_keys(
     dir: &DiskPath,
     info: &SegmentInfo,
@@ -44,35 +42,49 @@ pub(crate) fn rebuild_keys(
 ) -> Result<(SegmentInfo, Vec<u8>), (u64, Defect)> {
     let mut rebuilt = SegmentInfo { keys: Extent::default(), ..*info };
     let (mut writer, mut bytes) = (KeysWriter::default(), Vec::new());
+    scan_entries(dir, info, disk, |entry| {
+        writer.add_entry(&entry, entry.offset, &mut rebuilt, &mut bytes);
+    })?;
+    writer.flush(&mut rebuilt, &mut bytes);
+    Ok((rebuilt, bytes))
+}
+
+/// Derives the entries of a keys file from the data. One misdirected write may damage both files, so a
+/// damaged record is skipped if an intact part of the keys file describes it.
+///
+/// # Errors
+/// The offset and the kind of any other damage to the data.
+pub(crate) fn scan_entries(
+    dir: &DiskPath,
+    info: &SegmentInfo,
+    disk: &dyn Disk,
+    mut visit: impl FnMut(KeysEntry),
+) -> Result<(), (u64, Defect)> {
     let mut scan = DataScan::new(dir, info);
     let mut intact: Option<Vec<KeysEntry>> = None;
     let (mut records, mut last) = (0, None);
     loop {
-        let revision = match scan.next(disk) {
+        let entry = match scan.next(disk) {
             Ok(None) => break,
-            Ok(Some(ScannedRecord { record, offset, body_crc })) => {
-                writer.add(&record, (offset, body_crc), &mut rebuilt, &mut bytes);
-                record.revision
-            }
+            Ok(Some(scanned)) => scanned.into_entry(),
             Err((at, what)) => {
                 let intact = intact.get_or_insert_with(|| intact_entries(dir, info, disk));
                 let entry = intact.iter().find(|entry| u64::from(entry.offset) == at);
                 let entry = entry.ok_or((at, what))?;
-                writer.add_entry(entry, entry.offset, &mut rebuilt, &mut bytes);
                 scan.skip(entry.frame_len);
-                entry.record.revision
+                entry.clone()
             }
         };
-        (records, last) = (records + 1, Some(revision));
+        (records, last) = (records + 1, Some(entry.record.revision));
+        visit(entry);
     }
-    writer.flush(&mut rebuilt, &mut bytes);
     // A skipped record leaves the file's checksum unknown, but each other header has verified its
     // own offset.
     let is_it = match intact {
         None => scan.extent() == info.data,
         Some(_) => (records, last) == (info.records, Some(info.last)),
     };
-    if is_it { Ok((rebuilt, bytes)) } else { Err((0, Defect::Foreign)) }
+    if is_it { Ok(()) } else { Err((0, Defect::Foreign)) }
 }
 
 /// The entries of a keys file up to the first damage.

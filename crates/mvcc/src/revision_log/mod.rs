@@ -28,7 +28,7 @@ use quorate_vfs::{Disk, DiskOp, DiskPath};
 
 use self::cache::Cache;
 use self::damage::{ChangeId, Damage, DamagedPart, Defect};
-pub(crate) use self::data_file_scan::{DataScan, ScannedRecord, rebuild_keys};
+pub(crate) use self::data_file_scan::{DataScan, ScannedRecord, rebuild_keys, scan_entries};
 use self::history_size::HistorySize;
 use self::keys_file::{KeysEntry, KeysReader, KeysWriter};
 pub(crate) use self::location::{Location, Slot};

@@ -18,7 +18,8 @@ fn merging() -> Machine {
     machine.apply(&Request::Compact(7));
     let manifest = machine.checkpoint();
     let options = StoreOptions { changes_a_step: 4, ..OPTIONS };
-    machine.store = Store::open(&mut machine.disk, &dir(), Some(&manifest), options).unwrap().0;
+    machine.store =
+        Store::open(&mut machine.disk, &dir(), Some(&manifest), options).expect("it is intact").0;
     step(&mut machine, 1);
     assert!(machine.store.is_at_work());
     machine

@@ -56,8 +56,11 @@ fn check_survey(copy: &Checkpointed, ledgers: &[Ledger]) -> Result<Survey, Breac
     let mut lost = Vec::new();
     for (segment, ledger) in copy.segments.iter().zip(ledgers) {
         others.retain(|file| ![&segment.data_file, &segment.keys_file].contains(&file));
-        causes.extend(ledger.keys.clone().map_or(ledger.records.clone(), |keys| vec![keys]));
-        lost.extend((ledger.keys.is_some() && !ledger.records.is_empty()).then_some(segment.id));
+        causes.extend(ledger.keys.clone());
+        match ledger.lost() {
+            Some(_) => lost.push(segment.id),
+            None => causes.extend(ledger.records.clone()),
+        }
     }
     let mut disk = harness.disk.clone();
     let foreign = harness.dir.join("notes");

@@ -66,6 +66,8 @@ exceptions! {
     ReadLeaseVoidedByClock,
     /// CorruptionNoticed: the altered write was refused or is compacted, so that no hash differs.
     AlterationVanished,
+    /// CorruptionNoticed: no store is altered while a disk is damaged, since a repair may replace it.
+    AlterationLeftOut,
     /// Liveness: faults may hold up dozens of changes, so the cluster has half its bound after
     /// each.
     OperatorBacklog,

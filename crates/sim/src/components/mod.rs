@@ -34,7 +34,7 @@ use crate::panics;
 use crate::schedule::{FORMAT_WITHOUT_COMPONENTS, Schedule};
 use drill::Drill;
 
-/// Each has a module with a constant `COMPONENT`.
+/// A stored schedule finds its component by its place here, so another list needs a new format.
 const COMPONENTS: &[Component] = &[
     clients::LEASES,
     clients::REQUESTS,

@@ -297,6 +297,12 @@ impl MemberNode {
         self.pending.values().rev().map(|it| &it.call).chain(answered).map(|call| &call.request)
     }
 
+    /// Follows the time that passes for the member, which sees its clock only when it gets an input.
+    fn read_clock(&mut self, now: Time) {
+        self.activity.now += now.0.saturating_sub(self.activity.reading);
+        self.activity.reading = now.0;
+    }
+
     pub(crate) fn handle(
         &mut self,
         input: Input<Message>,
@@ -305,8 +311,10 @@ impl MemberNode {
     ) {
         self.activity.clear();
         let now = to_time(io.now());
-        self.activity.now += now.0.saturating_sub(self.activity.reading);
-        self.activity.reading = now.0;
+        // A frame of a stream may never reach the member.
+        if !matches!(input, Input::Message { message: Message::Stream { .. }, .. }) {
+            self.read_clock(now);
+        }
         let input = match input {
             Input::Message { message: Message::Peer(message), .. } => {
                 if let PeerMessage::Raft { message, .. } = &message {
@@ -334,6 +342,7 @@ impl MemberNode {
             Input::Message { from, message: Message::Stream { connection, number, frame } } => {
                 let requests = self.streams.receive(from, connection.number, number, frame, io);
                 for (stream, request) in requests {
+                    self.read_clock(now);
                     self.activity.watch_requests.push((stream, request.clone()));
                     let input = MemberInput::Watch { stream, request };
                     self.step(now, input, io);

@@ -10,7 +10,7 @@ use crate::engine::{Nanos, NodeId, World};
 use crate::invariants::store::corruption_alarm::{has_vanished, is_noticed};
 use crate::nodes::{to_node, to_raft_id};
 use crate::run_phase::Phase;
-use crate::schedule::Schedule;
+use crate::schedule::{FORMAT_WITHOUT_COMPONENTS, Schedule};
 use crate::symptom::Symptom;
 
 /// A cap on the time in which writes are altered, since `live_within` may be hours.
@@ -20,8 +20,9 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
     let Some(node) = schedule.phases.altered.and_then(|first| follower(world, first)) else {
         return Ok(None);
     };
-    // A repair may replace the altered store, or keep a member from hashing.
-    if world.system().shadow().members.iter().any(|member| member.damage.is_some()) {
+    let is_damaged = world.system().shadow().members.iter().any(|member| member.damage.is_some());
+    if is_damaged && schedule.format > FORMAT_WITHOUT_COMPONENTS {
+        world.mark(Exception::AlterationLeftOut.mark());
         return Ok(None);
     }
     world.system_mut().enter(Phase::Corruption);

@@ -14,7 +14,7 @@ pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 22] = [
     |schedule| schedule.phases.absent.clear(),
     |schedule| {
         if schedule.hung_disk().is_some() {
-            schedule.format = FORMAT_WITHOUT_HUNG_DISKS;
+            lower_format(schedule, FORMAT_WITHOUT_HUNG_DISKS);
         }
     },
     |schedule| schedule.phases.at_rest.clear(),
@@ -32,13 +32,21 @@ pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 22] = [
     |schedule| schedule.cluster.quota = None,
     |schedule| {
         if schedule.steps().is_some() || schedule.is_tuned() {
-            schedule.format = FORMAT_WITHOUT_STEPS;
+            lower_format(schedule, FORMAT_WITHOUT_STEPS);
         }
     },
     |schedule| schedule.cluster.priorities.clear(),
     |schedule| schedule.cluster.snapshots = SnapshotPlan::default(),
     |schedule| schedule.clients.iter_mut().for_each(|client| client.user = None),
 ];
+
+/// Older formats have no exception for a read lease that a clock voids. With them, a real failure could
+/// shrink to one that only the clock causes.
+fn lower_format(schedule: &mut Schedule, format: u32) {
+    if schedule.cluster.lease.is_none() || schedule.clock_bound().is_some() {
+        schedule.format = format;
+    }
+}
 
 /// A store with a smaller quota would be full after its first write.
 const MIN_QUOTA_BYTES: u64 = 128;

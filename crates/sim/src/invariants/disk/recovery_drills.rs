@@ -170,6 +170,7 @@ impl Drill<'_> {
         if matches!(files, FileKind::Store | FileKind::Snapshot) && self.varies() {
             self.disk.remove(file).expect("the file is there");
             self.disk.sync_dir(directory(files)).expect("the copy does not fail");
+            self.shadow.locate_damage(self.member, &self.disk);
             return self.events.push(format!("{file} is lost"));
         }
         self.disk.flip_bit(file, bit);

@@ -37,8 +37,15 @@ impl Invariant for StartsAgain {
             Event::Started(node) => check_snapshots(shadow, member, &node.activity.unreadable),
             Event::Refused(reason) => {
                 let disk = run.cluster.disk(run.step.node);
+                // No check knows what a misdirected read has made of a damaged log.
+                let is_damaged = shadow.members[member].damage.is_some_and(|it| it.in_log);
+                let may_misread = may_misread(run.schedule, FileKind::Log);
+                if shadow.exceptions.allow(Exception::RefusesDamagedLog, is_damaged && may_misread)
+                {
+                    return Ok(());
+                }
                 check(shadow, member, reason, disk)?;
-                if may_misread(run.schedule, FileKind::Log) {
+                if may_misread {
                     return Ok(());
                 }
                 check_log_is_lost(shadow, member, reason, disk)

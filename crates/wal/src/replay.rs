@@ -106,11 +106,11 @@ impl Replay {
     /// Discards the buffered records of a damaged batch. Keeps metadata, which is the same in every
     /// segment and had a valid checksum.
     pub(crate) fn drop_buffered(&mut self) {
-        let metadata =
-            self.buffered.drain(..).find(|buffered| buffered.kind == RecordType::Metadata);
-        if self.metadata.is_none() {
-            self.metadata = metadata.map(|buffered| buffered.data);
+        // A record's checksum leaves out its type, so only its place in a header proves that.
+        if let [UnsealedRecord { at: 0, .. }, metadata, ..] = &self.buffered[..] {
+            self.metadata.get_or_insert_with(|| metadata.data.clone());
         }
+        self.buffered.clear();
     }
 
     fn record(&mut self, kind: RecordType, data: Bytes) -> Result<(), Corruption> {

@@ -152,8 +152,8 @@ impl Reading {
         let is_complete = own_seal.is_some_and(|seal| !file.has_lost_sectors(seal));
         if file.may_pass(stop.frame, stop.file > 0) {
             self.may_notice_late = true;
-            // A record that has changed its type may pass for the metadata.
-            if !is_complete || !self.has_metadata {
+            // Damage within the first header may or may not leave its metadata readable.
+            if !is_complete || !self.has_metadata && stop.frame < HEADER_FRAMES {
                 return Err(Unread::Unpredictable);
             }
         }

@@ -115,10 +115,19 @@ impl Compared {
         let at = written.at + TYPE_AT;
         let has_its_type = self.held[at] == self.segment.bytes[at];
         if has_its_type {
-            return frame == 0 && !knows_chain && !self.is_unchanged(at..written.end);
+            return frame == 0 && !knows_chain && !self.is_unchanged(at..written.end)
+                || self.is_copy_of_first(frame);
         }
         let types = [format::METADATA, format::ENTRY, format::STATE, format::SNAPSHOT];
         types.contains(&self.held[at])
+    }
+
+    /// Whether the second frame is now the first one with another type. That has no data, so its
+    /// checksum is right there too.
+    fn is_copy_of_first(&self, frame: usize) -> bool {
+        let first = &self.segment.bytes[..self.segment.frames[0].end];
+        let mut pairs = first.iter().zip(&self.held[first.len()..]).enumerate();
+        frame == 1 && pairs.all(|(at, (written, held))| at == TYPE_AT || written == held)
     }
 
     /// What is wrong with a frame, as [`coarse`] puts it.

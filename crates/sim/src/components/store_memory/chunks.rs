@@ -81,9 +81,9 @@ pub(super) fn check_splits(
         }
         let are_long = packed_bytes(keys_of_old) > MAX_CHUNK_BYTES;
         drill.mark(if are_long {
-            "index-drill:split-by-bytes"
+            "store-memory-drill:split-by-bytes"
         } else {
-            "index-drill:split-by-keys"
+            "store-memory-drill:split-by-keys"
         });
         let least = if were_appended { MAX_CHUNK_KEYS } else { MAX_CHUNK_KEYS / 2 };
         let sizes = Vec::from_iter(pieces.iter().map(|piece| piece.len()));
@@ -107,7 +107,7 @@ pub(super) fn check_joins(
         let pieces = divide(part, before).into_iter().zip(before);
         let pieces = Vec::from_iter(pieces.filter(|(piece, _)| !piece.is_empty()));
         if pieces.len() > 1 {
-            drill.mark("index-drill:chunks-joined");
+            drill.mark("store-memory-drill:chunks-joined");
             require(fit(part, 2), "join", || "joined chunks are more than half full".to_owned())?;
         }
         let has_shrunk = matches!(pieces[..], [(piece, old)] if piece.len() < old.keys.len);

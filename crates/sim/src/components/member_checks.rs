@@ -1,32 +1,20 @@
 //! What holds in each drill of whole members: they come to agree, their state matches the outputs
 //! that their driver holds, and their messages survive the server's codecs.
 
-use std::fmt::Debug;
-
 use quorate_member::leader_request_codec::{from_refusal, to_refusal};
 use quorate_member::membership::{from_metadata, to_metadata};
 use quorate_member::{Output, PeerMessage, Timer};
 use quorate_raft::{Body, Message};
 
 use super::member_harness::{Cluster, Event, Record};
-use crate::consensus::{Checked, ensure};
+use super::verdict::{require, same};
+use crate::consensus::Checked;
 
 /// Time for the old leader's silence, a split vote, an election, and a repeated announcement.
 const AGREEMENT_TIMEOUTS: u64 = 10;
 
-pub(super) fn expect_eq<T: PartialEq + Debug>(
-    invariant: &'static str,
-    case: &str,
-    found: T,
-    expected: T,
-) -> Checked {
-    ensure(found == expected, invariant, case, &[], || {
-        format!("{}: {found:?} instead of {expected:?}", case.replace('-', " "))
-    })
-}
-
 /// Lets time pass until all running members have applied the leader's log, and serve clients.
-pub(super) fn await_agreement(invariant: &'static str, cluster: &mut Cluster) -> Checked {
+pub(super) fn await_agreement(cluster: &mut Cluster) -> Checked {
     let limit = AGREEMENT_TIMEOUTS * cluster.nodes[0].config.election_timeout_ns;
     let agrees = cluster.advance_until(limit, &|cluster| {
         let Some(leader) = cluster.leader() else { return false };
@@ -38,36 +26,36 @@ pub(super) fn await_agreement(invariant: &'static str, cluster: &mut Cluster) ->
                 && member.is_published()
         })
     });
-    ensure(agrees, invariant, "no-agreement", &[], || {
+    require(agrees, "no-agreement", || {
         format!("undisturbed members are not ready after {AGREEMENT_TIMEOUTS} election timeouts")
     })
 }
 
 /// Checks what members tell their driver, and drains the cluster's records.
-pub(super) fn check_outputs(invariant: &'static str, cluster: &mut Cluster) -> Checked {
+pub(super) fn check_outputs(cluster: &mut Cluster) -> Checked {
     for node in &cluster.nodes {
         let Some(member) = &node.member else { continue };
-        expect_eq(invariant, "halt", &node.halted, &None)?;
-        expect_eq(invariant, "is-writing", member.is_writing(), node.batch.is_some())?;
+        same("halt", &node.halted, &None)?;
+        same("is-writing", member.is_writing(), node.batch.is_some())?;
         let can_work = !member.has_pending_work() || node.timers.contains_key(&Timer::Compaction);
-        expect_eq(invariant, "pending-work-has-timer", can_work, true)?;
+        same("pending-work-has-timer", can_work, true)?;
     }
     for Record { event, .. } in cluster.records.drain(..) {
         if let Event::Output(Output::Send(message)) = event {
-            check_codecs(invariant, message)?;
+            check_codecs(message)?;
         }
     }
     Ok(())
 }
 
-fn check_codecs(invariant: &'static str, message: PeerMessage) -> Checked {
+fn check_codecs(message: PeerMessage) -> Checked {
     match message {
         PeerMessage::Refuse { error, .. } => {
-            expect_eq(invariant, "decoded-refusal", to_refusal(from_refusal(error)), Some(error))
+            same("decoded-refusal", to_refusal(from_refusal(error)), Some(error))
         }
         PeerMessage::Raft { message: Message { body: Body::Snapshot(snapshot), .. }, .. } => {
             let decoded = from_metadata(to_metadata(&snapshot));
-            expect_eq(invariant, "decoded-snapshot", decoded, *snapshot)
+            same("decoded-snapshot", decoded, *snapshot)
         }
         _ => Ok(()),
     }

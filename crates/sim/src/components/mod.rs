@@ -22,6 +22,7 @@ mod server;
 mod store;
 mod store_harness;
 mod store_memory;
+mod verdict;
 mod wal;
 mod watches;
 
@@ -39,7 +40,7 @@ const COMPONENTS: &[Component] = &[
     clients::LEASES,
     clients::REQUESTS,
     files::COPIES,
-    files::DAMAGE,
+    files::FILES,
     damage::RECOVERY,
     damage::REPAIR,
     maintenance::COMPONENT,

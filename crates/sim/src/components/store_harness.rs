@@ -18,7 +18,8 @@ use quorate_mvcc::{
 use quorate_vfs::{Disk, DiskOp, DiskPath};
 
 use super::drill::Drill;
-use crate::consensus::{Checked, ensure};
+use super::verdict::require;
+use crate::consensus::Checked;
 use crate::etcd_model::{Model, State};
 pub(super) use counting_disk::{CountingDisk, LoggedRead};
 pub(super) use frames::{Frame, frames};
@@ -34,8 +35,6 @@ const TOMBSTONE_FRAME_BYTES: u64 = FRAME_HEADER_BYTES + 25;
 
 #[derive(Clone)]
 pub(super) struct StoreHarness {
-    /// The name under which the harness reports a failure.
-    invariant: &'static str,
     pub(super) store: Store,
     pub(super) disk: CountingDisk,
     pub(super) dir: DiskPath,
@@ -49,17 +48,12 @@ pub(super) struct StoreHarness {
 
 impl StoreHarness {
     /// An empty store. [`tiny_options`] draws options for it.
-    pub(super) fn new(
-        drill: &mut Drill,
-        invariant: &'static str,
-        options: StoreOptions,
-    ) -> StoreHarness {
+    pub(super) fn new(drill: &mut Drill, options: StoreOptions) -> StoreHarness {
         drill.note(|| format!("an empty store opens with {options:?}"));
         let mut disk = CountingDisk::default();
         let dir = DiskPath::new("store").expect("the name is valid");
         let (store, _) = Store::open(&mut disk, &dir, None, options).expect("the disk is empty");
         StoreHarness {
-            invariant,
             store,
             disk,
             dir,
@@ -118,7 +112,7 @@ impl StoreHarness {
             (Err(Failure::Refused(reason)), Err(Error::Store(expected))) => reason == expected,
             _ => false,
         };
-        ensure(agree, self.invariant, "answer", &[], || {
+        require(agree, "answer", || {
             format!("the store answers {answer:?}, and the model {expected:?}")
         })
     }
@@ -127,7 +121,7 @@ impl StoreHarness {
     pub(super) fn check_keys(&self, revision: Revision) -> Checked {
         let found = self.store.reader(&self.disk).range(&all_keys(revision));
         let agree = found.as_ref().is_ok_and(|found| found.kvs.iter().eq(self.keys_at(revision)));
-        ensure(agree, self.invariant, "keys", &[], || {
+        require(agree, "keys", || {
             let expected = Vec::from_iter(self.keys_at(revision));
             format!("at revision {revision} the store has {found:?}, and the model {expected:?}")
         })
@@ -140,7 +134,7 @@ impl StoreHarness {
         found: u64,
         bounds: RangeInclusive<u64>,
     ) -> Checked {
-        ensure(bounds.contains(&found), self.invariant, case, &[], || {
+        require(bounds.contains(&found), case, || {
             format!("the figure '{case}' is {found}, and has to be within {bounds:?}")
         })
     }
@@ -184,7 +178,7 @@ impl StoreHarness {
         });
         let last = steps.find(|progress| progress.is_idle || progress.damage.is_some());
         self.flush();
-        ensure(last.as_ref().is_some_and(|it| it.is_idle), self.invariant, "settles", &[], || {
+        require(last.as_ref().is_some_and(|it| it.is_idle), "settles", || {
             format!("the compaction does not come to its end: {last:?}")
         })
     }
@@ -206,7 +200,7 @@ impl StoreHarness {
             report
         });
         let is_intact = report.as_ref().is_ok_and(|it| it.rebuilt.len() + it.emptied.len() == 0);
-        ensure(is_intact, self.invariant, "opens", &[], || {
+        require(is_intact, "opens", || {
             format!("the files of a checkpoint are not intact: {report:?}")
         })
     }

@@ -6,12 +6,13 @@ use quorate_vfs::{Disk, ReadDisk};
 
 use super::judged_cluster::{Fault, JudgedCluster, Traffic};
 use super::lease_times::TICK;
-use super::step::{NAME, is_issued_after};
+use super::step::is_issued_after;
 use super::streams::MAX_WAITING_PER_STREAM;
 use super::{limits, requests};
 use crate::components::drill::Drill;
 use crate::components::member_harness::{SECOND, id_of, node_of};
-use crate::consensus::{Checked, ensure};
+use crate::components::verdict::require;
+use crate::consensus::Checked;
 use crate::etcd_model::Kind;
 
 /// More credit than a stream's responses ever take.
@@ -110,7 +111,7 @@ impl Turn<'_> {
         let expected = is_known.then(|| log.admit(at, credential, &like));
         let actual =
             cluster.with_member(self.node, |member, _| member.authorize(credential, needs_root));
-        ensure(actual == expected, NAME, "authorization", &[], || {
+        require(actual == expected, "authorization", || {
             format!(
                 "n{} authorizes {credential:?} with {actual:?}, and not {expected:?}",
                 self.node

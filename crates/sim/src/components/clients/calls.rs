@@ -80,23 +80,23 @@ impl Calls {
         if matches!(&call.request, Request::Txn(txn) if txn.success.len() > step.config.max_txn_operations)
         {
             let refusal = Err(quorate_mvcc::Error::TooManyOperations.into());
-            return step.ensure(answer == Some(&refusal), "long-txn", || {
+            return step.require(answer == Some(&refusal), "long-txn", || {
                 "takes too many operations".to_owned()
             });
         }
         // `check_queue` has compared this length with the drill's own count.
         if step.before.waiting >= step.config.max_waiting_requests {
-            return step.ensure(
+            return step.require(
                 answer == Some(&Err(Error::TooManyRequests)),
                 "queue-overfull",
                 || format!("takes a request while {} wait", step.before.waiting),
             );
         }
         let is_refused = answer.is_some_and(Result::is_err);
-        step.ensure(is_refused || !call.must_be_refused(step), "not-refused", || {
+        step.require(is_refused || !call.must_be_refused(step), "not-refused", || {
             format!("has to refuse at once: {call:?}")
         })?;
-        step.ensure(answer.is_some() || self.has_gone_on(&call, step), "not-begun", || {
+        step.require(answer.is_some() || self.has_gone_on(&call, step), "not-begun", || {
             format!("neither answers nor asks its leader at once: {call:?}")
         })?;
         if call.route == Route::Log {
@@ -155,7 +155,7 @@ impl Calls {
         let is_due =
             std::mem::take(&mut self.awaits_leader) && leadership.is_durable && !leadership.leads;
         let asks = || step.sent().filter_map(question_in).any(|it| it == Question::ReadIndex);
-        step.ensure(!is_due || asks(), "leader-not-asked", || {
+        step.require(!is_due || asks(), "leader-not-asked", || {
             "does not ask its new leader for a read index at once".to_owned()
         })
     }
@@ -180,17 +180,17 @@ impl Calls {
         };
         for question in step.sent().filter_map(question_in).filter(is_new) {
             let is_needed = question != Question::ReadIndex || self.may_need_read_index(step);
-            step.ensure(is_needed, "needless-read-index", || {
+            step.require(is_needed, "needless-read-index", || {
                 "asks for a read index that no request needs".to_owned()
             })?;
             let earlier = self.unanswered.insert(question, step.now);
-            step.ensure(earlier.is_none_or(is_due), "early-retry", || {
+            step.require(earlier.is_none_or(is_due), "early-retry", || {
                 format!("repeats {question:?} too early")
             })?;
         }
         let is_late =
             step.began_with(Timer::Housekeeping) && self.unanswered.values().copied().any(is_due);
-        step.ensure(!is_late, "late-retry", || {
+        step.require(!is_late, "late-retry", || {
             format!("does not repeat one of {:?}", self.unanswered)
         })
     }
@@ -220,7 +220,7 @@ impl Calls {
             .wrapping_sub(step.before.activity.slow_read_indexes);
         let is_right = (reads.count()..=may_be_reads.count()).contains(&(failed as usize))
             && (u64::from(repeats)..=u64::from(asks || !step.follows())).contains(&slow);
-        step.ensure(is_right, "read-counters", || {
+        step.require(is_right, "read-counters", || {
             format!("counts {failed} failed reads and {slow} slow read indexes")
         })
     }
@@ -231,14 +231,14 @@ impl Calls {
             match message {
                 PeerMessage::Propose { ticket, .. } => {
                     let last = std::mem::replace(&mut self.last_ticket, ticket.number);
-                    step.ensure(last < ticket.number, "ticket-goes-back", || {
+                    step.require(last < ticket.number, "ticket-goes-back", || {
                         format!("sends {ticket:?} after {last}")
                     })?;
                 }
                 PeerMessage::Refuse { error, .. } => {
                     let has_cause = *error == Error::TooManyRequests && is_overloaded
                         || *error == Error::NoLeader && step.before.leadership.hands_over;
-                    step.ensure(has_cause, "refuses-peer", || {
+                    step.require(has_cause, "refuses-peer", || {
                         format!("has no cause to tell a peer '{error}'")
                     })?;
                 }
@@ -250,11 +250,11 @@ impl Calls {
         let is_taken = appended.is_some_and(|entry| entry.payload == payload);
         if payload.is_empty() {
             let is_needless = is_taken && step.before.commit < step.before.last_index;
-            return step.ensure(!is_needless, "needless-entry", || {
+            return step.require(!is_needless, "needless-entry", || {
                 "adds an empty entry behind an uncommitted one".to_owned()
             });
         }
-        step.ensure(!(is_taken && is_overloaded), "backlog-overfull", || {
+        step.require(!(is_taken && is_overloaded), "backlog-overfull", || {
             "takes a forwarded write while too much waits for its disk".to_owned()
         })
     }
@@ -266,7 +266,7 @@ impl Calls {
         let is_right = answer.as_ref().is_err_and(|refusal| call.has_cause(*refusal, step))
             || call.is_answered_by_state(answer, step);
         let is_dropped = call.route == Route::Log && *answer != Err(Error::TimedOut);
-        step.ensure(
+        step.require(
             is_right && (!is_dropped || self.take_unlogged(&call.request)),
             "wrong-answer",
             || format!("answers {:.600} to {call:?}", format!("{answer:?}")),
@@ -284,9 +284,9 @@ impl Calls {
             step.sent().filter_map(answer_in).filter(|it| *it != Question::ReadIndex).count();
         // After a start, one read is the member's own.
         let own = self.open.len() + usize::from(!step.after.is_caught_up);
-        let most = own + self.peer_queries.min(step.config.max_waiting_requests);
-        step.ensure((own..=most).contains(&step.after.waiting), "queue-length", || {
-            format!("has {} requests queued, and not {own} to {most}", step.after.waiting)
+        let max = own + self.peer_queries.min(step.config.max_waiting_requests);
+        step.require((own..=max).contains(&step.after.waiting), "queue-length", || {
+            format!("has {} requests queued, and not {own} to {max}", step.after.waiting)
         })
     }
 }
@@ -294,7 +294,7 @@ impl Calls {
 /// Judges a call that still waits after a step.
 fn check_wait(call: &Call, step: &Step<'_>) -> Checked {
     let is_overdue = step.began_with(Timer::Housekeeping) && call.deadline <= step.now;
-    step.ensure(!is_overdue, "late-timeout", || format!("does not time out {call:?}"))?;
+    step.require(!is_overdue, "late-timeout", || format!("does not time out {call:?}"))?;
     let could_answer = match call.request {
         _ if call.needs_read_index && !call.was_scan => false,
         Request::TransferLeadership(to) => step.after.leadership.leader == Some(to),
@@ -304,7 +304,7 @@ fn check_wait(call: &Call, step: &Step<'_>) -> Checked {
                 && !step.has_rot
         }
     };
-    step.ensure(!could_answer, "idle-with-call", || {
+    step.require(!could_answer, "idle-with-call", || {
         format!("is idle, though it could answer {call:?}")
     })
 }

@@ -10,10 +10,11 @@ use super::answers::Call;
 use super::calls::Calls;
 use super::lease_times::{LeaseTimes, TICK};
 use super::requests::present;
-use super::step::{CommittedLog, Condition, NAME, Step};
+use super::step::{CommittedLog, Condition, Step};
 use super::streams::Streams;
 use crate::components::member_harness::{Cluster, Event, SECOND, node_of};
-use crate::consensus::{Breach, Checked, ensure};
+use crate::components::verdict::require;
+use crate::consensus::{Breach, Checked};
 use crate::etcd_model::{Kind, Model, Route};
 
 /// Far more steps than all work of a drill takes.
@@ -161,7 +162,7 @@ impl JudgedCluster {
         let deadline = self.cluster.now + MAX_RECOVERY;
         self.settle()?;
         while !self.is_at_rest() {
-            ensure(self.cluster.now < deadline, NAME, "no-recovery", &[], || {
+            require(self.cluster.now < deadline, "no-recovery", || {
                 "the members do not come to rest".to_owned()
             })?;
             self.advance(TICK)?;
@@ -176,7 +177,7 @@ impl JudgedCluster {
             }
             self.judge()?;
         }
-        ensure(false, NAME, "endless-work", &[], || {
+        require(false, "endless-work", || {
             "a member works without end, though no time passes".to_owned()
         })
     }
@@ -265,7 +266,7 @@ impl JudgedCluster {
         }
         judges.calls.check(&step)?;
         let keeps_house = self.cluster.nodes[node].timers.contains_key(&Timer::Housekeeping);
-        step.ensure(keeps_house || judges.calls.open.is_empty(), "no-timer", || {
+        step.require(keeps_house || judges.calls.open.is_empty(), "no-timer", || {
             "has no timer for its requests".to_owned()
         })?;
         judges.leases.check(&step)?;
@@ -279,7 +280,7 @@ impl JudgedCluster {
             let is_sent = entry
                 .asked
                 .is_none_or(|id| self.judges[node_of(id)].calls.take_unlogged(&entry.request));
-            ensure(is_sent, NAME, "unsent-entry", &[], || {
+            require(is_sent, "unsent-entry", || {
                 format!(
                     "entry {} was refused, or has taken effect before: {:?}",
                     entry.index, entry.request
@@ -321,17 +322,17 @@ impl JudgedCluster {
                 route => route == Route::Consensus,
             };
             let late = calls.open.values().find(|call| !may_wait(call));
-            ensure(late.is_none(), NAME, "waits-without-cause", &[], || {
+            require(late.is_none(), "waits-without-cause", || {
                 format!("n{node} has no cause to leave unanswered: {late:?}")
             })?;
             let is_done =
                 condition.applied == condition.commit && condition.waiting == calls.open.len();
-            ensure(is_done, NAME, "work-left", &[], || {
+            require(is_done, "work-left", || {
                 format!("n{node} is idle with entries or requests in its queues")
             })?;
             calls.peer_queries = 0;
             let lagging = streams.lagging(&self.log.model);
-            ensure(lagging.is_none(), NAME, "watch-lags", &[], || {
+            require(lagging.is_none(), "watch-lags", || {
                 format!("n{node} has no cause to let {lagging:?} lag")
             })?;
         }

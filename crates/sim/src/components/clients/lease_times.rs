@@ -203,7 +203,7 @@ impl LeaseTimes {
         lifetime.earliest = lifetime.latest;
         let is_whole =
             step.member.store().leases().get(id).is_some_and(|it| it.remaining.is_none());
-        step.ensure(is_whole && !self.is_in_flight(id), "renewal-undecided", || {
+        step.require(is_whole && !self.is_in_flight(id), "renewal-undecided", || {
             format!("confirms a renewal of {id:?}, though its log would let a successor end the lease sooner")
         })
     }
@@ -222,7 +222,7 @@ impl LeaseTimes {
                 .is_none_or(|at| at < lifetime.latest && at < clock);
             is_first && clock > lifetime.earliest && step.after.applied >= lifetime.committed_alive
         });
-        step.ensure(is_due && has_room && !writes_on, "early-expiry", || {
+        step.require(is_due && has_room && !writes_on, "early-expiry", || {
             self.describe("revokes", id)
         })
     }
@@ -233,7 +233,7 @@ impl LeaseTimes {
         let Some(remaining) = noted.remaining else {
             let is_needed =
                 lease.remaining.is_some() && self.is_being_renewed(id) && !self.is_in_flight(id);
-            return step.ensure(is_needed, "needless-clearing", || {
+            return step.require(is_needed, "needless-clearing", || {
                 self.describe("clears the checkpoint of", id)
             });
         };
@@ -248,7 +248,7 @@ impl LeaseTimes {
                     .contains(&remaining.0)
         });
         let has_room = self.in_flight.len() < step.config.max_ending_leases;
-        step.ensure(is_right && has_room, "wrong-checkpoint", || {
+        step.require(is_right && has_room, "wrong-checkpoint", || {
             self.describe(&format!("notes {remaining:?} for"), id)
         })
     }
@@ -262,7 +262,7 @@ impl LeaseTimes {
             }
             None => said.is_none(),
         };
-        step.ensure(is_right, "time-left", || self.describe(&format!("has {said:?} left for"), id))
+        step.require(is_right, "time-left", || self.describe(&format!("has {said:?} left for"), id))
     }
 
     fn check_not_late(&mut self, id: LeaseId, lease: &Lease, step: &Step<'_>) -> Checked {
@@ -285,8 +285,8 @@ impl LeaseTimes {
         // One round of checkpoints has to end, and after the interval the next has to get here.
         let round = LEASES.div_ceil(config.leases_a_step as u64) + 2;
         let is_in_time = lifetime.ticks_stale <= config.lease_checkpoint_ns / TICK + round;
-        step.ensure(is_in_time, "late-checkpoint", || self.describe("does not checkpoint", id))?;
-        step.ensure(!is_late, "late-expiry", || self.describe("does not revoke", id))
+        step.require(is_in_time, "late-checkpoint", || self.describe("does not checkpoint", id))?;
+        step.require(!is_late, "late-expiry", || self.describe("does not revoke", id))
     }
 
     fn is_in_flight(&self, id: LeaseId) -> bool {
@@ -363,7 +363,7 @@ fn check_transient_state(step: &Step<'_>) -> Checked {
     let revokes = matches!(lease_request_at(step.member, last), Some(LeaseRequest::Revoke(_)));
     let bit = Member::TRANSIENT_STATES.iter().position(|name| *name == "lease-revoking");
     let is_revoking = bit.is_some_and(|bit| step.member.transient_states() >> bit & 1 == 1);
-    step.ensure(
+    step.require(
         [is_revoking, step.member.revokes_lease(last)] == [revokes; 2],
         "transient-state",
         || format!("is wrong about whether entry {last} revokes a lease"),

@@ -8,10 +8,10 @@ use quorate_proto::etcdserverpb::{InternalRaftRequest, PutRequest, RequestHeader
 
 use super::judged_cluster::JudgedCluster;
 use super::requests;
-use super::step::NAME;
 use crate::components::drill::Drill;
 use crate::components::member_harness::{Cluster, SECOND, id_of, put};
-use crate::consensus::{Checked, ensure};
+use crate::components::verdict::require;
+use crate::consensus::Checked;
 use crate::etcd_model::Kind;
 
 /// The lengths of this value and of the largest one take equally many bytes in an entry.
@@ -42,7 +42,7 @@ fn request_size(drill: &mut Drill, judged: &mut JudgedCluster, node: usize) -> C
     let value = vec![b'.'; SAMPLE_VALUE_BYTES + size - sample.bytes];
     let token = judged.request(node, requests::root(), put("large", value))?;
     let is_refused = judged.cluster.replies.get(&token) == Some(&Err(Error::TooLarge));
-    ensure(is_refused == (size > limit), NAME, "request-size", &[], || {
+    require(is_refused == (size > limit), "request-size", || {
         format!("n{node} is wrong about whether {size} bytes exceed its limit of {limit}")
     })
 }
@@ -86,7 +86,7 @@ fn forwarded_payload(drill: &mut Drill, judged: &mut JudgedCluster) -> Checked {
     (0..2).try_for_each(|_| judged.input(leader, Input::Peer(message.clone())))?;
     let appended = judged.cluster.member(leader).entry(before.last_index.next());
     let is_taken = appended.is_some_and(|entry| entry.payload == payload);
-    ensure(is_taken == payload.is_empty(), NAME, "forwarded-payload", &[], || {
+    require(is_taken == payload.is_empty(), "forwarded-payload", || {
         format!("n{leader} appends an invalid write, or no empty entry")
     })
 }
@@ -118,7 +118,7 @@ pub(super) fn slow_readers(drill: &mut Drill) -> Checked {
             .with_member(0, |member, disk| member.continue_scan(&mut scan, &mut Vec::new(), disk));
         let expected =
             if delay < MAX_COMPACTION_DELAY { Ok(true) } else { Err(StoreError::Compacted.into()) };
-        ensure(read == expected, NAME, "slow-reader", &[], || {
+        require(read == expected, "slow-reader", || {
             format!("after {delay} ns a read goes on with {read:?}")
         })?;
         drop(scan);

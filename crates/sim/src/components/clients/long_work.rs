@@ -19,7 +19,7 @@ pub(super) fn check(open: &BTreeMap<RequestToken, Call>, step: &Step<'_>) -> Che
     {
         let pauses =
             step.after.applied == step.before.applied.next() && !step.after.is_in_long_write;
-        step.ensure(pauses, "no-pause", || {
+        step.require(pauses, "no-pause", || {
             "leaves no moment for a snapshot after a long write".to_owned()
         })?;
     }
@@ -28,7 +28,7 @@ pub(super) fn check(open: &BTreeMap<RequestToken, Call>, step: &Step<'_>) -> Che
     {
         let mut behind = step.member.scans().skip_while(|(of, _)| of != token);
         let overtakes = behind.any(|(of, _)| open[&of].was_scan);
-        step.ensure(!overtakes, "scan-overtakes", || {
+        step.require(!overtakes, "scan-overtakes", || {
             "lets a new large read go before older ones".to_owned()
         })?;
     }
@@ -41,16 +41,16 @@ pub(super) fn check_answer(call: &Call, answer: &Outcome, step: &Step<'_>) -> Ch
     let sees_part = is_amid_write
         && matches!(answer, Ok(ResponseBody::Lease(_)))
         && call.waits_for_long_write(step);
-    step.ensure(!sees_part, "sees-long-write", || {
+    step.require(!sees_part, "sees-long-write", || {
         format!("answers in the middle of a long write: {call:?}")
     })?;
     let is_counted = step.after.activity.ranges > step.before.activity.ranges;
-    step.ensure(
+    step.require(
         is_counted || !matches!(answer, Ok(ResponseBody::Range(_))),
         "read-counters",
         || format!("does not count {call:?}"),
     )?;
-    step.ensure(call.was_scan || Size::of(answer).least <= step.step_limit, "read-at-once", || {
+    step.require(call.was_scan || Size::of(answer).least <= step.step_limit, "read-at-once", || {
         format!("reads more than its limit of {} in one step for {call:?}", step.step_limit)
     })
 }
@@ -67,7 +67,7 @@ fn check_unwanted_work(open: &BTreeMap<RequestToken, Call>, step: &Step<'_>) -> 
     let lists = Kind::of(&entry.request) == Kind::Txn
         && any_part(&entry.request, |part| matches!(part, Part::Range(_)));
     let work = step.after.work - step.before.work;
-    step.ensure(!(is_only_work && lists) || work <= 2 * ONE_KEY_WORK, "unwanted-answer", || {
+    step.require(!(is_only_work && lists) || work <= 2 * ONE_KEY_WORK, "unwanted-answer", || {
         format!("does {work} units of work for entry {}, whose answer nobody awaits", entry.index)
     })
 }

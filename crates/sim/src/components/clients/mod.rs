@@ -39,7 +39,7 @@ use crate::etcd_model::Kind;
 
 pub(super) const REQUESTS: Component = Component {
     name: "requests",
-    invariant: step::NAME,
+    invariant: "ServesClients",
     statement: "a member answers each client as soon as it can, and each refusal, timeout, retry \
         and expiry has a cause and comes on time",
     run: |drill| if drill.one_in(16) { limits::slow_readers(drill) } else { run(drill, false) },

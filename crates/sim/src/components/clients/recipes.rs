@@ -13,10 +13,10 @@ use quorate_mvcc::{Error as StoreError, EventKind, KeyValue, LeaseId, Ttl, Watch
 use quorate_raft::Term;
 
 use super::requests::{present, revoke};
-use super::step::NAME;
 use crate::components::drill::Drill;
 use crate::components::member_harness::{id_of, put};
-use crate::consensus::{Checked, ensure};
+use crate::components::verdict::require;
+use crate::consensus::Checked;
 use crate::etcd_model::{Model, Route, contains};
 
 const STEPS: u32 = 400;
@@ -81,7 +81,9 @@ impl Election<'_> {
             Client::Holding(place) if self.drill.one_in(2) => {
                 self.apply(&proclaim(place, value.clone())).ok();
                 let is_right = self.key_of(lease).is_none_or(|own| own.value == value);
-                require(is_right, "proclamation", "a leader's proclamation has no effect")?;
+                require(is_right, "proclamation", || {
+                    "a leader's proclamation has no effect".to_owned()
+                })?;
             }
             Client::Holding(place) if !self.drill.one_in(3) => {
                 *client = Client::Leaving(
@@ -106,24 +108,18 @@ impl Election<'_> {
         let before = acquisition.next();
         if let Step::Wait(watch) = &before {
             let event = self.first_event(watch);
-            require(
-                event != Some(EventKind::Put),
-                "needless-wake",
-                "a waiter is woken by a write",
-            )?;
+            require(event != Some(EventKind::Put), "needless-wake", || {
+                "a waiter is woken by a write".to_owned()
+            })?;
             let is_first = self.queue().first().is_some_and(|first| first.lease == Some(lease));
-            require(
-                event.is_some() || !is_first,
-                "missed-wake",
-                "the first in the queue is not woken",
-            )?;
+            require(event.is_some() || !is_first, "missed-wake", || {
+                "the first in the queue is not woken".to_owned()
+            })?;
             if event.is_some() || self.drill.one_in(8) {
                 acquisition.woken();
-                require(
-                    matches!(acquisition.next(), Step::Ask(_)),
-                    "no-second-look",
-                    "a woken waiter does not read the queue",
-                )?;
+                require(matches!(acquisition.next(), Step::Ask(_)), "no-second-look", || {
+                    "a woken waiter does not read the queue".to_owned()
+                })?;
             }
         }
         let Step::Ask(request) = &before else { return Ok(()) };
@@ -151,7 +147,7 @@ impl Election<'_> {
                 next != before && position.is_some() && (earlier.is_none() || !writes(&next))
             }
         };
-        ensure(is_right, NAME, "acquisition", &[], || {
+        require(is_right, "acquisition", || {
             format!("with the queue {queue:?} a client comes to {acquisition:?}")
         })
     }
@@ -165,9 +161,7 @@ impl Election<'_> {
             (_, next) if self.key_of(lease).is_none() => next == Step::Done(Ok(())),
             (_, next) => next != before && writes(&next),
         };
-        ensure(is_right, NAME, "departure", &[], || {
-            format!("a leaving client comes to {departure:?}")
-        })
+        require(is_right, "departure", || format!("a leaving client comes to {departure:?}"))
     }
 
     fn observe(&mut self) -> Checked {
@@ -186,19 +180,19 @@ impl Election<'_> {
                     _ => false,
                 };
                 self.observed = told.or(self.observed.take());
-                require(is_right, "observation", "an observer misses or repeats the leader's value")
+                require(is_right, "observation", || {
+                    "an observer misses or repeats the leader's value".to_owned()
+                })
             }
             Step::Wait(watch) if self.first_event(watch).is_some() || self.drill.one_in(4) => {
                 self.observation.woken();
-                require(
-                    matches!(self.observation.next(), Step::Ask(_)),
-                    "no-second-look",
-                    "a woken observer does not read",
-                )
+                require(matches!(self.observation.next(), Step::Ask(_)), "no-second-look", || {
+                    "a woken observer does not read".to_owned()
+                })
             }
-            Step::Wait(_) => {
-                require(news.is_none(), "missed-wake", "an observer is not woken for news")
-            }
+            Step::Wait(_) => require(news.is_none(), "missed-wake", || {
+                "an observer is not woken for news".to_owned()
+            }),
             Step::Done(_) => {
                 self.observation = Observation::of(LOCK);
                 self.observed = None;
@@ -261,8 +255,4 @@ fn failure(error: Error) -> Option<RecipeError> {
 
 fn writes<T>(step: &Step<T>) -> bool {
     matches!(step, Step::Ask(request) if Route::of(request) == Route::Log)
-}
-
-fn require(holds: bool, case: &str, text: &str) -> Checked {
-    ensure(holds, NAME, case, &[], || text.to_owned())
 }

@@ -8,10 +8,9 @@ use quorate_member::{
 use quorate_proto::etcdserverpb::InternalRaftRequest;
 use quorate_raft::{LogIndex, NodeId, Role, Term};
 
-use crate::consensus::{Checked, ensure};
+use crate::components::verdict::require;
+use crate::consensus::Checked;
 use crate::etcd_model::{Model, Outcome};
-
-pub(super) const NAME: &str = "ServesClients";
 
 pub(super) struct Step<'a> {
     pub(super) node: usize,
@@ -84,8 +83,13 @@ impl Condition {
 
 impl Step<'_> {
     /// `text` describes the member's mistake, as a sentence without its subject.
-    pub(super) fn ensure(&self, holds: bool, case: &str, text: impl FnOnce() -> String) -> Checked {
-        ensure(holds, NAME, case, &[], || {
+    pub(super) fn require(
+        &self,
+        holds: bool,
+        case: &str,
+        text: impl FnOnce() -> String,
+    ) -> Checked {
+        require(holds, case, || {
             format!("n{} {} (at {} ms)", self.node, text(), self.now / 1_000_000)
         })
     }

@@ -57,7 +57,7 @@ impl Streams {
             let may_lag = step.has_rot
                 || step.before.has_watch_behind
                 || step.config.watches != Default::default();
-            step.ensure(may_lag || !step.after.has_watch_behind, "watch-not-begun", || {
+            step.require(may_lag || !step.after.has_watch_behind, "watch-not-begun", || {
                 "does not begin to send a new watch its events at once".to_owned()
             })?;
         }
@@ -68,13 +68,13 @@ impl Streams {
                 Output::Watch { stream, result } => {
                     let result = result.as_ref().map(|it| &it.response);
                     let is_due = self.open.get_mut(stream).is_some_and(|it| it.take(result, step));
-                    step.ensure(is_due, "wrong-watch-response", || {
+                    step.require(is_due, "wrong-watch-response", || {
                         format!("sends {stream:?} {result:?}")
                     })?;
                 }
                 Output::SetTimer(Timer::Watches) => {
                     let was_set = std::mem::replace(&mut self.is_timer_set, true);
-                    step.ensure(!was_set, "watches-put-off", || {
+                    step.require(!was_set, "watches-put-off", || {
                         "restarts the timer of its lagging watches".to_owned()
                     })?;
                 }
@@ -84,7 +84,7 @@ impl Streams {
         self.open.iter().try_for_each(|(id, stream)| stream.check_nothing_due(*id, step))?;
         let watches: usize = self.open.values().map(|stream| stream.watches.len()).sum();
         let kept = step.member.watches();
-        step.ensure(
+        step.require(
             kept.len() == watches && kept.stream_count() <= self.open.len(),
             "watches-left",
             || {
@@ -247,7 +247,7 @@ impl Stream {
     }
 
     fn check_nothing_due(&self, id: StreamId, step: &Step<'_>) -> Checked {
-        step.ensure(
+        step.require(
             self.due.is_empty() && self.due_error.is_none(),
             "missing-watch-response",
             || format!("owes {id:?} {:?}, and the error {:?}", self.due, self.due_error),
@@ -255,7 +255,7 @@ impl Stream {
         let mut notified = self.watches.values().filter_map(|watch| watch.notified_at);
         let is_late = step.began_with(Timer::Upkeep)
             && notified.any(|last| step.now >= last + step.config.watch_progress_ns);
-        step.ensure(!is_late, "late-progress", || {
+        step.require(!is_late, "late-progress", || {
             format!("does not notify an idle watch of {id:?}")
         })
     }

@@ -11,7 +11,6 @@ mod files;
 mod monitored_cluster;
 mod monitors;
 mod rest;
-mod verdict;
 
 use self::episodes::{background_pace, first_start, restart, rot, transfer};
 use self::monitored_cluster::MonitoredCluster;

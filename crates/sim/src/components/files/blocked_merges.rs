@@ -2,15 +2,14 @@
 
 use quorate_mvcc::DamagedPart;
 
-use super::checks::{
-    breach, check_whole, compact_all, has_segment, require, same, work_until_idle,
-};
+use super::checks::{check_whole, compact_all, has_segment, work_until_idle};
 use super::layout::{Checkpointed, Segment, set_content};
 use super::ledger::{self, Cause, Ledger, check_reports};
 use super::repair::check_gone;
 use super::retention::AgedStore;
 use crate::components::drill::Drill;
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::{breach_by, require_of, same};
 use crate::consensus::Checked;
 
 /// Where damage turns out to be when the store looks again.
@@ -64,9 +63,13 @@ fn remedy(
             let copy = segment.body(&segment.frames[cause.frame]);
             let mut repair = || store.repair(&cause.report(), copy, disk);
             // The first call may only end the tail.
-            repair().or_else(|_| repair()).map_err(|error| breach("remedy", &error))?;
+            repair().or_else(|_| repair()).map_err(|error| breach_by("remedy", &error))?;
         } else {
-            require(store.recheck_record(segment.id, cause.offset as u32, disk), "recheck", cause)?;
+            require_of(
+                store.recheck_record(segment.id, cause.offset as u32, disk),
+                "recheck",
+                cause,
+            )?;
         }
     }
     if let Some(medium) = disk.medium.take() {

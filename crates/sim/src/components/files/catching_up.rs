@@ -3,11 +3,12 @@
 use bytes::Bytes;
 use quorate_mvcc::{Event, Revision, StreamId, WatchNews, WatchOptions, WatchRequest, Watches};
 
-use super::checks::{at_most, put, require, same};
+use super::checks::put;
 use super::layout::{Checkpointed, patched, set_content};
 use super::retention::AgedStore;
 use crate::components::drill::Drill;
 use crate::components::store_harness::{LoggedRead, StoreHarness};
+use crate::components::verdict::{at_most, require_of, same};
 use crate::consensus::Checked;
 
 /// A turn may read this fraction of `flush_bytes` again before it reaches its position.
@@ -31,7 +32,7 @@ pub(super) fn watch_history(drill: &mut Drill, aged: &AgedStore) -> Checked {
     for _ in 0..=copy.manifest.current.0 {
         harness.disk.begin_read_log();
         let damage = watches.catch_up(&harness.store, &harness.disk);
-        require(damage.is_empty(), "watch-meets-no-damage", &damage)?;
+        require_of(damage.is_empty(), "watch-meets-no-damage", &damage)?;
         let reads = harness.disk.take_reads();
         let of_turn = received(&mut watches);
         if let Some((event, read)) = of_turn.first().zip(reads.first()) {
@@ -39,7 +40,7 @@ pub(super) fn watch_history(drill: &mut Drill, aged: &AgedStore) -> Checked {
             at_most("bytes-before-position", distance(&copy, read, event), limit)?;
         }
         let is_idle = of_turn.is_empty() && !events.is_empty() && watches.is_behind();
-        require(!is_idle, "turn-resumes-at-position", &reads)?;
+        require_of(!is_idle, "turn-resumes-at-position", &reads)?;
         events.extend(of_turn);
     }
     // A watcher that has caught up gets the next event at once, from memory.

@@ -1,7 +1,6 @@
 //! The checks that several trials share: of a store's content, its directory, and its reads.
 
 use std::collections::BTreeMap;
-use std::fmt::Debug;
 
 use bytes::Bytes;
 use quorate_member::Request;
@@ -13,44 +12,13 @@ use quorate_vfs::{DiskPath, ReadDisk};
 
 use crate::components::drill::Drill;
 use crate::components::store_harness::{LoggedRead, StoreHarness};
+use crate::components::verdict::{at_most, breach_by, require_of, same};
 use crate::consensus::{Breach, Checked};
 
-pub(super) const NAME: &str = "StoreFiles";
 /// A pass over a file reads at least this much at once, on average.
 pub(super) const MIN_READ_BYTES: u64 = 16 << 10;
 /// Far more steps than any work on these stores takes.
 pub(super) const MAX_STEPS: u32 = 20_000;
-/// Values can be large, and a report has to stay readable.
-const MAX_SHOWN_CHARACTERS: usize = 900;
-
-fn shown(value: &dyn Debug) -> String {
-    format!("{value:?}").chars().take(MAX_SHOWN_CHARACTERS).collect()
-}
-
-/// A failure whose case names the promise that was broken.
-pub(super) fn breach(case: &str, found: &dyn Debug) -> Breach {
-    Breach::new(NAME, case, &[], format!("the check '{case}' fails for {}", shown(found)))
-}
-
-pub(super) fn require(holds: bool, case: &str, found: &dyn Debug) -> Checked {
-    if holds { Ok(()) } else { Err(breach(case, found)) }
-}
-
-pub(super) fn compared(agree: bool, case: &str, found: &dyn Debug, due: &dyn Debug) -> Checked {
-    if agree {
-        return Ok(());
-    }
-    let message = format!("the check '{case}' finds {}, and expects {}", shown(found), shown(due));
-    Err(Breach::new(NAME, case, &[], message))
-}
-
-pub(super) fn same<T: PartialEq + Debug>(case: &str, found: T, due: T) -> Checked {
-    compared(found == due, case, &found, &due)
-}
-
-pub(super) fn at_most(case: &str, found: u64, limit: u64) -> Checked {
-    compared(found <= limit, case, &found, &(..=limit))
-}
 
 /// The model's changes that its last compaction has left.
 pub(super) fn history(harness: &StoreHarness) -> Vec<Change> {
@@ -86,7 +54,7 @@ pub(super) fn check_content(harness: &StoreHarness) -> Checked {
         let attached = harness.keys_at(state.revision).filter(|kv| kv.lease == Some(id));
         let is_kept = store.leases().get(id).is_some()
             && store.leases().keys(id).eq(attached.map(|kv| &kv.key[..]));
-        require(is_kept, "lease-kept", &id)?;
+        require_of(is_kept, "lease-kept", &id)?;
     }
     harness.check_keys(state.revision)
 }
@@ -96,7 +64,7 @@ pub(super) fn check_whole(drill: &mut Drill, mut harness: StoreHarness) -> Check
     let manifest = harness.checkpoint();
     harness.disk.inner.power_loss(|_| false);
     let survey = inspect::survey(&harness.disk, &harness.dir, &manifest);
-    require(survey.as_ref().is_ok_and(inspect::Survey::is_whole), "whole-at-end", &survey)?;
+    require_of(survey.as_ref().is_ok_and(inspect::Survey::is_whole), "whole-at-end", &survey)?;
     if drill.one_in(2) {
         harness.open(&manifest)?;
         return check_content(&harness);
@@ -127,7 +95,7 @@ pub(super) fn work_until_idle(harness: &mut StoreHarness) -> Result<Vec<Damage>,
             return Ok(reports);
         }
     }
-    Err(breach("work-ends", &reports.last()))
+    Err(breach_by("work-ends", &reports.last()))
 }
 
 /// Without snapshots, the directory has the two files of each segment and no more.
@@ -166,7 +134,7 @@ pub(super) fn has_segment(harness: &StoreHarness, id: SegmentId) -> bool {
 pub(super) fn check_one_pass(reads: &[LoggedRead]) -> Checked {
     let mut counts: BTreeMap<&DiskPath, u64> = BTreeMap::new();
     for read in reads {
-        require(read.returned() == read.asked, "read-within-file", read)?;
+        require_of(read.returned() == read.asked, "read-within-file", read)?;
         let count = counts.entry(&read.file).or_default();
         *count += 1;
         at_most("reads-of-a-pass", *count, 1 + (read.offset + read.asked) / MIN_READ_BYTES)?;

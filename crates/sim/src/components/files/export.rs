@@ -9,14 +9,14 @@ use quorate_mvcc::{
 };
 
 use super::checks::{
-    MAX_STEPS, NAME, as_in_model, at_most, breach, check_content, check_one_pass, check_whole,
-    compact_all, history, put, require, same,
+    MAX_STEPS, as_in_model, check_content, check_one_pass, check_whole, compact_all, history, put,
 };
 use super::format::{self, FRAME_HEADER_BYTES};
 use super::layout::Checkpointed;
 use super::retention::AgedStore;
 use crate::components::drill::Drill;
 use crate::components::store_harness::{StoreHarness, tiny_options};
+use crate::components::verdict::{at_most, breach_by, require_of, same};
 use crate::consensus::{Breach, Checked};
 
 /// What a record may cost besides its bytes, at least and at most.
@@ -80,7 +80,7 @@ fn step(
     let before = harness.store.work_done();
     harness.disk.begin_read_log();
     let part = reader.next(&harness.store, &harness.disk, budget as usize);
-    let part = part.map_err(|failure| breach("export-goes-on", &failure))?;
+    let part = part.map_err(|failure| breach_by("export-goes-on", &failure))?;
     check_one_pass(&harness.disk.take_reads())?;
     let work = harness.store.work_done() - before;
     let cost = |it: &Change| MIN_RECORD_COST + (FRAME_HEADER_BYTES + format::body(it).len()) as u64;
@@ -107,10 +107,10 @@ fn check_cost(harness: &StoreHarness, budget: u64) -> Checked {
         if part.is_last {
             return Ok(());
         }
-        require(needs_lookups || work >= budget / 2, "export-uses-budget", &work)?;
+        require_of(needs_lookups || work >= budget / 2, "export-uses-budget", &work)?;
         needs_lookups &= part.changes.iter().all(|it| it.kv.mod_revision <= reader.compacted());
     }
-    Err(breach("export-ends", &reader))
+    Err(breach_by("export-ends", &reader))
 }
 
 pub(super) fn import(drill: &mut Drill, aged: &AgedStore) -> Checked {
@@ -124,17 +124,17 @@ pub(super) fn import(drill: &mut Drill, aged: &AgedStore) -> Checked {
         changes = frames.map(|frame| as_in_model(frame.change)).collect();
     }
     let options = tiny_options(drill);
-    let mut target = StoreHarness::new(drill, NAME, options);
+    let mut target = StoreHarness::new(drill, options);
     target.model = source.model.clone();
     // No change has the revision of the empty store.
     let mut last = (Revision::INITIAL.0, 0);
     for change in changes {
         let stale = new_key_at(last.0 - drill.pick(&[0, 0, 1]), last.1);
-        require(target.store.import(stale, compacted).is_err(), "stale-import-refused", &last)?;
+        require_of(target.store.import(stale, compacted).is_err(), "stale-import-refused", &last)?;
         last = format::position(&change);
         let digest = target.store.digest();
         same("imported", target.store.import(change, compacted), Ok(()))?;
-        require(target.store.digest() != digest, "import-is-digested", &last)?;
+        require_of(target.store.digest() != digest, "import-is-digested", &last)?;
         target.flush();
     }
     finish_import(&mut target.store, &source.store)?;
@@ -178,7 +178,7 @@ fn leases_of(store: &Store) -> Vec<(LeaseGrantRequest, Option<Ttl>)> {
 fn check_imported_files(target: &StoreHarness) -> Checked {
     let Checkpointed { mut harness, manifest, segments } = Checkpointed::copy_of(target)?;
     let are_apart = segments.is_sorted_by(|one, next| one.fields.last.0 < next.fields.first.0);
-    require(are_apart, "revision-in-one-segment", &manifest)?;
+    require_of(are_apart, "revision-in-one-segment", &manifest)?;
     let mut created = BTreeMap::new();
     let mut revision = Revision::INITIAL;
     for frame in segments.iter().flat_map(|segment| &segment.frames) {

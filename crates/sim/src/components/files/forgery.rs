@@ -3,12 +3,12 @@
 use quorate_mvcc::inspect::{self, Survey};
 use quorate_mvcc::{Change, Damage, Defect, Failure, HistoryReader, Manifest, OpenError, Store};
 
-use super::checks::{breach, require, same};
 use super::format::{self, BlockContent, KIND_OFFSET, ManifestFields, SegmentFields};
 use super::layout::{Checkpointed, Frame, Segment, patched, set_content};
 use super::retention::AgedStore;
 use crate::components::drill::Drill;
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::{breach_by, require_of, same};
 use crate::consensus::{Breach, Checked};
 
 /// A body that encodes no record, and is no longer than the frame's own.
@@ -97,16 +97,16 @@ pub(super) fn forge_history(drill: &mut Drill, aged: &AgedStore) -> Checked {
     drill.note(|| format!("trial: a copy gets {info:?}, with {change:?}"));
     write_segment(&mut harness, segment, info, &changes);
     let forged = Manifest::decode(&format::manifest_bytes(&fields.content()));
-    let forged = forged.map_err(|error| breach("valid-manifest", &error))?;
+    let forged = forged.map_err(|error| breach_by("valid-manifest", &error))?;
     if breaks_a_key {
         let survey = survey(&harness, &forged)?;
         let is_named = survey.incoherent.is_some_and(|(id, _)| id == segment.id);
-        require(is_named && !survey.is_whole(), "survey-of-incoherence", &survey)?;
+        require_of(is_named && !survey.is_whole(), "survey-of-incoherence", &survey)?;
     }
     let replaced = harness.store.replace(&forged, &harness.disk);
     let is_named =
         matches!(replaced, Err(OpenError::Incoherent { segment: id, .. }) if id == segment.id);
-    require(is_named, "incoherence-refused", &replaced)?;
+    require_of(is_named, "incoherence-refused", &replaced)?;
     same("start-from-incoherence", open(&mut harness, &forged), replaced)
 }
 
@@ -130,7 +130,8 @@ fn write_segment(
 }
 
 fn survey(harness: &StoreHarness, manifest: &Manifest) -> Result<Survey, Breach> {
-    inspect::survey(&harness.disk, &harness.dir, manifest).map_err(|error| breach("survey", &error))
+    inspect::survey(&harness.disk, &harness.dir, manifest)
+        .map_err(|error| breach_by("survey", &error))
 }
 
 fn open(harness: &mut StoreHarness, manifest: &Manifest) -> Result<(), OpenError> {

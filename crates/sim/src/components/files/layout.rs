@@ -6,11 +6,12 @@ use bytes::Bytes;
 use quorate_mvcc::{Change, ChangeId, DamagedPart, Defect, Manifest, SegmentId};
 use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
 
-use super::checks::{at_most, breach, files_of, require, same};
+use super::checks::files_of;
 use super::format::{
     self, BLOCK_HEADER_BYTES, BlockContent, FRAME_HEADER_BYTES, ManifestFields, SegmentFields,
 };
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::{at_most, breach_by, require_of, same};
 use crate::consensus::{Breach, Checked};
 
 /// No entry begins beyond this offset of its block, since damage costs a whole block.
@@ -96,7 +97,7 @@ impl Segment {
     fn parse_block(&mut self) -> Checked {
         let start = self.blocks.last().map_or(0, |block| block.place.end);
         let len = format::length_before(&self.keys, start + BLOCK_HEADER_BYTES);
-        let len = len.ok_or_else(|| breach("keys-complete", &self.keys_file))?;
+        let len = len.ok_or_else(|| breach_by("keys-complete", &self.keys_file))?;
         let mut frames = self.frames_in_blocks()..self.frames_in_blocks();
         let mut content = BlockContent::new(self.frames[frames.start].place.start);
         while content.bytes.len() < len && frames.end < self.frames.len() {
@@ -106,7 +107,7 @@ impl Segment {
         }
         let place = start..start + BLOCK_HEADER_BYTES + len;
         let due = self.fields.block(start, &content.bytes);
-        require(self.keys.get(place.clone()) == Some(&due), "block-format", &self.keys_file)?;
+        require_of(self.keys.get(place.clone()) == Some(&due), "block-format", &self.keys_file)?;
         self.blocks.push(Block { place, frames, forged: None });
         Ok(())
     }
@@ -145,7 +146,7 @@ fn parse_frames(fields: &SegmentFields, data: &Bytes) -> Result<Vec<Frame>, Brea
     while let Some(len) = format::length_before(data, start + FRAME_HEADER_BYTES) {
         let end = data.len().min(start + FRAME_HEADER_BYTES + len);
         let body = data.slice(start + FRAME_HEADER_BYTES..end);
-        require(data[start..end] == fields.frame(start, &body), "frame-format", fields)?;
+        require_of(data[start..end] == fields.frame(start, &body), "frame-format", fields)?;
         frames.push(Frame { place: start..end, change: format::parse_body(body) });
         start = end;
     }

@@ -8,10 +8,10 @@ use std::ops::Range;
 use quorate_mvcc::{Damage, DamagedPart, Defect, SegmentId};
 use quorate_vfs::{Disk, DiskError, DiskPath, MemDisk};
 
-use super::checks::compared;
 use super::format::{self, BLOCK_HEADER_BYTES, BlockContent, FRAME_HEADER_BYTES};
 use super::layout::{Segment, content, patched, set_content};
 use crate::components::drill::Drill;
+use crate::components::verdict::compared;
 use crate::consensus::Checked;
 
 /// One damaged record or keys file.

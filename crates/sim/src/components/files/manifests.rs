@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use quorate_mvcc::{Manifest, ManifestError};
 
-use super::checks::{compared, require, same};
 use super::format::{self, MANIFEST_VERSION, ManifestFields};
 use super::layout::patched;
 use super::retention::AgedStore;
 use crate::components::drill::Drill;
+use crate::components::verdict::{compared, require_of, same};
 use crate::consensus::Checked;
 
 const VARIANTS: u32 = 12;
@@ -58,7 +58,7 @@ fn check_damaged(drill: &mut Drill, bytes: &[u8]) -> Checked {
         }
         _ => matches!(error, Some(ManifestError::Damaged(_))),
     };
-    require(is_right, "damaged-manifest", &(at, error))
+    require_of(is_right, "damaged-manifest", &(at, error))
 }
 
 /// The header and the checksum are right, but the content ends too early or too late.
@@ -72,7 +72,7 @@ fn check_wrong_length(drill: &mut Drill, mut content: Vec<u8>) -> Checked {
         Some(ManifestError::Incoherent(_)) => content.len() >= MIN_CONTENT_BYTES,
         _ => false,
     };
-    require(is_right, "manifest-length", &(content.len(), error))
+    require_of(is_right, "manifest-length", &(content.len(), error))
 }
 
 fn variant(drill: &mut Drill, mut fields: ManifestFields) -> ManifestFields {

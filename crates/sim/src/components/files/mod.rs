@@ -28,25 +28,18 @@ use super::Component;
 use super::drill::Drill;
 use super::store_harness::{StoreHarness, tiny_options};
 use crate::consensus::Checked;
-use checks::NAME;
 use retention::AgedStore;
 
-const STATEMENT: &str = "A store reports exactly the damage that its files have, and a repair, a \
-                         transfer or an export gives back the same history at a bounded cost.";
-
-pub(super) const DAMAGE: Component = Component {
+pub(super) const FILES: Component = Component {
     name: "files",
-    invariant: NAME,
-    statement: STATEMENT,
+    invariant: "StoreFiles",
+    statement: "A store reports exactly the damage that its files have, and a repair, a transfer \
+                or an export gives back the same history at a bounded cost.",
     run: |drill| run(drill, DAMAGE_TRIALS),
 };
 
-pub(super) const COPIES: Component = Component {
-    name: "copies",
-    invariant: NAME,
-    statement: STATEMENT,
-    run: |drill| run(drill, COPY_TRIALS),
-};
+pub(super) const COPIES: Component =
+    Component { name: "copies", run: |drill| run(drill, COPY_TRIALS), ..FILES };
 
 type Trial = fn(&mut Drill, &AgedStore) -> Checked;
 
@@ -78,7 +71,7 @@ fn run(drill: &mut Drill, trials: &[(u64, Trial)]) -> Checked {
     if is_large {
         options.segment_bytes = 1 << 20;
     }
-    let mut aged = AgedStore::new(StoreHarness::new(drill, NAME, options));
+    let mut aged = AgedStore::new(StoreHarness::new(drill, options));
     let mut large_writes = 0..if is_large { 3 } else { 0 };
     while drill.next_step(STEPS) {
         let harness = &mut aged.harness;

@@ -4,15 +4,14 @@ use quorate_mvcc::inspect::{self, Survey};
 use quorate_mvcc::{OpenError, Opened, Store};
 use quorate_vfs::{DiskPath, ReadDisk};
 
-use super::checks::{
-    MIN_READ_BYTES, at_most, breach, check_one_pass, compared, listing, put, require, same,
-};
+use super::checks::{MIN_READ_BYTES, check_one_pass, listing, put};
 use super::layout::{Checkpointed, Segment, content, set_content};
 use super::ledger::{self, Ledger, check_reports};
 use super::repair::{leave_unfinished_keys_file, repair_records};
 use super::retention::AgedStore;
 use crate::components::drill::Drill;
 use crate::components::store_harness::LoggedRead;
+use crate::components::verdict::{at_most, breach_by, compared, require_of, same};
 use crate::consensus::{Breach, Checked};
 
 pub(super) fn start_from_damage(drill: &mut Drill, aged: &AgedStore) -> Checked {
@@ -68,7 +67,7 @@ fn check_survey(copy: &Checkpointed, ledgers: &[Ledger]) -> Result<Survey, Breac
     others.push(foreign);
     disk.begin_read_log();
     let survey = inspect::survey(&disk, &harness.dir, &copy.manifest);
-    let survey = survey.map_err(|error| breach("survey", &error))?;
+    let survey = survey.map_err(|error| breach_by("survey", &error))?;
     if causes.is_empty() {
         check_one_pass(&disk.take_reads())?;
     }
@@ -134,11 +133,15 @@ fn start(drill: &mut Drill, copy: &mut Checkpointed, ledgers: &[Ledger]) -> Resu
         let agree = report.as_ref().is_err_and(|error| names_loss(error, ledger));
         return compared(agree, "loss-at-start", &report, ledger).map(|()| false);
     }
-    let report = report.map_err(|error| breach("starts", &error))?;
+    let report = report.map_err(|error| breach_by("starts", &error))?;
     same("repairs-at-start", &report, &Opened { rebuilt, emptied, ..report })?;
-    require(harness.disk.inner.is_clean(), "start-is-durable", &report)?;
+    require_of(harness.disk.inner.is_clean(), "start-is-durable", &report)?;
     files.extend(copy.segments.iter().flat_map(|it| [it.data_file.clone(), it.keys_file.clone()]));
-    require(listing(harness).iter().all(|it| files.contains(it)), "start-leaves-no-file", &report)?;
+    require_of(
+        listing(harness).iter().all(|it| files.contains(it)),
+        "start-leaves-no-file",
+        &report,
+    )?;
     if is_data_intact {
         check_reads(copy, &report, &reads)?;
     }
@@ -156,12 +159,12 @@ fn check_reads(copy: &Checkpointed, report: &Opened, reads: &[LoggedRead]) -> Ch
             check_one_pass(&data)?;
             useful += segment.fields.data.len + keys.last().map_or(0, |last| last.returned());
         } else {
-            require(data.is_empty(), "start-reads-no-values", &data)?;
+            require_of(data.is_empty(), "start-reads-no-values", &data)?;
             let passes = keys.iter().filter(|read| read.offset == 0).count() as u64;
             let allowed = if report.rebuilt.is_empty() { 1 } else { 3 };
             let pieces = 1 + segment.fields.keys.len / MIN_READ_BYTES;
             at_most("reads-at-start", keys.len() as u64, allowed * pieces)?;
-            require(keys.iter().all(|it| it.asked == it.returned()), "read-within-file", &keys)?;
+            require_of(keys.iter().all(|it| it.asked == it.returned()), "read-within-file", &keys)?;
             useful += passes * segment.fields.keys.len;
         }
     }

@@ -4,13 +4,14 @@ use bytes::Bytes;
 use quorate_mvcc::{Damage, Defect, Failure, HistoryReader, RepairError, Revision, SegmentId};
 use quorate_wal::bit_flip;
 
-use super::checks::{as_in_model, check_whole, compact_all, compared, history, require, same};
+use super::checks::{as_in_model, check_whole, compact_all, history};
 use super::layout::{Frame, Segment, content, set_content, written_segments};
 use super::ledger::{self, Cause, Ledger};
 use super::retention::AgedStore;
 use super::scrubbing::check_rounds;
 use crate::components::drill::Drill;
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::{compared, require_of, same};
 use crate::consensus::{Breach, Checked};
 
 /// A flipped bit has to be found in a record of up to this size.
@@ -110,7 +111,7 @@ fn rebuild_keys(
     }
     let StoreHarness { store, disk, .. } = harness;
     let is_handled = store.give_up(&damage, disk) || store.salvage(&damage, &[], disk);
-    require(!is_handled, "keys-are-no-record", &damage)?;
+    require_of(!is_handled, "keys-are-no-record", &damage)?;
     let last = store.segments().pop().filter(|last| last.id == segment.id);
     let mut repaired = store.repair(&damage, &[], disk);
     if let Some(tail) = last.filter(|_| repaired == Err(RepairError::NotYet)) {
@@ -132,7 +133,7 @@ fn rebuild_keys(
     }
     let is_durable =
         harness.disk.inner.is_clean_below(harness.dir.as_str(), |it| *it == segment.keys_file);
-    require(is_durable || repaired.is_err(), "rebuild-is-durable", &damage)?;
+    require_of(is_durable || repaired.is_err(), "rebuild-is-durable", &damage)?;
     Ok(repaired.is_ok())
 }
 
@@ -149,11 +150,11 @@ fn check_unknown(harness: &mut StoreHarness, segment: &Segment, frame: &Frame) -
         store.give_up(&damage, disk),
         store.waits_for_keys(&damage, disk),
     ];
-    require(!answers.contains(&true), "unknown-record-stays", &answers)?;
+    require_of(!answers.contains(&true), "unknown-record-stays", &answers)?;
     // An earlier report has named the change, which is enough to drop a dead record.
     let gives_up = store.clone().give_up(&Damage { part: frame.part(true), ..damage }, disk);
     let is_right = !store.has_swept() || gives_up != frame.is_in(&history(harness));
-    require(is_right, "gives-up-without-keys", &frame.change)
+    require_of(is_right, "gives-up-without-keys", &frame.change)
 }
 
 /// Repairs or gives up all damaged records of a store whose keys files are intact.
@@ -175,7 +176,11 @@ pub(super) fn repair_records(
             if !is_live && harness.store.has_swept() && drill.one_in(2) {
                 drill.note(|| format!("the store gives up {}", cause.report()));
                 drill.mark("files-drill:given-up");
-                require(harness.store.give_up(&cause.report(), &harness.disk), "gives-up", &cause)?;
+                require_of(
+                    harness.store.give_up(&cause.report(), &harness.disk),
+                    "gives-up",
+                    &cause,
+                )?;
                 if !frame.change.is_deletion {
                     given_up.push(cause);
                     continue;
@@ -187,7 +192,7 @@ pub(super) fn repair_records(
             let disk = &harness.disk.inner;
             let found = content(disk, &segment.data_file).unwrap_or_default();
             let is_back = found.get(frame.place.clone()) == segment.data.get(frame.place.clone());
-            require(is_back && disk.dirty_bytes(&segment.data_file) == 0, "repaired", &cause)?;
+            require_of(is_back && disk.dirty_bytes(&segment.data_file) == 0, "repaired", &cause)?;
         }
     }
     harness.flush();
@@ -213,7 +218,7 @@ fn check_refusals(
     let frame = &segment.frames[cause.frame];
     let damage = cause.report();
     let found = store.damage_at(segment.id, cause.offset as u32, disk);
-    require(found.as_ref().is_some_and(|it| it.part == cause.part), "damage-at", &found)?;
+    require_of(found.as_ref().is_some_and(|it| it.part == cause.part), "damage-at", &found)?;
     let mut other = segment.body(frame).to_vec();
     other[0] ^= 1;
     for copy in [&other, &other[1..]] {
@@ -226,7 +231,7 @@ fn check_refusals(
         is_live && store.give_up(&damage, disk),
         store.has_ops(),
     ];
-    require(!answers.contains(&true), "damage-stays", &answers)
+    require_of(!answers.contains(&true), "damage-stays", &answers)
 }
 
 fn repair_record(
@@ -252,11 +257,11 @@ fn repair_record(
         if harness.store.salvage(&damage, &aged.snapshots(), &harness.disk) {
             return Ok(());
         }
-        require(!has_source, "salvaged", cause)?;
+        require_of(!has_source, "salvaged", cause)?;
     }
     let StoreHarness { store, disk, .. } = harness;
     if drill.one_in(2) {
-        require(store.salvage_with(&damage, &frame.change.kv.value, disk), "right-value", cause)
+        require_of(store.salvage_with(&damage, &frame.change.kv.value, disk), "right-value", cause)
     } else {
         same("right-copy", store.repair(&damage, intact, disk), Ok(()))
     }
@@ -287,5 +292,5 @@ pub(super) fn check_gone(harness: &mut StoreHarness, cause: &Cause) -> Checked {
         store.give_up(&damage, disk),
         !store.waits_for_keys(&damage, disk),
     ];
-    require(!answers.contains(&false), "merged-damage-is-over", &answers)
+    require_of(!answers.contains(&false), "merged-damage-is-over", &answers)
 }

@@ -2,9 +2,10 @@
 
 use quorate_mvcc::{Manifest, Replacement};
 
-use super::checks::{at_most, breach, check_content, check_whole, put, require, same};
+use super::checks::{check_content, check_whole, put};
 use crate::components::drill::Drill;
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::{at_most, breach_by, require_of, same};
 use crate::consensus::Checked;
 
 /// What loading one record or attaching one key may cost.
@@ -34,7 +35,7 @@ pub(super) fn install(
     while !is_ready {
         let before = receiver.store.work_done();
         let prepared = receiver.store.prepare(&mut next, &receiver.disk, work);
-        is_ready = prepared.map_err(|error| breach("snapshot-loads", &error))?;
+        is_ready = prepared.map_err(|error| breach_by("snapshot-loads", &error))?;
         at_most("loading-step", receiver.store.work_done() - before, work + MAX_ITEM_WORK)?;
         counted += receiver.store.work_done() - before;
         steps += 1;
@@ -44,9 +45,9 @@ pub(super) fn install(
             receiver.flush();
         }
     }
-    require(counted >= records, "loading-is-metered", &counted)?;
+    require_of(counted >= records, "loading-is-metered", &counted)?;
     let items = records + sender.state().key_count;
-    require(work > 1 || steps >= items, "loading-keeps-budget", &(steps, items))?;
+    require_of(work > 1 || steps >= items, "loading-keeps-budget", &(steps, items))?;
     let before = receiver.store.work_done();
     same("replaced", receiver.store.replace_by(next, &receiver.disk), Ok(()))?;
     same("meter-goes-on", receiver.store.work_done(), before)?;

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use quorate_mvcc::{Manifest, SegmentId};
 use quorate_vfs::{Disk, DiskPath, ReadDisk};
 
-use super::checks::{check_content, files_of, has_segment, listing, require, same};
+use super::checks::{check_content, files_of, has_segment, listing};
 use crate::components::drill::Drill;
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::{require_of, same};
 use crate::consensus::Checked;
 
 /// Obsolete files are too small to matter below the first of these fractions of a segment, and do
@@ -65,7 +66,7 @@ impl AgedStore {
         let before = harness.store.clone();
         harness.disk = later.disk;
         harness.open(&manifest)?;
-        require(harness.disk.inner.is_clean(), "start-is-durable", &manifest)?;
+        require_of(harness.disk.inner.is_clean(), "start-is-durable", &manifest)?;
         same("digest-kept", harness.store.digest(), before.digest())?;
         same("leases-kept", harness.store.leases(), before.leases())?;
         check_content(harness)?;
@@ -81,7 +82,7 @@ impl AgedStore {
         harness.open(manifest)?;
         harness.store.retain(&[], None);
         harness.flush();
-        require(listing(&harness).contains(&file), "foreign-file-stays", &file)
+        require_of(listing(&harness).contains(&file), "foreign-file-stays", &file)
     }
 
     /// The files of some of the segments that the snapshots name, in order.
@@ -100,9 +101,9 @@ impl AgedStore {
             obsolete * 3 >= store.file_bytes() && obsolete * divisor > options.segment_bytes.into()
         };
         if store.is_crowded_by(&self.snapshots()) {
-            require(exceeds(NEGLIGIBLE_DIVISOR), "crowded-by-enough-bytes", &obsolete)
+            require_of(exceeds(NEGLIGIBLE_DIVISOR), "crowded-by-enough-bytes", &obsolete)
         } else {
-            require(!exceeds(NOTABLE_DIVISOR), "crowding-bytes-noticed", &obsolete)
+            require_of(!exceeds(NOTABLE_DIVISOR), "crowding-bytes-noticed", &obsolete)
         }
     }
 }

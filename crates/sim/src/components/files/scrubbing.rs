@@ -5,14 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_mvcc::{Scrubber, SegmentId, SnapshotScrubber, Store};
 use quorate_vfs::DiskPath;
 
-use super::checks::{
-    at_most, check_one_pass, compact_all, has_segment, history, put, require, same, work_until_idle,
-};
+use super::checks::{check_one_pass, compact_all, has_segment, history, put, work_until_idle};
 use super::layout::{Segment, content, patched, set_content, written_segments};
 use super::ledger::{self, Ledger, check_reports};
 use super::retention::AgedStore;
 use crate::components::drill::Drill;
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::{at_most, require_of, same};
 use crate::consensus::Checked;
 
 /// What a read of a block may count against a step's budget, at least and at most.
@@ -49,7 +48,7 @@ pub(super) fn check_rounds(
         same("scrub-rounds", scrubber.rounds(), round + 1)?;
         check_reports("scrubbed-damage", &reports, &causes)?;
         if causes.is_empty() {
-            require(steps >= min_steps, "scrub-keeps-budget", &(steps, budget))?;
+            require_of(steps >= min_steps, "scrub-keeps-budget", &(steps, budget))?;
             check_one_pass(&reads)?;
         }
     }
@@ -169,7 +168,7 @@ fn check_changing_snapshots(
     for _ in 0..STEPS {
         let snapshot = drill.any(aged.snapshots());
         let reports = scrubber.step(&harness.store, snapshot.as_slice(), &harness.disk, 100);
-        require(!reports, "intact-snapshots-pass", &scrubber)?;
+        require_of(!reports, "intact-snapshots-pass", &scrubber)?;
     }
     Ok(())
 }
@@ -203,7 +202,7 @@ fn check_snapshot_round(
         let reads = harness.disk.take_reads();
         at_most("snapshot-scrub-budget", reads.iter().map(|read| read.asked).sum(), budget)?;
         for read in &reads {
-            require(files.contains_key(&read.file), "only-snapshot-files-read", read)?;
+            require_of(files.contains_key(&read.file), "only-snapshot-files-read", read)?;
             if let Some(left) = unread.get_mut(&read.file) {
                 at_most("snapshot-file-read-once", read.asked, *left)?;
                 *left -= read.asked;
@@ -212,13 +211,13 @@ fn check_snapshot_round(
         if reports {
             drill.mark("files-drill:snapshot-file-damaged");
             let has_cause = reads.last().is_some_and(|it| unreported.remove(&segment_of(&it.file)));
-            require(has_cause, "snapshot-report-has-cause", &reads)?;
+            require_of(has_cause, "snapshot-report-has-cause", &reads)?;
         }
         if scrubber.rounds() != round {
             break;
         }
     }
     same("snapshot-scrub-rounds", scrubber.rounds(), round + 1)?;
-    require(unread.values().all(|left| *left == 0), "snapshot-files-read", &unread)?;
-    require(unreported.is_empty(), "snapshot-damage-reported", &unreported)
+    require_of(unread.values().all(|left| *left == 0), "snapshot-files-read", &unread)?;
+    require_of(unreported.is_empty(), "snapshot-damage-reported", &unreported)
 }

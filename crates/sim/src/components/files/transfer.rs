@@ -6,9 +6,7 @@
 use quorate_mvcc::{ChunkError, ChunkId, Incoming, Manifest, SegmentId};
 use quorate_vfs::{Disk, DiskFailure, DiskOp, DiskPath};
 
-use super::checks::{
-    breach, check_no_other_files, compared, listing, replace_all_segments, require, same,
-};
+use super::checks::{check_no_other_files, listing, replace_all_segments};
 use super::flawed_chunks::Flaw;
 use super::forgery::{other_body, with_body};
 use super::format::FRAME_HEADER_BYTES;
@@ -18,6 +16,7 @@ use super::replacing::install;
 use super::retention::AgedStore;
 use crate::components::drill::Drill;
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::{breach_by, compared, require_of, same};
 use crate::consensus::{Breach, Checked};
 
 /// The transfer has to end, so only this many chunks may meet a fault.
@@ -106,7 +105,7 @@ impl Transfer {
     /// The receiver asks for the first bytes that it lacks. Returns their segment's index too.
     fn next_chunk(&mut self) -> Result<Option<(usize, ChunkId)>, Breach> {
         let asked = self.incoming.next_missing(&self.receiver.disk);
-        let asked = asked.map_err(|error| breach("next-chunk", &error))?;
+        let asked = asked.map_err(|error| breach_by("next-chunk", &error))?;
         let mut due = None;
         let mut received = 0;
         for (index, segment) in self.sender.segments.iter().enumerate() {
@@ -175,7 +174,7 @@ impl Transfer {
             arrival.position = if is_all_wrong { 0 } else { whole_records(segment, place.start) };
             return same("flawed-chunk", accepted, Err(error));
         }
-        let operations = accepted.map_err(|error| breach("chunk-accepted", &error))?;
+        let operations = accepted.map_err(|error| breach_by("chunk-accepted", &error))?;
         arrival.position = place.end;
         if arrival.file.is_none() {
             let mut files = operations.iter().map(DiskOp::path);
@@ -192,7 +191,7 @@ impl Transfer {
             if let DiskOp::Write { file, data, .. } = operation {
                 let is_synced = |it: &Arrival| it.is_synced && it.file.as_ref() == Some(file);
                 let is_needed = !data.is_empty() && !self.arrivals.iter().any(is_synced);
-                require(is_needed, "write-is-needed", file)?;
+                require_of(is_needed, "write-is-needed", file)?;
             }
         }
         same(
@@ -249,7 +248,7 @@ impl Transfer {
         let unfinished = self.receiver.store.remove_unfinished(&self.receiver.disk);
         self.execute(&unfinished.unwrap_or_default())?;
         let files = listing(&self.receiver);
-        require(
+        require_of(
             !files.iter().any(|it| it.name().starts_with("in-")),
             "no-temporary-files",
             &files,

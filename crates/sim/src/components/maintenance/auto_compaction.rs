@@ -3,11 +3,11 @@
 
 use quorate_member::Retention;
 
-use super::NAME;
 use crate::components::drill::Drill;
-use crate::components::member_checks::{check_outputs, expect_eq};
+use crate::components::member_checks::check_outputs;
 use crate::components::member_harness::{Cluster, SECOND, put};
-use crate::consensus::{Checked, ensure};
+use crate::components::verdict::{require, same};
+use crate::consensus::Checked;
 
 const STEPS: u32 = 120;
 const MINUTE: u64 = 60 * SECOND;
@@ -45,12 +45,12 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
     while drill.next_step(STEPS) {
         if drill.one_in(ticks_per_write) {
             drill.note(|| "a client writes".to_owned());
-            expect_eq(NAME, "refusal", cluster.call(0, put("k", "v")).err(), None)?;
+            same("refusal", cluster.call(0, put("k", "v")).err(), None)?;
         }
         drill.note(|| "a tick passes".to_owned());
         history.pass_tick(&mut cluster, drill)?;
     }
-    check_outputs(NAME, &mut cluster)
+    check_outputs(&mut cluster)
 }
 
 impl History {
@@ -64,22 +64,22 @@ impl History {
         let compacted = member.store().compact_revision().0;
         drill.observe(compacted);
         let entries = member.applied().0 - applied.0;
-        expect_eq(NAME, "entries-of-compaction", entries, u64::from(compacted > before))?;
+        same("entries-of-compaction", entries, u64::from(compacted > before))?;
         let period = self.period();
         if compacted > before {
             let waited = now - std::mem::replace(&mut self.compacted_at, now);
-            ensure(waited >= period, NAME, "early-compaction", &[], || {
+            require(waited >= period, "early-compaction", || {
                 format!("the leader compacts after {waited} ticks of a period of {period}")
             })?;
             let (min, max) = self.targets(now);
-            ensure((min..=max).contains(&compacted), NAME, "wrong-retention", &[], || {
+            require((min..=max).contains(&compacted), "wrong-retention", || {
                 format!("the leader compacts to {compacted}, and not to {min}..={max}")
             })?;
         }
         // A period has ended at one of the last `period` ticks.
         let Some(earlier) = now.checked_sub(period) else { return Ok(()) };
         let (due, _) = self.targets(earlier + 1);
-        ensure(compacted.max(0) >= due, NAME, "late-compaction", &[], || {
+        require(compacted.max(0) >= due, "late-compaction", || {
             format!("revision {due} is due for a whole period, but the store begins at {compacted}")
         })
     }

@@ -8,10 +8,10 @@ use quorate_member::{Alarm, AlarmKind, AlarmRequest, PeerMessage, Request, Store
 use quorate_mvcc::Revision;
 use quorate_raft::NodeId;
 
-use super::NAME;
 use crate::components::drill::Drill;
-use crate::components::member_checks::{await_agreement, check_outputs, expect_eq, sent_messages};
+use crate::components::member_checks::{await_agreement, check_outputs, sent_messages};
 use crate::components::member_harness::{Cluster, Delivery, MILLISECOND, id_of, node_of, put};
+use crate::components::verdict::{breach, same};
 use crate::consensus::{Breach, Checked};
 
 const STEPS: u32 = 3;
@@ -45,7 +45,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
     let cluster = &mut comparisons.cluster;
     cluster.nodes[0].held_timers.push(Timer::Compaction);
     for _ in 1..comparisons.own_ticks {
-        expect_eq(NAME, "refusal", cluster.call(0, put("k", "v")).err(), None)?;
+        same("refusal", cluster.call(0, put("k", "v")).err(), None)?;
     }
     cluster.network = Box::new(|message| match message {
         PeerMessage::Store { .. } => Delivery::Drop,
@@ -56,7 +56,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
             drill.note(|| format!("a client disarms the alarm of {member:?}"));
             let request = AlarmRequest::Disarm(Alarm { member, kind: AlarmKind::Corrupt });
             let answer = comparisons.cluster.call(0, Request::Alarm(request));
-            expect_eq(NAME, "refusal", answer.err(), None)?;
+            same("refusal", answer.err(), None)?;
             comparisons.alarmed.remove(&member);
         }
         comparisons.compare(drill)?;
@@ -88,22 +88,22 @@ impl Comparisons {
         self.cluster.records.clear();
         self.cluster.restart(1);
         for _ in 0..drill.within(0..=2) {
-            expect_eq(NAME, "asked-without-leader", self.pass_tick(1)?, Vec::new())?;
+            same("asked-without-leader", self.pass_tick(1)?, Vec::new())?;
         }
         self.cluster.fire(0, Timer::Heartbeat);
-        await_agreement(NAME, &mut self.cluster)?;
+        await_agreement(&mut self.cluster)?;
         let others = self.cluster.running().into_iter().filter(|node| *node != 1);
-        expect_eq(NAME, "asked-after-start", self.pass_tick(1)?, others.collect())?;
+        same("asked-after-start", self.pass_tick(1)?, others.collect())?;
         self.due_in = self.period - 1;
-        expect_eq(NAME, "asked-again-after-start", self.pass_tick(1)?, Vec::new())
+        same("asked-again-after-start", self.pass_tick(1)?, Vec::new())
     }
 
     fn compare(&mut self, drill: &mut Drill) -> Checked {
         let peers = Vec::from_iter(1..self.cluster.nodes.len());
         for _ in 1..self.due_in {
-            expect_eq(NAME, "asked-before-period", self.pass_tick(0)?, Vec::new())?;
+            same("asked-before-period", self.pass_tick(0)?, Vec::new())?;
         }
-        expect_eq(NAME, "asked-after-period", &self.pass_tick(0)?, &peers)?;
+        same("asked-after-period", &self.pass_tick(0)?, &peers)?;
         let answers = BTreeMap::from_iter(peers.iter().filter_map(|peer| {
             let after = drill.pick(&[0, 0, 1, 5, 30]);
             let difference = drill.pick(&[0, 0, 0, 1, 1, 2]);
@@ -113,7 +113,7 @@ impl Comparisons {
         let took = self.answer_until_end(&answers)?;
         let known = self.alarmed.len();
         self.alarmed.extend(outvoted(&answers, peers.len() + 1));
-        expect_eq(NAME, "alarms-of-corruption", &self.alarms(), &self.alarmed)?;
+        same("alarms-of-corruption", &self.alarms(), &self.alarmed)?;
         if answers.len() < peers.len() {
             drill.mark("maintenance-drill:comparison-timed-out");
         }
@@ -129,7 +129,7 @@ impl Comparisons {
         let min_wait = RETRIES.start() * self.retry + OWN_HASHES.start() * self.own_ticks;
         let max_wait = RETRIES.end() * self.retry + OWN_HASHES.end() * self.own_ticks;
         for tick in 0..max_wait {
-            expect_eq(NAME, "alarms-during-comparison", &self.alarms(), &self.alarmed)?;
+            same("alarms-during-comparison", &self.alarms(), &self.alarmed)?;
             for (peer, answer) in answers.iter().filter(|(_, answer)| answer.after == tick) {
                 self.answer(*peer, answer.difference);
                 awaited.retain(|other| other != peer);
@@ -144,10 +144,10 @@ impl Comparisons {
             if is_due && asked.is_empty() && tick >= min_wait {
                 return Ok(tick + 1);
             }
-            expect_eq(NAME, "asked-again", &asked[..], if is_due { &awaited } else { &[] })?;
+            same("asked-again", &asked[..], if is_due { &awaited } else { &[] })?;
         }
         let message = format!("the leader still waits for {awaited:?} after {max_wait} ticks");
-        Err(Breach::new(NAME, "endless-comparison", &[], message))
+        Err(breach("endless-comparison", message))
     }
 
     /// Sends a peer's hash, and then two of other histories, which must not count.
@@ -171,11 +171,11 @@ impl Comparisons {
         for (_, message) in sent_messages(&self.cluster) {
             if let PeerMessage::Store { from, to, message: StoreMessage::WantHash { .. } } = message
             {
-                expect_eq(NAME, "initiator-of-comparison", node_of(*from), initiator)?;
+                same("initiator-of-comparison", node_of(*from), initiator)?;
                 asked.push(node_of(*to));
             }
         }
-        check_outputs(NAME, &mut self.cluster)?;
+        check_outputs(&mut self.cluster)?;
         Ok(asked)
     }
 

@@ -4,10 +4,10 @@
 use quorate_member::{Request, ResponseBody};
 use quorate_mvcc::Change;
 
-use super::NAME;
 use crate::components::drill::Drill;
-use crate::components::member_checks::{check_outputs, expect_eq};
+use crate::components::member_checks::check_outputs;
 use crate::components::member_harness::{Cluster, put};
+use crate::components::verdict::same;
 use crate::consensus::Checked;
 
 const STEPS: u32 = 6;
@@ -29,22 +29,22 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
     while drill.next_step(STEPS) {
         for _ in 0..SNAPSHOT_EVERY {
             let request = put(drill.pick(&["a", "b"]), "value");
-            expect_eq(NAME, "refusal", cluster.call(0, request).err(), None)?;
+            same("refusal", cluster.call(0, request).err(), None)?;
         }
         let nodes = drill.pick(&[[0, 1], [1, 0]]);
         let repaired = cluster.member(nodes[0]).health().repaired;
         rot(&mut cluster, nodes[0], drill);
         if drill.one_in(2) {
             let [found, expected] = nodes.map(|node| back_up(&mut cluster, node, budget));
-            expect_eq(NAME, "backup-after-repair", found, expected)?;
+            same("backup-after-repair", found, expected)?;
         } else {
             let request = drill.pick(&[Request::Hash, Request::HashKv(None)]);
             let [found, expected] = nodes.map(|node| hash(&mut cluster, node, request.clone()));
-            expect_eq(NAME, "hash-after-repair", found, expected)?;
+            same("hash-after-repair", found, expected)?;
         }
         let health = cluster.member(nodes[0]).health();
-        expect_eq(NAME, "repairs", health.repaired, repaired + 1)?;
-        check_outputs(NAME, &mut cluster)?;
+        same("repairs", health.repaired, repaired + 1)?;
+        check_outputs(&mut cluster)?;
     }
     Ok(())
 }

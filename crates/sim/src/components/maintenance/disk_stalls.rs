@@ -7,11 +7,11 @@ use quorate_raft::{
     Body, Change, LogIndex, MembershipChange, Message, NodeId, Progress, Role, Term,
 };
 
-use super::NAME;
 use crate::components::drill::Drill;
-use crate::components::member_checks::{check_outputs, expect_eq};
+use crate::components::member_checks::check_outputs;
 use crate::components::member_harness::{Cluster, Delivery, Intervals, SECOND, id_of, put};
-use crate::consensus::{Checked, ensure};
+use crate::components::verdict::{require, same};
+use crate::consensus::Checked;
 
 const STEPS: u32 = 6;
 /// The manual's figures: the limits of a batch in election timeouts, how long a slow batch extends
@@ -77,7 +77,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
                     stalls.settle();
                 }
             }
-            check_outputs(NAME, &mut stalls.cluster)?;
+            check_outputs(&mut stalls.cluster)?;
         }
     }
     Ok(())
@@ -197,7 +197,7 @@ impl Stalls {
         let remembered = disk.recent(self.now).filter(|batch| batch.was_slowest || !is_stalled);
         let limit = (2 * remembered.map(|batch| batch.took).max().unwrap_or(0))
             .clamp(MIN_TIMEOUTS * self.election_timeout, MAX_TIMEOUTS * self.election_timeout);
-        ensure(is_stalled == (waited >= limit), NAME, "is-stalled", &[], || {
+        require(is_stalled == (waited >= limit), "is-stalled", || {
             format!("n{node} has waited {waited} of {limit} ns, and reports a stall: {is_stalled}")
         })?;
         let max_bytes = self.cluster.nodes[node].config.max_unwritten_bytes;
@@ -207,7 +207,7 @@ impl Stalls {
             let message = Message { from: id_of(0), to: id_of(node), term: disk.term, body };
             member.has_room_for(&PeerMessage::Raft { message, payloads })
         });
-        expect_eq(NAME, "takes-messages-and-entries", takes, [true, !is_congested])
+        same("takes-messages-and-entries", takes, [true, !is_congested])
     }
 
     /// A stalled leader hands over if a voter is much faster. If voters are only ahead, it writes
@@ -228,20 +228,20 @@ impl Stalls {
         self.cluster.fire(node, Timer::Heartbeat);
         let after = self.cluster.member(node).view();
         let transferee = after.transfer.filter(|_| !was_transferring);
-        expect_eq(NAME, "hands-over", transferee.is_some(), may_act && is_outpaced)?;
-        expect_eq(NAME, "times-followers-again", after.log.last_index() > last, probes)?;
+        same("hands-over", transferee.is_some(), may_act && is_outpaced)?;
+        same("times-followers-again", after.log.last_index() > last, probes)?;
         let Some(to) = transferee else { return Ok(()) };
         drill.mark("maintenance-drill:handover");
         let is_ahead = self.voters(node).any(|it| it.id == to && it.matched > after.durable_index);
-        expect_eq(NAME, "transferee-is-ahead", is_ahead, true)?;
+        same("transferee-is-ahead", is_ahead, true)?;
         let fitness = Vec::from_iter(self.voters(node).map(|it| (it.matched, it.confirmed_round)));
         let has_choice = matches!(fitness[..], [one, other] if one == other);
         match self.disks[node].transferee.replace((to, has_choice)) {
             None if has_choice => {
-                expect_eq(NAME, "transferee", Some(to), self.cluster.member(node).successor())
+                same("transferee", Some(to), self.cluster.member(node).successor())
             }
             Some((failed, true)) if has_choice => {
-                expect_eq(NAME, "repeats-failed-transferee", to == failed, false)
+                same("repeats-failed-transferee", to == failed, false)
             }
             _ => Ok(()),
         }
@@ -254,7 +254,7 @@ impl Stalls {
             self.voters(node)
                 .all(|it| it.matched <= best.matched || it.confirmed_round < best.confirmed_round)
         });
-        ensure(is_best, NAME, "successor", &[], || {
+        require(is_best, "successor", || {
             format!("n{node} prefers {successor:?} among {:?}", Vec::from_iter(self.voters(node)))
         })
     }

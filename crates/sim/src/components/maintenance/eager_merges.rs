@@ -4,11 +4,10 @@
 use quorate_member::Request;
 use quorate_mvcc::CompactRequest;
 
-use super::NAME;
 use crate::components::drill::Drill;
-use crate::components::member_checks::expect_eq;
 use crate::components::member_harness::{Cluster, SECOND, put};
-use crate::consensus::{Checked, ensure};
+use crate::components::verdict::{require, same};
+use crate::consensus::Checked;
 
 const STEPS: u32 = 50;
 /// The files hold each key twice, so with long keys they exceed a quota that the history fits.
@@ -32,11 +31,11 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
     let twin = file_bytes(&keys, None);
     if drill.one_in(3) {
         let quota = twin.written.max(twin.compacted);
-        return expect_eq(NAME, "files-within-quota", file_bytes(&keys, Some(quota)), twin);
+        return same("files-within-quota", file_bytes(&keys, Some(quota)), twin);
     }
     let quota = twin.compacted.saturating_sub(1);
     let found = file_bytes(&keys, Some(quota));
-    ensure(found.compacted <= quota.max(found.defragmented), NAME, "files-above-quota", &[], || {
+    require(found.compacted <= quota.max(found.defragmented), "files-above-quota", || {
         format!("with a quota of {quota} bytes the files have {found:?}")
     })
 }

@@ -7,11 +7,11 @@ use quorate_member::{
 use quorate_mvcc::{CompactRequest, Failure, KvHash, Revision};
 use quorate_raft::NodeId;
 
-use super::NAME;
 use crate::components::drill::Drill;
-use crate::components::member_checks::{check_outputs, expect_eq, sent_messages};
+use crate::components::member_checks::{check_outputs, sent_messages};
 use crate::components::member_harness::{Cluster, id_of, put};
-use crate::consensus::{Checked, ensure};
+use crate::components::verdict::{require, same};
+use crate::consensus::Checked;
 
 const STEPS: u32 = 250;
 /// A member's limit on pending hashes lies between these.
@@ -72,7 +72,7 @@ impl Hashes {
             false => put(drill.pick(&["a", "b", "c"]), "v"),
         };
         drill.note(|| format!("a client sends {request:?}"));
-        expect_eq(NAME, "refusal", self.cluster.call(0, request).err(), None)
+        same("refusal", self.cluster.call(0, request).err(), None)
     }
 
     fn request(&mut self, drill: &mut Drill) -> Checked {
@@ -86,13 +86,13 @@ impl Hashes {
             return Ok(());
         }
         let expected = self.hash_at_once(revision);
-        expect_eq(NAME, "refusal-of-hash", refusal, expected.err())?;
+        same("refusal-of-hash", refusal, expected.err())?;
         if let Ok(expected) = expected {
             let requester = Requester::Client(token);
             self.pending.push(PendingHash { requester, revision, expected, turns: 0 });
             self.pending.sort_by_key(|hash| matches!(hash.requester, Requester::Peer(_)));
         }
-        expect_eq(NAME, "hashes-are-limited", self.pending.len() <= MAX_PENDING, true)
+        same("hashes-are-limited", self.pending.len() <= MAX_PENDING, true)
     }
 
     /// The member ignores a repeated request, and one for a history that it does not have.
@@ -121,7 +121,7 @@ impl Hashes {
         self.pending.remove(position);
         self.cluster.with_member(0, |member, _| member.cancel_hashes(|it| it == token));
         let refusal = self.cluster.replies.remove(&token).and_then(Result::err);
-        expect_eq(NAME, "end-of-cancelled-hash", refusal, Some(Error::TimedOut))
+        same("end-of-cancelled-hash", refusal, Some(Error::TimedOut))
     }
 
     fn take_turn(&mut self, drill: &mut Drill) -> Checked {
@@ -145,7 +145,7 @@ impl Hashes {
                     Ok(expected) => hash.expected = expected,
                     Err(error) => {
                         let refusal = self.cluster.replies.remove(&token).and_then(Result::err);
-                        return expect_eq(NAME, "refusal-of-hash", refusal, Some(error));
+                        return same("refusal-of-hash", refusal, Some(error));
                     }
                 }
             }
@@ -158,7 +158,7 @@ impl Hashes {
         hash.turns += 1;
         let is_in_time = hash.turns < max_turns;
         self.pending.insert(0, hash);
-        ensure(is_in_time, NAME, "late-hash", &[], || {
+        require(is_in_time, "late-hash", || {
             format!("the first hash in line has no answer after {max_turns} steps")
         })
     }
@@ -170,33 +170,33 @@ impl Hashes {
             Requester::Client(token) => {
                 let found = self.cluster.replies.remove(&token)?.map(|response| response.body);
                 if let Ok(ResponseBody::Hash { revision, .. }) = found {
-                    return Some(expect_eq(NAME, "hashed-revision", revision, hash_revision));
+                    return Some(same("hashed-revision", revision, hash_revision));
                 }
                 let revision = self.cluster.member(0).store().revision();
                 let expected = ResponseBody::HashKv(KvHash { revision, ..pending.expected });
-                Some(expect_eq(NAME, "hash", found, Ok(expected)))
+                Some(same("hash", found, Ok(expected)))
             }
             Requester::Peer(to) => {
                 let found = sent_messages(&self.cluster).next()?.1.clone();
                 self.cluster.records.clear();
                 let message = StoreMessage::Hash { revision: hash_revision, compacted, hash };
                 let expected = PeerMessage::Store { from: id_of(0), to, message };
-                Some(expect_eq(NAME, "hash-for-peer", found, expected))
+                Some(same("hash-for-peer", found, expected))
             }
         }
     }
 
     /// Nothing else was answered, and the member goes on if hashes are left.
     fn check_rest(&mut self) -> Checked {
-        expect_eq(NAME, "answer-out-of-turn", self.cluster.replies.pop_first(), None)?;
-        expect_eq(NAME, "message-out-of-turn", sent_messages(&self.cluster).next(), None)?;
+        same("answer-out-of-turn", self.cluster.replies.pop_first(), None)?;
+        same("message-out-of-turn", sent_messages(&self.cluster).next(), None)?;
         let member = self.cluster.member(0);
         let has_hashes = !self.pending.is_empty();
-        expect_eq(NAME, "pauses-with-hashes", has_hashes && !member.has_pending_work(), false)?;
+        same("pauses-with-hashes", has_hashes && !member.has_pending_work(), false)?;
         let bit = Member::TRANSIENT_STATES.iter().position(|state| *state == "hashing");
         let is_hashing = bit.is_some_and(|bit| (member.transient_states() >> bit) & 1 == 1);
-        expect_eq(NAME, "is-hashing", is_hashing, has_hashes)?;
-        check_outputs(NAME, &mut self.cluster)
+        same("is-hashing", is_hashing, has_hashes)?;
+        check_outputs(&mut self.cluster)
     }
 
     fn draw_revision(&self, drill: &mut Drill) -> Revision {

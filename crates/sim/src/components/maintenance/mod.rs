@@ -15,11 +15,9 @@ use super::Component;
 use super::drill::Drill;
 use crate::consensus::Checked;
 
-const NAME: &str = "MaintenanceOnTime";
-
 pub(super) const COMPONENT: Component = Component {
     name: "maintenance",
-    invariant: NAME,
+    invariant: "MaintenanceOnTime",
     statement: "A member raises alarms, compacts, hashes, compares stores and hands over from a \
                 stalled disk when that is due, and at no other time.",
     run,

@@ -8,11 +8,11 @@ use quorate_member::{Alarm, AlarmKind, AlarmRequest, Error, LeaseRequest, PeerMe
 use quorate_mvcc::{CompactRequest, DeleteRangeRequest, PutRequest, RequestOp, Ttl, TxnRequest};
 use quorate_proto::etcdserverpb::InternalRaftRequest;
 
-use super::NAME;
 use crate::components::drill::Drill;
-use crate::components::member_checks::{await_agreement, check_outputs, expect_eq, sent_messages};
+use crate::components::member_checks::{await_agreement, check_outputs, sent_messages};
 use crate::components::member_harness::{Cluster, Delivery, MILLISECOND, id_of, put};
-use crate::consensus::{Checked, ensure};
+use crate::components::verdict::{require, same};
+use crate::consensus::Checked;
 use crate::etcd_model::needs_space;
 
 const STEPS: u32 = 30;
@@ -63,7 +63,7 @@ impl Quotas {
             false => Delivery::Deliver,
         });
         let refusal = self.cluster.call(node, request).err();
-        expect_eq(NAME, "refusal", refusal, is_refused.then_some(Error::NoSpace))?;
+        same("refusal", refusal, is_refused.then_some(Error::NoSpace))?;
         // The others meet the write only if it becomes an entry.
         let mut due = if was_full { vec![node] } else { self.cluster.running() };
         due.retain(|node| needs_space && self.is_full(*node) && !self.alarmed.contains(node));
@@ -90,7 +90,7 @@ impl Quotas {
             let alarms = sent.filter(|(_, it)| it.from() == id_of(*node) && is_alarm(it));
             let times = Vec::from_iter(alarms.map(|(at, _)| at - begun));
             let is_paced = times.windows(2).all(|it| (RETRY..max_gap).contains(&(it[1] - it[0])));
-            ensure(times.len() > 2 && times[0] == 0 && is_paced, NAME, "alarm-pace", &[], || {
+            require(times.len() > 2 && times[0] == 0 && is_paced, "alarm-pace", || {
                 format!("n{node} proposes its alarm after {times:?} ns, and not each {RETRY} ns")
             })?;
         }
@@ -110,7 +110,7 @@ impl Quotas {
         for node in std::mem::replace(&mut self.alarmed, BTreeSet::from_iter(spared)) {
             if Some(node) != spared {
                 let request = Request::Alarm(AlarmRequest::Disarm(alarm_of(node)));
-                expect_eq(NAME, "refusal", self.cluster.call(node, request).err(), None)?;
+                same("refusal", self.cluster.call(node, request).err(), None)?;
             }
         }
         Ok(())
@@ -119,11 +119,11 @@ impl Quotas {
     fn free_space(&mut self, drill: &mut Drill) -> Checked {
         drill.note(|| "a client deletes the key, and compacts".to_owned());
         let deleted = self.cluster.call(0, Request::DeleteRange(delete()));
-        expect_eq(NAME, "refusal", deleted.err(), None)?;
+        same("refusal", deleted.err(), None)?;
         let store = self.cluster.member(0).store();
         if store.compact_revision() < store.revision() {
             let request = Request::Compact(CompactRequest { revision: store.revision() });
-            expect_eq(NAME, "refusal", self.cluster.call(0, request).err(), None)?;
+            same("refusal", self.cluster.call(0, request).err(), None)?;
         }
         self.cluster.advance(2 * self.cluster.intervals.upkeep);
         Ok(())
@@ -136,7 +136,7 @@ impl Quotas {
         self.cluster.restart(node);
         // The member carries out the compactions in its log again.
         self.cluster.advance(2 * self.cluster.intervals.upkeep);
-        await_agreement(NAME, &mut self.cluster)
+        await_agreement(&mut self.cluster)
     }
 
     fn is_full(&self, node: usize) -> bool {
@@ -149,10 +149,10 @@ impl Quotas {
         for node in self.cluster.running() {
             let member = self.cluster.member(node);
             let active = Vec::from_iter(member.cluster_state().alarms().list(None));
-            expect_eq(NAME, "alarms-of-space", &active, &expected)?;
-            expect_eq(NAME, "is-full", member.is_full(), self.is_full(node))?;
+            same("alarms-of-space", &active, &expected)?;
+            same("is-full", member.is_full(), self.is_full(node))?;
         }
-        check_outputs(NAME, &mut self.cluster)
+        check_outputs(&mut self.cluster)
     }
 }
 

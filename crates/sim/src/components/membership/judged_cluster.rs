@@ -9,11 +9,12 @@ use super::decision::Leader;
 use super::leadership::Leadership;
 use super::peers::{Peers, about_members};
 use super::requests::Requests;
-use super::step::{NAME, State, Step};
+use super::step::{State, Step};
 use crate::components::drill::Drill;
 use crate::components::group_rules::changed;
 use crate::components::member_harness::{Cluster, Event, id_of};
-use crate::consensus::{Checked, ensure};
+use crate::components::verdict::require;
+use crate::consensus::Checked;
 use crate::etcd_model::Members;
 
 /// No drill has this much to do at one moment, unless members answer each other without end.
@@ -74,7 +75,7 @@ impl JudgedCluster {
 
     pub(super) fn settle(&mut self, drill: &mut Drill) -> Checked {
         self.take_steps(drill, MAX_STEPS_AT_ONCE)?;
-        ensure(!self.cluster.step(), NAME, "endless-exchange", &[], || {
+        require(!self.cluster.step(), "endless-exchange", || {
             "the members send or write without end, though no time passes".to_owned()
         })
     }
@@ -100,7 +101,7 @@ impl JudgedCluster {
         self.cluster.records.clear();
         let replies = &self.cluster.replies;
         let is_right = replies.keys().eq(&due) && replies.values().all(Result::is_ok);
-        ensure(is_right, NAME, "own-removal", &[], || {
+        require(is_right, "own-removal", || {
             format!("the requests {due:?} have succeeded, but the answers are {replies:?}")
         })
     }

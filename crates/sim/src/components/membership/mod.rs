@@ -25,7 +25,7 @@ use judged_cluster::JudgedCluster;
 
 pub(super) const COMPONENT: Component = Component {
     name: "membership",
-    invariant: step::NAME,
+    invariant: "MembershipDecisions",
     statement: "a member accepts or refuses changes, transfers, peers and reads by lease exactly as \
         its log and the messages that it has seen demand",
     run,

@@ -6,10 +6,9 @@ use std::sync::Arc;
 use quorate_member::{Config, Error, Input, Member, Output, PeerMessage, RequestToken, Response};
 use quorate_raft::{Body, Configuration, LogIndex, Message, NodeId, Term};
 
-use crate::consensus::{Checked, ensure};
+use crate::components::verdict::require;
+use crate::consensus::Checked;
 use crate::etcd_model::Members;
-
-pub(super) const NAME: &str = "MembershipDecisions";
 
 /// The state of Raft comes from its view, which the drill of Raft judges.
 #[derive(Clone, Default)]
@@ -66,7 +65,7 @@ pub(super) struct Step<'a> {
 
 impl Step<'_> {
     pub(super) fn same<T: PartialEq + Debug>(&self, case: &str, found: T, due: T) -> Checked {
-        ensure(found == due, NAME, case, &[], || {
+        require(found == due, case, || {
             let Step { config: Config { id, .. }, input, .. } = self;
             format!("{case} of member {id}: found {found:?}, expected {due:?}\n  after {input:?}")
         })

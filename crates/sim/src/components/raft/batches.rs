@@ -9,8 +9,8 @@ use quorate_raft::{AppendOutcome, Body, Effect, Event, Message, NodeId, Role};
 use super::driver::Driver;
 use super::events;
 use super::node::{Node, is_flow_controlled};
-use super::verdict::{require, same};
 use crate::components::drill::Drill;
+use crate::components::verdict::{require_of, same};
 use crate::consensus::Checked;
 
 const MAX_EVENTS: u64 = 8;
@@ -60,7 +60,7 @@ pub(super) fn compare(drill: &mut Drill, mut node: Node, ids: &[NodeId]) -> Chec
         twin.complete_writes();
         twin.poll(u64::MAX)?;
     }
-    require(twin.due.is_empty(), "lost-in-batch", &twin.due)?;
+    require_of(twin.due.is_empty(), "lost-in-batch", &twin.due)?;
     let [found, due] =
         [&twin.driver, &node.driver].map(|Driver { disk, applied, raft, .. }| {
             (disk.hard.term, disk.hard.vote, applied, raft.leader(), &disk.log)

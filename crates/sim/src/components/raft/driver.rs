@@ -8,8 +8,8 @@ use quorate_raft::{
 };
 
 use super::plain_log::PlainLog;
-use super::verdict::require;
 use crate::components::drill::Drill;
+use crate::components::verdict::require_of;
 use crate::consensus::{Breach, Checked};
 
 /// The snapshot is the log's base.
@@ -46,7 +46,7 @@ impl Driver {
         match &effect {
             Effect::Persist { id, snapshot, entries, hard_state } => {
                 let is_next = self.writes.last().is_none_or(|it| it.id.sequence < id.sequence);
-                require(is_next, "write-out-of-order", &effect)?;
+                require_of(is_next, "write-out-of-order", &effect)?;
                 let untouched = entries.map_or(id.index.0, |range| range.first.0 - 1);
                 self.writes.push(Write {
                     id: *id,
@@ -59,12 +59,12 @@ impl Driver {
             Effect::Send { message, after } => self.check_message(message, *after)?,
             Effect::Commit(EntryRange { first, last }) => {
                 let is_next = first.0 == self.applied + 1 && *first > self.raft.log().base();
-                require(is_next && last.0 <= self.durable_after(0), "cannot-apply", &effect)?;
+                require_of(is_next && last.0 <= self.durable_after(0), "cannot-apply", &effect)?;
                 self.applied = last.0;
             }
             Effect::Restore(snapshot) => {
                 let possible = self.applied + 1..=self.disk.log.base;
-                require(possible.contains(&snapshot.index.0), "cannot-apply", &effect)?;
+                require_of(possible.contains(&snapshot.index.0), "cannot-apply", &effect)?;
                 self.applied = snapshot.index.0;
             }
             _ => {}
@@ -84,9 +84,9 @@ impl Driver {
         if let Body::Append { previous_index, entries, .. } = &message.body {
             let mut named = (previous_index.0 + 1..).zip(entries);
             let has_all = named.all(|(at, it)| self.raft.log().meta(LogIndex(at)) == Some(*it));
-            require(has_all, "sends-replaced-entries", message)?;
+            require_of(has_all, "sends-replaced-entries", message)?;
         }
-        require(after >= self.awaited(message), "sent-before-durable", message)
+        require_of(after >= self.awaited(message), "sent-before-durable", message)
     }
 
     /// The first write after which the disk has all that a message rests on.

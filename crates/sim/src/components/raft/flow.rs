@@ -6,7 +6,7 @@
 use quorate_raft::{AppendOutcome, Body, LogIndex, Options, Progress, ProgressState, Snapshot};
 
 use super::plain_log::PlainLog;
-use super::verdict::{require, same};
+use crate::components::verdict::{require_of, same};
 use crate::consensus::Checked;
 
 /// What a leader has for its followers.
@@ -139,11 +139,11 @@ impl Link {
     /// Judges an append, a snapshot or the announcement of a commit.
     pub(super) fn sent(&mut self, body: &Body, source: &Source<'_>) -> Checked {
         if let Body::Commit { commit } = body {
-            require(commit.0 > self.announced_commit, "needless-commit", body)?;
+            require_of(commit.0 > self.announced_commit, "needless-commit", body)?;
             self.announced_commit = commit.0;
             return same("announced-commit", commit.0, source.commit.min(self.acknowledged));
         }
-        require(self.has_room(source.limits), "beyond-the-window", body)?;
+        require_of(self.has_room(source.limits), "beyond-the-window", body)?;
         let may_be_empty = std::mem::take(&mut self.owes_append);
         if self.position < source.log.base {
             self.probe_at(self.position);
@@ -152,7 +152,7 @@ impl Link {
         }
         let (last, due) = source.fullest_append(self.position);
         same("append", body, &due)?;
-        require(last > self.position || may_be_empty, "needless-append", body)?;
+        require_of(last > self.position || may_be_empty, "needless-append", body)?;
         self.announced_commit = self.announced_commit.max(source.commit.min(last));
         if last > self.position || !self.is_streaming {
             self.unanswered.push((last, source.log.bytes(self.position + 1..=last)));
@@ -168,9 +168,9 @@ impl Link {
         // A stream never waits. A probe after a reported loss waits for the next occasion.
         let is_due = self.owes_news || self.is_streaming;
         let owes = self.owes_append || (is_due && self.position < source.log.last());
-        require(!owes || !self.has_room(source.limits), "append-not-sent", self)?;
+        require_of(!owes || !self.has_room(source.limits), "append-not-sent", self)?;
         let is_announced = self.announced_commit >= source.commit.min(self.acknowledged);
-        require(is_announced || !self.owes_news, "commit-not-announced", self)?;
+        require_of(is_announced || !self.owes_news, "commit-not-announced", self)?;
         self.owes_news = false;
         self.owes_append = false;
         Ok(())

@@ -10,7 +10,6 @@ mod events;
 mod flow;
 mod node;
 mod plain_log;
-mod verdict;
 
 use quorate_raft::{
     Body, Configuration, Effect, Event, IoId, LogIndex, MembershipChange, Message, NodeId, Options,
@@ -19,6 +18,7 @@ use quorate_raft::{
 
 use super::Component;
 use super::drill::Drill;
+use super::verdict::same;
 use crate::consensus::{Breach, Checked};
 use driver::Disk;
 use node::Node;
@@ -26,7 +26,7 @@ use plain_log::PlainLog;
 
 pub(super) const COMPONENT: Component = Component {
     name: "raft",
-    invariant: verdict::NAME,
+    invariant: "RaftDuties",
     statement: "after each event Raft writes, sends, answers and times all that is due, and \
         nothing else",
     run,
@@ -108,7 +108,7 @@ impl Cluster {
             let mut state = Restored::joiner(id, options.clone());
             if !has_founding_entry {
                 state.snapshot.configuration = Configuration::of_voters(listed());
-                verdict::same("founders", &state.snapshot.configuration.voters[..], founders)?;
+                same("founders", &state.snapshot.configuration.voters[..], founders)?;
             } else if founders.contains(&id) {
                 state = Restored::founder(id, MembershipChange::found(listed()), 1, options);
             }

@@ -8,8 +8,8 @@ use quorate_raft::{
 use super::driver::{Disk, Driver};
 use super::duties::{Duties, Owed};
 use super::flow::Source;
-use super::verdict::{require, same};
 use crate::components::drill::Drill;
+use crate::components::verdict::{require_of, same};
 use crate::consensus::{Breach, Checked};
 
 /// No default limit is below this, which is more than a drill ever proposes.
@@ -102,8 +102,8 @@ impl Node {
         for effect in &effects {
             self.discharge(effect, &mut owed)?;
         }
-        require(owed.effects.is_empty(), "effect-missing", &owed.effects)?;
-        require(owed.successors.is_empty(), "no-successor-asked", &owed.successors)?;
+        require_of(owed.effects.is_empty(), "effect-missing", &owed.effects)?;
+        require_of(owed.successors.is_empty(), "no-successor-asked", &owed.successors)?;
         self.check_view()?;
         Ok(effects)
     }
@@ -135,7 +135,7 @@ impl Node {
             {
                 match leading.links.get_mut(&message.to).filter(|_| message.term == *term) {
                     Some(link) => link.sent(&message.body, &source)?,
-                    None => require(false, "needless-effect", effect)?,
+                    None => require_of(false, "needless-effect", effect)?,
                 }
             }
         }
@@ -168,7 +168,7 @@ impl Node {
             _ => owed.effects.iter().position(|it| it == effect),
         };
         let is_owed = position.map(|at| owed.effects.swap_remove(at)).is_some();
-        require(is_owed, "needless-effect", &format_args!("{effect:?}; due: {:?}", owed.effects))
+        require_of(is_owed, "needless-effect", &format_args!("{effect:?}; due: {:?}", owed.effects))
     }
 
     /// The member and the invariants of a cluster decide by the view.
@@ -197,7 +197,7 @@ impl Node {
         same("pending-reads", view.pending_reads, leading.reads.len())?;
         same("followers", view.progress.len(), leading.links.len())?;
         for (shown, (id, link)) in view.progress.iter().zip(&leading.links) {
-            require(shown.id == *id && link.is_shown_by(shown), "progress", &(shown, link))?;
+            require_of(shown.id == *id && link.is_shown_by(shown), "progress", &(shown, link))?;
         }
         Ok(())
     }

@@ -5,9 +5,9 @@
 
 use quorate_mvcc::KeyValue;
 
-use super::require;
 use crate::components::drill::Drill;
 use crate::components::store_harness::{Frame, LoggedRead, StoreHarness, frames};
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 
 const NARROW_GAP_BYTES: u64 = 2 << 10;

@@ -9,9 +9,10 @@ use quorate_mvcc::{
     RECORD_WORK, Revision,
 };
 
-use super::{DATA_FILES, answers, requests, require, require_equal};
+use super::{DATA_FILES, answers, requests};
 use crate::components::drill::Drill;
 use crate::components::store_harness::{StoreHarness, frame_bytes};
+use crate::components::verdict::{require, same};
 use crate::consensus::{Breach, Checked};
 
 const SEED: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -89,7 +90,7 @@ impl Digest {
             self.compacted = harness.state().compacted;
             self.add(harness, &[COMPACTION, self.compacted.0 as u64]);
         }
-        require_equal(&harness.store.digest(), &self.hash, "digest")
+        same("digest", &harness.store.digest(), &self.hash)
     }
 }
 
@@ -132,10 +133,10 @@ impl OpenHash {
         drill.note(|| format!("a hash of the history up to {at:?}"));
         let expected = predict(harness, at);
         let at_once = harness.store.reader(&harness.disk).hash_kv(at);
-        require_equal(&at_once, &expected, "hash")?;
+        same("hash", &at_once, &expected)?;
         let Ok(expected) = expected else { return Ok(None) };
         let beside = requests::nth_key(drill.within(0..=9));
-        require_equal(&expected.and(&beside), &mix_bytes(expected.hash, &beside), "hash-beside")?;
+        same("hash-beside", &expected.and(&beside), &mix_bytes(expected.hash, &beside))?;
         let store = &mut harness.store;
         let exports = at.is_none() && drill.one_in(2);
         let is_pinned = exports && drill.one_in(2);
@@ -163,7 +164,7 @@ impl OpenHash {
         harness.disk.unreadable = None;
         let compacted = Err(Failure::Refused(Error::Compacted));
         if is_overtaken && (!self.is_pinned || (self.may_be_unpinned && outcome == compacted)) {
-            return require_equal(&outcome, &compacted, "overtaken-hash").map(|()| true);
+            return same("overtaken-hash", &outcome, &compacted).map(|()| true);
         }
         self.check_work(harness, harness.store.work_done() - before, budget, outcome == Ok(None))?;
         if outcome == Ok(None) || (is_unreadable && matches!(outcome, Err(Failure::Damaged(_)))) {
@@ -173,7 +174,7 @@ impl OpenHash {
             drill.mark("reads-drill:hash-after-compaction");
         }
         let expected = KvHash { revision: harness.state().revision, ..self.expected };
-        require_equal(&outcome, &Ok(Some(expected)), "hash-in-steps").map(|()| true)
+        same("hash-in-steps", &outcome, &Ok(Some(expected))).map(|()| true)
     }
 
     fn check_work(&self, harness: &StoreHarness, work: u64, budget: u64, pauses: bool) -> Checked {

@@ -4,9 +4,10 @@ use quorate_member::Request;
 use quorate_mvcc::{CompareTarget, Failure, RangeRequest, RangeResponse, RequestOp, ResponseOp};
 
 use super::answers::{self, Answer, Bounds, KEY_VALUE_BYTES, is_filtered, is_sorted, sort_memory};
-use super::{DATA_FILES, disk_reads, requests, require, require_equal, work};
+use super::{DATA_FILES, disk_reads, requests, work};
 use crate::components::drill::Drill;
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::{require, same};
 use crate::consensus::{Breach, Checked};
 use crate::etcd_model::{Part, any_part};
 
@@ -19,7 +20,7 @@ pub(super) fn range(drill: &mut Drill, harness: &StoreHarness) -> Checked {
     let before = store.work_done();
     let (answer, reads) = disk.log_reads(|| store.reader(disk).range(&range));
     let answer = answer.map(ResponseOp::Range);
-    require_equal(&answer, &expected, "range")?;
+    same("range", &answer, &expected)?;
     let Ok(ResponseOp::Range(response)) = &answer else { return Ok(()) };
     work::check_range(harness, &range, response, store.work_done() - before)?;
     let reads_only_answers = !is_sorted(&range) && !is_filtered(&range);
@@ -64,7 +65,7 @@ pub(super) fn check_limited(
             format!("an answer of at most {} bytes is too large for {limit}", memory.high)
         });
     }
-    require_equal(answer, expected, "limited-answer")?;
+    same("limited-answer", answer, expected)?;
     require(limit >= memory.low, "answered-beyond-limit", || {
         format!("an answer of at least {} bytes passes a limit of {limit}", memory.low)
     })
@@ -89,7 +90,7 @@ pub(super) fn write(drill: &mut Drill, harness: &mut StoreHarness) -> Checked {
     };
     let answer = apply_despite_damage(drill, harness, &operation, limit)?;
     if let Some(foreseen) = foreseen {
-        require_equal(&foreseen, &(answer == Err(Failure::TooLarge)), "foresees-large-delete")?;
+        same("foresees-large-delete", &foreseen, &(answer == Err(Failure::TooLarge)))?;
     }
     if foreseen == Some(true) || (limit.is_none() && !any_part(&request, depends_on_record)) {
         require_no_reads(harness)?;

@@ -8,9 +8,9 @@ use quorate_mvcc::{
 };
 
 use super::hashes::{Digest, GRANT, REMAINING_TTL, REVOCATION};
-use super::require_equal;
 use crate::components::drill::Drill;
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::same;
 use crate::consensus::Checked;
 use crate::etcd_model::validation::MAX_TTL;
 
@@ -34,7 +34,7 @@ impl LeaseTimes {
             let ttl = Ttl(drill.pick(&[1, 60, MAX_TTL, MAX_TTL, MAX_TTL + 1]));
             if ttl.0 > MAX_TTL {
                 let granted = harness.store.grant_lease(&LeaseGrantRequest { id, ttl });
-                return require_equal(&granted, &Err(Error::TtlTooLarge), "long-lease");
+                return same("long-lease", &granted, &Err(Error::TtlTooLarge));
             }
             harness.apply(drill, &Request::Lease(LeaseRequest::Grant { id: Some(id), ttl }))?;
             if lease.is_none() {
@@ -67,13 +67,13 @@ impl LeaseTimes {
         let table = harness.store.leases();
         let expected = self.leases(harness);
         let size = (expected.len(), expected.is_empty());
-        require_equal(&(table.len(), table.is_empty()), &size, "number-of-leases")?;
+        same("number-of-leases", &(table.len(), table.is_empty()), &size)?;
         let mut previous = None;
         for (id, lease) in &expected {
-            require_equal(&table.after(previous).next(), &Some((*id, lease)), "lease")?;
+            same("lease", &table.after(previous).next(), &Some((*id, lease)))?;
             let attached = harness.model.attached(*id, harness.model.last_index());
             let keys = Vec::from_iter(attached.map(|kv| &kv.key[..]));
-            require_equal(&table.keys(*id).collect(), &keys, "keys-of-lease")?;
+            same("keys-of-lease", &table.keys(*id).collect(), &keys)?;
             previous = Some(*id);
         }
         Ok(())

@@ -13,24 +13,20 @@ mod scans;
 mod validation;
 mod work;
 
-use std::fmt::Debug;
-
 use quorate_member::Request;
 use quorate_mvcc::{RequestOp, TxnRequest};
 
 use super::Component;
 use super::drill::Drill;
 use super::store_harness::{StoreHarness, tiny_options};
-use crate::consensus::{Checked, ensure};
+use crate::consensus::Checked;
 use hashes::{Digest, OpenHash};
 use leases::LeaseTimes;
 use scans::OpenScan;
 
-const NAME: &str = "ReadsAsPromised";
-
 pub(super) const COMPONENT: Component = Component {
     name: "reads",
-    invariant: NAME,
+    invariant: "ReadsAsPromised",
     statement: "A store answers reads, transactions and hashes as the model does, at once or in \
                 steps, and within its limits of memory, work and disk reads.",
     run,
@@ -67,7 +63,7 @@ impl Reads {
         if is_large || drill.one_in(3) {
             options.segment_bytes = 1 << 20;
         }
-        let mut harness = StoreHarness::new(drill, NAME, options);
+        let mut harness = StoreHarness::new(drill, options);
         harness.workload.leases = 0;
         harness.workload.deletes = 1;
         if is_large {
@@ -135,12 +131,4 @@ impl Reads {
         drill.note(|| "the store sweeps and merges".to_owned());
         self.harness.settle()
     }
-}
-
-fn require(holds: bool, case: &str, message: impl FnOnce() -> String) -> Checked {
-    ensure(holds, NAME, case, &[], message)
-}
-
-fn require_equal<T: PartialEq + Debug>(found: &T, expected: &T, case: &str) -> Checked {
-    require(found == expected, case, || format!("the store gives {found:?}, and not {expected:?}"))
 }

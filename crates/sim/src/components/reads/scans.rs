@@ -8,9 +8,10 @@ use quorate_mvcc::{
 use super::answers::{self, Answer, Bounds, is_filtered, is_sorted, sort_memory};
 use super::immediate::check_limited;
 use super::work::{MAX_FETCHES, fetch_work, ranges_of};
-use super::{DATA_FILES, requests, require, require_equal};
+use super::{DATA_FILES, requests};
 use crate::components::drill::Drill;
 use crate::components::store_harness::{StoreHarness, execute};
+use crate::components::verdict::{require, same};
 use crate::consensus::{Breach, Checked};
 
 /// What it may cost to begin and to end a step, an operation or a pass of a sort.
@@ -88,13 +89,13 @@ impl OpenScan {
         let mut scan = match begun {
             Ok(scan) => scan,
             Err(error) => {
-                return require_equal(&Err(error.into()), &expected, "scan").map(|()| None);
+                return same("scan", &Err(error.into()), &expected).map(|()| None);
             }
         };
         let ranges = Vec::from_iter(ranges_of(&whole).into_iter().map(|(range, _)| range));
         let sorted = ranges.iter().filter(|range| is_sorted(range)).map(answers::needed_keys);
-        require_equal(&scan.sorted_keys(), &sorted.max().unwrap_or(0), "sorted-keys")?;
-        require_equal(&scan.revision(), &harness.state().revision, "revision-of-scan")?;
+        same("sorted-keys", &scan.sorted_keys(), &sorted.max().unwrap_or(0))?;
+        same("revision-of-scan", &scan.revision(), &harness.state().revision)?;
         let keys = expected_keys(harness, &request, &expected);
         let tight = answers::memory(&request, &expected).draw_limit(drill);
         let answer_bytes = if drill.one_in(4) { tight } else { u64::MAX };
@@ -181,7 +182,7 @@ impl OpenScan {
         drill.note(|| "the open scan continues".to_owned());
         let is_overtaken = harness.state().compacted > self.compacted;
         if !(is_overtaken && self.may_be_unpinned) {
-            require_equal(&self.scan.is_readable(&harness.store), &true, "pin-of-scan")?;
+            same("pin-of-scan", &self.scan.is_readable(&harness.store), &true)?;
         }
         if is_overtaken {
             drill.mark("reads-drill:scan-after-compaction");
@@ -297,7 +298,7 @@ impl OpenScan {
                 sizes[key.range] += key.encoded_bytes;
                 parts.push(ScanPart::new(key.range, vec![kv.clone()]));
             }
-            require_equal(&self.scan.sizes(), &&sizes[..], "measured-sizes")?;
+            same("measured-sizes", &self.scan.sizes(), &&sizes[..])?;
         }
         Ok(Ok(self.scan.response(parts)))
     }

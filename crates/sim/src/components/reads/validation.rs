@@ -7,9 +7,10 @@ use quorate_mvcc::{
     validate_txn,
 };
 
-use super::{answers, requests, require_equal};
+use super::{answers, requests};
 use crate::components::drill::Drill;
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::same;
 use crate::consensus::Checked;
 use crate::etcd_model::validation::{MAX_DEPTH, MAX_OPERATIONS, validate};
 
@@ -33,20 +34,20 @@ pub(super) fn step(drill: &mut Drill, harness: &mut StoreHarness) -> Checked {
 fn check(drill: &mut Drill, harness: &mut StoreHarness, txn: &TxnRequest) -> Checked {
     drill.note(|| format!("a validation of {txn:?}"));
     let expected = validate(&Request::Txn(txn.clone())).map_err(answers::refusal);
-    require_equal(&validate_txn(txn, MAX_OPERATIONS), &expected, "validation")?;
+    same("validation", &validate_txn(txn, MAX_OPERATIONS), &expected)?;
     match expected {
         // Limits are a member's configuration, which a store does not know.
         Err(Error::TooManyOperations) => Ok(()),
         Err(error) => {
             let alone = if error == Error::DuplicateKey { Ok(()) } else { expected };
-            require_equal(&validate_operations(txn), &alone, "validation-of-operations")?;
+            same("validation-of-operations", &validate_operations(txn), &alone)?;
             let begun = harness.store.applier(&harness.disk).begin_long_write(Deletion::Txn(txn));
-            require_equal(&begun, &Err(error.into()), "invalid-long-write")
+            same("invalid-long-write", &begun, &Err(error.into()))
         }
         Ok(()) => {
             let limit = drill.around(length(txn) as u64) as usize;
             let expected = if limit < length(txn) { Err(Error::TooManyOperations) } else { Ok(()) };
-            require_equal(&validate_txn(txn, limit), &expected, "length-of-transaction")
+            same("length-of-transaction", &validate_txn(txn, limit), &expected)
         }
     }
 }

@@ -6,9 +6,10 @@ use quorate_mvcc::{
 };
 
 use super::answers::{self, Bounds, is_filtered, is_sorted, needed_keys};
-use super::{requests, require};
+use super::requests;
 use crate::components::drill::Drill;
 use crate::components::store_harness::StoreHarness;
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 use crate::etcd_model::{Part, any_part, validation::validate};
 

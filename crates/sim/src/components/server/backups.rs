@@ -5,10 +5,10 @@ use quorate_member::{BackupStart, Member, RecoveryError, Request, ResponseBody, 
 use quorate_mvcc::{Change, LeaseGrantRequest, RangeRequest, Revision};
 use quorate_raft::LogIndex;
 
-use super::NAME;
 use crate::components::drill::Drill;
-use crate::components::member_checks::{await_agreement, expect_eq};
+use crate::components::member_checks::await_agreement;
 use crate::components::member_harness::{Cluster, id_of};
+use crate::components::verdict::same;
 use crate::consensus::Checked;
 use crate::etcd_model::Model;
 use crate::invariants::every_key;
@@ -33,12 +33,12 @@ impl Backup {
     pub(super) fn check_start(&self, cluster: &Cluster, model: &Model) -> Checked {
         let member = cluster.member(self.node);
         let at = model.last_index();
-        expect_eq(NAME, "entry-of-backup", self.start.applied, (at.0, member.view().term.0))?;
+        same("entry-of-backup", self.start.applied, (at.0, member.view().term.0))?;
         let voters = Vec::from_iter((0..cluster.nodes.len()).map(|node| id_of(node).0));
-        expect_eq(NAME, "voters-of-backup", &self.start.voters, &voters)?;
+        same("voters-of-backup", &self.start.voters, &voters)?;
         let leases = Vec::from_iter(model.leases(at).map(|(id, lease)| (id, *lease)));
-        expect_eq(NAME, "leases-of-backup", &self.start.leases, &leases)?;
-        expect_eq(NAME, "users-of-backup", &self.start.auth, member.cluster_state().auth())
+        same("leases-of-backup", &self.start.leases, &leases)?;
+        same("users-of-backup", &self.start.auth, member.cluster_state().auth())
     }
 
     pub(super) fn read(&mut self, cluster: &mut Cluster, budget: usize) -> Checked {
@@ -46,7 +46,7 @@ impl Backup {
         let part = cluster
             .with_member(self.node, |member, disk| member.read_history(history, budget, disk));
         let Ok(Some(part)) = part else {
-            return expect_eq(NAME, "backup-is-readable", part.map(|it| it.is_some()), Ok(true));
+            return same("backup-is-readable", part.map(|it| it.is_some()), Ok(true));
         };
         self.changes.extend(part.changes);
         self.is_complete = part.is_last;
@@ -60,18 +60,18 @@ impl Backup {
         let mut cluster = Cluster::stopped(size, &|config| config.store.flush_bytes = FLUSH_BYTES);
         (0..size).try_for_each(|node| self.restore(&mut cluster, node))?;
         cluster.start_all();
-        await_agreement(NAME, &mut cluster)?;
+        await_agreement(&mut cluster)?;
         let member = cluster.member(size - 1);
-        expect_eq(NAME, "restored-users", member.cluster_state().auth(), &self.start.auth)?;
+        same("restored-users", member.cluster_state().auth(), &self.start.auth)?;
         let at = LogIndex(self.start.applied.0);
         let leases = member.store().leases().after(None).map(|(id, lease)| (id, lease.ttl));
         let expected = model.leases(at).map(|(id, lease)| (id, lease.ttl));
-        expect_eq(NAME, "restored-leases", Vec::from_iter(leases), expected.collect())?;
+        same("restored-leases", Vec::from_iter(leases), expected.collect())?;
         for revision in 1..=model.state(at).revision.0 + 1 {
             let all = RangeRequest { revision: Some(Revision(revision)), ..every_key() };
             let found = member.store().reader(&cluster.nodes[size - 1].disk).range(&all);
             let expected = model.answer(at, &Request::Range(all));
-            expect_eq(NAME, "restored-keys", found.ok().map(ResponseBody::Range), expected.ok())?;
+            same("restored-keys", found.ok().map(ResponseBody::Range), expected.ok())?;
         }
         Ok(())
     }
@@ -96,12 +96,12 @@ impl Backup {
             Ok::<_, RecoveryError>(())
         });
         cluster.crash(node);
-        expect_eq(NAME, "restore", founded.map_err(|error| error.to_string()), Ok(()))?;
+        same("restore", founded.map_err(|error| error.to_string()), Ok(()))?;
         // The store writes only whole revisions.
         let revisions =
             self.changes.chunk_by(|one, next| one.kv.mod_revision == next.kv.mod_revision);
         let max_records = revisions.map(<[Change]>::len).max().unwrap_or(0) as u64;
         let is_bounded = max_unwritten <= u64::from(FLUSH_BYTES) + max_records * MAX_RECORD_BYTES;
-        expect_eq(NAME, "restore-writes-as-it-goes", is_bounded, true)
+        same("restore-writes-as-it-goes", is_bounded, true)
     }
 }

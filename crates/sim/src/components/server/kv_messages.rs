@@ -9,9 +9,8 @@ use quorate_proto::etcdserverpb as pb;
 use quorate_proto::etcdserverpb::compare::TargetUnion;
 use quorate_proto::etcdserverpb::request_op::Request as Operation;
 
-use super::NAME;
 use crate::components::drill::Drill;
-use crate::components::member_checks::expect_eq;
+use crate::components::verdict::same;
 use crate::consensus::Checked;
 use crate::etcd_model::validation::MAX_DEPTH;
 
@@ -103,14 +102,14 @@ pub(super) fn check_equivalent_messages(drill: &mut Drill) -> Checked {
     let [limit, revision] = [plain.limit, plain.revision].map(|it| if it == 0 { -1 } else { it });
     let alone = wire::to_range(pb::RangeRequest { limit, revision, ..plain });
     let alone = alone.map(|range| vec![RequestOp::Range(range)]);
-    expect_eq(NAME, "converted-range", alone, within.map(|txn| txn.success))?;
+    same("converted-range", alone, within.map(|txn| txn.success))?;
     let compare = compare(drill);
     let operands = [operand(compare.target + 1, 1), operand(compare.target, 0)];
     let [foreign, zero] = operands.map(|target_union| {
         let compare = vec![pb::Compare { target_union, ..compare.clone() }];
         wire::to_txn(pb::TxnRequest { compare, ..Default::default() })
     });
-    expect_eq(NAME, "converted-comparison", foreign, zero)
+    same("converted-comparison", foreign, zero)
 }
 
 /// A message that the member's types cannot express gets etcd's error for its first defect.
@@ -136,7 +135,7 @@ pub(super) fn check_malformed_message(drill: &mut Drill) -> Checked {
         expected = Malformed::Nesting;
     }
     drill.note(|| format!("the server reads {message:?}"));
-    expect_eq(NAME, "malformed-message", wire::to_txn(message), Err(expected))
+    same("malformed-message", wire::to_txn(message), Err(expected))
 }
 
 fn txn(success: Vec<pb::RequestOp>) -> pb::TxnRequest {

@@ -12,10 +12,10 @@ use quorate_auth::{
 use quorate_member::{Error, MembersRequest, Request, ResponseBody};
 use quorate_mvcc::Revision;
 
+use super::kv_messages;
 use super::random_requests::{self, USERS};
-use super::{NAME, kv_messages};
 use crate::components::drill::Drill;
-use crate::components::member_checks::expect_eq;
+use crate::components::verdict::same;
 use crate::consensus::Checked;
 use crate::etcd_model::Model;
 
@@ -68,19 +68,19 @@ impl Logins {
         let index = self.model.last_index();
         let found = self.store.apply(sender, &request, index.0);
         if let (Auth::Authenticate { name, .. }, Ok(Response::Token(token))) = (request, &found) {
-            expect_eq(NAME, "entry-of-token", Tokens::made_at(token), Some(index.0))?;
+            same("entry-of-token", Tokens::made_at(token), Some(index.0))?;
             self.tokens.learn(token.clone(), name, self.store.revision(), self.now);
             self.last_used.insert(token.clone(), self.now);
         }
         if found == Ok(Response::Done) {
             let decoded = AuthStore::decode(self.store.encode());
-            expect_eq(NAME, "decoded-users-and-roles", decoded.as_ref(), Some(&self.store))?;
+            same("decoded-users-and-roles", decoded.as_ref(), Some(&self.store))?;
         }
         let found = found.map(|response| ResponseBody::Auth { revision: Revision(1), response });
-        expect_eq(NAME, "answer-about-users", found.map_err(Error::Auth), expected)?;
+        same("answer-about-users", found.map_err(Error::Auth), expected)?;
         let auth = &self.model.state(index).auth;
         let status = (self.store.is_enabled(), self.store.revision());
-        expect_eq(NAME, "auth-status", status, (auth.enabled, auth.revision()))
+        same("auth-status", status, (auth.enabled, auth.revision()))
     }
 
     fn check_access(&self, sender: Option<&Identity>, drill: &mut Drill) -> Checked {
@@ -101,17 +101,17 @@ impl Logins {
         let may =
             |need| is_root || sender.is_some_and(|it| auth.permits(&it.user, need, (&key, &end)));
         let expected = as_user.map(|()| [may(Read), may(Write), is_root]);
-        expect_eq(NAME, "access", found.map_err(Error::Auth), expected)
+        same("access", found.map_err(Error::Auth), expected)
     }
 
     fn check_vouched(&mut self, login: &Identity, drill: &mut Drill) -> Checked {
         drill.note(|| format!("the server vouches for {login:?}"));
         let auth = &self.model.state(self.model.last_index()).auth;
         let is_unchanged = self.store.is_unchanged_since(&login.user, login.revision);
-        expect_eq(NAME, "user-is-unchanged", is_unchanged, auth.keeps_watches_of(login))?;
+        same("user-is-unchanged", is_unchanged, auth.keeps_watches_of(login))?;
         let signed_at = Some(login.revision).filter(|_| !drill.one_in(4));
         let is_valid = signed_at.is_none() || auth.honours(login);
-        expect_eq(NAME, "entry-of-token", Tokens::made_at(&vouched("u.1", signed_at)), None)?;
+        same("entry-of-token", Tokens::made_at(&vouched("u.1", signed_at)), None)?;
         self.expect_user(&vouched(&login.user, signed_at), is_valid.then_some(&login.user))
     }
 
@@ -130,7 +130,7 @@ impl Logins {
         self.last_used.remove(&token);
         self.expect_user(&token, None)?;
         let is_kept = self.tokens.identify(&token, &self.store, self.now, u64::MAX).is_ok();
-        expect_eq(NAME, "refused-token-is-kept", is_kept, false)
+        same("refused-token-is-kept", is_kept, false)
     }
 
     /// The table stays bounded, at the cost of the tokens that were unused for the longest time.
@@ -149,7 +149,7 @@ impl Logins {
     fn expect_user(&mut self, token: &str, user: Option<&String>) -> Checked {
         let found = self.tokens.identify(token, &self.store, self.now, self.ttl);
         let expected = user.cloned().map(|user| Identity { user, revision: self.store.revision() });
-        expect_eq(NAME, "user-of-token", found, expected.ok_or(AuthError::InvalidToken))
+        same("user-of-token", found, expected.ok_or(AuthError::InvalidToken))
     }
 }
 
@@ -172,5 +172,5 @@ fn check_password(drill: &mut Drill) -> Checked {
     drill.note(|| format!("{password:?} has the hash {hash}, which is altered to {altered}"));
     let attempts = [(password, &hash), ("wrong", &hash), (password, &altered)];
     let matches = attempts.map(|(password, hash)| passwords::verify(password, hash));
-    expect_eq(NAME, "right-wrong-and-altered-password", matches, [true, false, false])
+    same("right-wrong-and-altered-password", matches, [true, false, false])
 }

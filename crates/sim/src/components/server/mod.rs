@@ -16,11 +16,9 @@ use super::Component;
 use super::drill::Drill;
 use crate::consensus::Checked;
 
-const NAME: &str = "ServesItsDriver";
-
 pub(super) const COMPONENT: Component = Component {
     name: "server",
-    invariant: NAME,
+    invariant: "ServesItsDriver",
     statement: "A member's answers, counters, backups, logins and lists of peers follow from the \
                 requests that it has got.",
     run,

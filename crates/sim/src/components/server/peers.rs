@@ -9,10 +9,10 @@ use quorate_member::{
 };
 use quorate_raft::{LogIndex, NodeId};
 
-use super::NAME;
 use crate::components::drill::Drill;
-use crate::components::member_checks::{await_agreement, check_outputs, expect_eq};
+use crate::components::member_checks::{await_agreement, check_outputs};
 use crate::components::member_harness::{Cluster, attributes_of, id_of, node_of};
+use crate::components::verdict::same;
 use crate::consensus::{Breach, Checked};
 
 const STEPS: u32 = 14;
@@ -43,11 +43,11 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
                 peers.change(MembersRequest::Add { id, peer_urls, is_learner }, drill)?;
             }
         }
-        await_agreement(NAME, &mut peers.cluster)?;
+        await_agreement(&mut peers.cluster)?;
         for node in peers.cluster.running() {
             peers.check(node, &peers.list, LogIndex::ZERO)?;
         }
-        check_outputs(NAME, &mut peers.cluster)?;
+        check_outputs(&mut peers.cluster)?;
     }
     Ok(())
 }
@@ -71,7 +71,7 @@ impl Peers {
         }));
         let mut peers = Peers { cluster, list, max_learners };
         (0..size.min(2)).try_for_each(|node| peers.start(node, drill))?;
-        await_agreement(NAME, &mut peers.cluster)?;
+        await_agreement(&mut peers.cluster)?;
         Ok(peers)
     }
 
@@ -86,9 +86,9 @@ impl Peers {
             member.set_initial_members(initial.clone());
             member.set_strict_reconfiguration(false);
         });
-        expect_eq(NAME, "is-published", is_new && self.cluster.member(node).is_published(), false)?;
+        same("is-published", is_new && self.cluster.member(node).is_published(), false)?;
         if is_new && self.cluster.nodes[node].config.founders.is_none() {
-            expect_eq(NAME, "first-peers", self.cluster.member(node).peers(), initial)?;
+            same("first-peers", self.cluster.member(node).peers(), initial)?;
         }
         let listed = &mut self.list.get_mut(&id_of(node)).expect("it is a member").attributes;
         *listed = Attributes { peer_urls: listed.peer_urls.clone(), ..attributes_of(node) };
@@ -129,7 +129,7 @@ impl Peers {
             other => panic!("a request about members is answered with {other:?}"),
         });
         let expected = expected.map(|list| list.into_iter().unzip());
-        expect_eq(NAME, "answer-about-members", found, Some(expected))
+        same("answer-about-members", found, Some(expected))
     }
 
     /// The server tells a member that its peers refuse it, and then stops it.
@@ -137,7 +137,7 @@ impl Peers {
         self.cluster.with_member(node, |member, _| member.note_removal());
         let is_removed = self.cluster.member(node).is_removed();
         self.cluster.kill(node);
-        expect_eq(NAME, "is-removed", is_removed, true)
+        same("is-removed", is_removed, true)
     }
 
     fn changed_by(&self, request: &MembersRequest) -> Result<MemberList, Error> {
@@ -181,22 +181,22 @@ impl Peers {
         let applied = list_at(member.applied());
         let committed = list_at(view.commit);
         let latest = list_at(view.log.last_index());
-        expect_eq(NAME, "members", member.members(), applied.values().cloned().collect())?;
+        same("members", member.members(), applied.values().cloned().collect())?;
         let mut peers = latest.clone();
         peers.extend(applied.clone());
         peers.retain(|id, _| committed.contains_key(id) || latest.contains_key(id));
         for id in self.list.keys().chain(peers.keys()).filter(|id| Some(**id) != view.leader) {
             let standing =
                 if peers.contains_key(id) { Standing::Admitted } else { Standing::Removed };
-            expect_eq(NAME, "standing", member.admission().of(*id), standing)?;
+            same("standing", member.admission().of(*id), standing)?;
         }
-        expect_eq(NAME, "is-removed", member.is_removed(), !peers.contains_key(&view.id))?;
-        expect_eq(NAME, "peers", member.peers(), peers.into_values().collect())?;
+        same("is-removed", member.is_removed(), !peers.contains_key(&view.id))?;
+        same("peers", member.peers(), peers.into_values().collect())?;
         let is_new = |it: &&KnownMember| !self.list.contains_key(&it.id) && view.commit < index;
         let joining = list_at(view.durable_index).values().find(is_new).cloned();
-        expect_eq(NAME, "joining", member.joining(), joining.clone())?;
+        same("joining", member.joining(), joining.clone())?;
         let decides_alone = committed.values().all(|it| it.is_learner != (it.id == view.id));
-        expect_eq(NAME, "newcomer", member.newcomer(), joining.filter(|_| decides_alone))
+        same("newcomer", member.newcomer(), joining.filter(|_| decides_alone))
     }
 
     /// A new URL, and sometimes one that a member has, or had as a founder.

@@ -15,9 +15,8 @@ use quorate_raft::{
 use quorate_vfs::{Disk, DiskOp, MemDisk};
 use quorate_wal::{Wal, WalError, WalOptions, snap};
 
-use super::NAME;
 use crate::components::drill::Drill;
-use crate::components::member_checks::expect_eq;
+use crate::components::verdict::same;
 use crate::consensus::Checked;
 
 const STEPS: u32 = 30;
@@ -102,7 +101,7 @@ impl History {
         let files_tell = remains.base == 0 || remains.has_note || remains.file.is_some();
         let truth = if is_alone { Peers::Absent } else { Peers::Present };
         let expected = if files_tell { truth } else { Peers::Unknown };
-        expect_eq(NAME, "peers-on-disk", peers_on(&disk), expected)?;
+        same("peers-on-disk", peers_on(&disk), expected)?;
         if remains.base == 0 {
             return Ok(());
         }
@@ -115,11 +114,11 @@ impl History {
                 Err(RecoveryError::NothingLeft(_)) => Ok(false),
                 Err(error) => Err(error.to_string()),
             };
-            expect_eq(NAME, "starts-empty", found, Ok(starts))?;
+            same("starts-empty", found, Ok(starts))?;
         }
         // The member may have noted its founders.
         let found = Some(peers_on(&disk)).filter(|it| !(remains.has_founders && *it == truth));
-        expect_eq(NAME, "peers-on-disk-after-start", found.unwrap_or(expected), expected)
+        same("peers-on-disk-after-start", found.unwrap_or(expected), expected)
     }
 
     fn write(&self, remains: &Remains) -> Result<MemDisk, WalError> {
@@ -152,7 +151,7 @@ impl History {
         let snapshot = self.at(drill.within(1..=self.0.len() as u64));
         let mut metadata = to_metadata(&snapshot);
         metadata.conf_state.voters.reverse();
-        expect_eq(NAME, "decoded-snapshot", from_metadata(metadata), snapshot)
+        same("decoded-snapshot", from_metadata(metadata), snapshot)
     }
 
     fn at(&self, index: u64) -> Snapshot {

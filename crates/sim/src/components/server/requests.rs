@@ -12,10 +12,11 @@ use quorate_raft::{Body, Configuration, LogIndex, Message, NodeId, Term};
 
 use super::backups::Backup;
 use super::random_requests::{self, USERS};
-use super::{NAME, counters, kv_messages};
+use super::{counters, kv_messages};
 use crate::components::drill::Drill;
-use crate::components::member_checks::{await_agreement, check_outputs, expect_eq};
+use crate::components::member_checks::{await_agreement, check_outputs};
 use crate::components::member_harness::{Cluster, MILLISECOND, SECOND, id_of, node_of};
+use crate::components::verdict::same;
 use crate::consensus::Checked;
 use crate::etcd_model::validation::validate;
 use crate::etcd_model::{Model, Outcome, Route};
@@ -93,7 +94,7 @@ impl Requests {
         match message.filter(|_| self.model.last_index() > before) {
             Some(sent) => {
                 let logged = InternalRaftRequest { header: None, ..self.message_at(before.next()) };
-                expect_eq(NAME, "message-in-entry", logged, sent)
+                same("message-in-entry", logged, sent)
             }
             None => Ok(()),
         }
@@ -109,7 +110,7 @@ impl Requests {
         drill.note(|| format!("n{node} gets from {credential:?} {request:?}"));
         let route = Route::of(&request);
         let kind = [request.is_read_only(), request.is_serializable()];
-        expect_eq(NAME, "route", kind, [route != Route::Log, route == Route::Serializable])?;
+        same("route", kind, [route != Route::Log, route == Route::Serializable])?;
         let member = self.cluster.member(node);
         let work = member.work_done();
         let had_work = member.has_pending_work();
@@ -122,21 +123,21 @@ impl Requests {
         let is_answered = self.cluster.replies.contains_key(&token);
         if expected.is_ok() {
             let is_local = route == Route::Serializable || !is_logged && needs_no_peer;
-            expect_eq(NAME, "answered-at-once", is_answered, is_local)?;
+            same("answered-at-once", is_answered, is_local)?;
         }
         let member = self.cluster.member(node);
         let pending = [is_logged, !is_answered].map(usize::from);
-        expect_eq(NAME, "pending-requests", [member.proposals(), member.waiting()], pending)?;
+        same("pending-requests", [member.proposals(), member.waiting()], pending)?;
         self.cluster.settle();
         let found = self.cluster.replies.remove(&token).map(|reply| Ok(reply?.body));
         drill.observe(expected.as_ref().err());
         let is_definite = expected.as_ref().err().is_none_or(|error| error.is_definite());
-        expect_eq(NAME, "refusal-is-definite", is_definite, true)?;
-        expect_eq(NAME, "answer", found, Some(expected))?;
+        same("refusal-is-definite", is_definite, true)?;
+        same("answer", found, Some(expected))?;
         let member = self.cluster.member(node);
-        expect_eq(NAME, "has-pending-work", member.has_pending_work(), had_work)?;
+        same("has-pending-work", member.has_pending_work(), had_work)?;
         let is_metered = !is_logged || member.work_done() > work;
-        expect_eq(NAME, "entry-counts-as-work", is_metered, true)
+        same("entry-counts-as-work", is_metered, true)
     }
 
     fn predict(&mut self, node: usize, credential: Option<&str>, mut request: Request) -> Outcome {
@@ -179,7 +180,7 @@ impl Requests {
                 self.model.reconfigure(Configuration::of_voters(founders), &[]);
             } else if let Some(request) = entry.request() {
                 let header = self.message_at(index).header.unwrap_or_default();
-                expect_eq(NAME, "auth-revision-of-own-entry", header.auth_revision, u64::MAX)?;
+                same("auth-revision-of-own-entry", header.auth_revision, u64::MAX)?;
                 let author = node_of(NodeId(header.requester_member_id));
                 let root = Identity::root(AuthRevision(u64::MAX));
                 let _ = self.apply(Some(&root), request, Some(author));
@@ -190,14 +191,14 @@ impl Requests {
         let version = self.model.state(self.model.last_index()).members.version;
         for (node, expected) in self.counters.iter().enumerate() {
             let member = self.cluster.member(node);
-            expect_eq(NAME, "applied", member.applied(), self.model.last_index())?;
-            expect_eq(NAME, "counters", member.activity(), *expected)?;
-            expect_eq(NAME, "cluster-version", member.cluster_version(), version)?;
+            same("applied", member.applied(), self.model.last_index())?;
+            same("counters", member.activity(), *expected)?;
+            same("cluster-version", member.cluster_version(), version)?;
             let has_snapshot = member.view().snapshot.index > LogIndex::ZERO;
-            expect_eq(NAME, "keeps-manifests", !member.manifests().is_empty(), has_snapshot)?;
-            expect_eq(NAME, "receives-snapshot", member.is_receiving_snapshot(), false)?;
+            same("keeps-manifests", !member.manifests().is_empty(), has_snapshot)?;
+            same("receives-snapshot", member.is_receiving_snapshot(), false)?;
         }
-        check_outputs(NAME, &mut self.cluster)
+        check_outputs(&mut self.cluster)
     }
 
     fn restart(&mut self, node: usize, drill: &mut Drill) -> Checked {
@@ -205,8 +206,8 @@ impl Requests {
         self.backup.take_if(|backup| backup.node == node);
         self.restarted_at = self.model.last_index();
         let snapshot = self.cluster.restart(node).snapshot;
-        expect_eq(NAME, "is-caught-up", self.cluster.member(node).is_caught_up(), false)?;
-        await_agreement(NAME, &mut self.cluster)?;
+        same("is-caught-up", self.cluster.member(node).is_caught_up(), false)?;
+        await_agreement(&mut self.cluster)?;
         let counters = &mut self.counters[node];
         *counters = Activity::default();
         // Its first read index has waited for a leader.
@@ -243,11 +244,11 @@ impl Requests {
         let now = self.cluster.now;
         let times = [now - 1, now, now + config.election_timeout_ns];
         let holds = times.map(|time| self.cluster.member(node).holds_lease(Time(time)));
-        expect_eq(NAME, "read-lease-before-now-and-later", holds, [false, is_due, false])?;
+        same("read-lease-before-now-and-later", holds, [false, is_due, false])?;
         self.cluster.now -= 1;
         self.cluster.fire(node, Timer::Watches);
         self.cluster.now += 1;
-        expect_eq(NAME, "read-lease", self.cluster.member(node).holds_lease(Time(now)), false)
+        same("read-lease", self.cluster.member(node).holds_lease(Time(now)), false)
     }
 
     fn misaddress(&mut self, node: usize, drill: &mut Drill) -> Checked {
@@ -257,7 +258,7 @@ impl Requests {
         let to = id_of(self.cluster.nodes.len());
         let message = Message { from: id_of(node ^ 1), to, term: Term(term.0 + 1), body };
         self.cluster.input(node, Input::Peer(PeerMessage::Raft { message, payloads: Vec::new() }));
-        expect_eq(NAME, "term", self.cluster.member(node).view().term, term)
+        same("term", self.cluster.member(node).view().term, term)
     }
 
     /// Begins a backup, or reads the next part of one.
@@ -288,9 +289,9 @@ impl Requests {
         let authorized = self.cluster.with_member(node, |member, _| {
             [false, true].map(|needs_root| member.authorize(credential, needs_root))
         });
-        expect_eq(NAME, "authorized", authorized, [Some(as_user), Some(as_root)])?;
+        same("authorized", authorized, [Some(as_user), Some(as_root)])?;
         let start = self.cluster.with_member(node, |member, _| member.begin_backup(credential));
-        expect_eq(NAME, "refusal-of-backup", start.as_ref().err().copied(), as_root.err())?;
+        same("refusal-of-backup", start.as_ref().err().copied(), as_root.err())?;
         let Ok(start) = start else { return Ok(()) };
         self.backup.insert(Backup::new(node, start)).check_start(&self.cluster, &self.model)
     }

@@ -6,9 +6,10 @@ use bytes::Bytes;
 use quorate_mvcc::{Manifest, RangeRequest, Revision, SegmentId};
 use quorate_vfs::{DiskOp, ReadDisk};
 
-use super::{StoreDrill, require};
+use super::StoreDrill;
 use crate::components::drill::Drill;
 use crate::components::store_harness::{all_keys, rounding};
+use crate::components::verdict::require;
 use crate::consensus::{Breach, Checked};
 
 impl StoreDrill {
@@ -80,16 +81,16 @@ impl StoreDrill {
         for segment in harness.store.segments() {
             let bytes: u64 = ledger.of(segment.id).map(|change| change.bytes).sum();
             harness.check_within("segment-bytes", segment.data_bytes, bytes.max(1)..=bytes)?;
-            let mut least = 0;
-            let mut most = 0;
+            let mut min = 0;
+            let mut max = 0;
             for change in ledger.dead(segment.id, harness.state().compacted) {
                 let may_be_kept = segment.is_merged && change.hides_since.is_some();
                 if !may_be_kept && !harness.store.is_at_work() {
-                    least += change.bytes;
+                    min += change.bytes;
                 }
-                most += change.bytes + rounding(change.bytes);
+                max += change.bytes + rounding(change.bytes);
             }
-            harness.check_within("dead-bytes", bytes - segment.live_bytes, least..=most)?;
+            harness.check_within("dead-bytes", bytes - segment.live_bytes, min..=max)?;
         }
         Ok(())
     }

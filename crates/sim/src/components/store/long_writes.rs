@@ -7,9 +7,10 @@ use quorate_mvcc::{
 };
 use quorate_vfs::MemDisk;
 
-use super::{StoreDrill, require};
+use super::StoreDrill;
 use crate::components::drill::Drill;
 use crate::components::store_harness::{describe, execute, frame_bytes, put_bytes, rounding};
+use crate::components::verdict::require;
 use crate::consensus::{Breach, Checked};
 
 /// A long write that has begun.
@@ -177,10 +178,10 @@ impl StoreDrill {
             format!("a part of {} units has {} changes", parts.work, events.len())
         })?;
         let changes: u64 = events.iter().map(|event| CHANGE_WORK + frame_bytes(event)).sum();
-        let least = changes + before_last.len() as u64 * parts.search_work;
-        let most = least + parts.search_work + parts.skipped_work;
-        let most = if parts.is_answered { u64::MAX } else { most };
-        self.harness.check_within("work-of-part", work, least..=most)
+        let min = changes + before_last.len() as u64 * parts.search_work;
+        let max = min + parts.search_work + parts.skipped_work;
+        let max = if parts.is_answered { u64::MAX } else { max };
+        self.harness.check_within("work-of-part", work, min..=max)
     }
 }
 

@@ -8,8 +8,9 @@ use std::collections::BTreeSet;
 use quorate_mvcc::{Damage, DamagedPart, Progress, SegmentId, SegmentUse};
 use quorate_vfs::DiskFailure;
 
-use super::{StoreDrill, require};
+use super::StoreDrill;
 use crate::components::drill::Drill;
+use crate::components::verdict::require;
 use crate::consensus::{Breach, Checked};
 
 /// A step of a merge handles this fraction of the changes that a step of a sweep does.
@@ -259,18 +260,18 @@ impl StoreDrill {
         let lookups = self.lookups_per_step();
         let budget = self.budget as u64;
         // One step finds the end of the sources, and one that the copies are durable.
-        let mut least = sources.iter().map(|source| source.records).sum::<u64>() / lookups + 2;
-        let mut most = least;
+        let mut min = sources.iter().map(|source| source.records).sum::<u64>() / lookups + 2;
+        let mut max = min;
         if let Some(target) = target {
             let switches = lookups.min(budget.div_ceil(SWITCH_BYTES));
             let blocks = target.keys_bytes.div_ceil(KEYS_BLOCK_BYTES);
-            least += 1 + u64::from(target.records >= switches);
-            most += 1 + (target.records / switches).min(blocks);
-            most += (target.data_bytes / budget).min(target.records);
+            min += 1 + u64::from(target.records >= switches);
+            max += 1 + (target.records / switches).min(blocks);
+            max += (target.data_bytes / budget).min(target.records);
             let is_cleaned = harness.store.cleaned_at(target.id) == Some(harness.state().compacted);
             require(is_cleaned, "cleaned", || format!("{target:?} names an older compaction"))?;
         }
-        harness.check_within("steps-of-merge", merge.steps, least..=most)?;
+        harness.check_within("steps-of-merge", merge.steps, min..=max)?;
         let files = sources.iter().flat_map(|source| [source.data_bytes, source.keys_bytes]);
         let files = files.chain(target.map(|target| target.keys_bytes));
         let reads = files.map(|bytes| bytes.div_ceil(MIN_READ_BYTES)).sum();

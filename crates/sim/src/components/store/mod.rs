@@ -16,15 +16,14 @@ use quorate_mvcc::{SegmentId, Store};
 use super::Component;
 use super::drill::Drill;
 use super::store_harness::{StoreHarness, tiny_options};
-use crate::consensus::{Checked, ensure};
+use crate::consensus::Checked;
 use ledger::Ledger;
 
-const NAME: &str = "StoreCost";
 const STEPS: u32 = 170;
 
 pub(super) const COMPONENT: Component = Component {
     name: "store",
-    invariant: NAME,
+    invariant: "StoreCost",
     statement: "A store writes, sweeps and merges what its limits call for and no more, in bounded \
                 steps, and reports its sizes and its work truly.",
     run,
@@ -81,7 +80,7 @@ impl StoreDrill {
         let mut options = tiny_options(drill);
         options.segment_bytes *= shape.segment_factor();
         StoreDrill {
-            harness: StoreHarness::new(drill, NAME, options),
+            harness: StoreHarness::new(drill, options),
             twin: Store::new(),
             ledger: Ledger::default(),
             shape,
@@ -91,8 +90,4 @@ impl StoreDrill {
             merges: merges::Merges::default(),
         }
     }
-}
-
-fn require(holds: bool, case: &str, message: impl FnOnce() -> String) -> Checked {
-    ensure(holds, NAME, case, &[], message)
 }

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use quorate_mvcc::{Budget, Error, KEY_WORK, Revision, Scan};
 use quorate_vfs::MemDisk;
 
-use super::{StoreDrill, require};
+use super::StoreDrill;
 use crate::components::drill::Drill;
 use crate::components::store_harness::{Workload, all_keys};
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 
 #[derive(Default)]
@@ -124,15 +125,15 @@ impl StoreDrill {
         let Self { harness, ledger, sweeps, .. } = self;
         let compacted = harness.state().compacted;
         let readable = ledger.history_bytes(ledger.changes.len(), compacted);
-        let mut least = self.twin.taken_bytes();
-        let mut most = least;
-        harness.check_within("quota-in-memory", least, readable)?;
+        let mut min = self.twin.taken_bytes();
+        let mut max = min;
+        harness.check_within("quota-in-memory", min, readable)?;
         if !sweeps.due.is_empty() {
             let unswept = |changes| *ledger.history_bytes(changes, sweeps.swept).end();
-            least = (least / 2).max(*ledger.history_bytes(sweeps.counted, compacted).start());
-            most = unswept(sweeps.may_be_counted).max(unswept(ledger.changes.len()) / 2);
+            min = (min / 2).max(*ledger.history_bytes(sweeps.counted, compacted).start());
+            max = unswept(sweeps.may_be_counted).max(unswept(ledger.changes.len()) / 2);
         }
-        harness.check_within("quota", harness.store.taken_bytes(), least..=most)
+        harness.check_within("quota", harness.store.taken_bytes(), min..=max)
     }
 
     /// A swept index holds what the twin's does, whatever was rolled back or loaded.

@@ -5,9 +5,10 @@ use quorate_member::{LeaseRequest, LeaseResponse, Request, ResponseBody};
 use quorate_mvcc::{CHANGE_WORK, Failure, PutRequest, RECORD_WORK, RequestOp, SegmentUse};
 use quorate_vfs::MemDisk;
 
-use super::{StoreDrill, require};
+use super::StoreDrill;
 use crate::components::drill::Drill;
 use crate::components::store_harness::{describe, execute, frame_bytes, put_bytes, rounding};
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 use crate::etcd_model::contains;
 

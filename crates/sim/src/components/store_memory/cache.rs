@@ -5,9 +5,9 @@ use std::ops::RangeInclusive;
 use quorate_member::Request;
 use quorate_mvcc::{KEY_WORK, PutRequest, RECORD_WORK, RangeRequest, StoreOptions};
 
-use super::{NAME, require};
 use crate::components::drill::Drill;
 use crate::components::store_harness::{StoreHarness, Workload, put_bytes, rounding};
+use crate::components::verdict::require;
 use crate::consensus::{Breach, Checked};
 
 const STEPS: u32 = 80;
@@ -23,7 +23,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
 fn roomy_cache(drill: &mut Drill) -> Checked {
     let mut options = StoreOptions::default();
     options.cache_bytes >>= drill.pick(&[0, 4, 5, 5]);
-    let mut harness = StoreHarness::new(drill, NAME, options);
+    let mut harness = StoreHarness::new(drill, options);
     for key in 0..WORKING_SET {
         // The rounding of a record's size carries just below a power of two.
         let sizes = drill.pick(&[0..=500, 0..=500, 960..=968]);
@@ -55,7 +55,7 @@ fn crowded_cache(drill: &mut Drill) -> Checked {
         cache_bytes: limit as usize,
         ..StoreOptions::default()
     };
-    let mut harness = StoreHarness::new(drill, NAME, options);
+    let mut harness = StoreHarness::new(drill, options);
     let sizes = limit / 7..=limit / 6;
     put(&mut harness, drill, KEYS, limit / 2..=limit)?;
     for key in 0..KEYS {

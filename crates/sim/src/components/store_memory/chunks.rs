@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use quorate_mvcc::{ChunkFootprint, MAX_CHUNK_BYTES, MAX_CHUNK_KEYS, Revision};
 
-use super::require;
 use crate::components::drill::Drill;
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 
 /// A chunk's buffers have at most this fraction to spare.
@@ -85,9 +85,9 @@ pub(super) fn check_splits(
         } else {
             "store-memory-drill:split-by-keys"
         });
-        let least = if were_appended { MAX_CHUNK_KEYS } else { MAX_CHUNK_KEYS / 2 };
+        let min = if were_appended { MAX_CHUNK_KEYS } else { MAX_CHUNK_KEYS / 2 };
         let sizes = Vec::from_iter(pieces.iter().map(|piece| piece.len()));
-        let is_right = !fit(keys_of_old, 1) && (are_long || sizes.iter().all(|len| *len >= least));
+        let is_right = !fit(keys_of_old, 1) && (are_long || sizes.iter().all(|len| *len >= min));
         require(is_right, "split", || {
             format!("of {} keys, chunks of {sizes:?} are split off", keys_of_old.len())
         })?;

@@ -8,9 +8,9 @@ use quorate_mvcc::{
 };
 
 use super::chunks::{self, Key, MAX_QUEUE_FACTOR};
-use super::{NAME, require};
 use crate::components::drill::Drill;
 use crate::components::store_harness::{StoreHarness, Workload, execute};
+use crate::components::verdict::require;
 use crate::consensus::{Breach, Checked};
 use crate::etcd_model::contains;
 
@@ -54,7 +54,7 @@ impl IndexDrill {
     fn new(drill: &mut Drill) -> IndexDrill {
         let changes_a_step = drill.pick(&[7, 100, 4096]);
         let options = StoreOptions { changes_a_step, cache_bytes: 0, ..StoreOptions::default() };
-        let mut harness = StoreHarness::new(drill, NAME, options);
+        let mut harness = StoreHarness::new(drill, options);
         let is_on_disk = drill.one_in(2);
         if !is_on_disk {
             drill.note(|| "a store in memory takes its place".to_owned());

@@ -2,8 +2,8 @@
 
 use quorate_mvcc::{Change, KeyValue, Revision, Store};
 
-use super::require;
 use crate::components::drill::Drill;
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 
 const STEPS: u32 = 200;

@@ -7,13 +7,11 @@ mod loading;
 
 use super::Component;
 use super::drill::Drill;
-use crate::consensus::{Checked, ensure};
-
-const NAME: &str = "StoreMemory";
+use crate::consensus::Checked;
 
 pub(super) const COMPONENT: Component = Component {
     name: "store-memory",
-    invariant: NAME,
+    invariant: "StoreMemory",
     statement: "A store's index holds the readable history in little memory and visits only the \
                 keys that it has to, and its cache keeps the records in use within its limit.",
     run,
@@ -24,8 +22,4 @@ type Variant = fn(&mut Drill) -> Checked;
 fn run(drill: &mut Drill) -> Checked {
     let variants: [(u64, Variant); 3] = [(3, index::run), (2, cache::run), (1, loading::run)];
     drill.weighted(&variants)(drill)
-}
-
-fn require(holds: bool, case: &str, message: impl FnOnce() -> String) -> Checked {
-    ensure(holds, NAME, case, &[], message)
 }

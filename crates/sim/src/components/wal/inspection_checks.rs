@@ -9,8 +9,8 @@ use quorate_wal::inspect::{self, ItemKind, SegmentItem};
 use super::comparison::{Compared, coarse};
 use super::format::DIR;
 use super::model::Model;
-use super::verdict::{failed, same};
 use crate::components::drill::Drill;
+use crate::components::verdict::{failed, same};
 use crate::consensus::Checked;
 
 pub(super) fn check(drill: &mut Drill, model: &Model, disk: &MemDisk) -> Checked {

@@ -8,8 +8,8 @@ use quorate_wal::{Corruption, Wal, WalError};
 use super::format::{self, DIR, Segment};
 use super::log_state::LogState;
 use super::model::Model;
-use super::verdict::{failed, mismatch, same};
 use crate::components::drill::Drill;
+use crate::components::verdict::{failed, mismatch, same};
 use crate::consensus::Checked;
 
 /// A finding about a record's data, without its wording.

@@ -18,7 +18,6 @@ mod read_checks;
 mod recording_disk;
 mod scrub_checks;
 mod snapshot_files;
-mod verdict;
 mod workload;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -29,6 +28,7 @@ use quorate_wal::{LogEnd, LogScrubber, Wal, WalError, WalOptions, bit_flip};
 
 use super::Component;
 use super::drill::Drill;
+use super::verdict::{at_most, failed, mismatch, same};
 use crate::consensus::{Breach, Checked};
 use format::DIR;
 use model::{Model, Opened};
@@ -36,12 +36,11 @@ use open_checks::OpenLog;
 use prediction::MAX_CORRECTED_BYTES;
 use read_checks::ReadLog;
 use snapshot_files::SnapshotFiles;
-use verdict::{at_most, failed, mismatch, same};
 use workload::Workload;
 
 pub(super) const COMPONENT: Component = Component {
     name: "wal",
-    invariant: verdict::NAME,
+    invariant: "LogAsWritten",
     statement: "a log writes the bytes of its format, and after a crash or damage it loses, doubts \
         and reports exactly what the changed frames imply",
     run,

@@ -11,7 +11,7 @@ use quorate_wal::{LogEnd, Wal, WalOptions};
 
 use super::format::{DIR, SECTOR, Segment, is_zero};
 use super::log_state::LogState;
-use super::verdict::{demand, failed, same};
+use crate::components::verdict::{failed, require, same};
 use crate::consensus::Checked;
 
 /// Somebody else's file in the log's directory, whose name is nearly a segment's.
@@ -124,7 +124,7 @@ impl Model {
             same("file-length", disk.len(file).map_err(failed)?, segment.len as u64)?;
             let data_end = disk.data_end(file).map_err(failed)?;
             let held = disk.read(file, 0, data_end as usize).map_err(failed)?;
-            demand(held.strip_prefix(&segment.bytes[..]).is_some_and(is_zero), "bytes", || {
+            require(held.strip_prefix(&segment.bytes[..]).is_some_and(is_zero), "bytes", || {
                 let equal = held.iter().zip(&segment.bytes).take_while(|(it, other)| it == other);
                 format!("{file} departs from the format at byte {}", equal.count())
             })?;

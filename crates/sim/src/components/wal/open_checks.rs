@@ -13,8 +13,8 @@ use super::log_state::LogState;
 use super::model::{Model, Opened};
 use super::read_checks::{ReadLog, id, read};
 use super::recording_disk::{RecordingDisk, written_bytes};
-use super::verdict::{at_most, failed, same};
 use crate::components::drill::Drill;
+use crate::components::verdict::{at_most, failed, same};
 use crate::consensus::{Breach, Checked};
 
 /// A log that has been opened as predicted, on a copy of the disk.

@@ -10,8 +10,8 @@ use super::log_state::LogState;
 use super::model::{Model, Opened};
 use super::prediction::{self, Reading, Unread};
 use super::recording_disk::RecordingDisk;
-use super::verdict::{at_most, demand, failed, mismatch, same};
 use crate::components::drill::Drill;
+use crate::components::verdict::{at_most, failed, mismatch, require, same};
 use crate::consensus::{Breach, Checked};
 
 /// An intact segment is read for its header, its frames, the word after them, and the zeros.
@@ -67,7 +67,7 @@ impl<'a> ReadLog<'a> {
         same("damage-by-crash", self.contents.damage(), &[])?;
         let (last, frames) = self.end();
         let end = (last.segment.sequence, last.segment.offset(frames) as u64);
-        demand(end >= (durable.sequence, durable.offset), "durable-lost", || {
+        require(end >= (durable.sequence, durable.offset), "durable-lost", || {
             format!("the log ends at {end:?}, but was durable up to {durable:?}")
         })?;
         // Judging a partial batch takes further reads.
@@ -145,7 +145,7 @@ impl<'a> ReadLog<'a> {
         same("doubt", self.contents.doubtful_up_to(id(snapshot)), doubtful_up_to)?;
         if loses {
             let acknowledged = written.last_index().min(written.sealed_index.unwrap_or(0));
-            demand(doubtful_up_to >= acknowledged, "too-little-doubt", || {
+            require(doubtful_up_to >= acknowledged, "too-little-doubt", || {
                 format!("entries up to {doubtful_up_to} are in doubt, of {acknowledged}")
             })?;
         } else if let Some(all) = written.entries_after(snapshot)

@@ -7,8 +7,8 @@ use super::comparison::{Compared, coarse};
 use super::format::{DIR, WORD};
 use super::model::Model;
 use super::recording_disk::RecordingDisk;
-use super::verdict::{at_most, same};
 use crate::components::drill::Drill;
+use crate::components::verdict::{at_most, same};
 use crate::consensus::{Breach, Checked};
 
 pub(super) const BUDGETS: &[u64] = &[64, 200, 512, 3_000, 1 << 20];
@@ -17,7 +17,7 @@ pub(super) const BUDGETS: &[u64] = &[64, 200, 512, 3_000, 1 << 20];
 #[derive(Default)]
 struct Round {
     reports: Vec<Rot>,
-    most_bytes_of_a_step: usize,
+    max_step_bytes: usize,
 }
 
 /// Scrubs a durable log on a disk that may be damaged.
@@ -65,7 +65,7 @@ pub(super) fn check_intact(
     let zeros = earlier.map(|it| it.len - it.bytes.len()).max().unwrap_or(0);
     // The frame that crosses the budget's end takes a second read.
     let limit = 2 * budget as usize + longest + zeros + WORD;
-    at_most("bytes-of-scrub-step", round.most_bytes_of_a_step, limit)
+    at_most("bytes-of-scrub-step", round.max_step_bytes, limit)
 }
 
 fn finish_round(
@@ -90,7 +90,7 @@ fn finish_round(
             }
             round.reports.push(rot);
         }
-        round.most_bytes_of_a_step = round.most_bytes_of_a_step.max(disk.read_bytes.take());
+        round.max_step_bytes = round.max_step_bytes.max(disk.read_bytes.take());
         if scrubber.rounds() != rounds {
             break;
         }

@@ -9,8 +9,8 @@ use quorate_vfs::{Disk, DiskError, DiskFailure, DiskOp, DiskPath, MemDisk, ReadD
 use quorate_wal::{SnapshotId, snap};
 
 use super::faults;
-use super::verdict::{failed, same};
 use crate::components::drill::Drill;
+use crate::components::verdict::{failed, same};
 use crate::consensus::{Breach, Checked};
 
 pub(super) struct SnapshotFiles {

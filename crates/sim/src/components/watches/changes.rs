@@ -7,10 +7,11 @@ use quorate_mvcc::{
 };
 use quorate_vfs::{Disk, DiskPath, ReadDisk};
 
+use super::WatchDrill;
 use super::clients::{Watcher, WatcherId, empty_response_bytes};
-use super::{WatchDrill, require};
 use crate::components::drill::Drill;
 use crate::components::store_harness::{Frame, StoreHarness, describe, frames};
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 
 /// Without these files, the store cannot tell the key of a damaged record.

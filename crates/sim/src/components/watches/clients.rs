@@ -7,9 +7,10 @@ use quorate_mvcc::{
     WatchResponse,
 };
 
-use super::{WatchDrill, require};
+use super::WatchDrill;
 use crate::components::drill::Drill;
 use crate::components::store_harness::Workload;
+use crate::components::verdict::require;
 use crate::consensus::{Breach, Checked};
 use crate::etcd_model::contains;
 

@@ -16,15 +16,13 @@ use quorate_mvcc::{Revision, StreamId, WatchOptions, Watches};
 use super::Component;
 use super::drill::Drill;
 use super::store_harness::{StoreHarness, tiny_options};
-use crate::consensus::{Checked, ensure};
+use crate::consensus::Checked;
 use changes::Rot;
 use clients::{Stream, Watcher, WatcherId};
 
-const NAME: &str = "WatchesAsPromised";
-
 pub(super) const COMPONENT: Component = Component {
     name: "watches",
-    invariant: NAME,
+    invariant: "WatchesAsPromised",
     statement: "Each watcher gets exactly its events, as soon as credit and damage allow, in \
                 bounded turns and in a fair order.",
     run,
@@ -78,7 +76,7 @@ fn run(drill: &mut Drill) -> Checked {
 impl WatchDrill {
     fn new(drill: &mut Drill) -> WatchDrill {
         let store_options = tiny_options(drill);
-        let mut harness = StoreHarness::new(drill, NAME, store_options);
+        let mut harness = StoreHarness::new(drill, store_options);
         // Without values all events have one size, so that their sums meet the limits exactly.
         if drill.one_in(4) {
             harness.workload.max_value_bytes = 0;
@@ -113,8 +111,4 @@ impl WatchDrill {
         let head = self.head();
         self.watchers.iter().filter(move |(_, watcher)| watcher.position <= head)
     }
-}
-
-fn require(holds: bool, case: &str, message: impl FnOnce() -> String) -> Checked {
-    ensure(holds, NAME, case, &[], message)
 }

@@ -3,12 +3,13 @@
 use bytes::Bytes;
 use quorate_mvcc::{CancelReason, Revision, StreamId, WatchId, WatchNews, WatchRequest, Watches};
 
+use super::WatchDrill;
 use super::clients::{
     AMPLE_CREDIT, Watcher, WatcherId, empty_response_bytes, smallest_event_bytes,
 };
-use super::{WatchDrill, require};
 use crate::components::drill::Drill;
 use crate::components::store_harness::Workload;
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 
 impl WatchDrill {

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use quorate_mvcc::{Event, RECORD_WORK, Revision};
 
+use super::WatchDrill;
 use super::clients::{WatcherId, between};
-use super::{WatchDrill, require};
 use crate::components::drill::Drill;
 use crate::components::store_harness::frame_bytes;
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 
 /// The position of a watcher that was behind, before and after a turn.

@@ -6,8 +6,8 @@ use quorate_vfs::DiskPath;
 
 use crate::components::damage::counted_reads::{self, Reads};
 use crate::components::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster, TICK};
-use crate::components::damage::verdict::require;
 use crate::components::damage::{files, rest};
+use crate::components::verdict::require;
 use crate::consensus::{Breach, Checked};
 use crate::engine::FileKind;
 use crate::nodes::{directory, is_set_aside};

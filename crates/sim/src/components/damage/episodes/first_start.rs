@@ -7,8 +7,8 @@ use quorate_vfs::{DiskFailure, DiskOp, MemDisk};
 use quorate_wal::Wal;
 
 use crate::components::damage::monitored_cluster::MonitoredCluster;
-use crate::components::damage::verdict::require;
 use crate::components::drill::Drill;
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 use crate::engine::FileKind;
 use crate::invariants::disk::starts_as_previewed;

@@ -13,8 +13,8 @@ use quorate_wal::{Contents, SnapshotId, Wal, snap};
 
 use crate::components::damage::files;
 use crate::components::damage::monitored_cluster::MonitoredCluster;
-use crate::components::damage::verdict::require;
 use crate::components::drill::Drill;
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 use crate::engine::{Exposed, FileKind};
 use crate::invariants::disk::starts_as_previewed::{self, Started, check_advice};

@@ -9,9 +9,9 @@ use quorate_vfs::{Disk, DiskFailure, MemDisk, ReadDisk};
 
 use crate::components::damage::files::{self, Record};
 use crate::components::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster};
-use crate::components::damage::verdict::require;
 use crate::components::damage::{disturbances, rest};
 use crate::components::member_harness::put;
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 use crate::engine::{Exposed, FileKind};
 use crate::invariants::every_key;

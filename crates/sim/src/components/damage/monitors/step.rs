@@ -4,8 +4,8 @@ use bytes::Bytes;
 use quorate_member::{Health, Input, Member, PeerMessage, StoreMessage, Timer};
 use quorate_raft::{Body, LogIndex, NodeId, ProgressState};
 
-use crate::components::damage::verdict::require;
 use crate::components::member_harness::Node;
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 
 /// Each byte of a garbled chunk or record.

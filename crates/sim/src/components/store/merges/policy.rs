@@ -7,8 +7,9 @@ use std::ops::Range;
 use quorate_mvcc::{Revision, SegmentId, SegmentUse};
 
 use crate::components::drill::Drill;
-use crate::components::store::{StoreDrill, require};
+use crate::components::store::StoreDrill;
 use crate::components::store_harness::rounding;
+use crate::components::verdict::require;
 use crate::consensus::Checked;
 
 /// A segment is merged if this fraction of it is dead.
@@ -122,9 +123,9 @@ impl StoreDrill {
                 needed_bytes += change.bytes;
             }
         }
-        let least = if self.may_hold(older, oldest, newest) { 0 } else { bytes };
-        let most = bytes + rounding(bytes) - needed_bytes;
-        self.harness.check_within("dead-bytes-with-tombstones", dead_bytes(segment), least..=most)
+        let min = if self.may_hold(older, oldest, newest) { 0 } else { bytes };
+        let max = bytes + rounding(bytes) - needed_bytes;
+        self.harness.check_within("dead-bytes-with-tombstones", dead_bytes(segment), min..=max)
     }
 }
 

@@ -92,7 +92,7 @@ pub(crate) fn run(schedule: &Schedule) -> Drilled {
     drilled
 }
 
-/// If a drill of the schedule fails, lines with the fewest steps that lead to that failure.
+/// If a drill of the schedule fails, lines with the steps that are left after shrinking it.
 pub(crate) fn explain(schedule: &Schedule) -> Option<Vec<String>> {
     drills(schedule).find_map(|drill| Component::of(schedule).explain(drill))
 }

@@ -12,8 +12,8 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use quorate_member::{Error, LeaseRequest, LeaseResponse, Request, ResponseBody};
 use quorate_mvcc::{
-    Event, EventKind, Failure, KeyValue, LeaseGrantRequest, Manifest, RangeRequest, Revision,
-    Store, StoreOptions,
+    Change, Event, EventKind, Failure, KeyValue, LeaseGrantRequest, Manifest, RangeRequest,
+    Revision, Store, StoreOptions,
 };
 use quorate_vfs::{Disk, DiskOp, DiskPath};
 
@@ -29,9 +29,9 @@ pub(super) use workload::Workload;
 const MAX_WORK_STEPS: u32 = 200_000;
 
 /// The fixed parts of a record in a data file, by the documented format.
-pub(super) const FRAME_HEADER_BYTES: u64 = 12;
-const PUT_FRAME_BYTES: u64 = FRAME_HEADER_BYTES + 41;
-const TOMBSTONE_FRAME_BYTES: u64 = FRAME_HEADER_BYTES + 25;
+pub(super) const FRAME_HEADER_BYTES: u64 = frames::HEADER_BYTES as u64;
+const PUT_FRAME_BYTES: u64 = FRAME_HEADER_BYTES + frames::PUT_KEY_OFFSET as u64;
+const TOMBSTONE_FRAME_BYTES: u64 = FRAME_HEADER_BYTES + frames::TOMBSTONE_KEY_OFFSET as u64;
 
 #[derive(Clone)]
 pub(super) struct StoreHarness {
@@ -249,6 +249,18 @@ pub(super) fn all_keys(revision: Revision) -> RangeRequest {
         revision: Some(revision),
         ..RangeRequest::default()
     }
+}
+
+/// Numbers the events within their revisions, and keeps some of them.
+pub(super) fn changes(events: &[Event], keep: &dyn Fn(&Event) -> bool) -> Vec<Change> {
+    let revisions = events.chunk_by(|one, next| one.kv.mod_revision == next.kv.mod_revision);
+    let numbered = revisions.flat_map(|events| events.iter().zip(0..));
+    let change = |(event, sub): (&Event, u32)| Change {
+        sub,
+        is_deletion: event.kind == EventKind::Delete,
+        kv: event.kv.clone(),
+    };
+    numbered.filter(|(event, _)| keep(event)).map(change).collect()
 }
 
 /// The size of a change in a data file.

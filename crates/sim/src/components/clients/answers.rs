@@ -79,7 +79,7 @@ impl Call {
             Route::Log => {
                 has_no_leader
                     || step.before.unwritten_bytes >= step.config.max_unwritten_bytes
-                    || self.deleted_size(self.applied, step).least > step.config.max_answer_bytes
+                    || self.deleted_size(self.applied, step).min > step.config.max_answer_bytes
             }
         }
     }
@@ -113,7 +113,7 @@ impl Call {
             let admitted = self.admit(at, step);
             let is_refused = admitted.is_err_and(|refusal| *answer == Err(refusal));
             if self.route == Route::Log {
-                let is_large = self.deleted_size(at, step).most > step.config.max_answer_bytes;
+                let is_large = self.deleted_size(at, step).max > step.config.max_answer_bytes;
                 let is_stranger = step.log.model.identify(at, self.credential.as_deref()).is_err();
                 let is_permitted = !matches!(admitted, Err(Error::Auth(_)));
                 return is_refused && (is_large || is_stranger)
@@ -188,7 +188,7 @@ fn agrees(answer: &Outcome, expected: &Outcome, took_effect: bool, step: &Step<'
     let size = Size::of(expected);
     match answer {
         Err(Error::AnswerTooLarge { took_effect: said }) => {
-            *said == took_effect && size.most > step.config.max_answer_bytes
+            *said == took_effect && size.max > step.config.max_answer_bytes
         }
         // The model has no clock.
         &Ok(ResponseBody::Lease(LeaseResponse::TimeToLive {
@@ -207,15 +207,15 @@ fn agrees(answer: &Outcome, expected: &Outcome, took_effect: bool, step: &Step<'
             };
             *expected == Ok(ResponseBody::Lease(whole))
         }
-        _ => answer == expected && size.least <= step.config.max_answer_bytes,
+        _ => answer == expected && size.min <= step.config.max_answer_bytes,
     }
 }
 
 /// Bounds on the memory of an answer's keys, in bytes.
 #[derive(Default)]
 pub(super) struct Size {
-    pub(super) least: u64,
-    pub(super) most: u64,
+    pub(super) min: u64,
+    pub(super) max: u64,
 }
 
 impl Size {
@@ -241,9 +241,9 @@ impl Size {
 
     fn add(&mut self, kvs: &[KeyValue]) {
         for bytes in kvs.iter().map(|kv| (kv.key.len() + kv.value.len()) as u64) {
-            self.least += bytes;
+            self.min += bytes;
             // The index rounds the size of a record up.
-            self.most += 2 * bytes + MAX_KEY_OVERHEAD;
+            self.max += 2 * bytes + MAX_KEY_OVERHEAD;
         }
     }
 }

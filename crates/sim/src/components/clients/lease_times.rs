@@ -13,7 +13,7 @@ use quorate_mvcc::{Lease, LeaseCheckpoint, LeaseId, Ttl};
 use quorate_raft::{LogIndex, NodeId};
 
 use super::step::Step;
-use crate::components::member_harness::SECOND;
+use crate::components::member_harness::{SECOND, is_in_state};
 use crate::consensus::Checked;
 
 /// The drill's leases have the ids from 1 to this.
@@ -181,15 +181,23 @@ impl LeaseTimes {
     }
 
     fn check_answer(&mut self, output: &Output, step: &Step<'_>) -> Checked {
+        // An older answer may be that of an earlier leader.
+        let has_led_long = self.ticks_led > Some(step.config.request_timeout_ns / TICK + 2);
+        if let Output::Reply { result: Ok(Response { body, .. }), .. } = output
+            && let ResponseBody::Lease(LeaseResponse::TimeToLive { id, remaining, .. }) = body
+            && has_led_long
+            && !self.is_being_renewed(*id)
+        {
+            return self.check_time_left(*id, Some(*remaining), step);
+        }
         let (asker, is_renewed) = match output {
-            Output::Reply { result: Ok(Response { body: ResponseBody::Lease(LeaseResponse::TimeToLive { id, remaining, .. }), .. }), .. }
-                // An older answer may be that of an earlier leader.
-                if self.ticks_led > Some(step.config.request_timeout_ns / TICK + 2) && !self.is_being_renewed(*id) =>
-            {
-                return self.check_time_left(*id, Some(*remaining), step);
-            }
             Output::Reply { token, result } => (Asker::Client(*token), result.is_ok()),
-            Output::Send(PeerMessage::Lease { to, question, message: LeaseMessage::Tell { state, .. }, .. }) => (Asker::Peer(*to, *question), state.is_some()),
+            Output::Send(PeerMessage::Lease {
+                to,
+                question,
+                message: LeaseMessage::Tell { state, .. },
+                ..
+            }) => (Asker::Peer(*to, *question), state.is_some()),
             _ => return Ok(()),
         };
         let Some(position) = self.renewals.iter().position(|it| it.asker == asker) else {
@@ -204,7 +212,7 @@ impl LeaseTimes {
         let is_whole =
             step.member.store().leases().get(id).is_some_and(|it| it.remaining.is_none());
         step.require(is_whole && !self.is_in_flight(id), "renewal-undecided", || {
-            format!("confirms a renewal of {id:?}, though its log would let a successor end the lease sooner")
+            format!("confirms a renewal of {id:?}, though a successor could end the lease sooner")
         })
     }
 
@@ -361,8 +369,7 @@ fn check_transient_state(step: &Step<'_>) -> Checked {
         return Ok(());
     }
     let revokes = matches!(lease_request_at(step.member, last), Some(LeaseRequest::Revoke(_)));
-    let bit = Member::TRANSIENT_STATES.iter().position(|name| *name == "lease-revoking");
-    let is_revoking = bit.is_some_and(|bit| step.member.transient_states() >> bit & 1 == 1);
+    let is_revoking = is_in_state(step.member, "lease-revoking");
     step.require(
         [is_revoking, step.member.revokes_lease(last)] == [revokes; 2],
         "transient-state",

@@ -50,7 +50,7 @@ pub(super) fn check_answer(call: &Call, answer: &Outcome, step: &Step<'_>) -> Ch
         "read-counters",
         || format!("does not count {call:?}"),
     )?;
-    step.require(call.was_scan || Size::of(answer).least <= step.step_limit, "read-at-once", || {
+    step.require(call.was_scan || Size::of(answer).min <= step.step_limit, "read-at-once", || {
         format!("reads more than its limit of {} in one step for {call:?}", step.step_limit)
     })
 }

@@ -107,20 +107,7 @@ impl Election<'_> {
     fn acquire(&mut self, acquisition: &mut Acquisition, value: &Bytes, lease: LeaseId) -> Checked {
         let before = acquisition.next();
         if let Step::Wait(watch) = &before {
-            let event = self.first_event(watch);
-            require(event != Some(EventKind::Put), "needless-wake", || {
-                "a waiter is woken by a write".to_owned()
-            })?;
-            let is_first = self.queue().first().is_some_and(|first| first.lease == Some(lease));
-            require(event.is_some() || !is_first, "missed-wake", || {
-                "the first in the queue is not woken".to_owned()
-            })?;
-            if event.is_some() || self.drill.one_in(8) {
-                acquisition.woken();
-                require(matches!(acquisition.next(), Step::Ask(_)), "no-second-look", || {
-                    "a woken waiter does not read the queue".to_owned()
-                })?;
-            }
+            self.wait(acquisition, watch, lease)?;
         }
         let Step::Ask(request) = &before else { return Ok(()) };
         let earlier = self.key_of(lease).filter(|own| own.value == value).cloned();
@@ -152,6 +139,29 @@ impl Election<'_> {
         })
     }
 
+    fn wait(
+        &mut self,
+        acquisition: &mut Acquisition,
+        watch: &WatchRequest,
+        lease: LeaseId,
+    ) -> Checked {
+        let event = self.first_event(watch);
+        require(event != Some(EventKind::Put), "needless-wake", || {
+            "a waiter is woken by a write".to_owned()
+        })?;
+        let is_first = self.queue().first().is_some_and(|first| first.lease == Some(lease));
+        require(event.is_some() || !is_first, "missed-wake", || {
+            "the first in the queue is not woken".to_owned()
+        })?;
+        if event.is_some() || self.drill.one_in(8) {
+            acquisition.woken();
+            require(matches!(acquisition.next(), Step::Ask(_)), "no-second-look", || {
+                "a woken waiter does not read the queue".to_owned()
+            })?;
+        }
+        Ok(())
+    }
+
     fn leave(&mut self, departure: &mut Departure, request: &Request, lease: LeaseId) -> Checked {
         let before = departure.next();
         let result = self.send(request);
@@ -171,15 +181,17 @@ impl Election<'_> {
         match &before {
             Step::Ask(request) => {
                 let result = self.send(request);
-                let told = self.observation.answered(result.clone());
+                let reported = self.observation.answered(result.clone());
                 let is_right = match (result, self.observation.next()) {
                     (Err(error), next) => {
-                        told.is_none() && next == failure(error).map_or(before, Step::Done)
+                        reported.is_none() && next == failure(error).map_or(before, Step::Done)
                     }
-                    (_, Step::Wait(watch)) => told == news && self.first_event(&watch).is_none(),
+                    (_, Step::Wait(watch)) => {
+                        reported == news && self.first_event(&watch).is_none()
+                    }
                     _ => false,
                 };
-                self.observed = told.or(self.observed.take());
+                self.observed = reported.or(self.observed.take());
                 require(is_right, "observation", || {
                     "an observer misses or repeats the leader's value".to_owned()
                 })

@@ -2,22 +2,17 @@
 
 use std::ops::Range;
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use quorate_member::Member;
-use quorate_mvcc::{ChangeId, Manifest, Revision, SegmentId};
+use quorate_mvcc::{ChangeId, Manifest, SegmentId};
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 use quorate_wal::{SnapshotId, snap};
 
 use crate::components::drill::Drill;
+use crate::components::store_harness::frames;
 use crate::engine::{Exposed, FileKind};
 use crate::nodes::{directory, exposed, is_set_aside};
 
-/// All keys of these drills are as long.
-const KEY_BYTES: usize = 2;
-/// A frame's header, which ends with the length of the body. The body begins with the revision.
-const HEADER_BYTES: usize = 12;
-/// The bytes of a put's body before its key. A tombstone is shorter, and ends with its key.
-const PUT_BYTES: usize = 41;
 /// A snapshot's file begins with a checksum, some of whose bits have no meaning.
 const SNAPSHOT_HEAD_BYTES: u64 = 6;
 
@@ -53,18 +48,16 @@ pub(super) fn contents(disk: &MemDisk, file: &DiskPath) -> Bytes {
 pub(super) fn records(member: &Member, disk: &MemDisk) -> Vec<Record> {
     let mut records = Vec::new();
     for segment in member.store().segments() {
-        let mut rest = contents(disk, &data_file(segment.id));
-        let mut start = 0;
-        while !rest.is_empty() {
-            let length = rest.split_to(HEADER_BYTES).slice(8..).get_u32_le() as usize;
-            let body = rest.split_to(length);
-            let mut value = body.slice(PUT_BYTES.min(length - KEY_BYTES)..);
-            let key = value.split_to(KEY_BYTES);
-            let change = ChangeId { key, revision: Revision((&body[..]).get_i64_le()) };
-            let end = start + (HEADER_BYTES + length) as u64;
-            records.push(Record { segment: segment.id, frame: start..end, change, value });
-            start = end;
-        }
+        let data = contents(disk, &data_file(segment.id));
+        let frames = frames(&data);
+        let end = frames.last().map_or(0, |frame| frame.end());
+        assert_eq!(end, data.len() as u64, "a sound data file has only whole frames");
+        records.extend(frames.into_iter().map(|frame| Record {
+            segment: segment.id,
+            frame: frame.offset..frame.end(),
+            change: ChangeId { key: frame.key, revision: frame.revision },
+            value: frame.value,
+        }));
     }
     records
 }

@@ -211,8 +211,8 @@ impl<'a> MonitoredCluster<'a> {
         self.submit(request)
     }
 
-    pub(super) fn write_up_to(&mut self, most: u64) -> Checked {
-        let count = self.drill.within(1..=most);
+    pub(super) fn write_up_to(&mut self, max: u64) -> Checked {
+        let count = self.drill.within(1..=max);
         self.drill.note(|| format!("{count} writes"));
         (0..count).try_for_each(|_| self.write())
     }

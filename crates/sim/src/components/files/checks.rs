@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use quorate_member::Request;
 use quorate_mvcc::{
-    Change, CompactRequest, Damage, DeleteRangeRequest, EventKind, HistoryReader, PutRequest,
-    Revision, SegmentId, inspect,
+    Change, CompactRequest, Damage, DeleteRangeRequest, HistoryReader, PutRequest, Revision,
+    SegmentId, inspect,
 };
 use quorate_vfs::{DiskPath, ReadDisk};
 
 use crate::components::drill::Drill;
-use crate::components::store_harness::{LoggedRead, StoreHarness};
+use crate::components::store_harness::{LoggedRead, StoreHarness, changes};
 use crate::components::verdict::{at_most, breach_by, require_of, same};
 use crate::consensus::{Breach, Checked};
 
@@ -22,15 +22,7 @@ pub(super) const MAX_STEPS: u32 = 20_000;
 
 /// The model's changes that its last compaction has left.
 pub(super) fn history(harness: &StoreHarness) -> Vec<Change> {
-    let events = &harness.model.events;
-    let revisions = events.chunk_by(|one, next| one.kv.mod_revision == next.kv.mod_revision);
-    let numbered = revisions.flat_map(|events| (0..).zip(events));
-    let kept = numbered.filter(|(_, event)| harness.survives(event, harness.state().compacted));
-    Vec::from_iter(kept.map(|(sub, event)| Change {
-        sub,
-        is_deletion: event.kind == EventKind::Delete,
-        kv: event.kv.clone(),
-    }))
+    changes(&harness.model.events, &|event| harness.survives(event, harness.state().compacted))
 }
 
 /// A stored tombstone also names the creation of its key, which the model's does not.

@@ -33,8 +33,8 @@ use retention::AgedStore;
 pub(super) const FILES: Component = Component {
     name: "files",
     invariant: "StoreFiles",
-    statement: "A store reports exactly the damage that its files have, and a repair, a transfer \
-                or an export gives back the same history at a bounded cost.",
+    statement: "a store reports exactly the damage that its files have, and a repair, a transfer \
+        or an export gives back the same history at a bounded cost",
     run: |drill| run(drill, DAMAGE_TRIALS),
 };
 

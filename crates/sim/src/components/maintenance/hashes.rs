@@ -2,14 +2,14 @@
 //! hash that the store gives in one step, whatever is written or compacted meanwhile.
 
 use quorate_member::{
-    Error, Member, PeerMessage, Request, RequestToken, ResponseBody, StoreMessage, Timer,
+    Error, PeerMessage, Request, RequestToken, ResponseBody, StoreMessage, Timer,
 };
 use quorate_mvcc::{CompactRequest, Failure, KvHash, Revision};
 use quorate_raft::NodeId;
 
 use crate::components::drill::Drill;
 use crate::components::member_checks::{check_outputs, sent_messages};
-use crate::components::member_harness::{Cluster, id_of, put};
+use crate::components::member_harness::{Cluster, id_of, is_in_state, put};
 use crate::components::verdict::{require, same};
 use crate::consensus::Checked;
 
@@ -193,8 +193,7 @@ impl Hashes {
         let member = self.cluster.member(0);
         let has_hashes = !self.pending.is_empty();
         same("pauses-with-hashes", has_hashes && !member.has_pending_work(), false)?;
-        let bit = Member::TRANSIENT_STATES.iter().position(|state| *state == "hashing");
-        let is_hashing = bit.is_some_and(|bit| (member.transient_states() >> bit) & 1 == 1);
+        let is_hashing = is_in_state(member, "hashing");
         same("is-hashing", is_hashing, has_hashes)?;
         check_outputs(&mut self.cluster)
     }

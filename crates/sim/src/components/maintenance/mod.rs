@@ -18,8 +18,8 @@ use crate::consensus::Checked;
 pub(super) const COMPONENT: Component = Component {
     name: "maintenance",
     invariant: "MaintenanceOnTime",
-    statement: "A member raises alarms, compacts, hashes, compares stores and hands over from a \
-                stalled disk when that is due, and at no other time.",
+    statement: "a member raises alarms, compacts, hashes, compares stores and hands over from a \
+        stalled disk when that is due, and at no other time",
     run,
 };
 

@@ -9,7 +9,7 @@ use quorate_mvcc::{
 };
 
 use crate::components::drill::Drill;
-use crate::components::store_harness::StoreHarness;
+use crate::components::store_harness::{StoreHarness, put_bytes};
 use crate::etcd_model::validation::validate;
 
 pub(super) type Answer = Result<ResponseOp, Failure>;
@@ -112,7 +112,7 @@ pub(super) fn key_memory(operation: &RequestOp, kv: &KeyValue) -> Bounds {
 
 /// The size of a put by the format of records. The index knows it within one part in 64.
 pub(super) fn record_bytes(kv: &KeyValue) -> Bounds {
-    let low = (53 + kv.key.len() + kv.value.len()) as u64;
+    let low = put_bytes(kv);
     Bounds { low, high: low + low / 64 }
 }
 

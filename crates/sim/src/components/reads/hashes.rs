@@ -5,13 +5,13 @@
 
 use quorate_member::{Request, ResponseBody};
 use quorate_mvcc::{
-    CHANGE_WORK, Change, Error, Event, EventKind, Failure, Hashing, HistoryReader, KvHash, LeaseId,
-    RECORD_WORK, Revision,
+    CHANGE_WORK, Change, Error, Failure, Hashing, HistoryReader, KvHash, LeaseId, RECORD_WORK,
+    Revision,
 };
 
 use super::{DATA_FILES, answers, requests};
 use crate::components::drill::Drill;
-use crate::components::store_harness::{StoreHarness, frame_bytes};
+use crate::components::store_harness::{StoreHarness, changes, frame_bytes};
 use crate::components::verdict::{require, same};
 use crate::consensus::{Breach, Checked};
 
@@ -51,18 +51,6 @@ fn mix_change(hash: u64, Change { sub, is_deletion, kv }: &Change) -> u64 {
     mix_bytes(mix(hash, &numbers.map(|number| number as u64)), &kv.value)
 }
 
-/// Numbers the events within their revisions, and keeps some of them.
-fn changes(events: &[Event], keep: &dyn Fn(&Event) -> bool) -> Vec<Change> {
-    let revisions = events.chunk_by(|one, next| one.kv.mod_revision == next.kv.mod_revision);
-    let numbered = revisions.flat_map(|events| events.iter().zip(0..));
-    let change = |(event, sub): (&Event, u32)| Change {
-        sub,
-        is_deletion: event.kind == EventKind::Delete,
-        kv: event.kv.clone(),
-    };
-    numbered.filter(|(event, _)| keep(event)).map(change).collect()
-}
-
 /// The digest of all that the model has applied.
 pub(super) struct Digest {
     hash: u64,
@@ -90,7 +78,7 @@ impl Digest {
             self.compacted = harness.state().compacted;
             self.add(harness, &[COMPACTION, self.compacted.0 as u64]);
         }
-        same("digest", &harness.store.digest(), &self.hash)
+        same("digest", harness.store.digest(), self.hash)
     }
 }
 
@@ -136,7 +124,7 @@ impl OpenHash {
         same("hash", &at_once, &expected)?;
         let Ok(expected) = expected else { return Ok(None) };
         let beside = requests::nth_key(drill.within(0..=9));
-        same("hash-beside", &expected.and(&beside), &mix_bytes(expected.hash, &beside))?;
+        same("hash-beside", expected.and(&beside), mix_bytes(expected.hash, &beside))?;
         let store = &mut harness.store;
         let exports = at.is_none() && drill.one_in(2);
         let is_pinned = exports && drill.one_in(2);

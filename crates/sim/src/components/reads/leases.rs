@@ -34,7 +34,7 @@ impl LeaseTimes {
             let ttl = Ttl(drill.pick(&[1, 60, MAX_TTL, MAX_TTL, MAX_TTL + 1]));
             if ttl.0 > MAX_TTL {
                 let granted = harness.store.grant_lease(&LeaseGrantRequest { id, ttl });
-                return same("long-lease", &granted, &Err(Error::TtlTooLarge));
+                return same("long-lease", granted, Err(Error::TtlTooLarge));
             }
             harness.apply(drill, &Request::Lease(LeaseRequest::Grant { id: Some(id), ttl }))?;
             if lease.is_none() {
@@ -67,13 +67,13 @@ impl LeaseTimes {
         let table = harness.store.leases();
         let expected = self.leases(harness);
         let size = (expected.len(), expected.is_empty());
-        same("number-of-leases", &(table.len(), table.is_empty()), &size)?;
+        same("number-of-leases", (table.len(), table.is_empty()), size)?;
         let mut previous = None;
         for (id, lease) in &expected {
-            same("lease", &table.after(previous).next(), &Some((*id, lease)))?;
+            same("lease", table.after(previous).next(), Some((*id, lease)))?;
             let attached = harness.model.attached(*id, harness.model.last_index());
             let keys = Vec::from_iter(attached.map(|kv| &kv.key[..]));
-            same("keys-of-lease", &table.keys(*id).collect(), &keys)?;
+            same("keys-of-lease", table.keys(*id).collect(), keys)?;
             previous = Some(*id);
         }
         Ok(())

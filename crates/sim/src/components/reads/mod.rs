@@ -27,8 +27,8 @@ use scans::OpenScan;
 pub(super) const COMPONENT: Component = Component {
     name: "reads",
     invariant: "ReadsAsPromised",
-    statement: "A store answers reads, transactions and hashes as the model does, at once or in \
-                steps, and within its limits of memory, work and disk reads.",
+    statement: "a store answers reads, transactions and hashes as the model does, at once or in \
+        steps, and within its limits of memory, work and disk reads",
     run,
 };
 

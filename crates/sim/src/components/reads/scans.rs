@@ -89,13 +89,13 @@ impl OpenScan {
         let mut scan = match begun {
             Ok(scan) => scan,
             Err(error) => {
-                return same("scan", &Err(error.into()), &expected).map(|()| None);
+                return same("scan", Err(error.into()), expected).map(|()| None);
             }
         };
         let ranges = Vec::from_iter(ranges_of(&whole).into_iter().map(|(range, _)| range));
         let sorted = ranges.iter().filter(|range| is_sorted(range)).map(answers::needed_keys);
-        same("sorted-keys", &scan.sorted_keys(), &sorted.max().unwrap_or(0))?;
-        same("revision-of-scan", &scan.revision(), &harness.state().revision)?;
+        same("sorted-keys", scan.sorted_keys(), sorted.max().unwrap_or(0))?;
+        same("revision-of-scan", scan.revision(), harness.state().revision)?;
         let keys = expected_keys(harness, &request, &expected);
         let tight = answers::memory(&request, &expected).draw_limit(drill);
         let answer_bytes = if drill.one_in(4) { tight } else { u64::MAX };
@@ -182,7 +182,7 @@ impl OpenScan {
         drill.note(|| "the open scan continues".to_owned());
         let is_overtaken = harness.state().compacted > self.compacted;
         if !(is_overtaken && self.may_be_unpinned) {
-            same("pin-of-scan", &self.scan.is_readable(&harness.store), &true)?;
+            same("pin-of-scan", self.scan.is_readable(&harness.store), true)?;
         }
         if is_overtaken {
             drill.mark("reads-drill:scan-after-compaction");
@@ -298,7 +298,7 @@ impl OpenScan {
                 sizes[key.range] += key.encoded_bytes;
                 parts.push(ScanPart::new(key.range, vec![kv.clone()]));
             }
-            same("measured-sizes", &self.scan.sizes(), &&sizes[..])?;
+            same("measured-sizes", self.scan.sizes(), &sizes[..])?;
         }
         Ok(Ok(self.scan.response(parts)))
     }

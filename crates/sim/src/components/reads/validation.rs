@@ -40,14 +40,14 @@ fn check(drill: &mut Drill, harness: &mut StoreHarness, txn: &TxnRequest) -> Che
         Err(Error::TooManyOperations) => Ok(()),
         Err(error) => {
             let alone = if error == Error::DuplicateKey { Ok(()) } else { expected };
-            same("validation-of-operations", &validate_operations(txn), &alone)?;
+            same("validation-of-operations", validate_operations(txn), alone)?;
             let begun = harness.store.applier(&harness.disk).begin_long_write(Deletion::Txn(txn));
-            same("invalid-long-write", &begun, &Err(error.into()))
+            same("invalid-long-write", begun, Err(error.into()))
         }
         Ok(()) => {
             let limit = drill.around(length(txn) as u64) as usize;
             let expected = if limit < length(txn) { Err(Error::TooManyOperations) } else { Ok(()) };
-            same("length-of-transaction", &validate_txn(txn, limit), &expected)
+            same("length-of-transaction", validate_txn(txn, limit), expected)
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Drills of what the server asks of the core, and a simulated cluster's driver does not: etcd's
 //! messages, passwords and tokens, counters, backups, and the addresses of peers.
 //!
-//! `tests/repository/simulator_asks_what_server_asks.rs` lists what is missing.
+//! `tests/repository/simulator_asks_what_server_asks.rs` fails if one of those is not simulated.
 
 mod backups;
 mod counters;
@@ -19,8 +19,8 @@ use crate::consensus::Checked;
 pub(super) const COMPONENT: Component = Component {
     name: "server",
     invariant: "ServesItsDriver",
-    statement: "A member's answers, counters, backups, logins and lists of peers follow from the \
-                requests that it has got.",
+    statement: "a member's answers, counters, backups, logins and lists of peers follow from the \
+        requests that it has got",
     run,
 };
 

@@ -183,6 +183,7 @@ impl Requests {
                 same("auth-revision-of-own-entry", header.auth_revision, u64::MAX)?;
                 let author = node_of(NodeId(header.requester_member_id));
                 let root = Identity::root(AuthRevision(u64::MAX));
+                // No client waits for the outcome.
                 let _ = self.apply(Some(&root), request, Some(author));
             } else {
                 self.model.skip();

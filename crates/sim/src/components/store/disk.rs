@@ -80,6 +80,7 @@ impl StoreDrill {
         let Self { harness, ledger, .. } = self;
         for segment in harness.store.segments() {
             let bytes: u64 = ledger.of(segment.id).map(|change| change.bytes).sum();
+            // No segment may be empty.
             harness.check_within("segment-bytes", segment.data_bytes, bytes.max(1)..=bytes)?;
             let mut min = 0;
             let mut max = 0;

@@ -129,7 +129,7 @@ impl StoreDrill {
         }
         let is_long = store.is_long(deletion(request), parts.work);
         let is_right = match request {
-            _ if is_long => most_work(self.pending(), parts) >= parts.work,
+            _ if is_long => max_work(self.pending(), parts) >= parts.work,
             Request::Txn(txn) => txn.success.iter().all(|operation| match operation {
                 RequestOp::DeleteRange(it) => !store.is_long(Deletion::Range(it), parts.work),
                 RequestOp::Txn(nested) => !store.is_long(Deletion::Txn(nested), parts.work),
@@ -173,7 +173,7 @@ impl StoreDrill {
     fn check_part(&self, events: &[Event], parts: &Parts, is_last: bool, work: u64) -> Checked {
         let before_last = &events[..events.len().saturating_sub(1)];
         let is_bounded = deletion_work(before_last).sum::<u64>() < parts.work.max(1);
-        let is_full = is_last || parts.is_txn || most_work(events, parts) >= parts.work;
+        let is_full = is_last || parts.is_txn || max_work(events, parts) >= parts.work;
         require(is_bounded && is_full, "part-size", || {
             format!("a part of {} units has {} changes", parts.work, events.len())
         })?;
@@ -191,7 +191,7 @@ fn deletion_work(events: &[Event]) -> impl Iterator<Item = u64> {
     deletes.flat_map(|event| &event.prev_kv).map(|old| CHANGE_WORK + put_bytes(old))
 }
 
-fn most_work(events: &[Event], parts: &Parts) -> u64 {
+fn max_work(events: &[Event], parts: &Parts) -> u64 {
     let rounded = deletion_work(events).map(|work| work + rounding(work - CHANGE_WORK));
     rounded.sum::<u64>() + parts.skipped_work
 }

@@ -24,8 +24,8 @@ const STEPS: u32 = 170;
 pub(super) const COMPONENT: Component = Component {
     name: "store",
     invariant: "StoreCost",
-    statement: "A store writes, sweeps and merges what its limits call for and no more, in bounded \
-                steps, and reports its sizes and its work truly.",
+    statement: "a store writes, sweeps and merges what its limits call for and no more, in bounded \
+        steps, and reports its sizes and its work truly",
     run,
 };
 

@@ -3,10 +3,11 @@
 use bytes::{Buf, Bytes};
 use quorate_mvcc::{KeyValue, Revision};
 
-const HEADER_BYTES: usize = 12;
+/// The header ends with the length of the body.
+pub(super) const HEADER_BYTES: usize = 12;
 /// Where the key begins in the body of a put, and in that of a tombstone.
-const PUT_KEY_OFFSET: usize = 41;
-const TOMBSTONE_KEY_OFFSET: usize = 25;
+pub(super) const PUT_KEY_OFFSET: usize = 41;
+pub(super) const TOMBSTONE_KEY_OFFSET: usize = 25;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Frame {
@@ -14,6 +15,8 @@ pub(crate) struct Frame {
     pub(crate) len: u64,
     pub(crate) revision: Revision,
     pub(crate) key: Bytes,
+    /// Empty for a tombstone.
+    pub(crate) value: Bytes,
 }
 
 impl Frame {
@@ -38,6 +41,12 @@ fn frame_at(bytes: &Bytes, offset: usize) -> Option<Frame> {
     let revision = Revision(fields.get_i64_le());
     let _sub_revision = fields.get_u32_le();
     let key_offset = if fields.get_u8() == 0 { PUT_KEY_OFFSET } else { TOMBSTONE_KEY_OFFSET };
-    let key = bytes.slice_ref(body.get(key_offset..key_offset + fields.get_u32_le() as usize)?);
-    Some(Frame { offset: offset as u64, len: (HEADER_BYTES + body.len()) as u64, revision, key })
+    let (key, value) = body.get(key_offset..)?.split_at_checked(fields.get_u32_le() as usize)?;
+    Some(Frame {
+        offset: offset as u64,
+        len: (HEADER_BYTES + body.len()) as u64,
+        revision,
+        key: bytes.slice_ref(key),
+        value: bytes.slice_ref(value),
+    })
 }

@@ -18,7 +18,7 @@ pub(super) struct Key {
     /// The revisions of its readable changes, and whether the key exists after each.
     pub(super) changes: Vec<(Revision, bool)>,
     /// The last revision that created or deleted it.
-    pub(super) turned: Revision,
+    pub(super) created_or_deleted: Revision,
 }
 
 /// The keys between the fences of each chunk.

@@ -159,13 +159,16 @@ impl IndexDrill {
             let at = self.keys.binary_search_by(|key| key.name.cmp(&event.kv.key)).unwrap_or_else(
                 |at| {
                     let name = event.kv.key.clone();
-                    self.keys.insert(at, Key { name, changes: Vec::new(), turned: revision });
+                    self.keys.insert(
+                        at,
+                        Key { name, changes: Vec::new(), created_or_deleted: revision },
+                    );
                     at
                 },
             );
             self.keys[at].changes.push((revision, event.kind == EventKind::Put));
             if event.kv.version <= 1 {
-                self.keys[at].turned = revision;
+                self.keys[at].created_or_deleted = revision;
             }
         }
         self.events = self.harness.model.events.len();
@@ -185,20 +188,23 @@ impl IndexDrill {
     fn read(&mut self, drill: &mut Drill) -> Checked {
         let (key, range_end) = self.draw_range(drill);
         let parts = chunks::divide(&self.keys, &self.chunks);
-        let turned = |keys: &[Key]| keys.iter().map(|key| key.turned).max().unwrap_or_default();
-        let boundary = turned(drill.pick(&parts));
+        let created_or_deleted =
+            |keys: &[Key]| keys.iter().map(|key| key.created_or_deleted).max().unwrap_or_default();
+        let boundary = created_or_deleted(drill.pick(&parts));
         let state = self.harness.state();
         let oldest = state.compacted.max(Revision::INITIAL);
         let revision =
             Revision(drill.around(boundary.0 as u64) as i64).clamp(oldest, state.revision);
-        let has_turned = turned(&self.keys) > revision;
-        let [mut least, mut most, mut listed] = [0; 3];
+        let has_other_keys = created_or_deleted(&self.keys) > revision;
+        let mut min = 0;
+        let mut max = 0;
+        let mut listed = 0;
         for part in parts {
             let within = part.iter().filter(|it| contains((&key, &range_end), &it.name));
             let work = within.count() as u64 * KEY_WORK;
             let newest = || part.iter().filter_map(|key| key.changes.last());
-            least += work * u64::from(turned(part) > revision);
-            most += work * u64::from(has_turned && newest().any(|(at, _)| *at > revision));
+            min += work * u64::from(created_or_deleted(part) > revision);
+            max += work * u64::from(has_other_keys && newest().any(|(at, _)| *at > revision));
             listed += work * u64::from(newest().any(|(_, exists)| *exists));
         }
         let existing = self.harness.model.keys((&key, &range_end), state.revision);
@@ -206,7 +212,7 @@ impl IndexDrill {
         let list = RangeRequest { key, range_end, keys_only: true, ..RangeRequest::default() };
         let count = RangeRequest { revision: Some(revision), count_only: true, ..list.clone() };
         let work = self.work_of(drill, count)?;
-        self.harness.check_within("work-of-count", work, least..=most)?;
+        self.harness.check_within("work-of-count", work, min..=max)?;
         let expected = if returned == 0 { 0 } else { listed + returned };
         let work = self.work_of(drill, list)?;
         self.harness.check_within("work-of-list", work, expected..=expected)

@@ -12,8 +12,8 @@ use crate::consensus::Checked;
 pub(super) const COMPONENT: Component = Component {
     name: "store-memory",
     invariant: "StoreMemory",
-    statement: "A store's index holds the readable history in little memory and visits only the \
-                keys that it has to, and its cache keeps the records in use within its limit.",
+    statement: "a store's index holds the readable history in little memory and visits only the \
+        keys that it has to, and its cache keeps the records in use within its limit",
     run,
 };
 

@@ -23,8 +23,8 @@ use clients::{Stream, Watcher, WatcherId};
 pub(super) const COMPONENT: Component = Component {
     name: "watches",
     invariant: "WatchesAsPromised",
-    statement: "Each watcher gets exactly its events, as soon as credit and damage allow, in \
-                bounded turns and in a fair order.",
+    statement: "each watcher gets exactly its events, as soon as credit and damage allow, in \
+        bounded turns and in a fair order",
     run,
 };
 

@@ -33,8 +33,8 @@ pub(crate) fn of_snapshots(run: &mut MonitoredCluster<'_>) -> Checked {
         let entries = member.applied().0 - snapshot.0;
         let is_due = entries >= config.snapshot_every || bytes + added >= config.snapshot_bytes;
         require(is_due == (member.view().snapshot.index > snapshot), "snapshot-pace", || {
-            let deed = if is_due { "no" } else { "a" };
-            format!("n{node} takes {deed} snapshot after {entries} entries and {bytes} bytes")
+            let article = if is_due { "no" } else { "a" };
+            format!("n{node} takes {article} snapshot after {entries} entries and {bytes} bytes")
         })?;
     }
     Ok(())
@@ -55,8 +55,8 @@ pub(crate) fn of_compaction(run: &mut MonitoredCluster<'_>) -> Checked {
     if !is_awaited {
         run.cluster.with_member(node, |member, _| member.relax_compactions());
     }
-    let is_told = run.member(node).store().is_defragmenting() == (defragments && is_awaited);
-    require(is_told, "defragmentation", || format!("n{node} ignores what its client wants"))?;
+    let is_right = run.member(node).store().is_defragmenting() == (defragments && is_awaited);
+    require(is_right, "defragmentation", || format!("n{node} ignores what its client wants"))?;
     run.fire(node, Timer::Compaction)?;
     if let Some(scan) = scan {
         drop(scan);

@@ -1,7 +1,7 @@
 //! Members start from copies of a disk with any mix of damage (`docs/operating/recovery.md`).
 //!
-//! The log and the store, which have drills of their own, say what is left. The
-//! member has to start from the newest snapshot that is usable, and may give up only without one.
+//! The log and the store, which have drills of their own, say what is left. The member has to start
+//! from the newest snapshot that is usable, and may give up only without one.
 
 use quorate_member::layout::Layout;
 use quorate_member::{Config, Member, Peers, Recovery, RecoveryPreview, Remedy, StartFrom, Time};

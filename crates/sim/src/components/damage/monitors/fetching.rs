@@ -110,9 +110,9 @@ impl Fetching {
 
 fn judge_installing(step: &Step<'_>) -> Checked {
     let Step { before, after, .. } = step;
-    let is_told =
+    let is_right =
         step.member.is_receiving_snapshot() == (after.is_fetching || after.is_installing());
-    step.require(is_told, "receiving", "is wrong about whether it receives a snapshot")?;
+    step.require(is_right, "receiving", "is wrong about whether it receives a snapshot")?;
     let is_loading = before.is_installing() && before.snapshot == after.snapshot;
     let is_consensus = matches!(step.received(), Some(PeerMessage::Raft { .. }));
     let is_delayed = is_loading && is_consensus && after.work > before.work;

@@ -7,7 +7,8 @@ use quorate_member::{PeerMessage, StoreMessage};
 use quorate_mvcc::{ChunkId, Manifest};
 use quorate_raft::{LogIndex, NodeId};
 
-use super::step::{Step, is_in, snapshot_in, store_message};
+use super::step::{Step, snapshot_in, store_message};
+use crate::components::member_harness::is_in_state;
 use crate::consensus::Checked;
 
 /// The requests without progress that a sender has to answer, and that it may.
@@ -46,7 +47,10 @@ impl Sending {
             let transfer = Transfer { manifest, active_at: step.now, farthest: None, repeats: 0 };
             self.0.insert((message.to(), index), transfer);
         }
-        if !step.is_upkeep() || step.after.is_fetching || is_in(step.member, "snapshot-writing") {
+        if !step.is_upkeep()
+            || step.after.is_fetching
+            || is_in_state(step.member, "snapshot-writing")
+        {
             return Ok(());
         }
         let held = self.0.len()..=self.0.len() + KEPT_SNAPSHOTS;

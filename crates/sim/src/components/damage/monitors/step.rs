@@ -4,7 +4,7 @@ use bytes::Bytes;
 use quorate_member::{Health, Input, Member, PeerMessage, StoreMessage, Timer};
 use quorate_raft::{Body, LogIndex, NodeId, ProgressState};
 
-use crate::components::member_harness::Node;
+use crate::components::member_harness::{Node, is_in_state};
 use crate::components::verdict::require;
 use crate::consensus::Checked;
 
@@ -49,7 +49,7 @@ impl State {
             base: view.log.base(),
             health: member.health(),
             work: member.work_done(),
-            is_fetching: member.is_receiving_snapshot() && is_in(member, "snapshot-fetching"),
+            is_fetching: member.is_receiving_snapshot() && is_in_state(member, "snapshot-fetching"),
             receivers: receivers.collect(),
         }
     }
@@ -84,15 +84,10 @@ impl Step<'_> {
         self.sent.iter().filter_map(|message| Some((message.to(), store_message(message)?)))
     }
 
-    /// `deed` says what the member does if the condition does not hold.
-    pub(super) fn require(&self, holds: bool, case: &str, deed: &str) -> Checked {
-        require(holds, case, || format!("n{} {deed}, at {} ms", self.node, self.now / 1_000_000))
+    /// `mistake` says what the member does if the condition does not hold.
+    pub(super) fn require(&self, holds: bool, case: &str, mistake: &str) -> Checked {
+        require(holds, case, || format!("n{} {mistake}, at {} ms", self.node, self.now / 1_000_000))
     }
-}
-
-pub(super) fn is_in(member: &Member, state: &str) -> bool {
-    let bit = Member::TRANSIENT_STATES.iter().position(|name| *name == state);
-    member.transient_states() >> bit.expect("there is such a state") & 1 == 1
 }
 
 pub(crate) fn store_message(message: &PeerMessage) -> Option<&StoreMessage> {

@@ -15,7 +15,7 @@ impl Duties {
             && !(self.options.lease_reads && voters.any(|id| *id != self.id))
     }
 
-    /// The groups that may be in force once the fate of the uncommitted entries is known.
+    /// The groups that may be in force once the outcome of the uncommitted entries is known.
     fn possible_groups(&self) -> impl Iterator<Item = &Configuration> {
         (self.commit..=self.log.last()).map(|index| &*self.log.at(index).group)
     }

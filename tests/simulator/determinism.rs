@@ -59,7 +59,9 @@ fn assert_same(one: &Runs, other: &Runs) {
 fn the_same_seed_leaves_the_same_bytes_whatever_ran_before_and_wherever() {
     let tasks = all();
     let reference = run_here(tasks.iter());
-    assert!(reference.values().all(|left| left.history.len() > 10_000 && left.events > 1_000));
+    // Drills of components leave their outputs only in the trace hash.
+    let mut clusters = reference.iter().filter(|((scenario, _), _)| scenario != "components");
+    assert!(clusters.all(|(_, left)| left.history.len() > 10_000 && left.events > 1_000));
     let hashes: std::collections::BTreeSet<&String> =
         reference.values().map(|left| &left.trace_hash).collect();
     assert_eq!(hashes.len(), tasks.len(), "different seeds have to go different ways");

@@ -35,7 +35,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let mut line = json!({
             "scenario": name,
             "seed": seed,
-            "component": (name == DRILLS_SCENARIO).then(|| quorate_sim::drilled_component(&schedule)),
+            "component": quorate_sim::drilled_component(&schedule).filter(|_| name == DRILLS_SCENARIO),
             "hash": outcome.trace_hash.to_string(),
             "violation": failure.as_ref().map(|it| &it.violation),
             "cpu_us": cpu.elapsed().as_micros() as u64,

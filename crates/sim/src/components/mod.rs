@@ -79,8 +79,9 @@ pub(crate) struct Drilled {
 /// Runs the drills of a schedule, up to the first that fails.
 pub(crate) fn run(schedule: &Schedule) -> Drilled {
     let mut drilled = Drilled::default();
+    let Some(component) = Component::of(schedule) else { return drilled };
     for mut drill in drills(schedule) {
-        drilled.failure = Component::of(schedule).judge(&mut drill);
+        drilled.failure = component.judge(&mut drill);
         drilled.digests.push(drill.digest());
         for (mark, count) in drill.marks() {
             *drilled.marks.entry(mark).or_default() += count;
@@ -94,24 +95,27 @@ pub(crate) fn run(schedule: &Schedule) -> Drilled {
 
 /// If a drill of the schedule fails, lines with the steps that are left after shrinking it.
 pub(crate) fn explain(schedule: &Schedule) -> Option<Vec<String>> {
-    drills(schedule).find_map(|drill| Component::of(schedule).explain(drill))
+    let component = Component::of(schedule)?;
+    drills(schedule).find_map(|drill| component.explain(drill))
 }
 
 /// The name of the component that a schedule's drills are of.
-pub fn drilled_component(schedule: &Schedule) -> &'static str {
-    Component::of(schedule).name
+pub fn drilled_component(schedule: &Schedule) -> Option<&'static str> {
+    Component::of(schedule).map(|component| component.name)
 }
 
 fn drills(schedule: &Schedule) -> impl Iterator<Item = Drill> {
-    let count =
-        if schedule.format > FORMAT_WITHOUT_COMPONENTS { schedule.phases.drills } else { 0 };
-    (0..count).map(|number| Drill::new(NoiseSeed(schedule.noise_seed.0), number))
+    (0..schedule.phases.drills).map(|number| Drill::new(NoiseSeed(schedule.noise_seed.0), number))
 }
 
 impl Component {
     /// The components take turns, so that a short campaign has them all.
-    fn of(schedule: &Schedule) -> &'static Component {
-        &COMPONENTS[(schedule.seed.0 % COMPONENTS.len() as u64) as usize]
+    fn of(schedule: &Schedule) -> Option<&'static Component> {
+        // This crate's unit tests need none, and compiling them all once more would take minutes.
+        if cfg!(test) || schedule.format <= FORMAT_WITHOUT_COMPONENTS {
+            return None;
+        }
+        COMPONENTS.get((schedule.seed.0 % COMPONENTS.len() as u64) as usize)
     }
 
     fn judge(&self, drill: &mut Drill) -> Option<ClassifiedFailure> {
@@ -142,5 +146,33 @@ impl Component {
         lines.extend(shortest.notes().iter().map(|note| format!("- {note}")));
         lines.push(format!("Then: {}", failure.message));
         Some(lines)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::consensus::ensure;
+
+    /// Fails when it draws 3 after 7.
+    fn digits(drill: &mut Drill) -> Checked {
+        let mut has_had_seven = false;
+        while drill.next_step(200) {
+            let digit = drill.within(0..=9);
+            drill.note(|| format!("draws {digit}"));
+            ensure(!has_had_seven || digit != 3, "Order", "late", &[], || "3 follows 7".into())?;
+            has_had_seven |= digit == 7;
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn a_failed_drill_shrinks_to_the_steps_that_matter() {
+        let component =
+            Component { name: "digits", invariant: "Order", statement: "", run: digits };
+        for seed in 0..10 {
+            let lines = component.explain(Drill::new(NoiseSeed(seed), 0)).expect("it fails");
+            assert_eq!(lines[1..], ["- draws 7", "- draws 3", "Then: 3 follows 7"]);
+        }
     }
 }

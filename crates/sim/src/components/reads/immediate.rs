@@ -90,7 +90,7 @@ pub(super) fn write(drill: &mut Drill, harness: &mut StoreHarness) -> Checked {
     };
     let answer = apply_despite_damage(drill, harness, &operation, limit)?;
     if let Some(foreseen) = foreseen {
-        same("foresees-large-delete", foreseen, (answer == Err(Failure::TooLarge)))?;
+        same("foresees-large-delete", foreseen, answer == Err(Failure::TooLarge))?;
     }
     if foreseen == Some(true) || (limit.is_none() && !any_part(&request, depends_on_record)) {
         require_no_reads(harness)?;

@@ -30,7 +30,7 @@ write_tutorial_files() {
         /^```/ { file = "" }
         previous ~ /^```(python|toml)$/ && /^# [a-z]+\.(py|toml)$/ { file = folder "/" $2 }
         file { print >file }
-        { previous = $0 }' docs/tutorial.md
+        { previous = $0 }' docs/tutorials/missing-fsync.md
 }
 
 # not_run REASON: ends a script that cannot do its work. That passes, except with CI=true.

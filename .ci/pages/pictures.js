@@ -1,5 +1,5 @@
 "use strict";
-// node pictures.js PROGRAM RUN FOLDER: the pictures of README.md and docs/testing/debugging-a-seed.md, of a failing seed's
+// node pictures.js PROGRAM RUN FOLDER: the pictures of README.md and docs/internals/debugging-a-seed.md, of a failing seed's
 // folder, and that of the shop's double charge beside its twin.
 const { execFileSync, spawn } = require("node:child_process");
 const path = require("node:path");

@@ -1,4 +1,4 @@
-# A shop that can charge an order twice. docs/testing/compose-tutorial.md finds and fixes that.
+# A shop that can charge an order twice. docs/tutorials/compose.md finds and fixes that.
 name: shop
 
 x-shop: &shop

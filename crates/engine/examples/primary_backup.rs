@@ -1,5 +1,5 @@
 //! A system that is not quorate's, in quorate's world: a register with a primary and a backup, and
-//! the mistake that such pairs make. `docs/testing/other-ways.md` explains its parts.
+//! the mistake that such pairs make. `docs/reference/libraries.md` explains its parts.
 //!
 //! ```sh
 //! cargo run --release -p quorate-engine --example primary_backup

@@ -1,5 +1,5 @@
 //! The consistency levels that a history can be judged by, with Elle's names.
-//! `docs/checking/transactions.md` defines them; the checker and the verifier each implement them.
+//! `docs/concepts/transactions.md` defines them; the checker and the verifier each implement them.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,5 +1,5 @@
 //! Decodes the operations of the workload `kafka`, which the model `kv` carries. The checker and
-//! the reports share this; `docs/checking/maelstrom.md` describes the encoding.
+//! the reports share this; `docs/reference/maelstrom-models.md` describes the encoding.
 
 use crate::{KvOp, KvResult, Op, OpResult};
 

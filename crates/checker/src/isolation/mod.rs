@@ -1,5 +1,5 @@
 //! Judges transactions, and single reads and writes, at a [`Consistency`] level.
-//! `docs/checking/transactions.md` defines the levels and the anomalies.
+//! `docs/concepts/transactions.md` defines the levels and the anomalies.
 //!
 //! ```
 //! use quorate_checker::{Options, Verdict, isolation};

@@ -23,7 +23,7 @@ const SEED_HELP: &str = "Run this one seed of each cluster, decimal or 0x…. It
 
 const EXAMPLES: &str = "\
 A cluster file says how nodes and clients start. In quorate's source repository,
-docs/tutorial.md has a whole example, and docs/testing/any-program.md all fields.
+docs/tutorials/missing-fsync.md has a whole example, and docs/guides/cluster.md all fields.
 
   [nodes]
   count = 3
@@ -34,7 +34,7 @@ docs/tutorial.md has a whole example, and docs/testing/any-program.md all fields
   command = \"python3 client.py {addresses}\"
 
 A Compose file runs as it is. Its key x-quorate takes the same fields; see
-docs/testing/compose.md.
+docs/guides/compose.md.
 
 Examples:
   quorate run compose.yaml                  an application in its images

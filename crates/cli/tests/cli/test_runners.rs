@@ -7,7 +7,7 @@ use crate::markdown_commands::blocks;
 use crate::prerequisites::{has_tools, may_trace};
 use crate::test_command::{assert_same_run, first_failure, text};
 
-const MANUAL: &str = include_str!("../../../../docs/testing/flaky-tests.md");
+const MANUAL: &str = include_str!("../../../../docs/guides/flaky-tests.md");
 const MANIFEST: &str =
     "[package]\nname = 'seats'\nedition = '2021'\n[lib]\npath = 'lib.rs'\n[workspace]";
 

@@ -1,4 +1,4 @@
-//! Follows `docs/tutorial.md`: saves its files, runs its commands, and looks for the output that it
+//! Follows `docs/tutorials/missing-fsync.md`: saves its files, runs its commands, and looks for the output that it
 //! and the README show.
 #![expect(clippy::disallowed_methods, reason = "it reads pages and logs")]
 
@@ -69,7 +69,7 @@ fn apply(diff: &str, text: &str) -> String {
 #[test]
 fn the_store_fails_as_the_tutorial_shows_and_passes_with_its_fix() {
     let Some(python) = python().filter(|_| has_tools(&["bash"]) && may_trace()) else { return };
-    let tutorial = page("docs/tutorial.md");
+    let tutorial = page("docs/tutorials/missing-fsync.md");
     let [store, client] = all(&tutorial, "python");
     let [cluster] = all(&tutorial, "toml");
     let [find, replay, confirm] = all(&tutorial, "sh");
@@ -95,12 +95,12 @@ fn the_store_fails_as_the_tutorial_shows_and_passes_with_its_fix() {
 
 #[test]
 fn the_readme_shows_lines_of_the_tutorials_failure() {
-    let tutorial = page("docs/tutorial.md");
+    let tutorial = page("docs/tutorials/missing-fsync.md");
     let readme = page("README.md");
     let [failure, _] = all(&tutorial, "text");
     let [of_test, shown] = all(&readme, "text");
     let (_, report) = of_test.split_once('\n').expect("the command comes first");
-    assert!(page("docs/testing/flaky-tests.md").contains(report), "the guide lacks:\n{report}");
+    assert!(page("docs/guides/flaky-tests.md").contains(report), "the guide lacks:\n{report}");
     for line in shown.lines() {
         assert!(failure.lines().any(|it| it == line), "the tutorial lacks this line:\n{line}");
     }

@@ -1,4 +1,4 @@
-//! The cluster file, which describes a cluster in TOML. `docs/testing/any-program.md` explains it.
+//! The cluster file, which describes a cluster in TOML. `docs/guides/cluster.md` explains it.
 
 mod describe;
 mod images;

@@ -12,7 +12,7 @@ use super::toml_tables::{ClientsTable, ClusterFile, NodesTable};
 use crate::Cluster;
 use crate::cluster::{ActionSpec, FaultTables, Group, TriggeredSpec};
 
-const MANUAL: &str = include_str!("../../../../docs/testing/any-program.md");
+const MANUAL: &str = include_str!("../../../../docs/guides/cluster.md");
 const NODES: &str = "[nodes]\ncommand = 'x'";
 
 /// In a text, `|` ends a line, and `NODES` stands for a whole table of nodes.

@@ -1,5 +1,5 @@
 //! Compose files, which are another way to write a cluster: each service is a group.
-//! `docs/testing/compose.md` explains it.
+//! `docs/guides/compose.md` explains it.
 
 mod defaults;
 mod networks;

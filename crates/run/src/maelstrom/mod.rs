@@ -2,7 +2,7 @@
 //! that they talk to, as plain data: clients, services, and the latency between them.
 //!
 //! It starts no process and knows no fault. It asks for [`Effect`]s, and the simulation carries them
-//! out. `docs/testing/maelstrom.md` has the user's view.
+//! out. `docs/guides/maelstrom.md` has the user's view.
 
 mod clients;
 mod edn_history;

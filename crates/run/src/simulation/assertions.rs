@@ -103,7 +103,7 @@ pub(super) fn handle_line(
             format!(
                 "a program on {name} has written `{line}` to the file of assertions, but {why}{lines}"
             ),
-            "write one object a line, as docs/testing/assertions.md shows",
+            "write one object a line, as docs/guides/assertions.md shows",
         )
     };
     for message in serde_json::Deserializer::from_str(line).into_iter::<Map<String, Value>>() {

@@ -15,7 +15,7 @@ pub(crate) fn tests() -> Vec<Trial> {
 
 fn each_finding_has_a_cluster_file_a_schedule_a_script_and_a_row() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let table = fs::read_to_string(root.join("docs/testing/real-bugs.md")).unwrap();
+    let table = fs::read_to_string(root.join("docs/real-bugs.md")).unwrap();
     let entries = root.join("findings").read_dir().unwrap().map(|it| it.unwrap().path());
     let folders = Vec::from_iter(entries.filter(|path| path.is_dir()));
     assert!(!folders.is_empty());

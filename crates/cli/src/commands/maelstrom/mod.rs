@@ -27,7 +27,7 @@ Examples:
   quorate replay out/maelstrom-broadcast-42
 
 The exit code is 0 for a pass, 1 for any failure, 2 for bad input, and 3 if nothing was tested.
-In quorate's source repository, docs/testing/maelstrom.md has more.";
+In quorate's source repository, docs/guides/maelstrom.md has more.";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, disable_help_subcommand = true)]

@@ -75,7 +75,7 @@ pub(crate) fn format(written: &FailureReport<Plan>, rate: Option<Rate>, cause: &
         }
         Some(Verdict::FailsAlways) => "No schedule has let it pass. If it passes without quorate, \
             it needs something that the simulated\nmachine lacks, such as a server on your host: \
-            see docs/testing/flaky-tests.md."
+            see docs/guides/flaky-tests.md."
             .to_owned(),
         Some(Verdict::CannotRun) if rate.is_some_and(Rate::needs_unsimulated_call) => {
             "Switch off the feature that needs the refused call, or leave the test out.".to_owned()

@@ -1,9 +1,12 @@
-//! What quorate's own tests share: the [`seed`] of random tests, and the [source files](rust_files)
-//! that it comes from. Only a dev-dependency may name this crate.
-#![expect(clippy::disallowed_methods, reason = "it reads the sources and the environment")]
+//! What quorate's own tests share: the [`seed`] of random tests, the [source files](rust_files)
+//! that it comes from, and the check of [generated files](assert_generated). Only a dev-dependency
+//! may name this crate.
+#![expect(clippy::disallowed_methods, reason = "it works on the sources and the environment")]
 
+mod generated_files;
 mod seed;
 mod source_files;
 
+pub use generated_files::assert_generated;
 pub use seed::{proptest_config, seed};
 pub use source_files::{repository, rust_files};

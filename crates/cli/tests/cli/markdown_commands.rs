@@ -14,7 +14,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::TempDir;
 
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
-const SCRIPT_TIMEOUT: Duration = Duration::from_secs(600);
+pub(crate) const SCRIPT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The contents of a page's fenced blocks in this language.
 pub(crate) fn blocks<'a>(page: &'a str, language: &'a str) -> impl Iterator<Item = &'a str> {

@@ -1,0 +1,78 @@
+//! Follows the pages of the manual as a reader would: saves their files, runs their commands, and
+//! looks for the output that they show. CONTRIBUTING.md says how to write such a page.
+#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "it runs real processes")]
+
+mod excerpt;
+mod reader;
+mod steps;
+mod terminal;
+
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+use quorate_testing::repository;
+
+/// The folders whose pages are followed. `operators_guide` has the pages on the store.
+const FOLDERS: [&str; 3] = ["docs/tutorials", "docs/guides", "docs/concepts"];
+const SINGLE_PAGES: [&str; 1] = ["README.md"];
+
+fn all_pages() -> Vec<PathBuf> {
+    let mut pages = Vec::from(SINGLE_PAGES.map(|page| repository().join(page)));
+    for folder in FOLDERS {
+        let entries = fs::read_dir(repository().join(folder)).expect(folder);
+        pages.extend(entries.map(|entry| entry.expect(folder).path()));
+    }
+    pages.sort();
+    pages
+}
+
+fn assert_all_pass(pages: &[PathBuf], check: impl Fn(&Path) -> Result<(), String>) {
+    let problems: Vec<String> = pages.iter().filter_map(|page| check(page).err()).collect();
+    assert!(problems.is_empty(), "{}", problems.join("\n\n"));
+}
+
+#[test]
+fn every_block_is_tested_or_says_why_not() {
+    assert_all_pass(&all_pages(), |page| steps::read(page).map(drop));
+}
+
+#[test]
+fn the_readme_and_the_tutorial_on_fsync_do_what_they_show() {
+    let pages = ["README.md", "docs/tutorials/missing-fsync.md"];
+    assert_all_pass(&pages.map(|page| repository().join(page)), reader::follow);
+}
+
+/// `QUORATE_PAGES` chooses some of the pages, by their paths in the repository.
+#[test]
+#[ignore = "it downloads packages and takes minutes; `.ci/run manual` runs it"]
+fn every_page_does_what_it_shows() {
+    let pages = match env::var("QUORATE_PAGES") {
+        Ok(chosen) => chosen.split_whitespace().map(|page| repository().join(page)).collect(),
+        Err(_) => all_pages(),
+    };
+    assert_all_pass(&pages, reader::follow);
+}
+
+#[test]
+fn a_page_that_is_wrong_fails_at_its_line() {
+    if !crate::prerequisites::may_trace() {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let page = folder.path().join("page.md");
+    for (text, problem) in [
+        ("```sh\nfalse\ntrue\n```", ":1: expected the exit code 0"),
+        ("<!-- test: exit 1 -->\n```sh\ntrue\n```", ":2: expected the exit code 1"),
+        ("```sh\necho b; echo a\n```\n```text\na\nb\n```", ":4: this line is missing"),
+        ("```toml\nlength = 1\n```", ":1: nothing tests this block"),
+        ("```c\n// a.c\nint a;\n```\n```diff\n// a.c\n-int b;\n```", ":5: this has to be in"),
+        (
+            "```c\n// a.c\na = 1;\n```\n<!-- test: excerpt a.c -->\n```c\na = 2;\n```",
+            ":6: this line",
+        ),
+    ] {
+        fs::write(&page, text).unwrap();
+        let found = reader::follow(&page).expect_err(text);
+        assert!(found.contains(problem), "{found}");
+    }
+}

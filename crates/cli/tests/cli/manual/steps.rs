@@ -1,0 +1,108 @@
+//! Reads a page's fenced blocks and `<!-- test: … -->` directives as steps.
+
+use std::fs;
+use std::path::Path;
+
+/// One thing that a reader does, or sees.
+pub(super) enum Step {
+    /// The page needs these programs.
+    Needs(String),
+    /// The page builds on the files of this other page.
+    FilesOf(String),
+    Save {
+        file: String,
+        text: String,
+    },
+    Append {
+        file: String,
+        text: String,
+    },
+    Patch {
+        file: String,
+        diff: String,
+    },
+    Run {
+        commands: String,
+        exit_code: u8,
+        is_hidden: bool,
+    },
+    /// The last visible commands have printed these lines.
+    Output(String),
+    Excerpt {
+        file: String,
+        text: String,
+    },
+}
+
+/// The steps of a page, each with the number of its first line.
+pub(super) fn read(page: &Path) -> Result<Vec<(usize, Step)>, String> {
+    let text = fs::read_to_string(page).map_err(|error| format!("{}: {error}", page.display()))?;
+    let mut steps = Vec::new();
+    let mut for_next_block = None;
+    let mut lines = (1..).zip(text.lines());
+    while let Some((number, line)) = lines.next() {
+        let mut step = None;
+        if let Some(directive) = directive(line) {
+            step = of_directive(directive);
+            if step.is_none() {
+                for_next_block = Some(directive);
+            }
+        } else if let Some(language) = line.trim_start().strip_prefix("```") {
+            let indent = line.len() - line.trim_start().len();
+            let block = lines.by_ref().take_while(|(_, line)| line.trim() != "```");
+            let block = block.flat_map(|(_, line)| [line.get(indent..).unwrap_or_default(), "\n"]);
+            step = of_block(for_next_block.take(), language, block.collect())
+                .map_err(|problem| format!("{}:{number}: {problem}", page.display()))?;
+        }
+        steps.extend(step.map(|step| (number, step)));
+    }
+    Ok(steps)
+}
+
+/// The verb of a directive, and the rest of it.
+fn directive(line: &str) -> Option<(&str, &str)> {
+    line.trim().strip_prefix("<!-- test: ")?.strip_suffix(" -->")?.split_once(' ')
+}
+
+/// The step of a directive that needs no block.
+fn of_directive((verb, rest): (&str, &str)) -> Option<Step> {
+    match verb {
+        "needs" => Some(Step::Needs(rest.into())),
+        "files" => Some(Step::FilesOf(rest.strip_prefix("of ")?.into())),
+        "run" => Some(Step::Run { commands: rest.into(), exit_code: 0, is_hidden: true }),
+        _ => None,
+    }
+}
+
+fn of_block(
+    directive: Option<(&str, &str)>,
+    language: &str,
+    text: String,
+) -> Result<Option<Step>, String> {
+    let step = match directive {
+        Some(("skip,", _reason)) => return Ok(None),
+        Some(("save", file)) => Step::Save { file: file.into(), text },
+        Some(("append", file)) => Step::Append { file: file.into(), text },
+        Some(("excerpt", file)) => Step::Excerpt { file: file.into(), text },
+        Some(("exit", code)) => {
+            let exit_code = code.parse().map_err(|_| format!("'{code}' is no exit code"))?;
+            Step::Run { commands: text, exit_code, is_hidden: false }
+        }
+        Some((verb, _)) => return Err(format!("'{verb}' is no directive")),
+        None => match (language, file_name(&text)) {
+            ("diff", Some(file)) => Step::Patch { file, diff: text },
+            (_, Some(file)) => Step::Save { file, text },
+            ("sh", None) => Step::Run { commands: text, exit_code: 0, is_hidden: false },
+            ("text", None) => Step::Output(text),
+            _ => return Err("nothing tests this block; see CONTRIBUTING.md".into()),
+        },
+    };
+    Ok(Some(step))
+}
+
+/// The path in a listing's first comment, if that has nothing else.
+fn file_name(listing: &str) -> Option<String> {
+    let first = listing.lines().find(|line| !line.starts_with("#!"))?;
+    let name = first.strip_prefix("# ").or_else(|| first.strip_prefix("// "))?;
+    (!name.contains(' ')).then(|| name.into())
+}

@@ -17,8 +17,8 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { cache: lints, steps: fmt lock-files clippy docs scripts }
-          - { cache: tests, steps: test sim compose }
+          - { cache: lints, steps: fmt lock-files clippy docs book scripts }
+          - { cache: tests, steps: test sim manual }
           - { cache: workbench, steps: workbench all-scripts }
           - { cache: tests, steps: public-histories kill-nine upgrade packages }
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }

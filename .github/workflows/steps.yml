@@ -55,6 +55,10 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 20
+      - uses: mamba-org/setup-micromamba@v2
+        if: contains(inputs.steps, 'book')
+        with:
+          init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: echo "$STEPS" | xargs .ci/run
@@ -68,6 +72,5 @@ jobs:
             target/ci/sim
             target/ci/programs
             target/ci/postgres
-            target/ci/compose/out
             target/ci/antithesis/out
           if-no-files-found: ignore

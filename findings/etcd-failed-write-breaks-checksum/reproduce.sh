@@ -1,5 +1,5 @@
 #!/bin/bash
-# Needs etcd, strace and curl. Each attempt lets one write of the log fail under load, and starts the member again.
+# Needs etcd, strace and curl. Each attempt lets one write to the log fail under load, and starts the member again.
 set -eu
 work=$(mktemp -d)
 trap 'jobs -p | xargs kill -9 2>/dev/null || true; rm -r "$work"' EXIT

@@ -16,7 +16,7 @@ start() { # DIRECTORY LINE WRAPPER…
 }
 
 start first 'ready to serve'
-# A loss of power can leave a last record whose later sectors are zeros.
+# A power loss can leave a last record whose later sectors are zeros.
 python3 - first/member/wal/*.wal <<'END'
 import struct, sys
 with open(sys.argv[1], "r+b") as log:

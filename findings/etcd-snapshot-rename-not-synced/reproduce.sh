@@ -34,7 +34,7 @@ start c 26024 disk/c
 await c 'closed old backend file'
 sleep 0.5
 
-# A loss of power keeps what the device has received, and nothing that was only in memory.
+# A power loss keeps what the device has received, and nothing that was only in memory.
 kill -STOP $!
 cp --sparse=always image after-the-loss
 kill -9 $!

@@ -2,7 +2,7 @@
 //! schedule that chooses among their branch points.
 //!
 //! The rarer a feature is, the more runs begin where it appeared.
-//! `docs/internals/search.md` has the whole design, and what was measured. The numbers here were
+//! `docs/internals/search.md` has the whole design, and the reasons for it. The numbers here were
 //! chosen by judgement, and none was measured by itself. Campaign records store these types, so a
 //! field that has been renamed keeps its old name there.
 

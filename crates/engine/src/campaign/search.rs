@@ -12,7 +12,7 @@
 //! A run is planned from the results of the runs that lie [some distance](super::window) before it,
 //! whichever have ended meanwhile. So the runs do not depend on the number of threads.
 //!
-//! `docs/internals/search.md` has the whole design, and what was measured. The numbers here were
+//! `docs/internals/search.md` has the whole design, and the reasons for it. The numbers here were
 //! chosen by judgement, and none was measured by itself. Campaign records store these types, so a
 //! field that has been renamed keeps its old name there.
 

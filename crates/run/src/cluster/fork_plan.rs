@@ -7,7 +7,7 @@
 //! - A soak run has no faults, and keeps the clients busy or idle for long.
 //! - Any other guided run has its first fault soon after the branch point, and may be short.
 //!
-//! `docs/internals/search.md` has the whole design, and what was measured. The numbers here were
+//! `docs/internals/search.md` has the whole design, and the reasons for it. The numbers here were
 //! chosen by judgement, and none was measured by itself. The order of the draws is part of every
 //! stored campaign, which saves only seeds and branch points.
 

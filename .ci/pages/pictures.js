@@ -1,44 +1,124 @@
 "use strict";
-// node pictures.js PROGRAM RUN FOLDER: the pictures of README.md and docs/internals/debugging-a-seed.md, of a failing seed's
-// folder, and that of the shop's double charge beside its twin.
-const { execFileSync, spawn } = require("node:child_process");
+// Makes the pictures in docs/images: node pictures.js PROGRAM WORK [GROUP…]
+// WORK is a scratch folder with the files of the tutorial on fsync. `.ci/pages/run pictures` prepares it.
+const assert = require("node:assert/strict");
+const { execFileSync, spawn, spawnSync } = require("node:child_process");
+const { once } = require("node:events");
+const fs = require("node:fs");
 const path = require("node:path");
 const { launch, isReady } = require("./browser.js");
 const { findDoubleCharge } = require("./shop.js");
 
-(async () => {
-  const [program, run, folder] = process.argv.slice(2).map((name) => path.resolve(name));
+/** @typedef {import("playwright-core").Page} Page */
+
+const IMAGES = path.join(__dirname, "../../docs/images");
+// Little wider than the text of the README and of the book, so that the letters stay legible there.
+const WIDTH = 1100;
+const GROUPS = { concepts, tutorial, shop, sim };
+
+const program = path.resolve(process.argv[2]);
+const work = path.resolve(process.argv[3]);
+
+/** @param {string[]} chosen */
+async function main(chosen) {
+  const all = Object.keys(GROUPS);
+  assert.ok(chosen.every((name) => all.includes(name)), `the groups are: ${all.join(", ")}`);
   const browser = await launch();
-  const page = await browser.newPage({ viewport: { width: 1200, height: 880 } });
-  await page.goto("file://" + path.join(run, "index.html"));
-  await isReady(page);
-  await page.screenshot({ path: path.join(folder, "a-failing-seed.png") });
-  // The same as it was found, with all its faults and clients.
-  const whole = path.join(run, "whole");
-  try {
-    execFileSync(program, ["replay", path.join(run, "repro-full.toml"), "--out", whole], { stdio: "ignore" });
-  } catch {
-    // It fails: that is what it is there for.
-  }
-  await page.goto("file://" + path.join(whole, "index.html"));
-  await isReady(page);
-  await page.setViewportSize({ width: 1200, height: 760 });
-  await page.click("#views >> text=Time line");
-  await page.waitForTimeout(500);
-  await page.screenshot({ path: path.join(folder, "a-run.png") });
-  const server = spawn(program, ["view", run, "--serve"], { stdio: ["ignore", "pipe", "ignore"] });
-  const said = await new Promise((resolve) => server.stdout.once("data", resolve));
-  await page.setViewportSize({ width: 1200, height: 900 });
-  await page.goto(String(said).match(/http:\S+/)[0]);
-  await isReady(page.frames()[1]);
-  await page.click("text=next fault");
-  await page.waitForSelector("article");
-  await page.waitForTimeout(500);
-  await page.screenshot({ path: path.join(folder, "step-by-step.png") });
-  server.kill();
-  await page.setViewportSize({ width: 1280, height: 1000 });
-  await page.goto("file://" + path.join(findDoubleCharge(program, path.join(run, "shop")), "index.html"));
-  await isReady(page);
-  await page.screenshot({ path: path.join(folder, "two-runs.png") });
+  const page = await browser.newPage({ deviceScaleFactor: 1.5 });
+  for (const name of chosen.length > 0 ? chosen : all) await GROUPS[name](page);
   await browser.close();
-})();
+}
+
+function concepts() {
+  execFileSync("dot", ["-Tsvg", "-o", "concepts.svg", "concepts.dot"], { cwd: IMAGES });
+}
+
+/** @param {Page} page */
+async function tutorial(page) {
+  // The tutorial shows the output of Debian's Python.
+  expectFailure(["run", "store.toml", "--from", "1", "--max-failures", "1"], { ...process.env, PATH: "/usr/bin:/bin" });
+  const failure = fs.readdirSync(path.join(work, "out")).find((name) => name.startsWith("store-"));
+  await shootCause(page, path.join(work, "out", failure), "failure.png");
+}
+
+/** @param {Page} page */
+async function shop(page) {
+  await shootCause(page, findDoubleCharge(program, path.join(work, "shop")), "two-runs.png");
+}
+
+/**
+ * Three views of a planted bug. Only this group needs a program with the canaries in it.
+ * @param {Page} page
+ */
+async function sim(page) {
+  const env = { ...process.env, QUORATE_CANARY: "vote-not-persisted" };
+  expectFailure(["sim", "crash-loop", "--seed", "1", "--out", "sim"], env);
+  const failure = path.join(work, "sim/crash-loop-1");
+  await shootCause(page, failure, "a-failing-seed.png");
+
+  // The run as it was found, with all its faults and clients.
+  expectFailure(["replay", path.join(failure, "repro-full.toml"), "--out", "whole"], env);
+  await load(page, path.join(work, "whole"), 760);
+  await page.click("#views >> text=Time line");
+  await shoot(page, "a-run.png");
+
+  const server = spawn(program, ["view", failure, "--serve"], { env, stdio: ["ignore", "pipe", "ignore"] });
+  try {
+    const greeting = String(await once(server.stdout, "data"));
+    await page.setViewportSize({ width: 1200, height: 900 });
+    await page.goto(greeting.match(/http:\S+/)[0]);
+    await isReady(page.frames()[1]);
+    await page.click("text=next fault");
+    await page.waitForSelector("article");
+    await shoot(page, "step-by-step.png");
+  } finally {
+    server.kill();
+  }
+}
+
+/**
+ * @param {string[]} words
+ * @param {NodeJS.ProcessEnv} env
+ */
+function expectFailure(words, env) {
+  const { status, stdout, stderr } = spawnSync(program, words, { cwd: work, env, encoding: "utf8" });
+  assert.equal(status, 1, `expected a failure of: quorate ${words.join(" ")}\n${stdout}${stderr}`);
+}
+
+/**
+ * A failure's page as it opens, in a window that is just tall enough for its rows.
+ * @param {Page} page
+ * @param {string} folder
+ * @param {string} name
+ */
+async function shootCause(page, folder, name) {
+  const ample = 2000;
+  await load(page, folder, ample);
+  const scroller = await page.locator("#scroller").boundingBox();
+  const lastRow = await page.locator("#rows li").last().boundingBox();
+  const unused = scroller.y + scroller.height - (lastRow.y + lastRow.height);
+  await load(page, folder, Math.ceil(ample - unused) + 12);
+  await shoot(page, name);
+}
+
+/**
+ * @param {Page} page
+ * @param {string} folder
+ * @param {number} height
+ */
+async function load(page, folder, height) {
+  await page.setViewportSize({ width: WIDTH, height });
+  await page.goto("file://" + path.join(folder, "index.html"));
+  await isReady(page);
+}
+
+/**
+ * @param {Page} page
+ * @param {string} name
+ */
+async function shoot(page, name) {
+  await page.waitForTimeout(500); // A canvas does not say when it has been drawn.
+  await page.screenshot({ path: path.join(IMAGES, name) });
+}
+
+main(process.argv.slice(4));

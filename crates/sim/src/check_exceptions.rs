@@ -54,7 +54,7 @@ exceptions! {
     /// AsDocumented: a write has waited for its token, and the step that refuses it has also
     /// applied a compaction or a snapshot, before which the store may have been full.
     StoreMayBeFull,
-    /// BoundedSteps: the step has work that the store does not divide (`docs/limits.md`).
+    /// BoundedSteps: the step has work that the store does not divide (`docs/limits/server.md`).
     IndivisibleWork,
     /// PlaceKept: a client may have deleted a range with the lock's key.
     LockKeyDeleted,

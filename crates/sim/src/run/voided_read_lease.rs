@@ -1,6 +1,6 @@
 //! Runs in which leaders read by their lease although clocks jump.
 //!
-//! A jump voids the lease's promise (`docs/limits.md`), but seldom does harm: the leader has to be
+//! A jump voids the lease's promise (`docs/limits/server.md`), but seldom does harm: the leader has to be
 //! deposed at just that time. So such runs are judged like all others, and end if it happens.
 
 use quorate_raft::Role;

@@ -16,7 +16,7 @@ use crate::etcd_model::Kind;
 
 /// The lengths of this value and of the largest one take equally many bytes in an entry.
 const SAMPLE_VALUE_BYTES: usize = 200;
-/// How long reads may delay a compaction (`docs/limits.md`).
+/// How long reads may delay a compaction (`docs/limits/server.md`).
 const MAX_COMPACTION_DELAY: u64 = 300 * SECOND;
 
 pub(super) fn probe(drill: &mut Drill, judged: &mut JudgedCluster, node: usize) -> Checked {

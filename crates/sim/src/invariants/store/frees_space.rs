@@ -17,7 +17,7 @@ use crate::symptom::Symptom;
 const MAX_RECORD_OVERHEAD: usize = 64;
 /// A member keeps two snapshots, in case the newer one is damaged.
 const MAX_SNAPSHOTS: usize = 2;
-/// The allowed ratio of the store's files to its live data (`docs/limits.md`).
+/// The allowed ratio of the store's files to its live data (`docs/limits/server.md`).
 const MAX_AMPLIFICATION: u64 = 3;
 /// The number of newly opened segments, which do not count.
 const NEW_FILES: u64 = 2;

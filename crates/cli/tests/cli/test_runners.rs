@@ -1,4 +1,4 @@
-//! Tests `quorate test` with the real runners and runtimes. The test of cargo follows the manual.
+//! Tests `quorate test` with the real runners and runtimes. Cargo gets the tutorial's test.
 
 use std::process::Command;
 
@@ -7,7 +7,7 @@ use crate::markdown_commands::blocks;
 use crate::prerequisites::{has_tools, may_trace};
 use crate::test_command::{assert_same_run, first_failure, text};
 
-const MANUAL: &str = include_str!("../../../../docs/guides/flaky-tests.md");
+const TUTORIAL: &str = include_str!("../../../../docs/tutorials/flaky-test.md");
 const MANIFEST: &str =
     "[package]\nname = 'seats'\nedition = '2021'\n[lib]\npath = 'lib.rs'\n[workspace]";
 
@@ -33,9 +33,10 @@ fn project(tools: &[&str], files: &[(&str, &str)]) -> Option<Workdir> {
     Some(folder)
 }
 
+/// `manual` follows the rest of the tutorial, with its fix.
 #[test]
-fn the_manuals_flaky_test_fails_at_its_two_lines_replays_and_passes_once_fixed() {
-    let [flaky, fix] = Vec::from_iter(blocks(MANUAL, "rust"))[..] else { panic!("two listings") };
+fn the_tutorials_flaky_test_fails_at_its_two_lines_and_replays() {
+    let flaky = blocks(TUTORIAL, "rust").next().expect("it has a listing");
     let Some(folder) = project(&["cargo"], &[("Cargo.toml", MANIFEST), ("lib.rs", flaky)]) else {
         return;
     };
@@ -45,7 +46,7 @@ fn the_manuals_flaky_test_fails_at_its_two_lines_replays_and_passes_once_fixed()
     assert_eq!([text(&failure, "test"), text(&failure, "verdict")], ["last_seat", "flaky"]);
     assert!(text(&failure, "message").contains("the last seat was sold twice"), "{failure}");
     assert!(failure["long_stall_ns"].is_null(), "{failure}");
-    // Some runs also need a stall of the thread that starts the other two.
+    // Some runs also need a stall while the second thread starts.
     let switches = failure["switches"].as_array().unwrap();
     let has_race = switches.iter().any(|switch| {
         ["waiting", "overtaking"].iter().all(|side| switch[side]["function"] == "seats::book")
@@ -53,9 +54,6 @@ fn the_manuals_flaky_test_fails_at_its_two_lines_replays_and_passes_once_fixed()
     assert!(has_race && switches.len() <= 2, "{failure}");
     assert_same_run(folder.run(&format!("replay {}", text(&failure, "out"))));
 
-    let book = flaky.find("pub fn").unwrap()..flaky.find("#[test]").unwrap();
-    folder.write("lib.rs", &flaky.replace(&flaky[book], fix));
-    folder.run(&format!("test --from 1 --seeds 100 {cargo}")).expect_code(0);
     let none = folder.run(&format!("test {cargo} misspelt")).expect_refusal();
     assert!(none.stderr.contains("runs no tests"), "{none}");
     folder.write("lib.rs", "fn (");

@@ -59,7 +59,7 @@ async function sim(page) {
   // The run as it was found, with all its faults and clients.
   expectFailure(["replay", path.join(failure, "repro-full.toml"), "--out", "whole"], env);
   await load(page, path.join(work, "whole"), 760);
-  await page.click("#views >> text=Time line");
+  await page.click("#views >> text=Timeline");
   await shoot(page, "a-run.png");
 
   const server = spawn(program, ["view", failure, "--serve"], { env, stdio: ["ignore", "pipe", "ignore"] });

@@ -395,7 +395,7 @@ impl Supervisor {
 
 /// The names of the system calls that the supervisor answers.
 pub fn simulated_calls() -> impl Iterator<Item = &'static str> {
-    calls::SIMULATED_CALLS.iter().map(syscalls::Sysno::name)
+    calls::SIMULATED_CALLS.into_iter().flatten().map(syscalls::Sysno::name)
 }
 
 /// Whether Linux has a system call of this name, simulated or not.

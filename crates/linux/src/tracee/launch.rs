@@ -28,7 +28,7 @@ use crate::host_files::StandIn;
 use crate::{MAX_OPEN_FILES, SHELL, STACK_BYTES};
 
 /// Calls that concern only the caller's own memory, never wait, and have the same result each time.
-const UNTRACED_CALLS: [Sysno; 7] = [
+pub(crate) const UNTRACED_CALLS: [Sysno; 7] = [
     Sysno::brk,
     Sysno::munmap,
     Sysno::mremap,

@@ -38,6 +38,8 @@ pub(crate) use self::breakpoints::INT3;
 pub(crate) use self::counting::{CodeCache, Counter};
 pub(crate) use self::fork::SavedProcess;
 pub(crate) use self::instructions::{Destination, Replaced};
+#[cfg(test)]
+pub(crate) use self::launch::UNTRACED_CALLS;
 pub use self::launch::{Program, try_tracing};
 pub(crate) use self::launch::{launch, launch_without_program};
 pub(crate) use self::limits::host_limit;

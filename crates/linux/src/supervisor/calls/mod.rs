@@ -37,6 +37,8 @@ mod prctl;
 mod printing;
 mod process_files;
 mod pseudo_files;
+#[cfg(test)]
+mod reference_page;
 mod scheduling;
 mod scripts;
 mod sdk_files;
@@ -59,5 +61,8 @@ mod users;
 
 pub(super) use self::container_commands::execute_command;
 pub(super) use self::spawn::chdir_in_linux;
-pub(crate) use self::table::SIMULATED_CALLS;
 pub(super) use self::table::dispatch;
+
+/// The calls that have a handler, or a fixed answer on which programs rely.
+pub(super) const SIMULATED_CALLS: [&[syscalls::Sysno]; 4] =
+    [table::HANDLED_CALLS, unsimulated::PASSED, unsimulated::IGNORED, unsimulated::PROBED];

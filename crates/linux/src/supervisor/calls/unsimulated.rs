@@ -1,10 +1,10 @@
-//! The errors of the system calls that have no handler.
+//! The fixed answers to the system calls that have no handler.
 
 use nix::errno::Errno;
 use syscalls::Sysno;
 
 use crate::kernel::descriptors::FileKind;
-use crate::supervisor::answer::{Answer, fail, unsupported};
+use crate::supervisor::answer::{Answer, NoResult, fail, unsupported};
 use crate::supervisor::call::Call;
 
 /// The last call of the release that `uname` shows. Programs only probe for later ones.
@@ -30,10 +30,31 @@ const FORBIDDEN: &[Sysno] = {
     ]
 };
 
+pub(super) const PASSED: &[Sysno] =
+    &[Sysno::mincore, Sysno::sched_get_priority_min, Sysno::sched_get_priority_max];
+
+/// These concern only how fast the real machine is.
+pub(super) const IGNORED: &[Sysno] = {
+    use Sysno::*;
+    &[ioprio_set, ioprio_get, mlock, mlock2, munlock, mlockall, munlockall]
+};
+
+/// Programs expect kernels without these, and use older calls then. So nobody is told.
+#[rustfmt::skip]
+pub(super) const PROBED: &[Sysno] = {
+    use Sysno::*;
+    &[
+        clone3, rseq, openat2, futex_waitv, get_mempolicy, set_mempolicy, mbind, pkey_alloc,
+        sched_getattr, sched_setattr, landlock_create_ruleset, mseal, map_shadow_stack, cachestat,
+    ]
+};
+
 /// A call that containers may make fails as on a kernel that was built without it.
 pub(super) fn answer(name: Sysno) -> Answer {
     match name {
-        _ if name.id() > LAST_OF_RELEASE.id() => fail(Errno::ENOSYS),
+        _ if PASSED.contains(&name) => Err(NoResult::Passed),
+        _ if IGNORED.contains(&name) => Ok(0),
+        _ if PROBED.contains(&name) || name.id() > LAST_OF_RELEASE.id() => fail(Errno::ENOSYS),
         _ if FORBIDDEN.contains(&name) => unsupported(name.name(), Errno::EPERM),
         // This is the true answer of overlayfs, on which containers run.
         Sysno::name_to_handle_at => fail(Errno::EOPNOTSUPP),

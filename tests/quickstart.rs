@@ -13,7 +13,7 @@ fn run(cargo: &str, words: &[&str]) -> Output {
 fn sim_needs_no_other_program() {
     let ran = run("no-such-cargo", &["sim", "smoke", "--seed", "1"]);
     let said = String::from_utf8_lossy(&ran.stdout);
-    assert!(ran.status.success() && said.contains("no violation in 1 schedule"), "{ran:?}");
+    assert!(ran.status.success() && said.contains("no violation in 1 run"), "{ran:?}");
     let refused = run("no-such-cargo", &["sim", "--sedes", "1"]);
     assert_eq!(refused.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&refused.stderr).contains("Usage: quorate sim"), "{refused:?}");

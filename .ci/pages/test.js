@@ -183,7 +183,7 @@ async function searchBothRuns(page) {
   page = await view("processes", "processes.html");
   const cause = await page.locator("#rows .cell").allTextContents();
   assert.ok(cause.length <= 15, "it opens on a few steps");
-  assert.match(cause.join("\n"), /writes <b>log \(lost with the power[^]*n0 loses power[^]*the log is empty/, "which tell the cause");
+  assert.match(cause.join("\n"), /writes <b>log \(not synced before the power loss[^]*n0 loses power[^]*the log is empty/, "which tell the cause");
   for (const width of [390, 800, 1440]) {
     await page.setViewportSize({ width, height: 800 });
     await page.waitForFunction(() => document.getElementById("sheet").scrollWidth <= innerWidth);

@@ -21,12 +21,12 @@ Examples:
   quorate sim                                      the shipped scenarios, a few minutes
   quorate sim swarm --seeds 10000 --from 1         these seeds of one scenario
   quorate sim swarm --from 1 --for 8h --shard 1/4  as many as fit, on one machine of four
-  quorate sim smoke --verbose                      with the tables of faults and marks
+  quorate sim smoke --verbose                      with statistics on faults and coverage
   quorate sim --resume                             resume the last campaign after ^C
-  quorate sim --merge one/out two/out              sum up the results of several machines
+  quorate sim --merge one/out two/out              merge the results of several machines
   quorate sim my-scenario.toml --seed 0x2a         one seed of your own scenario";
 
-/// Run a simulated cluster under seeded schedules of faults, and check every step
+/// Simulate quorate's own key-value store under faults, and check every step
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct SimArgs {

@@ -21,14 +21,14 @@ use crate::commands::view::ViewArgs;
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  all is well
+  0  success
   1  a violation was found
   2  bad usage or input, or an internal error
   3  undecided: a limit was reached, too little was tested, or the work was interrupted
-  4  a liveness violation: nothing wrong was answered, but the cluster did not recover in time";
+  4  a liveness violation: no answer was wrong, but the cluster did not recover in time";
 
 /// The commands in `--help`, below their headings.
-const GROUPS: [(&str, &[&str]); 4] = [
+pub(crate) const GROUPS: [(&str, &[&str]); 4] = [
     (
         "Test a system",
         &["test", "run", "maelstrom", "sim", "replay", "shrink", "pack", "model", "trace"],
@@ -91,17 +91,17 @@ impl Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run a test command under many schedules, until a flaky test fails
+    /// Run a test command under many thread schedules to make a flaky test fail
     Test(TestArgs),
-    /// Run unchanged Linux programs under seeded faults, and judge what clients see
+    /// Inject faults into a cluster of unmodified Linux programs, and check the results
     Run(RunArgs),
     /// Test nodes that speak Maelstrom's protocol, with Maelstrom's flags
     Maelstrom(MaelstromArgs),
-    /// Run one schedule again, and compare the outcome
+    /// Replay a saved run, and check that it has the same outcome
     Replay(ReplayArgs),
     /// Find the smallest schedule that still fails in the same way
     Shrink(ShrinkArgs),
-    /// Put a failure of 'run' into one archive, with all programs and libraries that it needs
+    /// Pack a failure into one archive, with the programs and libraries that it needs
     Pack(PackArgs),
     /// Check recorded histories: could a correct store have given these answers?
     Check(CheckArgs),
@@ -124,6 +124,9 @@ pub(crate) enum Command {
         #[arg(value_name = "DIR")]
         dir: PathBuf,
     },
+    /// Print the manual's reference of all commands, as Markdown
+    #[command(hide = true)]
+    ManualMarkdown,
 }
 
 const COMPLETIONS_EXAMPLES: &str = "\

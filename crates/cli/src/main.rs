@@ -11,6 +11,7 @@
 
 mod args;
 mod command_line;
+mod command_reference;
 mod commands;
 mod history_args;
 mod render_history;
@@ -112,6 +113,10 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
         Command::Generate(args) => generate_history::run(args, output),
         Command::OfStore(command) => command.run(output),
         Command::Completions(args) => Ok(completions(args, output)),
+        Command::ManualMarkdown => {
+            output.data(command_reference::page());
+            Ok(Exit::Success)
+        }
         Command::Manual { dir } => match clap_mangen::generate_to(Cli::command(), dir) {
             Ok(()) => Ok(Exit::Success),
             Err(error) => Err(Error::new(format!("{}: {error}", dir.display()))),

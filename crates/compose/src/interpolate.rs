@@ -118,7 +118,7 @@ impl Interpolator<'_> {
 
     fn unset(&mut self, name: &str) -> String {
         if self.context.unset_variables.insert(name.to_owned()) {
-            let what = format!("the variable `{name}` is not set, and stands for an empty text");
+            let what = format!("the variable `{name}` is not set, and stands for an empty string");
             let remedy = "set it in `.env`, or write `$$` to leave it to the container's shell";
             self.context.warn(self.place, what, remedy);
         }

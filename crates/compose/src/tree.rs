@@ -124,7 +124,7 @@ impl Node {
             Value::Float(number) => Ok(format_as_go(*number)),
             Value::Map(_) => Err(self
                 .place
-                .problem("a mapping is not a string", "put a text that has `: ` in quotes")),
+                .problem("a mapping is not a string", "put a string that has `: ` in quotes")),
             _ => Err(self.expected("a string")),
         }
     }

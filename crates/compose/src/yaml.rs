@@ -131,7 +131,7 @@ impl<'a> Builder<'a> {
         let mut lines = BTreeMap::new();
         let mut inherited = Vec::new();
         while let Some(name) = self.node(depth)? {
-            let key = name.text().map_err(|_| name.expected("a key, or a text in quotes"))?;
+            let key = name.text().map_err(|_| name.expected("a key, or a string in quotes"))?;
             let node = self.node(depth)?.unwrap_or_default();
             let is_merge = key == "<<" && name.is_plain;
             if let Some(line) = lines.insert(key.clone(), name.place.line) {
@@ -167,7 +167,7 @@ fn apply_tag(node: &mut Node, tag: &saphyr_parser::Tag) -> Result<()> {
         other => {
             let tag = format!("!{other}");
             let known = ["!reset", "!override"].into_iter();
-            let remedy = suggest(&tag, known, "put a text that begins with `!` in quotes");
+            let remedy = suggest(&tag, known, "put a string that begins with `!` in quotes");
             return Err(node.place.problem(format!("the tag `{tag}` is unknown"), remedy));
         }
     }

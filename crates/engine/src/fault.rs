@@ -499,7 +499,7 @@ impl Fault {
                 into: Some(FileKind::LogEnd | FileKind::LogSeal), ..
             }
             | Fault::MisdirectedRead { files: FileKind::LogEnd | FileKind::LogSeal, .. } => {
-                Some("only rot strikes the end of a log alone; name all of it: log")
+                Some("only rot can target the end of a log alone; name all of it: log")
             }
             _ => None,
         }

@@ -73,7 +73,8 @@ impl Workload {
         match kinds.first().map(|kind| kind.model()) {
             None => Err("clients have nothing to do; give at least one kind of operations".into()),
             Some(model) if kinds.iter().any(|kind| kind.model() != model) => {
-                Err("the operations are of two models; give those of registers or of texts".into())
+                Err("the operations are of two models; give those of registers or of strings"
+                    .into())
             }
             Some(_) if keys == 0 => Err("operations need keys; give at least one".into()),
             Some(_) => Ok(Workload {
@@ -155,7 +156,7 @@ impl Workload {
                     let kind = *stream.pick(&[OperationKind::Get, OperationKind::Append]);
                     match self.draw_on(kind, stream.below(self.keys.into()) as u32, stream) {
                         Op::Kv(op) => op,
-                        other => unreachable!("{other:?} is no operation on a text"),
+                        other => unreachable!("{other:?} is not an operation on a string"),
                     }
                 });
                 KvOp::Txn { ops: ops.collect() }.into()
@@ -189,7 +190,7 @@ impl Store {
         match op.into() {
             Op::Register(op) => self.apply_to_register(op).into(),
             Op::Kv(op) => self.apply_to_text(op).into(),
-            Op::Etcd(op) => panic!("this store has registers and texts, and cannot do {op:?}"),
+            Op::Etcd(op) => panic!("this store has registers and strings, and cannot do {op:?}"),
         }
     }
 

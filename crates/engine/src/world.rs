@@ -67,8 +67,8 @@ impl<V: fmt::Display> fmt::Display for Stop<V> {
             Stop::Violation { step, violation } => write!(f, "{violation} (after {step})"),
             Stop::EventBudget { budget, at } => write!(
                 f,
-                "the event budget of {budget} steps was used up at {at}: a message storm or an \
-                 endless loop"
+                "the event budget of {budget} steps was used up at {at}: a flood of messages or \
+                 an endless loop"
             ),
         }
     }

@@ -25,7 +25,7 @@ impl Digest {
         let hex = text.strip_prefix("sha256:").unwrap_or(text);
         match hex.len() == 64 && hex.bytes().all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f')) {
             true => Ok(Digest(hex.to_owned())),
-            false => Err(io::Error::other(format!("{text:?} is no SHA-256 digest"))),
+            false => Err(io::Error::other(format!("{text:?} is not a SHA-256 digest"))),
         }
     }
 

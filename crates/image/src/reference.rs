@@ -33,7 +33,7 @@ impl Reference {
         }
         Name::parse(text).map(Reference::Name).ok_or_else(|| {
             Error::with_remedy(
-                format!("{text:?} is no name of an image"),
+                format!("{text:?} is not a valid image name"),
                 "write one in lower case such as postgres:15, or a path such as ./image or app.tar",
             )
         })

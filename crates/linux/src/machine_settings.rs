@@ -185,7 +185,7 @@ impl Stall {
     /// The rest of a sentence about the thread.
     pub fn action(&self, place: &str) -> String {
         let when = self.call.as_ref().map_or("in".to_owned(), |call| format!("before {call} in"));
-        let others = if self.hands_over { ", and ends the stalls of others" } else { "" };
+        let others = if self.hands_over { ", and releases other stalled threads" } else { "" };
         let bound = if self.yields { "up to " } else { "" };
         format!("stalls for {bound}{} {when} {place}{others}", self.lasts)
     }

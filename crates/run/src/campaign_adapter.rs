@@ -184,18 +184,12 @@ impl Schedule for Plan {
     }
 
     fn describe(&self) -> Vec<String> {
-        let faults = self
-            .world
-            .faults
-            .iter()
-            .map(|fault| (fault.at, fault.describe(&|node| self.name_of(node))));
+        let faults = self.world.faults.iter().map(|fault| (fault.at, self.describe_fault(fault)));
         let actions = self.actions.iter().map(|action| {
-            (
-                action.at,
-                format!("at {}: {}", action.at, action.describe(&self.name_of(action.node))),
-            )
+            let text = action.describe(&self.name_of(action.node));
+            (action.at, format!("at {}: {text}", self.shown_time(action.at)))
         });
-        let mut entries: Vec<_> = faults.chain(actions).chain(self.stalls_and_lives()).collect();
+        let mut entries: Vec<_> = faults.chain(actions).chain(self.stalls_and_pauses()).collect();
         entries.sort_by_key(|(at, _)| *at);
         let built_in = self.maelstrom.as_ref().map_or(0, |it| it.concurrency as usize);
         let (clients, time) = (self.clients.running.len() + built_in, self.world.fault_time);
@@ -209,12 +203,26 @@ impl Schedule for Plan {
             1 => "1 client works".to_owned(),
             _ => format!("{clients} clients work"),
         };
-        let workload =
-            format!("{who} for {time}{variables}; these times count from when all are ready");
+        let start = match self.ready_at {
+            Some(_) => format!("the cluster is ready at {}", self.shown_time(WorldTime::ZERO)),
+            None => "times count from when the cluster is ready".to_owned(),
+        };
+        let workload = format!("{who} for {time}{variables}; {start}");
         let template = &self.clients.template;
         let commands = (!template.is_empty()).then(|| format!("commands: {}", template.join(", ")));
         let entries = entries.into_iter().map(|(_, text)| text);
         [workload].into_iter().chain(commands).chain(entries).collect()
+    }
+
+    /// The report of a test lists no times, and some runs fail before the cluster is ready.
+    fn on_clock_of(&self, run: &Outcome) -> Option<Plan> {
+        (self.test.is_none() && run.schedule_began > WorldTime::ZERO)
+            .then(|| Plan { ready_at: Some(run.schedule_began), ..self.clone() })
+    }
+
+    fn describe_fault(&self, fault: &ScheduledFault) -> String {
+        let shown = ScheduledFault { at: self.shown_time(fault.at), ..fault.clone() };
+        shown.describe(&|node| self.name_of(node))
     }
 
     fn node_name(&self, node: NodeId) -> String {
@@ -309,7 +317,7 @@ impl Plan {
     }
 
     /// The last stalls and the unusual paces of clients in words, each with its time.
-    fn stalls_and_lives(&self) -> Vec<(WorldTime, String)> {
+    fn stalls_and_pauses(&self) -> Vec<(WorldTime, String)> {
         let (earlier, last) =
             self.stalls.split_at(self.stalls.len().saturating_sub(MAX_LISTED_STALLS));
         let mut entries =
@@ -322,7 +330,7 @@ impl Plan {
         let later = self.branches.iter().map(|it| it.preemption.as_ref().map(|_| it.at));
         let drawn = self.preemption.as_ref().map(|_| WorldTime::ZERO).or(later.flatten().next());
         entries
-            .extend(drawn.map(|at| (at, "threads stall at places that the seed draws".to_owned())));
+            .extend(drawn.map(|at| (at, "threads stall at places chosen by the seed".to_owned())));
         let usual = Nanos::from_nanos(self.clients.think.as_nanos() / 20)
             ..self.clients.think.saturating_add(Nanos::from_secs(10));
         let soaks = self
@@ -330,7 +338,16 @@ impl Plan {
             .iter()
             .filter(|it| !usual.contains(&it.think) && self.clients.has_history());
         entries.extend(soaks.map(|it| (it.at, format!("clients pause for up to {}", it.think))));
-        entries.into_iter().map(|(at, text)| (at, format!("from {at} on: {text}"))).collect()
+        let with_time = |(at, text)| (at, format!("from {} on: {text}", self.shown_time(at)));
+        entries.into_iter().map(with_time).collect()
+    }
+
+    /// A time of the plan as the steps of its report show it, in whole microseconds.
+    fn shown_time(&self, planned: WorldTime) -> WorldTime {
+        self.ready_at.map_or(planned, |ready| {
+            let nanos = ready.as_nanos().saturating_add(planned.as_nanos());
+            WorldTime::from_nanos(nanos - nanos % 1_000)
+        })
     }
 
     /// Runs up to a time of the trace, and leaves each node's data directory and a core file of

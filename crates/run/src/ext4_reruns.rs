@@ -58,10 +58,12 @@ pub(crate) fn report(
     let is_of_yaml = plan.cluster_file.as_ref().is_some_and(|name| !name.ends_with(".toml"));
     let setting = if plan.has_services() && is_of_yaml { COMPOSE_SETTING } else { SETTING };
     let on_ext4 = match reruns {
-        0 => "ext4 loses less, and was not tried".to_owned(),
+        0 => "The run was not repeated on ext4, which loses less".to_owned(),
         _ => format!("On ext4, 0 of {reruns} reruns failed like this, which is no proof"),
     };
-    Ok(Some(format!("The disk has lost what POSIX lets it lose. {on_ext4}: try {setting}.")))
+    Ok(Some(format!(
+        "The simulated disk lost unsynced data, as POSIX allows. {on_ext4}: try {setting}."
+    )))
 }
 
 /// A run that fails with this signature is traced, and leaves no checkpoints.

@@ -55,6 +55,9 @@ pub struct Plan {
     /// Whether the plan was read from a repro file.
     #[serde(skip)]
     pub(crate) is_replay: bool,
+    /// When nodes and clients were ready in the run that a report describes. No run depends on it.
+    #[serde(skip)]
+    pub(crate) ready_at: Option<WorldTime>,
     #[serde(skip)]
     pub(crate) host: HostFiles,
     /// The commands' `PATH`. Defaults to the supervisor's.

@@ -72,15 +72,15 @@ pub enum Change {
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Change::Contents { name } => write!(f, "{name} has other contents"),
+            Change::Contents { name } => write!(f, "{name} has changed"),
             Change::Missing { name } => write!(f, "{name} is missing"),
             Change::NewFile { name } => write!(f, "{name} is read now, and was not then"),
             Change::Appeared { name } => write!(f, "{name} exists now, and did not then"),
             Change::Machine { name, is, was } => write!(f, "the {name} is {is}, it was {was}"),
-            Change::Listing { name } => write!(f, "the folder {name} has other entries"),
+            Change::Listing { name } => write!(f, "the folder {name} has different entries"),
             Change::Unset { name } => write!(f, "the variable {name} was set, and is not now"),
             Change::Touched { name } => {
-                write!(f, "{name} has the same contents, and another time of its last change")
+                write!(f, "{name} has the same contents, but a different modification time")
             }
         }
     }

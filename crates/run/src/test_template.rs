@@ -108,7 +108,7 @@ impl Template {
         if self.of_kinds(&[ParallelDriver, SerialDriver, SingletonDriver, Anytime]).is_empty() {
             let remedy = "add a parallel_driver_, serial_driver_, singleton_driver_ or anytime_";
             return Err([
-                format!("beside {} no command runs while faults strike", self.0[0]),
+                format!("beside {} no command runs while faults are injected", self.0[0]),
                 remedy.to_owned(),
             ]);
         }

@@ -168,7 +168,7 @@ impl Verifier {
                 models::step(held, op, answer).map(|after| *held = after).is_some()
             };
             if !fits {
-                return Err(format!("{name} would have been answered otherwise"));
+                return Err(format!("{name} would have had a different answer"));
             }
         }
         let compactions = self.calls.values().filter(|call| call.op["f"] == "compact");

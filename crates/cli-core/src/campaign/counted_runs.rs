@@ -64,7 +64,7 @@ pub(super) fn warnings(total: &Tally) -> Vec<String> {
     let mut warnings = Vec::new();
     if !missing.is_empty() {
         warnings.push(format!(
-            "known, but in no run (fixed, rare or misspelt): {}",
+            "known, but never seen (fixed, rare or misspelt): {}",
             missing.join(", ")
         ));
     }

@@ -231,9 +231,9 @@ impl<'a, S: Subject> Observer<'a, S> {
                 0 => "no violation".to_owned(),
                 _ => format!("{failed} failed"),
             };
-            let schedules = plural(scenario.runs.seeds, "schedule");
+            let runs = plural(scenario.runs.seeds, "run");
             self.progress.suspend(|| {
-                self.output.message(format_args!("{}: {schedules}, {outcome}", scenario.name));
+                self.output.message(format_args!("{}: {runs}, {outcome}", scenario.name));
             });
         }
     }
@@ -246,7 +246,7 @@ impl<'a, S: Subject> Observer<'a, S> {
                 && self.announced.insert(batch)
             {
                 let (name, why) = match &scenario.unreached[..] {
-                    [] => (&scenario.name, "since many runs were empty".to_owned()),
+                    [] => (&scenario.name, "since many runs were vacuous".to_owned()),
                     marks => (&scenario.name, format!("to reach {}", marks.join(", "))),
                 };
                 self.progress.suspend(|| {
@@ -260,7 +260,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         let runs = report.scenarios.iter().map(|scenario| &scenario.runs);
         let seeds = runs.clone().fold(0, |sum: u64, runs| sum.saturating_add(runs.seeds));
         let events = runs.fold(0, |sum: u64, runs| sum.saturating_add(runs.events));
-        let mut message = format!("{}, {} events", plural(seeds, "schedule"), count(events));
+        let mut message = format!("{}, {} events", plural(seeds, "run"), count(events));
         message
             .extend(self.campaign.searches.read(searches::discoveries).map(|it| format!(", {it}")));
         if report.failed() > 0 {

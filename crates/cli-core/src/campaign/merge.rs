@@ -121,7 +121,7 @@ fn add_up(inputs: &Inputs, command: Option<&str>, output: &Output) -> Result<Rep
             let command = command.unwrap_or(records[at].subject());
             format!("quorate {command} --resume {}", shell_path(file))
         };
-        output.message(format_args!("{file} has not ended; to go on: {remedy}"));
+        output.message(format_args!("{file} has not ended; to continue: {remedy}"));
     }
     if !missing.is_empty() {
         let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();

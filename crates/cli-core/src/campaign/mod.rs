@@ -58,13 +58,13 @@ const DEFAULT_WAIT: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug, Args)]
 #[command(group(ArgGroup::new("with_shards").args(["shared", "merge"])))]
 pub struct CampaignArgs {
-    /// How many seeds of each scenario to run [default: 200; with --for, no limit]
+    /// The number of runs for each scenario [default: 200; with --for, no limit]
     ///
-    /// With 200 or more, a scenario that misses a required mark runs extra seeds until it reaches
-    /// the mark, up to 2,000 seeds.
+    /// With 200 or more, a scenario that misses a required coverage point gets extra runs until it
+    /// reaches that point, up to 2,000 runs.
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU64>)]
     pub seeds: Option<NonZeroU64>,
-    /// The first seed, decimal or 0x… [default: a fresh one, which is printed]
+    /// The first seed, decimal or 0x… [default: a random seed, which is printed]
     #[arg(long, value_name = "S", value_parser = parse_seed)]
     pub from: Option<Seed>,
     /// Run this one seed of each scenario, decimal or 0x…
@@ -75,26 +75,26 @@ pub struct CampaignArgs {
         conflicts_with_all = ["seeds", "from", "time_limit", "shard"]
     )]
     pub seed: Option<Seed>,
-    /// How many seeds to run at the same time [default: the number of processors]
+    /// How many runs to execute in parallel [default: the number of processors]
     #[arg(long, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
     pub jobs: Option<NonZeroUsize>,
-    /// Start no more seeds after this time
+    /// Stop starting new runs after this much real time, such as 90s, 10m or 8h
     #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
     pub time_limit: Option<Duration>,
-    /// Run only the K-th of N parts of the seeds, as in 2/8
+    /// Split the campaign into N shards and run only shard K, as in 2/8
     ///
-    /// All parts need the same --from.
+    /// All shards need the same --from.
     #[arg(long, value_name = "K/N", value_parser = parse_shard, requires = "from")]
     pub shard: Option<Shard>,
-    /// A directory that all shards see, through which their searches pool what they learn
+    /// A directory that all shards can access, where they share what their searches find
     ///
-    /// Shard K writes to DIR/K. '--merge DIR' sums up all of them.
+    /// Shard K writes to DIR/K. '--merge DIR' combines the results.
     #[arg(long, value_name = "DIR", requires = "shard", conflicts_with_all = ["out", "resume", "seed"])]
     pub shared: Option<PathBuf>,
-    /// Let a shard go on from its results in --shared; the tested programs must be unchanged
+    /// Continue a shard from its results in --shared; the tested programs must be unchanged
     #[arg(long = "continue", requires = "shared", conflicts_with_all = ["out", "resume", "seed", "merge"])]
     pub continues: bool,
-    /// A new name for each time that you start the shards, such as the ID of their job
+    /// A name that is unique to this launch of the shards, such as the ID of their batch job
     ///
     /// A shard that is restarted under the same name needs no --continue. --merge passes only if
     /// all shards have ended under this name.
@@ -115,12 +115,10 @@ pub struct CampaignArgs {
     /// which gives the same result on every machine]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, conflicts_with = "no_shrink")]
     pub shrink_for: Option<Duration>,
-    /// Print the tables of scenarios, faults, marks and exceptions, and leave nothing out of the
-    /// summary
+    /// Print the full summary, with statistics on scenarios, faults and coverage points
     #[arg(long)]
     pub verbose: bool,
-    /// The directory for the history, schedules and trace of failing seeds, and for the results of
-    /// the campaign
+    /// The directory for failures, and for the results of the campaign
     #[arg(long, value_name = "DIR", default_value = "out")]
     pub out: PathBuf,
     /// Resume the campaign in DIR that ended early [default: out]
@@ -135,7 +133,8 @@ pub struct CampaignArgs {
         conflicts_with_all = ["scenarios", "seeds", "from", "seed", "shard", "out"]
     )]
     pub resume: Option<PathBuf>,
-    /// Run nothing, and merge the results in these directories, such as the shards of a campaign
+    /// Merge the results in these directories, such as a campaign's shards, without running
+    /// anything
     #[arg(
         long,
         value_name = "DIR",
@@ -238,18 +237,20 @@ pub fn run_with<S: Subject + 'static>(
     lcov_file.map(lcov::clear).transpose()?;
     let interrupt = Interrupt::listen()?;
     if let Some(file) = &campaign.file {
-        let done = plural(campaign.report.total().seeds, "schedule");
+        let done = plural(campaign.report.total().seeds, "run");
         let file = file.display();
         if campaign.report.ended == Ended::Complete {
             output.message(format_args!("{file} is complete after {done}: nothing is left to run"));
         } else if campaign.options.time_limit == Some(Duration::ZERO) {
             output.message(format_args!("{file} has used up its time: give it more with --for"));
         } else {
-            output.message(format_args!("going on with {file} after {done}"));
+            output.message(format_args!("continuing with {file} after {done}"));
         }
         if S::Schedule::SUBJECT == "run" {
-            output
-                .message("its runs count as they are: if a tested program has changed, begin anew");
+            output.message(
+                "its earlier runs still count: if a tested program has changed, start a \
+                    new campaign",
+            );
         }
         campaign.searches.read(|searches| summary::failed_runs(&campaign.report, searches, output));
     } else if args.from.is_none() && args.seed.is_none() {
@@ -272,7 +273,7 @@ pub fn run_with<S: Subject + 'static>(
     let is_repeated =
         ran.is_ok() && !output.is_json() && (reporter.is_some() || io::stdout().is_terminal());
     if let Some(command) = resume.as_ref().filter(|_| !is_repeated) {
-        output.message(format_args!("to go on: {command}"));
+        output.message(format_args!("to continue: {command}"));
     }
     ran?;
     show(&report)?;
@@ -394,8 +395,8 @@ fn read_own_record<S: Subject>(file: &Path) -> Result<Record, Error> {
             "{name}: the campaign was started by quorate at commit {theirs}, this is {}",
             build_info::current()
         );
-        let remedy = "go on with that program, or begin anew: runs of two programs prove nothing \
-                      together";
+        let remedy = "resume it with that build, or start a new campaign: results of different \
+            builds cannot be combined";
         return Err(Error::with_remedy(what, remedy));
     }
     Ok(record)

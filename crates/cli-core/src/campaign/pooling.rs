@@ -163,7 +163,7 @@ impl Pooling {
         let newly_late = Vec::from_iter(missing.difference(&self.late).map(u64::to_string));
         if !newly_late.is_empty() {
             (counted.warn)(format!(
-                "going on without late shards ({}), so a repetition of this campaign may choose \
+                "continuing without late shards ({}), so a repetition of this campaign may choose \
                  other runs",
                 newly_late.join(", ")
             ));

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use quorate_engine::campaign::{
     ABRIDGED, ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, MarkList, NEW_FAULT_NS, NEW_START,
-    NO_CHECK, Report, RunName, STAYED_DOWN, Shard, Shortcoming, Tally, only_counts_runs,
+    NO_CHECK, Report, STAYED_DOWN, Shard, Shortcoming, Tally, only_counts_runs,
 };
 use quorate_engine::trace::excerpt;
 use quorate_history::user_text::{printable, shell_path};
@@ -27,7 +27,7 @@ const LABEL_WIDTH: usize = 13;
 /// what is missing. With the other lines they make 24.
 const MAX_FAILURES_LISTED: usize = 5;
 const MAX_MISSING_LINES: usize = 3;
-/// The summary mentions empty runs if more than one in this many are.
+/// The summary mentions vacuous runs if more than one in this many are.
 const NOTABLE_SHARE: u64 = 50;
 
 /// How much a summary says.
@@ -118,10 +118,10 @@ impl Summary<'_> {
             _ => format!("{}, ", plural(operations, "operation")),
         };
         let work = format!(
-            "{} of {scenarios}: {operations}{}, {} run twice",
-            plural(seeds, "schedule"),
+            "{} of {scenarios}: {operations}{}, {}",
+            plural(seeds, "run"),
             plural(events, "event"),
-            count(compared),
+            plural(compared, "determinism check"),
         );
         let time = format!(
             "{} simulated in {} ({} of processor time)",
@@ -135,7 +135,7 @@ impl Summary<'_> {
             lines.push(format!("{} of the simulated time had faults", RoundedNanos(*fault_ns)));
         }
         if let Some(starts) = self.total.runs_with.get(NEW_START).filter(|it| **it < seeds) {
-            let others = "the other runs share one, and what programs drew at it";
+            let others = "the other runs reuse a start, with its random values";
             lines.push(format!("{} of the cluster; {others}", plural(*starts, "start")));
         }
         self.add("ran", Paint::bold, lines);
@@ -163,16 +163,16 @@ impl Summary<'_> {
         self.add("covered", Paint::bold, lines.collect());
         if let Some(runs) = self.total.runs_with.get(CHECKPOINT_DIFFERED) {
             let text = format!(
-                "{} went otherwise from a checkpoint, and counted as from the start",
+                "{} diverged after a checkpoint; the results of full reruns were used",
                 plural(*runs, "run")
             );
             self.add("warning", Paint::yellow, vec![text]);
         }
     }
 
-    /// Adds the required marks that no run has reached, and why the campaign tested too little.
+    /// Adds the required coverage points that no run has reached, and why the campaign tested too little.
     fn add_missing(&mut self) {
-        // A single run is not expected to reach every mark.
+        // A single run is not expected to reach every coverage point.
         let several = self.report.scenarios.iter().filter(|scenario| scenario.runs.seeds > 1);
         let missing = several.filter(|scenario| !scenario.unreached.is_empty());
         let missing = missing.map(|it| format!("{}: {}", it.name, it.unreached.join(", ")));
@@ -182,7 +182,7 @@ impl Summary<'_> {
         } else if self.report.scenarios.iter().all(|scenario| scenario.unreached.is_empty())
             && self.total.reached.keys().any(|mark| mark != ANSWERED && !only_counts_runs(mark))
         {
-            self.add("reached", Paint::bold, vec!["all that is required".to_owned()]);
+            self.add("reached", Paint::bold, vec!["all required coverage points".to_owned()]);
         }
         let shortcomings =
             Vec::from_iter(shortcomings(self.report).iter().map(Shortcoming::to_string));
@@ -257,12 +257,12 @@ impl Summary<'_> {
     fn add_next_steps(&mut self, resume: Option<&str>) {
         let repro = self.report.failures.iter().find_map(|finding| finding.repro.as_ref());
         let open = repro.map(|it| format!("open {}", shell_path(it.with_file_name("index.html"))));
-        let resume = resume.map(|command| format!("to go on: {command}"));
+        let resume = resume.map(|command| format!("to continue: {command}"));
         let mut steps = Vec::from_iter(open.into_iter().chain(resume));
         if steps.is_empty() && self.report.failures.is_empty() {
             let step = match self.report.ended {
                 Ended::Complete if shortcomings(self.report).is_empty() => {
-                    "try more seeds, as with --for 1h"
+                    "run longer, for example with --for 1h"
                 }
                 Ended::Complete if self.total.empty.contains_key(NO_CHECK) => {
                     "add assertions, clients, `check` or `fails_on`"
@@ -270,7 +270,7 @@ impl Summary<'_> {
                 Ended::Complete => "change the scenario, so that its runs test what it requires",
                 _ => "run the seeds that are missing",
             };
-            let tables = if self.is_verbose { "" } else { "; --verbose has the tables" };
+            let tables = if self.is_verbose { "" } else { "; --verbose prints statistics" };
             steps.push(format!("{step}{tables}"));
             if self.total.runs_with.contains_key(ABRIDGED) {
                 steps.push(
@@ -286,23 +286,24 @@ impl Summary<'_> {
         let Summary { report, total, paint, .. } = &*self;
         let ended = match report.ended {
             Ended::Complete => "",
-            Ended::TimeLimit => ", until the time was over",
+            Ended::TimeLimit => ", until time ran out",
             Ended::TooManyFailures => ", until --max-failures was reached",
-            Ended::InPart => ", in a part of the shards",
+            Ended::InPart => ", in only some of the shards",
             Ended::Stopped => ", until it was stopped",
         };
-        let mut schedules = plural(total.seeds, "schedule");
+        let mut runs = plural(total.seeds, "run");
         if report.shard != Shard::WHOLE {
-            let _ = write!(schedules, " of shard {}", report.shard);
+            let _ = write!(runs, " of shard {}", report.shard);
         }
         let from = report.from;
-        let failed = match (report.failed(), report.failures.len() as u64) {
-            (runs, different) if runs > different => {
-                format!("{runs} runs failed, in {}", plural(different, "way"))
-            }
-            (runs, _) => plural(runs, "failure"),
+        let distinct = report.failures.len() as u64;
+        let failed = if report.failed() > distinct {
+            runs = format!("{} of {runs}", count(report.failed()));
+            plural(distinct, "distinct failure")
+        } else {
+            plural(report.failed(), "failure")
         };
-        let range = format!("in {schedules} from seed {from} on{ended}");
+        let range = format!("in {runs}, starting at seed {from}{ended}");
         let (result, painted) = match report.failures.len() {
             0 if total.seeds == 0 && report.ended == Ended::Complete => {
                 let text = format!("nothing to run: shard {} has none of the seeds", report.shard);
@@ -321,15 +322,10 @@ impl Summary<'_> {
 fn runs_of(finding: &Finding, searches: &ByScenario) -> String {
     let Finding { scenario, seed, repro, .. } = finding;
     let runs = plural(finding.runs().count() as u64, "run");
-    let first = match searches::run_name(searches, scenario, *seed) {
-        RunName::Seed(seed) => format!("{scenario} {seed}"),
-        name => format!("{scenario}, {name}"),
-    };
-    let Some(repro) = repro else {
-        return format!("    {runs}, first {first}: no repro file");
-    };
-    let replay = format!("quorate replay {}", shell_path(repro));
-    let line = format!("    {runs}, first {first}: {replay}");
-    // The path names the scenario and the run as well.
-    if line.chars().count() > WIDTH { format!("    {runs}: {replay}") } else { line }
+    // The path names the scenario and the run.
+    if let Some(repro) = repro {
+        return format!("    in {runs}: quorate replay {}", shell_path(repro));
+    }
+    let first = searches::run_name(searches, scenario, *seed);
+    format!("    in {runs}, first in {scenario}, {first}: no repro file")
 }

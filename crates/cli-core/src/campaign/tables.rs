@@ -48,7 +48,7 @@ pub(super) fn format(report: &Report, pairs: Pairs, paint: Paint) -> String {
             None => marks.push((mark, count)),
         }
     }
-    section(&mut text, &paint.bold("Marks reached"), &marks);
+    section(&mut text, &paint.bold("Coverage points reached"), &marks);
     section(&mut text, &paint.bold("Exceptions that checks made"), &exceptions);
     let inputs = paint.bold("Inputs that never met a member in a state; some cannot");
     unseen_pairs(&mut text, &inputs, &(pairs.inputs)(&total.reached));
@@ -69,7 +69,7 @@ fn scenarios(text: &mut String, report: &Report, total: &Tally, paint: Paint) {
     let of_scenario = |ScenarioReport { name, runs, .. }: &ScenarioReport| {
         row(name, runs, failed.iter().filter(|scenario| *scenario == name).count())
     };
-    let header = ["scenario", "schedules", "operations", "events", "empty", "failed"];
+    let header = ["scenario", "runs", "operations", "events", "vacuous", "failed"];
     let mut rows = vec![header.map(str::to_owned).to_vec()];
     rows.extend(report.scenarios.iter().map(of_scenario));
     if report.scenarios.len() > 1 {
@@ -158,15 +158,12 @@ fn speed(text: &mut String, report: &Report, total: &Tally) {
         times => format!("{} times as fast as", count(times)),
     };
     let each_second = |number: u64| per(u128::from(number) * 1_000_000_000, total.cpu_ns.into());
-    let schedules = match each_second(total.seeds) {
-        0 => "less than a schedule".to_owned(),
-        number => plural(number, "schedule"),
+    let runs = match each_second(total.seeds) {
+        0 => "less than one run".to_owned(),
+        number => plural(number, "run"),
     };
     let events = plural(each_second(total.events), "event");
-    let _ = writeln!(
-        text,
-        "\n{times} real time; {schedules} and {events} a second of processor time\n"
-    );
+    let _ = writeln!(text, "\n{times} real time; {runs} and {events} a second of processor time\n");
 }
 
 /// Divides by a time; 0 if the time is zero.

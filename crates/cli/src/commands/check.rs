@@ -47,7 +47,8 @@ pub(crate) struct CheckArgs {
     /// The format of the histories [default: recognized by their content]
     #[arg(long, value_enum, value_name = "FORMAT")]
     pub(crate) from: Option<FormatName>,
-    /// The level to judge at [default: the one in the history's header, or strict-serializable]
+    /// The consistency level to check [default: the one in the history's header, or
+    /// strict-serializable]
     ///
     /// For transactions: read-uncommitted, read-committed, read-atomic, causal, repeatable-read,
     /// snapshot-isolation or serializable, alone or after strong-session- or strong-; or
@@ -130,7 +131,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
                 if certificates.is_some() && judgement.proof().is_none() {
                     let why = match judgement.verdict() {
                         Verdict::Unknown { .. } => "the verdict is unknown",
-                        _ => "this verdict is beyond the verifier (docs/limits.md)",
+                        _ => "this verdict is beyond the verifier (docs/limits/checker.md)",
                     };
                     output.message(format_args!("{}: no certificate: {why}", name_of(file)));
                 }

@@ -14,14 +14,14 @@ const SEPARATOR: &str = " + ";
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct ClusterArgs {
-    /// Look for images in this archive, OCI layout or folder of those, before asking docker or podman;
-    /// may be given several times
+    /// Look for images in this archive, OCI layout, or folder of archives and layouts before asking
+    /// docker or podman; may be given several times
     #[arg(long, value_name = "PATH", conflicts_with = "merge")]
     images: Vec<PathBuf>,
     /// Enable this profile of the Compose files; may be given several times
     #[arg(long, value_name = "NAME", conflicts_with = "merge")]
     profile: Vec<String>,
-    /// Take the variables of the Compose files from this file, and not from .env; may be given
+    /// Read the Compose files' variables from this file instead of .env; may be given
     /// several times
     #[arg(long, value_name = "FILE", conflicts_with = "merge")]
     env_file: Vec<PathBuf>,

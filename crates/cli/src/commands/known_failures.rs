@@ -9,10 +9,12 @@ use quorate_run::Cluster;
 
 #[derive(Debug, Args)]
 pub(crate) struct KnownFailureArgs {
-    /// Only count the failures of this name, so that they hide no others; may be given several times
+    /// Count failures with this name instead of reporting them, so that they do not hide others;
+    /// may be given several times
     ///
-    /// A failure's report says how it is named: by an assertion's message, a violation, an anomaly,
-    /// or a whole line that a program has printed, in which # stands for a number and * for any text.
+    /// Each failure's report prints the name to use. It is an assertion's message, a violation, an
+    /// anomaly, or a whole line of a program's output, in which # stands for a number and * for any
+    /// text.
     #[arg(long = "known-failure", value_name = "NAME", conflicts_with = "merge")]
     names: Vec<String>,
 }

@@ -33,7 +33,8 @@ pub(crate) struct PackArgs {
     /// The archive to write [default: the same name, with .tar.gz]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Put your value of this variable into the archive of a test; may be given several times
+    /// Include this environment variable's current value in a test's archive; may be given several
+    /// times
     #[arg(long, value_name = "NAME")]
     env: Vec<String>,
     #[command(flatten)]
@@ -70,7 +71,10 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
     let packed = Interrupt::listen()?.cancelling(work)?;
     let bytes = archive.metadata().map_err(|error| Error::unreadable(&archive, &error))?.len();
     if packed.outcome.trace_hash.to_string() != expected.trace_hash {
-        output.warning("the run ends as it did, but by another trace; the archive has the new one");
+        output.warning(
+            "the run has the same outcome, but its trace diverges; the archive has the \
+            new trace",
+        );
     }
     warn_of_variables(&packed, output);
     warn_of_dot_files(&packed, output);
@@ -143,7 +147,7 @@ fn describe(packed: &Packed, archive: &Path, bytes: u64) -> String {
          packed   the {files} above, the repro file with its commands and their environment,\n         \
          and {} of files and folders without their contents\n\
          archive  {archive}, {:.1} MiB; look for secrets in the list before you send it\n\
-         trace    {}, which the archive has repeated\n\
+         trace    {}, reproduced from the archive\n\
          replay   quorate replay {archive}",
         plural(packed.names as u64, "name"),
         bytes as f64 / f64::from(1 << 20),

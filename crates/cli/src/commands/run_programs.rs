@@ -18,12 +18,12 @@ use super::known_failures::KnownFailureArgs;
 
 const DEFAULT_SEEDS: u64 = 100;
 
-const SEED_HELP: &str = "Run this one seed of each cluster, decimal or 0x…. It does not repeat a run \
-    of a campaign that continued another one; 'quorate replay' does";
+const SEED_HELP: &str = "Run each cluster once, with this seed (decimal or 0x…). To repeat a \
+    failure, use 'quorate replay' instead: most runs of a campaign branch off earlier runs";
 
 const EXAMPLES: &str = "\
 A cluster file says how nodes and clients start. In quorate's source repository,
-docs/tutorials/missing-fsync.md has a whole example, and docs/guides/cluster.md all fields.
+docs/tutorials/missing-fsync.md has a whole example, and docs/reference/cluster-file.md all fields.
 
   [nodes]
   count = 3
@@ -34,37 +34,37 @@ docs/tutorials/missing-fsync.md has a whole example, and docs/guides/cluster.md 
   command = \"python3 client.py {addresses}\"
 
 A Compose file runs as it is. Its key x-quorate takes the same fields; see
-docs/guides/compose.md.
+docs/reference/x-quorate.md.
 
 Examples:
   quorate run compose.yaml                  an application in its images
-  quorate run cluster.toml                  100 seeds
+  quorate run cluster.toml                  100 runs
   quorate run cluster.toml --for 1h         as many as fit
   quorate run cluster.toml --seed 42        one seed
   quorate replay out/cluster-42 --until 2s  a failure's files and core dumps at that time";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, mut_arg("seeds", |seeds| seeds
-    .help("How many seeds of each cluster to run [default: 100; with --for, no limit]")
+    .help("The number of runs for each cluster [default: 100; with --for, no limit]")
     .long_help(None)),
     mut_arg("seed", |seed| seed.help(SEED_HELP)))]
 pub(crate) struct RunArgs {
     /// Cluster files, Compose files, or a folder with a compose.yaml. Several Compose files are merged
     #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge", "file"])]
     clusters: Vec<String>,
-    /// The same, as Docker spells it
+    /// A Compose file, as with 'docker compose -f'
     #[arg(short, long, value_name = "FILE", conflicts_with_all = ["resume", "merge"])]
     file: Vec<String>,
     #[command(flatten)]
     reading: ClusterArgs,
-    /// Give a placeholder of the table 'vary' this value in all runs; give it again with --resume
+    /// Set a placeholder from the 'vary' table to this value in all runs; repeat it with --resume
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting, conflicts_with = "merge")]
     set: Vec<(String, String)>,
-    /// Let the search begin with what the campaign in DIR has learnt, such as another shard; may be
+    /// Start the search from the corpus of the campaign in DIR, such as another shard; may be
     /// given several times
     #[arg(long, value_name = "DIR", conflicts_with_all = ["merge", "seed"])]
     pool: Vec<PathBuf>,
-    /// Write which of the project's lines and functions were reached to this file, as LCOV
+    /// Write the project's line and function coverage to this file, in LCOV format
     #[arg(long, value_name = "FILE", conflicts_with = "shared")]
     lcov: Option<PathBuf>,
     #[command(flatten)]

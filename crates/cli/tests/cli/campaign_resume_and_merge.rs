@@ -51,7 +51,10 @@ fn failures_are_reported_while_a_campaign_runs_and_it_resumes_after_an_interrupt
     let output = child.wait_with_output().expect("the binary ends");
     assert_eq!(output.status.code(), Some(1));
     let messages = String::from_utf8(output.stderr).expect("it is UTF-8");
-    assert!(messages.contains("to go on: quorate sim --resume out/campaign.json\n"), "{messages}");
+    assert!(
+        messages.contains("to continue: quorate sim --resume out/campaign.json\n"),
+        "{messages}"
+    );
 
     let runs = |text: &str| {
         let record: Value = serde_json::from_str(text).expect("it is JSON");
@@ -59,8 +62,8 @@ fn failures_are_reported_while_a_campaign_runs_and_it_resumes_after_an_interrupt
     };
     let before = runs(&workdir.read("out/campaign.json"));
     let resumed = workdir.run("sim --resume --for 1s").expect_code(1);
-    assert!(resumed.stderr.starts_with("going on with out/campaign.json after "), "{resumed:?}");
-    assert!(resumed.stdout.contains("from seed 1 on, until the time was over\n"), "{resumed:?}");
+    assert!(resumed.stderr.starts_with("continuing with out/campaign.json after "), "{resumed:?}");
+    assert!(resumed.stdout.contains("starting at seed 1, until time ran out\n"), "{resumed:?}");
     assert!(runs(&workdir.read("out/campaign.json")) > before);
     let again = workdir.run("sim --resume").expect_code(1);
     assert!(again.stderr.starts_with("out/campaign.json has used up its time"), "{again:?}");
@@ -155,18 +158,18 @@ fn a_shard_without_seeds_succeeds_and_can_be_merged() {
     ];
     assert_snapshot!(outline(runs), @"
     $ quorate sim smoke --from 1 --seeds 1 --shard 2/2 --out all/two
-    ran          0 schedules of smoke: [N] events, [N] run twice
+    ran          0 runs of smoke: [N] events, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
-    next         try more seeds, as with --for 1h; --verbose has the tables
+    next         run longer, for example with --for 1h; --verbose prints statistics
     nothing to run: shard 2/2 has none of the seeds
     --- exit code 0
 
     $ quorate sim --merge all/two
-    ran          0 schedules of smoke: [N] events, [N] run twice
+    ran          0 runs of smoke: [N] events, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
-    warning      tested too little: no schedule was run
-    next         run the seeds that are missing; --verbose has the tables
-    nothing was run, in a part of the shards
+    warning      tested too little: there were no runs
+    next         run the seeds that are missing; --verbose prints statistics
+    nothing was run, in only some of the shards
     --- stderr
     shards are missing, like 1/2
     --- exit code 3
@@ -242,7 +245,7 @@ fn an_impossible_resume_is_refused_with_a_reason_and_a_remedy() {
     $ quorate sim --resume
     --- stderr
     error: out/campaign.json: the campaign's file is damaged: EOF while parsing a string at line 1 column 100
-    help:  begin the campaign anew
+    help:  start a new campaign
     --- exit code 2
     ");
 
@@ -255,7 +258,7 @@ fn an_impossible_resume_is_refused_with_a_reason_and_a_remedy() {
     $ quorate sim --resume
     --- stderr
     error: out/campaign.json: the campaign was started by quorate at commit [COMMIT] (quorate [VERSION]), this is [COMMIT] (quorate [VERSION])
-    help:  go on with that program, or begin anew: runs of two programs prove nothing together
+    help:  resume it with that build, or start a new campaign: results of different builds cannot be combined
     --- exit code 2
     ");
 }

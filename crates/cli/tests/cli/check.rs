@@ -383,7 +383,7 @@ fn certificates_are_written_for_both_verdicts_and_verified_against_the_history_a
     workdir.write("valid.jsonl", &write_then_read(2));
     assert_snapshot!(workdir.run("verify --format json proof.jsonl").expect_code(1), @r#"
     $ quorate verify --format json proof.jsonl
-    {"certificate":"proof.jsonl:1","history":"valid.jsonl","verdict":"valid","verified":false,"reason":"operation 2 would have been answered otherwise"}
+    {"certificate":"proof.jsonl:1","history":"valid.jsonl","verdict":"valid","verified":false,"reason":"operation 2 would have had a different answer"}
     {"certificate":"proof.jsonl:2","history":"invalid.jsonl","verdict":"invalid","verified":true}
     --- exit code 1
     "#);

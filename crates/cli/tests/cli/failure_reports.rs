@@ -155,7 +155,7 @@ fn the_summary_fits_a_screen_whatever_happened_and_verbose_leaves_nothing_out() 
     assert!(short.stdout.lines().all(|line| line.chars().count() <= 100), "{short}");
     assert_snapshot!(outline([short]));
     let long = workdir.run("sim --merge out --verbose").expect_code(1).stdout;
-    for part in ["\nMarks reached\n", "\nfailure 10 ", "a-long-scenario-18:"] {
+    for part in ["\nCoverage points reached\n", "\nfailure 10 ", "a-long-scenario-18:"] {
         assert!(long.contains(part), "{part:?} in\n{long}");
     }
 }

@@ -192,12 +192,12 @@ fn a_pass_that_says_little_is_no_plain_pass() {
     let Some(folder) = folder_with(&MARKS.replace("check = \"true\"", "")) else { return };
     assert_snapshot!(outline([folder.run("run cluster.toml --seed 1").expect_code(3)]), @"
     $ quorate run cluster.toml --seed 1
-    ran          1 schedule of cluster: [N] events, [N] run twice
+    ran          1 run of cluster: [N] events, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
-    warning      tested too little: cluster: 1 of 1 run tested too little (missed floors: nothing was
+    warning      tested too little: cluster: 1 of 1 run tested too little (minimums not met: nothing was
                  checked in 1); at most 2 % may
-    next         add assertions, clients, `check` or `fails_on`; --verbose has the tables
-    no violation in 1 schedule from seed 1 on
+    next         add assertions, clients, `check` or `fails_on`; --verbose prints statistics
+    no violation in 1 run, starting at seed 1
     --- exit code 3
     ");
 

@@ -83,7 +83,7 @@ fn what_a_shell_would_misread_is_refused_with_its_cause() {
     assert_snapshot!(folder.run(ONE_SEED).expect_refusal(), @r#"
     $ quorate run cluster.toml --from 1 --seeds 1 --no-shrink
     --- stderr
-    error: cluster.toml:3:9: this text has a typographic dash (U+2013), which a program takes for a letter
+    error: cluster.toml:3:9: this string has a typographic dash (U+2013), which a program treats as a letter
       3 | check = """
         |         ^
     help:  replace it by - or --; if it is meant, put it in straight quotes

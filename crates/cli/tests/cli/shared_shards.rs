@@ -56,7 +56,7 @@ fn a_shard_goes_on_from_what_another_has_found() {
     folder.write("cluster.toml", &NAMED_STARTS.replace("exec >>", if_listed));
     folder.write("names", ".*");
     let first = shard(&folder, 1, "--seeds 90 --shared all --wait 1ms");
-    assert_eq!(first.stderr.matches("going on without late shards (2)").count(), 1, "{first}");
+    assert_eq!(first.stderr.matches("continuing without late shards (2)").count(), 1, "{first}");
     let found = names_of_starts(&first);
     // With assertions of its own, the second shard would choose among both shards' by chance.
     folder.write("names", &Vec::from_iter(found.clone()).join("\n"));
@@ -90,9 +90,7 @@ fn shards_in_step_learn_the_same_at_any_number_of_jobs_and_after_a_restart() {
     together("--seeds 10 --shared all/c");
     folder.write("all/b/1/campaign.json", &folder.read("all/c/1/campaign.json"));
     assert!(
-        shard(&folder, 1, "--seeds 54 --shared all/b --continue")
-            .stderr
-            .contains("after 5 schedules")
+        shard(&folder, 1, "--seeds 54 --shared all/b --continue").stderr.contains("after 5 runs")
     );
     assert_eq!(corpus("all/a"), corpus("all/b"));
 }

@@ -63,11 +63,11 @@ fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
     // Every change of the core changes the rows of the tables.
     let (tables, summary) = run.stdout.rsplit_once("\n\n").expect("an empty line is between them");
     for part in [
-        "scenario   schedules   operations",
+        "scenario   runs   operations",
         "\nsmoke             20   ",
         "\nFaults that took effect",
         "\n  crash ",
-        "\nMarks reached\n",
+        "\nCoverage points reached\n",
         "  linearizable-read ",
         " a second of processor time",
     ] {
@@ -75,12 +75,12 @@ fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
     }
     assert_snapshot!(outline([Run { stdout: summary.to_owned(), ..run }]), @"
     $ quorate sim smoke --seeds 20 --from 1 --jobs 2 --verbose
-    ran          20 schedules of smoke: [N] operations, [N] events, [N] run twice
+    ran          20 runs of smoke: [N] operations, [N] events, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
     covered      [COVERAGE]
-    reached      all that is required
-    next         try more seeds, as with --for 1h
-    no violation in 20 schedules from seed 1 on
+    reached      all required coverage points
+    next         run longer, for example with --for 1h
+    no violation in 20 runs, starting at seed 1
     --- exit code 0
     ");
 }
@@ -153,7 +153,7 @@ fn a_failing_seed_is_reported_in_order_and_leaves_files_that_replay() {
     let unshrunk = workdir.run("replay out/storm-5/repro-full.toml").expect_code(1);
     assert_snapshot!(outline([unshrunk]), @"
     $ quorate replay out/storm-5/repro-full.toml
-    1500 steps were not enough: a message storm or an endless loop
+    1500 steps were not enough: a flood of messages or an endless loop
       expected: a run ends within its event budget (EventBudget)
       in scenario storm, seed 5, at [TIME], step [N]
     scenario storm, seed 5: [N] events in [TIME] of simulated time
@@ -216,18 +216,18 @@ fn artifacts_that_cannot_be_written_do_not_hide_the_failure() {
     let run = workdir.run("sim storm.toml --seed 5 --out .").expect_code(2);
     assert_snapshot!(outline([run]), @"
     $ quorate sim storm.toml --seed 5 --out .
-    failure 1: 300 steps were not enough: a message storm or an endless loop
+    failure 1: 300 steps were not enough: a flood of messages or an endless loop
       expected: a run ends within its event budget (EventBudget)
       in scenario storm, seed 5, at [TIME], step [N]
 
-    ran          1 schedule of storm: [N] operations, [N] events, [N] run twice
+    ran          1 run of storm: [N] operations, [N] events, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
-    reached      all that is required
-    failure 1    300 steps were not enough: a message storm or an endless loop
-        1 run, first storm 5: no repro file
-    1 failure in 1 schedule from seed 5 on
+    reached      all required coverage points
+    failure 1    300 steps were not enough: a flood of messages or an endless loop
+        in 1 run, first in storm, seed 5: no repro file
+    1 failure in 1 run, starting at seed 5
     --- stderr
-    found failure 1: 300 steps were not enough: a message storm or an endless loop
+    found failure 1: 300 steps were not enough: a flood of messages or an endless loop
       in scenario storm, seed 5; shrinking its schedule
     error: cannot write below .: File exists (os error 17)
     help:  name another folder with --out
@@ -344,12 +344,12 @@ fn replay_reports_a_different_trace() {
     workdir.write("other.toml", &text.replace(hash, "trace_hash = \"00ff\""));
     assert_snapshot!(outline([workdir.run("replay other.toml").expect_code(1)]), @"
     $ quorate replay other.toml
-    300 steps were not enough: a message storm or an endless loop
+    300 steps were not enough: a flood of messages or an endless loop
       expected: a run ends within its event budget (EventBudget)
       in scenario storm, seed 5, at [TIME], step [N]
     scenario storm, seed 5: [N] events in [TIME] of simulated time
     outcome  the same
-    trace    another one: [HASH], it was 00ff
+    trace    different: [HASH], it was 00ff
     --- exit code 1
     ");
 }

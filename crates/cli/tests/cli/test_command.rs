@@ -106,7 +106,7 @@ fn a_command_that_needs_another_host_cannot_run_here() {
     let lookup = script("getent hosts database.invalid");
     let Some(folder) = lookup.filter(|_| has_tools(&["getent"])) else { return };
     let run = folder.run("test --seed 1 --no-shrink -- sh test.sh").expect_code(2);
-    assert!(run.stdout.contains("sh: cannot run here: it wants a network"), "{run}");
+    assert!(run.stdout.contains("sh: cannot run here: it needs a network"), "{run}");
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn a_campaign_resumes_with_its_own_command_only() {
     folder.run("test --from 1 --seeds 30 --no-shrink -- sh test.sh").expect_code(1);
     folder.run("test --resume out -- sh -e test.sh").expect_refusal();
     let run = folder.run("test --resume out --max-failures 2 -- sh test.sh").expect_code(1);
-    assert!(run.stdout.contains("ran      30 schedules of sh"), "{run}");
+    assert!(run.stdout.contains("ran      30 runs of sh"), "{run}");
 }
 
 #[test]

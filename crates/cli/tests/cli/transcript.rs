@@ -33,8 +33,8 @@ const COURSE_OF_A_RUN: &Filters = &[
     // These lines say whether the failure happens on ext4 too.
     (r"(?m)^  (A loss of power has|.*\bext4\b).*\n", ""),
     (r"at [\d.]+ s, step \d+", "at [TIME], step [N]"),
-    (r"\S+ operations?, (\S+ events?, \S+ run twice)", "[N] operations, $1"),
-    (r"\S+ events?, \S+ run twice", "[N] events, [N] run twice"),
+    (r"\S+ operations?, (\S+ events?, \S+ determinism checks?)", "[N] operations, $1"),
+    (r"\S+ events?, \S+ determinism checks?", "[N] events, [N] determinism checks"),
     (r"[\d,]+ events? in .* of simulated time", "[N] events in [TIME] of simulated time"),
     (r"(?m)^( +)\d.* simulated in", "$1[TIME] simulated in"),
     (r"\b\d[\d.]*\.\.\d[\d.]*", "[RANGE]"),
@@ -42,7 +42,7 @@ const COURSE_OF_A_RUN: &Filters = &[
     // `quorate test` has these lines only if the program has debug information.
     (r"(?m)^covered  \S.*\n( {9}.*\n)*", ""),
     (r"(?m)^covered .*(\n {13}.*)*", "covered      [COVERAGE]"),
-    (r"(?m)^(trace +(the same|another one): )\w+", "$1[HASH]"),
+    (r"(?m)^(trace +(the same|different): )\w+", "$1[HASH]"),
 ];
 
 impl fmt::Display for Run {

@@ -71,7 +71,7 @@ fn a_report_shows_both_requests_of_a_retry_and_marks_what_only_the_failing_run_d
     let mut lines = report.lines();
     for expected in [
         &format!("{request} → arrives, but no answer: the connection is reset"),
-        "the passing run parts here",
+        "the passing run diverges here",
         "+ worker prints “WARNING: will try again",
         &format!("+ {request} → 204"),
         "The run passes without “reset of bank",

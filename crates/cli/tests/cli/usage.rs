@@ -57,6 +57,12 @@ fn every_command_has_help_with_examples() {
 }
 
 #[test]
+fn the_reference_of_commands_is_current() {
+    let page = run(["manual-markdown"]).expect_code(0).stdout;
+    quorate_testing::assert_generated("docs/reference/commands.md", page);
+}
+
+#[test]
 fn help_is_a_command_too() {
     let run = |args: &[&str]| run(args).expect_code(0).stdout;
     assert_eq!(run(&["help"]), run(&["--help"]));

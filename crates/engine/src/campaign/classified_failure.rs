@@ -84,8 +84,9 @@ impl ClassifiedFailure {
                 return Some(name(violation).at(step.time, step.index));
             }
             Ok(Err(Stop::EventBudget { budget, .. })) => {
-                let message =
-                    format!("{budget} steps were not enough: a message storm or an endless loop");
+                let message = format!(
+                    "{budget} steps were not enough: a flood of messages or an endless loop"
+                );
                 Failure::of_storm(message).in_case(Case::Any)
             }
             Err(panic) => ClassifiedFailure::of_panic(panic),

@@ -37,7 +37,7 @@ impl MarkList {
         prefix: "unknown-host:",
         field: "unknown_hosts",
         label: "outside",
-        heading: "hosts that were asked for in vain, and may need a mock",
+        heading: "hosts that could not be reached, and may need a mock",
     };
     /// System calls that have failed for lack of a simulation.
     pub const UNSIMULATED_CALLS: MarkList = MarkList {

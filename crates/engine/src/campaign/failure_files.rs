@@ -2,7 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use quorate_history::user_text::shell_path;
 use quorate_history::{History, Model, Recorder};
@@ -84,6 +84,7 @@ pub fn investigate<S: Schedule>(
     let limits = if undecided { ShrinkLimits { reruns: 1, ..limits } } else { limits };
     let shrunk = try_shrink(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
     write_original(shrunk.original_hash, &recorded_to_text(&shrunk.outcome.recorded))?;
+    let shrunk = on_clock_of_trace(shrunk);
     let steps = write_shrunk(&artifacts, &shrunk, program)?;
     let Shrunk { schedule, outcome, mut failure, reruns, passing, .. } = shrunk;
     // The variants get as much time as the shrinker had. One that passes can run for much longer than
@@ -113,6 +114,17 @@ pub fn investigate<S: Schedule>(
     let limit = report.schedule.max_reported_steps(&outcome.trace);
     steps.fill(&mut report, limit);
     Ok(report)
+}
+
+/// Makes a report give a fault the same time in the schedule and among the steps.
+fn on_clock_of_trace<S: Schedule>(mut shrunk: Shrunk<S>) -> Shrunk<S> {
+    let Some(schedule) = shrunk.schedule.on_clock_of(&shrunk.outcome) else { return shrunk };
+    if let Some((entry, passing)) = &mut shrunk.passing
+        && let Some(at) = twin::candidates(&*shrunk.schedule).iter().position(|it| it.1 == *passing)
+    {
+        *entry = twin::candidates(&schedule).swap_remove(at).0;
+    }
+    Shrunk { schedule: Arc::new(schedule), ..shrunk }
 }
 
 /// Writes the shrunk run, and its twin if it has one.

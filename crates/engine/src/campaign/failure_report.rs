@@ -9,7 +9,7 @@ use quorate_judge::text::{count, plural};
 use quorate_page::list;
 use serde_json::{Value, json};
 
-use super::{Artifacts, Failure, Program, Schedule};
+use super::{Artifacts, Failure, Program, Schedule, twin};
 use crate::{WorldTime, files};
 
 /// A report should fit on one screen, with so many lines.
@@ -135,7 +135,7 @@ impl Size {
 }
 
 fn list_of_entries(kinds: Vec<String>) -> String {
-    if kinds.is_empty() { "no fault".to_owned() } else { list(&kinds, " and ") }
+    if kinds.is_empty() { "no faults".to_owned() } else { list(&kinds, " and ") }
 }
 
 impl<S: Schedule> From<&S> for Size {
@@ -195,8 +195,9 @@ impl<S: Schedule> FailureReport<S> {
             paragraphs.push(format!("What happened:{}", lines(&self.happened)));
         }
         if let Some((without, instead)) = &self.without {
-            let then = if instead.is_empty() { "." } else { ", and goes on like this:" };
-            paragraphs.push(format!("The run passes without “{without}”{then}{}", lines(instead)));
+            let then = if instead.is_empty() { "." } else { ", and continues like this:" };
+            let passes = format!("The run passes without “{without}” (saved in {}/)", twin::FOLDER);
+            paragraphs.push(format!("{passes}{then}{}", lines(instead)));
         }
         paragraphs.join("\n\n")
     }
@@ -280,7 +281,7 @@ mod tests {
         let left = |now: Size| now.left_of(size(11, 1, 0));
         assert_eq!(left(size(1, 0, 0)), "it still fails with 1 of the 11 faults");
         assert_eq!(left(size(11, 1, 0)), "it still fails with 11 faults and 1 operator action");
-        assert_eq!(left(size(0, 0, 0)), "it still fails with no fault");
+        assert_eq!(left(size(0, 0, 0)), "it still fails with no faults");
     }
 
     #[test]

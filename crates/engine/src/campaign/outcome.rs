@@ -86,7 +86,10 @@ pub struct Outcome {
     /// The part of the counts above that a fork has from its parent.
     #[doc(hidden)]
     pub inherited: Inherited,
-    /// For how long faults have struck since the last branch point.
+    /// The time of the trace from which the schedule's times count.
+    #[doc(hidden)]
+    pub schedule_began: WorldTime,
+    /// For how long faults were injected since the last branch point.
     #[doc(hidden)]
     pub new_fault_time: Nanos,
     /// Whether the run has ended before the part that [abridging](super::Schedule::abridged) changes.

@@ -128,13 +128,13 @@ pub enum Shortcoming {
 impl fmt::Display for Shortcoming {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Shortcoming::NothingRun => f.write_str("no schedule was run"),
+            Shortcoming::NothingRun => f.write_str("there were no runs"),
             Shortcoming::TooManyEmpty { scenario, empty, seeds, floors } => {
                 let floors: Vec<String> =
                     floors.iter().map(|(floor, runs)| format!("{floor} in {runs}")).collect();
                 write!(
                     f,
-                    "{scenario}: {} of {} tested too little (missed floors: {}); at most \
+                    "{scenario}: {} of {} tested too little (minimums not met: {}); at most \
                      {MAX_EMPTY_PERCENT} % may",
                     count(*empty),
                     plural(*seeds, "run"),

@@ -14,7 +14,7 @@ const MIN_STEPS_WITH_VERDICT: usize = 10;
 const STEPS_PER_STEP_OF_TWIN: usize = 6;
 /// So many lines hold a cycle of three transactions.
 const MAX_VERDICT_LINES: usize = 13;
-const PARTING: &str = "── the passing run parts here; + marks what differs from it ──";
+const PARTING: &str = "── the passing run diverges here; + marks what differs from it ──";
 
 /// All that a report can say of what happened.
 pub(super) struct ReportSteps {

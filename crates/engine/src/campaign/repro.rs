@@ -189,7 +189,7 @@ pub fn to_text<S: Schedule + Serialize>(schedule: &S, expected: &Expected) -> St
     let name = schedule.run_name();
     let scenario = printable(scenario).replace('\n', " ");
     format!(
-        "# A run of quorate's simulator, explicitly: scenario {scenario}, {name}.\n\
+        "# The complete schedule of one run: scenario {scenario}, {name}.\n\
          # Run it again with: {}\n{}",
         schedule.replay_command(Path::new("THIS-FILE")),
         body.expect("a schedule fits into a TOML document")
@@ -202,7 +202,7 @@ pub(super) fn recorded_to_text(recorded: &toml::Table) -> String {
         return String::new();
     }
     let end = toml::Table::from_iter([("recorded".to_owned(), recorded.clone().into())]);
-    format!("\n# If a replay takes another course, it says what differs from this.\n{end}")
+    format!("\n# If a replay diverges, it reports what differs from this record.\n{end}")
 }
 
 /// Reads a repro file.

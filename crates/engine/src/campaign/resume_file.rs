@@ -107,7 +107,7 @@ impl RecordError {
                 "name the directory of one, or its campaign.json",
             ),
             RecordError::Foreign { file } => (
-                format!("{file}: this is no campaign"),
+                format!("{file}: this is not a campaign"),
                 "name a campaign.json, or the directory it is in",
             ),
             RecordError::Version { file, version } => (
@@ -118,7 +118,7 @@ impl RecordError {
             ),
             RecordError::Damaged { file, reason } => (
                 format!("{file}: the campaign's file is damaged: {reason}"),
-                "begin the campaign anew",
+                "start a new campaign",
             ),
         };
         quorate_history::Error::with_remedy(what, remedy)

@@ -240,7 +240,20 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
 
     /// Describes the schedule's entries, one per line.
     fn describe(&self) -> Vec<String> {
-        self.faults().iter().map(|fault| fault.describe(&|node| self.node_name(node))).collect()
+        self.faults().iter().map(|fault| self.describe_fault(fault)).collect()
+    }
+
+    /// A copy that describes its entries with the times of this run's trace. `None` if the
+    /// schedule's own times are those already.
+    #[doc(hidden)]
+    fn on_clock_of(&self, _run: &Outcome) -> Option<Self> {
+        None
+    }
+
+    /// One of the schedule's faults in words, with its time.
+    #[doc(hidden)]
+    fn describe_fault(&self, fault: &ScheduledFault) -> String {
+        fault.describe(&|node| self.node_name(node))
     }
 
     /// The name of a node in the descriptions of faults.

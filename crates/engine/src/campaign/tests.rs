@@ -162,7 +162,7 @@ fn a_failure_of_the_subjects_own_kind_is_shrunk_and_leaves_its_files() {
     What happened:
         0.000000 s  n0 runs
 
-    The run passes without “at 0.000 s: crash n2 for 1 ms”.
+    The run passes without “at 0.000 s: crash n2 for 1 ms” (saved in passing/).
 
     page     out/toy-3/index.html
     repro    out/toy-3/repro.toml

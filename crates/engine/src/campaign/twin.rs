@@ -19,7 +19,7 @@ pub(super) type Candidate<S> = (String, Arc<S>);
 pub(super) fn candidates<S: Schedule>(schedule: &S) -> Vec<Candidate<S>> {
     let without_fault = (0..schedule.faults().len()).rev().map(|at| {
         let mut less = schedule.clone();
-        let text = less.faults_mut().remove(at).describe(&|node| schedule.node_name(node));
+        let text = schedule.describe_fault(&less.faults_mut().remove(at));
         #[expect(deprecated, reason = "released schedules implement it")]
         (less.with_node_names(&text), less)
     });

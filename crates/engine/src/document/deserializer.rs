@@ -85,7 +85,7 @@ impl Error {
             "u64" | "usize" => "a whole number that is not negative",
             "i32" | "i64" => "a whole number",
             "a boolean" => "true or false, without quotes",
-            "a string" => "a text in quotes",
+            "a string" => "a string in quotes",
             "a sequence" => {
                 let remedy =
                     "give a list in [brackets], or tables with headers in [[double brackets]]";

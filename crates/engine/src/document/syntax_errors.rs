@@ -6,22 +6,23 @@ use super::Lookalike;
 const REMEDIES: [(&[&str], &str); 7] = [
     (
         &["escape", "unicode", "hexadecimal"],
-        "write each backslash twice, or put the text in 'single quotes'",
+        "write each backslash twice, or put the string in 'single quotes'",
     ),
     (
         &["must be quoted", "invalid fraction"],
-        "give a value, and put a text, a time or a range in quotes",
+        "give a value, and put a string, a time or a range in quotes",
     ),
     (&["duplicate key"], "remove one of the two"),
     (&["key with no value"], "write `name = value`, or begin a comment with #"),
     (&["leading zero"], "leave the zero out, or put the value in quotes"),
     (
         &["unexpected key or value"],
-        "give one value a line, put a text that has quotes between ''' and ''', and begin a comment with #",
+        "give one value a line, put a string that has quotes between ''' and ''', and begin a \
+         comment with #",
     ),
     (
         &["invalid basic string", "invalid literal string"],
-        "close the quotes on this line, or put a text of several lines between ''' and '''",
+        "close the quotes on this line, or put a string of several lines between ''' and '''",
     ),
 ];
 

@@ -127,7 +127,7 @@ fn the_report_of_a_broken_invariant_has_the_steps_that_led_to_it() {
       expected: the system's invariants hold after every step (Invariant)
       in scenario fuzz::tests::the_report_of_a_broken_invariant_has_the_steps_that_led_to_it, seed 1, at 0.010026996 s, step 2
 
-    Shrunk in 2 runs: it still fails with no fault.
+    Shrunk in 2 runs: it still fails with no faults.
 
     What happened:
         0.000000 s  n0 starts, and creates count
@@ -211,8 +211,8 @@ fn a_campaign_that_tested_nothing_fails_and_says_why() {
         (reader(Flaw::NeverBoots), 1, campaign::NO_SERVER),
         (reader(Flaw::NeverAnswers), 1, campaign::NO_ANSWER),
         (reader(Flaw::AnswersOnlyAtFirst), 100, campaign::NO_ANSWER),
-        (reader(Flaw::None), 0, "no schedule was run"),
-        (reader(Flaw::None).within(Duration::ZERO), 50, "no schedule was run"),
+        (reader(Flaw::None), 0, "there were no runs"),
+        (reader(Flaw::None).within(Duration::ZERO), 50, "there were no runs"),
     ] {
         let said = complaint(&fuzz, seeds);
         assert!(said.contains(why) && said.contains("proves nothing"), "{said}");
@@ -300,7 +300,7 @@ fn an_invalid_history_is_explained_as_the_command_explains_its_file() {
       in scenario fuzz::tests::an_invalid_history_is_explained_as_the_command_explains_its_file, seed 1, at 3.000 s, step 63
       client 1 read 7 from "x", but it can only have been null: nobody had begun to write 7 by then
 
-    Shrunk in 2 runs: it still fails with no fault.
+    Shrunk in 2 runs: it still fails with no faults.
 
     What happened:
         0.000000 s  client 1 gets “7” for its “read x”
@@ -341,7 +341,7 @@ fn a_seed_is_judged_and_explained_at_the_chosen_level() {
       in scenario fuzz::tests::a_seed_is_judged_and_explained_at_the_chosen_level, seed 1, at 3.000 s, step 63
       G2-item: Each of T1 and T2 has to come before the other
 
-    Shrunk in 2 runs: it still fails with no fault.
+    Shrunk in 2 runs: it still fails with no faults.
 
     What happened:
         0.000000 s  n1 starts

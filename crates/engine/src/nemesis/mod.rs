@@ -155,7 +155,7 @@ impl Nemesis {
     /// If there is no server.
     #[must_use]
     pub fn draw(&self, seed: Seed, servers: u32, clients: u32) -> WorldPlan {
-        assert!(servers > 0, "faults need a server to strike");
+        assert!(servers > 0, "faults need a server as their target");
         let seeded = SeededNemesis::new(self.clone(), seed, |_, _| servers);
         let all = || (0..servers).map(NodeId);
         let mut faults = seeded.faults(servers, clients, &|_| all().collect());

@@ -72,7 +72,11 @@ fn check_names(
 
 fn check_faults(nemesis: &Nemesis) -> Result<(), Misfit> {
     if nemesis.triggers.as_ref().is_some_and(|triggers| triggers.times.least == 0) {
-        return misfit("triggers.times", "the first moment is number 1", "give at least 1");
+        return misfit(
+            "triggers.times",
+            "occurrences of a trigger point count from 1",
+            "give at least 1",
+        );
     }
     let faults = &nemesis.faults;
     for (kind, count) in faults.clone().counts_mut() {

@@ -87,7 +87,7 @@ impl<S: System> World<S> {
                 let disk = self.state.disk(*node);
                 directory.into_iter().for_each(|directory| disk.misdirect_read(directory));
             }
-            other => panic!("{} does not strike at rest", other.kind()),
+            other => panic!("{} cannot be injected at rest", other.kind()),
         }
         Ok(true)
     }

@@ -90,7 +90,7 @@ fn listed_images_are_found_by_their_normalised_names() {
         );
     }
     for invalid in ["", "--help", "App", "a b", "a:", "a@sha256:../x"] {
-        assert_refused(project.find(invalid), "is no name of an image");
+        assert_refused(project.find(invalid), "is not a valid image name");
     }
 }
 
@@ -127,7 +127,7 @@ fn an_image_is_found_again_only_by_its_digest() {
     std::fs::remove_dir_all(project.path("cache")).unwrap();
     assert_eq!(text(&again(&new.digest).unwrap(), "mark"), "new");
     assert_refused(again(&old.digest), "image has only other images");
-    assert_refused(again("sha256:../.."), "no SHA-256 digest");
+    assert_refused(again("sha256:../.."), "not a SHA-256 digest");
 }
 
 #[test]

@@ -105,7 +105,7 @@ fn choose<'a>(processes: &'a [Process], wanted: Option<&str>) -> Result<&'a Proc
             }
             names => Error::with_remedy(
                 format!(
-                    "'{}' is no node or process that has run by then",
+                    "'{}' is not a node or process that has run by then",
                     wanted.unwrap_or_default()
                 ),
                 format!("name a node, a process's id, or one of {}", names.join(", ")),

@@ -192,7 +192,7 @@ impl Breakpoints {
                 coverage.as_mut().filter(|_| !code.is_watched && !code.binary.is_runtime())
             {
                 code.is_watched = true;
-                coverage.programs.insert(code.binary.path.display().to_string());
+                coverage.note_program(&code.binary, &process.name);
                 // A log would not set the breakpoints again that the process loses by this.
                 if code.copy.is_none() && log_round.is_none() {
                     code.copy =

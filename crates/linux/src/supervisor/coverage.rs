@@ -27,6 +27,15 @@ fn block_name(binary: &Binary, offset: u32) -> u64 {
 }
 
 impl CodeWatch {
+    /// Notes a binary by the name under which it was started, if that is a link beside it: Debian's
+    /// `redis-server` is a link to `redis-check-rdb`.
+    pub(super) fn note_program(&mut self, binary: &Binary, process: &str) {
+        let link = binary.path.with_file_name(process);
+        let is_link = link.is_symlink() && link.canonicalize().is_ok_and(|it| it == binary.path);
+        let path = if is_link { &link } else { &binary.path };
+        self.programs.insert(path.display().to_string());
+    }
+
     /// Notes the hit of a breakpoint. Whether a common block still has one depends on earlier runs,
     /// so that is no feature.
     pub(super) fn note_hit(&self, binary: &Binary, offset: u32, kernel: &mut Kernel) {
@@ -57,7 +66,8 @@ impl CodeWatch {
 
 /// The functions of a program that no run has entered.
 pub fn coverage_of(program: &Path, is_reached: &dyn Fn(u64) -> bool) -> Option<Coverage> {
-    let binary = Binary::at(program)?;
+    let binary = Binary::at(&program.canonicalize().ok()?)?;
+    let shown = program.file_name()?.to_string_lossy().into_owned();
     let (mut count, mut unreached) = (0, BTreeSet::new());
     for function in
         binary.own_functions().filter(|it| binary.blocks().binary_search(&it.offset).is_ok())
@@ -72,5 +82,5 @@ pub fn coverage_of(program: &Path, is_reached: &dyn Fn(u64) -> bool) -> Option<C
         }
     }
     let unreached = unreached.into_iter().map(|(name, _)| name).collect();
-    (count > 0).then(|| Coverage::new(binary.name.clone(), count, unreached))
+    (count > 0).then(|| Coverage::new(shown, count, unreached))
 }

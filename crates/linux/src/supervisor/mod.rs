@@ -416,7 +416,7 @@ fn refuse_stuck(kernel: &mut Kernel, process: ProcessId, stuck: Stuck) {
                 kernel.world.config.memory_bytes >> 20
             ),
             "give it smaller caches or a smaller heap, look for a leak, \
-             or raise `nodes.memory_size`, which holds for groups too, or a test's --memory",
+             or raise `nodes.memory_size`, which applies to groups too, or a test's --memory",
         ),
     };
     kernel.refuse(process, action, remedy);

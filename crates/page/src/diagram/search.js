@@ -57,7 +57,7 @@ class Search {
     const [failing] = this.runs;
     const shared = [...this.rows[0]].filter((row) => row < failing.shared && !failing.only.has(row)).length;
     const parts = [`${counted(this.rows[0].size - shared)} failing`, `${counted(this.rows[1].size)} passing`];
-    if (shared) parts.unshift(`${counted(shared)} before they part`);
+    if (shared) parts.unshift(`${counted(shared)} before they diverge`);
     return `${total} (${parts.join(", ")})`;
   }
 

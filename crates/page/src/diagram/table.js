@@ -35,9 +35,9 @@ class Table {
     this.runs = runs;
     this.without = without;
     this.banners = {
-      parting: "The two runs part here",
+      parting: "The two runs diverge here",
       failure: `✗ ${headline}`,
-      cut: "✓ This run goes on, and passes",
+      cut: "✓ This run continues, and passes",
     };
     /** @type {Content} */
     this.content = { lines: [], lanes: [], onlyLane: -1, isReport: false, search: null };

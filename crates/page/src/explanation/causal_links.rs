@@ -177,6 +177,10 @@ impl<'a> CausalLinks<'a> {
             start..start.saturating_add(it.bytes.unwrap_or(u64::MAX))
         };
         let is_origin = |it: &DiskOperation| {
+            // Appends change a length too. Losing theirs undoes no rename or earlier truncation.
+            if dropped.action == DiskAction::SetLen {
+                return it.action == DiskAction::SetLen && it.bytes == dropped.bytes;
+            }
             let is_renamed = dropped.action != DiskAction::Write && it.action == DiskAction::Rename;
             let overlaps =
                 bytes(it).start < bytes(dropped).end && bytes(dropped).start < bytes(it).end;

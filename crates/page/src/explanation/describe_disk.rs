@@ -44,7 +44,7 @@ pub(super) fn of_series(
 /// The remark on an operation that a fault undoes later.
 pub(super) const fn later_outcome(fate: DiskOutcome) -> &'static str {
     match fate {
-        DiskOutcome::Lost => " (lost with the power, since no sync completes)",
+        DiskOutcome::Lost => " (not synced before the power loss)",
         DiskOutcome::Cancelled => " (which the disk never finishes)",
         DiskOutcome::Failed => " (which fails)",
         DiskOutcome::Damaged => " (which is damaged later)",
@@ -115,7 +115,7 @@ const fn verb(action: DiskAction) -> &'static str {
         DiskAction::Write => "writes",
         DiskAction::SetLen => "resizes",
         DiskAction::Sync => "syncs",
-        DiskAction::SyncDir => "syncs the names in",
+        DiskAction::SyncDir => "syncs the entries of",
         DiskAction::Rename => "renames",
         DiskAction::Remove => "removes",
         DiskAction::Read => "reads",

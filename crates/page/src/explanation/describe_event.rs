@@ -262,8 +262,8 @@ impl Writer<'_> {
         let example =
             format!("{} from {from} to {}", quote(&text_of(sent)), self.links.name(sent.to));
         let text = match dropped.len() {
-            1 => format!("; it takes {example}"),
-            count => format!("; it takes {count} messages, among them {example}"),
+            1 => format!("; it drops {example}"),
+            count => format!("; it drops {count} messages, among them {example}"),
         };
         Clause::new(text, entities_of(sent))
     }
@@ -302,7 +302,7 @@ impl Writer<'_> {
                     format!("gets the error “{}”{from} for its {request}", cut_line(error))
                 }
                 (Step::Info(error), _) => {
-                    format!("learns no outcome of its {request}: {}", cut_line(error))
+                    format!("gets no result for its {request}: {}", cut_line(error))
                 }
             };
             let peer = match (step, &event.kind) {

@@ -3,6 +3,7 @@ use quorate_history::{
 };
 use serde_json::json;
 
+use super::causal_links::CausalLinks;
 use crate::trace::{
     DiskAction, DiskOperation, DiskOutcome, Entity, Kind, Output, SendOutcome, Sent, TraceEvent,
 };
@@ -91,6 +92,22 @@ fn assert_in_order(response: &[String], expected: &[&str]) {
 }
 
 #[test]
+fn a_lost_length_undoes_only_the_operation_that_has_set_it() {
+    for (operation, is_undone) in [
+        (DiskOperation::rename("log.new", "log"), false),
+        (DiskOperation::set_len("log", 0), false),
+        (DiskOperation::set_len("log", 17), true),
+    ] {
+        let mut script = Script::new(1);
+        script.step(0, Kind::Unknown).disk.push(operation);
+        let lost = DiskOperation::set_len("log", 17).with_outcome(DiskOutcome::Lost);
+        script.step(0, Kind::PowerLoss).disk.push(lost);
+        let history = script.recorder.into_history();
+        assert_eq!(CausalLinks::new(&script.events, &history).undone.contains_key(&1), is_undone);
+    }
+}
+
+#[test]
 fn a_lost_write_leads_to_the_missing_sync_among_thousands_of_events() {
     let mut script = Script::new(3);
     let mut write = |number: u64, syncs: bool| {
@@ -121,7 +138,8 @@ fn a_lost_write_leads_to_the_missing_sync_among_thousands_of_events() {
     assert_in_order(
         &response,
         &[
-            "n0 gets “request” from client 7, writes log (lost with the power, since no sync completes), and answers client 7's “write key0 = 500” with “reply”",
+            "n0 gets “request” from client 7, writes log (not synced before the power loss), and \
+             answers client 7's “write key0 = 500” with “reply”",
             "n0 loses power, and loses 10 unsynced bytes of log",
             "n0 starts again, and prints “loaded 500 records\u{fffd}[2J”",
             "client 7 gets “450” from n0 for its “read key0”",
@@ -202,7 +220,7 @@ fn a_run_without_progress_shows_the_fault_and_what_repeats() {
     assert_in_order(
         &response,
         &[
-            "fault: partition n0 | n2; it takes “offer of the state” from n0 to n2",
+            "fault: partition n0 | n2; it drops “offer of the state” from n0 to n2",
             "n2 wakes on its retry timer, and sends “where is the state?” to n0 [100 times]",
             "n0 gets “where is the state?” from n2, and shows no reaction [100 times]",
         ],

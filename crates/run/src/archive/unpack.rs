@@ -94,7 +94,7 @@ fn extract(archive: &Path, folder: &Path) -> io::Result<Extracted> {
     // Some browsers decompress what they download.
     let is_compressed = file.fill_buf()?.starts_with(GZIP_MAGIC);
     if !is_compressed && !is_start_of_tar(file.fill_buf()?) {
-        return Err(io::Error::other("it is no archive of 'quorate pack'"));
+        return Err(io::Error::other("it is not an archive of 'quorate pack'"));
     }
     let stream: Box<dyn Read> =
         if is_compressed { Box::new(GzDecoder::new(file)) } else { Box::new(file) };

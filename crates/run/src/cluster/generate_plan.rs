@@ -73,6 +73,7 @@ impl Cluster {
             cluster_file: Some(self.file_name.clone()),
             origin: Some(self.directory.display().to_string().into()),
             is_replay: false,
+            ready_at: None,
             host: quorate_linux::host_files::HostFiles::Own,
             kernel: crate::plan::KERNEL_REVISION,
             unlisted: self.unlisted.clone(),

@@ -53,7 +53,7 @@ pub(super) fn check_pattern(path: &str, pattern: &str) -> Checked {
         }
         Err(error) => misfit(
             path,
-            format!("this is no regular expression: {error}"),
+            format!("this is not a regular expression: {error}"),
             "put a backslash before ( [ { * + ?",
         ),
     }
@@ -233,7 +233,7 @@ impl Description {
         require(
             action.nodes.iter().all(|ids| !ids.is_empty() && ids.iter().all(|id| *id < count)),
             &format!("{path}.nodes"),
-            "these are no nodes",
+            "these are not valid nodes",
             format!("name some of 0 to {}", count - 1),
         )?;
         if let Some(name) = &action.group {

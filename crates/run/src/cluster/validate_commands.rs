@@ -24,7 +24,7 @@ impl Description {
                 !values.is_empty(),
                 &path,
                 "the list is empty",
-                "give at least one text or number",
+                "give at least one string or number",
             )?;
         }
         for (table, environment) in self.environments() {
@@ -118,6 +118,6 @@ fn check_characters(path: &str, text: &str) -> Checked {
         false => (Lookalike::as_syntax(text), "put it in straight quotes"),
     };
     let Some(found) = found else { return Ok(()) };
-    let what = format!("this text has {}, which a program takes for a letter", found.name());
+    let what = format!("this string has {}, which a program treats as a letter", found.name());
     misfit(path, what, format!("{}; if it is meant, {how}", found.remedy()))
 }

@@ -101,14 +101,14 @@ impl Description {
             let remedy = format!("write [faults.{kind}], and spare other groups with `leave_out`");
             misfit::<()>(
                 &format!("{table}.faults.{kind}"),
-                "this fault strikes between all machines",
+                "this fault affects the links between all machines",
                 remedy,
             )?;
         }
         require(
             group.leave_out.iter().all(|kind| kind != "noise"),
             &format!("{table}.leave_out"),
-            "noise strikes all links",
+            "noise affects all links",
             "put it into the `leave_out` at the top of the file",
         )?;
         if group.faults.is_some() {

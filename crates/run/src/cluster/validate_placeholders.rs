@@ -96,7 +96,7 @@ impl Description {
         if is_foreign || braces.is_doubled() || quoting == Quoting::Comment {
             return Ok(None);
         }
-        let stays = format!("{{{name}}} is no placeholder, and stays as it is");
+        let stays = format!("{{{name}}} is not a placeholder, and stays as it is");
         let lower = name.to_ascii_lowercase();
         if values.knows(&lower) && is_name(&lower) && !is_variable_in(braces.text, name) {
             return Ok(Some([stays, format!("did you mean {{{lower}}}?")]));

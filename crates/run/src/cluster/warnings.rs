@@ -15,7 +15,7 @@ impl Description {
             let strikes = require(
                 !self.leave_out.iter().any(|other| other == kind),
                 &format!("faults.{kind}"),
-                "these faults never strike, since `leave_out` has their kind",
+                "these faults are never injected, since `leave_out` has their kind",
                 "remove one of the two",
             );
             warnings.extend(strikes.err());
@@ -25,7 +25,7 @@ impl Description {
             let strikes = require(
                 self.node_plans().len() > 1,
                 &format!("faults.{kind}"),
-                "these faults strike between nodes, and there is only one",
+                "these faults need several nodes, and there is only one",
                 "raise the `count` of nodes, or remove the table",
             );
             warnings.extend(strikes.err());

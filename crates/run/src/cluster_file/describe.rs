@@ -252,8 +252,8 @@ fn values_as_text(
         toml::Value::String(text) => Ok(text),
         toml::Value::Array(_) | toml::Value::Table(_) => misfit(
             &format!("vary.{name}"),
-            "these are no values for a command",
-            "give a list of texts or numbers",
+            "a command cannot take these values",
+            "give a list of strings or numbers",
         ),
         plain => Ok(plain.to_string()),
     };

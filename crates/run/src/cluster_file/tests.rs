@@ -142,8 +142,8 @@ fn braces_that_are_probably_mistakes_get_a_warning() {
     insta::assert_snapshot!(warnings(r#"x ${data} ${data} {{id}} {NAME} "{port}""#).join("\n"), @"
     ${data} is a variable of the shell, which nothing sets
     {{id}} gives the placeholder's value in a pair of braces
-    {NAME} is no placeholder, and stays as it is
-    {port} is no placeholder, and stays as it is
+    {NAME} is not a placeholder, and stays as it is
+    {port} is not a placeholder, and stays as it is
     ");
 }
 
@@ -154,7 +154,7 @@ fn a_placeholder_where_a_program_has_braces_gets_a_warning() {
     {id} after $of is replaced by its value
     {data} after $to is replaced by its value
     {count} is replaced by its value before `format` gets it
-    {next} is no placeholder, and stays as it is
+    {next} is not a placeholder, and stays as it is
     ");
 }
 

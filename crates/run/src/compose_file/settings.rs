@@ -164,9 +164,9 @@ fn entries(node: Option<&Node>) -> Result<&[Entry], Problem> {
     match node {
         None | Some(Node { value: Value::Null, .. }) => Ok(&[]),
         Some(Node { value: Value::Map(entries), .. }) => Ok(entries),
-        Some(other) => {
-            Err(other.place.problem("these are no settings", "write `NAME: VALUE` on each line"))
-        }
+        Some(other) => Err(other
+            .place
+            .problem("this is not a mapping of settings", "write `NAME: VALUE` on each line")),
     }
 }
 

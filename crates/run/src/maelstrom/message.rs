@@ -92,7 +92,7 @@ impl Message {
     /// Reads a line that a node has printed. The error says what is wrong with the line.
     pub(crate) fn parse(node: u32, line: &str, known: Addresses) -> Result<Message, String> {
         let fields: Fields<'_> = serde_json::from_str(line).map_err(
-            |_| "it is no JSON object; print one message a line, and all else to standard error",
+            |_| "it is not a JSON object; print one message a line, and all else to standard error",
         )?;
         let is_unknown = |name: &&String| !["src", "dest", "body", "id"].contains(&name.as_str());
         if let Some(name) = fields.keys().find(is_unknown) {
@@ -199,8 +199,8 @@ mod tests {
     #[test]
     fn a_malformed_line_gets_its_reason() {
         for (line, reason) in [
-            ("starting", "no JSON object"),
-            ("", "no JSON object"),
+            ("starting", "not a JSON object"),
+            ("", "not a JSON object"),
             (r#"{"src":"n0","dest":"n1"}"#, "no \"body\""),
             (r#"{"src":"n0","dest":"n1","body":[]}"#, "no object"),
             (r#"{"id":null,"src":"n0","dest":"n1","body":{}}"#, "\"id\" is no integer"),

@@ -107,7 +107,7 @@ pub(super) fn handle_line(
         )
     };
     for message in serde_json::Deserializer::from_str(line).into_iter::<Map<String, Value>>() {
-        for (key, fields) in message.map_err(|_| refuse(cx, "it is no JSON object"))? {
+        for (key, fields) in message.map_err(|_| refuse(cx, "it is not a JSON object"))? {
             match key.as_str() {
                 "antithesis_assert" if fields["id"] == LACKS_CGO => {}
                 "antithesis_assert" => {

@@ -122,7 +122,7 @@ pub(super) fn conclude(
     outcome.marks = checks.marks;
     let recorded = parts.clients.are_recorded().then(|| history.read(&mut outcome.trace));
     let recorded = recorded.transpose().map_err(|error| {
-        let what = format!("the clients' events are no history: {error}");
+        let what = format!("the clients' events are not a valid history: {error}");
         let error = Error::with_remedy(what, "let them print the events of docs/formats.md");
         with_output(error, &unmet, plan, &jobs.output)
     })?;
@@ -164,6 +164,7 @@ pub(super) fn conclude(
     set_aside::conclude(plan, names, &mut outcome);
     let stage = phase.stage();
     let faults_began = phases.timeline.began;
+    outcome.schedule_began = faults_began;
     let run = Run { outcome, core_files, stage, faults_began, fault_time, stalled, hits };
     Ok(run.with_errors(&unmet, plan, &jobs.output))
 }

@@ -198,7 +198,9 @@ impl Phases {
     fn begin_faults(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
         *cx.phase = Phase::Faults;
         speed::follow_plan(cx);
-        cx.note(|| "nodes and clients are ready: the times of faults count from here".to_owned());
+        cx.note(|| {
+            "nodes and clients are ready: the times in the repro file count from here".to_owned()
+        });
         cx.kernel.world.features.faults_began = Some(cx.now());
         self.timeline.begin(cx.plan, cx.now());
         parts.clients.begin_faults(cx)
@@ -356,11 +358,11 @@ fn not_ready(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
     let advice = match clients {
         Clients::Maelstrom(_) => "",
         _ if cx.plan.has_services() => {
-            "\n  No fault has struck yet. If all seeds fail like this, correct the service, or raise \
+            "\n  No fault was injected yet. If all runs fail like this, correct the service, or raise \
              `start_timeout`."
         }
         _ => {
-            "\n  No fault has struck yet. If all seeds fail like this, correct the cluster file, \
+            "\n  No fault was injected yet. If all runs fail like this, correct the cluster file, \
              or raise its `start_timeout`."
         }
     };

@@ -38,7 +38,7 @@ pub(super) fn begin(cx: &mut Context<'_>, parts: &mut Parts, lasts: Nanos) -> Ru
     cx.supervisor.breakpoints().stalls.quiet_until = end;
     cx.after(lasts, ScheduledEvent::QuietPeriodOver);
     cx.count("quiet_period", 1);
-    cx.note(|| format!("no fault strikes for {lasts}, as a program has asked"));
+    cx.note(|| format!("no faults are injected for {lasts}, as a program has asked"));
     release_nodes(cx);
     parts.faults.end_all(cx, &mut parts.nodes, &mut parts.clients)
 }

@@ -51,7 +51,7 @@ fn check_machine_of(plan: &Plan, process: &str) -> Result<(), Error> {
         return Ok(());
     }
     Err(Error::with_remedy(
-        format!("'{machine}' is no node of this run"),
+        format!("'{machine}' is not a node of this run"),
         format!("name a NODE/PROGRAM, a process's id, or one of {}", names.join(", ")),
     ))
 }
@@ -85,5 +85,5 @@ fn unknown_process(wanted: &str, names: &[String]) -> Error {
         [] => "name a later time with --until".to_owned(),
         _ => format!("name a node, a process's id, or one of {}", names.join(", ")),
     };
-    Error::with_remedy(format!("'{wanted}' is no node or process that has run"), remedy)
+    Error::with_remedy(format!("'{wanted}' is not a node or process that has run"), remedy)
 }

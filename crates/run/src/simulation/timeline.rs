@@ -109,7 +109,7 @@ impl Timeline {
             faults: owned_names(cx.kernel.world.faults.counts().clone()),
             marks: cx.checks.marks.clone(),
         };
-        cx.note(|| format!("the run goes on with seed {}", branch.seed));
+        cx.note(|| format!("the run continues with seed {}", branch.seed));
         cx.kernel.branch(NoiseSeed(branch.seed.0), |config| {
             config.scheduling = branch.scheduling;
             config.network = branch.network.clone();

@@ -121,7 +121,7 @@ fn threads_may_write_their_lines_in_parts() {
 fn a_line_that_is_no_assertion_is_refused() {
     let lacking = r#"{"antithesis_assert": {"assert_type": "always", "message": "m"}}"#;
     for (line, why) in
-        [(r#"{"antithesis_assert": {"#, "no JSON object"), (lacking, "\"condition\"")]
+        [(r#"{"antithesis_assert": {"#, "not a JSON object"), (lacking, "\"condition\"")]
     {
         let error = run_script("", &append(line), "[faults]").unwrap_err();
         assert!(error.contains(why) && error.contains("on n0"), "{error}");

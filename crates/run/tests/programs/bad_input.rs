@@ -81,7 +81,7 @@ fn a_wrong_client_is_named() {
         outcome("sleep 1000"),
     ];
     assert_snapshot!(errors.map(Result::unwrap_err).join("\n\n"), @r#"
-    the client c0 has printed `hello`, but it is no JSON object; a client answers each line of its input with one line such as {"type":"ok","result":{"value":1}} or {"type":"info","error":"timeout"}, and prints all else to standard error
+    the client c0 has printed `hello`, but it is not a JSON object; a client answers each line of its input with one line such as {"type":"ok","result":{"value":1}} or {"type":"info","error":"timeout"}, and prints all else to standard error
 
     the client c0 has printed `{"type":"ok"}`, but the result of {"f":"read","key":"k1"} needs the field "value"; a client answers each line of its input with one line such as {"type":"ok","result":{"value":1}} or {"type":"info","error":"timeout"}, and prints all else to standard error
 
@@ -160,12 +160,12 @@ fn mistakes_of_a_cluster_file_have_a_place_and_a_remedy() {
 
     c.toml:2:9: there cannot be 0 nodes; give 1 to 250, in all tables together
 
-    c.toml:3:9: this is no regular expression: found open group without closing ')'; put a backslash before ( [ { * + ?
+    c.toml:3:9: this is not a regular expression: found open group without closing ')'; put a backslash before ( [ { * + ?
 
     c.toml:5:7: there is no node '3'; the ids go from 0 to 0
 
     c.toml:5:9: this fault needs to know a program's files or messages; leave it out
 
-    c.toml:7:6: there is no moment 'renam'; did you mean 'rename'?
+    c.toml:7:6: there is no trigger point 'renam'; did you mean 'rename'?
     "#);
 }

@@ -63,7 +63,7 @@ fn a_rename_that_ext4_loses_too_comes_with_such_a_run() {
 
 fn a_loss_that_ext4_prevents_is_said_to_be_unconfirmed() {
     let out = tempfile::tempdir().unwrap();
-    for (reruns, expected) in [(7, "0 of 6 reruns failed like this"), (1, "was not tried")] {
+    for (reruns, expected) in [(7, "0 of 6 reruns failed like this"), (1, "not repeated on ext4")] {
         let message = message(REPLACES_WITHOUT_SYNC, reruns, out.path());
         assert!(message.contains(expected), "{message}");
     }

@@ -240,7 +240,7 @@ fn a_bad_template_is_refused() {
         (&["anytime_a", "paralel_driver_a"], "", "paralel_driver_a would never run"),
         (&["README.txt"], "", "suite has no command"),
         (&["anytime_a.txt"], "", "anytime_a.txt is not executable"),
-        (&["finally_a"], "", "no command runs while faults strike"),
+        (&["finally_a"], "", "no command runs while faults are injected"),
         (&["anytime_a"], "model = 'etcd'", "record no history"),
     ];
     for (names, more, why) in cases {

@@ -56,7 +56,7 @@ fn an_error_names_file_line_column_and_remedy() {
         ),
         (
             "about = ''\nmust_reach = ['crsh']",
-            "dir/x.toml:2:15: there is no mark or count 'crsh'; did you mean 'crash'?",
+            "dir/x.toml:2:15: there is no coverage point or count 'crsh'; did you mean 'crash'?",
         ),
         (
             "about = ''\n[cluster]\nmembers = 1\n[faults.partition]\ncount = 1\nlasts = '1s'",
@@ -117,7 +117,10 @@ fn every_limit_of_a_value_is_checked() {
         ("[snapshots]\nevery = '0..5'", "cannot be 0 entries apart"),
         ("[snapshots]\nevry = 5", "did you mean 'every'?"),
         ("[triggers]\nshare = '20%'\nmoments = 'leader-electd'", "did you mean 'leader-elected'?"),
-        ("[triggers]\nshare = '20%'\ntimes = '0..3'", "the first moment is number 1"),
+        (
+            "[triggers]\nshare = '20%'\ntimes = '0..3'",
+            "occurrences of a trigger point count from 1",
+        ),
         ("[limits]\nentries_per_message = ['4', '0..4']", "lets nothing through"),
         ("[limits]\ninflight_messages = 0", "lets nothing through"),
         ("[limits]\nuncommitted_bytes = '1'", "a size in B, KiB, MiB or GiB"),

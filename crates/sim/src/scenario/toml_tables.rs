@@ -249,7 +249,7 @@ impl<'de> Deserialize<'de> for Reachable {
             Some(close) => format!("did you mean '{close}'?"),
             None => format!("known are {}", known.collect::<Vec<_>>().join(", ")),
         };
-        let what = format!("there is no mark or count '{name}'");
+        let what = format!("there is no coverage point or count '{name}'");
         Err(quorate_engine::document::refusal(quorate_history::Error::with_remedy(what, hint)))
     }
 }

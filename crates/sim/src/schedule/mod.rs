@@ -122,7 +122,10 @@ fn check_names(fault: &ScheduledFault) -> Result<(), String> {
     let moments = [&Moment::ALL.map(Moment::name)[..], &[HELD], &STATES.map(|it| it.0)].concat();
     let problem = match (moment, &fault.fault) {
         (Some(moment), _) if !moments.contains(&moment) => {
-            format!("there is no moment '{moment}'; faults may wait for {}", moments.join(", "))
+            format!(
+                "there is no trigger point '{moment}'; faults may wait for {}",
+                moments.join(", ")
+            )
         }
         (_, Fault::Intercept { messages, .. })
             if MessageKind::parse(messages).is_none() && held_input(fault) != Some(messages) =>
@@ -191,7 +194,7 @@ impl Schedule {
         for fault in &self.phases.at_rest {
             if !fault.strikes_at_rest() {
                 return Err(format!(
-                    "phases.at_rest: '{fault}' cannot strike a cluster at rest: crash, \
+                    "phases.at_rest: '{fault}' cannot be injected into a cluster at rest: crash, \
                      power_loss, bit_rot and misdirected_read can"
                 ));
             }
@@ -217,7 +220,8 @@ impl Schedule {
             if replaces && self.longest_message().is_none() {
                 return Err(format!(
                     "'{planned}' needs a network without replays, since a message of the member's \
-                     earlier life may come at any time: set network.replay_ppm, and replay_ppm of \
+                     earlier incarnation may come at any time: set network.replay_ppm, and \
+                     replay_ppm of \
                      all noise, to 0"
                 ));
             }

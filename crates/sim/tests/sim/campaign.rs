@@ -113,7 +113,8 @@ fn a_scenario_that_never_reaches_its_marks_or_floors_is_a_shortcoming() {
     assert_eq!(
         shortcomings,
         [
-            "calm: 2,000 of 2,000 runs tested too little (missed floors: elections in 2000); at most \
+            "calm: 2,000 of 2,000 runs tested too little (minimums not met: elections in 2000); \
+             at most \
              2 % may",
             "calm: 'crash' was never reached in 2,000 runs",
         ]
@@ -287,7 +288,7 @@ mod records {
             (text.replace("\"1/1\"", "\"2/1\""), "'2/1' is not a part of a campaign"),
             (text.replace(",\"storm.toml\"]", "]"), "damaged: its plan and its report"),
             (text.replace("\"version\":1", "\"version\":2"), "version 2 is not known"),
-            (String::new(), "this is no campaign;"),
+            (String::new(), "this is not a campaign;"),
         ] {
             fs::write(&file, text).expect("it can be written");
             let error = Record::read(&file).expect_err("it is not whole").to_string();

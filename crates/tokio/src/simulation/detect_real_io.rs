@@ -18,9 +18,9 @@ const MIN_BLOCKED_TIME: Duration = Duration::from_millis(100);
 const OWN_READS: u64 = 1;
 
 pub(super) const REAL_FILES: &str = "the program uses real files, through std::fs or a library. They are \
-    not simulated: no loss of power takes anything from them, so a missing sync passes. Use tokio::fs";
+    not simulated: no power loss takes anything from them, so a missing sync passes. Use tokio::fs";
 pub(super) const REAL_SOCKETS: &str = "real sockets were opened during a run, through std::net or a \
-    library. They are not simulated, and no fault strikes them. Use tokio::net";
+    library. They are not simulated, and no fault affects them. Use tokio::net";
 pub(super) const REAL_TIME: &str = "the program blocks in real time, as std::thread::sleep does. \
     Simulated time stands still meanwhile. Use tokio::time::sleep";
 pub(super) const NO_FILES: &str = "no server has written a file through tokio::fs. State in std::fs, in a \

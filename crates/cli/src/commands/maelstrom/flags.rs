@@ -52,7 +52,8 @@ pub(super) struct Flags {
     /// The program that runs a node
     #[arg(id = "scenarios", long = "bin", value_name = "FILE", required_unless_present_any = ["resume", "merge"])]
     pub(super) bin: Option<PathBuf>,
-    /// Arguments for that program, after -- if one begins with a dash; {data} is the node's disk
+    /// Arguments for the --bin program, after -- if one begins with a dash; {data} is the node's
+    /// disk
     #[arg(value_name = "ARGUMENT")]
     arguments: Vec<String>,
     /// The workload
@@ -91,7 +92,7 @@ pub(super) struct Flags {
     /// The neighbours that broadcast suggests to the nodes [default: grid]
     #[arg(long, value_name = "NAME", value_parser = ["grid", "line", "total", "tree", "tree2", "tree3", "tree4"])]
     topology: Option<String>,
-    /// The levels that transactions have to keep [default: strict-serializable]
+    /// The consistency levels that transactions must satisfy [default: strict-serializable]
     #[arg(long, value_name = "LEVELS", value_delimiter = ',')]
     consistency_models: Vec<Consistency>,
     /// The share of the operations that have to succeed: from 0 to 1, or total
@@ -249,7 +250,7 @@ impl Flags {
             ("nodes", Some(nodes.into())),
             ("maelstrom", Some(maelstrom.into())),
         ]);
-        Ok(format!("# Each 'quorate maelstrom test' writes this file anew.\n{file}{PERFECT_WORLD}"))
+        Ok(format!("# Each 'quorate maelstrom test' overwrites this file.\n{file}{PERFECT_WORLD}"))
     }
 
     /// As in Maelstrom, the program is a file's name, and is not looked for in `PATH`.

@@ -40,7 +40,7 @@ pub(crate) struct MaelstromArgs {
 enum Command {
     /// Test a node with one of Maelstrom's workloads
     Test(Box<TestArgs>),
-    /// Say where the pages of runs are: they need no server
+    /// Explain where to find a run's HTML page, which needs no server
     Serve {
         #[arg(hide = true, allow_hyphen_values = true)]
         _ignored: Vec<String>,
@@ -51,7 +51,7 @@ enum Command {
 #[command(after_help = EXAMPLES, args_override_self = true,
     mut_arg("seeds", |seeds| seeds
         .visible_alias("test-count")
-        .help("How many seeds to run [default: 1; with --for, no limit]")
+        .help("The number of runs [default: 1; with --for, no limit]")
         .long_help(None)),
     mut_arg("seed", |seed| seed.help("Run this one seed, decimal or 0x…")))]
 struct TestArgs {

@@ -15,13 +15,13 @@ use serde_json::json;
 
 #[derive(Clone, Copy, Debug, Args)]
 pub(super) struct Logs {
-    /// Print the nodes' standard error, of the first seed that fails or else of the first
+    /// Print the nodes' standard error in the first failing run, or in the first run if none fails
     #[arg(long)]
     log_stderr: bool,
-    /// Print that seed's messages as they are sent
+    /// Print that run's messages as they are sent
     #[arg(long)]
     log_net_send: bool,
-    /// Print that seed's messages as they arrive
+    /// Print that run's messages as they arrive
     #[arg(long)]
     log_net_recv: bool,
 }

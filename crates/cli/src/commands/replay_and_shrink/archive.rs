@@ -39,8 +39,8 @@ pub(super) fn open(
     let needed = unpacked.plan.inherited_variables();
     if !needed.is_empty() {
         output.warning(format_args!(
-            "the archive lacks the values of {}, so the run gets yours; if it takes another \
-             course, ask for an archive that was packed with --env for each",
+            "the archive lacks the values of {}, so the run gets yours; if it diverges, ask for \
+             an archive that was packed with --env for each",
             needed.join(", ")
         ));
     }

@@ -24,15 +24,15 @@ const MAX_CHANGES_LISTED: usize = 6;
 
 #[derive(Debug, Args)]
 pub(super) struct SearchArgs {
-    /// If a failure of 'quorate run' does not come back, search near its schedule for this long
-    /// [default: 200 runs, or 5 minutes]
+    /// If the tested programs do not fail again, search variants of the stored schedule for this
+    /// long [default: 200 runs, or 5 minutes]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     #[arg(conflicts_with_all = ["no_search", "seed", "until", "gdb", "strace"])]
     search_for: Option<Duration>,
-    /// Leave that search out
+    /// Do not search variants of the stored schedule
     #[arg(long)]
     no_search: bool,
-    /// Run the N-th variant of the stored schedule, which that search has named
+    /// Run variant N of the stored schedule, as reported by an earlier search
     #[arg(long, value_name = "N", conflicts_with_all = ["seed", "search_for"])]
     pub(super) variant: Option<u32>,
 }
@@ -85,7 +85,9 @@ impl<'a> Divergence<'a> {
         if !self.has_lost_failure || args.no_search {
             return;
         }
-        output.message("searching near the stored schedule for its failure; ^C ends the search");
+        output.message(
+            "searching for the failure in variants of the stored schedule; ^C ends the search",
+        );
         let runs = if args.search_for.is_some() { u32::MAX } else { DEFAULT_RUNS };
         let time_limit = args.search_for.or(Some(DEFAULT_TIME));
         let progress = Progress::new(None);
@@ -119,7 +121,7 @@ impl<'a> Divergence<'a> {
         if self.changes.is_none() {
             lines.push("perhaps a program or the machine, of which this file has no record".into());
         } else if lines.is_empty() {
-            lines.push("none of the files on record, and not the machine".into());
+            lines.push("nothing in the recorded files or the machine".into());
             lines.push("perhaps quorate, the schedule, or a file that the run did not read".into());
         }
         if self.stored.plan.is_test() && !matches!(changes, [Change::Contents { .. }, ..]) {
@@ -144,12 +146,12 @@ impl<'a> Divergence<'a> {
             let folder = shell_word(format!("out/{}", name.file_name(scenario)));
             return format!(
                 "search   {}: {effort}\n\n{}\n\n\
-                 next     for its files: {replay} --variant {number} --out {folder}\n",
-                paint.bold_red("has found the failure again"),
+                 next     to save it: {replay} --variant {number} --out {folder}\n",
+                paint.bold_red("found the failure again"),
                 failure.heading_of_run(scenario, name),
             );
         }
-        let mut text = format!("search   has not found the failure: {effort}\n");
+        let mut text = format!("search   did not find the failure: {effort}\n");
         if let Some((number, failure)) = nearby.others.first() {
             text += &format!(
                 "{}  {} failed in another way: {}\n         {replay} --variant {number}\n",
@@ -158,8 +160,7 @@ impl<'a> Divergence<'a> {
                 failure.headline(),
             );
         }
-        text + "next     that proves no fix: search longer with --search-for 1h, and run the cluster \
-                again\n"
+        text + "next     this does not prove a fix: try --search-for 1h, and run a new campaign\n"
     }
 
     /// Adds its fields to the line of a replay.

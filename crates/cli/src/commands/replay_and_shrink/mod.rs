@@ -63,7 +63,8 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = REPLAY_EXAMPLES)]
 pub(crate) struct ReplayArgs {
-    /// A failure's folder, repro file or archive, a model's counterexample, or with --seed a scenario or a cluster file
+    /// A failure's folder, repro file or archive, or a model's counterexample. With --seed, a
+    /// scenario or a cluster file
     #[arg(value_name = "REPRO|SCENARIO")]
     pub(crate) what: PathBuf,
     /// The seed of the scenario, decimal or 0x…
@@ -72,15 +73,16 @@ pub(crate) struct ReplayArgs {
     /// Write the run's history, trace and schedule into this folder
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// Stop a run of 'quorate run' at this simulated time, and leave each node's data directory and
-    /// a core file of each process in --out [default there: out/stopped]
+    /// Stop the programs at this simulated time, and save each node's data directory and a core
+    /// dump of each process in --out (by default out/stopped)
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(crate) until: Option<Duration>,
-    /// Serve gdb instead, at --until or at the end, for a NODE's busiest program, a NODE/PROGRAM or a
-    /// process's id [default: the first node]. gdb can go on, and go back
+    /// Stop at --until or at the end of the run, and wait for gdb, which can step forwards and
+    /// backwards. PROCESS is a NODE (its busiest program), a NODE/PROGRAM or a process ID [default:
+    /// the first node]
     #[arg(long, value_name = "PROCESS", conflicts_with = "out")]
     pub(crate) gdb: Option<Option<String>>,
-    /// Print the system calls of a NODE, a NODE/PROGRAM or a process's id, with its threads and
+    /// Print the system calls of a NODE, a NODE/PROGRAM or a process ID, with its threads and
     /// children, up to --until or the end [default: all processes]
     #[arg(long, value_name = "PROCESS", conflicts_with_all = ["out", "gdb"])]
     strace: Option<Option<String>>,
@@ -271,7 +273,8 @@ fn replay_programs(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
                     compare::<Cluster>(args, loaded, Some(outcome), Some(&interrupt), output)
                 }
                 None => {
-                    output.message("the run has not gone on to its end; gdb's 'quit' lets it");
+                    output
+                        .message("the run did not finish; leave gdb with 'quit' to let it finish");
                     Ok(Exit::Success)
                 }
             }
@@ -417,8 +420,8 @@ fn warn_of_other_build(plan: &Plan, outcome: &Outcome, output: &Output) {
     }
     if plan.has_stalls() && outcome.failure.is_none() {
         output.message(
-            "this run stalls threads at instructions of the build that it was found in, so its pass \
-             with another proves nothing",
+            "this run stalls threads at instructions of the build that it was found in, so a pass \
+             with a different build proves nothing",
         );
     }
 }
@@ -489,13 +492,16 @@ fn format_text(
             text = format!("{}\n{rest}\n{text}", paint.bold_red(first));
         }
         None if divergence.is_some() => {
-            text += &format!("{}\n", paint.yellow("no violation, but this was not the stored run"));
+            text += &format!(
+                "{}\n",
+                paint.yellow("no violation, but the replay diverged from the stored run")
+            );
         }
         None => text += &format!("{}\n", paint.bold_green("no violation")),
     }
     let was = expected.violation.as_deref().unwrap_or("no violation");
     let hash = outcome.trace_hash;
-    let (same, other) = (paint.green("the same"), paint.yellow("another one"));
+    let (same, other) = (paint.green("the same"), paint.yellow("different"));
     text += &match same_violation {
         true => format!("outcome  {same}\n"),
         false => format!("outcome  {other}: it was {was}\n"),

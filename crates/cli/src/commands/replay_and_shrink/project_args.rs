@@ -11,11 +11,12 @@ use quorate_run::Plan;
 
 #[derive(Debug, Args)]
 pub(crate) struct ProjectArgs {
-    /// Start the commands of a run of 'quorate run' in this folder [default: that of the cluster
-    /// file, as found from the repro file]
+    /// Start the tested programs in this folder [default: the original folder, located relative to
+    /// the repro file]
     #[arg(long, value_name = "DIR")]
     directory: Option<PathBuf>,
-    /// Give those commands this PATH, which may change the run [default: the recorded one]
+    /// Give the tested programs this PATH, which may make the run diverge [default: the recorded
+    /// one]
     #[arg(long, value_name = "PATH")]
     path: Option<OsString>,
 }

@@ -67,7 +67,7 @@ fn announce(
             &json!({ "virtual_ns": time, "process": chosen, "others": others, "socket": socket }),
         );
     }
-    let why = if is_as_asked { "" } else { ", its last moment before it or the run ends" };
+    let why = if is_as_asked { "" } else { ", just before it exits or the run ends" };
     output.data(format_args!("stopped  {} at {time}{why}", printable(chosen)));
     if !others.is_empty() {
         let more = if others.len() > MAX_LISTED_PROGRAMS { ", …" } else { "" };

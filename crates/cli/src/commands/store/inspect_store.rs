@@ -19,7 +19,7 @@ use super::data_dir::{DataDir, DirArgs, TextVerdict};
 const EXAMPLES: &str = "\
 Examples:
   quorate store verify /var/lib/quorate        is the store whole? if not: what, where, what to do
-  quorate store inspect /var/lib/quorate       every segment, and how much of it still lives";
+  quorate store inspect /var/lib/quorate       every segment, and how much of it is live";
 
 /// Up to this many damaged records are listed one by one.
 const MAX_LISTED_RECORDS: usize = 3;

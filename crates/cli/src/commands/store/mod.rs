@@ -48,7 +48,7 @@ pub(crate) enum Command {
     Sim(SimArgs),
     /// Run clients against a running etcd or quorate cluster, and check what they saw
     Record(Box<RecordArgs>),
-    /// Search a model of the protocol or the shipped core; without a name, list the models
+    /// Model-check the store's Raft protocol or code; without a name, list the models
     Model(ModelArgs),
     /// Check the trace of a simulated run against the specification of the protocol
     Trace(TraceArgs),

@@ -28,7 +28,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 24 * 3600);
 
 const EXAMPLES: &str = "\
 The command gets this folder, your environment and localhost. What the tests write stays in memory.
-go, cargo, npm and mvn first build the tests, natively. docs/guides/flaky-tests.md has an example.
+go, cargo, npm and mvn first build the tests, natively. See docs/tutorials/flaky-test.md.
 
 Examples:
   quorate test -- go test -run TestFoo ./pkg
@@ -48,10 +48,11 @@ Exit codes: 0 if all runs pass, 1 if a test fails or hangs, 2 if the command can
         .long_help(None)),
     mut_arg("seed", |arg| arg.help("Run this one seed of each test program, decimal or 0x…")),
     mut_arg("max_failures", |arg| arg.help("Stop after this many different failures [default: 1]")),
-    mut_arg("verbose", |arg| arg.help("Print the tables and the summary of 'quorate run'")),
+    mut_arg("verbose", |arg| arg.help("Print the detailed statistics and summary that 'quorate run --verbose' prints")),
     mut_arg("out", |arg| arg.help("The directory for failures, and for the results of the campaign")),
     mut_arg("names", |arg| arg
-        .help("Only count the failures of this test, so that they hide no others; may be given several times")
+        .help("Count this test's failures instead of reporting them, so that they do not hide \
+            others; may be given several times")
         .long_help(None)),
     // A campaign does not store the command, so `--resume` needs it again.
     mut_arg("resume", |arg| arg
@@ -67,24 +68,25 @@ pub(crate) struct TestArgs {
         required_unless_present = "merge"
     )]
     pub(super) command: Vec<String>,
-    /// Write the results to this file too, as JUnit's XML
+    /// Also write the results to this file, as JUnit XML
     #[arg(long, value_name = "FILE", conflicts_with = "shared")]
     pub(super) junit: Option<PathBuf>,
-    /// Write which of the project's lines and functions were reached to this file, as LCOV
+    /// Write the project's line and function coverage to this file, in LCOV format
     #[arg(long, value_name = "FILE", conflicts_with = "shared")]
     pub(super) lcov: Option<PathBuf>,
-    /// Let the search begin with what the campaign in DIR has learnt; may be given several times
+    /// Start the search from the corpus of the campaign in DIR; may be given several times
     #[arg(long, value_name = "DIR", conflicts_with_all = ["merge", "seed"])]
     pub(super) pool: Vec<PathBuf>,
-    /// Store this variable in repro files, with this value or its present one; may be given several times
+    /// Store this environment variable in repro files, with the given or the current value; may be
+    /// given several times
     ///
     /// The test gets your other variables too, but a repro file has only their names.
     #[arg(long, value_name = "NAME[=VALUE]")]
     env: Vec<String>,
-    /// A command hangs if it has not ended after this simulated time
+    /// Report a hang if the command has not finished after this much simulated time
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_TIMEOUT, value_parser = parse_timeout)]
     timeout: Duration,
-    /// A thread that computes for this much real time without a system call is taken to loop for ever
+    /// Assume an endless loop if a thread computes for this much real time without a system call
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_SPIN_LIMIT, value_parser = parse_timeout)]
     spin_limit: Duration,
     /// How many processors the tests see
@@ -93,7 +95,7 @@ pub(crate) struct TestArgs {
     /// How much memory the processes of a run may use together
     #[arg(long, value_name = "SIZE", default_value = DEFAULT_MEMORY, value_parser = parse_bytes)]
     memory: u64,
-    /// Let threads of Java and Python switch only at system calls; for tests that compute a lot
+    /// Switch Java and Python threads only at system calls, which speeds up compute-heavy tests
     #[arg(long)]
     no_hooks: bool,
     #[command(flatten)]

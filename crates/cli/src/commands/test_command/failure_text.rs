@@ -55,11 +55,11 @@ pub(super) fn verdict(rate: Rate) -> String {
             let decimals = usize::from(percent < 10.0) + usize::from(percent < 0.1);
             format!("flaky: it failed in {runs} ({percent:.decimals$} %)")
         }
-        Verdict::FailsAlways => format!("fails always: in {runs}"),
+        Verdict::FailsAlways => format!("always fails: in {runs}"),
         Verdict::CannotRun if rate.needs_unsimulated_call() => {
             format!("cannot run here: it makes a call that is not simulated, and failed in {runs}")
         }
-        Verdict::CannotRun => format!("cannot run here: it wants a network, and failed in {runs}"),
+        Verdict::CannotRun => format!("cannot run here: it needs a network, and failed in {runs}"),
         Verdict::Unknown => format!("it failed in {runs}, too few to tell whether it can pass"),
     }
 }
@@ -71,9 +71,9 @@ pub(crate) fn format(written: &FailureReport<Plan>, rate: Option<Rate>, cause: &
     paragraphs.extend(rate.map(verdict));
     paragraphs.push(match rate.map(Rate::verdict) {
         _ if written.failure.is_nondeterminism() => {
-            "Two runs of one schedule have differed, so a replay may differ too.".to_owned()
+            "Two runs of the same schedule diverged, so a replay may diverge too.".to_owned()
         }
-        Some(Verdict::FailsAlways) => "No schedule has let it pass. If it passes without quorate, \
+        Some(Verdict::FailsAlways) => "It did not pass in any run. If it passes without quorate, \
             it needs something that the simulated\nmachine lacks, such as a server on your host: \
             see docs/guides/flaky-tests.md."
             .to_owned(),
@@ -122,22 +122,24 @@ fn places(written: &FailureReport<Plan>, cause: &Cause) -> Vec<Place> {
 fn explanation(written: &FailureReport<Plan>, cause: &Cause) -> String {
     if !cause.is_shrunk {
         let repro = shell_path(&written.artifacts.repro);
-        return format!("To find the switch of threads that decides: quorate shrink {repro}");
+        return format!(
+            "To find the thread switch that causes the failure: quorate shrink {repro}"
+        );
     }
     let mut text = match (cause.long_stall, cause.switches.len()) {
-        (_, 0) => "It needs no stall, and no switch of threads stands out. Look at what else differs \
+        (_, 0) => "It needs no stall, and no thread switch stands out. Look at what else differs \
                    between runs:\nrandom numbers, the order of hash tables, and the order of processes."
             .to_owned(),
         (Some(stall), _) => format!(
-            "It fails only after a stall of {}. That is a timeout and no race: the test counts on a \
+            "It fails only after a stall of {}. This is a timeout, not a race: the test relies on a \
              thread\nbeing quicker than some timer or sleep, which a busy machine does not promise.",
             RoundedNanos(stall.as_nanos())
         ),
         _ if cause.switches.iter().all(|switch| switch.stall.is_none()) => {
             "It needs no stall. This order of threads differs from the runs that pass:".to_owned()
         }
-        (None, 1) => "This switch of threads decides:".to_owned(),
-        (None, count) => format!("These {count} switches of threads decide:"),
+        (None, 1) => "This thread switch causes the failure:".to_owned(),
+        (None, count) => format!("These {count} thread switches cause the failure:"),
     };
     let folder = written.schedule.directory();
     let mut distinct: Vec<&Switch> = Vec::new();

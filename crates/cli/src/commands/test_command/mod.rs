@@ -108,7 +108,7 @@ fn clusters(
     }
     let programs = plural(clusters.len() as u64, "test program");
     output.message(format_args!(
-        "running {programs}; the first runs learn what threads share, and are slower"
+        "running {programs}; the first runs are slower, because they look for shared memory"
     ));
     Ok(clusters)
 }

@@ -72,7 +72,7 @@ impl TestReporter {
             self.examined.borrow().get(&finding.signature).and_then(|it| it.cause.long_stall);
         let stall = stall.map(|it| format!(", after a stall of {}", RoundedNanos(it.as_nanos())));
         let verdict = match finding.failure().is_nondeterminism() {
-            true => "two runs of one schedule have differed".to_owned(),
+            true => "two runs of the same schedule diverged".to_owned(),
             false => failure_text::verdict(self.rate(report, finding)),
         };
         format!("{}: {verdict}{}", self.paint.bold_red(name), stall.unwrap_or_default())
@@ -156,7 +156,7 @@ impl Reporter<Cluster> for TestReporter {
                 let flag = format!("--known-failure={}", shell_word(name));
                 rows.push(("next", format!("to look for other failures, add {flag}")));
             }
-            None => rows.extend(resume.map(|command| ("next", format!("to go on: {command}")))),
+            None => rows.extend(resume.map(|command| ("next", format!("to continue: {command}")))),
         }
         let row = |(label, text): (&str, String)| self.paint.bold(format!("{label:<9}")) + &text;
         let mut lines = Vec::from_iter(rows.into_iter().map(row));
@@ -181,7 +181,7 @@ pub(super) fn gap(report: &Report) -> Option<String> {
     let unrun = report.scenarios.iter().filter(|it| it.runs.seeds == 0).count() as u64;
     if unrun > 0 && report.ended == Ended::TimeLimit {
         let all = plural(report.scenarios.len() as u64, "program");
-        return Some(format!("the time was over before {} of {all} had a run", count(unrun)));
+        return Some(format!("time ran out before {} of {all} had a run", count(unrun)));
     }
     let empty = report.scenarios.iter().find(|it| it.runs.empty.contains_key(NO_CHECK))?;
     Some(format!("{} has run no tests: check its filters", empty.name))
@@ -193,8 +193,8 @@ fn work(report: &Report, total: &Tally) -> String {
         all => plural(all.len() as u64, "program"),
     };
     format!(
-        "{} of {programs}, from seed {} on, in {} ({} of processor time)",
-        plural(total.seeds, "schedule"),
+        "{} of {programs}, starting at seed {}, in {} ({} of processor time)",
+        plural(total.seeds, "run"),
         report.from,
         RoundedNanos(report.wall_ns),
         RoundedNanos(total.cpu_ns),

@@ -29,10 +29,10 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
         "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"utf-8\"><link rel=\"icon\" href=\"data:,\">\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
          <title>quorate: a campaign</title><style>{STYLE}{}</style></head><body>\
-         <h1>{} in {}</h1><p>From seed {} on, at commit {}: {} simulated in {}, {} of processor time.</p>",
+         <h1>{} in {}</h1><p>Starting at seed {}, at commit {}: {} simulated in {}, {} of processor time.</p>",
         coverage_section::STYLE,
         plural(report.failures.len() as u64, "failure"),
-        plural(total.seeds, "schedule"),
+        plural(total.seeds, "run"),
         report.from,
         escaped(&record.program.to_string()),
         RoundedNanos(u64::try_from(total.virtual_ns).unwrap_or(u64::MAX)),
@@ -42,7 +42,8 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
     report.failures.iter().for_each(|finding| failure(&mut text, finding, from));
     coverage_section::write(&mut text, &Covered::of(record.searches.values()));
 
-    text += "<h2>Scenarios</h2><table><tr><th>scenario<th>schedules<th>operations<th>events<th>schedules a second of processor time</tr>";
+    text += "<h2>Scenarios</h2><table><tr><th>scenario<th>runs<th>operations<th>events<th>runs \
+        per second of processor time</tr>";
     for scenario in &report.scenarios {
         let runs = &scenario.runs;
         let speed = runs.seeds as f64 * 1e9 / (runs.cpu_ns.max(1) as f64);
@@ -55,7 +56,7 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
             count(runs.events)
         );
     }
-    text += "</table><h2>Required situations</h2>";
+    text += "</table><h2>Required coverage points</h2>";
     let mut all_reached = true;
     for scenario in report.scenarios.iter().filter(|scenario| !scenario.unreached.is_empty()) {
         all_reached = false;
@@ -67,7 +68,7 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
         );
     }
     if all_reached {
-        text += "<p>Every situation that the scenarios ask for was reached.</p>";
+        text += "<p>Every required coverage point was reached.</p>";
     }
     for scenario in &report.scenarios {
         if let Some(search) = record.searches.get(&scenario.name) {
@@ -131,7 +132,7 @@ fn faults(text: &mut String, total: &Tally, failed: u64) {
         };
         excess(other).total_cmp(&excess(one))
     });
-    *text += "<table><tr><th>fault<th>times<th>in schedules";
+    *text += "<table><tr><th>fault<th>times<th>in runs";
     *text += if failed > 0 { "<th>in failed ones</tr>" } else { "</tr>" };
     for (name, times) in sorted {
         let (label, times) = (escaped(&name.replace(['-', '_'], " ")), count(*times));
@@ -182,11 +183,11 @@ fn pace(text: &mut String, pace: &[(u64, u64)]) {
     };
     let _ = write!(
         text,
-        "<h2>Speed</h2><p>Schedules a second of real time, over {}; {:.1} at most.</p>",
+        "<h2>Speed</h2><p>Runs per second of real time, over {}; {:.1} at most.</p>",
         RoundedNanos((ends * 1e9) as u64),
         fastest.1,
     );
-    line_chart::write(text, "seconds of real time", "schedules a second", &speeds);
+    line_chart::write(text, "seconds of real time", "runs per second", &speeds);
 }
 
 /// Draws a bar chart, largest count first. The scale is logarithmic, since small counts matter as

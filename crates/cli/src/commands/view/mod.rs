@@ -44,7 +44,7 @@ pub(crate) struct ViewArgs {
     /// The format of the history [default: recognized by its content]
     #[arg(long, value_enum, value_name = "FORMAT")]
     from: Option<FormatName>,
-    /// The level to judge at, as for 'quorate check'
+    /// The consistency level to check, as for 'quorate check'
     #[arg(long, value_name = "LEVEL", conflicts_with = "serve")]
     consistency: Option<Consistency>,
     /// The workload of a Jepsen test [default: recognized by its operations]

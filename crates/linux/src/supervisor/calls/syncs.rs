@@ -29,12 +29,11 @@ pub(super) fn check_shortage(call: &mut Call<'_>) -> Answer<()> {
         None => return Ok(()),
         Some(Shortage::Disk) => (
             "has stored more in a mapped file than its disk can hold",
-            "raise `nodes.disk_size`, which holds for groups too",
+            "raise `nodes.disk_size`, which applies to groups too",
         ),
         Some(Shortage::Memory) => (
             "writes more than fits into memory, where simulated files are kept",
-            "give quorate more memory, or lower `nodes.disk_size`, which holds for \
-             groups too",
+            "give quorate more memory, or lower `nodes.disk_size`, which applies to groups too",
         ),
     };
     Err(NoResult::Refused { action: action.to_owned(), remedy })

@@ -202,6 +202,7 @@ fn operations_of_a_disk_that_follow_each_other_are_one_step() {
     }
     run.serve(0..50);
     run.step(DB, Kind::PowerLoss).disk.push(rename.with_outcome(DiskOutcome::Lost));
-    let step = "db writes and syncs db/new, and renames db/new to db/state (lost with the power, since no sync completes)";
+    let step = "db writes and syncs db/new, and renames db/new to db/state (not synced before the \
+        power loss)";
     assert_tells(&run.fail("the state is old", None), &[step]);
 }

@@ -315,7 +315,7 @@ impl Programs {
         }
         self.all[index].has_printed = true;
         let handled = serde_json::from_str(line)
-            .map_err(|_| "it is no JSON object".to_owned())
+            .map_err(|_| "it is not a JSON object".to_owned())
             .and_then(|event: Event| match cx.plan.clients.protocol {
                 _ if count_fields(line) != count_fields(&json!(event).to_string()) => {
                     Err("it has a field twice".to_owned())

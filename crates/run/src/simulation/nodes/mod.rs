@@ -353,12 +353,12 @@ impl Node {
         };
         if cx.kernel.storage.disk(id).was_full {
             text += "\n  Its files have filled its disk or its temporary folders. If it needs more \
-                     space, raise `nodes.disk_size`, which holds for groups too.";
+                     space, raise `nodes.disk_size`, which applies to groups too.";
         }
         if cx.phase() == Phase::Starting {
             let what = if self.service.is_some() { "the service" } else { "the node's command" };
             text += &format!(
-                "\n  No fault has struck yet. If all seeds fail like this, correct {what}."
+                "\n  No fault was injected yet. If all runs fail like this, correct {what}."
             );
         }
         let name = if self.programs.len() == 1 { "node" } else { &program.name };

@@ -22,7 +22,7 @@ fn mistakes_in_a_compose_file_have_a_line_and_a_remedy() {
         ("x-quorate:\n  faults:\n    crash: {down: 1s}", 6, "with a value such as 2"),
         ("x-quorate:\n  clients:\n    - command: a", 5, "without a list around them"),
         ("x-quorate:\n  clients:\n    model: kv", 5, "add a `command`"),
-        ("x-quorate: [a]", 4, "these are no settings"),
+        ("x-quorate: [a]", 4, "this is not a mapping of settings"),
         ("    x-quorate:\n      leave_out: [crsh]", 5, "did you mean 'crash'?"),
         ("    x-quorate:\n      count: 2", 5, "`deploy.replicas`"),
         ("    user: no-such-user", 4, "no-such-user"),

@@ -171,7 +171,7 @@ fn services_without_a_sign_of_health_are_listed() {
     let listed =
         Vec::from_iter(marks.keys().filter_map(|it| it.strip_prefix("unchecked-service:")));
     let expected = [
-        "gone (ends with 0, and is taken for a job)",
+        "gone (exits with 0, and is treated as a job)",
         "stuck (runs, but does not listen on port 80)",
     ];
     assert_eq!(listed, expected);

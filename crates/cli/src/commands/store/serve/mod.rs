@@ -412,7 +412,7 @@ fn warn(about: &About, output: &Output) {
     let recovery = &about.recovery;
     if let Some(tail) = &recovery.torn_tail {
         output.warning(format_args!(
-            "{} ended in {} half-written bytes at offset {}, which a loss of power leaves; \
+            "{} ended in {} half-written bytes at offset {}, which a power loss leaves; \
              they are cut off",
             tail.segment, tail.bytes, tail.offset
         ));

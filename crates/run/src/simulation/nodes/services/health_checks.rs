@@ -121,7 +121,8 @@ impl Health {
         if self.failures >= check.retries && is_awaited(cx, id) && !self.has_ever_passed {
             let text = format!(
                 "{} is unhealthy after {} checks, so the services that depend on it cannot start{}\
-                 \n  No fault has struck yet. If it only needs more time, raise the check's `retries` \
+                 \n  No fault was injected yet. If it only needs more time, raise the check's \
+                 `retries` \
                  or `start_period`.",
                 cx.plan.name_of(id),
                 self.failures,

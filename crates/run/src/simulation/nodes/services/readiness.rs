@@ -101,7 +101,7 @@ impl Nodes {
             let has_sign = plan.health_check.is_some() || self[id].programs[0].ready.is_some();
             let what = match plan.ports.first() {
                 _ if plan.is_job => continue,
-                _ if service.has_completed => "ends with 0, and is taken for a job".to_owned(),
+                _ if service.has_completed => "exits with 0, and is treated as a job".to_owned(),
                 _ if has_sign || listens(cx, id, None) => continue,
                 Some(port) => format!("runs, but does not listen on port {port}"),
                 None => "runs".to_owned(),

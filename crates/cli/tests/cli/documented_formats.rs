@@ -163,7 +163,7 @@ fn the_reader_knows_every_field_of_the_operations_on_the_page() {
     let changes = tables("etcd stores").pop().expect("changes of who may do what");
     let changes = changes.iter().map(|row| names(&row[0]).next().expect("an operation"));
     let changes = changes.map(|op| [serde_json::from_str(&op).expect("it is JSON"), json!({})]);
-    let known = [("register", "Registers"), ("kv", "Texts"), ("etcd", "etcd stores")];
+    let known = [("register", "Registers"), ("kv", "Strings"), ("etcd", "etcd stores")];
     let known = known.map(|(model, heading)| (model, operations(heading, 0)));
     for (model, examples) in known.into_iter().chain([("etcd", changes.collect())]) {
         for [op, result] in examples {

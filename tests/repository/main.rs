@@ -6,6 +6,7 @@ mod docs_cite_existing_tests;
 mod generated_protobuf_is_current;
 mod hosted_workflow;
 mod layers;
+mod retired_words;
 mod seeded_tests;
 mod shared_builds;
 mod simulator_asks_what_server_asks;

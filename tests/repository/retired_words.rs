@@ -1,0 +1,84 @@
+//! Keeps words of our own out of the manual and the program's output, where the field has one.
+//!
+//! Words that are also ordinary English, such as "mark" and "hold", are left to the reviewer.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The forms of each retired word, and what to say instead.
+const RETIRED_WORDS: [(&[&str], &str); 10] = [
+    (&["mend", "mends", "mended", "mending"], "fix"),
+    (&["strike", "strikes", "struck"], "inject"),
+    (&["runs otherwise", "ran otherwise", "went otherwise"], "diverge"),
+    (&["parts here", "another course"], "diverge"),
+    (&["empty run", "empty runs"], "vacuous run"),
+    (&["blind run", "blind runs"], "unguided run"),
+    (&["hunt", "hunts", "hunted"], "campaign"),
+    (&["loss of power", "losses of power"], "power loss"),
+    (&["a storm", "message storm", "storms"], "burst or runaway run"),
+    (&["twin", "twins"], "passing run"),
+];
+
+/// These folders have what tools or other programs have written.
+const SKIPPED_FOLDERS: [&str; 4] = ["target", "out", "node_modules", "testdata"];
+
+#[test]
+fn no_page_or_snapshot_has_a_retired_word() {
+    let files = pages_and_snapshots(Path::new(env!("CARGO_MANIFEST_DIR")));
+    assert!(files.len() > 100, "the test found only {} files", files.len());
+    let mut problems = Vec::new();
+    for file in files {
+        let text = fs::read_to_string(&file).expect("a page or a snapshot is text");
+        problems.extend(problems_in(&text).iter().map(|it| format!("{}:{it}", file.display())));
+    }
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+#[test]
+fn retired_words_count_only_as_whole_words_of_prose() {
+    let page = "Amend `twin` [it](twin.rs).\n```sh\nhunt\n```\nA Loss of power.";
+    assert_eq!(problems_in(page), ["5: say 'power loss' instead of 'loss of power'"]);
+}
+
+fn pages_and_snapshots(folder: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder).expect("the folder is readable") {
+        let entry = entry.expect("its entry is readable");
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let path = entry.path();
+        if name.starts_with('.') || SKIPPED_FOLDERS.contains(&name.as_str()) {
+            continue;
+        }
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            files.extend(pages_and_snapshots(&path));
+        } else if path.extension().is_some_and(|it| it == "md") || folder.ends_with("snapshots") {
+            files.push(path);
+        }
+    }
+    files
+}
+
+/// A message for each retired word outside of code, with the number of its line.
+fn problems_in(text: &str) -> Vec<String> {
+    let mut problems = Vec::new();
+    let mut is_code = false;
+    for (line, number) in text.lines().zip(1..) {
+        is_code ^= line.trim_start().starts_with("```");
+        if is_code {
+            continue;
+        }
+        let prose = format!(" {} ", words_of(line).join(" ").to_lowercase());
+        for (forms, instead) in RETIRED_WORDS {
+            let found = forms.iter().filter(|form| prose.contains(&format!(" {form} ")));
+            problems
+                .extend(found.map(|form| format!("{number}: say '{instead}' instead of '{form}'")));
+        }
+    }
+    problems
+}
+
+/// The words outside of backticks. A path or an identifier stays one word.
+fn words_of(line: &str) -> Vec<&str> {
+    let words = line.split('`').step_by(2).flat_map(|prose| prose.split([' ', ']', '\'']));
+    words.map(|word| word.trim_matches(|it: char| !it.is_alphanumeric())).collect()
+}

@@ -19,6 +19,9 @@ const RETIRED_WORDS: [(&[&str], &str); 10] = [
     (&["twin", "twins"], "passing run"),
 ];
 
+/// The end of a reason for vacuous runs, which is a key in `campaign.json`.
+const RELEASED_KEY: &str = "faults struck)";
+
 /// These folders have what tools or other programs have written.
 const SKIPPED_FOLDERS: [&str; 4] = ["target", "out", "node_modules", "testdata"];
 
@@ -51,7 +54,7 @@ fn pages_and_snapshots(folder: &Path) -> Vec<PathBuf> {
         }
         if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
             files.extend(pages_and_snapshots(&path));
-        } else if path.extension().is_some_and(|it| it == "md") || folder.ends_with("snapshots") {
+        } else if path.extension().is_some_and(|it| it == "md" || it == "snap") {
             files.push(path);
         }
     }
@@ -64,7 +67,7 @@ fn problems_in(text: &str) -> Vec<String> {
     let mut is_code = false;
     for (line, number) in text.lines().zip(1..) {
         is_code ^= line.trim_start().starts_with("```");
-        if is_code {
+        if is_code || line.contains(RELEASED_KEY) {
             continue;
         }
         let prose = format!(" {} ", words_of(line).join(" ").to_lowercase());

@@ -20,7 +20,7 @@ const RETIRED_WORDS: [(&[&str], &str); 10] = [
 ];
 
 /// The end of a reason for vacuous runs, which is a key in `campaign.json`.
-const RELEASED_KEY: &str = "faults struck)";
+const RELEASED_KEY: &str = " struck)";
 
 /// These folders have what tools or other programs have written.
 const SKIPPED_FOLDERS: [&str; 4] = ["target", "out", "node_modules", "testdata"];

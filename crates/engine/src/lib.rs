@@ -18,7 +18,7 @@
 //! | the record of a run | [`trace`], `digest`, `fault_and_event_counters` |
 //! | many runs | [`campaign`], `delta_debugging`, [`panics`], [`stopwatch`] |
 //! | tests of your own system | [`fuzz`], [`service`], [`workload`] |
-//! | input files | [`document`], [`quantity`], [`files`] |
+//! | input files | [`document`], [`quantity`], `quantity_schemas`, [`files`] |
 
 pub mod campaign;
 mod cancellation;
@@ -40,6 +40,8 @@ mod network;
 pub mod panics;
 mod process_io;
 pub mod quantity;
+#[cfg(feature = "file-schemas")]
+mod quantity_schemas;
 mod random_stream;
 mod seed;
 pub mod service;

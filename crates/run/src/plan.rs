@@ -284,9 +284,13 @@ pub(crate) struct NodePlan {
 
 /// One of the programs that run side by side on a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NodeProgram {
+    /// The command that runs the program.
     pub(crate) command: String,
+    /// A regular expression for the line of output that shows that the program is ready. Set it if
+    /// the clients have to wait for this program.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ready: Option<String>,
 }
@@ -366,13 +370,14 @@ pub(crate) struct ClientsPlan {
 
 /// How a client talks to the supervisor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Protocol {
-    /// The client reads an operation, and prints the answer.
+    /// quorate sends the client each operation, and the client prints the answer.
     #[default]
     Operations,
-    /// The client draws its own operations and prints the events of a history, until it reads
-    /// `finish`.
+    /// The client chooses its own operations, and prints them as the events of a history, without
+    /// `time`, until it reads `finish`.
     Events,
 }
 
@@ -430,11 +435,13 @@ pub(crate) struct Kill {
 
 /// The nodes that a step is for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum StepNodes {
-    /// The action's node.
+    /// The node that was chosen for the action.
     #[default]
     One,
+    /// Every node of the action's `group`, or of the cluster if it names none.
     All,
 }
 

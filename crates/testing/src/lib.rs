@@ -3,6 +3,7 @@
 //! may name this crate.
 #![expect(clippy::disallowed_methods, reason = "it works on the sources and the environment")]
 
+pub mod file_schema;
 mod generated_files;
 mod seed;
 mod source_files;

@@ -1,4 +1,6 @@
 //! The tables `[faults.KIND]`, with their defaults.
+//!
+//! The comments on the fields become the reference pages on cluster files and scenarios.
 
 use serde::Deserialize;
 
@@ -9,6 +11,7 @@ macro_rules! kinds {
     ($(#[doc = $doc:literal] $field:ident, $variant:ident: $table:ty;)+) => {
         /// `[faults]`: a table for each kind that may happen.
         #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+        #[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
         #[serde(deny_unknown_fields, default)]
         #[non_exhaustive]
         pub struct FaultsSpec {
@@ -58,39 +61,39 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// Processes are killed, and start again.
+    /// Kills a node's processes, and restarts them later. Unsynced writes survive.
     crash, Crash: DownSpec;
-    /// Machines lose power, and some of their unsynced data.
+    /// Cuts a node's power. Unsynced data and file names survive or are lost at random.
     power_loss, PowerLoss: DownSpec;
-    /// Processes stand still.
+    /// Freezes a node's processes while its clock keeps running.
     pause, Pause: PauseSpec;
-    /// Groups of servers cannot reach each other.
+    /// Splits the nodes into sides that cannot reach each other.
     partition, Partition: PartitionSpec;
-    /// Messages are lost in one direction.
+    /// Drops the messages in one direction only.
     one_way, OneWay: OneWaySpec;
-    /// One link is slow.
+    /// Slows down one direction of one link.
     slow_link, SlowLink: SlowLinkSpec;
-    /// The whole network gets worse.
+    /// Degrades the whole network for a while.
     noise, Noise: NoiseSpec;
-    /// Clocks are set forward or back.
+    /// Sets a node's clock forward or back.
     clock_jump, ClockJump: ClockJumpSpec;
-    /// Clocks run faster or slower.
+    /// Makes a node's clock run faster or slower.
     clock_drift, ClockDrift: ClockDriftSpec;
-    /// Disks take many times as long.
+    /// Makes a node's disk several times slower.
     slow_disk, SlowDisk: SlowDiskSpec;
-    /// Writes fail.
+    /// Fails one of a disk's next writes partway through.
     write_error, WriteError: DiskErrorSpec;
-    /// Syncs fail, and lose what they should have made durable.
+    /// Fails a disk's next sync, and loses part of the data that it should have made durable.
     sync_error, SyncError: DiskErrorSpec;
-    /// Disks are full.
+    /// Fills a node's disk, so that nothing can be created or written.
     disk_full, DiskFull: DiskFullSpec;
-    /// Bits of durable files flip.
+    /// Flips bits in a file that is already durable.
     bit_rot, BitRot: BitRotSpec;
-    /// Writes land elsewhere.
+    /// Makes a write to the store or to a snapshot land in the wrong place.
     misdirected_write, MisdirectedWrite: MisdirectedSpec;
-    /// Reads return other bytes.
+    /// Makes a read from the store or from a snapshot return bytes from the wrong place.
     misdirected_read, MisdirectedRead: MisdirectedSpec;
-    /// Messages of one kind are lost or held back.
+    /// Drops or delays the messages of one kind.
     intercept, Intercept: InterceptSpec;
 }
 
@@ -151,39 +154,52 @@ impl FaultsSpec {
 
 /// How many servers a fault hits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Extent {
-    /// One server.
+    /// One node.
     One,
-    /// Less than half of the servers, but at least one.
+    /// Fewer than half of the nodes, but at least one.
     Minority,
-    /// More than half of the servers, but not all (of a cluster of one or two: all).
+    /// More than half of the nodes, but not all, unless there are only one or two.
     Majority,
-    /// All servers.
+    /// All nodes.
     All,
 }
 
 /// `[faults.crash]` and `[faults.power_loss]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct DownSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// How long each server stays down.
+    /// How long each node stays down.
     #[serde(alias = "lasts")]
+    #[cfg_attr(feature = "file-schemas", schemars(extend("x-alias" = "lasts")))]
     pub down: Within<Nanos>,
-    /// How many servers each fault hits.
+    /// How many nodes each fault affects.
+    ///
+    /// Default: `"one"`.
     #[serde(default = "one_server")]
     pub victims: Choices<Extent>,
-    /// How often a server goes down, one time after the other.
+    /// How many times in a row the node goes down. Raise it for a crash loop, which interrupts the
+    /// node's own recovery.
+    ///
+    /// Default: `1`.
     #[serde(default = "once")]
     pub times: Within<u32>,
-    /// How long a server is up between two of these times.
+    /// How long the node stays up between two crashes of a loop.
+    ///
+    /// Default: `"10ms..500ms"`.
     #[serde(default = "short_life")]
     pub up: Within<Nanos>,
-    /// The share of crashes that lose the process's last messages to some of the other servers.
+    /// The share of these faults in which the node's last messages reach only some of the other
+    /// nodes. Use it to test a broadcast that is cut short.
+    ///
+    /// Default: `"0%"`.
     #[serde(default, deserialize_with = "single")]
     pub half_sent: Ppm,
 }
@@ -202,52 +218,63 @@ fn short_life() -> Within<Nanos> {
 
 /// `[faults.pause]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct PauseSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// The duration of each fault.
+    /// How long each fault lasts.
     pub lasts: Within<Nanos>,
-    /// How many servers each fault hits.
+    /// How many nodes each fault affects.
+    ///
+    /// Default: `"one"`.
     #[serde(default = "one_server")]
     pub victims: Choices<Extent>,
 }
 
 /// How a partition divides the servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum PartitionShape {
-    /// One server from all others.
+    /// One node is cut off from all others.
     One,
-    /// Less than half of the servers from the others.
+    /// Fewer than half of the nodes are cut off from the rest.
     Minority,
-    /// Each server on either side by chance.
+    /// Each node lands on one of two sides at random.
     Halves,
-    /// Every server from every other one.
+    /// Every node is cut off from every other.
     All,
-    /// Two servers from each other; both still reach the others.
+    /// Two nodes cannot reach each other, but both reach the rest.
     Pair,
-    /// Two sides that only one server between them still reaches.
+    /// There are two sides, and one node that reaches both.
     Bridge,
-    /// Each server reaches its two neighbours only.
+    /// Each node reaches only its two neighbours.
     Ring,
 }
 
 /// `[faults.partition]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct PartitionSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// The duration of each fault.
+    /// How long each fault lasts.
     pub lasts: Within<Nanos>,
-    /// The shapes to choose from.
+    /// How the nodes are divided.
+    ///
+    /// Default: `["one", "one", "minority", "minority", "halves", "halves", "all", "pair",
+    /// "bridge", "ring"]`.
     #[serde(default = "all_partitions")]
     pub shapes: Choices<PartitionShape>,
-    /// The share of partitions that divide the clients as well.
+    /// The share of partitions that divide the clients too. In the others, clients reach both
+    /// sides, and so can observe a stale node.
+    ///
+    /// Default: `"30%"`.
     #[serde(default = "often", deserialize_with = "single")]
     pub with_clients: Ppm,
 }
@@ -263,29 +290,33 @@ fn often() -> Ppm {
 
 /// In which direction messages are lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum OneWayShape {
-    /// One server is heard by nobody.
+    /// One node can receive, but not send.
     Mute,
-    /// One server hears nobody.
+    /// One node can send, but not receive.
     Deaf,
-    /// One server does not hear one other.
+    /// The messages from one node to one other are lost.
     Pair,
-    /// One side does not hear the other.
+    /// The messages from one side of the cluster to the other are lost.
     Halves,
 }
 
 /// `[faults.one_way]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct OneWaySpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// The duration of each fault.
+    /// How long each fault lasts.
     pub lasts: Within<Nanos>,
-    /// The shapes to choose from.
+    /// Which messages are lost.
+    ///
+    /// Default: `["mute", "deaf", "pair", "halves"]`.
     #[serde(default = "all_directions")]
     pub shapes: Choices<OneWayShape>,
 }
@@ -297,61 +328,83 @@ pub(super) fn all_directions() -> Choices<OneWayShape> {
 
 /// `[faults.slow_link]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SlowLinkSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// The duration of each fault.
+    /// How long each fault lasts.
     pub lasts: Within<Nanos>,
-    /// How much longer each message takes.
+    /// The latency that is added to each message on the link.
     pub extra: Within<Nanos>,
-    /// The share of slow links that are between a client and a server.
+    /// The share of slow links that are between a client and a node. Use it to make requests arrive
+    /// after their client has given up.
+    ///
+    /// Default: `"0%"`.
     #[serde(default, deserialize_with = "single")]
     pub with_clients: Ppm,
 }
 
 /// `[faults.intercept]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct InterceptSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// The duration of each fault.
+    /// How long each fault lasts.
     pub lasts: Within<Nanos>,
-    /// The kinds of messages to choose from; left out: all that the system has.
+    /// The kinds of messages to choose from.
+    ///
+    /// Default: all kinds.
     pub messages: Option<Choices<String>>,
-    /// The servers that do not get them.
+    /// How many nodes miss these messages.
+    ///
+    /// Default: `"one"`.
     #[serde(default = "one_server")]
     pub victims: Choices<Extent>,
     /// The share of these faults that delay the messages instead of dropping them.
+    ///
+    /// Default: `"30%"`.
     #[serde(default = "often", deserialize_with = "single")]
     pub holds: Ppm,
 }
 
 /// `[faults.noise]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct NoiseSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// The duration of each fault.
+    /// How long each fault lasts.
     pub lasts: Within<Nanos>,
-    /// The added share of messages that are lost.
+    /// The share of messages that are lost, on top of `network.loss`.
+    ///
+    /// Default: `"0%"`.
     #[serde(default = "never")]
     pub loss: Within<Ppm>,
-    /// The added share of messages that arrive twice.
+    /// The share of messages that arrive twice, on top of `network.duplicate`.
+    ///
+    /// Default: `"0%"`.
     #[serde(default = "never")]
     pub duplicate: Within<Ppm>,
-    /// The added share of messages that are held back.
+    /// The share of messages that are delayed, on top of `network.reorder`.
+    ///
+    /// Default: `"0%"`.
     #[serde(default = "never")]
     pub reorder: Within<Ppm>,
-    /// The added share of messages that come once more, long after.
+    /// The share of messages that arrive again much later, on top of `network.replay`.
+    ///
+    /// Default: `"0%"`.
     #[serde(default = "never")]
     pub replay: Within<Ppm>,
-    /// The time that is added to each message.
+    /// The latency that is added to every message.
+    ///
+    /// Default: `"0s"`.
     #[serde(default = "no_time")]
     pub delay: Within<Nanos>,
 }
@@ -366,74 +419,84 @@ fn no_time() -> Within<Nanos> {
 
 /// `[faults.clock_jump]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ClockJumpSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// How far a clock jumps, in either direction.
+    /// How far the clock jumps. The direction is random.
     pub by: Within<Nanos>,
 }
 
 /// `[faults.clock_drift]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ClockDriftSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// The duration of each fault.
+    /// How long each fault lasts.
     pub lasts: Within<Nanos>,
-    /// By how much a clock runs faster or slower.
+    /// How much faster or slower the clock runs. At `"10%"` it gains or loses one second in ten.
     pub drift: Within<Ppm>,
 }
 
 /// `[faults.slow_disk]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SlowDiskSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// The duration of each fault.
+    /// How long each fault lasts.
     pub lasts: Within<Nanos>,
-    /// How many times as long the disk takes.
+    /// The factor by which the disk's latency is multiplied.
     pub factor: Within<u32>,
 }
 
 /// `[faults.write_error]` and `[faults.sync_error]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct DiskErrorSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
 }
 
 /// `[faults.disk_full]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct DiskFullSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// The duration of each fault.
+    /// How long each fault lasts.
     pub lasts: Within<Nanos>,
-    /// How many servers each fault hits.
+    /// How many nodes each fault affects.
+    ///
+    /// Default: `"one"`.
     #[serde(default = "one_server")]
     pub victims: Choices<Extent>,
 }
 
 /// `[faults.bit_rot]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct BitRotSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
-    /// The kinds of files that may rot.
+    /// The kinds of files that may be damaged.
     pub files: Choices<FileKind>,
     /// How many bits flip.
+    ///
+    /// Default: `"1..3"`.
     #[serde(default = "few_bits")]
     pub bits: Within<u32>,
 }
@@ -444,9 +507,10 @@ fn few_bits() -> Within<u32> {
 
 /// `[faults.misdirected_write]` and `[faults.misdirected_read]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct MisdirectedSpec {
-    /// The number of these faults in a run.
+    /// How many of these faults a run has.
     pub count: Within<u32>,
 }

@@ -2,7 +2,7 @@
 //! run.
 //!
 //! A [`Nemesis`] is a distribution of worlds, and a seed draws one from it. Its tables are those of
-//! quorate's scenarios (`sim-scenarios/README.md`), and any other file can have them as fields:
+//! quorate's scenarios (`docs/reference/scenario.md`), and any other file can have them as fields:
 //!
 //! ```
 //! use quorate_engine::nemesis::{FaultKind, FaultsSpec, Nemesis};

@@ -1,5 +1,7 @@
 //! The tables other than `[faults]`, with their defaults: network, disks, clocks, and the variation
 //! between runs.
+//!
+//! The comments on the fields become the reference pages on cluster files and scenarios.
 
 use serde::Deserialize;
 
@@ -16,28 +18,49 @@ pub(super) const fn us(n: u64) -> Nanos {
 
 /// `[network]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct NetworkSpec {
-    /// The minimum latency of a message.
+    /// The minimum latency of a message. Raise it to model nodes in different regions.
+    ///
+    /// Default: `"200us"`.
     pub base: Within<Nanos>,
-    /// The width of the usual variation on top of it.
+    /// The upper bound of a random delay that each message gets on top of `base`.
+    ///
+    /// Default: `"600us"`.
     pub jitter: Within<Nanos>,
-    /// The share of messages that take much longer.
+    /// The share of messages that are outliers, and take up to `tail` longer.
+    ///
+    /// Default: `"0.2%"`.
     pub tails: Within<Ppm>,
-    /// How much longer they take at most.
+    /// The longest extra delay of an outlier.
+    ///
+    /// Default: `"20ms"`.
     pub tail: Within<Nanos>,
     /// The share of messages that are lost.
+    ///
+    /// Default: `"100ppm"`.
     pub loss: Within<Ppm>,
     /// The share of messages that arrive twice.
+    ///
+    /// Default: `"100ppm"`.
     pub duplicate: Within<Ppm>,
-    /// The share of messages that are held back.
+    /// The share of messages that are delayed, so that later ones can overtake them.
+    ///
+    /// Default: `"0.1%"`.
     pub reorder: Within<Ppm>,
-    /// How long they are held back at most.
+    /// The longest delay of a reordered message.
+    ///
+    /// Default: `"10ms"`.
     pub reorder_by: Within<Nanos>,
-    /// The share of messages that come once more, long after.
+    /// The share of messages that arrive a second time, much later.
+    ///
+    /// Default: `"50ppm"`.
     pub replay: Within<Ppm>,
-    /// How long after at most.
+    /// The longest time until a replayed message arrives again.
+    ///
+    /// Default: `"4s"`.
     pub replay_after: Within<Nanos>,
 }
 
@@ -60,18 +83,30 @@ impl Default for NetworkSpec {
 
 /// `[disk]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct DiskSpec {
-    /// The time that a write takes.
+    /// How long a write takes.
+    ///
+    /// Default: `"10us"`.
     pub write: Within<Nanos>,
-    /// The time that a sync takes.
+    /// How long a sync takes. Raise it to widen the window in which a power loss finds unsynced
+    /// data.
+    ///
+    /// Default: `"300us"`.
     pub sync: Within<Nanos>,
-    /// The width of the usual variation on top of it.
+    /// The upper bound of a random delay on top of these times.
+    ///
+    /// Default: `"300us"`.
     pub jitter: Within<Nanos>,
-    /// The share of syncs that take much longer.
+    /// The share of syncs that are outliers, and take up to `tail` longer.
+    ///
+    /// Default: `"0.5%"`.
     pub tails: Within<Ppm>,
-    /// How much longer they take at most.
+    /// The longest extra delay of an outlier.
+    ///
+    /// Default: `"40ms"`.
     pub tail: Within<Nanos>,
 }
 
@@ -89,12 +124,17 @@ impl Default for DiskSpec {
 
 /// `[clocks]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct ClocksSpec {
-    /// How far a clock is off at first, in either direction.
+    /// How far each node's clock is ahead or behind at the start.
+    ///
+    /// Default: `"0s..50ms"`.
     pub offset: Within<Nanos>,
-    /// How much faster or slower a clock runs.
+    /// How much faster or slower each node's clock runs.
+    ///
+    /// Default: `"0ppm..100ppm"`.
     pub drift: Within<Ppm>,
 }
 
@@ -109,13 +149,18 @@ impl Default for ClocksSpec {
 
 /// `[swarm]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct SwarmSpec {
-    /// The chance of each kind of fault to be there at all.
+    /// The probability that a kind of fault is enabled in a run.
+    ///
+    /// Default: `"50%"`.
     #[serde(deserialize_with = "single")]
     pub kinds: Ppm,
-    /// By how much the number of faults is scaled.
+    /// The factor by which a run scales down its number of faults.
+    ///
+    /// Default: `["10%..30%", "30%..60%", "60%..100%"]`.
     pub intensity: Choices<Within<Ppm>>,
 }
 
@@ -132,20 +177,27 @@ impl Default for SwarmSpec {
 
 /// `[worlds]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct WorldsSpec {
-    /// The share of the runs whose sizes, durations and densities are drawn over orders of
-    /// magnitude.
+    /// The share of runs that draw their own length, density of faults and speeds.
     #[serde(deserialize_with = "single")]
     pub share: Ppm,
-    /// The shortest time with faults in such a run.
+    /// The shortest time for which such a run injects faults.
+    ///
+    /// Default: `"250ms"`.
     #[serde(default = "shortest_fault_time", deserialize_with = "single")]
     pub shortest: Nanos,
-    /// The minimum latency of a message in such a run.
+    /// The range from which such a run draws `network.base`. Keep it well below the system's
+    /// timeouts.
+    ///
+    /// Default: `"20us..20ms"`.
     #[serde(default = "any_latency")]
     pub latency: Within<Nanos>,
-    /// The time that a sync takes in such a run.
+    /// The range from which such a run draws `disk.sync`.
+    ///
+    /// Default: `"10us..10ms"`.
     #[serde(default = "any_sync")]
     pub sync: Within<Nanos>,
 }
@@ -164,19 +216,26 @@ fn any_sync() -> Within<Nanos> {
 
 /// `[triggers]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct TriggersSpec {
-    /// The share of the faults that wait for a moment.
+    /// The share of faults that wait for a trigger point.
     #[serde(deserialize_with = "single")]
     pub share: Ppm,
-    /// The share of the runs in which a server dies at a moment shortly before the faults are over,
-    /// and stays down when the others have to recover.
+    /// The share of runs in which one more node dies at a trigger point, shortly before the faults
+    /// end. Use it to test recovery from work that was left half done.
+    ///
+    /// Default: `"0%"`.
     #[serde(default, deserialize_with = "single")]
     pub last_death: Ppm,
-    /// The moments to choose from; left out: all that the system has.
+    /// The trigger points to choose from. Narrow them to aim at one part of the system.
+    ///
+    /// Default: all trigger points.
     pub moments: Option<Choices<String>>,
-    /// The fault strikes when the moment has come this many times.
+    /// The occurrence of the trigger point at which the fault is injected, counted from 1.
+    ///
+    /// Default: `"1..4"`.
     #[serde(default = "soon")]
     pub times: Within<u32>,
 }

@@ -14,37 +14,69 @@ pub(super) const KILL: &str = "kill";
 
 /// An operator's action.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ActionSpec {
+    /// How many times the action happens in a run.
+    ///
+    /// Default: `1`.
     #[serde(default = "once")]
     pub(crate) count: Within<u32>,
-    /// The nodes to choose from; left out: all.
+    /// The numbers of the nodes from which one is chosen each time, such as `[0, 1]`.
+    ///
+    /// Default: all nodes.
     pub(crate) nodes: Option<Vec<u32>>,
+    /// Restricts the action to the nodes of this group.
     pub(crate) group: Option<String>,
+    /// Whether to reset all of the node's connections.
     #[serde(default)]
     pub(crate) resets: bool,
+    /// The name of a program to kill, while the node's other programs keep running. It restarts
+    /// after `down`. The node's own `command` is called `main`.
     pub(crate) kills: Option<String>,
+    /// Makes one of the node's next reads from disk fail: `"1..10"` picks one of the next ten.
     pub(crate) fails_read: Option<Within<u32>>,
+    /// Stops the node with SIGTERM, and keeps it down for this long after `command` has ended. With
+    /// `kills`, it is the time for which that program stays down.
     pub(crate) down: Option<Within<Nanos>>,
+    /// A command that runs on the node's machine. It is allowed to fail. With `down`, it runs while
+    /// the node is stopped.
     pub(crate) command: Option<String>,
+    /// The command with which the node starts from then on. Use it with `down` for an upgrade or a
+    /// change of configuration.
     pub(crate) then: Option<String>,
-    /// Replaces the six fields above, and makes the action a procedure.
+    /// Makes the action a procedure, in which each step begins when the previous one has ended. Use
+    /// it for work that must not be left half done, such as restoring a backup.
+    ///
+    /// Only one procedure runs at a time, and it continues after the faults have ended.
     #[serde(default)]
     pub(crate) steps: Vec<StepSpec>,
 }
 
 /// One of an action's `steps`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct StepSpec {
+    /// Where the step is carried out.
     #[serde(default)]
     pub(crate) on: StepNodes,
+    /// The name of a program to kill, while the node's other programs keep running. It restarts
+    /// after `down`. The node's own `command` is called `main`.
     pub(crate) kills: Option<String>,
+    /// Whether to reset all of the node's connections.
     #[serde(default)]
     pub(crate) resets: bool,
+    /// Makes one of the node's next reads from disk fail: `"1..10"` picks one of the next ten.
     pub(crate) fails_read: Option<Within<u32>>,
+    /// Stops the node with SIGTERM, and keeps it down for this long after `command` has ended. With
+    /// `kills`, it is the time for which that program stays down.
     pub(crate) down: Option<Within<Nanos>>,
+    /// A command that runs on the node's machine. It is repeated until it succeeds, so it has to
+    /// cope with whatever an earlier attempt left behind.
     pub(crate) command: Option<String>,
+    /// The command with which the node starts from then on. Use it with `down` for an upgrade or a
+    /// change of configuration.
     pub(crate) then: Option<String>,
 }
 
@@ -73,20 +105,42 @@ impl StepSpec {
 
 /// A fault that every run has, at a moment.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TriggeredSpec {
+    /// The kind of fault to inject.
     pub(crate) fault: TriggeredKind,
+    /// The trigger point to wait for:
+    ///
+    /// - `"create"`, `"write"`, `"rename"`, `"remove"`: that operation on a file in `{data}`.
+    /// - `"sync"`: a sync in `{data}` has begun.
+    /// - `"synced"`: such a sync has finished, but its caller has not continued yet.
+    /// - `"send"`, `"receive"`: the node sends or reads bytes on the network.
+    /// - `"output"`: the node prints a line.
+    /// - `"output:REGEX"`: the node prints a line that matches the regular expression.
     pub(crate) on: String,
+    /// The occurrence of the trigger point at which the fault is injected, counted from 1. Give a
+    /// range, so that different runs try different ones.
+    ///
+    /// Default: `1`.
     #[serde(default = "once")]
     pub(crate) times: Within<u32>,
-    /// When the counting begins.
+    /// When to start counting occurrences, measured from the start of the faults. Use it to let the
+    /// system build up some state first.
+    ///
+    /// Default: `"0s"`.
     #[serde(default = "at_once")]
     pub(crate) after: Within<Nanos>,
+    /// How long the node stays down or paused.
+    ///
+    /// Default: one `time_unit`.
     #[serde(alias = "down")]
+    #[cfg_attr(test, schemars(extend("x-alias" = "down")))]
     pub(crate) lasts: Option<Within<Nanos>>,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum TriggeredKind {
     Crash,

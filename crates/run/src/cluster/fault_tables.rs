@@ -12,39 +12,74 @@ use serde::Deserialize;
 use super::disruptions::{KILL, RESET, RESTART};
 
 #[derive(Clone, Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct FaultTables {
+    /// Kills a node's processes, and restarts them later. Unsynced writes survive, so this tests
+    /// recovery from work that was interrupted.
     crash: Option<DownSpec>,
+    /// Cuts a node's power. Unsynced data and file names survive or are lost at random, so this
+    /// finds a missing `fsync`.
     power_loss: Option<DownSpec>,
+    /// Freezes a node's processes while its clock keeps running, like a long garbage collection.
+    /// This finds a node that acts on an expired lease or leadership.
     pause: Option<PauseSpec>,
+    /// Stops a node with SIGTERM, and restarts it later. This tests graceful shutdown.
     restart: Option<StopSpec>,
+    /// Kills one `program` of a node, while its other programs keep running. `count` applies to
+    /// each program.
     kill: Option<StopSpec>,
+    /// Splits the nodes into sides that cannot reach each other. This finds split brains and stale
+    /// reads. It needs at least two nodes.
     partition: Option<PartitionSpec>,
+    /// Drops the packets in one direction only, so that nodes disagree about who is reachable. It
+    /// needs at least two nodes.
     one_way: Option<OneWaySpec>,
+    /// Slows down one direction of one link, so that messages arrive when they are out of date. It
+    /// needs at least two nodes.
     slow_link: Option<SlowLinkSpec>,
+    /// Degrades the whole network for a while. This tests timeouts and retries.
     noise: Option<NoiseSpec>,
+    /// Resets all connections of a node. This tests reconnection, and retries of requests that may
+    /// already have taken effect.
     reset: Option<ResetSpec>,
+    /// Sets a node's clock forward or back. This finds code that orders events, or measures
+    /// durations, by the wall clock.
     clock_jump: Option<ClockJumpSpec>,
+    /// Makes a node's clock run faster or slower. This tests the safety margin of leases.
     clock_drift: Option<ClockDriftSpec>,
+    /// Makes a node's disk several times slower, so that the node falls behind.
     slow_disk: Option<SlowDiskSpec>,
+    /// Fails one of a disk's next writes. This finds errors that are ignored.
     write_error: Option<DiskErrorSpec>,
+    /// Fails a disk's next sync, and loses part of the data that it should have made durable. This
+    /// finds code that ignores or merely retries a failed `fsync`.
     sync_error: Option<DiskErrorSpec>,
+    /// Fills a node's disk for a while. This tests how the node handles `ENOSPC`.
     disk_full: Option<DiskFullSpec>,
 }
 
 /// `[faults.restart]` and `[faults.kill]`
 #[derive(Clone, Copy, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 struct StopSpec {
+    /// How many of these faults a run has.
     count: Within<u32>,
+    /// How long the node or program stays down.
+    ///
+    /// Default: up to three times `time_unit`.
     #[serde(alias = "lasts")]
+    #[cfg_attr(test, schemars(extend("x-alias" = "lasts")))]
     down: Option<Within<Nanos>>,
 }
 
 /// `[faults.reset]`
 #[derive(Clone, Copy, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 struct ResetSpec {
+    /// How many of these faults a run has.
     count: Within<u32>,
 }
 

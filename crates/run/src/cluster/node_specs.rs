@@ -11,25 +11,44 @@ use crate::plan::NodeProgram;
 
 /// Nodes of one kind.
 #[derive(Clone, Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Group {
     /// The nodes of a group without one are called `n0`, `n1` and so on.
     #[serde(skip)]
     pub(crate) name: Option<String>,
-    /// Without it there is one node, which has the group's name.
+    /// The number of nodes. The nodes of `[group.broker]` are then named `broker0`, `broker1` and
+    /// so on.
+    ///
+    /// Default: one node, with the name of the group.
     pub(crate) count: Option<u32>,
+    /// The command that runs each node of the group, like `nodes.command`.
     pub(crate) command: Option<String>,
+    /// A command that runs on each of its nodes before the first start. Use it to initialize data
+    /// or to write a configuration file.
     pub(crate) prepare: Option<String>,
+    /// A regular expression for the line of output that shows that a node is ready. Set it if the
+    /// server listens before it can serve, or never listens.
     pub(crate) ready: Option<String>,
+    /// Another program that runs on each node of the group, like `nodes.program`.
     #[serde(default)]
     pub(crate) program: BTreeMap<String, NodeProgram>,
+    /// Environment variables that are added to those of `nodes.environment`. Values may contain
+    /// placeholders.
     #[serde(default)]
     pub(crate) environment: BTreeMap<String, String>,
+    /// The kinds of faults that these nodes are spared. `"noise"` affects all links, so it can only
+    /// be left out at the top level.
     #[serde(default)]
     pub(crate) leave_out: Vec<String>,
-    /// These replace the cluster's faults, except for those of the network.
+    /// Faults for these nodes alone, written like the top-level `faults`, which they replace. An
+    /// empty table protects a mock that keeps its state in memory.
+    ///
+    /// `partition`, `one_way`, `slow_link` and `noise` cannot be set here, and still apply.
+    ///
+    /// Default: the faults of the whole cluster.
     pub(crate) faults: Option<FaultTables>,
-    /// As the user has named it. The front end finds it, and makes the containers.
+    /// Runs each node of the group as a container of this image, like `nodes.image`.
     pub(crate) image: Option<String>,
     /// One for each node, or none.
     #[serde(skip)]
@@ -48,11 +67,22 @@ pub(crate) struct NodeContainer {
 
 /// What differs for one node.
 #[derive(Clone, Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NodeOverride {
+    /// The command that runs this node.
+    ///
+    /// Default: that of `[nodes]`, or of the node's group.
     pub(crate) command: Option<String>,
+    /// The command that runs before this node's first start.
+    ///
+    /// Default: that of `[nodes]`, or of the node's group.
     pub(crate) prepare: Option<String>,
+    /// A regular expression for the line of output that shows that this node is ready.
+    ///
+    /// Default: that of `[nodes]`, or of the node's group.
     pub(crate) ready: Option<String>,
+    /// Environment variables that are added to those that the node has anyway.
     #[serde(default)]
     pub(crate) environment: BTreeMap<String, String>,
 }

@@ -136,7 +136,7 @@ fn check_place(table: &Table, path: &str, own: &[&str]) -> Checked {
     Ok(())
 }
 
-/// The names of a struct's fields in a file.
+/// The names of a struct's fields, or of an enum's variants, in a file.
 pub(super) fn fields_of<T: DeserializeOwned>() -> &'static [&'static str] {
     let mut fields: &[&str] = &[];
     T::deserialize(FieldRecorder(&mut fields)).ok();
@@ -163,8 +163,17 @@ impl<'de> de::Deserializer<'de> for FieldRecorder<'_> {
         self.deserialize_any(visitor)
     }
 
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        variants: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Self::Error> {
+        self.deserialize_struct(name, variants, visitor)
+    }
+
     serde::forward_to_deserialize_any! {
         bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit
-        unit_struct newtype_struct seq tuple tuple_struct map enum identifier ignored_any
+        unit_struct newtype_struct seq tuple tuple_struct map identifier ignored_any
     }
 }

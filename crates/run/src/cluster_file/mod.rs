@@ -4,6 +4,8 @@ mod describe;
 mod images;
 mod layout;
 #[cfg(test)]
+pub(crate) mod schema_tests;
+#[cfg(test)]
 mod tests;
 mod toml_tables;
 

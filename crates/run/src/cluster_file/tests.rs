@@ -1,18 +1,12 @@
-//! One mistake gives one error, at its line, and the manual has the parser's fields.
+//! One mistake gives one error, at its line, and doubtful files get warnings.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use quorate_engine::Seed;
 use quorate_engine::document::DocumentError;
-use quorate_engine::nemesis::{SwarmSpec, TriggersSpec, WorldsSpec};
 
-use super::layout::fields_of;
-use super::toml_tables::{ClientsTable, ClusterFile, NodesTable};
 use crate::Cluster;
-use crate::cluster::{ActionSpec, FaultTables, Group, TriggeredSpec};
 
-const MANUAL: &str = include_str!("../../../../docs/guides/cluster.md");
 const NODES: &str = "[nodes]\ncommand = 'x'";
 
 /// In a text, `|` ends a line, and `NODES` stands for a whole table of nodes.
@@ -182,70 +176,4 @@ fn restarts_resets_and_kills_have_tables_in_a_cluster_and_in_a_group() {
     restart of a: it is told to stop and stays down for 1 s
     restart of a: it is told to stop and stays down for 1 s
     ");
-}
-
-fn in_backticks(text: &str) -> impl Iterator<Item = &str> {
-    text.split('`').skip(1).step_by(2)
-}
-
-/// The cells of the rows of the manual's tables that have this header.
-fn rows(header: &str) -> impl Iterator<Item = Vec<&str>> {
-    let tables = MANUAL.split(header).skip(1);
-    let lines = tables.flat_map(|table| table.lines().skip(2).take_while(|it| it.starts_with('|')));
-    lines.map(|line| line.split('|').skip(1).collect())
-}
-
-#[test]
-fn the_manuals_tables_have_exactly_the_fields_of_the_parser() {
-    let mut documented = BTreeSet::new();
-    let mut table = "";
-    for name in rows("| field | default | meaning |").flat_map(|row| in_backticks(row[0])) {
-        match name.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
-            Some(header) => table = header,
-            None => _ = documented.insert((table, name)),
-        }
-    }
-    let tables = [
-        ("", fields_of::<ClusterFile>()),
-        ("nodes", fields_of::<NodesTable>()),
-        ("clients", fields_of::<ClientsTable>()),
-        ("swarm", fields_of::<SwarmSpec>()),
-        ("worlds", fields_of::<WorldsSpec>()),
-        ("triggers", fields_of::<TriggersSpec>()),
-    ];
-    let parsed =
-        tables.iter().flat_map(|(table, fields)| fields.iter().map(move |it| (*table, *it)));
-    let parsed = BTreeSet::from_iter(parsed);
-    let unknown = Vec::from_iter(documented.difference(&parsed));
-    assert_eq!(unknown, [&("", "floors.operations")]);
-    // The others are tables, whose headers the manual has to have.
-    for (_, name) in parsed.difference(&documented) {
-        let forms =
-            [format!("[{name}]"), format!("[{name}."), format!("\n{name}."), format!("`{name}.")];
-        assert!(forms.iter().any(|form| MANUAL.contains(form)), "{name}");
-    }
-    for name in
-        [fields_of::<Group>(), fields_of::<ActionSpec>(), fields_of::<TriggeredSpec>()].concat()
-    {
-        let forms = [format!("`{name}`"), format!("{name} = ")];
-        assert!(forms.iter().any(|form| MANUAL.contains(form)), "{name}");
-    }
-}
-
-#[test]
-fn each_kind_of_fault_in_the_manual_has_a_table_and_can_be_left_out() {
-    let kinds = BTreeSet::from_iter(rows("| of | kinds |").flat_map(|row| in_backticks(row[1])));
-    assert_eq!(kinds, fields_of::<FaultTables>().iter().copied().collect());
-    read(&format!("leave_out = {:?}|NODES", Vec::from_iter(kinds))).unwrap();
-}
-
-#[test]
-fn the_manuals_examples_are_accepted() {
-    for block in MANUAL.split("```toml\n").skip(1) {
-        let (example, _) = block.split_once("```").unwrap();
-        let nodes =
-            if example.contains("[nodes]") { "" } else { "[nodes]\ncount = 2\ncommand = 'x'" };
-        let cluster = Cluster::from_text(Path::new("c.toml"), &format!("{example}{nodes}"));
-        assert_eq!(cluster.expect(example).warnings(), [], "{example}");
-    }
 }

@@ -8,7 +8,7 @@ use crate::cluster::{Description, FaultTables, Group, LINK_FAULTS};
 
 /// A stock database may stop for good when its disk fails, and few applications promise to bear
 /// wrong clocks. `faults` can still ask for these.
-const HARSH_FAULTS: [&str; 5] =
+pub(super) const HARSH_FAULTS: [&str; 5] =
     ["write_error", "sync_error", "disk_full", "clock_jump", "clock_drift"];
 /// The timeouts of applications are seconds, and a fault has to outlast them.
 const TIME_UNIT: Nanos = Nanos::from_secs(1);

@@ -3,6 +3,8 @@
 
 mod defaults;
 mod networks;
+#[cfg(test)]
+mod schema_tests;
 mod services;
 mod settings;
 mod workload;

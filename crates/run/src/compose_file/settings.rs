@@ -17,8 +17,13 @@ const REPLACED_FIELDS: [(&str, &str); 4] = [
     ("program", "command"),
     ("image", "image"),
 ];
-const JOB: &str = "job";
-const SERVICE_FIELDS: [&str; 6] = ["faults", "leave_out", "ready", "prepare", "environment", JOB];
+pub(super) const JOB: &str = "job";
+pub(super) const SERVICE_FIELDS: [&str; 6] =
+    ["faults", "leave_out", "ready", "prepare", "environment", JOB];
+/// The fields that also take a list of words.
+pub(super) const COMMAND_FIELDS: [&str; 4] = ["command", "check", "setup", "prepare"];
+/// The lists that also take a single string.
+pub(super) const LIST_FIELDS: [&str; 3] = ["images", "leave_out", "known_failures"];
 
 #[derive(Debug, Default)]
 pub(super) struct Settings {
@@ -95,8 +100,8 @@ impl Settings {
             ("environment", Value::Map(variables)) => {
                 variables.iter_mut().for_each(|it| make_text(&mut it.node.value));
             }
-            ("command" | "check" | "setup" | "prepare", value) => make_text(value),
-            ("images" | "leave_out" | "known_failures", Value::String(_)) => {
+            (key, value) if COMMAND_FIELDS.contains(&key) => make_text(value),
+            (key, Value::String(_)) if LIST_FIELDS.contains(&key) => {
                 node.value = Value::List(vec![entry.node.clone()]);
             }
             _ => {}

@@ -6,6 +6,7 @@ use serde::Deserialize;
 use super::MaelstromSpec;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum FaultKind {
     Partition,

@@ -22,28 +22,59 @@ const MIN_NEMESIS_INTERVAL: Nanos = Nanos::from_millis(10);
 
 /// `[maelstrom]`. Its fields and defaults are Maelstrom's flags.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MaelstromSpec {
+    /// The [workload](maelstrom-models.md) that the nodes implement.
     pub(crate) workload: Workload,
-    /// The number of clients; left out: one for each node.
+    /// The number of clients.
+    ///
+    /// Default: one for each node.
     concurrency: Option<u32>,
-    /// Operations a second, of all clients together.
+    /// About how many operations begin each second, over all clients.
+    ///
+    /// Default: `5`.
     rate: Option<f64>,
+    /// The mean latency between nodes. A message always takes at least 1 ms.
+    ///
+    /// Default: `"0s"`.
     #[serde(default, deserialize_with = "single")]
     latency: Nanos,
+    /// How latencies are distributed around their mean. Vary them to reorder messages.
     #[serde(default)]
     latency_dist: LatencyDistribution,
+    /// Faults to inject as Maelstrom does: each kind is switched on and off in turn. They come on
+    /// top of the file's other faults.
     #[serde(default)]
     pub(super) nemesis: Vec<FaultKind>,
+    /// The mean duration of a fault of `nemesis`, and of the gap until the next.
+    ///
+    /// Default: `"10s"`.
     #[serde(default = "ten_seconds", deserialize_with = "single")]
     pub(super) nemesis_interval: Nanos,
+    /// The neighbours that the workload `broadcast` suggests to each node.
     #[serde(default)]
     topology: Topology,
+    /// The [consistency level](../concepts/transactions.md) that the nodes promise. It needs a
+    /// workload of transactions.
+    ///
+    /// Default: strict serializability.
+    #[cfg_attr(test, schemars(with = "Option<String>"))]
     consistency: Option<Consistency>,
-    /// The share of the operations that have to succeed.
+    /// The fraction of operations that have to succeed, from 0 to 1. Set it to 1 for a system that
+    /// promises total availability.
     availability: Option<f64>,
+    /// How many keys of transactions or logs are in use at a time.
+    ///
+    /// Default: `10`.
     key_count: Option<u32>,
+    /// The largest number of operations in a transaction.
+    ///
+    /// Default: `4`.
     max_txn_length: Option<u32>,
+    /// The number of writes after which a key is replaced by a new one.
+    ///
+    /// Default: `16`.
     max_writes_per_key: Option<u32>,
 }
 
@@ -74,6 +105,7 @@ pub(crate) struct MaelstromPlan {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 enum LatencyDistribution {
     #[default]

@@ -9,11 +9,12 @@ use crate::schedule::syntax::named_enum;
 named_enum! {
     /// A sequence of membership changes with one aim; scenario files call it a project.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+    #[cfg_attr(test, derive(schemars::JsonSchema))]
     #[serde(rename_all = "kebab-case")]
     pub(crate) enum Reconfiguration {
-        /// One more voter: at once, or first as a learner.
+        /// Adds a voter, either directly or first as a learner.
         Grow => "grow",
-        /// One voter less.
+        /// Removes a voter.
         Shrink => "shrink",
         /// Replaces one voter.
         ReplaceOne => "replace-one",
@@ -21,11 +22,11 @@ named_enum! {
         ReplaceMajority => "replace-majority",
         /// Replaces a majority of the voters in one joint change.
         ReplaceMajorityAtOnce => "replace-majority-at-once",
-        /// A joint configuration that lasts until the operator leaves it.
+        /// Enters a joint configuration that lasts until the operator leaves it.
         ExplicitJoint => "explicit-joint",
-        /// A voter that becomes a learner for a while.
+        /// Turns a voter into a learner, and back.
         DemotePromote => "demote-promote",
-        /// A voter is made the leader, and removed.
+        /// Makes a voter the leader, and removes it.
         RemoveLeader => "remove-leader",
         /// A voter leaves and returns with its old disk.
         Rejoin => "rejoin",
@@ -36,14 +37,19 @@ named_enum! {
 
 /// `[membership]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MembershipSpec {
     /// The number of reconfigurations in a run.
     pub(crate) count: Within<u32>,
     /// The reconfigurations to choose from.
+    ///
+    /// Default: all of them.
     #[serde(default = "all_projects")]
     pub(crate) projects: Choices<Reconfiguration>,
     /// The time between the steps of a reconfiguration.
+    ///
+    /// Default: `"0s..400ms"`.
     #[serde(default = "short_gap")]
     pub(crate) gap: Within<Nanos>,
 }
@@ -58,11 +64,14 @@ fn short_gap() -> Within<Nanos> {
 
 /// `[transfers]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TransfersSpec {
-    /// How often leadership is handed over in a run.
+    /// How many bursts of transfers a run has.
     pub(crate) count: Within<u32>,
-    /// How often leadership is handed over in quick succession each time.
+    /// How many transfers follow each other in one burst.
+    ///
+    /// Default: `"1..3"`.
     #[serde(default = "once_or_more")]
     pub(crate) burst: Within<u32>,
 }
@@ -73,6 +82,7 @@ fn once_or_more() -> Within<u32> {
 
 /// `[false_alarms]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct FalseAlarmsSpec {
     /// How often the alarm CORRUPT is raised in a run.

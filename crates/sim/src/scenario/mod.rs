@@ -200,4 +200,6 @@ impl From<ScenarioError> for quorate_history::Error {
 }
 
 #[cfg(test)]
+mod schema_tests;
+#[cfg(test)]
 mod tests;

@@ -9,6 +9,7 @@ macro_rules! table {
         $($(#[$doc:meta])* $field:ident: $type:ty = $default:expr $(=> $read:literal)?,)+
     }) => {
         #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
+        #[cfg_attr(test, derive(schemars::JsonSchema))]
         #[serde(deny_unknown_fields, default)]
         $(#[$meta])*
         pub(crate) struct $table {

@@ -1,7 +1,7 @@
 //! The contents of a scenario file: one struct per table, with the defaults.
 //!
 //! Parsing checks single values, and `validation` checks that they fit together.
-//! `sim-scenarios/README.md` documents each field.
+//! The comments on the fields are for users: `schema_tests` makes the reference page of them.
 
 use serde::Deserialize;
 
@@ -20,51 +20,86 @@ use crate::engine::{Count, Nanos};
 use crate::schedule::{MessageKind, Moment};
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Spec {
+    /// What the scenario tests, in one sentence.
     pub(crate) about: String,
-    /// Marks and counts that a campaign has to reach.
+    /// The coverage points and kinds of faults that a [campaign](../guides/campaigns.md) has to
+    /// reach. List what the scenario was written for, so that you notice if it stops testing that.
+    /// `quorate sim --verbose` prints the names that a campaign has reached.
     #[serde(default)]
+    #[cfg_attr(test, schemars(with = "Vec<String>"))]
     pub(crate) must_reach: Vec<Reachable>,
+    /// The size of the cluster, and the timeouts of its members and clients.
     #[serde(default)]
     pub(crate) cluster: ClusterSpec,
+    /// The [phases of a run](../internals/simulator.md): first faults are injected, and then the
+    /// cluster has to recover.
     #[serde(default)]
     pub(crate) phases: PhasesSpec,
+    /// The minimum of work that a run has to do. A run below any of these numbers is vacuous. Set
+    /// them so that you notice if the faults keep the cluster from doing anything.
     #[serde(default)]
     pub(crate) floors: crate::schedule::Floors,
+    /// What the key-value clients do.
     #[serde(default)]
     pub(crate) workload: WorkloadSpec,
+    /// How the network behaves between faults.
     #[serde(default)]
     pub(crate) network: NetworkSpec,
+    /// How fast the disks are between faults.
     #[serde(default)]
     pub(crate) disk: DiskSpec,
+    /// How wrong the members' clocks are between faults.
     #[serde(default)]
     pub(crate) clocks: ClocksSpec,
+    /// Adds an operator who changes the cluster's membership. New members come from
+    /// `cluster.spares`.
     pub(crate) membership: Option<MembershipSpec>,
+    /// Adds an operator who transfers the leadership.
     pub(crate) transfers: Option<TransfersSpec>,
-    /// How often the operator raises a false CORRUPT alarm.
+    /// Adds an operator who raises the alarm CORRUPT although nothing is corrupt.
     pub(crate) false_alarms: Option<FalseAlarmsSpec>,
-    /// If left out, snapshots are as rare as in etcd, and most runs have none.
+    /// Makes snapshots frequent. Without this table they are as rare as in etcd, and most runs have
+    /// none.
     pub(crate) snapshots: Option<SnapshotsSpec>,
-    /// Limits on messages and entries in flight; if left out, those of a real cluster.
+    /// Varies a leader's flow-control limits, from tiny to realistic, so that a small workload
+    /// reaches them. Without this table they are those of a real cluster.
     pub(crate) limits: Option<LimitsSpec>,
+    /// Adds clients that watch keys.
     pub(crate) watchers: Option<WatchersSpec>,
+    /// Adds clients that take locks and stand in elections.
     pub(crate) lockers: Option<LockersSpec>,
-    /// Whether leaders answer reads while their lease holds.
+    /// Lets leaders answer reads without asking a quorum while their leader lease lasts. For the
+    /// leases of etcd's API, see `holders`.
     pub(crate) leases: Option<LeasesSpec>,
-    /// Users, roles and permissions; left out: everybody may do everything.
+    /// Adds users, roles and permissions, and an administrator who changes them. Without this
+    /// table, every client may do everything.
     pub(crate) auth: Option<AuthSpec>,
+    /// Adds clients that obtain leases and keep them alive.
     pub(crate) holders: Option<HoldersSpec>,
-    /// The size that a member's store may have; left out: any size.
+    /// Limits the size of each member's store, so that it fills up.
     pub(crate) quota: Option<QuotaSpec>,
+    /// The faults to inject, with one table for each kind. A kind without a table never occurs.
+    ///
+    /// A member whose disk fails stops, and is restarted 100 ms later. Bit rot and misdirected
+    /// writes are injected only if
+    /// [the other members can repair the damage](../internals/simulator.md).
     #[serde(default)]
     pub(crate) faults: FaultsSpec,
-    /// The share of the faults that wait for a moment.
+    /// Makes some faults wait for a trigger point, and injects them into the member that reaches
+    /// it. Use it to hit windows that are too short for random timing.
     pub(crate) triggers: Option<TriggersSpec>,
+    /// Injects delays that [prolong a member's transient states](../internals/simulator.md), so
+    /// that requests and faults are likelier to meet them.
     pub(crate) holds: Option<HoldsSpec>,
-    /// Each run draws a subset of the tables and fault kinds, and scales the number of faults.
+    /// Enables only a random subset of the kinds of faults, and of most optional tables, in each
+    /// run. Use it in a broad scenario, where one feature can mask the bugs of another.
     pub(crate) swarm: Option<SwarmSpec>,
-    /// Some runs draw a random world: sizes, durations and speeds.
+    /// Lets some runs draw their length, density of faults and speeds over several orders of
+    /// magnitude. Short, dense runs make it likelier that faults overlap. With this table, faults
+    /// may also come in series that hit one member again and again.
     pub(crate) worlds: Option<WorldsSpec>,
 }
 
@@ -237,11 +272,17 @@ const MARKS: &[&str] = &[
     "watches-drill:long-write",
 ];
 
+impl Reachable {
+    pub(super) fn names() -> impl Iterator<Item = &'static str> + Clone {
+        let counts = Count::ALL.iter().filter(|count| count.is_fault()).map(|count| count.name());
+        MARKS.iter().copied().chain(counts)
+    }
+}
+
 impl<'de> Deserialize<'de> for Reachable {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Reachable, D::Error> {
         let name = String::deserialize(deserializer)?;
-        let counts = Count::ALL.iter().filter(|count| count.is_fault()).map(|count| count.name());
-        let known = MARKS.iter().copied().chain(counts);
+        let known = Reachable::names();
         if known.clone().any(|known| known == name) {
             return Ok(Reachable(name));
         }
@@ -256,9 +297,10 @@ impl<'de> Deserialize<'de> for Reachable {
 
 /// `[holds]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct HoldsSpec {
-    /// The share of runs in which transient states of members are held open.
+    /// The share of runs with injected delays.
     #[serde(deserialize_with = "single")]
     pub(crate) share: Ppm,
 }
@@ -266,14 +308,43 @@ pub(crate) struct HoldsSpec {
 table! {
     /// `[cluster]`
     ClusterSpec {
+        /// The number of members at the start, from 1 to 9.
+        ///
+        /// Default: `5`.
         members: Choices<u32> = Choices::new(vec![5]),
+        /// The number of extra nodes that can join the cluster. Set it together with `membership`.
+        ///
+        /// Default: `0`.
         spares: Choices<u32> = Choices::new(vec![0]),
+        /// The number of key-value clients.
+        ///
+        /// Default: `5`.
         clients: Within<u32> = Within::exactly(5),
+        /// How long a follower waits for its leader before it may start an election. It has to be
+        /// at least twice `heartbeat`.
+        ///
+        /// Default: `"150ms"`.
         election_timeout: Within<Nanos> = Within::exactly(ms(150)),
+        /// The time between a leader's heartbeats, at least 1 ms.
+        ///
+        /// Default: `"30ms"`.
         heartbeat: Nanos = ms(30) => "single",
+        /// How long a member works on a request before it gives up.
+        ///
+        /// Default: `"300ms"`.
         request_timeout: Nanos = ms(300) => "single",
+        /// How long a member waits for a read index before it asks again.
+        ///
+        /// Default: `"60ms"`.
         read_retry: Nanos = ms(60) => "single",
+        /// How long a client waits for an answer before it gives up.
+        ///
+        /// Default: `"400ms"`.
         client_timeout: Nanos = ms(400) => "single",
+        /// The size of a log file. The sizes of the other files follow from it. Lower it to make
+        /// members start new files more often.
+        ///
+        /// Default: `"64KiB"`.
         wal_segment: Within<Bytes> = Within::exactly(Bytes(64 << 10)),
     }
 }
@@ -281,18 +352,39 @@ table! {
 table! {
     /// `[phases]`
     PhasesSpec {
+        /// How long faults are injected, up to an hour.
+        ///
+        /// Default: `"8s"`.
         fault_time: Nanos = ms(8_000) => "single",
+        /// How long the cluster may take to recover, up to an hour.
+        ///
+        /// Default: `"10s"`.
         live_within: Nanos = ms(10_000) => "single",
+        /// The number of steps after which a run fails as a runaway run. Raise it for long runs or
+        /// large clusters.
         event_budget: u64 = 1_000_000,
-        /// The maximum number of drills in a run.
+        /// How many [drills](../internals/drills.md) of a single component a run has, and at most
+        /// how many drills of recovery. Drills reach states that a whole cluster rarely does.
         drills: u32 = 0,
-        /// The share of runs in which a quorum has to be live before all members are there.
+        /// The share of runs in which some members stay down at first after the faults, so that a
+        /// quorum has to recover without them.
+        ///
+        /// Default: `"25%"`.
         absent: Ppm = Ppm(250_000) => "single",
-        /// The share of runs in which the cluster has to come to rest while nobody writes.
+        /// The share of runs in which the cluster has to come to rest while no client writes. This
+        /// finds a stuck member that the next write would have freed.
+        ///
+        /// Default: `"50%"`.
         quiet: Ppm = Ppm(500_000) => "single",
-        /// The share of runs in which members have to notice that one of them differs.
+        /// The share of runs in which a follower's store is altered at the end. The cluster has to
+        /// notice that.
+        ///
+        /// Default: `"5%"`.
         altered: Ppm = Ppm(50_000) => "single",
-        /// The share of quiet runs in which faults strike again once the cluster is at rest.
+        /// The share of `quiet` runs in which faults are injected again once the cluster is at
+        /// rest.
+        ///
+        /// Default: `"50%"`.
         at_rest: Ppm = Ppm(500_000) => "single",
     }
 }
@@ -300,9 +392,14 @@ table! {
 table! {
     /// `[snapshots]`
     SnapshotsSpec {
-        /// How many applied entries lie between two snapshots.
+        /// How many entries a member applies between two snapshots.
+        ///
+        /// Default: `"5..200"`.
         every: Within<u32> = Within::new(5, 200),
-        /// How many entries before a snapshot stay in the log.
+        /// How many entries before a snapshot stay in the log. With fewer, a follower that lags
+        /// needs a snapshot sooner.
+        ///
+        /// Default: `"0..50"`.
         keep: Within<u32> = Within::new(0, 50),
     }
 }
@@ -310,15 +407,32 @@ table! {
 table! {
     /// `[limits]`
     LimitsSpec {
+        /// The largest number of entries in one message to a follower.
+        ///
+        /// Default: `["1..3", "4..64", 1024]`.
         entries_per_message: Choices<Within<u32>> =
             ranges(|it| it, &[(1, 3), (4, 64), (1_024, 1_024)]),
+        /// The limit on the size of the entries in one message to a follower.
+        ///
+        /// Default: `["1B..64B", "100B..4KiB", "1MiB"]`.
         bytes_per_message: Choices<Within<Bytes>> =
             ranges(Bytes, &[(1, 64), (100, 4_096), (1 << 20, 1 << 20)]),
+        /// The largest number of unacknowledged messages to one follower.
+        ///
+        /// Default: `["1..4", "8..64", 256]`.
         inflight_messages: Choices<Within<u32>> = ranges(|it| it, &[(1, 4), (8, 64), (256, 256)]),
+        /// The limit on the size of unacknowledged entries to one follower.
+        ///
+        /// Default: `["1B..4KiB", "64MiB"]`.
         inflight_bytes: Choices<Within<Bytes>> = ranges(Bytes, &[(1, 4_096), (64 << 20, 64 << 20)]),
+        /// The size of uncommitted entries beyond which a leader refuses proposals.
+        ///
+        /// Default: `["1B..150B", "100B..2000B", "1GiB"]`.
         uncommitted_bytes: Choices<Within<Bytes>> =
             ranges(Bytes, &[(1, 150), (100, 2_000), (1 << 30, 1 << 30)]),
-        /// The share of runs whose members have different priorities.
+        /// The share of runs whose members have different priorities in elections.
+        ///
+        /// Default: `"30%"`.
         priorities: Ppm = Ppm(300_000) => "single",
     }
 }
@@ -329,25 +443,29 @@ fn ranges<N: Copy, T: Quantity>(unit: fn(N) -> T, ends: &[(N, N)]) -> Choices<Wi
 
 /// `[leases]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LeasesSpec {
     /// The share of runs with lease reads.
     #[serde(deserialize_with = "single")]
     pub(crate) share: Ppm,
-    /// The drift that leases assume, whatever the clocks do. If left out, they assume the clocks'
-    /// real drift, and a run whose clocks jump has no lease reads.
+    /// The clock drift that members assume, whatever their clocks really do. Set it too low to see
+    /// what lease reads risk.
+    ///
+    /// Default: the run's real drift, and a run whose clocks jump has no lease reads.
     #[serde(default, deserialize_with = "one_share")]
     pub(crate) bound: Option<Ppm>,
 }
 
 /// `[quota]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct QuotaSpec {
     /// The share of runs with a quota.
     #[serde(deserialize_with = "single")]
     pub(crate) share: Ppm,
-    /// The quota of a member's store, as a multiple of the size of its files.
+    /// The quota, as a multiple of the size of one of the store's files.
     pub(crate) files: Within<u32>,
 }
 

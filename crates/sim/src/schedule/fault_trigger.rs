@@ -7,6 +7,7 @@ use super::syntax::named_enum;
 named_enum! {
     /// A recurring event at a member. Data that was handed to a disk is not durable yet.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+    #[cfg_attr(test, derive(schemars::JsonSchema))]
     #[serde(rename_all = "kebab-case")]
     pub enum Moment {
         /// A member has given another member its vote.

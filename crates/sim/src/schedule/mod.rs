@@ -391,15 +391,16 @@ impl Phases {
 
 /// The counts that a run must reach to be of use.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct Floors {
-    /// Entries committed.
+    /// The number of entries that have to be committed.
     pub commits: u64,
-    /// Elections won.
+    /// The number of elections that have to be won.
     pub elections: u64,
-    /// Operations that were answered before the heal.
+    /// The number of operations that have to be answered while faults are injected.
     pub operations: u64,
-    /// Operations that were answered after the heal.
+    /// The number of operations that have to be answered after the faults.
     pub operations_after_heal: u64,
 }
 

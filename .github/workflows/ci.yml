@@ -20,7 +20,7 @@ jobs:
           - { cache: lints, steps: fmt lock-files clippy docs book scripts }
           - { cache: tests, steps: test sim manual }
           - { cache: workbench, steps: workbench all-scripts }
-          - { cache: tests, steps: public-histories kill-nine upgrade packages }
+          - { cache: tests, steps: public-histories kill-nine upgrade packages schemas }
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }
           - { cache: canaries, steps: canaries mutants models debug-equals-release }
           - { cache: canaries, steps: programs antithesis postgres debian pages }

@@ -14,6 +14,7 @@ use crate::commands::maelstrom::MaelstromArgs;
 use crate::commands::pack::PackArgs;
 use crate::commands::replay_and_shrink::{ReplayArgs, ShrinkArgs};
 use crate::commands::run_programs::RunArgs;
+use crate::commands::schema::SchemaArgs;
 use crate::commands::store;
 use crate::commands::test_command::TestArgs;
 use crate::commands::verify_certificate::VerifyArgs;
@@ -35,7 +36,7 @@ pub(crate) const GROUPS: [(&str, &[&str]); 4] = [
     ),
     ("Check a history", &["check", "record", "view", "verify", "convert", "generate"]),
     ("Operate the store", &["serve", "restore", "migrate", "store", "wal"]),
-    ("Set up a shell", &["completions"]),
+    ("Set up a shell or an editor", &["completions", "schema"]),
 ];
 
 /// The grammar, with a help that groups the commands. clap has headings only for options.
@@ -117,6 +118,8 @@ pub(crate) enum Command {
     OfStore(store::Command),
     /// Print a completion script for a shell
     Completions(CompletionsArgs),
+    /// Print the JSON Schema of a configuration file, for an editor
+    Schema(SchemaArgs),
     /// Write the manual pages that packages contain
     #[command(hide = true)]
     Manual {

@@ -113,6 +113,7 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
         Command::Generate(args) => generate_history::run(args, output),
         Command::OfStore(command) => command.run(output),
         Command::Completions(args) => Ok(completions(args, output)),
+        Command::Schema(args) => Ok(commands::schema::run(args, output)),
         Command::ManualMarkdown => {
             output.data(command_reference::page());
             Ok(Exit::Success)

@@ -10,6 +10,7 @@ pub(crate) mod maelstrom;
 pub(crate) mod pack;
 pub(crate) mod replay_and_shrink;
 pub(crate) mod run_programs;
+pub(crate) mod schema;
 pub(crate) mod test_command;
 pub(crate) mod verify_certificate;
 pub(crate) mod view;

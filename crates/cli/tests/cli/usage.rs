@@ -30,6 +30,7 @@ const COMMANDS: &[&str] = &[
     "store",
     "wal",
     "completions",
+    "schema",
 ];
 
 #[test]

@@ -101,20 +101,28 @@ fn whatever_is_corrupted_in_a_valid_history_is_seen() {
     assert!(still_valid.len() * 100 <= made as usize, "too many mistakes change nothing");
 }
 
-/// This history has so many writes of unknown outcome to a lock's keys that a search through them
-/// reaches its limit.
 #[test]
 fn a_holder_that_nobody_put_is_refuted_among_many_unknown_outcomes() {
+    assert_refuted(Seed(0xb8_7619_5f00_0000), "a lock held by a key that nobody put");
+}
+
+#[test]
+fn a_range_that_contradicts_its_count_is_refuted_among_many_unknown_outcomes() {
+    assert_refuted(Seed(0xcf_7a49_f200_0002), "a key left out, and counted");
+}
+
+/// The history of such a seed has so many writes of unknown outcome that a search through them
+/// reaches its limit.
+fn assert_refuted(seed: Seed, corruption: &str) {
     let scenario = Scenario::shipped().into_iter().find(|it| it.name() == "partition-leader");
-    let seed = Seed(0xb8_7619_5f00_0000);
     let schedule = Arc::new(generate(&scenario.expect("it is shipped"), seed));
     let outcome = cluster::run(&schedule, RunOptions::default()).expect("it is possible");
     let subject = EditableHistory::of(&outcome.history);
-    let named = wrong_answers::ALL.iter().find(|it| it.0 == "a lock held by a key that nobody put");
+    let named = wrong_answers::ALL.iter().find(|it| it.0 == corruption);
     let corruption = named.expect("it is listed").1;
     let mut random = Random::new(seed.0);
     for _ in 0..40 {
-        let (index, corrupted) = subject.corrupted(corruption, &mut random).expect("it has locks");
+        let (index, corrupted) = subject.corrupted(corruption, &mut random).expect("it fits");
         let verdict = check(&corrupted, &Options::default()).verdict;
         assert!(matches!(verdict, Verdict::Invalid(_)), "operation {index}: {verdict:?}");
     }

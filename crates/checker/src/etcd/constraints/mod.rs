@@ -4,5 +4,6 @@ pub(super) mod compaction;
 pub(super) mod garbage_reads;
 pub(super) mod locks;
 pub(super) mod permissions;
+pub(super) mod range_shape;
 pub(super) mod real_time;
 pub(super) mod session_guarantees;

@@ -64,7 +64,7 @@ fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
     let (tables, summary) = run.stdout.rsplit_once("\n\n").expect("an empty line is between them");
     for part in [
         "scenario   runs   operations",
-        "\nsmoke             20   ",
+        "\nsmoke        20   ",
         "\nFaults that took effect",
         "\n  crash ",
         "\nCoverage points reached\n",

@@ -1,6 +1,8 @@
 //! Decodes a function, to find the places for breakpoints. A breakpoint amid data or within an
 //! instruction would change the program, so a function gets none if there is any doubt.
 
+use std::ops::Range;
+
 use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
 
 /// How an instruction may reach memory that other threads have too.
@@ -49,10 +51,44 @@ pub(super) fn can_take_breakpoint(code: &[u8]) -> bool {
     is_free(&Decoder::new(64, code, DecoderOptions::NONE).decode())
 }
 
-/// The offsets of all instructions that can take a breakpoint.
-pub(super) fn instructions(code: &[u8], start: u32) -> Vec<u32> {
-    let (all, _) = decode(code, start).unwrap_or_default();
-    all.iter().filter(|it| is_free(it)).map(|it| it.ip() as u32).collect()
+/// A function's instructions, and the jumps between them.
+pub(super) struct ControlFlow {
+    /// The offsets of all instructions that can take a breakpoint.
+    free: Vec<u32>,
+    /// The target and the source of each direct jump, in order.
+    jumps: Vec<(u32, u32)>,
+    /// The offsets of the conditional jumps and the direct calls.
+    branches: Vec<u32>,
+}
+
+impl ControlFlow {
+    pub(super) fn of(code: &[u8], start: u32) -> ControlFlow {
+        let (all, _) = decode(code, start).unwrap_or_default();
+        let free = all.iter().filter(|it| is_free(it)).map(|it| it.ip() as u32).collect();
+        let jumps = all.iter().filter(|it| it.op0_kind() == OpKind::NearBranch64);
+        let branches = jumps.clone().filter(|it| it.mnemonic() != Mnemonic::Jmp);
+        let branches = branches.map(|it| it.ip() as u32).collect();
+        let mut jumps = Vec::from_iter(jumps.map(|it| (it.near_branch64() as u32, it.ip() as u32)));
+        jumps.sort_unstable();
+        ControlFlow { free, jumps, branches }
+    }
+
+    pub(super) fn can_break_at(&self, offset: u32) -> bool {
+        self.free.binary_search(&offset).is_ok()
+    }
+
+    pub(super) fn first_branch(&self, range: Range<u32>) -> Option<u32> {
+        let first = self.branches.get(self.branches.partition_point(|at| *at < range.start));
+        first.copied().filter(|at| *at < range.end)
+    }
+
+    /// The places for breakpoints at which jumps from outside enter a range after its start.
+    pub(super) fn side_entries(&self, range: Range<u32>) -> impl Iterator<Item = u32> {
+        let later = &self.jumps[self.jumps.partition_point(|(to, _)| *to <= range.start)..];
+        let within = &later[..later.partition_point(|(to, _)| *to < range.end)];
+        let from_outside = within.iter().filter(move |(_, from)| !range.contains(from));
+        from_outside.map(|(to, _)| *to).filter(|to| self.can_break_at(*to))
+    }
 }
 
 pub(super) fn blocks(code: &[u8], start: u32) -> Vec<u32> {

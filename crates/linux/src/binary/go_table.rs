@@ -2,13 +2,23 @@
 
 use std::ops::Range;
 
-use object::read::elf::ElfFile64;
+use object::read::elf::{ElfFile64, ElfSection64};
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _};
 
 /// The fields of a function's description that lead to its files and lines.
 const FILES: usize = 4;
 const LINES: usize = 5;
 const UNIT: usize = 7;
+/// Since Go 1.20: the number of further tables, the field whose last byte is the number of data
+/// items, and the first of those tables. The data items follow them.
+const TABLE_COUNT: usize = 6;
+const DATA_COUNT: usize = 9;
+const TABLES: usize = 10;
+/// The table that gives an address its inlined call, and the data item that lists those calls.
+const INLINED_TABLE: usize = 2;
+const INLINED_DATA: usize = 3;
+/// Which word of the runtime's `moduledata` is `gofunc`, the address of all data items.
+const DATA_WORD: usize = 40;
 /// The folders of the standard library, for a program that was built with `-trimpath`.
 const STANDARD_FOLDERS: &str = "archive bufio bytes cmp compress container context crypto database \
     debug embed encoding errors expvar flag fmt go hash html image index internal io iter log maps \
@@ -40,12 +50,28 @@ fn text(bytes: &[u8], at: usize) -> Option<&str> {
     str::from_utf8(bytes.get(at..)?.split(|byte| *byte == 0).next()?).ok()
 }
 
+fn table_section<'a, 'b>(elf: &'b ElfFile64<'a>) -> Option<ElfSection64<'a, 'b>> {
+    elf.sections().find(|it| it.name().is_ok_and(|name| name.ends_with(".gopclntab")))
+}
+
+/// The data items of all functions, since Go 1.20. `go test` strips the symbol for them, so this
+/// looks for `moduledata`, which begins with the table's address.
+pub(super) fn function_data<'a>(elf: &ElfFile64<'a>) -> Option<&'a [u8]> {
+    let table = table_section(elf)?;
+    number(table.data().ok()?, 0, 4).filter(|version| *version == 0xffff_fff1)?;
+    let section = [".go.module", ".noptrdata"].iter().find_map(|it| elf.section_by_name(it))?;
+    let data = section.data().ok()?;
+    let module = memchr::memmem::find(data, &table.address().to_le_bytes())?;
+    let address = number(data, module + 8 * DATA_WORD, 8)? as u64;
+    elf.sections().find_map(|it| {
+        let rest = it.data().ok()?.get(address.checked_sub(it.address())? as usize..)?;
+        (!rest.is_empty()).then_some(rest)
+    })
+}
+
 impl GoTable {
     pub(super) fn of(elf: &ElfFile64<'_>, bytes: &[u8]) -> Option<GoTable> {
-        let mut sections = elf.sections();
-        let section =
-            sections.find(|it| it.name().is_ok_and(|name| name.ends_with(".gopclntab")))?;
-        let start = section.file_range()?.0 as usize;
+        let start = table_section(elf)?.file_range()?.0 as usize;
         let word = |index: usize| number(bytes, start.checked_add(8 + 8 * index)?, 8);
         let part = |index| word(index)?.checked_add(start).filter(|at| *at < bytes.len());
         let count = word(0).filter(|count| *count < bytes.len() / 8)?;
@@ -141,21 +167,44 @@ impl GoTable {
         file.is_some_and(|file| is_file_of_module(file, standard_folder))
     }
 
-    /// Each address at which a line begins in the function at an address, with its file and number.
+    /// The addresses of each part of a line in the function at an address, with its file and number.
     pub(super) fn rows<'a>(
         &self,
         bytes: &'a [u8],
         address: u64,
-    ) -> Option<Vec<(u64, &'a str, u32)>> {
+    ) -> Option<Vec<(Range<u64>, &'a str, u32)>> {
         let index = self.index_of(bytes, address)?;
         let row = |(within, line): (Range<u64>, i64)| {
             Some((
-                address + within.start,
+                address + within.start..address + within.end,
                 self.file(bytes, index, within.start)?,
                 line.try_into().ok()?,
             ))
         };
         Some(values(self.table(bytes, index, LINES)?).filter_map(row).collect())
+    }
+
+    /// Each part of an inlined body in the function at an address, with the address of an
+    /// instruction that has the line of the call. `data` is from [`function_data`].
+    pub(super) fn inlined_calls(
+        &self,
+        bytes: &[u8],
+        data: &[u8],
+        address: u64,
+    ) -> Option<Vec<(Range<u64>, u64)>> {
+        let index = self.index_of(bytes, address)?;
+        let tables = self.field(bytes, index, TABLE_COUNT).filter(|it| *it > INLINED_TABLE)?;
+        self.field(bytes, index, DATA_COUNT).filter(|it| (it >> 24) > INLINED_DATA)?;
+        let calls = data.get(self.field(bytes, index, TABLES + tables + INLINED_DATA)?..)?;
+        let part = |(within, call): (Range<u64>, i64)| {
+            // A call has four fields: a kind, the callee's name, that instruction, and a line.
+            let call = calls.chunks(16).nth(call.try_into().ok()?)?;
+            // A name follows the end of another, unless a later Go has moved the data.
+            bytes.get(self.names + number(call, 4, 4)?.checked_sub(1)?).filter(|it| **it == 0)?;
+            let site = address + number(call, 8, 4)? as u64;
+            Some((address + within.start..address + within.end, site))
+        };
+        Some(values(self.table(bytes, index, TABLES + INLINED_TABLE)?).filter_map(part).collect())
     }
 
     /// The file and the line of an address. For code that is inlined from another package, it is the

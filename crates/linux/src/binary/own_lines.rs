@@ -12,6 +12,7 @@ use std::sync::{Arc, PoisonError};
 use quorate_engine::DigestHasher;
 use quorate_engine::campaign::FileCoverage;
 
+use super::disassembly::ControlFlow;
 use super::line_tables::{LineTable, Row};
 use super::{Binary, Function, disassembly};
 use crate::project_files::ProjectFiles;
@@ -57,15 +58,18 @@ impl OwnLines {
         let is_wanted = |path: &str| project.may_have(path);
         let table = LineTable::of(binary, &is_wanted);
         let mut files = Vec::from_iter(table.files.iter().map(|_| OwnFile::default()));
-        let position = |address| table.rows.partition_point(|row| row.address < address);
+        let wrappers = pointer_methods(binary);
         for function in &binary.contents().functions {
-            let end = function.address + u64::from(function.len);
-            add_function(
-                &mut files,
-                binary,
-                function,
-                &table.rows[position(function.address)..position(end)],
-            );
+            let rows = rows_in(function, &table.rows);
+            if rows.is_empty() {
+                continue;
+            }
+            let flow = ControlFlow::of(binary.code(function), function.offset);
+            add_function(&mut files, binary, function, rows, &flow);
+            add_inlined_calls(&mut files, function, rows_in(function, &table.inlined), &flow);
+            if let Some(wrapper) = wrappers.get(&function.symbol) {
+                add_wrapper(&mut files, binary, function, rows, wrapper);
+            }
         }
         let mut own = OwnLines::default();
         for (mut file, recorded) in files.into_iter().zip(&table.files) {
@@ -131,30 +135,87 @@ impl OwnFile {
     }
 }
 
+fn rows_in<'a>(function: &Function, rows: &'a [Row]) -> &'a [Row] {
+    let position = |address| rows.partition_point(|row| row.address < address);
+    &rows[position(function.address)..position(function.address + u64::from(function.len))]
+}
+
 /// A line that can have no breakpoint is left out, so that it is not called unreached.
-fn add_function(files: &mut [OwnFile], binary: &Binary, function: &Function, rows: &[Row]) {
+fn add_function(
+    files: &mut [OwnFile],
+    binary: &Binary,
+    function: &Function,
+    rows: &[Row],
+    flow: &ControlFlow,
+) {
     let Some(first) = rows.first() else { return };
-    let instructions = disassembly::instructions(binary.code(function), function.offset);
     for row in rows {
         let offset = function.offset + (row.address - function.address) as u32;
-        if instructions.binary_search(&offset).is_ok() {
+        if flow.can_break_at(offset) {
             files[row.file].code.add_line(row.line, false);
             let is_same_file = row.file == first.file && first.address == function.address;
             let into = files[row.file].compiled_into.entry(row.line).or_default();
             into.insert(if is_same_file { first.line } else { 0 });
             files[row.file].probes.push((offset, row.line));
+            let entries = flow.side_entries(offset..offset.saturating_add(row.len));
+            files[row.file].probes.extend(entries.map(|at| (at, row.line)));
         }
     }
     let name = binary.name_of(function);
-    if first.address == function.address
-        && instructions.first() == Some(&function.offset)
-        && !is_unnamed(&name)
+    if first.address == function.address && flow.can_break_at(function.offset) && !is_unnamed(&name)
     {
         let file = &mut files[first.file];
         // Go puts the whole path of the package first.
         file.code.add_function(first.line, name.rsplit('/').next().unwrap_or_default(), false);
         let later = rows.iter().filter(|row| row.file == first.file && row.line > first.line);
         file.bodies.extend(later.map(|row| (first.line, row.line)).min());
+    }
+}
+
+/// The line of an inlined call may own nothing but instructions on the callee's slow path. So the
+/// callee's branches count for it. Other instructions do not, since the compiler moves them about.
+fn add_inlined_calls(
+    files: &mut [OwnFile],
+    function: &Function,
+    bodies: &[Row],
+    flow: &ControlFlow,
+) {
+    for body in bodies {
+        let offset = function.offset + (body.address - function.address) as u32;
+        let branch = flow.first_branch(offset..offset.saturating_add(body.len));
+        files[body.file].probes.extend(branch.map(|at| (at, body.line)));
+    }
+}
+
+/// Go's methods `(*T).M` by the name `T.M`. If both exist, the first is a wrapper of the second.
+fn pointer_methods(binary: &Binary) -> BTreeMap<String, &Function> {
+    let value_name = |symbol: &str| {
+        let (package, rest) = symbol.split_once(".(*")?;
+        let (receiver, method) = rest.rsplit_once(").")?;
+        Some(format!("{package}.{receiver}.{method}"))
+    };
+    if !binary.is_go() {
+        return BTreeMap::new();
+    }
+    let functions = binary.contents().functions.iter();
+    functions.filter_map(|it| Some((value_name(&it.symbol)?, it))).collect()
+}
+
+/// An interface calls a method through its wrapper, in which inlining may leave none of its lines.
+/// Entering the wrapper reaches the method's first line, and all lines if it has no branch.
+fn add_wrapper(
+    files: &mut [OwnFile],
+    binary: &Binary,
+    method: &Function,
+    rows: &[Row],
+    wrapper: &Function,
+) {
+    if binary.hidden_byte(wrapper.offset).is_none() {
+        return;
+    }
+    let is_straight = disassembly::blocks(binary.code(method), method.offset).len() == 1;
+    for row in rows.iter().filter(|row| is_straight || row.address == method.address) {
+        files[row.file].probes.push((wrapper.offset, row.line));
     }
 }
 

@@ -13,12 +13,13 @@ use quorate_engine::campaign::{
     RunOptions, RunRequest, Schedule, ShrinkLimits, Shrinker, Size, SourceCoverage, Subject, repro,
 };
 use quorate_engine::trace::{DiskAction, Kind, TraceEvent};
-use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
+use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, Trigger, WorldTime};
 use quorate_history::Error;
 use quorate_history::user_text::printable;
 
 use crate::known_failures::names_of_command;
 use crate::maelstrom::HISTORY_FILE;
+use crate::plan::output_pattern;
 use crate::recording::Recording;
 use crate::run_mode::RunMode;
 use crate::simulation::{self, Run, coverage_of, drop_checkpoints};
@@ -180,7 +181,9 @@ impl Schedule for Plan {
     }
 
     fn size(&self) -> Size {
-        Size { faults: self.world.faults.len(), changes: self.actions.len(), operations: 0 }
+        let injected = self.actions.iter().filter(|action| action.is_fault()).count();
+        let faults = self.world.faults.len() + injected;
+        Size { faults, changes: self.actions.len() - injected, operations: 0 }
     }
 
     fn describe(&self) -> Vec<String> {
@@ -222,7 +225,10 @@ impl Schedule for Plan {
 
     fn describe_fault(&self, fault: &ScheduledFault) -> String {
         let shown = ScheduledFault { at: self.shown_time(fault.at), ..fault.clone() };
-        shown.describe(&|node| self.name_of(node))
+        let text = shown.describe(&|node| self.name_of(node));
+        let Some(Trigger { moment, .. }) = &fault.on else { return text };
+        // The engine knows a trigger point only by its name.
+        text.replacen(&format!("reaches {moment}"), &describe_trigger_point(moment), 1)
     }
 
     fn node_name(&self, node: NodeId) -> String {
@@ -402,4 +408,22 @@ impl Plan {
         }
         log
     }
+}
+
+/// What a node does at a trigger point.
+fn describe_trigger_point(name: &str) -> String {
+    let event = match (name, output_pattern(name)) {
+        (_, Some("")) => "prints a line",
+        (_, Some(pattern)) => return format!("prints a line that matches `{pattern}`"),
+        ("create", _) => "creates a file",
+        ("write", _) => "writes to a file",
+        ("rename", _) => "renames a file",
+        ("remove", _) => "removes a file",
+        ("sync", _) => "begins a sync",
+        ("synced", _) => "finishes a sync",
+        ("send", _) => "sends data",
+        ("receive", _) => "receives data",
+        _ => return format!("reaches {name}"),
+    };
+    event.to_owned()
 }

@@ -105,7 +105,7 @@ impl EarlyExit {
             EarlyExit::NodeEnded(symptom) => (
                 FailureKind::Panic,
                 NODE_ENDED,
-                "a node ends by itself only if its disk has failed",
+                "a node exits only right after a disk error, with no restart in between",
                 symptom,
             ),
             EarlyExit::ServiceEnded(symptom) => (

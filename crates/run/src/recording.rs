@@ -20,6 +20,7 @@ use crate::archive::Unpacked;
 use crate::archive::machine::Machine;
 use crate::images::split_uses;
 use crate::project_folder::is_shared;
+use crate::test_command::is_saved_binary;
 
 /// The name of quorate's own program, which may lie anywhere.
 const OWN_PROGRAM: &str = "{quorate}";
@@ -172,6 +173,14 @@ impl Recording {
             outcome.failure.as_ref().is_some_and(|it| it.kind == FailureKind::History);
         let signature = outcome.signature().map(|signature| signature.to_string());
         is_of_history || self.signature.is_none() || self.signature == signature
+    }
+
+    /// The campaign's copy of the test binary, if the run used one and it still exists.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn saved_binary(&self, plan: &Plan) -> Option<PathBuf> {
+        let mut paths = self.files.keys().map(|name| path_of(plan, name));
+        paths.find(|path| is_saved_binary(path))?.canonicalize().ok()
     }
 
     /// How this host differs for a plan. That may take a run of it.

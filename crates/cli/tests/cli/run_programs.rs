@@ -55,7 +55,7 @@ fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
     assert_snapshot!(report.split_once("\nran  ").expect("it has a summary").0, @"
     $ quorate run cluster.toml --from 1 --max-failures 1
     failure 1: n0 has ended with exit code 1: the state is gone
-      expected: a node ends by itself only if its disk has failed (NodeEnded)
+      expected: a node exits only right after a disk error, with no restart in between (NodeEnded)
       in scenario cluster, [RUN], at [TIME], step [N]
       To set it aside: --known-failure 'exit code 1: the state is gone'
 
@@ -188,6 +188,15 @@ fn the_summary_lists_the_assertions_that_no_shard_has_reached() {
 }
 
 #[test]
+fn a_campaign_that_ends_early_says_once_how_to_continue() {
+    let Some(folder) = folder_with(DRAWS_AT_START) else { return };
+    let run = folder.run("run cluster.toml --from 1 --for 100ms").to_string();
+    assert_eq!(run.matches("to continue: ").count(), 1, "{run}");
+    let merged = folder.run("run --merge out");
+    assert!(merged.stdout.contains("quorate run --resume DIR --for 10m"), "{merged}");
+}
+
+#[test]
 fn a_pass_that_says_little_is_no_plain_pass() {
     let Some(folder) = folder_with(&MARKS.replace("check = \"true\"", "")) else { return };
     assert_snapshot!(outline([folder.run("run cluster.toml --seed 1").expect_code(3)]), @"
@@ -197,6 +206,7 @@ fn a_pass_that_says_little_is_no_plain_pass() {
     warning      tested too little: cluster: 1 of 1 run tested too little (minimums not met: nothing was
                  checked in 1); at most 2 % may
     next         add assertions, clients, `check` or `fails_on`; --verbose prints statistics
+                 for the programs' output: quorate replay cluster.toml --seed 1 --out first-run
     no violation in 1 run, starting at seed 1
     --- exit code 3
     ");

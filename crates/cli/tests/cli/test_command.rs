@@ -85,6 +85,16 @@ fn a_flaky_test_is_named_with_its_rate_at_any_number_of_jobs_and_can_be_set_asid
 }
 
 #[test]
+fn a_replay_speaks_of_a_test_and_says_how_to_test_a_fix() {
+    let Some(folder) = script("exit 3") else { return };
+    folder.run("test --seed 1 --no-shrink -- sh test.sh").expect_code(1);
+    let replay = folder.run("replay out/sh-1").expect_code(1);
+    assert!(replay.stdout.contains("\ntest program sh, seed 1: "), "{replay}");
+    assert!(!replay.stdout.contains("expected: "), "{replay}");
+    assert!(replay.stderr.contains("does not rebuild the test; to test a fix"), "{replay}");
+}
+
+#[test]
 fn a_known_failure_hides_no_crash() {
     let Some(folder) = script("echo 'TAP version 13'; echo 'not ok 1 - old'; kill -SEGV $$") else {
         return;

@@ -81,7 +81,9 @@ fn in_go_a_tight_timeout_is_called_one_and_a_hang_shows_its_goroutine() {
     let late = first_failure(&folder, "-- go test -run TestImpatient");
     assert_eq!(text(&late, "message"), "TestImpatient fails: waits_test.go:9: no answer");
     assert!(late["long_stall_ns"].as_u64() >= Some(19_000_000), "{late}");
-    assert_same_run(folder.run(&format!("replay {}", text(&late, "out"))));
+    let replay = folder.run(&format!("replay {}", text(&late, "out")));
+    assert!(replay.stderr.contains("/waits.test, not your current source"), "{replay}");
+    assert_same_run(replay);
 
     let hang = first_failure(&folder, "--no-shrink -- go test -run TestForgotten");
     assert_eq!(text(&hang, "test"), "TestForgotten");

@@ -5,12 +5,21 @@ use quorate_engine::Nanos;
 use quorate_engine::quantity::Within;
 use serde::Deserialize;
 
-use crate::plan::StepNodes;
+use crate::plan::{ScheduledAction, StepNodes};
 
 /// The kinds of faults that are carried out as actions.
 pub(super) const RESET: &str = "reset";
 pub(super) const RESTART: &str = "restart";
 pub(super) const KILL: &str = "kill";
+
+impl ScheduledAction {
+    /// Whether it carries out a fault. Its name then begins with the kind, as in `kill main in db`.
+    pub(crate) fn is_fault(&self) -> bool {
+        matches!(self.name.split(' ').next(), Some(RESET | RESTART | KILL))
+            && !self.is_procedure
+            && self.steps.iter().all(|step| step.command.is_none() && step.then.is_none())
+    }
+}
 
 /// An operator's action.
 #[derive(Clone, Debug, Deserialize)]

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use quorate_engine::Seed;
+use quorate_engine::campaign::{Schedule as _, Size};
 use quorate_engine::document::DocumentError;
 
 use crate::Cluster;
@@ -166,6 +167,7 @@ fn restarts_resets_and_kills_have_tables_in_a_cluster_and_in_a_group() {
                 [group.b]|command = 'x'|faults.kill = { count = 1, lasts = '2s' }|\
                 [actions.look]|group = 'a'|command = 'true'";
     let plan = read(file).unwrap().plan(Seed(1));
+    assert_eq!(plan.size(), Size { faults: 4, changes: 1, operations: 0 });
     let mut actions =
         Vec::from_iter(plan.actions.iter().map(|it| it.describe(&plan.name_of(it.node))));
     actions.sort();
@@ -176,4 +178,17 @@ fn restarts_resets_and_kills_have_tables_in_a_cluster_and_in_a_group() {
     restart of a: it is told to stop and stays down for 1 s
     restart of a: it is told to stop and stays down for 1 s
     ");
+}
+
+#[test]
+fn a_trigger_point_is_described_by_what_the_node_does() {
+    for (on, event) in [
+        ("write", "writes to a file"),
+        ("output", "prints a line"),
+        ("output:leader", "prints a line that matches `leader`"),
+    ] {
+        let cluster = read(&format!("NODES|[[triggered]]|fault = 'crash'|on = '{on}'")).unwrap();
+        let text = cluster.plan(Seed(1)).describe().join("\n");
+        assert!(text.contains(&format!("the 1st time that any node {event}: crash")), "{text}");
+    }
 }

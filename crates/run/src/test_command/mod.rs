@@ -14,6 +14,7 @@ use quorate_engine::Nanos;
 use quorate_engine::quantity::Choices;
 
 pub use self::diagnosis::{Rate, Verdict, test_of};
+pub(crate) use self::runners::is_saved_binary;
 pub use self::runners::{no_tests, prepare};
 pub use self::target::Target;
 use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};

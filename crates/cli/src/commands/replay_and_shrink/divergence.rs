@@ -15,6 +15,8 @@ use quorate_history::user_text::{printable, shell_word};
 use quorate_run::{Change, Nearby, Plan, Recording, search_variants};
 use serde_json::{Value, json};
 
+use crate::commands::test_command::failure_text;
+
 /// Without `--search-for`, a search ends after this many runs or this time. So a small program gets
 /// its answer within seconds, and one as slow as Kafka still has some dozen runs.
 const DEFAULT_RUNS: u32 = 200;
@@ -144,11 +146,14 @@ impl<'a> Divergence<'a> {
             let (scenario, _) = self.stored.plan.origin();
             let name = RunName::Variant(*number);
             let folder = shell_word(format!("out/{}", name.file_name(scenario)));
+            let heading = match self.stored.plan.is_test() {
+                true => failure_text::replay_heading(failure),
+                false => failure.heading_of_run(scenario, name),
+            };
             return format!(
-                "search   {}: {effort}\n\n{}\n\n\
+                "search   {}: {effort}\n\n{heading}\n\n\
                  next     to save it: {replay} --variant {number} --out {folder}\n",
                 paint.bold_red("found the failure again"),
-                failure.heading_of_run(scenario, name),
             );
         }
         let mut text = format!("search   did not find the failure: {effort}\n");

@@ -342,6 +342,7 @@ fn compare<S: Subject>(
 ) -> Result<Exit, Error> {
     let (path, word) = (&args.what, shell_path(&args.what));
     let is_stored = expected.is_some() && args.search.variant.is_none();
+    let is_test = S::plan(&mut schedule).is_some_and(|plan| plan.is_test());
     let stored_plan = S::plan(&mut schedule).filter(|_| is_stored).cloned();
     let schedule = Arc::new(schedule);
     let save = |error| match &args.out {
@@ -365,6 +366,7 @@ fn compare<S: Subject>(
     let comparison = Comparison {
         origin: schedule.origin(),
         name: schedule.run_name(),
+        is_test,
         same_violation: outcome.failure.as_ref().map(|it| &it.violation)
             == expected.violation.as_ref(),
         same_trace: outcome.trace_hash.to_string() == expected.trace_hash,
@@ -399,6 +401,9 @@ fn compare<S: Subject>(
         }
         divergence.iter().for_each(|it| it.add_to_json(&mut line));
         output.json(&line);
+    } else if let Some(plan) = stored_plan.as_ref().filter(|_| is_test) {
+        let saved_binary = recording.and_then(|it| it.saved_binary(plan));
+        output.message(failure_text::note_on_build(saved_binary.as_deref()));
     }
     if args.seed.is_some() && !output.is_json() {
         output.message("the seed ran twice; 'outcome' and 'trace' compare these two runs");
@@ -430,6 +435,7 @@ fn warn_of_other_build(plan: &Plan, outcome: &Outcome, output: &Output) {
 struct Comparison<'a> {
     origin: (&'a str, Seed),
     name: RunName,
+    is_test: bool,
     outcome: &'a Outcome,
     expected: &'a Expected,
     same_violation: bool,
@@ -453,6 +459,7 @@ fn to_json(comparison: &Comparison<'_>) -> serde_json::Value {
         expected,
         same_violation,
         same_trace,
+        ..
     } = comparison;
     let mut line = json!({
         "scenario": scenario,
@@ -478,16 +485,21 @@ fn format_text(
     divergence: Option<&Divergence<'_>>,
     paint: Paint,
 ) -> String {
-    let Comparison { origin: (scenario, _), name, outcome, expected, same_violation, same_trace } =
+    let Comparison { name, is_test, outcome, expected, same_violation, same_trace, .. } =
         comparison;
+    let (scenario, _) = comparison.origin;
+    let subject = if *is_test { "test program" } else { "scenario" };
     let mut text = format!(
-        "scenario {scenario}, {name}: {} in {} of simulated time\n",
+        "{subject} {scenario}, {name}: {} in {} of simulated time\n",
         plural(outcome.events, "event"),
         RoundedNanos(outcome.lived.as_nanos()),
     );
     match &outcome.failure {
         Some(failure) => {
-            let heading = failure.heading_of_run(scenario, *name);
+            let heading = match is_test {
+                true => failure_text::replay_heading(failure),
+                false => failure.heading_of_run(scenario, *name),
+            };
             let (first, rest) = heading.split_once('\n').unwrap_or((&heading, ""));
             text = format!("{}\n{rest}\n{text}", paint.bold_red(first));
         }

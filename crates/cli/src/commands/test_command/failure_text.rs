@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
-use quorate_engine::campaign::{FailureReport, MAX_REPORT_LINES};
+use quorate_engine::campaign::{Failure, FailureReport, MAX_REPORT_LINES};
 use quorate_engine::trace::excerpt;
 use quorate_engine::{Cancellation, Nanos, files};
 use quorate_history::user_text::{printable, shell_path};
@@ -41,9 +41,29 @@ impl Cause {
         if Cancellation::current().is_due() || written.schedule.has_stalls() && are_stalls_untried {
             return Cause::default();
         }
-        let total = switches.iter().filter_map(|switch| switch.stall).reduce(Nanos::saturating_add);
-        Cause { switches, long_stall: total.filter(|it| *it >= LONG_STALL), is_shrunk: true }
+        let long_stall = total_stall(&switches).filter(|it| *it >= LONG_STALL);
+        Cause { switches, long_stall, is_shrunk: true }
     }
+}
+
+fn total_stall(switches: &[Switch]) -> Option<Nanos> {
+    switches.iter().filter_map(|switch| switch.stall).reduce(Nanos::saturating_add)
+}
+
+/// How a replay shows a failed test. That tests should pass goes without saying.
+pub(crate) fn replay_heading(Failure { message, at, step, .. }: &Failure) -> String {
+    format!("{}\n  detected at {at}, step {step}", message.trim_end())
+}
+
+/// Without this, a replay that still fails after a fix suggests that the fix is wrong.
+pub(crate) fn note_on_build(saved_binary: Option<&Path>) -> String {
+    let build = match saved_binary.map(shown_path) {
+        Some(path) => {
+            format!("replayed the saved build {}, not your current source", shell_path(path))
+        }
+        None => "a replay does not rebuild the test".to_owned(),
+    };
+    format!("{build}; to test a fix, run 'quorate test' again")
 }
 
 /// The verdict and the rate, in a few words.
@@ -126,21 +146,7 @@ fn explanation(written: &FailureReport<Plan>, cause: &Cause) -> String {
             "To find the thread switch that causes the failure: quorate shrink {repro}"
         );
     }
-    let mut text = match (cause.long_stall, cause.switches.len()) {
-        (_, 0) => "It needs no stall, and no thread switch stands out. Look at what else differs \
-                   between runs:\nrandom numbers, the order of hash tables, and the order of processes."
-            .to_owned(),
-        (Some(stall), _) => format!(
-            "It fails only after a stall of {}. This is a timeout, not a race: the test relies on a \
-             thread\nbeing quicker than some timer or sleep, which a busy machine does not promise.",
-            RoundedNanos(stall.as_nanos())
-        ),
-        _ if cause.switches.iter().all(|switch| switch.stall.is_none()) => {
-            "It needs no stall. This order of threads differs from the runs that pass:".to_owned()
-        }
-        (None, 1) => "This thread switch causes the failure:".to_owned(),
-        (None, count) => format!("These {count} thread switches cause the failure:"),
-    };
+    let mut text = introduction(cause.switches.len(), total_stall(&cause.switches));
     let folder = written.schedule.directory();
     let mut distinct: Vec<&Switch> = Vec::new();
     for switch in &cause.switches {
@@ -165,6 +171,27 @@ fn explanation(written: &FailureReport<Plan>, cause: &Cause) -> String {
         let _ = write!(text, "\n  and {more} more, which the repro file lists");
     }
     text
+}
+
+/// The sentence before a list of switches, whose stalls add up to `stall`.
+fn introduction(switches: usize, stall: Option<Nanos>) -> String {
+    let length = RoundedNanos(stall.unwrap_or_default().as_nanos());
+    match (switches, stall) {
+        (0, _) => "It needs no stall, and no thread switch stands out. Look at what else differs \
+                   between runs:\nrandom numbers, the order of hash tables, and the order of processes."
+            .to_owned(),
+        (_, None) => {
+            "It needs no stall. This order of threads differs from the runs that pass:".to_owned()
+        }
+        (_, Some(stall)) if stall >= LONG_STALL => format!(
+            "It fails only after a stall of {length}. This is a timeout, not a race: the test relies \
+             on a thread\nbeing quicker than some timer or sleep, which a busy machine does not promise."
+        ),
+        (1, _) => format!("This thread switch causes the failure, with a stall of {length}:"),
+        _ => format!(
+            "These {switches} thread switches cause the failure, with stalls of {length} in total:"
+        ),
+    }
 }
 
 /// What a thread does and where, with the line of the source below.
@@ -194,4 +221,19 @@ fn line_of(file: &Path, number: u32) -> Option<String> {
     let text = files::read(file).ok()?;
     let line = text.lines().nth(number.checked_sub(1)? as usize)?;
     Some(excerpt(line.trim(), MAX_SOURCE_CHARACTERS))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_length_of_any_stall_is_reported() {
+        for (switches, millis, ending) in
+            [(1, 2, "2.00 ms:"), (3, 2, "2.00 ms in total:"), (1, 5, "5.00 ms. This is a timeout")]
+        {
+            let text = introduction(switches, Some(Nanos::from_millis(millis)));
+            assert!(text.contains(ending), "{text}");
+        }
+    }
 }

@@ -17,6 +17,7 @@ use std::path::Path;
 use quorate_history::Error;
 
 use self::build::Build;
+pub(crate) use self::recorder::is_saved_binary;
 use super::target::{Target, file_name, make_names_unique, shell_line};
 use crate::project_folder::resolved;
 

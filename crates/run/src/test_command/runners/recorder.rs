@@ -9,11 +9,13 @@ use std::path::{Path, PathBuf};
 use quorate_history::Error;
 use tempfile::{NamedTempFile, TempDir};
 
+use super::PROGRAMS_FOLDER;
 use super::build::{Build, Finished, no_temporary_files};
 use crate::inherited_variables::is_set_by_shell;
 use crate::test_command::target::{Target, file_name, shell_line};
 
 const SCRIPT: &str = include_str!("recorder.sh");
+const START_SCRIPT: &str = "start.sh";
 
 pub(super) struct Recorder {
     /// Only its owner can read it, since the notes have whole environments.
@@ -122,7 +124,7 @@ impl Call {
             true => format!("export \\\n{assignments}  PWD\nexec {program}\n"),
             false => format!("exec /usr/bin/env \\\n{assignments}  {program}\n"),
         };
-        let path = build.programs.join(checksum(script.as_bytes())).join("start.sh");
+        let path = build.programs.join(checksum(script.as_bytes())).join(START_SCRIPT);
         keep(&path, script.as_bytes())?;
         let command = shell_line(&[".".to_owned(), path.display().to_string()]);
         Ok(Target {
@@ -151,6 +153,15 @@ fn assignment(name: &str, value: &str, build: &Build<'_>) -> String {
 fn is_shell_name(name: &str) -> bool {
     !name.starts_with(|it: char| it.is_ascii_digit())
         && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_')
+}
+
+/// Whether this is a campaign's copy of a test binary: `programs/CHECKSUM/NAME`.
+pub(crate) fn is_saved_binary(path: &Path) -> bool {
+    let is_checksum = |name: &str| name.len() == 8 && u32::from_str_radix(name, 16).is_ok();
+    let mut names = path.iter().rev().filter_map(|name| name.to_str());
+    names.next() != Some(START_SCRIPT)
+        && names.next().is_some_and(is_checksum)
+        && names.next() == Some(PROGRAMS_FOLDER)
 }
 
 fn checksum(bytes: &[u8]) -> String {

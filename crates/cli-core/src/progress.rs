@@ -47,9 +47,7 @@ impl Progress {
         let elapsed = self.bar.elapsed();
         if self.next_line.get().is_some_and(|due| elapsed >= due) {
             self.next_line.set(Some(elapsed + LINE_INTERVAL));
-            let of_all = self.bar.length().map(|all| format!(" ({} %)", 100 * done / all.max(1)));
-            let (seconds, message) = (elapsed.as_secs(), self.bar.message());
-            let line = format!("after {seconds} s: {message}{}", of_all.unwrap_or_default());
+            let line = line(elapsed, done, self.bar.length(), &self.bar.message());
             // Progress is optional, so a write error does not matter.
             let _ = writeln!(io::stderr(), "{line}");
         }
@@ -67,10 +65,27 @@ impl Drop for Progress {
     }
 }
 
+/// The percentage comes first: after a number of failures, it would read as a failure rate.
+fn line(elapsed: Duration, done: u64, total: Option<u64>, message: &str) -> String {
+    let share = total.map(|all| format!("{} % done, ", 100 * done / all.max(1)));
+    format!("after {} s: {}{message}", elapsed.as_secs(), share.unwrap_or_default())
+}
+
 fn draw_target() -> ProgressDrawTarget {
     if io::stderr().is_terminal() {
         ProgressDrawTarget::stderr_with_hz(DRAWS_PER_SECOND)
     } else {
         ProgressDrawTarget::hidden()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_says_what_its_percentage_means() {
+        assert_eq!(line(LINE_INTERVAL, 1, Some(6), "1 run"), "after 30 s: 16 % done, 1 run");
+        assert_eq!(line(LINE_INTERVAL, 1, None, "1 run"), "after 30 s: 1 run");
     }
 }

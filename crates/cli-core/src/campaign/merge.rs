@@ -21,7 +21,7 @@ use quorate_history::Error;
 pub(crate) fn run<S: Subject>(
     paths: &[PathBuf],
     launch: Option<&str>,
-    detail: Detail,
+    detail: Detail<'_>,
     show: &dyn Fn(&Report) -> Result<(), Error>,
     lcov_file: Option<&Path>,
     reporter: Option<&dyn Reporter<S>>,

@@ -3,6 +3,7 @@
 
 mod counted_runs;
 pub mod coverage;
+mod fault_counts;
 mod finished_shards;
 pub mod lcov;
 mod live_reporting;
@@ -38,6 +39,7 @@ pub use self::live_reporting::{format_failure, shrink_further};
 #[doc(hidden)]
 pub use self::reporter::Reporter;
 use self::shared_directory::{Ending, ShardFolder};
+pub use self::summary::ClusterDetail;
 use self::summary::Detail;
 pub use self::tables::Pairs;
 use crate::build_info;
@@ -173,6 +175,7 @@ pub struct Extras<'a> {
     pub pairs: Pairs,
     /// The coverage is written to this file.
     pub lcov_file: Option<&'a Path>,
+    pub cluster: Option<ClusterDetail<'a>>,
 }
 
 impl Default for Extras<'_> {
@@ -183,6 +186,7 @@ impl Default for Extras<'_> {
             pool: &[],
             pairs: Pairs::default(),
             lcov_file: None,
+            cluster: None,
         }
     }
 }
@@ -207,11 +211,13 @@ pub fn run_with<S: Subject + 'static>(
     default_seeds: u64,
     find: Finder<'_, S>,
     args: &CampaignArgs,
-    Extras { repeated, show, pool, pairs, lcov_file }: Extras<'_>,
+    Extras { repeated, show, pool, pairs, lcov_file, cluster }: Extras<'_>,
     reporter: Option<&dyn Reporter<S>>,
     output: &Output,
 ) -> Result<Exit, Error> {
-    let detail = Detail { is_verbose: args.verbose, pairs };
+    let command = reporter.map_or(S::Schedule::SUBJECT, |it| it.command());
+    let merged_by = (!args.merge.is_empty()).then_some(command);
+    let detail = Detail { is_verbose: args.verbose, pairs, cluster, merged_by };
     if !args.merge.is_empty() {
         let launch = args.launch.as_deref();
         if let Some(max_idle) = args.wait {
@@ -269,9 +275,9 @@ pub fn run_with<S: Subject + 'static>(
             .cancelling(|| campaign::save_aborted(error, &report, searches, options, out, &program))
     });
     let (written, resume) = observer.finish(&mut report, ran.as_ref().err(), repeated);
-    // On a terminal, the summary's last lines say the same.
-    let is_repeated =
-        ran.is_ok() && !output.is_json() && (reporter.is_some() || io::stdout().is_terminal());
+    // The summary's last lines say the same, but Ctrl-C may have ended the reader of a pipe.
+    let is_summary_seen = io::stdout().is_terminal() || !interrupt.is_raised();
+    let is_repeated = ran.is_ok() && !output.is_json() && (reporter.is_some() || is_summary_seen);
     if let Some(command) = resume.as_ref().filter(|_| !is_repeated) {
         output.message(format_args!("to continue: {command}"));
     }

@@ -13,6 +13,7 @@ use quorate_judge::text::wrapped;
 
 use super::counted_runs;
 use super::coverage::Covered;
+use super::fault_counts;
 use super::searches::{self, ByScenario};
 use super::tables::{self, Pairs};
 use crate::exit_codes::shortcomings;
@@ -32,9 +33,21 @@ const NOTABLE_SHARE: u64 = 50;
 
 /// How much a summary says.
 #[derive(Clone, Copy)]
-pub(crate) struct Detail {
+pub(crate) struct Detail<'a> {
     pub(crate) is_verbose: bool,
     pub(crate) pairs: Pairs,
+    pub(crate) cluster: Option<ClusterDetail<'a>>,
+    /// The command, such as `run`, if it was given `--merge`.
+    pub(crate) merged_by: Option<&'a str>,
+}
+
+/// What only the summary of `quorate run` needs.
+#[derive(Clone, Copy)]
+pub struct ClusterDetail<'a> {
+    /// The name with which `quorate replay --seed` repeats the first run, if it can.
+    pub replay_name: Option<&'a str>,
+    /// Whether a coverage point comes from quorate rather than from the user's assertions.
+    pub is_built_in: fn(&str) -> bool,
 }
 
 /// Prints a JSON line for each run that failed earlier or on another machine. The text summary
@@ -52,7 +65,7 @@ pub(crate) fn show(
     report: &Report,
     searches: &ByScenario,
     resume: Option<&str>,
-    detail: Detail,
+    detail: Detail<'_>,
     output: &Output,
 ) {
     if output.is_json() {
@@ -65,7 +78,7 @@ pub(crate) fn show(
     }
     let paint = output.paint();
     let tables =
-        if detail.is_verbose { tables::format(report, detail.pairs, paint) } else { String::new() };
+        if detail.is_verbose { tables::format(report, detail, paint) } else { String::new() };
     output.data(tables + &format(report, searches, resume, detail, paint));
 }
 
@@ -73,17 +86,18 @@ fn format(
     report: &Report,
     searches: &ByScenario,
     resume: Option<&str>,
-    Detail { is_verbose, pairs }: Detail,
+    Detail { is_verbose, pairs, cluster, merged_by }: Detail<'_>,
     paint: Paint,
 ) -> String {
     let mut summary =
-        Summary { report, total: report.total(), is_verbose, paint, lines: Vec::new() };
+        Summary { report, total: report.total(), is_verbose, cluster, paint, lines: Vec::new() };
     summary.add_runs();
+    summary.add_faults();
     summary.add_search(searches, pairs);
     summary.add_missing();
     summary.add_counted_runs();
     summary.add_failures(searches);
-    summary.add_next_steps(resume);
+    summary.add_next_steps(resume, merged_by);
     summary.add_verdict();
     summary.lines.join("\n")
 }
@@ -92,6 +106,7 @@ struct Summary<'a> {
     report: &'a Report,
     total: Tally,
     is_verbose: bool,
+    cluster: Option<ClusterDetail<'a>>,
     paint: Paint,
     lines: Vec<String>,
 }
@@ -134,11 +149,20 @@ impl Summary<'_> {
         if let Some(fault_ns) = self.total.runs_with.get(NEW_FAULT_NS).filter(|_| self.is_verbose) {
             lines.push(format!("{} of the simulated time had faults", RoundedNanos(*fault_ns)));
         }
-        if let Some(starts) = self.total.runs_with.get(NEW_START).filter(|it| **it < seeds) {
-            let others = "the other runs reuse a start, with its random values";
+        if let Some(starts) = self.total.runs_with.get(NEW_START).filter(|it| **it < seeds)
+            && self.is_verbose
+        {
+            let others = "the other runs began from a copy of a running cluster";
             lines.push(format!("{} of the cluster; {others}", plural(*starts, "start")));
         }
         self.add("ran", Paint::bold, lines);
+    }
+
+    /// Says what a pass has withstood. After a failure, the screen is needed for other lines.
+    fn add_faults(&mut self) {
+        if self.cluster.is_some() && self.report.failures.is_empty() && self.total.seeds > 0 {
+            self.add("faults", Paint::bold, fault_counts::lines(&self.total, WIDTH - LABEL_WIDTH));
+        }
     }
 
     fn add_search(&mut self, searches: &ByScenario, pairs: Pairs) {
@@ -180,7 +204,7 @@ impl Summary<'_> {
         if !missing.is_empty() {
             self.add("not reached", Paint::yellow, self.abridged(&missing, MAX_MISSING_LINES));
         } else if self.report.scenarios.iter().all(|scenario| scenario.unreached.is_empty())
-            && self.total.reached.keys().any(|mark| mark != ANSWERED && !only_counts_runs(mark))
+            && self.total.reached.keys().any(|mark| self.is_required_by_user(mark))
         {
             self.add("reached", Paint::bold, vec!["all required coverage points".to_owned()]);
         }
@@ -192,6 +216,11 @@ impl Summary<'_> {
         } else if let Some(text) = self.weak_passes() {
             self.add("warning", Paint::yellow, self.abridged(&text, MAX_MISSING_LINES - 1));
         }
+    }
+
+    fn is_required_by_user(&self, mark: &str) -> bool {
+        let is_built_in = self.cluster.is_some_and(|it| (it.is_built_in)(mark));
+        mark != ANSWERED && !only_counts_runs(mark) && !is_built_in
     }
 
     /// The runs whose pass says little, although they are too few to fail the campaign.
@@ -254,12 +283,14 @@ impl Summary<'_> {
         }
     }
 
-    fn add_next_steps(&mut self, resume: Option<&str>) {
+    fn add_next_steps(&mut self, resume: Option<&str>, merged_by: Option<&str>) {
         let repro = self.report.failures.iter().find_map(|finding| finding.repro.as_ref());
         let open = repro.map(|it| format!("open {}", shell_path(it.with_file_name("index.html"))));
         let resume = resume.map(|command| format!("to continue: {command}"));
         let mut steps = Vec::from_iter(open.into_iter().chain(resume));
         if steps.is_empty() && self.report.failures.is_empty() {
+            let rest =
+                merged_by.map(|it| format!("for more runs: quorate {it} --resume DIR --for 10m"));
             let step = match self.report.ended {
                 Ended::Complete if shortcomings(self.report).is_empty() => {
                     "run longer, for example with --for 1h"
@@ -268,10 +299,12 @@ impl Summary<'_> {
                     "add assertions, clients, `check` or `fails_on`"
                 }
                 Ended::Complete => "change the scenario, so that its runs test what it requires",
-                _ => "run the seeds that are missing",
+                Ended::InPart => "run the missing shards with --shard K/N",
+                _ => rest.as_deref().unwrap_or("run the same command again"),
             };
             let tables = if self.is_verbose { "" } else { "; --verbose prints statistics" };
             steps.push(format!("{step}{tables}"));
+            steps.extend(self.step_for_output());
             if self.total.runs_with.contains_key(ABRIDGED) {
                 steps.push(
                     "runs end soon after the faults; for bugs that show later, set `settle`"
@@ -280,6 +313,16 @@ impl Summary<'_> {
             }
         }
         self.add("next", Paint::bold, steps);
+    }
+
+    /// A single run is usually a first try, whose user wants to see what the programs printed.
+    fn step_for_output(&self) -> Option<String> {
+        let is_single = self.total.seeds == 1 && self.report.shard == Shard::WHOLE;
+        let name = shell_path(self.cluster?.replay_name.filter(|_| is_single)?);
+        let seed = self.report.from;
+        Some(format!(
+            "for the programs' output: quorate replay {name} --seed {seed} --out first-run"
+        ))
     }
 
     fn add_verdict(&mut self) {

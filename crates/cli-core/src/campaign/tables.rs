@@ -8,7 +8,9 @@ use quorate_engine::campaign::{
 };
 use quorate_judge::text::wrapped;
 
-use crate::flag_value_parsers::{count, plural};
+use super::fault_counts;
+use super::summary::Detail;
+use crate::flag_value_parsers::{RoundedNanos, count, plural};
 use crate::output::Paint;
 
 /// With the spaces before and between its two columns, a line has 100 characters.
@@ -34,12 +36,14 @@ impl Default for Pairs {
 }
 
 /// The scenarios, faults, marks and exceptions, and the campaign's speed.
-pub(super) fn format(report: &Report, pairs: Pairs, paint: Paint) -> String {
+pub(super) fn format(report: &Report, detail: Detail<'_>, paint: Paint) -> String {
+    let Detail { pairs, cluster, .. } = detail;
     let mut text = String::new();
     let total = report.total();
     scenarios(&mut text, report, &total, paint);
     let faults = "Faults that took effect, and their effects";
-    section(&mut text, &paint.bold(faults), &counts(&total.faults));
+    let renamed = cluster.map(|_| fault_counts::renamed(&total));
+    section(&mut text, &paint.bold(faults), &counts(renamed.as_ref().unwrap_or(&total.faults)));
     let (mut marks, mut exceptions) = (Vec::new(), Vec::new());
     for (mark, count) in counts(&total.reached) {
         match mark.strip_prefix("exception:") {
@@ -158,12 +162,12 @@ fn speed(text: &mut String, report: &Report, total: &Tally) {
         times => format!("{} times as fast as", count(times)),
     };
     let each_second = |number: u64| per(u128::from(number) * 1_000_000_000, total.cpu_ns.into());
-    let runs = match each_second(total.seeds) {
-        0 => "less than one run".to_owned(),
-        number => plural(number, "run"),
-    };
+    let each_run = RoundedNanos(total.cpu_ns.checked_div(total.seeds).unwrap_or(0));
     let events = plural(each_second(total.events), "event");
-    let _ = writeln!(text, "\n{times} real time; {runs} and {events} a second of processor time\n");
+    let _ = writeln!(
+        text,
+        "\n{times} real time; processor time: {each_run} per run, {events} per second\n"
+    );
 }
 
 /// Divides by a time; 0 if the time is zero.

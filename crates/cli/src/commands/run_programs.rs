@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_cli_core::campaign::{self, CampaignArgs};
+use quorate_cli_core::campaign::{self, CampaignArgs, ClusterDetail};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Report;
@@ -78,6 +78,11 @@ fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
+/// Whether quorate adds this coverage point itself, as it does for each script of a test template.
+fn is_built_in(mark: &str) -> bool {
+    mark == NODE_WAS_A_TEST || mark.strip_suffix(" succeeds").is_some_and(|it| it.contains('/'))
+}
+
 pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     let names = cluster_names(args.clusters.iter().chain(&args.file).cloned());
     let read = |name: &str| args.reading.read(name.as_ref(), &|line| output.message(line));
@@ -113,6 +118,10 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         .fold(args.reading.repeated() + &args.known_failures.repeated(), |text, word| {
             text + " --set " + &word
         });
+    // `quorate replay` takes none of the options that change a run.
+    let can_replay = names.len() == 1 && repeated.is_empty() && args.pool.is_empty();
+    let replay_name = can_replay.then(|| names[0].as_str());
+    let cluster = Some(ClusterDetail { replay_name, is_built_in });
     repeated.extend(args.lcov.iter().map(|it| format!(" --lcov {}", shell_path(it))));
     let lcov_file = args.lcov.as_deref();
     let RunArgs { campaign, pool, .. } = args;
@@ -126,7 +135,24 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         }
         Ok(())
     };
-    let extras =
-        campaign::Extras { repeated: &repeated, show, pool, lcov_file, ..Default::default() };
+    let extras = campaign::Extras {
+        repeated: &repeated,
+        show,
+        pool,
+        lcov_file,
+        cluster,
+        ..Default::default()
+    };
     campaign::run(names.clone(), DEFAULT_SEEDS, &find, campaign, extras, output)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_success_of_a_script_is_no_coverage_point_of_the_user() {
+        assert!(is_built_in("tests/eventually_kept.py succeeds"));
+        assert!(!is_built_in("a retry succeeds"));
+    }
 }

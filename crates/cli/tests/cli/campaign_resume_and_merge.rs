@@ -76,7 +76,7 @@ fn a_campaign_can_be_viewed_however_short_it_was() {
     $ quorate view out
     --- stderr
     error: there is no file or folder out
-    help:  check the path for a typo, or run a campaign first: quorate sim --out out
+    help:  check the path for a typo, or run a campaign first; a single run that passes saves nothing
     --- exit code 2
     ");
     workdir.run("sim smoke --seed 1").expect_code(0);
@@ -168,7 +168,7 @@ fn a_shard_without_seeds_succeeds_and_can_be_merged() {
     ran          0 runs of smoke: [N] events, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
     warning      tested too little: there were no runs
-    next         run the seeds that are missing; --verbose prints statistics
+    next         run the missing shards with --shard K/N; --verbose prints statistics
     nothing was run, in only some of the shards
     --- stderr
     shards are missing, like 1/2

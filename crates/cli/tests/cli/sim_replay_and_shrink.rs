@@ -69,7 +69,7 @@ fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
         "\n  crash ",
         "\nCoverage points reached\n",
         "  linearizable-read ",
-        " a second of processor time",
+        " real time; processor time: ",
     ] {
         assert!(tables.contains(part), "{part:?} in\n{tables}");
     }

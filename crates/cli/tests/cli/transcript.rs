@@ -38,7 +38,7 @@ const COURSE_OF_A_RUN: &Filters = &[
     (r"[\d,]+ events? in .* of simulated time", "[N] events in [TIME] of simulated time"),
     (r"(?m)^( +)\d.* simulated in", "$1[TIME] simulated in"),
     (r"\b\d[\d.]*\.\.\d[\d.]*", "[RANGE]"),
-    (r"(?m)^ +\S+ starts? of the cluster; .*\n", ""),
+    (r"(?m)^faults {7}took effect: .*\n( {13}.*\n)*", ""),
     // `quorate test` has these lines only if the program has debug information.
     (r"(?m)^covered  \S.*\n( {9}.*\n)*", ""),
     (r"(?m)^covered .*(\n {13}.*)*", "covered      [COVERAGE]"),

@@ -76,16 +76,16 @@ fn folder_of(named: &Path) -> &Path {
 /// The error for a folder without a run or a campaign. It suggests a history below, if there is
 /// one.
 fn nothing_to_show(folder: &Path) -> Error {
-    let campaign = format!("quorate sim --out {}", shell_path(folder));
+    let advice = "run a campaign first; a single run that passes saves nothing";
     if !folder.exists() {
         let what = format!("there is no file or folder {}", folder.display());
-        let remedy = format!("check the path for a typo, or run a campaign first: {campaign}");
+        let remedy = format!("check the path for a typo, or {advice}");
         return Error::with_remedy(what, remedy);
     }
     let what = format!("{}: this folder holds neither a campaign nor a run", folder.display());
     let remedy = match input::history_below(folder) {
         Some(file) => format!("name a file in it, as in: quorate view {}", shell_path(file)),
-        None => format!("run a campaign first: {campaign}"),
+        None => advice.to_owned(),
     };
     Error::with_remedy(what, remedy)
 }

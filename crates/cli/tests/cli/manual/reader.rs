@@ -1,4 +1,5 @@
 //! Carries out the steps of a page.
+#![expect(clippy::print_stdout, reason = "the author of a page copies its output from here")]
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;

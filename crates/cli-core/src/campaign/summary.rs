@@ -77,8 +77,11 @@ pub(crate) fn show(
         return output.json(&line);
     }
     let paint = output.paint();
-    let tables =
-        if detail.is_verbose { tables::format(report, detail, paint) } else { String::new() };
+    let tables = if detail.is_verbose {
+        tables::format(report, detail.pairs, detail.cluster.is_some(), paint)
+    } else {
+        String::new()
+    };
     output.data(tables + &format(report, searches, resume, detail, paint));
 }
 

@@ -9,7 +9,6 @@ use quorate_engine::campaign::{
 use quorate_judge::text::wrapped;
 
 use super::fault_counts;
-use super::summary::Detail;
 use crate::flag_value_parsers::{RoundedNanos, count, plural};
 use crate::output::Paint;
 
@@ -36,13 +35,12 @@ impl Default for Pairs {
 }
 
 /// The scenarios, faults, marks and exceptions, and the campaign's speed.
-pub(super) fn format(report: &Report, detail: Detail<'_>, paint: Paint) -> String {
-    let Detail { pairs, cluster, .. } = detail;
+pub(super) fn format(report: &Report, pairs: Pairs, is_cluster: bool, paint: Paint) -> String {
     let mut text = String::new();
     let total = report.total();
     scenarios(&mut text, report, &total, paint);
     let faults = "Faults that took effect, and their effects";
-    let renamed = cluster.map(|_| fault_counts::renamed(&total));
+    let renamed = is_cluster.then(|| fault_counts::renamed(&total));
     section(&mut text, &paint.bold(faults), &counts(renamed.as_ref().unwrap_or(&total.faults)));
     let (mut marks, mut exceptions) = (Vec::new(), Vec::new());
     for (mark, count) in counts(&total.reached) {

@@ -117,7 +117,7 @@ fn a_shard_that_is_killed_can_be_merged_and_resumed_however_young_it_is() {
     assert!(matches!(merged.code, 1 | 3), "{merged:?}");
     assert!(merged.stdout.contains("until it was stopped\n"), "{merged:?}");
     let resumed = workdir.run("sim --resume --for 1s").expect_code(1);
-    assert!(resumed.stdout.contains("first storm 1: "), "{resumed:?}");
+    assert!(resumed.stdout.contains("quorate replay out/storm-1/repro.toml"), "{resumed:?}");
 }
 
 #[test]

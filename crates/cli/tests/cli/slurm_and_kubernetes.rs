@@ -39,14 +39,14 @@ fn the_jobs_of_a_slurm_array_run_their_shards_once_and_another_merges_them() {
         run(&workdir, "bash", &args, &slurm).expect_code(1)
     };
     let merge = || run(&workdir, "bash", &[&script, "all"], &[]).expect_code(1);
-    assert!(shard("1").stdout.contains("in 8 runs of shard 1/2, starting at seed 1\n"));
+    assert!(shard("1").stdout.contains("of 8 runs of shard 1/2, starting at seed 1\n"));
     assert!(merge().stderr.contains("shards are missing, like 2/2\n"));
     shard("2");
     // The same job may be requeued.
     assert!(shard("1").stderr.contains("all/1/campaign.json is complete after 8 runs"));
     let merged = merge();
     assert_eq!(merged.stderr, "");
-    assert!(merged.stdout.contains("in 14 runs, starting at seed 1\n"), "{merged:?}");
+    assert!(merged.stdout.contains("in 7 of 14 runs, starting at seed 1\n"), "{merged:?}");
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn the_pods_of_a_kubernetes_job_run_their_shards_once_and_another_merges_them() 
     assert!(shard("1").stderr.contains("results/campaign/2/campaign.json is complete after 6"));
     let merged = merge().expect_code(1);
     assert_eq!(merged.stderr, "");
-    assert!(merged.stdout.contains("in 14 runs, starting at seed 1\n"), "{merged:?}");
+    assert!(merged.stdout.contains("in 7 of 14 runs, starting at seed 1\n"), "{merged:?}");
 }
 
 #[test]

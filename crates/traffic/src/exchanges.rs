@@ -121,7 +121,7 @@ fn why_ended(connection: &Connection) -> Option<&'static str> {
     Some(match (connection.client.ending, connection.server.ending) {
         // Without power it sends nothing, so a client that ends the connection has waited in vain.
         (None | Some(Closed | TimedOut), Some(PowerLoss)) => "the server loses power",
-        (Some(Closed), _) if !connection.is_established => "the client gives up",
+        (Some(Closed), _) if !connection.is_established => "the sender gives up",
         (Some(Closed), _) => "the client closes the connection",
         (Some(PowerLoss), _) => "the client loses power",
         (Some(ClosedByPeer), _) | (None, Some(Closed)) => "the server closes the connection",

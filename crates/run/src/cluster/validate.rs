@@ -157,7 +157,7 @@ impl Description {
         let known: Vec<&str> = nemesis.moments.iter().map(String::as_str).collect();
         let check_moment = |path: &str, moment: &str| match output_pattern(moment) {
             Some(pattern) => check_pattern(path, pattern),
-            None => require_known(path, "moment", moment, &known),
+            None => require_known(path, "trigger point", moment, &known),
         };
         let mut chosen =
             self.triggers.iter().flat_map(|triggers| &triggers.moments).flat_map(Choices::all);

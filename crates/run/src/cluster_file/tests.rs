@@ -48,7 +48,7 @@ const MISTAKES: &[(&str, &str)] = &[
     ("NODES|[clients]|model = 'etcd'|protocol = '«event→events»'|command = 'c'", "'events'?"),
     ("NODES|[clients]|workload = '«lists→list-append»'|consistency = 'causal'|command = 'c'", "list-append"),
     ("NODES|[[triggered]]|fault = 'crash'|on = '«fsync→sync»'", "'sync'?"),
-    ("NODES|[[triggered]]|fault = 'crash'|on = 'sync'|[[triggered]]|fault = 'pause'|on = '«recv→receive»'", "moment"),
+    ("NODES|[[triggered]]|fault = 'crash'|on = 'sync'|[[triggered]]|fault = 'pause'|on = '«recv→receive»'", "trigger point"),
     ("NODES|[[triggered]]|fault = '«kill→crash»'|on = 'sync'", "choose from crash"),
     ("NODES|[[triggered]]|«falt→fault» = 'crash'|on = 'sync'", "'fault'?"),
     ("NODES|[[triggered]]|fault = 'crash'|on = 'sync'|times = «0→1»", "counts from 1"),

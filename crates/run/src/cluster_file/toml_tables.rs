@@ -385,11 +385,13 @@ pub(crate) struct ClientsTable {
     /// Default: all except `add` and `txn`.
     pub(super) operations: Option<Vec<String>>,
     /// The number of keys that the clients share, up to 10,000. Fewer keys cause more conflicts.
+    /// The built-in etcd clients ignore it.
     ///
     /// Default: `"1..8"`.
     pub(super) keys: Option<Within<u32>>,
     /// The longest pause between two operations of a client. Lower it for more load, or raise it
-    /// for cheaper runs. With `templates`, the default is ten times as long.
+    /// for cheaper runs. With `templates`, the default is ten times as long. For the built-in etcd
+    /// clients it is the mean pause.
     ///
     /// Default: `"10ms..100ms"`.
     pub(super) think: Option<Within<Nanos>>,

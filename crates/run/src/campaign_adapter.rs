@@ -193,6 +193,7 @@ impl Schedule for Plan {
             (action.at, format!("at {}: {text}", self.shown_time(action.at)))
         });
         let mut entries: Vec<_> = faults.chain(actions).chain(self.stalls_and_pauses()).collect();
+        entries.extend(self.early_end_of_faults());
         entries.sort_by_key(|(at, _)| *at);
         let built_in = self.maelstrom.as_ref().map_or(0, |it| it.concurrency as usize);
         let (clients, time) = (self.clients.running.len() + built_in, self.world.fault_time);
@@ -346,6 +347,16 @@ impl Plan {
         entries.extend(soaks.map(|it| (it.at, format!("clients pause for up to {}", it.think))));
         let with_time = |(at, text)| (at, format!("from {} on: {text}", self.shown_time(at)));
         entries.into_iter().map(with_time).collect()
+    }
+
+    /// The end of the faults in words, if it comes before one of them has lasted as planned.
+    fn early_end_of_faults(&self) -> Option<(WorldTime, String)> {
+        let end = WorldTime::ZERO + self.world.fault_time;
+        let is_cut_short = |it: &ScheduledFault| {
+            it.fault.duration().is_some_and(|lasts| it.at.saturating_add(lasts) > end)
+        };
+        let text = format!("at {}: end all faults that still last", self.shown_time(end));
+        self.world.faults.iter().any(is_cut_short).then_some((end, text))
     }
 
     /// A time of the plan as the steps of its report show it, in whole microseconds.

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use quorate_engine::Seed;
 use quorate_engine::campaign::{Schedule as _, Size};
 use quorate_engine::document::DocumentError;
+use quorate_engine::{Nanos, Seed, WorldTime};
 
 use crate::Cluster;
 
@@ -191,4 +191,14 @@ fn a_trigger_point_is_described_by_what_the_node_does() {
         let text = cluster.plan(Seed(1)).describe().join("\n");
         assert!(text.contains(&format!("the 1st time that any node {event}: crash")), "{text}");
     }
+}
+
+#[test]
+fn a_plan_says_when_its_faults_end_only_if_that_cuts_one_short() {
+    let cluster = read("length = '1s'|NODES|[faults.pause]|count = 1|lasts = '10ms'").unwrap();
+    let mut plan = cluster.plan(Seed(1));
+    plan.world.faults[0].at = WorldTime::ZERO;
+    assert!(!plan.describe().concat().contains("end all faults"));
+    plan.world.fault_time = Nanos::from_millis(5);
+    assert!(plan.describe().concat().contains("at 0.005 s: end all faults that still last"));
 }

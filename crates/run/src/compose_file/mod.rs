@@ -153,7 +153,7 @@ fn scope(description: &Description, names: &[String]) -> Option<String> {
     }
     description.check.is_none().then(|| {
         "there is no workload, so quorate only checks that each service becomes healthy again after \
-         the faults, and keeps its own assertions; to test more, add `clients` to `x-quorate`"
+         the faults, and fails none of its own assertions; to test more, add `clients` to `x-quorate`"
             .to_owned()
     })
 }

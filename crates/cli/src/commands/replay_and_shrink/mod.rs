@@ -379,6 +379,9 @@ fn compare<S: Subject>(
     let mut exit = outcome.failure.as_ref().map_or(Exit::Success, |it| Exit::from(it.kind));
     if !output.is_json() {
         output.data(format_text(&comparison, divergence.as_ref(), output.paint()));
+        if let Some(out) = &args.out {
+            output.data(format!("page     {}", shell_path(&out.join("index.html"))));
+        }
     }
     if let Some((plan, divergence)) = stored_plan.as_ref().zip(divergence.as_mut()) {
         warn_of_other_build(plan, &outcome, output);

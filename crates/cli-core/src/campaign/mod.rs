@@ -81,6 +81,8 @@ pub struct CampaignArgs {
     #[arg(long, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
     pub jobs: Option<NonZeroUsize>,
     /// Stop starting new runs after this much real time, such as 90s, 10m or 8h
+    ///
+    /// Shrinking a failure can go on after that. --shrink-for limits it.
     #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
     pub time_limit: Option<Duration>,
     /// Split the campaign into N shards and run only shard K, as in 2/8

@@ -79,9 +79,9 @@ pub(super) fn discoveries(searches: &ByScenario) -> Option<String> {
     let discovering = searches.values().filter(|search| !search.discovered().is_empty());
     let last = match discovering.map(Search::runs_since_discovery).min() {
         None => String::new(),
-        Some(0) => ", new ones in the last run".to_owned(),
-        Some(1) => ", none new in the last run".to_owned(),
-        Some(runs) => format!(", none new in the last {}", plural(runs, "run")),
+        Some(0) => ", and the last run still showed new behavior".to_owned(),
+        Some(1) => ", and no new behavior in the last run".to_owned(),
+        Some(runs) => format!(", and no new behavior in the last {}", plural(runs, "run")),
     };
     Some(format!("{}{last}", plural(features, "feature")))
 }

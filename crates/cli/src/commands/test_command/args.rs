@@ -28,7 +28,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 24 * 3600);
 
 const EXAMPLES: &str = "\
 The command gets this folder, your environment and localhost. What the tests write stays in memory.
-go, cargo, npm and mvn first build the tests, natively. See docs/tutorials/flaky-test.md.
+go, cargo, npm and mvn first build the tests, natively. See docs/guides/flaky-tests.md.
 
 Examples:
   quorate test -- go test -run TestFoo ./pkg

@@ -380,7 +380,7 @@ fn compare<S: Subject>(
     if !output.is_json() {
         output.data(format_text(&comparison, divergence.as_ref(), output.paint()));
         if let Some(out) = &args.out {
-            output.data(format!("page     {}", shell_path(&out.join("index.html"))));
+            output.data(format!("page     {}", shell_path(out.join("index.html"))));
         }
     }
     if let Some((plan, divergence)) = stored_plan.as_ref().zip(divergence.as_mut()) {

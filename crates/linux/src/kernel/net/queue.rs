@@ -127,6 +127,17 @@ impl Queue {
         Some(incoming)
     }
 
+    /// The descriptors that a read without a limit would get.
+    pub(super) fn next_files(&self, separates_senders: bool) -> Vec<PassedFile> {
+        let sender = self.messages.front().and_then(|first| first.envelope.process);
+        self.messages
+            .iter()
+            .map(|message| &message.envelope)
+            .take_while(|envelope| !separates_senders || envelope.process == sender)
+            .find(|envelope| !envelope.files.is_empty())
+            .map_or_else(Vec::new, |envelope| envelope.files.clone())
+    }
+
     /// Drops what [`Queue::peek`] has shown. Returns the messages that are gone, and an empty one
     /// for the descriptors of a message that has been read in part.
     pub(super) fn consume(&mut self, mut len: usize) -> Vec<Message> {
@@ -146,5 +157,21 @@ impl Queue {
             }
         }
         gone
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_next_files_may_follow_other_bytes_unless_senders_are_kept_apart() {
+        let files = vec![PassedFile::Host { path: "file".into(), offset: 0 }];
+        let envelope = Envelope { files, process: Some([1; 3]), ..Envelope::default() };
+        let mut queue = Queue::default();
+        queue.push(Message::new(b"ab".to_vec(), Envelope::default()));
+        queue.push(Message::new(b"c".to_vec(), envelope));
+        assert_eq!(queue.next_files(false).len(), 1);
+        assert!(queue.next_files(true).is_empty());
     }
 }

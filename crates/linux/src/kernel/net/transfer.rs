@@ -85,7 +85,17 @@ impl Network {
 
     /// What a read of up to `limit` bytes would get.
     pub(crate) fn peek(&self, id: FileId, limit: usize) -> Option<Incoming> {
-        self.queue(id).peek(limit, self[id].is_on(nix::libc::SOL_SOCKET, nix::libc::SO_PASSCRED))
+        self.queue(id).peek(limit, self.separates_senders(id))
+    }
+
+    /// The descriptors that `MSG_PEEK` shows on a Unix stream. Linux keeps looking for them after
+    /// the caller's buffer is full.
+    pub(crate) fn peeked_files(&self, id: FileId) -> Vec<super::PassedFile> {
+        self.queue(id).next_files(self.separates_senders(id))
+    }
+
+    fn separates_senders(&self, id: FileId) -> bool {
+        self[id].is_on(nix::libc::SOL_SOCKET, nix::libc::SO_PASSCRED)
     }
 
     /// Whether nothing will follow the bytes that can be read now. It reports a pending error only

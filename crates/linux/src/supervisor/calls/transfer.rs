@@ -176,7 +176,10 @@ fn receive_stream(
     let mut received = Received::default();
     // A peek begins at the first byte each time.
     let skip = if is_peeking { 0 } else { moved };
-    if let Some(incoming) = call.kernel.network().peek(id, into.len().saturating_sub(skip)) {
+    if let Some(mut incoming) = call.kernel.network().peek(id, into.len().saturating_sub(skip)) {
+        if is_peeking && !is_tcp {
+            incoming.envelope.files = call.kernel.network().peeked_files(id);
+        }
         if !(is_tcp && flags.contains(MsgFlags::MSG_TRUNC)) {
             into.write(skip, &incoming.bytes)?;
         }

@@ -108,7 +108,7 @@ pub(crate) struct Pairs([u32; Met::ALL.len() + PEER_MESSAGES]);
 
 impl Pairs {
     pub(crate) fn new() -> Pairs {
-        Pairs([0; _])
+        Pairs([0; Met::ALL.len() + PEER_MESSAGES])
     }
 
     pub(crate) fn note_input(&mut self, states: u32, input: &Input<Message>) {

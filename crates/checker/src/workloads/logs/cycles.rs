@@ -60,8 +60,11 @@ pub(super) fn check<'a>(
                     let cycle: Vec<_> =
                         on_path.skip_while(|it| it.position != sender.position).collect();
                     let text = chain(&cycle);
-                    let text = format_args!("{text}, which polled a message of {sender}");
-                    found.add(Anomaly::Cycle, &cycle, text);
+                    found.add(
+                        Anomaly::Cycle,
+                        &cycle,
+                        format_args!("{text}, which polled a message of {sender}"),
+                    );
                     return Ok(());
                 }
                 Visit::Done { latest: theirs, .. } => {
@@ -88,8 +91,11 @@ fn report_real_time(
     };
     let cycle: Vec<_> = std::iter::successors(Some(&transactions[poller.position]), next).collect();
     let text = chain(&cycle);
-    let text = format_args!("{text}, which began only after {poller} was complete");
-    found.add(Anomaly::RealTimeCycle, &cycle, text);
+    found.add(
+        Anomaly::RealTimeCycle,
+        &cycle,
+        format_args!("{text}, which began only after {poller} was complete"),
+    );
 }
 
 /// Describes operations of which each polled a message of the next.

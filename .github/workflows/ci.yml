@@ -19,7 +19,7 @@ jobs:
         include:
           - { cache: lints, steps: fmt lock-files clippy docs book scripts }
           - { cache: tests, steps: test sim manual }
-          - { cache: workbench, steps: workbench all-scripts }
+          - { cache: workbench, steps: workbench all-scripts rust-version }
           - { cache: tests, steps: public-histories kill-nine upgrade packages schemas }
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }
           - { cache: canaries, steps: canaries mutants models debug-equals-release }
@@ -29,15 +29,3 @@ jobs:
     with:
       steps: ${{ matrix.steps }}
       cache: ${{ matrix.cache }}
-
-  rust-version:
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v4
-      - uses: Swatinem/rust-cache@v2
-      - name: Check with the oldest Rust that Cargo.toml allows
-        run: |
-          version=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
-          rustup toolchain install "$version" --profile minimal
-          cargo "+$version" check --locked --workspace --all-targets

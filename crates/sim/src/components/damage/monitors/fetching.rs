@@ -2,7 +2,7 @@
 //! It fetches for just as long as the snapshot is of use, and loads it only as long work.
 
 use bytes::Bytes;
-use quorate_member::{PeerMessage, StoreMessage};
+use quorate_member::{Input, PeerMessage, StoreMessage};
 use quorate_mvcc::ChunkId;
 use quorate_raft::LogIndex;
 
@@ -27,7 +27,10 @@ struct ChunkRequest {
     chunk: ChunkId,
     at: u64,
     retries: u32,
+    /// Whether any chunk has arrived since.
     is_answered: bool,
+    /// Whether this chunk has arrived in an earlier step.
+    has_arrived: bool,
 }
 
 impl Fetching {
@@ -39,12 +42,13 @@ impl Fetching {
         if let Some((index, manifest)) = step.received().and_then(snapshot_in) {
             self.judge_snapshot(step, (index, manifest.clone()), request.is_some())?;
         }
-        if let Some(last) = &mut self.last {
-            last.is_answered |=
-                matches!(step.received_by_store(), Some(StoreMessage::Chunk { .. }));
-        }
         if let Some((index, chunk)) = request {
             self.judge_request(step, index, chunk)?;
+        } else if let Some(last) = &mut self.last
+            && let Some(StoreMessage::Chunk { chunk, .. }) = step.received_by_store()
+        {
+            last.is_answered = true;
+            last.has_arrived |= *chunk == last.chunk;
         }
         if let Some(last) = self.last.filter(|last| step.is_upkeep() && !last.is_answered) {
             self.judge_waiting(step, last)?;
@@ -80,11 +84,23 @@ impl Fetching {
         let config = &step.machine.config;
         step.require(step.after.is_fetching, "fetch-hidden", "fetches, and says that it does not")?;
         step.require(chunk.len <= config.chunk_bytes, "fetch-size", "asks for too large a chunk")?;
-        let repeated = self.last.filter(|last| last.chunk == chunk || step.is_upkeep());
+        // After a damaged chunk the member goes back to the start of the record. A late copy of the
+        // chunk before can bring it to the same place again, which is progress and not a retry.
+        let is_progress = |last: &ChunkRequest| {
+            last.chunk != chunk || last.has_arrived && may_advance_to(chunk, step)
+        };
+        let repeated = self.last.filter(|last| step.is_upkeep() || !is_progress(last));
         let is_due = repeated.is_none_or(|last| step.now >= last.at + config.snapshot_retry_ns / 8);
         step.require(is_due, "fetch-early", "asks for a chunk again before that is due")?;
         let retries = repeated.map_or(0, |last| last.retries + 1);
-        self.last = Some(ChunkRequest { index, chunk, at: step.now, retries, is_answered: false });
+        self.last = Some(ChunkRequest {
+            index,
+            chunk,
+            at: step.now,
+            retries,
+            is_answered: false,
+            has_arrived: false,
+        });
         Ok(())
     }
 
@@ -105,6 +121,16 @@ impl Fetching {
         step.require(is_useful && !is_hopeless, "fetch-useless", "keeps a useless transfer")?;
         let is_late = step.now > last.at + step.machine.config.snapshot_retry_ns / 2;
         step.require(!is_late || step.machine.batch.is_some(), "fetch-late", "does not ask again")
+    }
+}
+
+/// Whether the step brings the bytes just before `next`, or may end a wait for the disk.
+fn may_advance_to(next: ChunkId, step: &Step<'_>) -> bool {
+    match step.received_by_store() {
+        Some(StoreMessage::Chunk { chunk, .. }) => {
+            chunk.segment == next.segment && chunk.offset + u64::from(chunk.len) == next.offset
+        }
+        _ => matches!(step.input, Some(Input::Disk { .. })),
     }
 }
 

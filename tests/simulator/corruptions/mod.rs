@@ -32,7 +32,12 @@ fn valid_histories(first: Seed) -> Vec<(String, History)> {
             let seed = Seed(first.0.wrapping_add(number));
             let schedule = Arc::new(generate(&scenario, seed));
             let outcome = cluster::run(&schedule, RunOptions::default());
-            let history = outcome.expect("a generated schedule is possible").history;
+            let outcome = outcome.expect("a generated schedule is possible");
+            // A clock that jumps forward ends leases early, so this history is rightly invalid.
+            if outcome.marks.contains_key("exception:LeaseShortenedByClock") {
+                continue;
+            }
+            let history = outcome.history;
             let name = format!("{} with seed {seed}", scenario.name());
             match check(&history, &Options::default()).verdict {
                 Verdict::Valid => {

@@ -2,7 +2,7 @@
 //! It fetches for just as long as the snapshot is of use, and loads it only as long work.
 
 use bytes::Bytes;
-use quorate_member::{Input, PeerMessage, StoreMessage};
+use quorate_member::{PeerMessage, StoreMessage};
 use quorate_mvcc::ChunkId;
 use quorate_raft::LogIndex;
 
@@ -29,8 +29,23 @@ struct ChunkRequest {
     retries: u32,
     /// Whether any chunk has arrived since.
     is_answered: bool,
-    /// Whether this chunk has arrived in an earlier step.
+    /// Whether this chunk has arrived.
     has_arrived: bool,
+    /// Whether a copy of the chunk before has arrived after it. Damage makes a member go
+    /// back to the start of the record, and such a copy can bring it to this chunk again.
+    is_reached_again: bool,
+}
+
+impl ChunkRequest {
+    fn note_answer(&mut self, index: LogIndex, chunk: ChunkId) {
+        self.is_answered = true;
+        if index != self.index || chunk.segment != self.chunk.segment {
+            return;
+        }
+        let precedes = chunk.offset + u64::from(chunk.len) == self.chunk.offset;
+        self.is_reached_again |= self.has_arrived && precedes;
+        self.has_arrived |= chunk == self.chunk;
+    }
 }
 
 impl Fetching {
@@ -42,13 +57,13 @@ impl Fetching {
         if let Some((index, manifest)) = step.received().and_then(snapshot_in) {
             self.judge_snapshot(step, (index, manifest.clone()), request.is_some())?;
         }
+        if let Some(last) = &mut self.last
+            && let Some(StoreMessage::Chunk { index, chunk, .. }) = step.received_by_store()
+        {
+            last.note_answer(*index, *chunk);
+        }
         if let Some((index, chunk)) = request {
             self.judge_request(step, index, chunk)?;
-        } else if let Some(last) = &mut self.last
-            && let Some(StoreMessage::Chunk { chunk, .. }) = step.received_by_store()
-        {
-            last.is_answered = true;
-            last.has_arrived |= *chunk == last.chunk;
         }
         if let Some(last) = self.last.filter(|last| step.is_upkeep() && !last.is_answered) {
             self.judge_waiting(step, last)?;
@@ -84,11 +99,7 @@ impl Fetching {
         let config = &step.machine.config;
         step.require(step.after.is_fetching, "fetch-hidden", "fetches, and says that it does not")?;
         step.require(chunk.len <= config.chunk_bytes, "fetch-size", "asks for too large a chunk")?;
-        // After a damaged chunk the member goes back to the start of the record. A late copy of the
-        // chunk before can bring it to the same place again, which is progress and not a retry.
-        let is_progress = |last: &ChunkRequest| {
-            last.chunk != chunk || last.has_arrived && may_advance_to(chunk, step)
-        };
+        let is_progress = |last: &ChunkRequest| last.chunk != chunk || last.is_reached_again;
         let repeated = self.last.filter(|last| step.is_upkeep() || !is_progress(last));
         let is_due = repeated.is_none_or(|last| step.now >= last.at + config.snapshot_retry_ns / 8);
         step.require(is_due, "fetch-early", "asks for a chunk again before that is due")?;
@@ -100,6 +111,7 @@ impl Fetching {
             retries,
             is_answered: false,
             has_arrived: false,
+            is_reached_again: false,
         });
         Ok(())
     }
@@ -121,16 +133,6 @@ impl Fetching {
         step.require(is_useful && !is_hopeless, "fetch-useless", "keeps a useless transfer")?;
         let is_late = step.now > last.at + step.machine.config.snapshot_retry_ns / 2;
         step.require(!is_late || step.machine.batch.is_some(), "fetch-late", "does not ask again")
-    }
-}
-
-/// Whether the step brings the bytes just before `next`, or may end a wait for the disk.
-fn may_advance_to(next: ChunkId, step: &Step<'_>) -> bool {
-    match step.received_by_store() {
-        Some(StoreMessage::Chunk { chunk, .. }) => {
-            chunk.segment == next.segment && chunk.offset + u64::from(chunk.len) == next.offset
-        }
-        _ => matches!(step.input, Some(Input::Disk { .. })),
     }
 }
 

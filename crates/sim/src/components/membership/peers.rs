@@ -157,7 +157,8 @@ impl Peers {
         if due.is_some() {
             self.announced_at = Some(step.elapsed);
         }
-        let can_propose = before.leader.is_some() && before.transfer.is_none();
+        let can_propose =
+            before.leader.is_some() && before.transfer.is_none() && !before.is_disk_stalled;
         step.same("announcement", proposed(step), due.filter(|_| can_propose))
     }
 }

@@ -25,6 +25,7 @@ pub(super) struct State {
     pub(super) applied: LogIndex,
     pub(super) transfer: Option<NodeId>,
     pub(super) is_caught_up: bool,
+    pub(super) is_disk_stalled: bool,
 }
 
 impl State {
@@ -43,6 +44,7 @@ impl State {
             applied: member.applied(),
             transfer: view.transfer,
             is_caught_up: member.is_caught_up(),
+            is_disk_stalled: member.is_disk_stalled(),
         }
     }
 }

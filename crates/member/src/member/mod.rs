@@ -490,7 +490,7 @@ impl Member {
                 Action::Output(output) => self.outputs.push_back(output),
                 // Features repeat a proposal until its entry is applied. With a stalled disk it
                 // never is, and they would fill the others' logs.
-                Action::Propose(_) | Action::Compact(_) if self.disk_stall.is_stalled() => {}
+                Action::Propose(_) if self.disk_stall.is_stalled() => {}
                 // A stalled leader needs new entries, to compare its followers' disks with its own.
                 Action::AddEntry
                     if self.disk_stall.is_stalled() && !self.core.consensus.leads() => {}

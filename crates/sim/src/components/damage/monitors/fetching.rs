@@ -27,24 +27,35 @@ struct ChunkRequest {
     chunk: ChunkId,
     at: u64,
     retries: u32,
-    /// Whether any chunk has arrived since.
-    is_answered: bool,
-    /// Whether this chunk has arrived.
-    has_arrived: bool,
-    /// Whether a copy of the chunk before has arrived after it. Damage makes a member go
-    /// back to the start of the record, and such a copy can bring it to this chunk again.
-    is_reached_again: bool,
+    arrived: Arrived,
+}
+
+/// What has arrived since a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Arrived {
+    Nothing,
+    OtherChunk,
+    ThisChunk,
+    /// This chunk, and then a copy of the one before. Damage makes a member go back to
+    /// the start of the record, and such a copy can bring it to this chunk again.
+    PreviousChunkAgain,
 }
 
 impl ChunkRequest {
+    fn is_answered(&self) -> bool {
+        self.arrived != Arrived::Nothing
+    }
+
     fn note_answer(&mut self, index: LogIndex, chunk: ChunkId) {
-        self.is_answered = true;
-        if index != self.index || chunk.segment != self.chunk.segment {
-            return;
-        }
-        let precedes = chunk.offset + u64::from(chunk.len) == self.chunk.offset;
-        self.is_reached_again |= self.has_arrived && precedes;
-        self.has_arrived |= chunk == self.chunk;
+        let is_in_segment = index == self.index && chunk.segment == self.chunk.segment;
+        let is_this = is_in_segment && chunk == self.chunk;
+        let is_previous = is_in_segment && chunk.offset + u64::from(chunk.len) == self.chunk.offset;
+        self.arrived = match self.arrived {
+            Arrived::Nothing | Arrived::OtherChunk if is_this => Arrived::ThisChunk,
+            Arrived::Nothing => Arrived::OtherChunk,
+            Arrived::ThisChunk if is_previous => Arrived::PreviousChunkAgain,
+            unchanged => unchanged,
+        };
     }
 }
 
@@ -65,7 +76,7 @@ impl Fetching {
         if let Some((index, chunk)) = request {
             self.judge_request(step, index, chunk)?;
         }
-        if let Some(last) = self.last.filter(|last| step.is_upkeep() && !last.is_answered) {
+        if let Some(last) = self.last.filter(|last| step.is_upkeep() && !last.is_answered()) {
             self.judge_waiting(step, last)?;
         }
         if !step.after.is_fetching {
@@ -99,20 +110,15 @@ impl Fetching {
         let config = &step.machine.config;
         step.require(step.after.is_fetching, "fetch-hidden", "fetches, and says that it does not")?;
         step.require(chunk.len <= config.chunk_bytes, "fetch-size", "asks for too large a chunk")?;
-        let is_progress = |last: &ChunkRequest| last.chunk != chunk || last.is_reached_again;
+        let is_progress = |last: &ChunkRequest| {
+            last.chunk != chunk || last.arrived == Arrived::PreviousChunkAgain
+        };
         let repeated = self.last.filter(|last| step.is_upkeep() || !is_progress(last));
         let is_due = repeated.is_none_or(|last| step.now >= last.at + config.snapshot_retry_ns / 8);
         step.require(is_due, "fetch-early", "asks for a chunk again before that is due")?;
         let retries = repeated.map_or(0, |last| last.retries + 1);
-        self.last = Some(ChunkRequest {
-            index,
-            chunk,
-            at: step.now,
-            retries,
-            is_answered: false,
-            has_arrived: false,
-            is_reached_again: false,
-        });
+        self.last =
+            Some(ChunkRequest { index, chunk, at: step.now, retries, arrived: Arrived::Nothing });
         Ok(())
     }
 

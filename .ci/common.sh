@@ -77,6 +77,11 @@ need() {
     done
 }
 
+# install_from_conda_forge PACKAGE=VERSION FOLDER
+install_from_conda_forge() {
+    micromamba create --quiet --yes --prefix "$2" --override-channels --channel conda-forge "$1"
+}
+
 make_venv() {
     if ! python3 -m venv "$1" >/dev/null; then
         { may_install && apt_get install python3-venv && python3 -m venv "$1"; } || not_run "python3 lacks venv"

@@ -192,3 +192,24 @@ fn a_follower_whose_disk_hangs_holds_a_bounded_amount_of_entries() {
     timed.pass(5 * SECOND, only(2, 0));
     assert_eq!(timed.group.members[2].applied(), timed.group.members[0].applied());
 }
+
+#[test]
+fn the_oldest_answer_is_lost_when_too_many_wait_for_a_hung_disk() {
+    const MAX_HELD_MESSAGES: usize = 1 << 16;
+    let mut group = Group::led(2);
+    let [older, newer] = ["older", "newer"].map(|value| {
+        group.ask(0, put("key", value));
+        group.sync(0);
+        group.messages.pop_front().expect("the leader sends the entry")
+    });
+    group.deliver(older);
+    for _ in 0..MAX_HELD_MESSAGES {
+        group.deliver(newer.clone());
+    }
+    assert!(group.messages.is_empty(), "nothing is durable yet");
+
+    group.sync(1);
+    assert!(group.messages.is_empty(), "only the older entry is durable");
+    group.sync(1);
+    assert_eq!(group.messages.len(), MAX_HELD_MESSAGES);
+}

@@ -545,3 +545,28 @@ fn body_of(header: FrameHeader, frame: &Bytes) -> Result<Bytes, Defect> {
     let body = frame.slice(HEADER_BYTES..frame_len);
     if crc32c::crc32c(&body) == header.body_crc { Ok(body) } else { Err(Defect::Body) }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_vfs::MemDisk;
+
+    use super::*;
+
+    #[test]
+    fn a_frame_is_read_whole_whatever_length_was_expected() {
+        let dir = DiskPath::new("store").unwrap();
+        let segment = Segment::empty(SegmentId(1));
+        let body = [7; 100];
+        let header = FrameHeader { body_crc: crc32c::crc32c(&body), body_len: body.len() as u32 };
+        let frame = [&header.encode(segment.info.seed(), 0)[..], &body].concat();
+        let mut disk = MemDisk::new();
+        disk.create_dir(&dir).unwrap();
+        disk.create(segment.data_file(&dir)).unwrap();
+        disk.write(segment.data_file(&dir), 0, &frame).unwrap();
+
+        for bound in [0, frame.len() - 1, frame.len(), frame.len() + 1] {
+            let (_, read) = read_frame(&dir, &segment, 0, bound, &disk).expect("it is intact");
+            assert_eq!(read, body[..], "with {bound} bytes expected");
+        }
+    }
+}

@@ -53,7 +53,11 @@ pub(crate) fn in_diff(
     mutants: &[Mutant],
 ) -> Result<BTreeSet<usize>, Error> {
     let lines = changed_lines(root, given)?;
-    let is_new = |it: &Mutant| lines.get(&it.file).is_some_and(|lines| lines.contains(&it.line));
+    let new_files = untracked_files(root, given)?;
+    let is_new = |it: &Mutant| {
+        new_files.contains(&it.file)
+            || lines.get(&it.file).is_some_and(|lines| lines.contains(&it.line))
+    };
     Ok((0..mutants.len()).filter(|number| is_new(&mutants[*number])).collect())
 }
 
@@ -64,14 +68,32 @@ fn changed_lines(root: &Path, given: &str) -> Result<Lines, Error> {
         let diff = std::fs::read_to_string(path).map_err(Error::io("read", path))?;
         return added_lines(given, &diff);
     }
-    let arguments = ["diff", "--no-ext-diff", "--no-color", given, "--", "crates"];
+    let diff = git(root, given, &["diff", "--no-ext-diff", "--no-color", given, "--", "crates"])?;
+    added_lines(given, &diff)
+}
+
+/// The new files that `git diff` leaves out when it compares one commit with the working tree.
+fn untracked_files(root: &Path, given: &str) -> Result<BTreeSet<String>, Error> {
+    if Path::new(given).is_file() {
+        return Ok(BTreeSet::new());
+    }
+    let commits = git(root, given, &["rev-parse", "--revs-only", given])?;
+    if commits.lines().count() != 1 {
+        return Ok(BTreeSet::new());
+    }
+    let names = git(root, given, &["ls-files", "-z", "--others", "--exclude-standard"])?;
+    Ok(names.split_terminator('\0').map(str::to_owned).collect())
+}
+
+/// What git prints. If it fails, the error names the diff `given`.
+fn git(root: &Path, given: &str, arguments: &[&str]) -> Result<String, Error> {
     let output = Command::new("git").args(arguments).current_dir(root).output();
     let output = output.map_err(Error::io("start git in", root))?;
     if !output.status.success() {
         let problem = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         return Err(Error::Diff { given: given.to_owned(), problem });
     }
-    added_lines(given, &String::from_utf8_lossy(&output.stdout))
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 pub(crate) fn added_lines(given: &str, diff: &str) -> Result<Lines, Error> {

@@ -3,12 +3,13 @@
 mod hunts;
 
 use std::collections::BTreeMap;
+use std::process::Command;
 
 use super::building::errors;
 use super::equivalent;
 use super::mutation_operators::{Mutant, mutants};
 use super::runtime_switches::Switched;
-use super::selection::{Half, added_lines, fits, sample};
+use super::selection::{Half, added_lines, fits, in_diff, sample};
 
 fn find(source: &str) -> Vec<Mutant> {
     mutants("vote.rs", source).expect("it is Rust")
@@ -167,6 +168,26 @@ fn globs_select_files_and_a_diff_selects_lines() {
     assert_eq!(lines["vote.rs"].iter().copied().collect::<Vec<_>>(), [4, 5]);
     assert!(added_lines("the diff", "").expect("nothing has changed").is_empty());
     assert!(added_lines("the diff", "a letter").is_err());
+}
+
+#[test]
+fn a_diff_with_the_working_tree_has_the_files_that_git_does_not_track_yet() {
+    let folder = tempfile::tempdir().unwrap();
+    let root = folder.path();
+    let commit = "-c user.name=test -c user.email= commit --allow-empty --no-gpg-sign -m empty";
+    for arguments in ["init", commit] {
+        let mut git = Command::new("git");
+        // In a hook of git, variables would lead it to our own repository.
+        git.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
+        // The tests need only Rust.
+        let Ok(output) = git.args(arguments.split(' ')).current_dir(root).output() else { return };
+        assert!(output.status.success(), "{output:?}");
+    }
+    let source = "fn new() { a(); b(); }";
+    std::fs::write(root.join("vote.rs"), source).unwrap();
+    let chosen = |diff| in_diff(root, diff, &find(source)).expect("git knows it");
+    assert_eq!(chosen("HEAD"), [0, 1].into());
+    assert_eq!(chosen("HEAD..HEAD"), [].into());
 }
 
 #[test]

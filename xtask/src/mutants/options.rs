@@ -43,7 +43,7 @@ pub(crate) struct Options {
     /// Run the core's tests against the mutants that the simulator misses
     #[arg(long)]
     pub(super) tests: bool,
-    /// Write what the simulator misses to canaries/results/mutants.tsv
+    /// Write what the simulator misses of the working half to canaries/results/mutants.tsv; needs --tests
     #[arg(long, requires = "tests")]
     pub(super) record: bool,
     /// The form of the results

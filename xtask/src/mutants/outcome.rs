@@ -10,8 +10,8 @@ pub(crate) enum Outcome {
     Hung,
     /// The program crashed.
     Died(String),
-    /// It changed the hashes of this many runs, and none reported it.
-    Unreported { changed_runs: u64 },
+    /// It changed the hashes of this many runs, and none reported it. Scenario and seed are the first one's.
+    Unreported { changed_runs: u64, scenario: String, seed: u64 },
     /// Runs execute its place, but all that were tried kept their hashes.
     NoEffect,
     /// No run of the original executed its place.

@@ -98,7 +98,9 @@ fn survivors(mutants: &[Mutant], all: &[Judged]) -> String {
 
 fn why_missed(Hunt { outcome, runs, possible_runs, .. }: &Hunt) -> String {
     match outcome {
-        Outcome::Unreported { changed_runs } => format!("changed {changed_runs} of {runs} runs"),
+        Outcome::Unreported { changed_runs, scenario, seed } => {
+            format!("changed {changed_runs} of {runs} runs, such as {scenario}:{seed}")
+        }
         Outcome::NoEffect if *possible_runs == 0 => "the two sides are never equal".to_owned(),
         Outcome::NoEffect => format!("no effect in {runs} of {possible_runs} runs"),
         _ => "never reached".to_owned(),
@@ -135,7 +137,11 @@ fn json(mutant: &Mutant, Judged { hunt, failing_test }: &Judged) -> Value {
             value["seed"] = json!(seed);
         }
         Outcome::Died(how) => value["how"] = json!(how),
-        Outcome::Unreported { changed_runs } => value["changed_runs"] = json!(changed_runs),
+        Outcome::Unreported { changed_runs, scenario, seed } => {
+            value["changed_runs"] = json!(changed_runs);
+            value["scenario"] = json!(scenario);
+            value["seed"] = json!(seed);
+        }
         Outcome::Hung | Outcome::NoEffect | Outcome::NotReached => {}
     }
     value

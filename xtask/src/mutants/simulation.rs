@@ -61,8 +61,8 @@ impl Simulation<'_> {
             match (violation, &mut hunt.outcome) {
                 (Some(violation), it) => *it = Outcome::Caught { violation, scenario, seed },
                 _ if hash == original.hash => {}
-                (None, Outcome::Unreported { changed_runs }) => *changed_runs += 1,
-                (None, it) => *it = Outcome::Unreported { changed_runs: 1 },
+                (None, Outcome::Unreported { changed_runs, .. }) => *changed_runs += 1,
+                (None, it) => *it = Outcome::Unreported { changed_runs: 1, scenario, seed },
             }
         }
         if hangs {

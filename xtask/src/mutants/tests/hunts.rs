@@ -47,7 +47,7 @@ fn each_mutant_is_sorted_by_the_runs_that_reach_it() {
         (Outcome::Hung, 0),
         (Outcome::Caught { violation: "Panic".into(), scenario: "swarm".into(), seed: 1 }, 1),
         (Outcome::NotReached, 0),
-        (Outcome::Unreported { changed_runs: 2 }, 23),
+        (Outcome::Unreported { changed_runs: 2, scenario: "swarm".into(), seed: 2 }, 23),
         (Outcome::NoEffect, 0),
     ];
     let found = Vec::from_iter(judged.iter().map(|it| (it.hunt.outcome.clone(), it.hunt.runs)));
@@ -56,7 +56,7 @@ fn each_mutant_is_sorted_by_the_runs_that_reach_it() {
     let text = report::text(&mutants(), &judged, &judged);
     for line in [
         "g(); is dropped  [6]: never reached",
-        "h(); is dropped  [7]: changed 2 of 23 runs",
+        "h(); is dropped  [7]: changed 2 of 23 runs, such as swarm:2",
         "     5           1          2            1           0  vote.rs",
         "     0           0          1            0           0  boundary",
         "caught 5 of 9 mutants",

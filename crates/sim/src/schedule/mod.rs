@@ -365,8 +365,8 @@ pub struct Phases {
     /// Killed members stay down for the longest duration among these faults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub at_rest: Vec<Fault>,
-    /// The maximum number of drills: trial recoveries on a copy of a member's disk, soon after a
-    /// rare event in its log.
+    /// The number of component drills. It is also the maximum number of recovery drills: trial
+    /// recoveries on a copy of a member's disk, soon after a rare event in its log.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub drills: u32,
 }

@@ -70,6 +70,8 @@ struct Batch {
 struct RunningBatch {
     since: WorldTime,
     takes: Nanos,
+    /// Whether a fault has prolonged it.
+    is_slowed: bool,
 }
 
 /// The operations in the queue that a crash left undone.
@@ -166,8 +168,14 @@ impl NodeDisk {
         let nominal = nominal.fold(Nanos::ZERO, Nanos::saturating_add);
         let takes = nominal.saturating_add(config.variation(batch.bits)).as_nanos();
         let takes = Nanos::from_nanos(takes.saturating_mul(factor));
-        self.running = Some(RunningBatch { since: now, takes });
+        self.running = Some(RunningBatch { since: now, takes, is_slowed: factor > 1 });
         Some((now.saturating_add(takes), self.epoch))
+    }
+
+    /// When the running batch will be done, if a fault has prolonged it.
+    pub(crate) fn slowed_until(&self) -> Option<WorldTime> {
+        let batch = self.running.filter(|batch| batch.is_slowed)?;
+        Some(batch.since.saturating_add(batch.takes))
     }
 
     /// Whether a completion is of the present queue.

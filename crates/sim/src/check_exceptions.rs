@@ -80,6 +80,9 @@ exceptions! {
     FollowerBehind,
     /// Liveness: all else is at rest, and a member with rot has not finished a whole scrub yet.
     SlowScrub,
+    /// Liveness: a disk batch that a fault has slowed outlasts the fault, so the bound counts from
+    /// the batch's end.
+    SlowedDiskBatch,
     /// Liveness: the operator or a compaction waits for a hash, which gets more time while a member
     /// works on it.
     SlowHash,

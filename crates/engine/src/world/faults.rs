@@ -12,7 +12,7 @@ use crate::fault_and_event_counters::Count;
 use crate::ids::NodeId;
 use crate::step_and_cause::Cause;
 use crate::system_trait::{System, View};
-use crate::time::{Nanos, SignedNanos};
+use crate::time::{Nanos, SignedNanos, WorldTime};
 use crate::trace::{DiskOutcome, Kind};
 
 impl<S: System> World<S> {
@@ -25,8 +25,9 @@ impl<S: System> World<S> {
     /// Takes all faults, present and future, away from `nodes`, for good. Nodes that are down start
     /// again, paused ones resume, their clocks and disks run as configured, and the links among
     /// them are open, without noise or added delay. Links to other nodes, and those nodes
-    /// themselves, keep their faults. The network's own loss and delay remain everywhere, and a
-    /// clock keeps the time it was set to.
+    /// themselves, keep their faults. The network's own loss and delay remain everywhere, a clock
+    /// keeps the time it was set to, and a disk batch that has begun
+    /// [stays slow](World::disks_slowed_until).
     ///
     /// # Panics
     /// When there is no such node.
@@ -54,6 +55,15 @@ impl<S: System> World<S> {
         self.state.release_held();
         self.state.update_connections();
         self.state.record(|| Kind::Healed { nodes: nodes.iter().map(|node| node.0).collect() });
+    }
+
+    /// When the last running batch that a slow-disk fault has prolonged will be done, if there is
+    /// one. That may be long after the fault's end. A disk that [hangs](World::hang_disk) does not
+    /// count.
+    pub fn disks_slowed_until(&self) -> Option<WorldTime> {
+        let working = self.state.processes.iter().filter(|process| process.hung_disk.is_none());
+        let disks = working.filter_map(|process| process.disk.as_deref());
+        disks.filter_map(NodeDisk::slowed_until).max()
     }
 
     pub(super) fn begin_fault(&mut self, index: u32) -> Result<(), Stop<S::Violation>> {

@@ -1,7 +1,8 @@
 //! The deadline of a phase, and the one loop that waits for it.
 //!
-//! A deadline is the schedule's `live_within` and the timers that the phase has to sit out. Only
-//! the exceptions of `deadline_extensions` prolong it, each by finite progress or up to a limit.
+//! A deadline is the schedule's `live_within` and the timers that the phase has to sit out. It
+//! counts from the end of any disk batch that a fault has slowed. Beyond that, only the exceptions
+//! of `deadline_extensions` prolong it, each by finite progress or up to a limit.
 
 use super::PhaseResult;
 use super::engine_adapter::Cluster;
@@ -10,10 +11,14 @@ use crate::engine::{Nanos, World, WorldTime};
 use crate::symptom::Symptom;
 
 const POLL_INTERVAL: Nanos = Nanos::from_millis(50);
+/// A schedule may slow a batch until the end of simulated time, where a deadline would overflow.
+const MAX_SLOWED_BATCH: Nanos = Nanos::from_secs(3_600);
 
 pub(super) struct Deadline {
     /// The time that the schedule allows.
     pub(super) planned: WorldTime,
+    /// How much later `planned` is because of a slowed disk batch.
+    disk_delay: Nanos,
     /// The latest time that an exception allows.
     extension: Option<(WorldTime, Exception)>,
     /// The time that the cluster has after each of the operator's changes.
@@ -21,10 +26,13 @@ pub(super) struct Deadline {
 }
 
 impl Deadline {
-    /// A deadline `bound` from now, plus the time that the phase's own `timers` take.
+    /// A deadline `bound` from now or from a slowed batch's end, plus the phase's own `timers`.
     pub(super) fn new(world: &World<Cluster>, bound: Nanos, timers: Nanos) -> Deadline {
         let after_change = Nanos::from_nanos(bound.as_nanos() / 2) + timers;
-        Deadline { planned: world.now() + bound + timers, extension: None, after_change }
+        let now = world.now();
+        let start = world.disks_slowed_until().unwrap_or(now).clamp(now, now + MAX_SLOWED_BATCH);
+        let disk_delay = start.since(now);
+        Deadline { planned: start + bound + timers, disk_delay, extension: None, after_change }
     }
 
     /// Whether only an exception can still give the phase more time.
@@ -39,6 +47,15 @@ impl Deadline {
     pub(super) fn extend(&mut self, reason: Exception, until: WorldTime) {
         if until > self.end() {
             self.extension = Some((until, reason));
+        }
+    }
+
+    /// The exception without which the time would be over.
+    fn exception_needed_at(&self, now: WorldTime) -> Option<Exception> {
+        if self.has_passed(now) {
+            self.extension.map(|(_, reason)| reason)
+        } else {
+            self.has_passed(now + self.disk_delay).then_some(Exception::SlowedDiskBatch)
         }
     }
 
@@ -60,7 +77,7 @@ impl Deadline {
             if missing.is_none() || now >= self.end() {
                 return Ok(missing);
             }
-            if let Some((_, reason)) = self.extension.filter(|_| self.has_passed(now))
+            if let Some(reason) = self.exception_needed_at(now)
                 && !counted.contains(&reason)
             {
                 counted.push(reason);

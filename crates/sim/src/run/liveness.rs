@@ -47,8 +47,8 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
         return Ok(Some(missing.within("quiet", |text| format!("and without a write, {text}"))));
     }
     world.system_mut().enter(Phase::Recovery);
-    let mut deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
     let hung = hang_disk(world, schedule);
+    let mut deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
     world.run_until(world.now() + MIN_RECOVERY)?;
     if let Some(node) = hung {
         let mut slow = SlowClients::default();

@@ -93,6 +93,23 @@ fn a_slow_disk_takes_a_multiple_of_its_time_for_batches_that_start_meanwhile() {
 }
 
 #[test]
+fn only_a_slowed_batch_is_reported_and_it_outlasts_healing() {
+    let mut world = probe(exact(), two_batches);
+    let slow = Fault::SlowDisk { node: n(0), factor: 10, lasts: ms(2) };
+    world.inject(scheduled(4, slow)).expect("a fault that fits");
+    world.run_until(WorldTime::from_millis(3)).expect("nothing is wrong");
+    assert_eq!(world.disks_slowed_until(), None);
+    world.run_until(WorldTime::from_millis(10)).expect("nothing is wrong");
+    world.heal_all();
+    world.hang_disk(n(0));
+    assert_eq!(world.disks_slowed_until(), None);
+    world.resume_disk(n(0));
+    assert_eq!(world.disks_slowed_until(), Some(WorldTime::from_millis(35)));
+    world.run_until(WorldTime::from_millis(36)).expect("nothing is wrong");
+    assert_eq!(world.disks_slowed_until(), None);
+}
+
+#[test]
 fn a_crash_leaves_a_prefix_of_the_operations_and_reports_no_completion() {
     // Between two operations the cut is clean: the first two writes take 2 ms, the sync 2 more.
     let world = run(&[scheduled(2, crash(n(0), 20))]);

@@ -9,12 +9,22 @@ on:
     branches: [main]
     paths:
       - crates/auth/src/**
+      - crates/checker/src/**
+      - crates/cluster/src/**
+      - crates/drills/src/**
       - crates/engine/src/**
+      - crates/events/src/**
+      - crates/history/src/**
       - crates/member/src/**
       - crates/mvcc/src/**
+      - crates/oracle/src/**
+      - crates/proto/src/**
       - crates/raft/src/**
       - crates/sim/src/**
+      - crates/spec/src/**
+      - crates/vfs/src/**
       - crates/wal/src/**
+      - crates/world/src/**
   workflow_dispatch:
 
 permissions:

@@ -11,7 +11,8 @@ use quorate_testing::rust_files;
 const ALLOWED: &[(&str, &[&str])] = &[
     ("proto", &[]),
     ("raft", &[]),
-    ("history", &[]),
+    ("events", &[]),
+    ("history", &["events"]),
     ("vfs", &[]),
     ("wal", &["proto", "vfs"]),
     ("disk", &["vfs"]),
@@ -31,7 +32,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("record", &["history", "proto"]),
     ("embed", &["disk", "server"]),
     ("judge", &["checker", "history", "page", "verifier"]),
-    ("engine", &["checker", "history", "judge", "page", "vfs"]),
+    ("world", &["history", "page", "vfs"]),
+    ("engine", &["checker", "history", "judge", "page", "vfs", "world"]),
     ("tokio", &["engine"]),
     ("hooks", &[]),
     ("linux", &["engine", "history", "hooks", "image", "vfs"]),
@@ -39,13 +41,16 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("compose", &["engine", "history"]),
     ("traffic", &["page"]),
     ("run", &["checker", "compose", "engine", "history", "image", "linux", "traffic"]),
+    ("oracle", &["auth", "member", "mvcc", "page", "proto", "raft", "spec", "vfs", "wal", "world"]),
+    ("drills", &["auth", "engine", "member", "mvcc", "oracle", "proto", "raft", "vfs", "wal"]),
     (
-        "sim",
+        "cluster",
         &[
-            "auth", "member", "mvcc", "raft", "wal", "proto", "history", "checker", "engine",
-            "page", "spec", "vfs",
+            "auth", "checker", "drills", "engine", "history", "member", "mvcc", "oracle", "page",
+            "proto", "raft", "spec", "vfs", "wal",
         ],
     ),
+    ("sim", &["cluster", "engine", "history", "member", "oracle", "vfs"]),
     ("verifier", &["history"]),
     ("testing", &[]),
     ("cli-core", &["engine", "history", "judge"]),
@@ -63,8 +68,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
 /// The store, with its simulation, its models and its clients. All other libraries are the
 /// workbench, which simulates and checks any system.
 const STORE: &[&str] = &[
-    "auth", "backup", "cli-sim", "disk", "embed", "member", "models", "mvcc", "proto", "raft",
-    "record", "server", "sim", "spec", "wal",
+    "auth", "backup", "cli-sim", "cluster", "disk", "drills", "embed", "member", "models", "mvcc",
+    "oracle", "proto", "raft", "record", "server", "sim", "spec", "wal",
 ];
 
 /// The deterministic core: what was simulated is what runs.
@@ -246,7 +251,7 @@ fn the_checker_reaches_only_the_history_among_ours() {
         .into_iter()
         .filter(|package| package.starts_with("quorate-"))
         .collect();
-    assert_eq!(ours, ["quorate-history"]);
+    assert_eq!(ours, ["quorate-events", "quorate-history"]);
 }
 
 #[test]

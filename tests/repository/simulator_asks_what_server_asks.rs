@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+const SIMULATOR: [&str; 3] = ["cluster/src", "drills/src", "oracle/src"];
 /// The enums whose variants a driver hands to a member.
 const INPUTS: [&str; 6] =
     ["Input", "StreamRequest", "Request", "LeaseRequest", "MembersRequest", "AlarmRequest"];
@@ -15,7 +16,7 @@ const INPUTS: [&str; 6] =
 fn the_simulator_calls_each_method_of_a_member_that_the_server_calls() {
     let member = code("member/src");
     let server = code("server/src");
-    let simulator = code("sim/src");
+    let simulator = SIMULATOR.map(code).concat();
     let methods = blocks(&member, "impl Member {").flat_map(|block| names_after(block, "pub fn "));
     // Other types have methods of the same names.
     let statements = simulator.split(';').flat_map(|it| it.split('{'));
@@ -28,7 +29,7 @@ fn the_simulator_calls_each_conversion_and_each_function_of_auth_that_the_server
     let core =
         ["member/src/codec", "member/src/backup_and_restore.rs", "auth/src"].map(code).concat();
     let server = code("server/src");
-    let simulator = code("sim/src");
+    let simulator = SIMULATOR.map(code).concat();
     assert_all_simulated(names_after(&core, "\npub fn "), words(&server), words(&simulator));
 }
 
@@ -37,7 +38,7 @@ fn the_simulator_sends_each_input_that_the_server_sends() {
     let api = code("member/src/api");
     let server = code("server/src");
     // The models and the invariants name inputs without sending them.
-    let drivers = code("sim/src/nodes") + &code("sim/src/components");
+    let drivers = code("cluster/src/nodes") + &code("drills/src");
     let mut inputs = Vec::new();
     for input in INPUTS {
         let head = format!("pub enum {input} {{");
@@ -54,7 +55,7 @@ fn the_simulator_sends_each_input_that_the_server_sends() {
 fn the_simulator_changes_each_setting_that_the_server_changes() {
     let config = code("member/src/config.rs");
     let server = code("server/src");
-    let simulator = code("sim/src");
+    let simulator = SIMULATOR.map(code).concat();
     let settings = blocks(&config, "pub struct Config {").flat_map(|it| names_after(it, "pub "));
     assert_all_simulated(settings, assignments(&server), assignments(&simulator));
 }

@@ -21,25 +21,41 @@ macro_rules! with_unit {
             }
         }
 
+        range_of!($type);
+    };
+}
+
+/// Implements the schema of a quantity's ranges.
+macro_rules! range_of {
+    ($type:ty) => {
         impl JsonSchema for Within<$type> {
             fn schema_name() -> Cow<'static, str> {
-                concat!($title, " or range").into()
+                format!("{} or range", <$type>::schema_name()).into()
             }
 
-            fn json_schema(_: &mut SchemaGenerator) -> Schema {
-                let pattern = concat!("^", $pattern, r"(\.\. *", $pattern, ")?$");
-                string_schema(&Self::schema_name(), pattern, $example)
+            fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+                range_schema(&Self::schema_name(), <$type>::json_schema(generator))
             }
         }
     };
 }
 
-with_unit!(Nanos, "duration", r"(\d+(\.\d+)? *(ns|us|µs|ms|s|min|m|h|d) *)+", "1s");
+range_of!(Nanos);
 with_unit!(Bytes, "size", r"\d+(\.\d+)? *([KMGkmg][Ii]?)?[Bb] *", "64MiB");
 with_unit!(Ppm, "share", r"\d+(\.\d+)? *(%|ppm) *", "10%");
 
 fn string_schema(title: &str, pattern: &str, example: &str) -> Schema {
     json_schema!({ "title": title, "type": "string", "pattern": pattern, "examples": [example] })
+}
+
+/// Extends the schema of one quantity by an optional upper end.
+fn range_schema(title: &str, mut schema: Schema) -> Schema {
+    let pattern = schema.get("pattern").and_then(|it| it.as_str()).expect("a quantity has one");
+    let one = pattern.trim_start_matches('^').trim_end_matches('$');
+    let pattern = format!(r"^{one}(\.\. *{one})?$");
+    schema.insert("title".to_owned(), title.into());
+    schema.insert("pattern".to_owned(), pattern.into());
+    schema
 }
 
 impl JsonSchema for Within<u32> {

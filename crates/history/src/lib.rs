@@ -1,29 +1,24 @@
 //! What clients saw: the history format, its recorder, reader and writer, and the import of
 //! histories in others' formats.
 //!
-//! The format (JSON Lines, version 1) is a contract: a header, then one event a line. This crate
-//! owns its shape, and the rules for a well-formed history. It knows no store, and leaves verdicts
-//! to the checker.
+//! The format (JSON Lines, version 1) is a contract: a header, then one event a line. The crate
+//! `quorate-events` defines the events, and this one re-exports them. Neither knows a store, and both
+//! leave verdicts to the checker.
 //!
-//! `history_and_events` has [`History`], `models` the operations and results of each [`Model`], and
-//! `well_formed` the rules. Histories come from `recorder`, `reader` and `import`, and `writer`
-//! writes them. `consistency`, `jepsen_workload_names` and `certificate` have the types that the
-//! checker and the verifier share. [`units`] parses and formats durations and sizes for all crates,
-//! and [`Error`] is what they all tell a user.
+//! A [`History`] comes from `recorder`, `reader` or `import`, and `writer` writes it.
+//! `consistency`, `jepsen_workload_names` and `certificate` have the types that the checker and the
+//! verifier share. [`units`] parses and formats durations and sizes for all crates, and [`Error`] is
+//! what they all tell a user.
 
 mod certificate;
 mod consistency;
 mod deprecated;
-mod error;
-mod history_and_events;
-mod ids;
+mod history;
 mod import;
 mod initial_values;
 mod jepsen_workload_names;
-mod keys_and_values;
 #[doc(hidden)]
 pub mod log_calls;
-mod models;
 mod reader;
 mod recorder;
 mod spelling_suggestions;
@@ -31,32 +26,23 @@ pub mod units;
 mod user_error;
 #[doc(hidden)]
 pub mod user_text;
-mod well_formed;
 mod writer;
 
 pub use certificate::{Certificate, Effect};
 pub use consistency::{Consistency, Isolation, Precedence};
 #[expect(deprecated, reason = "released names stay available")]
 pub use deprecated::Place;
-pub use error::{Problem, ReadError};
-pub use history_and_events::{
-    Event, EventKind, EventLocation, Header, History, Model, Op, OpResult, Step,
-};
-pub use ids::{ClientId, LeaseId, MemberId, OperationId, Revision, Term, Time, Version};
+pub use history::{EventLocation, Header, History};
 pub use import::{FileFormat, ReportError, ReportFile};
 pub use jepsen_workload_names::WorkloadKind;
-pub use keys_and_values::{Data, Value};
-pub use models::etcd_auth::{Allows, AuthChange};
-pub use models::etcd_requests::{
-    AlarmAction, AlarmKind, Compare, CompareTarget, DeleteRange, EtcdOp, Put, Range, Relation,
-    Sort, SortOrder, SortTarget, Txn, Watch, WatchFilter,
+pub use quorate_events::{
+    AlarmAction, AlarmKind, Allows, AuthChange, ClientId, Compare, CompareTarget, Data,
+    DeleteRange, DeleteRangeResponse, EtcdOp, EtcdResponse, EtcdResult, Event, EventKind, KeyValue,
+    KvOp, KvResult, LeaseId, LeaseResponse, LockResponse, MemberId, Model, Op, OpResult,
+    OperationId, Problem, Put, PutResponse, Range, RangeResponse, ReadError, RegisterOp,
+    RegisterResult, Relation, Revision, Sort, SortOrder, SortTarget, Step, Term, Time, Txn,
+    TxnResponse, Value, Version, Watch, WatchEvent, WatchEventKind, WatchFilter, WatchResponse,
 };
-pub use models::etcd_responses::{
-    DeleteRangeResponse, EtcdResponse, EtcdResult, KeyValue, LeaseResponse, LockResponse,
-    PutResponse, RangeResponse, TxnResponse, WatchEvent, WatchEventKind, WatchResponse,
-};
-pub use models::kv::{KvOp, KvResult};
-pub use models::register::{RegisterOp, RegisterResult};
 pub use reader::Reader;
 pub use reader::event_counts::{EventCount, Reason};
 #[doc(hidden)]

@@ -4,9 +4,9 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use quorate_events::well_formed::answers;
 use serde_json::{Map, Value as Json};
 
-use crate::well_formed::answers;
 use crate::{
     ClientId, EtcdOp, Event, EventKind, Header, History, Model, Op, OpResult, OperationId, Step,
     Time, WatchResponse,

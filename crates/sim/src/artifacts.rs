@@ -4,9 +4,10 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_cluster::run::Outcome;
+
 use crate::engine::campaign::{self, Program};
 pub use crate::engine::campaign::{Artifacts, Size, investigate};
-use crate::run::Outcome;
 use crate::schedule::Schedule;
 
 /// The report of a shrunk failure.

@@ -1,34 +1,21 @@
 //! Makes a [`Scenario`] a subject of the engine's [campaign], and names its types for scenarios.
 
-use std::cell::LazyCell;
-use std::ops::RangeInclusive;
-use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use quorate_history::Error;
+#[doc(hidden)]
+pub use quorate_cluster::feature_pairs;
+pub use quorate_cluster::{PAIR_PREFIX, pairs};
 
-use crate::chronicle::{self, Happening};
-use crate::engine::ScheduledFault;
-use crate::engine::campaign::{
-    self, Expected, Failure, Limits, Outcome, RunOptions, Shrinker, Size,
-};
+use crate::Seed;
+use crate::engine::campaign::{self, Limits};
 pub use crate::engine::campaign::{
     Ended, Finding, MAX_RUNS_FOR_MARKS, MergeError, Merged, Overlap, Plan, Record, RecordError,
     Report, ScenarioReport, Shard, ShardError, Shortcoming, Tally, merge, resume, run,
     uneven_shards,
 };
-use crate::engine::trace::TraceEvent;
-pub use crate::nodes::held_states::{PAIR_PREFIX, pairs};
-#[doc(hidden)]
-pub use crate::nodes::state_features::feature_pairs;
+use crate::generate::generate;
 use crate::scenario::Scenario;
-use crate::schedule::{self, ClusterPlan, LimitsPlan, Schedule, SnapshotPlan};
-use crate::sent_requests::SentRequests;
-use crate::{Seed, generate::generate, run, shrink};
-
-/// A report lists at most this many operations, and counts the others.
-const MAX_OPERATIONS_LISTED: usize = 10;
+use crate::schedule::Schedule;
 
 /// How many seeds of a scenario to run.
 pub type Batch = campaign::Batch<Scenario>;
@@ -85,117 +72,4 @@ impl campaign::Subject for Scenario {
         let budget = generate(self, seed).phases.event_budget;
         u32::try_from(budget.div_ceil(self.spec().phases.event_budget.max(1))).unwrap_or(u32::MAX)
     }
-}
-
-impl campaign::Schedule for Schedule {
-    const SUBJECT: &'static str = "sim";
-    const FORMATS: RangeInclusive<u32> = schedule::OLDEST_FORMAT..=schedule::FORMAT;
-
-    fn origin(&self) -> (&str, Seed) {
-        (&self.scenario, self.seed)
-    }
-
-    fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {
-        self.try_run(options).map_err(|error| error.to_string())
-    }
-
-    fn try_run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, Error> {
-        let impossible = |reason| {
-            Error::with_remedy(
-                format!("the schedule is not possible: {reason}"),
-                "correct it there",
-            )
-        };
-        let (outcome, failure) = run::run_and_classify(self, options).map_err(impossible)?;
-        let mut common = outcome.without_history();
-        common.set_failure(failure);
-        common.history = Some(outcome.history);
-        Ok(common)
-    }
-
-    fn faults(&self) -> &[ScheduledFault] {
-        &self.faults
-    }
-
-    fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
-        &mut self.faults
-    }
-
-    fn to_text(&self, expected: &Expected) -> String {
-        campaign::repro::to_text(self, expected)
-    }
-
-    fn size(&self) -> Size {
-        Size {
-            faults: self.faults.len(),
-            changes: self.operator.operations.len(),
-            operations: self.clients.iter().map(|client| client.operations.len()).sum(),
-        }
-    }
-
-    fn describe(&self) -> Vec<String> {
-        if let Some(steps) = crate::components::explain(self) {
-            // As one entry, since a report counts equal entries, and the steps have an order.
-            return vec![steps.join("\n  ")];
-        }
-        let mut lines =
-            vec![format!("{}, heal at {}", settings(&self.cluster), self.phases.heal_at)];
-        lines.extend(self.faults.iter().map(ToString::to_string));
-        let sent = SentRequests::of(self);
-        lines.extend(self.operator.operations.iter().map(|change| sent.of_operator(change)));
-        let mut operations = sent.of_clients();
-        operations.truncate(MAX_OPERATIONS_LISTED);
-        let more = self.size().operations - operations.len();
-        lines.extend(operations);
-        lines.extend((more > 0).then(|| format!("and {more} operations more, in the repro file")));
-        lines
-    }
-
-    fn shrink(shrinker: &mut Shrinker<Schedule>) {
-        shrink::search(shrinker);
-    }
-
-    fn run_candidate(self: &Arc<Self>, failure: &Failure) -> Result<Outcome, String> {
-        match shrink::long_enough(self, failure) {
-            Some(until) => run::run_prefix(self, until),
-            None => self.run(RunOptions::default()),
-        }
-    }
-
-    fn without_one_entry(&self) -> impl Iterator<Item = (String, Schedule)> {
-        let sent = Rc::new(LazyCell::new(|| SentRequests::of(self)));
-        let of_operator = Rc::clone(&sent);
-        let without_change = (0..self.operator.operations.len()).rev().map(move |at| {
-            let mut less = self.clone();
-            (of_operator.of_operator(&less.operator.operations.remove(at)), less)
-        });
-        without_change.chain((0..self.clients.len()).rev().filter_map(move |client| {
-            let mut less = self.clone();
-            less.clients[client].operations.pop()?;
-            Some((sent.of_client(client, less.clients[client].operations.len())?, less))
-        }))
-    }
-
-    fn chronicle(trace: &[TraceEvent]) -> Vec<Happening> {
-        chronicle::of_events(trace)
-    }
-}
-
-/// Describes a cluster's nodes and its non-default settings.
-fn settings(cluster: &ClusterPlan) -> String {
-    let ClusterPlan { members, spares, snapshots, limits, quota, lease, priorities, .. } = cluster;
-    let SnapshotPlan { every, keep } = snapshots;
-    let settings = [
-        Some(format!("{members} members")),
-        (*spares > 0).then(|| format!("{spares} spare{}", if *spares == 1 { "" } else { "s" })),
-        (*snapshots != SnapshotPlan::default())
-            .then(|| format!("snapshots every {every} entries keeping {keep}")),
-        quota.map(|quota| format!("a quota of {quota} bytes")),
-        (*limits != LimitsPlan::default()).then(|| "limits of its own".to_owned()),
-        lease
-            .as_ref()
-            .map(|lease| format!("leases for clocks within {} ppm", lease.clock_drift_ppm)),
-        (!priorities.is_empty()).then(|| format!("priorities {priorities:?}")),
-    ];
-    Vec::from_iter(settings.into_iter().flatten()).join(", ")
 }

@@ -4,11 +4,11 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_cluster::run::{self, Outcome, RunOptions};
 use serde::{Deserialize, Serialize};
 
 use crate::engine::campaign::repro;
 pub use crate::engine::campaign::repro::{Expected, FORMAT, Program, ReproError};
-use crate::run::{self, Outcome, RunOptions};
 use crate::schedule::Schedule;
 use crate::{DocumentError, files};
 

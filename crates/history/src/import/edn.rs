@@ -6,8 +6,9 @@
 
 use std::borrow::Cow;
 
+use quorate_events::as_whole;
+
 use super::ImportError;
-use crate::ids::as_whole;
 
 /// No history nests deeper, and unlimited nesting would overflow the stack.
 const MAX_DEPTH: usize = 100;

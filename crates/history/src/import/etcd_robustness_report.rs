@@ -9,12 +9,12 @@
 //! A watch event for a put says only whether it created the key. If it did not, the event gets a
 //! `prev_kv` with only the key, which means that the key existed.
 
+use quorate_events::ReadError;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Deserializer, Map, Value as Json};
 
 use super::ImportError;
-use crate::error::ReadError;
 use crate::{
     ClientId, Compare, CompareTarget, Data, DeleteRange, DeleteRangeResponse, EtcdOp, EtcdResponse,
     EtcdResult, Event, EventKind, Header, History, KeyValue, LeaseId, LeaseResponse, Model,

@@ -39,14 +39,12 @@ mod tests;
 
 use std::io::{BufRead, Read};
 
+use edn::Forms;
+pub use etcd_robustness_report::{ReportError, ReportFile};
+use quorate_events::{Problem, ReadError};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 
-pub use etcd_robustness_report::{ReportError, ReportFile};
-
-use edn::Forms;
-
-use crate::error::{Problem, ReadError};
 use crate::initial_values::InferredInitial;
 use crate::jepsen_workload_names::NOT_JUDGED;
 use crate::{History, Remarks, Value, WorkloadKind};

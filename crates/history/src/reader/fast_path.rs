@@ -3,12 +3,12 @@
 
 use std::fmt;
 
+use quorate_events::well_formed::Validator;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, Visitor};
 
 use super::misspelt_fields::is_observed;
 use super::result_fields::{ResultFields, answer};
-use crate::well_formed::Validator;
 use crate::{ClientId, Event, EventKind, Model, Op, OpResult, OperationId, Step, Time};
 
 /// Parses a line; `None` if it needs the general parser.

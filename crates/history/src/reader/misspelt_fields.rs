@@ -3,12 +3,12 @@
 //! The reader skips unknown fields, since newer writers may add some. But a result without a known
 //! field proves nothing, and a verdict would claim to cover it.
 
+use quorate_events::is_bare;
+use quorate_events::well_formed::Validator;
 use serde_json::Value as Json;
 
 use super::result_fields::{ResultFields, answer};
-use crate::models::etcd_responses::is_bare;
 use crate::spelling_suggestions::{closest, nearest};
-use crate::well_formed::Validator;
 use crate::{
     DeleteRangeResponse, EtcdOp, EtcdResponse, Event, EventKind, KvOp, KvResult, Op, OpResult,
     RangeResponse, RegisterOp, Step, Txn, TxnResponse,

@@ -12,6 +12,8 @@ pub(crate) mod unchecked_input;
 use std::borrow::Cow;
 use std::io::BufRead;
 
+use quorate_events::well_formed::Validator;
+use quorate_events::{Problem, ReadError};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
@@ -20,9 +22,7 @@ use serde_json::{Map, Value as Json};
 use self::misspelt_fields::is_observed;
 use self::result_fields::{ResultFields, answer};
 use self::sort_by_time::{TeeReader, sort_lines};
-use crate::error::{Problem, ReadError};
 use crate::spelling_suggestions::nearest;
-use crate::well_formed::Validator;
 use crate::{
     ClientId, Event, EventKind, EventLocation, Header, History, KvOp, Model, Op, OpResult,
     OperationId, Reason, RegisterOp, Remarks, Step, Time, Version,

@@ -1,9 +1,9 @@
 //! The untyped fields of a result, and their conversion to a typed result. Their meaning depends on
 //! the operation.
 
+use quorate_events::observed;
 use serde::Deserialize;
 
-use crate::models::etcd_responses::observed;
 use crate::{
     Data, DeleteRangeResponse, EtcdOp, EtcdResponse, EtcdResult, KeyValue, KvOp, KvResult, LeaseId,
     LeaseResponse, LockResponse, MemberId, Op, OpResult, PutResponse, RangeResponse, RegisterOp,

@@ -3,13 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use quorate_events::well_formed::Validator;
 use serde::Serialize;
 
 use super::event_counts::{self, EventCount, Reason};
 use super::misspelt_fields::{is_observed, returns_state, shows_state};
-use crate::history_and_events::{Event, EventKind, Step};
-use crate::well_formed::Validator;
-use crate::{History, KvOp, KvResult, Op, OpResult, Value, WorkloadKind};
+use crate::{Event, EventKind, History, KvOp, KvResult, Op, OpResult, Step, Value, WorkloadKind};
 
 /// The maximum number of entries in [`Remarks::unknown_fields`].
 const MAX_UNKNOWN_FIELDS: usize = 16;

@@ -1,5 +1,5 @@
 //! Tests of the store's public API: on disks that crash and rot, and guarantee by guarantee.
-//! `crates/sim/src/etcd_model/store_tests.rs` compares it with the reference model.
+//! `crates/oracle/src/etcd_model/store_tests.rs` compares it with the reference model.
 
 mod deprecated;
 mod disk;

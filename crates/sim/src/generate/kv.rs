@@ -1,10 +1,11 @@
 //! Generates the clients' KV operations.
 
+use quorate_cluster::MAX_REQUEST_BYTES;
+use quorate_oracle::etcd_model::validation::MAX_OPERATIONS;
+
 use crate::engine::{Nanos, NodeId, Stream};
-use crate::etcd_model::validation::MAX_OPERATIONS;
 use crate::generate::membership::Churn;
 use crate::generate::{Draw, whole_micros};
-use crate::nodes::MAX_REQUEST_BYTES;
 use crate::scenario::{ActionKind, Spec, Within};
 use crate::schedule::{
     Action, ClientPlan, Keeps, Key, Lease, LeaseAction, PlannedOperation, Value,

@@ -16,10 +16,11 @@ mod locks;
 mod membership;
 mod watches;
 
+use quorate_cluster::store_segment_bytes;
+
 use crate::Seed;
 use crate::engine::nemesis::SeededNemesis;
 use crate::engine::{Fault, FileKind, Nanos, NodeConfig, NodeId, NoiseSeed, Stream};
-use crate::nodes::store_segment_bytes;
 use crate::scenario::{Choices, LimitsSpec, Quantity, Scenario, Spec, Within};
 use crate::schedule::{
     ClockPlan, ClusterPlan, FORMAT, LeasePlan, LimitsPlan, OperatorAction, Phases, Schedule,
@@ -299,5 +300,3 @@ fn lease(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<LeasePlan> {
 
 #[cfg(test)]
 mod tests;
-#[cfg(test)]
-pub(crate) use tests::smoke_schedule;

@@ -4,16 +4,10 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::engine::{Fault, ScheduledFault, WorldTime};
-use crate::schedule::Moment;
-use crate::schedule::{Action, ClientPlan, Key, ROOT, Value};
+use crate::schedule::{Action, ClientPlan, Key, Moment, ROOT, Value};
 
 fn scenario(text: &str) -> Scenario {
     Scenario::read("test.toml", &format!("about = 'a test'\n{text}")).expect("it is right")
-}
-
-/// A schedule for the tests of other modules.
-pub(crate) fn smoke_schedule() -> Schedule {
-    generate(&Scenario::find("smoke").expect("it is shipped"), Seed(1))
 }
 
 fn values(schedule: &Schedule) -> Vec<Value> {

@@ -17,19 +17,18 @@ mod watches;
 
 use std::path::Path;
 
-use quorate_history::user_text::shell_path;
-use thiserror::Error;
-
-use crate::document::{self, DocumentError};
-use crate::engine::TraceHash;
-use crate::files;
-use crate::schedule::is_name;
-
-pub(crate) use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within};
 pub(crate) use kv::ActionKind;
 pub(crate) use leases::HoldersSpec;
 pub(crate) use membership::{FalseAlarmsSpec, MembershipSpec, Reconfiguration, TransfersSpec};
+use quorate_history::user_text::shell_path;
+use thiserror::Error;
 pub(crate) use toml_tables::{LimitsSpec, Spec};
+
+use crate::document::{self, DocumentError};
+use crate::engine::TraceHash;
+pub(crate) use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within};
+use crate::files;
+use crate::schedule::is_name;
 
 macro_rules! with_texts {
     ($($name:literal)+) => {

@@ -1,0 +1,193 @@
+//! StartsAgain: a member recovers from any crash, power loss and failed disk operation.
+//!
+//! It also starts after damage, and fetches the lost data from its peers. It may refuse only if it
+//! knows no peer, or if its log has lost the header with its id or the seal with its vote. It sets
+//! no intact file aside after a bad read, and a start leaves nothing in the log to repair.
+
+use quorate_engine::FileKind;
+use quorate_oracle::consensus::slot_at;
+use quorate_oracle::disk_layout::{directory, is_set_aside};
+use quorate_raft::LogIndex;
+use quorate_vfs::{DiskPath, MemDisk};
+use quorate_wal::Wal;
+
+use super::damage_has_cause::may_misread;
+use crate::check_exceptions::Exception;
+use crate::invariants::shadow_logs::{ShadowCluster, log_rot};
+use crate::invariants::{Breach, Checked, Context, Event, Invariant, MemberStep, ensure, files};
+
+pub(crate) const NAME: &str = "StartsAgain";
+pub(crate) const STATEMENT: &str = "a member starts from whatever crashes, losses of power and \
+    failed operations leave on its disk; it refuses nothing but damage to its log";
+
+pub(crate) struct StartsAgain;
+
+impl Invariant for StartsAgain {
+    #[inline]
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        if step.node.activity.repaired_log {
+            check_repairs(run.member(), step.disk)?;
+        }
+        Ok(())
+    }
+
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        let (shadow, member) = (run.shadow, run.member());
+        match event {
+            Event::Started(node) => check_snapshots(shadow, member, &node.activity.unreadable),
+            Event::Refused(reason) => {
+                let disk = run.cluster.disk(run.step.node);
+                // No check knows what a misdirected read has made of a damaged log.
+                let is_damaged = shadow.members[member].damage.is_some_and(|it| it.in_log);
+                let may_misread = may_misread(run.schedule, FileKind::Log);
+                if shadow.exceptions.allow(Exception::RefusesDamagedLog, is_damaged && may_misread)
+                {
+                    return Ok(());
+                }
+                check(shadow, member, reason, disk)?;
+                if may_misread {
+                    return Ok(());
+                }
+                check_log_is_lost(shadow, member, reason, disk)
+            }
+            Event::End => (run.cluster.members())
+                .try_for_each(|(node, _, disk)| check_set_aside(shadow, node.index(), disk)),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Judges a member's refusal to start.
+pub(crate) fn check(
+    shadow: &ShadowCluster,
+    member: usize,
+    reason: &str,
+    disk: &MemDisk,
+) -> Checked {
+    let damage = shadow.members[member].damage.unwrap_or_default();
+    if damage.in_log {
+        let may_refuse = damage.in_last_seal
+            || log_rot::is_in_newest_header(disk)
+            || !has_permanent_peer(shadow, member);
+        return ensure(
+            shadow.exceptions.allow(Exception::RefusesDamagedLog, may_refuse),
+            NAME,
+            "refuses-intact-vote",
+            &[&member, &reason.to_string()],
+            || format!("n{member} does not start, though its id and vote are intact\n  {reason}"),
+        );
+    }
+    let mut groups = shadow.groups_after(&shadow.members[member].durable, LogIndex::ZERO);
+    ensure(
+        damage.may_be_alone && groups.any(|group| group.is_only(member)),
+        NAME,
+        "refuses-undamaged",
+        &[&member, &reason.to_string()],
+        || format!("n{member} does not start, though nothing has damaged its log\n  {reason}"),
+    )?;
+    let is_alone = !names_another_member(shadow, member, disk);
+    ensure(
+        shadow.exceptions.allow(Exception::RefusesAsSoleMember, is_alone),
+        NAME,
+        "refuses-repairable",
+        &[&member, &reason.to_string()],
+        || {
+            format!(
+                "n{member} does not start, though its log names a member that can repair it\n  {reason}"
+            )
+        },
+    )
+}
+
+/// A damaged log excuses a refusal only if the vote or the peers may be lost. A log that can be read
+/// has the vote, and no lost entry can hide a peer that has been in every group.
+pub(crate) fn check_log_is_lost(
+    shadow: &ShadowCluster,
+    member: usize,
+    reason: &str,
+    disk: &MemDisk,
+) -> Checked {
+    let has_peer = has_permanent_peer(shadow, member);
+    let may_refuse = !has_peer || Wal::read(disk, directory(FileKind::Log)).is_err();
+    ensure(may_refuse, NAME, "refuses-readable-log", &[&member], || {
+        format!("n{member} does not start, though it has a peer and knows its vote\n  {reason}")
+    })
+}
+
+/// Whether another member was in every group, so that no loss of entries can hide it.
+fn has_permanent_peer(shadow: &ShadowCluster, member: usize) -> bool {
+    let is_permanent = |other| shadow.groups.all().all(|it| it.group.contains(other));
+    (0..shadow.members.len()).any(|other| other != member && is_permanent(other))
+}
+
+/// Whether an intact record of the log names another member that has stayed since: a snapshot's
+/// record names the whole group, and an entry the members that it adds.
+fn names_another_member(shadow: &ShadowCluster, member: usize, disk: &MemDisk) -> bool {
+    let Ok(intact) = Wal::read(disk, directory(FileKind::Log)) else { return false };
+    let log = &shadow.members[member].durable;
+    let group_at = |index| slot_at(log, index).map(|slot| shadow.groups.get(slot.group).group);
+    let entries = intact.entries().map(|entry| {
+        let index = LogIndex(entry.index);
+        (index, entry.term, group_at(index.previous()))
+    });
+    let snapshots =
+        intact.snapshots().iter().map(|noted| (LogIndex(noted.index), noted.term, None));
+    entries.chain(snapshots).any(|(index, term, before)| {
+        let is_named = |other: &usize| before.is_none_or(|before| !before.contains(*other));
+        let stays = |other| shadow.groups_after(log, index).all(|group| group.contains(other));
+        slot_at(log, index).is_some_and(|slot| slot.term.0 == term)
+            && (0..shadow.members.len())
+                .filter(|other| *other != member)
+                .filter(is_named)
+                .any(stays)
+    })
+}
+
+/// Judges the snapshots that a member found `unreadable` at its start.
+pub(crate) fn check_snapshots(
+    shadow: &ShadowCluster,
+    member: usize,
+    unreadable: &[DiskPath],
+) -> Checked {
+    ensure(
+        unreadable.is_empty() || shadow.members[member].had_damaged_snapshots,
+        NAME,
+        "snapshot-taken-for-damaged",
+        &[&member, &unreadable.first()],
+        || {
+            let file = &unreadable[0];
+            format!("n{member} takes {file} for damaged, though nothing has damaged its snapshots")
+        },
+    )
+}
+
+/// A start must repair the log fully, or new records would follow damaged ones.
+pub(crate) fn check_repairs(member: usize, disk: &MemDisk) -> Checked {
+    let left = match Wal::read(disk, directory(FileKind::Log)) {
+        Err(error) => error.to_string(),
+        Ok(log) => match (log.torn_tail(), log.damage().first()) {
+            (Some(torn), _) => format!("{} is torn at byte {}", torn.segment, torn.offset),
+            (None, Some(damage)) => damage.to_string(),
+            (None, None) => return Ok(()),
+        },
+    };
+    Err(Breach::new(
+        NAME,
+        "log-unrepaired",
+        &[&member, &left],
+        format!("n{member} has started, and its log still needs repair: {left}"),
+    ))
+}
+
+/// Checks at the end of a run that a member has set files aside as damaged only if a fault had
+/// damaged its disk.
+pub(crate) fn check_set_aside(shadow: &ShadowCluster, member: usize, disk: &MemDisk) -> Checked {
+    if shadow.members[member].was_damaged {
+        return Ok(());
+    }
+    let aside = files(disk, &[FileKind::Log, FileKind::Snapshot]).find(is_set_aside);
+    ensure(aside.is_none(), NAME, "file-set-aside", &[&member, &aside], || {
+        let file = aside.as_ref().expect("one was found");
+        format!("n{member} has set {file} aside, though nothing on its disk was damaged")
+    })
+}

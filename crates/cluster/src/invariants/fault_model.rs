@@ -1,0 +1,180 @@
+//! The fault model: which faults may strike, and when.
+//!
+//! Faults of the network, of clocks and of processes, losses of power and failed disk operations
+//! strike whenever the schedule says. Three kinds are limited here, since no protocol survives them
+//! in every state: damage to durable data, the replacement of a disk, and members that stay down.
+//! Damage beyond these limits strikes copies of disks instead (`recovery_drills`,
+//! `sole_member_repairs`, `refuses_lost_disk`). [`exposed`](crate::nodes::exposed) finds the bytes
+//! of a file that may rot.
+//!
+//! A member counts as damaged until it has read the damaged bytes, has caught up, and votes again.
+//! Damage spares the last batch of a log as far as it would look like a torn write. No write to the
+//! log is misdirected: a member cannot detect the loss of a record that is nowhere, and could lose
+//! a vote.
+//!
+//! A replaced machine gets its old id, where a server would draw a new one. So the simulator drops
+//! a peer's answer that the machine has run before, and delivers messages of an id that was added
+//! again.
+
+use quorate_engine::{Fault, Nanos, NodeId};
+use quorate_oracle::consensus::Slot;
+use quorate_oracle::consensus::quorum::{Group, Members};
+use quorate_raft::{Configuration, LogIndex, Role};
+
+use super::shadow_logs::{FOUNDING_INDEX, GroupInForce, ShadowCluster, last_of};
+use crate::check_exceptions::Exception;
+use crate::schedule::{Phases, PlannedChange, Schedule};
+
+/// A leader cannot distinguish a shorter clock jump from the passing of time.
+const MIN_NOTICED_JUMP_NS: i64 = 1_100_000_000;
+
+/// By how much leases may end early: the sum of the forward jumps that no leader can notice.
+pub(crate) fn unnoticed_jumps(schedule: &Schedule) -> Nanos {
+    let jumps = schedule.faults.iter().filter_map(|scheduled| match scheduled.fault {
+        Fault::ClockJump { by, .. } => Some(by.as_nanos()),
+        _ => None,
+    });
+    Nanos::from_nanos(jumps.filter(|by| (0..MIN_NOTICED_JUMP_NS).contains(by)).sum::<i64>() as u64)
+}
+
+impl ShadowCluster {
+    /// Whether a fault may damage a member's disk. `asked` is the operator's pending configuration.
+    pub(crate) fn may_damage_now(&self, node: NodeId, asked: Option<&Configuration>) -> bool {
+        let is_repairable = self.may_damage(node.index())
+            && asked.is_none_or(|next| self.has_sound_quorum(next, Some(node)));
+        !self.exceptions.allow(Exception::DamageLeftOut, !is_repairable)
+    }
+
+    /// Whether the other members can repair a member's disk: they have committed something, none of
+    /// them is damaged, and they are a quorum.
+    pub(super) fn may_damage(&self, member: usize) -> bool {
+        let others = self.members_where(|replica| replica.node.index() != member);
+        !self.committed.is_empty()
+            && others.nodes().all(|other| self.members[other].damage.is_none())
+            && self.is_quorum_everywhere(others, Members::default())
+    }
+
+    /// Whether the members with sound disks are a quorum of a group, without the member `but`.
+    pub(crate) fn has_sound_quorum(&self, group: &Configuration, but: Option<NodeId>) -> bool {
+        let sound = self.members_where(|it| it.damage.is_none() && Some(it.node) != but);
+        Group::of(group).has_quorum(sound)
+    }
+
+    pub(crate) fn may_strike_at_rest(&self, fault: &Fault, absent: &[NodeId]) -> bool {
+        let nodes = fault.nodes();
+        let is_fatal = fault.destroys() && !self.can_do_without(&[absent, &nodes].concat(), &[]);
+        !nodes.iter().any(|node| absent.contains(node))
+            && !self.exceptions.allow(Exception::DamageLeftOut, is_fatal)
+    }
+
+    /// The members that stay down after the faults: those that the schedule names, unless a quorum
+    /// or one of the operator's `planned` changes needs them.
+    pub(crate) fn absent(&self, phases: &Phases, planned: &[PlannedChange]) -> Vec<NodeId> {
+        let down = self.members.iter().filter(|replica| phases.stay_down && !replica.running);
+        let down = Vec::from_iter(down.map(|replica| replica.node));
+        let others = phases.absent.iter().filter(|node| !down.contains(node));
+        let mut absent = Vec::new();
+        for node in down.iter().chain(others).take(phases.absent.len()) {
+            absent.push(*node);
+            if self.needs_any(&absent, planned) {
+                absent.pop();
+            }
+        }
+        absent
+    }
+
+    /// Whether a quorum or one of the operator's `planned` changes needs any of these members.
+    pub(crate) fn needs_any(&self, nodes: &[NodeId], planned: &[PlannedChange]) -> bool {
+        let leaving = Vec::from_iter(planned.iter().flat_map(|it| it.action.leaving()));
+        planned.iter().flat_map(|it| it.action.members()).any(|node| nodes.contains(&node))
+            || !self.can_do_without(nodes, &leaving)
+    }
+
+    /// Whether the others are a quorum. While a disk is damaged, every member may be needed.
+    pub(super) fn can_do_without(&self, absent: &[NodeId], leaving: &[NodeId]) -> bool {
+        let leaving = self.members_where(|replica| leaving.contains(&replica.node));
+        let left = self.members_where(|replica| !absent.contains(&replica.node));
+        self.members.iter().all(|replica| replica.damage.is_none() && !replica.abstains())
+            && self.is_quorum_everywhere(left, leaving)
+    }
+
+    /// Whether `some` are a quorum of every group that is in force at any member, or may come into
+    /// force, both with and without the `leaving` members.
+    fn is_quorum_everywhere(&self, some: Members, leaving: Members) -> bool {
+        let decides = |group: Group| group.is_empty() || group.has_quorum(some);
+        self.members.iter().all(|replica| {
+            let on_disk = self.groups_after(&replica.durable, replica.durable_hard.commit);
+            let mut groups = on_disk.chain(self.possible_groups(replica));
+            groups.all(|group| decides(group) && decides(group.after_leaving(leaving)))
+        })
+    }
+
+    /// Whether a member's disk may be wiped. Its removal is not enough, since members that have not
+    /// learnt of it could still elect each other. So no leader may count on the member's log, and
+    /// no member with an old group may be able to win with the wiped member's vote.
+    ///
+    /// Nor may wiped and lagging members form a quorum of any past group: a wiped member that
+    /// rejoins receives the log from its start, adopts each past group in turn, and could be
+    /// elected in it. Any member may crash at any time, so the durable logs count too.
+    pub(crate) fn may_replace(&self, member: usize) -> bool {
+        if self.logs().any(|log| self.elects_anew(member, log)) {
+            return false;
+        }
+        let others = self.members.iter().enumerate().filter(|(other, _)| *other != member);
+        others.map(|(_, replica)| replica).all(|replica| {
+            let leads = replica.running && replica.state.role == Role::Leader;
+            let counts = leads && self.possible_groups(replica).any(|group| group.contains(member));
+            let commit = replica.state.commit;
+            let elected = [replica.current_log(), &replica.durable]
+                .into_iter()
+                .any(|log| self.could_be_elected_by(member, log, commit));
+            !counts && !elected
+        })
+    }
+
+    /// The position of the last committed entry that has removed a member.
+    pub(crate) fn last_removal(&self, member: usize) -> Option<usize> {
+        let is_in = |slot: Slot| self.groups.get(slot.group).group.contains(member);
+        let removes = |it: &[Slot]| it[0].group != it[1].group && is_in(it[0]) && !is_in(it[1]);
+        self.committed.windows(2).rposition(removes).map(|before| before + 1)
+    }
+
+    /// Whether any log has added a member again after its last committed removal.
+    pub(crate) fn was_added_again(&self, member: usize) -> bool {
+        let removal = self.last_removal(member).unwrap_or(usize::MAX) as u64;
+        self.groups.all().any(|it| it.since.0 > removal && it.group.contains(member))
+    }
+
+    /// Whether `member` has a new machine, and the log of `peer` lacks the old one's removal.
+    pub(crate) fn knows_former_machine(&self, peer: usize, member: usize) -> bool {
+        let removal = self.last_removal(member);
+        let log = self.members[peer].current_log();
+        self.members[member].was_replaced
+            && removal.is_some_and(|at| log.get(at) != self.committed.get(at))
+    }
+
+    /// Whether wiped and lagging members could elect a wiped member while it receives `log` again.
+    /// Only the last entry of each group matters: a shorter log wins fewer votes.
+    fn elects_anew(&self, member: usize, log: &[Slot]) -> bool {
+        let is_last =
+            |end: &usize| log.get(*end).is_none_or(|next| next.group != log[end - 1].group);
+        (1..=log.len()).filter(is_last).any(|end| {
+            let last = last_of(&log[..end]);
+            let GroupInForce { since, group } = *self.groups.get(log[end - 1].group);
+            let since = since.max(FOUNDING_INDEX);
+            let forgetful: Members =
+                (0..self.members.len()).filter(|other| self.forgotten[*other] >= since).collect();
+            let forgetful = forgetful.with(member);
+            let votes = self.members_where(|voter| voter.last_after_crash() <= last).or(forgetful);
+            group.has_quorum(votes) && !group.electorate().and(forgetful).is_empty()
+        })
+    }
+
+    /// Whether a candidate with this log could win if `member` votes for it unconditionally.
+    fn could_be_elected_by(&self, member: usize, log: &[Slot], commit: LogIndex) -> bool {
+        let last = last_of(log);
+        let votes = self.members_where(|voter| voter.last_after_crash() <= last).with(member);
+        self.groups_after(log, commit)
+            .any(|group| group.electorate().contains(member) && group.has_quorum(votes))
+    }
+}

@@ -1,0 +1,268 @@
+//! The invariants of quorate's members: one file for each, and one line in the list below.
+//!
+//! They see each member's protocol state, its messages, and what is really on its disk
+//! (`shadow_logs`). They look only at a step's changes; full scans come at the end of a run. Those
+//! that hold for any Raft are in [`consensus`](quorate_oracle::consensus). The number in a file's header is
+//! that of `docs/internals/specification.md`.
+//!
+//! `reference_model` compares members with the model. `raft`, `membership`, `reads`, `store` and
+//! `disk` group the other invariants by subject. Those of leases, locks and watches lie in
+//! this folder. `fault_model` says which faults may strike.
+//!
+//! # What the checks take from the member
+//! They derive durability, configurations, quorums and the expiry of leases by themselves. In these
+//! cases the member decides whether a check applies. Each item says why, and what limits the harm
+//! of a wrong answer.
+//! - Queue length, for AsDocumented, for `TooManyRequests`. The queues also hold the member's own
+//!   requests and its peers'. They have to be empty at rest, and the drills of requests count them.
+//! - Store size and files, for AsDocumented, for `NoSpace`; `SlowHash`, `SlowScrub`. The size
+//!   includes what is not swept yet. FullOnlyWithData compares it with the readable history after
+//!   each sweep, and at rest the real files are compared with that too.
+//! - `holds_lease()`, for LeaseExclusion. An unused lease has no visible effect. ReadsConfirmed
+//!   derives the lease of each read.
+//! - The health of a follower that was silent or has lost entries in the leader's term, for
+//!   RefusalHasCause (`ChangeRefused`). The check may see more time pass than the leader, and cannot
+//!   tell a late report of a loss. The operator has to finish after the faults.
+//! - A read fails for damage, for comparisons of stores, which skip it; RepairsAlone. The simulator
+//!   does not map damaged bytes to records. RotRepaired goes by the bits that the disk flipped.
+//! - Scrubs completed, known damage, having caught up, for the fault model, RotRepaired,
+//!   StopsForItsDisk. The end of a repair has no output. No rot may remain at rest.
+//! - Snapshots' manifests; the log's seals, read by `wal`, for RotRepaired, StartsAgain,
+//!   AcknowledgedIsDurable, the choice of bytes that rot. The log's drill checks that reader, and
+//!   `log_rot` bounds refusals and losses without it.
+//!   Recovered entries are compared with the simulator's copy of the log.
+//! - Abstaining, for QuorumLog, NoDisjointQuorums, TimeBounds. It depends on what the damage
+//!   destroyed. Only a member with a damaged disk may abstain, and Specification derives when it
+//!   has to.
+//! - Long work, an incoming snapshot, a busy disk at rest, followers' windows, for TimeBounds,
+//!   Liveness. The member schedules this work itself. Phases have deadlines; WithinLimits counts
+//!   messages.
+//! - A watch's position, a lease's time left, for WatchPrefix, TimeBounds, Liveness. Neither is
+//!   sent unless a client asks. Watchers have to receive all events, and leases to expire.
+//! - The work meter; the first changed entry of a step, for BoundedSteps; the copy of the log.
+//!   Simulated time does not measure work, and rereading the log in each step costs too much.
+//!   Nothing, for work that is not metered.
+
+pub(crate) mod disk;
+pub(crate) mod fault_model;
+mod invariant_trait;
+mod membership;
+mod no_early_expiry;
+mod place_kept;
+mod raft;
+mod reads;
+mod reference_model;
+mod shadow_logs;
+pub(crate) mod store;
+mod time_bounds;
+mod watch_prefix;
+
+#[cfg(test)]
+mod tests;
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+pub(crate) use invariant_trait::Event;
+use invariant_trait::{Context, Invariant, MemberStep};
+use quorate_engine::{Cause, FileKind, NoiseSeed, Step};
+use quorate_oracle::consensus::{
+    Breach, Checked, Judge, commit_current_term, committed_append_only, election_safety, ensure,
+    leader_append_only, leader_completeness, log_matching, monotonic_log, monotonic_term_and_vote,
+    state_machine_safety,
+};
+use quorate_oracle::disk_layout::{directory, log_is_durable};
+use quorate_oracle::etcd_model::Model;
+use quorate_oracle::starts_as_previewed;
+use quorate_raft::Role;
+use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
+pub(crate) use shadow_logs::ShadowCluster;
+use shadow_logs::{Change, Recovered, ballot};
+
+use self::disk::*;
+use self::membership::*;
+use self::raft::*;
+use self::reads::*;
+use self::store::*;
+use crate::nodes::{ClusterNode, ClusterView, MemberNode, member_settings};
+use crate::schedule::Schedule;
+
+/// Each line names the files that have a `NAME` and a `STATEMENT`, and the value that checks them.
+macro_rules! invariants {
+    (|$schedule:ident, $members:ident| $($($file:ident),+ => $invariant:expr;)*) => {
+        const STATEMENTS: &[(&str, &str)] = &[$($(($file::NAME, $file::STATEMENT),)+)*];
+
+        fn all($schedule: &Schedule, $members: usize) -> Box<dyn Invariant> {
+            let all = |_: &Change<'_>, _: &ShadowCluster| Ok(());
+            $(let all = (all, $invariant);)*
+            Box::new(all)
+        }
+    };
+}
+
+// The first violation names the failure, so the general `follows_specification` follows the special
+// ones.
+invariants! { |schedule, members|
+    halts_only_on_disk_fault => halts_only_on_disk_fault::check;
+    message_term_is_durable => message_term_is_durable::check;
+    election_safety, leader_append_only, log_matching, leader_completeness, state_machine_safety,
+        committed_append_only, monotonic_term_and_vote, monotonic_log, commit_current_term
+        => Judge::default();
+    candidate_term_not_in_log => candidate_term_not_in_log::check;
+    monotonic_match_index => monotonic_match_index::MonotonicMatch::new(members);
+    committed_is_durable => committed_is_durable::check;
+    configuration_from_log => configuration_from_log::ConfigurationFromLog::new(members);
+    one_pending_configuration => one_pending_configuration::check;
+    learner_promotion => learner_promotion::check;
+    snapshot_consistent => snapshot_consistent::SnapshotConsistent;
+    quorum_has_committed => quorum_has_committed::QuorumLog;
+    no_disjoint_quorums => no_disjoint_quorums::NoDisjointQuorums;
+    rot_repaired => rot_repaired::RotRepaired::new(members);
+    starts_after_faults, starts_as_previewed => starts_after_faults::StartsAgain;
+    damage_has_cause => damage_has_cause::DamageHasCause;
+    stores_agree, restart_preserves_state, scrubber_finds_rot, sole_member_repairs, corruption_alarm
+        => stores_agree::StoresAgree::default();
+    no_stale_reads => no_stale_reads::check;
+    fresh_request_ids => fresh_request_ids::FreshIds::default();
+    acknowledged_is_durable => acknowledged_is_durable::check;
+    revision_monotonic => revision_monotonic::RevisionMonotonic::new(members);
+    inflight_limits => inflight_limits::WithinLimits::new(members, schedule.cluster.limits.clone());
+    history_retention => history_retention::KeepsHistory::new(schedule.history_kept());
+    full_only_with_data => full_only_with_data::FullOnlyWithData::new(members);
+    lease_exclusion => lease_exclusion::LeaseExclusion::default();
+    reference_model, no_early_expiry, watch_prefix => reference_model::AsDocumented::new(schedule);
+    place_kept => place_kept::PlaceKept;
+    removal_keeps_quorum, read_index_confirmed => removal_keeps_quorum::KeepsQuorum::new(schedule);
+    refusal_has_cause => refusal_has_cause::RefusalHasCause::new(members);
+    removed_if_committed => removed_if_committed::RemovedIfCommitted;
+    follows_specification => follows_specification::Specification::default();
+    bounded_step_work => bounded_step_work::BoundedSteps::new(schedule);
+    time_bounds => time_bounds::TimeBounds;
+    refuses_lost_disk => refuses_lost_disk::LostDisk::new(NoiseSeed(schedule.noise_seed.0));
+}
+
+/// The invariants that are the first to break if a read lease lasts too long.
+pub(crate) const RELY_ON_READ_LEASE: [&str; 2] = [lease_exclusion::NAME, no_stale_reads::NAME];
+
+/// The statement of an invariant, in one sentence.
+pub(crate) fn statement(invariant: &str) -> &'static str {
+    let found = STATEMENTS.iter().find(|(name, _)| *name == invariant);
+    found.map(|(_, statement)| *statement).expect("every invariant has its statement")
+}
+
+/// All invariants of a run, and the shadow that they read.
+pub(crate) struct Invariants {
+    pub(crate) shadow: ShadowCluster,
+    /// The run raises some events between steps, while it has borrowed the world.
+    all: RefCell<Box<dyn Invariant>>,
+    drills: recovery_drills::Drills,
+    schedule: Arc<Schedule>,
+}
+
+/// The part of a [`Context`] that the run supplies.
+#[derive(Clone, Copy)]
+pub(crate) struct Observation<'a> {
+    pub(crate) step: &'a Step,
+    pub(crate) cluster: &'a dyn ClusterView,
+    pub(crate) history: &'a [quorate_history::Event],
+}
+
+impl Invariants {
+    pub(crate) fn new(schedule: Arc<Schedule>) -> Invariants {
+        let members = schedule.cluster.member_nodes() as usize;
+        let drills = recovery_drills::Drills::new(&schedule);
+        let all = RefCell::new(all(&schedule, members));
+        Invariants { shadow: ShadowCluster::new(members), all, drills, schedule }
+    }
+
+    /// Follows a step of any node in the shadow, and judges it.
+    pub(crate) fn observe(&mut self, seen: Observation<'_>) -> Checked {
+        let member = seen.step.node.index();
+        let event = match (seen.step.cause, seen.cluster.node(seen.step.node)) {
+            (_, node) if member >= self.shadow.members.len() => node.map(Event::ClientStep),
+            (Cause::Crash | Cause::PowerLoss | Cause::Halt, _) => {
+                self.shadow.crash(member);
+                Some(Event::Stopped)
+            }
+            (Cause::Replaced, _) => {
+                self.shadow.replace(member);
+                Some(Event::Replaced)
+            }
+            (Cause::Damage(files), _) => {
+                self.shadow.damage(member, files);
+                self.shadow.locate_damage(member, seen.cluster.disk(seen.step.node));
+                Some(Event::Damaged)
+            }
+            (_, Some(ClusterNode::Member(node))) => return self.observe_member(seen, node),
+            // The member did not start, so nothing has changed.
+            _ => None,
+        };
+        event.map_or(Ok(()), |event| self.on(event, seen))
+    }
+
+    pub(crate) fn on(&self, event: Event<'_>, seen: Observation<'_>) -> Checked {
+        self.all.borrow_mut().on(event, &self.context(seen))
+    }
+
+    /// The reference model, from which clients draw arguments.
+    pub(crate) fn model(&mut self) -> &Model {
+        self.all.get_mut().model().expect("AsDocumented keeps the model")
+    }
+
+    /// All changes of keys that the reference model has derived from the committed log.
+    pub(crate) fn committed_changes(&self) -> Vec<quorate_mvcc::Event> {
+        self.all.borrow().model().expect("AsDocumented keeps the model").events.clone()
+    }
+
+    fn context<'a>(&'a self, seen: Observation<'a>) -> Context<'a> {
+        let Observation { step, cluster, history } = seen;
+        Context { step, schedule: &self.schedule, shadow: &self.shadow, cluster, history }
+    }
+
+    fn observe_member(&mut self, seen: Observation<'_>, node: &MemberNode) -> Checked {
+        let step = seen.step;
+        let (member, disk) = (step.node.index(), seen.cluster.disk(step.node));
+        match step.cause {
+            Cause::Boot { .. } => {
+                self.on(Event::Started(node), seen)?;
+                let recovered = self.shadow.recovered(member, &node.member, disk)?;
+                check_recovery(&self.shadow, member, &recovered)?;
+                self.shadow.boot(member, recovered, log_is_durable(disk));
+            }
+            // The entries of a failed batch may be on the disk or not, as after a crash.
+            Cause::Disk { .. } if node.activity.batch_failed => {}
+            Cause::Disk { token } => self.shadow.completed(member, token, log_is_durable(disk)),
+            _ => {}
+        }
+        self.shadow.note_repairs(member, node, disk)?;
+        let change = &self.shadow.update(step, node)?;
+        self.all.get_mut().check(change, &self.shadow)?;
+        self.all.borrow_mut().inspect(&MemberStep { change, node, disk }, &self.context(seen))?;
+        self.shadow.record_committed(change);
+        if self.drills.is_due(change, matches!(step.cause, Cause::Disk { .. })) {
+            let config = member_settings::config(&self.schedule, step.node, false, 1 << 32);
+            self.drills.hold(&mut self.shadow, step.node, &config, disk)?;
+        }
+        Ok(())
+    }
+}
+
+/// Compares what a member has recovered with what was on its disk.
+fn check_recovery(shadow: &ShadowCluster, member: usize, recovered: &Recovered) -> Checked {
+    acknowledged_is_durable::check_recovery(shadow, member, recovered)?;
+    let replica = &shadow.members[member];
+    monotonic_term_and_vote::check_recovery(
+        replica.node,
+        ballot(replica.durable_hard),
+        ballot(recovered.hard),
+    )
+}
+
+/// A member's files of these kinds.
+pub(crate) fn files(disk: &MemDisk, kinds: &[FileKind]) -> impl Iterator<Item = DiskPath> {
+    kinds.iter().flat_map(|kind| disk.list(directory(*kind)).unwrap_or_default())
+}
+
+fn is_leader(role: Role) -> bool {
+    role == Role::Leader
+}

@@ -1,0 +1,113 @@
+//! Tracks damage to each member's disk, until the member has repaired it.
+
+use quorate_engine::FileKind;
+use quorate_oracle::disk_layout::doubtful;
+use quorate_raft::LogIndex;
+use quorate_vfs::MemDisk;
+
+use super::{ShadowCluster, log_rot, update_checks};
+use crate::invariants::Checked;
+use crate::nodes::MemberNode;
+
+/// Damage to a member's disk that is not repaired yet.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Damage {
+    /// The log was damaged since the last start, so a vote may be lost.
+    pub(crate) in_log: bool,
+    /// A seal was damaged since the last start, when it was the log's last.
+    pub(crate) in_last_seal: bool,
+    /// The damage to the log has spared the entries up to this one, as far as it was located.
+    pub(crate) spared: Option<LogIndex>,
+    /// The member may know of no peer: it has none, or the entries that name them may be lost.
+    pub(crate) may_be_alone: bool,
+    /// The member has to start again, since it reads log and snapshots only then.
+    pub(crate) needs_start: bool,
+    /// The scrubber has to pass over the whole store, since a start does not read the store's
+    /// values.
+    pub(crate) needs_scrub: bool,
+    /// The count of scrubs at which that pass is complete.
+    scrubbed_after: Option<u64>,
+    /// The member has detected damage to its store. It forgets that in a crash.
+    is_known: bool,
+    /// How often a peer's store had replaced the member's after its last step.
+    fetched: u64,
+}
+
+impl Damage {
+    /// The damage after a restart, which resets the member's count of scrubs.
+    pub(crate) fn after_start(self) -> Damage {
+        let needs_scrub = self.needs_scrub || self.is_known;
+        Damage {
+            in_log: false,
+            in_last_seal: false,
+            needs_start: false,
+            needs_scrub,
+            scrubbed_after: None,
+            ..self
+        }
+    }
+}
+
+impl ShadowCluster {
+    /// Notes that a fault has destroyed durable data in a member's files.
+    pub(crate) fn damage(&mut self, member: usize, files: FileKind) {
+        let (log, hard) = (&self.members[member].durable, self.members[member].durable_hard);
+        let is_alone = self.groups_after(log, hard.commit).any(|group| group.is_only(member));
+        self.members[member].was_damaged = true;
+        self.members[member].had_damaged_snapshots |= files == FileKind::Snapshot;
+        self.members[member].had_damaged_store |= files == FileKind::Store;
+        self.members[member].had_damaged_log |=
+            matches!(files, FileKind::Log | FileKind::LogEnd | FileKind::LogSeal);
+        let damage = self.members[member].damage.get_or_insert_default();
+        damage.in_log |= files == FileKind::Log;
+        damage.in_last_seal |= files == FileKind::LogSeal;
+        damage.may_be_alone |= is_alone || matches!(files, FileKind::Log | FileKind::LogEnd);
+        match files {
+            FileKind::Log | FileKind::LogEnd | FileKind::LogSeal | FileKind::Snapshot => {
+                damage.needs_start = true;
+            }
+            FileKind::Store => (damage.needs_scrub, damage.scrubbed_after) = (true, None),
+        }
+    }
+
+    /// Notes where the [damage](Self::damage) has struck, before a start sets the files aside.
+    pub(crate) fn locate_damage(&mut self, member: usize, disk: &MemDisk) {
+        if let Some(damage) = &mut self.members[member].damage {
+            let spared = log_rot::spared_entries(disk);
+            damage.spared = Some(damage.spared.map_or(spared, |earlier| earlier.min(spared)));
+        }
+    }
+
+    /// Clears a member's damage once it is repaired: the member has restarted or scrubbed, has
+    /// caught up, knows of no damage, and does not abstain, now or after a restart.
+    pub(crate) fn note_repairs(
+        &mut self,
+        member: usize,
+        node: &MemberNode,
+        disk: &MemDisk,
+    ) -> Checked {
+        let replica = &mut self.members[member];
+        let Some(damage) = &mut replica.damage else { return Ok(()) };
+        // The damage may lie in the files of a snapshot, which no scrub reads before they are the store.
+        let fetched = node.member.health().fetched;
+        let is_replaced = std::mem::replace(&mut damage.fetched, fetched) < fetched;
+        if is_replaced || damage.needs_scrub && node.member.is_receiving_snapshot() {
+            (damage.needs_scrub, damage.scrubbed_after) = (true, None);
+        }
+        if damage.needs_scrub {
+            // The current scrub may already have passed the damaged bytes.
+            let rounds = node.member.health().scrubs;
+            damage.needs_scrub = rounds < *damage.scrubbed_after.get_or_insert(rounds + 2);
+        }
+        damage.is_known = node.member.damage().next().is_some();
+        let met = !damage.needs_start && !damage.needs_scrub;
+        let whole =
+            met && node.member.is_caught_up() && !node.member.view().abstains && !damage.is_known;
+        if whole && doubtful(disk) == LogIndex::ZERO {
+            replica.damage = None;
+            replica.lost.clear();
+            update_checks::check_log_repaired(member, disk)?;
+        }
+        Ok(())
+    }
+}

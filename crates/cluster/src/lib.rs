@@ -1,0 +1,25 @@
+//! One simulated run of quorate's members and their clients, with every step checked.
+//!
+//! A [`schedule`] lists the members, operations and faults of a run. [`run`] executes it on `nodes`,
+//! under `invariants`, which use `time_bounds` and the crate `quorate-oracle`. For a failure,
+//! `shrink` proposes smaller schedules, and [`chronicle`] picks the main events.
+//!
+//! A run is a function of its schedule: nothing inside reads a clock, starts a thread or touches a
+//! file. Only what `quorate-sim` re-exports is a stable API.
+
+mod campaign_adapter;
+mod check_exceptions;
+pub mod chronicle;
+mod invariants;
+mod nodes;
+pub mod run;
+mod run_phase;
+pub mod schedule;
+mod sent_requests;
+mod shrink;
+mod time_bounds;
+
+pub use nodes::held_states::{PAIR_PREFIX, pairs};
+pub use nodes::member_settings::{MAX_REQUEST_BYTES, store_segment_bytes};
+pub use nodes::state_features::feature_pairs;
+pub use nodes::{ClientCounts, Connection, Frame, Message};

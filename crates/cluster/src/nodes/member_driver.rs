@@ -1,0 +1,638 @@
+//! The simulator's driver of [`quorate_member::Member`], the counterpart of the server's.
+//!
+//! It executes the member's outputs, and records each step's [`Activity`] for the invariants.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_engine::{
+    Input, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId, WorldTime,
+};
+use quorate_member::{
+    Alarm, AlarmKind, BatchId, Error, HaltReason, Input as MemberInput, LeaseResponse, Member,
+    Output, PeerMessage, Recovery, RecoveryError, Request, RequestToken, Response, ResponseBody,
+    StreamRequest, StreamResponse, Ticket, Time, Timer,
+};
+use quorate_mvcc::{OpenError, Revision, StreamId, WatchResponse};
+use quorate_oracle::etcd_model::{Kind, Route};
+use quorate_oracle::raft_to_spec_messages;
+use quorate_raft::{Body, LogIndex, NodeId as RaftId, Role, Term};
+use quorate_spec::trace::{self, Detail, ServerId};
+use quorate_vfs::{DiskError, DiskPath};
+use quorate_wal::WalError;
+use serde_json::{Value, json};
+
+use super::coverage_marks::Milestones;
+use super::message::{Io, Message, mark_if};
+use super::watch_streams::Streams;
+use super::{fault_triggers, member_settings};
+use crate::schedule::{Schedule, StepsPlan};
+use crate::time_bounds::{Monitor, Settings};
+
+/// How often a member maintains its store.
+const MAINTENANCE_INTERVAL: Nanos = Nanos::from_millis(200);
+/// How long lagging watches yield to other requests.
+const WATCH_PAUSE: Nanos = Nanos::from_millis(1);
+/// The time between two steps of a compaction.
+const COMPACTION_PAUSE: Nanos = Nanos::from_millis(20);
+
+/// A member, and the clients that wait for its answers.
+#[derive(Debug)]
+pub(crate) struct MemberNode {
+    pub(crate) member: Member,
+    /// The member's activity in the last step.
+    pub(crate) activity: Activity,
+    pending: BTreeMap<RequestToken, PendingRequest>,
+    streams: Streams,
+    next_token: u64,
+    milestones: Milestones,
+    pub(crate) monitor: Monitor,
+    schedule: Arc<Schedule>,
+    steps: Option<StepsPlan>,
+    /// The extra delay of background work until `heal_at`.
+    background_delay: Nanos,
+    /// Whether the member has refused a write as full, and has had neither room nor its alarm since.
+    is_short_of_space: bool,
+    /// Whether any member's alarm NOSPACE was active after the last step.
+    is_alarmed: bool,
+}
+
+fn has_alarm(member: &Member) -> bool {
+    member.cluster_state().alarms().list(Some(AlarmKind::NoSpace)).next().is_some()
+}
+
+/// A client request that has no answer yet.
+#[derive(Debug)]
+struct PendingRequest {
+    client: NodeId,
+    id: u32,
+    call: Arc<Call>,
+    /// The revision and the applied entry at which the member began to read in steps.
+    scan: Option<(Revision, LogIndex)>,
+}
+
+/// A member's inputs and outputs in one step.
+#[derive(Debug, Default)]
+pub(crate) struct Activity {
+    /// Nanoseconds elapsed on the member's clock. A fault that sets the clock back has no effect.
+    pub(crate) now: u64,
+    /// The last reading of the clock.
+    pub(crate) reading: u64,
+    /// The work done, by the store's meter.
+    pub(crate) work: u64,
+    /// The timer with which the step began.
+    pub(crate) timer: Option<Timer>,
+    /// The request with which the step began.
+    pub(crate) call: Option<Arc<Call>>,
+    /// The Raft message with which the step began.
+    pub(crate) received: Option<trace::Event>,
+    /// The Raft messages sent, with their receivers.
+    pub(crate) sent: Vec<(ServerId, trace::Message)>,
+    /// Those of `sent` that carry entries.
+    pub(crate) sent_appends: Vec<SentAppend>,
+    /// The other fields of `received`, and of each of `sent`.
+    pub(crate) details: (Detail, Vec<Detail>),
+    /// The forwarded change or transfer with which the step began.
+    pub(crate) asked: Option<(RaftId, Term, Ticket)>,
+    /// The leader's refusal of a forwarded request with which the step began.
+    pub(crate) refusal: Option<Error>,
+    /// The messages sent about clients' requests, which followers pass on to their leader.
+    pub(crate) forwarded: Vec<PeerMessage>,
+    /// The successful answers to clients.
+    pub(crate) answers: Vec<Answer>,
+    /// The revisions of the reads that began in this step and end in a later one.
+    pub(crate) scans_begun: Vec<Revision>,
+    /// All answers to clients.
+    pub(crate) replies: Vec<Reply>,
+    pub(crate) watch_responses: Vec<(StreamId, WatchResponse)>,
+    pub(crate) watch_requests: Vec<(StreamId, StreamRequest)>,
+    /// The batch submitted to the disk.
+    pub(crate) submitted: Option<BatchId>,
+    /// The first log entry that changed.
+    pub(crate) changed_from: Option<LogIndex>,
+    /// Whether a disk batch failed. Its writes may or may not be on the disk.
+    pub(crate) batch_failed: bool,
+    /// Why the member halts after this step.
+    pub(crate) halted: Option<HaltReason>,
+    /// The snapshots that the member found damaged at its start.
+    pub(crate) unreadable: Vec<DiskPath>,
+    /// Whether the member repaired its log at its start.
+    pub(crate) repaired_log: bool,
+    /// The member's report of its start, in that step.
+    pub(crate) recovery: Option<Box<Recovery>>,
+}
+
+/// An Append message with at least one entry.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SentAppend {
+    /// The receiver's node index.
+    pub(crate) to: usize,
+    pub(crate) entries: usize,
+    /// The size of the entries' payloads.
+    pub(crate) bytes: u64,
+}
+
+/// A successful answer to a client.
+#[derive(Debug)]
+pub(crate) struct Answer {
+    pub(crate) is_linearizable_read: bool,
+    pub(crate) term: Term,
+    pub(crate) revision: i64,
+    /// The last index that the member had applied when it answered.
+    pub(crate) applied: LogIndex,
+    /// The last index acknowledged to any client when the request arrived.
+    pub(crate) acknowledged: LogIndex,
+    /// Whether this ends a read in several steps, whose revision was checked when it began.
+    pub(crate) ends_scan: bool,
+}
+
+/// A client's request, and the member's condition when it arrived.
+#[derive(Debug)]
+pub(crate) struct Call {
+    pub(crate) request: Request,
+    pub(crate) route: Route,
+    /// `None` for the requests of a login, which need no credential.
+    pub(crate) credential: Option<String>,
+    /// The last index acknowledged to any client.
+    pub(crate) acknowledged: LogIndex,
+    pub(crate) applied: LogIndex,
+    /// The member's clock, in nanoseconds.
+    pub(crate) time: u64,
+    pub(crate) world_time: WorldTime,
+    /// The length of the member's queues.
+    pub(crate) waiting: usize,
+    /// Whether the member's store exceeded the quota.
+    pub(crate) is_full: bool,
+    /// Whether a server would allow the sender a status and a backup: see [`Member::authorize`].
+    pub(crate) authorized: [Option<Result<(), Error>>; 2],
+}
+
+/// An answer, and the request that it is for.
+#[derive(Debug)]
+pub(crate) struct Reply {
+    pub(crate) call: Arc<Call>,
+    pub(crate) result: Result<Response, Error>,
+}
+
+impl Activity {
+    /// The request with which the step began.
+    pub(crate) fn request(&self) -> Option<&Request> {
+        self.call.as_ref().map(|call| &call.request)
+    }
+
+    pub(crate) fn began_with(&self, call: &Arc<Call>) -> bool {
+        self.call.as_ref().is_some_and(|arrived| Arc::ptr_eq(arrived, call))
+    }
+
+    pub(crate) fn clear(&mut self) {
+        self.work = 0;
+        self.timer = None;
+        self.call = None;
+        self.received = None;
+        self.sent.clear();
+        self.sent_appends.clear();
+        self.details.0 = Detail::None;
+        self.details.1.clear();
+        self.forwarded.clear();
+        self.asked = None;
+        self.refusal = None;
+        self.repaired_log = false;
+        self.answers.clear();
+        self.scans_begun.clear();
+        self.replies.clear();
+        self.watch_responses.clear();
+        self.watch_requests.clear();
+        self.submitted = None;
+        self.changed_from = None;
+        self.batch_failed = false;
+        self.halted = None;
+        self.unreadable.clear();
+        self.recovery = None;
+    }
+}
+
+pub(crate) fn to_raft_id(node: NodeId) -> RaftId {
+    RaftId(u64::from(node.0) + 1)
+}
+
+pub(crate) fn to_node(id: RaftId) -> NodeId {
+    NodeId((id.0 - 1) as u32)
+}
+
+impl MemberNode {
+    /// `founds`: on an empty disk the member founds the cluster, instead of joining it.
+    ///
+    /// # Errors
+    /// Why the member does not start, and whether it makes sense to try again.
+    pub(crate) fn boot(
+        schedule: &Arc<Schedule>,
+        founds: bool,
+        io: &mut Io<'_>,
+    ) -> Result<MemberNode, (NoStart, String)> {
+        let plan = &schedule.cluster;
+        let node = io.node();
+        // A server also draws its first request id at each start.
+        let life = u64::from(io.incarnation());
+        let noise = NoiseSeed(schedule.noise_seed.0);
+        let drawn = Stream::new(noise, "request-ids", u64::from(node.0), life).next_u64();
+        let first_request_id = drawn >> 32 << 32;
+        let config = member_settings::config(schedule, node, founds, first_request_id);
+        let now = to_time(io.now());
+        let settings = Settings {
+            config: config.clone(),
+            heartbeat: plan.heartbeat.as_nanos(),
+            housekeeping: plan.read_retry.as_nanos() / 2,
+            upkeep: MAINTENANCE_INTERVAL.as_nanos(),
+            work_pause: COMPACTION_PAUSE.as_nanos(),
+        };
+        let (mut member, report) = Member::start(config, io.disk(), now)
+            .map_err(|error| (no_start(&error), error.to_string()))?;
+        member.set_step_limit(schedule.steps().map_or(u32::MAX, |steps| steps.limit).into());
+        let marks = [
+            ("torn-tail-repaired", report.torn_tail.is_some()),
+            ("flipped-bit-set-right", !report.flipped_bits.is_empty()),
+            ("log-damage-met", !report.log_damage.is_empty()),
+            ("snapshot-passed-over", !report.damaged_snapshots.is_empty()),
+            ("started-over", report.started_over.is_some()),
+            ("member-recovered-entries", report.entries > 0),
+            ("snapshot-recovered", report.snapshot.is_some()),
+        ];
+        mark_if(io, marks);
+        let mut booted = MemberNode {
+            milestones: Milestones::of(&member),
+            monitor: Monitor::new(settings, now),
+            member,
+            activity: Activity {
+                recovery: Some(Box::new(report.clone())),
+                unreadable: report.damaged_snapshots.into_iter().map(|found| found.file).collect(),
+                repaired_log: report.torn_tail.is_some() || !report.log_damage.is_empty(),
+                ..Activity::default()
+            },
+            pending: BTreeMap::new(),
+            streams: Streams::default(),
+            next_token: 0,
+            schedule: Arc::clone(schedule),
+            steps: schedule.steps(),
+            background_delay: schedule.background_delay(node),
+            is_short_of_space: false,
+            is_alarmed: false,
+        };
+        booted.handle_outputs(io);
+        Ok(booted)
+    }
+
+    /// Whether the member is full and refuses writes, but has not raised NOSPACE. In etcd it raises
+    /// that alarm, which stops writes everywhere.
+    pub(crate) fn is_full_without_alarm(&self) -> bool {
+        self.is_short_of_space
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.schedule.cluster.quota.is_some_and(|quota| self.member.store().taken_bytes() > quota)
+    }
+
+    /// The requests that the member has not answered, or has answered in its last step.
+    pub(crate) fn requests(&self) -> impl Iterator<Item = &Request> + Clone {
+        let answered = self.activity.replies.iter().map(|reply| &reply.call);
+        self.pending.values().rev().map(|it| &it.call).chain(answered).map(|call| &call.request)
+    }
+
+    /// Follows the time that passes for the member, which sees its clock only when it gets an input.
+    fn read_clock(&mut self, now: Time) {
+        self.activity.now += now.0.saturating_sub(self.activity.reading);
+        self.activity.reading = now.0;
+    }
+
+    pub(crate) fn handle(
+        &mut self,
+        input: Input<Message>,
+        acknowledged: LogIndex,
+        io: &mut Io<'_>,
+    ) {
+        self.activity.clear();
+        let now = to_time(io.now());
+        // A frame of a stream may never reach the member.
+        if !matches!(input, Input::Message { message: Message::Stream { .. }, .. }) {
+            self.read_clock(now);
+        }
+        let input = match input {
+            Input::Message { message: Message::Peer(message), .. } => {
+                if let PeerMessage::Raft { message, .. } = &message {
+                    let from = to_node(message.from).0;
+                    let (message, detail) = raft_to_spec_messages::to_trace(message);
+                    self.activity.received = Some(trace::Event::Receive { from, message });
+                    self.activity.details.0 = detail;
+                }
+                if let PeerMessage::Ask { from, term: term @ Term(1..), ticket, .. } = message {
+                    self.activity.asked = Some((from, term, ticket));
+                }
+                if let PeerMessage::Refuse { error, .. } = message {
+                    self.activity.refusal = Some(error);
+                }
+                MemberInput::Peer(message)
+            }
+            Input::Message { from, message: Message::Request { id, credential, request } } => {
+                let token = RequestToken(self.next_token);
+                self.next_token += 1;
+                let call = self.call(&request, credential.clone(), acknowledged, io);
+                self.activity.call = Some(Arc::clone(&call));
+                self.pending.insert(token, PendingRequest { client: from, id, call, scan: None });
+                MemberInput::Request { token, credential, request: *request }
+            }
+            Input::Message { from, message: Message::Stream { connection, number, frame } } => {
+                let requests = self.streams.receive(from, connection.number, number, frame, io);
+                for (stream, request) in requests {
+                    self.read_clock(now);
+                    self.activity.watch_requests.push((stream, request.clone()));
+                    let input = MemberInput::Watch { stream, request };
+                    self.step(now, input, io);
+                }
+                self.handle_outputs(io);
+                return;
+            }
+            Input::Message { message: Message::Reply { .. }, .. } => {
+                unreachable!("replies go to clients")
+            }
+            Input::Timer(timer) => MemberInput::Timer(from_timer_id(timer)),
+            Input::Disk { token, result } => {
+                self.activity.batch_failed = result.is_err();
+                MemberInput::Disk { batch: BatchId(token), result }
+            }
+        };
+        self.step(now, input, io);
+        self.handle_outputs(io);
+        if self.is_short_of_space {
+            let alarm = Alarm { member: self.member.view().id, kind: AlarmKind::NoSpace };
+            self.is_short_of_space =
+                self.is_full() && !self.member.cluster_state().alarms().is_active(alarm);
+        }
+        self.is_alarmed = self.schedule.cluster.quota.is_some() && has_alarm(&self.member);
+        self.milestones.note(&self.member, io);
+    }
+
+    /// Passes an input to the member, and charges time for the work that it causes.
+    fn step(&mut self, now: Time, input: MemberInput, io: &mut Io<'_>) {
+        if let MemberInput::Timer(timer) = input {
+            self.activity.timer = Some(timer);
+        }
+        // Invariants read the store between steps, which its meter counts too.
+        let before = self.member.work_done();
+        self.monitor.note_input(now, &input, &self.member);
+        self.member.handle(now, input, io.contents());
+        self.activity.work += self.member.work_done() - before;
+        let Some(steps) = self.steps else { return };
+        io.work_for(Nanos::from_nanos(self.activity.work * u64::from(steps.unit_ns)));
+        if self.member.store().is_in_long_write() {
+            io.mark("deleted-in-steps");
+        }
+    }
+
+    /// The time until the next step of long work.
+    fn pause(&self, io: &Io<'_>) -> Nanos {
+        let pending = self.steps.filter(|_| self.member.has_pending_work());
+        pending.map_or(COMPACTION_PAUSE + self.delay(io), |steps| steps.pause)
+    }
+
+    /// The extra delay of background work. Like any fault, it ends at `heal_at` in world time.
+    fn delay(&self, io: &Io<'_>) -> Nanos {
+        let now = Nanos::from_nanos(io.recorded_at().0);
+        self.background_delay.min(self.schedule.phases.heal_at.saturating_sub(now))
+    }
+
+    fn call(
+        &mut self,
+        request: &Request,
+        credential: Option<String>,
+        acknowledged: LogIndex,
+        io: &Io<'_>,
+    ) -> Arc<Call> {
+        let credential = credential.filter(|_| !super::login::is_login(request));
+        // Only a credential that a server vouches for can be looked up without renewing it.
+        let vouched = credential.as_deref().filter(|it| it.starts_with('\0'));
+        Arc::new(Call {
+            authorized: [false, true].map(|root| self.member.authorize(Some(vouched?), root)),
+            request: request.clone(),
+            route: Route::of(request),
+            credential,
+            acknowledged,
+            applied: self.member.applied(),
+            time: self.activity.now,
+            world_time: WorldTime::from_nanos(io.recorded_at().0),
+            waiting: self.member.waiting(),
+            is_full: self.is_full(),
+        })
+    }
+
+    fn handle_outputs(&mut self, io: &mut Io<'_>) {
+        let is_moment_awaited = io.is_moment_awaited();
+        while let Some(output) = self.member.poll() {
+            self.monitor.note_output(&output);
+            if is_moment_awaited {
+                fault_triggers::of_output(&output, &self.member, io);
+            }
+            match output {
+                Output::Send(message) => {
+                    self.note_message(&message);
+                    io.send(to_node(message.to()), Message::Peer(message));
+                }
+                Output::Reply { token, result } => {
+                    let pending =
+                        self.pending.remove(&token).expect("each request is answered once");
+                    // Under another member's alarm, this one refuses writes despite free space.
+                    let is_own = !self.is_alarmed && !has_alarm(&self.member);
+                    self.is_short_of_space |= is_own && matches!(result, Err(Error::NoSpace));
+                    if let Ok(response) = &result {
+                        self.note_answer(&pending, response, io);
+                    }
+                    let PendingRequest { client, id, call, .. } = pending;
+                    self.activity.replies.push(Reply { call, result: result.clone() });
+                    io.send(client, Message::Reply { id, result: Box::new(result) });
+                }
+                Output::Watch { stream, result } => {
+                    if let Ok(reply) = &result {
+                        self.note_watch_response(stream, reply);
+                    }
+                    self.streams.respond(stream, result, io);
+                }
+                Output::SetTimer(timer) => {
+                    let plan = &self.schedule.cluster;
+                    let after = match timer {
+                        Timer::Election => plan.election_timeout,
+                        Timer::Jitter => {
+                            io.stream("election-jitter").between(Nanos::ZERO, plan.election_timeout)
+                        }
+                        Timer::Heartbeat => plan.heartbeat,
+                        Timer::Housekeeping => Nanos::from_nanos(plan.read_retry.as_nanos() / 2),
+                        Timer::Upkeep => MAINTENANCE_INTERVAL,
+                        Timer::Compaction => self.pause(io),
+                        Timer::Watches => WATCH_PAUSE + self.delay(io),
+                    };
+                    // Any further delay is the driver's, and uses up none of the member's bounds.
+                    let due = match timer {
+                        Timer::Compaction => after.min(COMPACTION_PAUSE),
+                        Timer::Watches => WATCH_PAUSE,
+                        _ => after,
+                    };
+                    self.monitor.note_timer(timer, due.as_nanos());
+                    io.set_timer(to_timer_id(timer), after);
+                }
+                Output::Disk { batch, operations } => {
+                    self.activity.submitted = Some(batch);
+                    io.submit(batch.0, operations);
+                }
+                Output::Halt(reason) => {
+                    self.activity.halted = Some(reason);
+                    io.halt();
+                }
+            }
+        }
+        self.monitor.check(&self.member);
+        self.note_scans();
+        self.activity.changed_from = self.member.take_changed_from();
+        if let Some(first) = self.activity.changed_from.filter(|_| is_moment_awaited) {
+            fault_triggers::of_entries(first, &self.member, io);
+        }
+    }
+
+    fn note_scans(&mut self) {
+        for (token, revision) in self.member.scans() {
+            let pending = self.pending.get_mut(&token).expect("a scan is not answered yet");
+            if pending.scan.is_none_or(|(known, _)| known != revision) {
+                pending.scan = Some((revision, self.member.applied()));
+                self.activity.scans_begun.push(revision);
+            }
+        }
+    }
+
+    /// Records an outgoing Raft message in the activity.
+    fn note_message(&mut self, message: &PeerMessage) {
+        let message = match message {
+            PeerMessage::Raft { message, .. } => message,
+            PeerMessage::Store { .. } => return,
+            other => return self.activity.forwarded.push(other.clone()),
+        };
+        let (activity, to) = (&mut self.activity, to_node(message.to));
+        let (sent, detail) = raft_to_spec_messages::to_trace(message);
+        activity.sent.push((to.0, sent));
+        activity.details.1.push(detail);
+        if let Body::Append { entries, .. } = &message.body
+            && !entries.is_empty()
+        {
+            let bytes = entries.iter().map(|entry| u64::from(entry.size)).sum();
+            activity.sent_appends.push(SentAppend {
+                to: to.index(),
+                entries: entries.len(),
+                bytes,
+            });
+        }
+    }
+
+    fn note_answer(&mut self, pending: &PendingRequest, response: &Response, io: &mut Io<'_>) {
+        let view = self.member.view();
+        if let ResponseBody::Lease(LeaseResponse::KeptAlive { .. }) = response.body {
+            let leads = view.role == Role::Leader;
+            io.mark(if leads { "lease-renewed" } else { "lease-renewed-at-follower" });
+        }
+        // A transfer's answer says nothing about the store, and a hash has its starting revision.
+        if matches!(Kind::of(&pending.call.request), Kind::MoveLeader | Kind::Hash) {
+            return;
+        }
+        let (is_linearizable_read, mark) = match pending.call.route {
+            Route::Log | Route::Consensus => (false, "write-acknowledged"),
+            Route::Linearizable | Route::Lessor => (true, "linearizable-read"),
+            Route::Serializable => (false, "serializable-read"),
+        };
+        io.mark(mark);
+        if is_linearizable_read {
+            let at_once = self.activity.began_with(&pending.call);
+            if view.leader != Some(view.id) {
+                io.mark("linearizable-read-at-follower");
+            } else if at_once && view.configuration.voters.len() > 1 {
+                io.mark("lease-read");
+            }
+        }
+        let scan = pending.scan.filter(|(revision, _)| *revision == response.body.revision());
+        if let Some((revision, _)) = scan {
+            let store = self.member.store();
+            io.mark("read-in-steps");
+            if store.revision() > revision {
+                io.mark("read-in-steps-across-write");
+            }
+            if store.compact_revision() > revision {
+                io.mark("read-in-steps-across-compaction");
+            }
+        }
+        self.activity.answers.push(Answer {
+            is_linearizable_read,
+            term: response.term,
+            revision: response.body.revision().0,
+            applied: scan.map_or(self.member.applied(), |(_, applied)| applied),
+            acknowledged: pending.call.acknowledged,
+            ends_scan: scan.is_some(),
+        });
+    }
+
+    fn note_watch_response(&mut self, stream: StreamId, reply: &StreamResponse) {
+        let applied = self.member.applied();
+        self.activity.answers.push(Answer {
+            is_linearizable_read: false,
+            term: reply.term,
+            revision: reply.response.revision.0,
+            applied,
+            acknowledged: LogIndex::ZERO,
+            ends_scan: false,
+        });
+        self.activity.watch_responses.push((stream, reply.response.clone()));
+    }
+
+    pub(crate) fn describe(&self) -> Value {
+        let view = self.member.view();
+        json!({
+            "term": view.term.0,
+            "role": format!("{:?}", view.role).to_lowercase(),
+            "vote": view.vote.map(|vote| to_node(vote).0),
+            "leader": view.leader.map(|leader| to_node(leader).0),
+            "last_index": view.log.last_index().0,
+            "last_term": view.log.last_term().0,
+            "commit": view.commit.0,
+            "applied": self.member.applied().0,
+            "durable_index": view.durable_index.0,
+            "configuration": view.configuration.to_string(),
+            "configuration_index": view.membership.current_index().0,
+            "snapshot": view.snapshot.index.0,
+            "base": view.log.base().0,
+            "revision": self.member.store().revision().0,
+        })
+    }
+}
+
+/// Whether a service manager should try again.
+fn no_start(error: &RecoveryError) -> NoStart {
+    let error = match error {
+        RecoveryError::Wal(WalError::Disk(error)) => error,
+        RecoveryError::Store { error: OpenError::Disk(error), .. } => error,
+        _ => return NoStart::Refused,
+    };
+    match error {
+        DiskError::Io { .. } | DiskError::NoSpace { .. } => NoStart::DiskFailed,
+        _ => NoStart::Refused,
+    }
+}
+
+pub(crate) fn to_time(now: LocalTime) -> Time {
+    Time(now.as_nanos())
+}
+
+/// A member's timers, indexed by their [`TimerId`].
+const TIMERS: [Timer; 7] = {
+    use Timer::*;
+    [Election, Heartbeat, Housekeeping, Jitter, Upkeep, Compaction, Watches]
+};
+
+fn to_timer_id(timer: Timer) -> TimerId {
+    TimerId(TIMERS.iter().position(|it| *it == timer).expect("TIMERS lists every timer") as u32)
+}
+
+pub(crate) fn from_timer_id(timer: TimerId) -> Timer {
+    TIMERS[timer.0 as usize]
+}

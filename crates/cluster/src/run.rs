@@ -1,0 +1,333 @@
+//! Runs one schedule, and judges it.
+//!
+//! A run goes through its [phases](crate::run_phase), and each phase after the faults has a
+//! [`deadline`]. Invariants check every step; the checker judges the history at the end.
+
+mod altered_entries;
+mod committed_log_as_watch;
+mod corruption_phase;
+mod deadline;
+mod deadline_extensions;
+mod engine_adapter;
+mod liveness;
+mod member_progress;
+mod quiet_phases;
+mod state_at_step;
+mod voided_read_lease;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_engine::campaign::{Case, ClassifiedFailure};
+pub use quorate_engine::campaign::{Failure, FailureKind, RunOptions};
+use quorate_engine::{
+    Counters, Nanos, NodeConfig, NodeId, NoiseSeed, ScheduledFault, Stop, TraceHash, World,
+    WorldConfig, WorldTime, campaign, panics, trace,
+};
+use quorate_history::History;
+use quorate_oracle::consensus::Breach;
+use quorate_oracle::symptom::Symptom;
+use serde_json::Value;
+
+use self::engine_adapter::Cluster;
+pub use self::state_at_step::rewind;
+use crate::check_exceptions::Exception;
+use crate::invariants::{self, Invariants, fault_model};
+use crate::nodes::ClientCounts;
+use crate::schedule::Schedule;
+
+/// The outcome of a run.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The run's failure, if it has one.
+    pub failure: Option<Failure>,
+    /// The hash of the run's steps. Two runs of one schedule must have the same.
+    pub trace_hash: TraceHash,
+    /// Steps taken.
+    pub events: u64,
+    /// The simulated time that the run took.
+    pub lived: Nanos,
+    /// Faults that took effect.
+    pub counters: Counters,
+    /// The marks that the run reached, and how often.
+    pub marks: BTreeMap<&'static str, u64>,
+    /// The outcomes of the clients' operations.
+    pub operations: ClientCounts,
+    /// Entries committed.
+    pub commits: u64,
+    /// Elections won.
+    pub elections: u64,
+    /// The floor that the run missed, if any: such a run has tested too little to count.
+    pub empty: Option<&'static str>,
+    /// The history, as the clients saw it.
+    pub history: History,
+    /// A line for each step, if `RunOptions::trace` is set.
+    pub trace: Vec<Value>,
+    /// Which of the schedule's faults took effect.
+    pub took_effect: Vec<bool>,
+    /// The members that refused to start from their disks at the end, and why. That is a violation
+    /// unless the disks were damaged.
+    pub refusals: BTreeMap<NodeId, String>,
+}
+
+impl Outcome {
+    /// Converts to the engine's outcome, without the history, which the caller moves or copies.
+    #[doc(hidden)]
+    pub fn without_history(&self) -> campaign::Outcome {
+        let mut common = campaign::Outcome::default();
+        (common.failure, common.empty) = (self.failure.clone(), self.empty);
+        (common.trace_hash, common.events, common.lived) =
+            (self.trace_hash, self.events, self.lived);
+        common.faults = campaign::owned_names(self.counters.faults());
+        common.marks = campaign::owned_names(self.marks.clone());
+        (common.operations, common.took_effect) =
+            (self.operations.invoked, self.took_effect.clone());
+        common.trace = trace::from_lines(&self.trace);
+        if !self.trace.is_empty()
+            && self.failure.as_ref().is_some_and(|it| it.kind == FailureKind::History)
+        {
+            common.refuting = Failure::of_history(&self.history).map(|it| it.1).unwrap_or_default();
+        }
+        common
+    }
+}
+
+/// Runs a schedule.
+///
+/// # Errors
+/// If the schedule is invalid, for example with a fault of an unknown member or a rate above one.
+pub fn run(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Outcome, String> {
+    run_and_classify(schedule, options).map(|(outcome, _)| outcome)
+}
+
+/// Like [`run`], with the classified failure, for which the released [`Outcome`] has no field.
+pub(crate) fn run_and_classify(
+    schedule: &Arc<Schedule>,
+    options: RunOptions,
+) -> Result<(Outcome, Option<ClassifiedFailure>), String> {
+    let mut world = build(schedule, u64::MAX)?;
+    if options.trace {
+        world.record_trace();
+    }
+    let drilled = schedule.component_drills().run();
+    let failure = drilled.failure.or_else(|| run_phases(&mut world, schedule));
+    let (mut outcome, failure) = into_outcome(world, failure, schedule);
+    outcome.marks.extend(drilled.marks);
+    drilled.digests.into_iter().for_each(|digest| outcome.trace_hash.mix(digest));
+    Ok((outcome, failure))
+}
+
+fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<ClassifiedFailure> {
+    judge_phases(world, schedule, |world| {
+        let healed = WorldTime::ZERO + schedule.phases.heal_at;
+        run_with_faults(world, schedule, healed)?;
+        if let Some(missing) = liveness::run(world, schedule)? {
+            return Ok(Some(liveness_failure(world.now().since(healed), missing)));
+        }
+        Cluster::check(world, invariants::Event::End)?;
+        let invariant = invariants::store::corruption_alarm::NAME;
+        let unnoticed = corruption_phase::run(world, schedule)?;
+        Ok(unnoticed.map(|symptom| from_breach(Breach { invariant, symptom: symptom.into() })))
+    })
+}
+
+/// Runs `phases`, and turns whatever ends them early into a failure.
+fn judge_phases(
+    world: &mut World<Cluster>,
+    schedule: &Schedule,
+    phases: impl FnOnce(&mut World<Cluster>) -> Result<Option<ClassifiedFailure>, Stopped>,
+) -> Option<ClassifiedFailure> {
+    ClassifiedFailure::of_phase(world, from_breach, |world| match phases(world) {
+        Err(Stop::Violation { violation, .. })
+            if voided_read_lease::explains(&violation, world, schedule) =>
+        {
+            world.mark(Exception::ReadLeaseVoidedByClock.mark());
+            Ok(None)
+        }
+        ended => ended,
+    })
+}
+
+/// Runs a schedule up to a time before `heal_at`, like [`run`] but without the final checks.
+///
+/// # Errors
+/// If the schedule does not describe a world.
+pub(crate) fn run_prefix(
+    schedule: &Arc<Schedule>,
+    until: WorldTime,
+) -> Result<campaign::Outcome, String> {
+    let mut world = build(schedule, u64::MAX)?;
+    let prefix = |world: &mut _| run_with_faults(world, schedule, until).map(|()| None);
+    let failure = judge_phases(&mut world, schedule, prefix);
+    let mut outcome = campaign::Outcome::of_world(&mut world, None);
+    outcome.set_failure(failure);
+    Ok(outcome)
+}
+
+fn from_breach(Breach { invariant, symptom }: Breach) -> ClassifiedFailure {
+    let statement = invariants::statement(invariant);
+    Failure::new(FailureKind::Invariant, invariant, statement, symptom.text)
+        .in_case(Case::Named(symptom.case))
+        .about(symptom.about)
+}
+
+fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, String> {
+    schedule.check()?;
+    let members = schedule.cluster.member_nodes() as usize;
+    let asked = schedule.clients.iter().flat_map(|client| &client.operations);
+    if let Some(operation) =
+        asked.filter(|it| !it.is_aimed()).find(|it| it.member.index() >= members)
+    {
+        return Err(format!("operation '{operation}' names a member that does not exist"));
+    }
+    let mut nodes = vec![NodeConfig::with_disk(); members];
+    for (node, clock) in nodes.iter_mut().zip(&schedule.clocks) {
+        (node.clock_offset, node.clock_drift) = (clock.offset, clock.drift);
+    }
+    let cluster = Cluster::new(Arc::clone(schedule));
+    nodes.resize(cluster.nodes.len(), NodeConfig::diskless());
+    let config = WorldConfig {
+        noise_seed: NoiseSeed(schedule.noise_seed.0),
+        nodes,
+        network: schedule.network.clone(),
+        disk: schedule.disk.clone(),
+        event_budget: schedule.phases.event_budget.min(max_steps),
+    };
+    World::with_faults(&config, cluster, &schedule.faults, false)
+}
+
+/// Why a run ended early.
+pub(super) type Stopped = Stop<Breach>;
+/// The result of a phase: a description of what was missing at its deadline, if anything.
+type PhaseResult = Result<Option<Symptom>, Stopped>;
+
+/// Runs the world up to a time, with the faults that begin until then.
+fn run_with_faults(
+    world: &mut World<Cluster>,
+    schedule: &Schedule,
+    until: WorldTime,
+) -> Result<(), Stopped> {
+    let mut faults: Vec<&ScheduledFault> =
+        schedule.faults.iter().filter(|fault| fault.at <= until).collect();
+    faults.sort_by_key(|fault| fault.at);
+    for fault in faults {
+        world.run_until(fault.at)?;
+        world.system_mut().record_fault(fault.at, serde_json::json!(fault));
+    }
+    world.run_until(until)
+}
+
+fn liveness_failure(waited: Nanos, missing: Symptom) -> ClassifiedFailure {
+    let statement = "once the faults are over, every member serves every kind of request, and all \
+                     reach the same state, within a bound";
+    let message = format!("after {waited} without faults, {missing}");
+    Failure::new(FailureKind::Liveness, "Liveness", statement, message)
+        .in_case(Case::Named(missing.case))
+        .about(missing.about)
+}
+
+fn into_outcome(
+    mut world: World<Cluster>,
+    mut failure: Option<ClassifiedFailure>,
+    schedule: &Schedule,
+) -> (Outcome, Option<ClassifiedFailure>) {
+    let mut marks = world.marks();
+    for (mark, count) in world.system().shadow().exceptions.marks() {
+        *marks.entry(mark).or_default() += count;
+    }
+    marks.append(&mut world.system().pairs.marks().collect());
+    marks.extend(world.system().states_by_role.marks(schedule));
+    let (history, invariants);
+    let mut outcome = Outcome {
+        failure: None,
+        trace_hash: world.trace_hash(),
+        events: world.steps(),
+        lived: world.now().since(WorldTime::ZERO),
+        counters: *world.counters(),
+        marks,
+        operations: world.system().final_counts(),
+        commits: world.system().shadow().committed.len() as u64,
+        elections: world.system().shadow().elections,
+        empty: None,
+        trace: world.take_trace(),
+        took_effect: world.faults().map(|(_, took_effect)| took_effect).collect(),
+        refusals: world.system().refusals.clone(),
+        history: {
+            (history, invariants) = world.into_system().into_parts();
+            history
+        },
+    };
+    outcome.empty = missed_floor(schedule, &outcome);
+    if failure.as_ref().is_none_or(|it| it.failure.kind == FailureKind::Liveness) {
+        let judged =
+            panics::catch_with_place(|| decide_history(&mut outcome, schedule, &invariants));
+        let judged = judged.unwrap_or_else(|panic| Some(ClassifiedFailure::of_panic(panic)));
+        let judged = judged.map(|it| it.at(WorldTime::ZERO + outcome.lived, outcome.events));
+        // An invalid history outranks a liveness failure, which outranks an undecided history.
+        let is_decided = |it: &ClassifiedFailure| it.failure.kind != FailureKind::Undecided;
+        if failure.is_none() || judged.as_ref().is_some_and(is_decided) {
+            failure = judged;
+        }
+    }
+    if let Some((last, failure)) = outcome.trace.last_mut().zip(failure.as_ref()) {
+        last["failure"] = serde_json::json!(failure.about);
+    }
+    outcome.failure = failure.as_ref().map(|it| it.failure.clone());
+    (outcome, failure)
+}
+
+/// Judges the history, with the help of the [log](committed_log_as_watch) if the checker cannot decide without.
+fn decide_history(
+    outcome: &mut Outcome,
+    schedule: &Schedule,
+    invariants: &Invariants,
+) -> Option<ClassifiedFailure> {
+    let judged = judge_history(outcome, schedule)?;
+    if judged.failure.kind != FailureKind::Undecided {
+        return Some(judged);
+    }
+    outcome.marks.insert("history-judged-with-the-log", 1);
+    let changes = invariants.committed_changes();
+    outcome.history = committed_log_as_watch::append(&outcome.history, &changes, outcome.lived);
+    judge_history(outcome, schedule)
+}
+
+fn judge_history(outcome: &mut Outcome, schedule: &Schedule) -> Option<ClassifiedFailure> {
+    let first = ClassifiedFailure::of_history(&outcome.history)?.0;
+    let jumps = fault_model::unnoticed_jumps(schedule).as_nanos();
+    if jumps == 0 {
+        return Some(first);
+    }
+    // The events keep their order, and the jumps may lie between any two of them.
+    let (mut events, mut shift) = (outcome.history.events().to_vec(), 0);
+    for same_time in events.chunk_by_mut(|one, next| one.time == next.time) {
+        shift += jumps;
+        same_time.iter_mut().for_each(|event| event.time.0 += shift);
+    }
+    let stretched = History::new(outcome.history.header().clone(), events);
+    if let Some((other, _)) =
+        ClassifiedFailure::of_history(&stretched.expect("only its times differ"))
+    {
+        // Only the first message has the true times.
+        return Some(if other.failure.violation == first.failure.violation {
+            first
+        } else {
+            other
+        });
+    }
+    outcome.marks.insert(Exception::LeaseShortenedByClock.mark(), 1);
+    None
+}
+
+fn missed_floor(schedule: &Schedule, outcome: &Outcome) -> Option<&'static str> {
+    let floors = &schedule.floors;
+    let before_heal = outcome.operations.ok.saturating_sub(outcome.operations.ok_after_heal);
+    [
+        (outcome.commits < floors.commits, "commits"),
+        (outcome.elections < floors.elections, "elections"),
+        (before_heal < floors.operations, "operations"),
+        (outcome.operations.ok_after_heal < floors.operations_after_heal, "operations_after_heal"),
+    ]
+    .into_iter()
+    .find_map(|(missed, floor)| missed.then_some(floor))
+}

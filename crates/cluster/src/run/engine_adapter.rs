@@ -1,0 +1,451 @@
+//! The cluster as the engine's `System`: boots the nodes, dispatches their inputs, records the
+//! history, and calls the invariants after every step.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use quorate_engine::{
+    Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, Stop, System, TimerId, View, World,
+    WorldTime,
+};
+use quorate_history::{ClientId, EtcdOp, History, Model, Recorder};
+use quorate_member::{FirstStartMessage, Member, Standing};
+use quorate_mvcc::Revision;
+use quorate_oracle::consensus::Breach;
+use quorate_oracle::disk_layout::{directory, exposed};
+use quorate_raft::{Configuration, LogIndex};
+use quorate_vfs::DiskPath;
+use serde_json::{Map, Value};
+
+use super::state_at_step::RewindRequest;
+use super::{Stopped, altered_entries};
+use crate::check_exceptions::Exception;
+use crate::invariants::{Event, Invariants, Observation, ShadowCluster};
+use crate::nodes::held_states::Pairs;
+use crate::nodes::state_features::StatesByRole;
+use crate::nodes::step_descriptions::{self, MemberState};
+use crate::nodes::{
+    ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message, NodeKind,
+    OperatorContext, OperatorNode, SharedState, WatcherNode, from_timer_id, to_node, to_raft_id,
+};
+use crate::run_phase::Phase;
+use crate::schedule::{PlannedChange, Schedule};
+
+/// The client id under which the history lists automatic compactions.
+const AUTO_COMPACTION_CLIENT: u64 = 1_000_000;
+/// The share of ordinary clients whose pause ends when a state is held open.
+const WOKEN_SHARE: u32 = 300_000;
+
+pub(crate) struct Cluster {
+    pub(super) schedule: Arc<Schedule>,
+    pub(super) nodes: Vec<NodeKind>,
+    pub(super) invariants: Invariants,
+    pub(super) shared: SharedState,
+    /// The latest compaction at any member.
+    compacted: Revision,
+    /// For each node, which of its requests have reached a member: a connection delivers a
+    /// request once or never, however often the network delivers its packets.
+    delivered: Vec<Vec<bool>>,
+    /// The id of the operator's open request, until a member receives it.
+    operator_asks: Option<u32>,
+    /// The latest configuration that is committed anywhere, and the index of its entry.
+    committed: (LogIndex, Configuration),
+    /// The member nodes whose machine was replaced. They no longer found the cluster when they
+    /// start.
+    replaced: Vec<bool>,
+    /// The members that refuse to start from their disks, and why.
+    pub(super) refusals: BTreeMap<NodeId, String>,
+    /// The members that stay down at first when the faults are over.
+    pub(super) absent: Vec<NodeId>,
+    /// The request for the members' state after a step, if the run is repeated for that.
+    pub(super) rewound: Option<RewindRequest>,
+    /// The member whose entries are altered, in [`Phase::Corruption`].
+    pub(super) altered: Option<NodeId>,
+    /// The history that was recorded before that phase.
+    history: Option<History>,
+    /// Until when at most the held member's state stays open.
+    held_until: WorldTime,
+    /// Each member's transient states after its last step.
+    states: Vec<u32>,
+    pub(super) pairs: Pairs,
+    pub(super) states_by_role: StatesByRole,
+}
+
+impl Cluster {
+    pub(crate) fn new(schedule: Arc<Schedule>) -> Cluster {
+        let members = schedule.cluster.member_nodes() as usize;
+        let nodes = NodeKind::all(&schedule);
+        let founders = (0..schedule.cluster.members).map(|index| to_raft_id(NodeId(index)));
+        let mut source = Map::new();
+        source.insert("scenario".into(), schedule.scenario.clone().into());
+        source.insert("seed".into(), schedule.seed.to_string().into());
+        let shared = SharedState {
+            phase: Phase::Faults,
+            recorder: Recorder::new(Model::Etcd, source),
+            counts: ClientCounts { probers_done: vec![false; members], ..ClientCounts::default() },
+            members: (0..members as u32).map(NodeId).collect(),
+            alarm_is_active: false,
+            left_behind: BTreeSet::new(),
+            held: None,
+        };
+        Cluster {
+            shared,
+            invariants: Invariants::new(Arc::clone(&schedule)),
+            delivered: vec![Vec::new(); nodes.len()],
+            operator_asks: None,
+            compacted: Revision(0),
+            committed: (LogIndex::ZERO, Configuration::of_voters(founders)),
+            replaced: vec![false; members],
+            refusals: BTreeMap::new(),
+            absent: Vec::new(),
+            rewound: None,
+            altered: None,
+            history: None,
+            held_until: WorldTime::ZERO,
+            states: vec![0; members],
+            pairs: Pairs::new(),
+            states_by_role: StatesByRole::default(),
+            nodes,
+            schedule,
+        }
+    }
+
+    fn find(&self, kind: NodeKind) -> Option<NodeId> {
+        self.nodes.iter().position(|it| *it == kind).map(|index| NodeId(index as u32))
+    }
+
+    /// The operator's state, if it has anything to do.
+    pub(crate) fn operator_in<'a>(&self, view: &View<'a, Cluster>) -> Option<&'a OperatorNode> {
+        match view.node(self.find(NodeKind::Operator)?)? {
+            ClusterNode::Operator(operator) => Some(operator),
+            _ => None,
+        }
+    }
+
+    /// The changes that the operator still has to make.
+    pub(super) fn planned_changes<'a>(&self, view: &View<'a, Cluster>) -> &'a [PlannedChange] {
+        self.operator_in(view).map_or(&[], OperatorNode::planned)
+    }
+
+    /// Begins a phase. Members have to answer their probers anew in each.
+    pub(super) fn enter(&mut self, phase: Phase) {
+        self.shared.phase = phase;
+        self.note_reachable();
+        match phase {
+            Phase::Corruption => self.history = Some(self.shared.recorder.clone().into_history()),
+            _ => self.shared.counts.probers_done.fill(false),
+        }
+    }
+
+    fn note_reachable(&mut self) {
+        if self.shared.phase.is_healed() {
+            self.shared.members = self.committed.1.members().into_iter().map(to_node).collect();
+        }
+    }
+
+    /// Passes an event between two steps to the invariants.
+    pub(super) fn check(world: &World<Cluster>, event: Event<'_>) -> Result<(), Stopped> {
+        let (system, step) = (world.system(), world.last_step().expect("members have started"));
+        let history = system.shared.recorder.events();
+        let seen = Observation { step: &step, cluster: &world.view(), history };
+        system.invariants.on(event, seen).map_err(|violation| Stop::Violation { step, violation })
+    }
+
+    fn is_member(&self, node: NodeId) -> bool {
+        node.0 < self.schedule.cluster.member_nodes()
+    }
+
+    pub(crate) fn shadow(&self) -> &ShadowCluster {
+        &self.invariants.shadow
+    }
+
+    #[expect(deprecated, reason = "the released fields keep their meaning")]
+    pub(super) fn final_counts(&self) -> ClientCounts {
+        let SharedState { phase, ref counts, alarm_is_active: needs_relief, .. } = self.shared;
+        let (healed, quiet) = (phase.is_healed(), phase.is_quiet());
+        ClientCounts { healed, quiet, needs_relief, ..counts.clone() }
+    }
+
+    pub(crate) fn record_fault(&mut self, at: WorldTime, fault: Value) {
+        self.shared.recorder.fault(quorate_history::Time(at.as_nanos()), fault);
+    }
+
+    /// Records a possibly automatic compaction in the history, as a request with an unknown
+    /// outcome.
+    fn record_compaction(&mut self, at: WorldTime, revision: Revision) {
+        if revision <= self.compacted || self.schedule.cluster.retention.is_none() {
+            return;
+        }
+        self.compacted = revision;
+        let (at, nobody) = (quorate_history::Time(at.as_nanos()), ClientId(AUTO_COMPACTION_CLIENT));
+        let compaction = EtcdOp::Compact { at: quorate_history::Revision(revision.0 as u64) };
+        let operation = self.shared.recorder.invoke(at, nobody, compaction);
+        self.shared.recorder.info(at, operation, "members compact by themselves");
+    }
+
+    pub(crate) fn into_parts(self) -> (History, Invariants) {
+        (self.history.unwrap_or_else(|| self.shared.recorder.into_history()), self.invariants)
+    }
+
+    /// Notes a member's committed configuration, if it is the newest so far.
+    fn note_committed(&mut self, node: &MemberNode) {
+        let view = node.member.view();
+        if view.membership.current_index() <= self.committed.0 {
+            return;
+        }
+        let (index, configuration) = view.membership.at(view.commit);
+        if index > self.committed.0 {
+            self.committed = (index, configuration.clone());
+            self.note_reachable();
+        }
+    }
+
+    /// Aims the clients at a member while one of its states is held open.
+    fn aim(&mut self, member: &MemberNode, io: &mut Io<'_, Message>) {
+        let (node, now) = (io.node(), WorldTime::from_nanos(io.recorded_at().0));
+        match member.note_states(&mut self.states[node.index()], io) {
+            Some(left) if self.shared.held.is_none() => {
+                (self.shared.held, self.held_until) = (Some(node), now + left);
+                let clients =
+                    self.schedule.clients.iter().zip(self.schedule.cluster.member_nodes()..);
+                for (plan, client) in clients {
+                    if plan.is_aimed() || io.stream("aim").chance(WOKEN_SHARE) {
+                        io.fire_timer_of(NodeId(client), ClientNode::NEXT);
+                    }
+                }
+                let watchers = (0..).map_while(|index| self.find(NodeKind::Watcher(index)));
+                let operator = self.find(NodeKind::Operator).zip(Some(OperatorNode::NEXT));
+                for (node, timer) in watchers.map(|it| (it, WatcherNode::LEAVE)).chain(operator) {
+                    if io.stream("aim").chance(WOKEN_SHARE) {
+                        io.fire_timer_of(node, timer);
+                    }
+                }
+            }
+            None => drop(self.shared.held.take_if(|held| *held == node)),
+            Some(_) => {}
+        }
+    }
+
+    /// Whether a member gets a message that the network has delivered to its node.
+    fn reaches(&mut self, member: &Member, from: NodeId, message: &Message) -> bool {
+        match message {
+            Message::Request { id, .. } => self.arrives_first(from, *id),
+            Message::Peer(message)
+                if !self.admits(member, from) || !member.has_room_for(message) =>
+            {
+                false
+            }
+            Message::Peer(message)
+                if FirstStartMessage::of(message) == Some(FirstStartMessage::HasStarted) =>
+            {
+                let (view, shadow) = (member.view(), self.shadow());
+                let is_misled = view.leader.is_none()
+                    && shadow.knows_former_machine(from.index(), to_node(view.id).index());
+                !shadow.exceptions.allow(Exception::AnswerAboutFormerMachine, is_misled)
+            }
+            _ => true,
+        }
+    }
+
+    /// Whether a member admits a peer's connection, as a server would enforce it.
+    fn admits(&self, member: &Member, peer: NodeId) -> bool {
+        match member.admission().of(to_raft_id(peer)) {
+            Standing::Admitted => true,
+            Standing::Unknown => false,
+            Standing::Removed => {
+                let returns = self.shadow().was_added_again(peer.index());
+                self.shadow().exceptions.allow(Exception::RemovedIdReturns, returns)
+            }
+        }
+    }
+
+    /// Whether a request arrives for the first time, and its connection is open.
+    fn arrives_first(&mut self, client: NodeId, id: u32) -> bool {
+        if self.nodes[client.index()] == NodeKind::Operator {
+            return self.operator_asks.take_if(|open| *open == id).is_some();
+        }
+        let (seen, position) = (&mut self.delivered[client.index()], id as usize);
+        if seen.len() <= position {
+            seen.resize(position + 1, false);
+        }
+        !std::mem::replace(&mut seen[position], true)
+    }
+}
+
+impl System for Cluster {
+    type Node = ClusterNode;
+    type Message = Message;
+    type Violation = Breach;
+
+    fn boot(&mut self, io: &mut Io<'_, Message>) -> Result<ClusterNode, NoStart> {
+        let (node, schedule) = (io.node(), &self.schedule);
+        Ok(match self.nodes[node.index()] {
+            NodeKind::Member => {
+                let founds = node.0 < schedule.cluster.members && !self.replaced[node.index()];
+                let member =
+                    MemberNode::boot(schedule, founds, io).map_err(|(failed, reason)| {
+                        if failed == NoStart::Refused {
+                            step_descriptions::note_refusal(&reason, io);
+                            self.refusals.insert(node, reason);
+                        }
+                        failed
+                    })?;
+                self.aim(&member, io);
+                step_descriptions::note_start(&member.member, io);
+                ClusterNode::Member(member.into())
+            }
+            NodeKind::Client(at) => ClusterNode::Client(ClientNode::boot(schedule, at, io).into()),
+            NodeKind::Locker(at) => ClusterNode::Locker(LockerNode::boot(schedule, at, io).into()),
+            NodeKind::Operator => ClusterNode::Operator(OperatorNode::boot(schedule, io).into()),
+            NodeKind::Watcher(at) => {
+                ClusterNode::Watcher(WatcherNode::boot(schedule, at, io).into())
+            }
+        })
+    }
+
+    fn handle(
+        &mut self,
+        node: &mut ClusterNode,
+        mut input: Input<Message>,
+        io: &mut Io<'_, Message>,
+    ) {
+        if self.altered == Some(io.node()) {
+            altered_entries::alter(&mut input);
+        }
+        if self.shared.phase.is_healed() || self.held_until.as_nanos() < io.recorded_at().0 {
+            self.shared.held = None;
+        }
+        match node {
+            ClusterNode::Member(member) => {
+                let states = self.states[io.node().index()];
+                if let Input::Message { from, message } = &input {
+                    if !self.reaches(&member.member, *from, message) {
+                        return member.activity.clear();
+                    }
+                } else if let Input::Timer(timer) = input
+                    && MemberNode::puts_off(states, timer, io)
+                {
+                    member.activity.clear();
+                    return self.aim(member, io);
+                }
+                self.pairs.note_input(states, &input);
+                self.states_by_role.note(states, &member.member);
+                if self.shared.held == Some(io.node()) {
+                    member.control_compactions(io);
+                }
+                let acknowledged = self.invariants.shadow.acknowledged;
+                let before = io.is_traced().then(|| MemberState::of(&member.member));
+                member.handle(input, acknowledged, io);
+                self.aim(member, io);
+                if let Some(before) = before {
+                    step_descriptions::note_step(&before, member, io);
+                }
+            }
+            ClusterNode::Client(client) => {
+                client.handle(input, self.invariants.model(), &mut self.shared, io)
+            }
+            ClusterNode::Watcher(watcher) => watcher.handle(input, &mut self.shared, io),
+            ClusterNode::Locker(locker) => locker.handle(input, &mut self.shared, io),
+            ClusterNode::Operator(operator) => {
+                let (before, shadow) = (operator.pending_id, &self.invariants.shadow);
+                let stays_down =
+                    |node| self.refusals.contains_key(&node) || self.absent.contains(&node);
+                let mut context = OperatorContext {
+                    committed: &self.committed.1,
+                    may_replace: &|node| shadow.may_replace(node.index()),
+                    may_change_to: &|next| shadow.has_sound_quorum(next, None),
+                    stays_down: &stays_down,
+                    recorder: &mut self.shared.recorder,
+                    held: self.shared.held,
+                };
+                operator.handle(input, &mut context, io);
+                if operator.pending_id != before {
+                    self.operator_asks = operator.pending_id;
+                }
+            }
+        }
+    }
+
+    fn observe(&mut self, step: &Step, view: &View<'_, Cluster>) -> Result<(), Breach> {
+        if let Some(rewound) = &mut self.rewound {
+            rewound.look(step, view);
+        }
+        if step.cause == Cause::Replaced {
+            self.replaced[step.node.index()] = true;
+            self.refusals.remove(&step.node);
+        }
+        if let Some(states) = self.states.get_mut(step.node.index()) {
+            self.pairs.note_fault(*states, step.cause);
+            if let Some(ClusterNode::Member(node)) = view.node(step.node) {
+                self.note_committed(node);
+                self.record_compaction(step.time, node.member.store().compact_revision());
+            } else {
+                *states = 0;
+                self.shared.held.take_if(|held| *held == step.node);
+            }
+        }
+        if self.shared.phase == Phase::Corruption {
+            return Ok(());
+        }
+        let history = self.shared.recorder.events();
+        let seen = Observation { step, cluster: view, history };
+        if let Some(reason) = self.refusals.get(&step.node) {
+            self.invariants.on(Event::Refused(reason), seen)?;
+        }
+        self.invariants.observe(seen)
+    }
+
+    fn directory(&self, node: NodeId, files: FileKind) -> Option<DiskPath> {
+        self.is_member(node).then(|| directory(files).clone())
+    }
+
+    fn exposed(
+        &self,
+        node: NodeId,
+        files: FileKind,
+        view: &View<'_, Cluster>,
+    ) -> Option<Vec<Exposed>> {
+        let asked = self.operator_in(view).and_then(OperatorNode::expected);
+        let allowed = self.is_member(node) && self.shadow().may_damage_now(node, asked);
+        let disk = view.disk(node).filter(|_| allowed)?;
+        Some(exposed(disk, files))
+    }
+
+    fn message_kind(&self, message: &Message) -> &'static str {
+        message.kind().name()
+    }
+
+    fn message_digest(&self, message: &Message) -> u64 {
+        message.digest()
+    }
+
+    fn describe_message(&self, message: &Message) -> Value {
+        message.describe()
+    }
+
+    fn describe_node(&self, node: &ClusterNode) -> Value {
+        node.describe()
+    }
+
+    fn message_text(&self, message: &Message) -> Option<String> {
+        Some(step_descriptions::of_message(message).text)
+    }
+
+    fn message_entities(&self, message: &Message) -> Vec<quorate_page::trace::Entity> {
+        step_descriptions::of_message(message).about
+    }
+
+    fn node_name(&self, node: NodeId) -> Option<String> {
+        match self.nodes.get(node.index())? {
+            NodeKind::Member => None,
+            NodeKind::Client(index) => Some(format!("client {index}")),
+            NodeKind::Locker(index) => Some(format!("locker {index}")),
+            NodeKind::Operator => Some("the operator".to_owned()),
+            NodeKind::Watcher(index) => Some(format!("watcher {index}")),
+        }
+    }
+
+    fn timer_name(&self, node: NodeId, timer: TimerId) -> Option<String> {
+        self.is_member(node).then(|| format!("{:?}", from_timer_id(timer)).to_lowercase())
+    }
+}

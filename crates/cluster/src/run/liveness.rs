@@ -1,0 +1,186 @@
+//! The check Liveness: the faults are over, and the cluster has to recover within a bound.
+//!
+//! In some runs a few members stay down at first. The others, who are a quorum, have to elect a
+//! leader, commit, serve every kind of request and finish changes of the membership without them.
+//! Then the absent members return, and within the same bound all members have to recover.
+//!
+//! In some runs a member's disk hangs, mostly the leader's. It resumes only when the others have
+//! served every kind of request.
+
+use quorate_engine::{Nanos, NodeId, World};
+use quorate_member::Member;
+use quorate_mvcc::{Revision, SegmentId};
+use quorate_oracle::disk_layout::rot_to_repair;
+use quorate_oracle::symptom::Symptom;
+use quorate_raft::LogIndex;
+use serde_json::json;
+
+use super::deadline::Deadline;
+use super::deadline_extensions::SlowClients;
+use super::engine_adapter::Cluster;
+use super::member_progress::{leader, missing_at_members, running};
+use super::{PhaseResult, quiet_phases};
+use crate::check_exceptions::Exception;
+use crate::nodes::{ClusterNode, to_node};
+use crate::run_phase::Phase;
+use crate::schedule::Schedule;
+
+/// The minimum length of [`Phase::Recovery`], so that the schedule's clients work in it.
+const MIN_RECOVERY: Nanos = Nanos::from_millis(1_500);
+/// The minimum time that the phase continues after absent members have returned.
+const MIN_AFTER_RETURN: Nanos = Nanos::from_millis(300);
+/// How long a member may take to apply what its leader has applied, while clients go on writing.
+const MAX_FOLLOWER_LAG: Nanos = Nanos::from_secs(1);
+
+/// Heals the cluster, and waits until it has recovered.
+pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResult {
+    let planned = world.system().planned_changes(&world.view());
+    let absent = world.system().shadow().absent(&schedule.phases, planned);
+    if absent.len() < schedule.phases.absent.len() {
+        world.mark("absent-needed");
+        world.mark(Exception::AbsentMemberNeeded.mark());
+    }
+    absent.iter().try_for_each(|node| world.keep_down(*node))?;
+    heal(world, &absent);
+    if schedule.phases.quiet
+        && let Some(missing) = quiet_phases::come_to_rest(world, schedule)?
+    {
+        return Ok(Some(missing.within("quiet", |text| format!("and without a write, {text}"))));
+    }
+    world.system_mut().enter(Phase::Recovery);
+    let hung = hang_disk(world, schedule);
+    let mut deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
+    world.run_until(world.now() + MIN_RECOVERY)?;
+    if let Some(node) = hung {
+        let mut slow = SlowClients::default();
+        let missing = deadline.wait(world, |world, deadline| {
+            slow.wait_for_hash(world, deadline);
+            missing_at_members(world, Some(LogIndex::ZERO))
+        })?;
+        if let Some(missing) = missing {
+            return Ok(Some(missing.about(&[&node]).within("hung-disk", |text| {
+                format!("and while the disk of {node} hangs, {text}")
+            })));
+        }
+        world.resume_disk(node);
+        let now = world.now();
+        world.system_mut().absent.pop();
+        world.system_mut().record_fault(now, json!({ "kind": "disk_resumes", "node": node }));
+        deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
+    }
+    let counts = &mut world.system_mut().shared.counts;
+    counts.newest_after_heal = counts.newest;
+    if !absent.is_empty() {
+        if let Some(missing) = wait_until_recovered(world, deadline)? {
+            let names: Vec<String> = absent.iter().map(ToString::to_string).collect();
+            return Ok(Some(
+                missing.about(&[&absent]).within("absent", |text| {
+                    format!("and without {}, {text}", names.join(" and "))
+                }),
+            ));
+        }
+        world.mark("live-without-some");
+        heal(world, &[]);
+        deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
+        world.run_until(world.now() + MIN_AFTER_RETURN)?;
+    }
+    let missing = wait_until_recovered(world, deadline)?;
+    if !world.system().refusals.is_empty() {
+        world.mark(Exception::RefusingMemberStaysDown.mark());
+    }
+    Ok(missing)
+}
+
+/// Lets the schedule's disk hang, if the others can do without its member, which counts as absent.
+fn hang_disk(world: &mut World<Cluster>, schedule: &Schedule) -> Option<NodeId> {
+    let (plan, system) = (schedule.hung_disk()?, world.system());
+    let leader = leader(world).map(|leader| to_node(leader.view().id));
+    let node = leader.filter(|_| plan.prefers_leader).unwrap_or(plan.node);
+    let absent = [&system.absent[..], &[node]].concat();
+    let planned = system.planned_changes(&world.view());
+    if system.absent.contains(&node) || system.shadow().needs_any(&absent, planned) {
+        return None;
+    }
+    world.hang_disk(node);
+    world.mark(if leader == Some(node) { "leaders-disk-hung" } else { "followers-disk-hung" });
+    let now = world.now();
+    world.system_mut().absent = absent;
+    world.system_mut().record_fault(now, json!({ "kind": "disk_hangs", "node": node }));
+    Some(node)
+}
+
+/// Heals all nodes but the absent.
+fn heal(world: &mut World<Cluster>, absent: &[NodeId]) {
+    let everybody = (0..world.nodes() as u32).map(NodeId);
+    let present: Vec<NodeId> = everybody.filter(|node| !absent.contains(node)).collect();
+    world.system_mut().absent = absent.to_vec();
+    world.heal(&present);
+    let mut event = json!({ "kind": "heal" });
+    if !absent.is_empty() {
+        event["without"] = json!(absent);
+    }
+    let now = world.now();
+    world.system_mut().record_fault(now, event);
+}
+
+/// Waits until members serve their probers, lockers hold their locks, and watchers are up to date.
+fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> PhaseResult {
+    let newest = Revision(world.system().shared.counts.newest_after_heal);
+    let (mut slow, mut applied) = (SlowClients::default(), None);
+    deadline.wait(world, |world, deadline| {
+        slow.wait_for_hash(world, deadline);
+        let unserved = missing_at_members(world, Some(LogIndex::ZERO));
+        if let Some(missing) = unserved.or_else(|| missing_at_lockers(world)) {
+            return Some(missing);
+        }
+        if let Some(missing) = missing_at_watchers(world, newest) {
+            slow.wait_for_watchers(world, newest, deadline);
+            return Some(missing);
+        }
+        if applied.is_none() && world.now() >= deadline.end() {
+            applied = leader(world).map(Member::applied);
+            deadline.extend(Exception::FollowerBehind, world.now() + MAX_FOLLOWER_LAG);
+        }
+        missing_at_members(world, applied).or_else(|| rot_in_replaced_segment(world))
+    })
+}
+
+/// Names rot in a segment that a repaired store no longer uses. Such a file stays until two new
+/// snapshots have released it, and RotRepaired would report it if the run ended before that.
+fn rot_in_replaced_segment(world: &World<Cluster>) -> Option<Symptom> {
+    let group = leader(world)?.view().configuration;
+    running(world).find_map(|(node, member)| {
+        let is_damaged = world.system().shadow().members[node.index()].damage.is_some();
+        if is_damaged || !group.contains(member.view().id) {
+            return None;
+        }
+        let is_replaced = |id| member.store().segments().iter().all(|segment| segment.id != id);
+        let (file, byte) = rot_to_repair(member, world.view().disk(node)?)
+            .find(|(file, _)| SegmentId::of_file(file.name()).is_some_and(is_replaced))?;
+        Some(
+            Symptom::new(
+                "replaced-file-kept",
+                format!(
+                    "{node} still keeps the replaced file {file}, whose byte {byte} has rotted"
+                ),
+            )
+            .about(&[&node, &file]),
+        )
+    })
+}
+
+fn missing_at_lockers(world: &World<Cluster>) -> Option<Symptom> {
+    world.view().running().find_map(|(node, state)| match state {
+        ClusterNode::Locker(locker) => Some(locker.missing_progress()?.about(&[&node])),
+        _ => None,
+    })
+}
+
+fn missing_at_watchers(world: &World<Cluster>, newest: Revision) -> Option<Symptom> {
+    world.view().running().find_map(|(node, state)| match state {
+        ClusterNode::Watcher(watcher) => {
+            Some(watcher.missing_progress(newest, false)?.about(&[&node]))
+        }
+        _ => None,
+    })
+}

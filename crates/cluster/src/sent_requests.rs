@@ -1,0 +1,83 @@
+//! Recovers the requests that clients and the operator sent for a schedule's operations.
+//!
+//! A schedule holds an operation as it was drawn (`anything k1 k0 v0 127977208`). The request also
+//! depends on the client's earlier responses, so only a run reveals it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_engine::campaign::{self, RunOptions};
+use quorate_engine::{NodeId, WorldTime};
+
+use crate::schedule::{PlannedChange, Schedule};
+
+/// The last request sent for each operation; earlier ones are logins and failed attempts.
+#[derive(Default)]
+pub(crate) struct SentRequests {
+    /// By the client and the operation's position in its plan.
+    clients: BTreeMap<(usize, usize), (WorldTime, String)>,
+    /// By the text of the planned change.
+    operator: BTreeMap<String, String>,
+}
+
+impl SentRequests {
+    pub(crate) fn of(schedule: &Schedule) -> SentRequests {
+        let run = campaign::Schedule::run(&Arc::new(schedule.clone()), RunOptions { trace: true });
+        let mut requests = SentRequests::default();
+        for event in run.map(|outcome| outcome.trace).unwrap_or_default() {
+            let Some(sent) = event.sent.last() else { continue };
+            let (at, text) =
+                (WorldTime::from_nanos(event.time), sent.text.as_deref().unwrap_or(""));
+            let line = |who: &str| format!("at {at}: {who} asks {}: {text}", NodeId(sent.to));
+            let number = |field| event.field(field).as_u64().map(|number| number as usize);
+            if let Some(change) = event.field("operator").as_str() {
+                requests.operator.insert(change.to_owned(), line("the operator"));
+            } else if let Some((client, position)) = number("client").zip(number("position"))
+                && client < schedule.clients.len()
+            {
+                requests
+                    .clients
+                    .insert((client, position), (at, line(&format!("client {client}"))));
+            }
+        }
+        requests
+    }
+
+    /// A line for each operation that was sent, in the order of time.
+    pub(crate) fn of_clients(&self) -> Vec<String> {
+        let mut all: Vec<_> = self.clients.values().cloned().collect();
+        all.sort();
+        all.into_iter().map(|(_, line)| line).collect()
+    }
+
+    /// The line of one operation, if it was sent.
+    pub(crate) fn of_client(&self, client: usize, position: usize) -> Option<String> {
+        self.clients.get(&(client, position)).map(|(_, line)| line.clone())
+    }
+
+    /// The line of an operator's change; the planned action if it needed no request.
+    pub(crate) fn of_operator(&self, change: &PlannedChange) -> String {
+        let planned = || format!("from {} on: the operator: {}", change.not_before, change.action);
+        self.operator.get(&change.to_string()).cloned().unwrap_or_else(planned)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::ClientPlan;
+
+    #[test]
+    fn an_operation_reads_as_its_client_sent_it() {
+        let mut schedule = crate::schedule::fixture::three_members();
+        let planned = ["900000us n0 put k1 v1", "1us n0 compare-and-swap k1 v7"];
+        let operations = planned.map(|text| text.parse().expect("it is one")).to_vec();
+        (schedule.faults, schedule.watchers, schedule.lockers) = Default::default();
+        schedule.clients = vec![ClientPlan { user: None, operations }];
+        let lines = SentRequests::of(&schedule).of_clients();
+        assert_eq!(lines.len(), 2, "{lines:?}");
+        // The revision is the one that the client has learnt from its first answer.
+        let sent = "client 0 asks n0: put k1 = v7 (prev_kv) if mod(k1) = 2, else get k1";
+        assert!(lines[1].ends_with(sent), "{lines:?}");
+    }
+}

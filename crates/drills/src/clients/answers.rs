@@ -1,0 +1,249 @@
+//! One call of a client: which answers are right, and which refusals have a cause.
+
+use std::fmt;
+
+use quorate_member::{Error, LeaseRequest, LeaseResponse, PeerMessage, Request, ResponseBody};
+use quorate_mvcc::{KeyValue, ResponseOp};
+use quorate_oracle::etcd_model::validation::encoded_bytes;
+use quorate_oracle::etcd_model::{Kind, Outcome, Route};
+use quorate_raft::{LogIndex, Term};
+
+use super::step::{Logged, Step, is_issued_after};
+
+/// More than a key takes in an answer's memory besides its name and value.
+const MAX_KEY_OVERHEAD: u64 = 256;
+
+pub(super) struct Call {
+    pub(super) request: Request,
+    pub(super) credential: Option<String>,
+    pub(super) route: Route,
+    pub(super) deadline: u64,
+    /// The member's last applied entry when the call arrived.
+    applied: LogIndex,
+    /// The last entry that any member had applied then.
+    committed: LogIndex,
+    /// Whether the member needs a read index before it can go on.
+    pub(super) needs_read_index: bool,
+    /// The term in which the network last lost a forwarded write of this member, or its refusal.
+    pub(super) lost_in: Option<Term>,
+    /// Whether a snapshot may hide that the write has taken effect.
+    pub(super) may_be_skipped: bool,
+    /// Whether the member has done anything but follow one leader since the call arrived.
+    pub(super) has_met_election: bool,
+    pub(super) was_scan: bool,
+}
+
+impl fmt::Debug for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let request = format!("{:?}", self.request);
+        write!(f, "{request:.300} of {:?}, which came at entry {}", self.credential, self.applied)
+    }
+}
+
+impl Call {
+    pub(super) fn new(request: &Request, credential: Option<&String>, step: &Step<'_>) -> Call {
+        let logs_in = matches!(Kind::of(request), Kind::Password | Kind::Authenticate);
+        let credential = credential.filter(|_| !logs_in).cloned();
+        let applied = step.before.applied;
+        let has_auth = step.log.has_auth(applied);
+        let is_token_new = is_issued_after(credential.as_deref(), applied);
+        let route = Route::of(request);
+        Call {
+            needs_read_index: match route {
+                Route::Linearizable => true,
+                Route::Serializable => !step.before.is_caught_up || has_auth && is_token_new,
+                Route::Log | Route::Consensus => is_token_new,
+                Route::Lessor => has_auth && Kind::of(request) == Kind::LeaseKeepAlive,
+            },
+            request: request.clone(),
+            credential,
+            route,
+            deadline: step.now + step.config.request_timeout_ns,
+            applied,
+            committed: step.log.model.last_index(),
+            lost_in: None,
+            may_be_skipped: false,
+            has_met_election: false,
+            was_scan: false,
+        }
+    }
+
+    /// Whether the member has to refuse the call when it arrives, though its queue has room.
+    pub(super) fn must_be_refused(&self, step: &Step<'_>) -> bool {
+        let has_no_leader = step.before.leadership.leader.is_none();
+        match self.route {
+            Route::Linearizable | Route::Serializable => false,
+            Route::Lessor => has_no_leader,
+            _ if self.needs_read_index => false,
+            Route::Consensus => has_no_leader || self.admit(self.applied, step).is_err(),
+            Route::Log => {
+                has_no_leader
+                    || step.before.unwritten_bytes >= step.config.max_unwritten_bytes
+                    || self.deleted_size(self.applied, step).min > step.config.max_answer_bytes
+            }
+        }
+    }
+
+    /// Whether the step has applied an entry with this request, this user and this answer.
+    pub(super) fn is_answered_by_entry(&self, answer: &Outcome, step: &Step<'_>) -> bool {
+        let has_sender = |entry: &Logged| {
+            let identify = |at| step.log.model.identify(at, self.credential.as_deref());
+            Kind::of(&self.request) == Kind::Authenticate
+                || step
+                    .states_from(self.first_state())
+                    .any(|at| identify(at).as_ref() == Ok(&entry.sender))
+        };
+        step.applied().iter().any(|entry| {
+            entry.asked == Some(step.config.id)
+                && entry.request == self.request
+                && agrees(answer, &entry.outcome, true, step)
+                && has_sender(entry)
+        })
+    }
+
+    /// Whether an answer is right that comes without an entry.
+    pub(super) fn is_answered_by_state(&self, answer: &Outcome, step: &Step<'_>) -> bool {
+        // A follower may refuse a query by its own state, and relays the leader's earlier view.
+        let is_failed_query = self.route == Route::Lessor && answer.is_err();
+        let first = match self.route {
+            Route::Lessor if !is_failed_query => self.committed,
+            _ => self.first_state(),
+        };
+        step.states_from(first).any(|at| {
+            let admitted = self.admit(at, step);
+            let is_refused = admitted.is_err_and(|refusal| *answer == Err(refusal));
+            if self.route == Route::Log {
+                let is_large = self.deleted_size(at, step).max > step.config.max_answer_bytes;
+                let is_stranger = step.log.model.identify(at, self.credential.as_deref()).is_err();
+                let is_permitted = !matches!(admitted, Err(Error::Auth(_)));
+                return is_refused && (is_large || is_stranger)
+                    || is_large
+                        && is_permitted
+                        && *answer == Err(Error::AnswerTooLarge { took_effect: false });
+            }
+            // A transfer is permitted when it begins, and has the revision at which it ends.
+            let at = if self.route == Route::Consensus { step.after.applied } else { at };
+            is_refused
+                || (admitted.is_ok() || is_failed_query)
+                    && agrees(answer, &step.log.model.answer(at, &self.request), false, step)
+        })
+    }
+
+    /// Whether the member's condition explains a refusal.
+    pub(super) fn has_cause(&self, refusal: Error, step: &Step<'_>) -> bool {
+        let is_relayed =
+            matches!(step.received(), Some(PeerMessage::Refuse { error, .. }) if *error == refusal);
+        let is_transfer = self.route == Route::Consensus;
+        let leadership = step.after.leadership;
+        match (refusal, self.route) {
+            (Error::TimedOut, _) => {
+                step.now >= self.deadline && (!is_transfer || self.needs_read_index)
+            }
+            (Error::TransferTimedOut, _) => step.now >= self.deadline && is_transfer,
+            (_, Route::Linearizable | Route::Serializable) => false,
+            (Error::NoLeader, Route::Lessor) => {
+                leadership.leader.is_none() || leadership.hands_over
+            }
+            (Error::NoLeader, _) => {
+                leadership.leader.is_none() || is_relayed && self.may_be_skipped
+            }
+            (Error::TooManyRequests, Route::Log) => {
+                let unwritten = step.before.unwritten_bytes.max(step.after.unwritten_bytes);
+                is_relayed || unwritten >= step.config.max_unwritten_bytes
+            }
+            (Error::TooLarge, Route::Log) => {
+                encoded_bytes(&self.request) > step.config.max_request_bytes
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether the answer or the permission depends on the keys of a lease, which have no revisions.
+    pub(super) fn waits_for_long_write(&self, step: &Step<'_>) -> bool {
+        let lists_keys =
+            matches!(self.request, Request::Lease(LeaseRequest::TimeToLive { keys: true, .. }));
+        step.after.is_in_long_write && (lists_keys || step.log.has_auth(step.after.applied))
+    }
+
+    fn first_state(&self) -> LogIndex {
+        if self.needs_read_index { self.committed } else { self.applied }
+    }
+
+    fn admit(&self, at: LogIndex, step: &Step<'_>) -> Result<(), Error> {
+        step.log.admit(at, self.credential.as_deref(), &self.request)
+    }
+
+    /// The size of a delete's answer, which a member can know before it proposes the delete.
+    fn deleted_size(&self, at: LogIndex, step: &Step<'_>) -> Size {
+        match &self.request {
+            Request::DeleteRange(delete) if delete.prev_kv => {
+                Size::of(&step.log.model.answer(at, &self.request))
+            }
+            _ => Size::default(),
+        }
+    }
+}
+
+fn agrees(answer: &Outcome, expected: &Outcome, took_effect: bool, step: &Step<'_>) -> bool {
+    let size = Size::of(expected);
+    match answer {
+        Err(Error::AnswerTooLarge { took_effect: said }) => {
+            *said == took_effect && size.max > step.config.max_answer_bytes
+        }
+        // The model has no clock.
+        &Ok(ResponseBody::Lease(LeaseResponse::TimeToLive {
+            revision,
+            id,
+            granted,
+            ref keys,
+            ..
+        })) => {
+            let whole = LeaseResponse::TimeToLive {
+                revision,
+                id,
+                granted,
+                remaining: granted,
+                keys: keys.clone(),
+            };
+            *expected == Ok(ResponseBody::Lease(whole))
+        }
+        _ => answer == expected && size.min <= step.config.max_answer_bytes,
+    }
+}
+
+/// Bounds on the memory of an answer's keys, in bytes.
+#[derive(Default)]
+pub(super) struct Size {
+    pub(super) min: u64,
+    pub(super) max: u64,
+}
+
+impl Size {
+    pub(super) fn of(outcome: &Outcome) -> Size {
+        let mut size = Size::default();
+        match outcome {
+            Ok(ResponseBody::Range(range)) => size.add(&range.kvs),
+            Ok(ResponseBody::DeleteRange(delete)) => size.add(&delete.prev_kvs),
+            Ok(ResponseBody::Txn(txn)) => {
+                for response in &txn.responses {
+                    match response {
+                        ResponseOp::Range(range) => size.add(&range.kvs),
+                        ResponseOp::DeleteRange(delete) => size.add(&delete.prev_kvs),
+                        // The drill nests no transaction, and its puts return nothing.
+                        ResponseOp::Put(_) | ResponseOp::Txn(_) => {}
+                    }
+                }
+            }
+            _ => {}
+        }
+        size
+    }
+
+    fn add(&mut self, kvs: &[KeyValue]) {
+        for bytes in kvs.iter().map(|kv| (kv.key.len() + kv.value.len()) as u64) {
+            self.min += bytes;
+            // The index rounds the size of a record up.
+            self.max += 2 * bytes + MAX_KEY_OVERHEAD;
+        }
+    }
+}

@@ -1,0 +1,352 @@
+//! Members under the drill's faults, with all checks after each of their steps.
+//!
+//! Messages, disks and long work take no time unless a fault holds them. So once no fault is left,
+//! no client may wait at all, except for a retry after a loss, an election or a repair.
+
+use quorate_member::{Input, Output, PeerMessage, Request, RequestToken, Timer};
+use quorate_oracle::consensus::{Breach, Checked};
+use quorate_oracle::etcd_model::{Kind, Model, Route};
+use quorate_raft::Body;
+
+use super::answers::Call;
+use super::calls::Calls;
+use super::lease_times::{LeaseTimes, TICK};
+use super::requests::present;
+use super::step::{CommittedLog, Condition, Step};
+use super::streams::Streams;
+use crate::member_harness::{Cluster, Event, SECOND, node_of};
+use crate::verdict::require;
+
+/// Far more steps than all work of a drill takes.
+const MAX_STEPS_AT_ONCE: u32 = 50_000;
+/// Time for many elections, retries and repairs.
+const MAX_RECOVERY: u64 = 60 * SECOND;
+
+pub(super) struct JudgedCluster {
+    pub(super) cluster: Cluster,
+    pub(super) log: CommittedLog,
+    pub(super) judges: Vec<Judges>,
+    pub(super) faults: Vec<(usize, Fault)>,
+    pub(super) step_limit: u64,
+    /// The member whose store the drill has damaged.
+    pub(super) rotten: Option<usize>,
+    /// The last time at which something has happened that takes a retry.
+    disturbed_at: u64,
+}
+
+#[derive(Default)]
+pub(super) struct Judges {
+    pub(super) calls: Calls,
+    pub(super) streams: Streams,
+    leases: LeaseTimes,
+    pub(super) condition: Condition,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Fault {
+    HeldDisk,
+    HeldWork,
+    Delay(Traffic),
+    Loss(Traffic),
+}
+
+/// Some of a member's messages.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Traffic {
+    All,
+    /// The entries that it is sent, and the acknowledgements of its own.
+    Entries,
+    /// The messages about clients' requests that it sends, or is sent.
+    RequestsOut,
+    RequestsIn,
+}
+
+impl Traffic {
+    pub(super) fn includes(self, node: usize, message: &PeerMessage) -> bool {
+        let is_out = node_of(message.from()) == node;
+        let is_in = node_of(message.to()) == node;
+        let body = if let PeerMessage::Raft { message, .. } = message {
+            Some(&message.body)
+        } else {
+            None
+        };
+        let is_request =
+            matches!(body, None | Some(Body::ReadIndex { .. } | Body::ReadIndexReply { .. }));
+        match self {
+            Traffic::All => is_in || is_out,
+            Traffic::Entries => {
+                is_in && matches!(body, Some(Body::Append { .. } | Body::AppendReply { .. }))
+            }
+            Traffic::RequestsOut => is_out && is_request,
+            Traffic::RequestsIn => is_in && is_request,
+        }
+    }
+}
+
+impl JudgedCluster {
+    pub(super) fn new(mut cluster: Cluster, step_limit: u64) -> JudgedCluster {
+        cluster.intervals.heartbeat = 2 * TICK;
+        cluster.intervals.upkeep = TICK;
+        cluster.intervals.housekeeping = TICK;
+        JudgedCluster {
+            judges: cluster.nodes.iter().map(|_| Judges::default()).collect(),
+            cluster,
+            log: CommittedLog { model: Model::new(), entries: Vec::new() },
+            faults: Vec::new(),
+            step_limit,
+            rotten: None,
+            disturbed_at: 0,
+        }
+    }
+
+    pub(super) fn restart(&mut self, node: usize) -> Checked {
+        self.cluster.restart(node);
+        self.cluster.with_member(node, |member, _| {
+            member.set_step_limit(self.step_limit);
+            // Clients are to find the damage.
+            member.set_scrub_interval(None);
+        });
+        let mut calls = std::mem::take(&mut self.judges[node].calls);
+        calls.restart();
+        self.judges[node] = Judges { calls, ..Judges::default() };
+        self.judge()
+    }
+
+    pub(super) fn input(&mut self, node: usize, input: Input) -> Checked {
+        self.cluster.input(node, input);
+        self.judge()
+    }
+
+    pub(super) fn request(
+        &mut self,
+        node: usize,
+        credential: Option<String>,
+        request: Request,
+    ) -> Result<RequestToken, Breach> {
+        let token = self.cluster.request_as(node, credential, request);
+        self.judge().map(|()| token)
+    }
+
+    /// Fires a timer early, if it runs.
+    pub(super) fn fire(&mut self, node: usize, timer: Timer) -> Checked {
+        if self.cluster.nodes[node].timers.contains_key(&timer) {
+            self.cluster.fire(node, timer);
+        }
+        self.judge()
+    }
+
+    /// All members stand still, and their timers fire late.
+    pub(super) fn pause(&mut self, duration: u64) {
+        self.cluster.now += duration;
+        self.disturbed_at = self.cluster.now;
+    }
+
+    pub(super) fn advance(&mut self, duration: u64) -> Checked {
+        for (index, node) in self.cluster.nodes.iter_mut().enumerate() {
+            let is_held = self.faults.contains(&(index, Fault::HeldWork));
+            node.held_timers =
+                if is_held { vec![Timer::Compaction, Timer::Watches] } else { Vec::new() };
+        }
+        let deadline = self.cluster.now + duration;
+        self.settle()?;
+        while self.cluster.fire_next_timer(deadline) {
+            self.judge()?;
+            self.settle()?;
+        }
+        Ok(())
+    }
+
+    /// Ends all faults, and waits until no retry is left.
+    pub(super) fn recover(&mut self) -> Checked {
+        self.faults.clear();
+        let deadline = self.cluster.now + MAX_RECOVERY;
+        self.settle()?;
+        while !self.is_at_rest() {
+            require(self.cluster.now < deadline, "no-recovery", || {
+                "the members do not come to rest".to_owned()
+            })?;
+            self.advance(TICK)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn settle(&mut self) -> Checked {
+        for _ in 0..MAX_STEPS_AT_ONCE {
+            if !self.step() {
+                return self.check_nobody_waits();
+            }
+            self.judge()?;
+        }
+        require(false, "endless-work", || {
+            "a member works without end, though no time passes".to_owned()
+        })
+    }
+
+    /// Takes one step that no fault holds. False if there is none.
+    fn step(&mut self) -> bool {
+        let JudgedCluster { cluster, faults, .. } = self;
+        let nodes = 0..cluster.nodes.len();
+        let free = |fault| {
+            let faults = &*faults;
+            nodes.clone().filter(move |node| !faults.contains(&(*node, fault)))
+        };
+        if let Some(node) = free(Fault::HeldDisk).find(|node| cluster.nodes[*node].batch.is_some())
+        {
+            cluster.complete_batch(node);
+            return true;
+        }
+        let is_delayed = |message: &PeerMessage| {
+            faults.iter().any(
+                |(node, fault)| matches!(fault, Fault::Delay(it) if it.includes(*node, message)),
+            )
+        };
+        let position = cluster.messages.iter().position(|message| !is_delayed(message));
+        if let Some(message) = position.and_then(|position| cluster.messages.remove(position)) {
+            self.transmit(message);
+            return true;
+        }
+        for node in free(Fault::HeldWork) {
+            let timer = if cluster.member(node).has_pending_work() {
+                Timer::Compaction
+            } else {
+                Timer::Watches
+            };
+            if cluster.nodes[node].timers.contains_key(&timer) {
+                cluster.fire(node, timer);
+                return true;
+            }
+        }
+        false
+    }
+
+    fn transmit(&mut self, message: PeerMessage) {
+        if !self
+            .faults
+            .iter()
+            .any(|(node, fault)| matches!(fault, Fault::Loss(it) if it.includes(*node, &message)))
+        {
+            return self.cluster.deliver(message);
+        }
+        self.disturbed_at = self.cluster.now;
+        if let PeerMessage::Propose { from: follower, .. }
+        | PeerMessage::Refuse { to: follower, .. } = message
+        {
+            let Judges { calls, condition, .. } = &mut self.judges[node_of(follower)];
+            calls.open.values_mut().for_each(|call| call.lost_in = Some(condition.leadership.term));
+        }
+    }
+
+    /// Judges the step that the cluster has recorded, if there is one.
+    fn judge(&mut self) -> Checked {
+        let mut records = self.cluster.records.drain(..);
+        let Some(first) = records.next() else { return Ok(()) };
+        let outputs: Vec<Output> = records
+            .filter_map(|it| if let Event::Output(it) = it.event { Some(it) } else { None })
+            .collect();
+        let node = first.node;
+        self.follow_log(node)?;
+        let member = self.cluster.member(node);
+        let judges = &mut self.judges[node];
+        let step = Step {
+            node,
+            now: first.at,
+            input: if let Event::Input(input) = &first.event { Some(input) } else { None },
+            outputs: &outputs,
+            before: judges.condition,
+            after: Condition::of(member),
+            member,
+            config: &self.cluster.nodes[node].config,
+            step_limit: self.step_limit,
+            has_rot: self.rotten == Some(node),
+            log: &self.log,
+        };
+        judges.condition = step.after;
+        if calls_for_retry(&step) {
+            self.disturbed_at = step.now;
+        }
+        judges.calls.check(&step)?;
+        let keeps_house = self.cluster.nodes[node].timers.contains_key(&Timer::Housekeeping);
+        step.require(keeps_house || judges.calls.open.is_empty(), "no-timer", || {
+            "has no timer for its requests".to_owned()
+        })?;
+        judges.leases.check(&step)?;
+        judges.streams.check(&step)
+    }
+
+    fn follow_log(&mut self, node: usize) -> Checked {
+        let known = self.log.entries.len();
+        self.log.follow(self.cluster.member(node));
+        self.log.entries[known..].iter().try_for_each(|entry| {
+            let is_sent = entry
+                .asked
+                .is_none_or(|id| self.judges[node_of(id)].calls.take_unlogged(&entry.request));
+            require(is_sent, "unsent-entry", || {
+                format!(
+                    "entry {} was refused, or has taken effect before: {:?}",
+                    entry.index, entry.request
+                )
+            })
+        })
+    }
+
+    /// Whether consensus has done its part, and there has been time for each retry.
+    pub(super) fn is_at_rest(&self) -> bool {
+        let retry = self.cluster.nodes[0].config.read_retry_ns + TICK;
+        if !self.faults.is_empty() || self.cluster.now <= self.disturbed_at + retry {
+            return false;
+        }
+        let mut members = self.judges.iter().map(|judges| &judges.condition);
+        let Some(leader) =
+            members.clone().find(|it| it.leadership.leads && !it.leadership.hands_over)
+        else {
+            return false;
+        };
+        members.all(|it| {
+            it.leadership.leader == leader.leadership.leader && it.commit == leader.last_index
+        })
+    }
+
+    fn check_nobody_waits(&mut self) -> Checked {
+        if !self.is_at_rest() {
+            return Ok(());
+        }
+        let has_alarm = !present(&self.log.model).alarms.is_empty();
+        for (node, Judges { calls, streams, condition, .. }) in self.judges.iter_mut().enumerate() {
+            let may_wait = |call: &Call| match call.route {
+                Route::Log => {
+                    call.may_be_skipped || call.lost_in == Some(condition.leadership.term)
+                }
+                // The alarm refuses the entry that a renewal needs if its lease has a checkpoint.
+                Route::Lessor => has_alarm && Kind::of(&call.request) == Kind::LeaseKeepAlive,
+                // A later transfer may have taken its place.
+                route => route == Route::Consensus,
+            };
+            let late = calls.open.values().find(|call| !may_wait(call));
+            require(late.is_none(), "waits-without-cause", || {
+                format!("n{node} has no cause to leave unanswered: {late:?}")
+            })?;
+            let is_done =
+                condition.applied == condition.commit && condition.waiting == calls.open.len();
+            require(is_done, "work-left", || {
+                format!("n{node} is idle with entries or requests in its queues")
+            })?;
+            calls.peer_queries = 0;
+            let lagging = streams.lagging(&self.log.model);
+            require(lagging.is_none(), "watch-lags", || {
+                format!("n{node} has no cause to let {lagging:?} lag")
+            })?;
+        }
+        Ok(())
+    }
+}
+
+fn calls_for_retry(step: &Step<'_>) -> bool {
+    let is_turned_away = match step.received() {
+        Some(PeerMessage::Refuse { .. }) => true,
+        Some(PeerMessage::Lease { .. }) => step.before.waiting >= step.config.max_waiting_requests,
+        _ => false,
+    };
+    let repairs = step.has_rot && (step.before.knows_damage || step.after.knows_damage);
+    let disarms = step.applied().iter().any(|entry| Kind::of(&entry.request) == Kind::AlarmDisarm);
+    is_turned_away || disarms || repairs || step.before.leadership != step.after.leadership
+}

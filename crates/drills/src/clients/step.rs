@@ -1,0 +1,195 @@
+//! What the checks see: one step of one member, and the committed log with the model's outcomes.
+
+use prost::Message as _;
+use quorate_auth::{AuthRevision, Identity};
+use quorate_member::{
+    Activity, Config, EntryKind, Error, Input, Member, Output, PeerMessage, Request, Timer,
+};
+use quorate_oracle::consensus::Checked;
+use quorate_oracle::etcd_model::{Model, Outcome};
+use quorate_proto::etcdserverpb::InternalRaftRequest;
+use quorate_raft::{LogIndex, NodeId, Role, Term};
+
+use crate::verdict::require;
+
+pub(super) struct Step<'a> {
+    pub(super) node: usize,
+    pub(super) now: u64,
+    /// `None` for a start.
+    pub(super) input: Option<&'a Input>,
+    pub(super) outputs: &'a [Output],
+    pub(super) before: Condition,
+    pub(super) after: Condition,
+    pub(super) member: &'a Member,
+    pub(super) config: &'a Config,
+    pub(super) step_limit: u64,
+    /// Whether the drill has damaged this member's store.
+    pub(super) has_rot: bool,
+    pub(super) log: &'a CommittedLog,
+}
+
+/// A member between two steps.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Condition {
+    pub(super) leadership: Leadership,
+    pub(super) applied: LogIndex,
+    pub(super) commit: LogIndex,
+    pub(super) last_index: LogIndex,
+    pub(super) is_caught_up: bool,
+    pub(super) is_in_long_write: bool,
+    pub(super) has_watch_behind: bool,
+    pub(super) knows_damage: bool,
+    pub(super) unwritten_bytes: u64,
+    pub(super) waiting: usize,
+    pub(super) work: u64,
+    pub(super) activity: Activity,
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) struct Leadership {
+    pub(super) term: Term,
+    pub(super) leader: Option<NodeId>,
+    pub(super) leads: bool,
+    pub(super) hands_over: bool,
+    /// Messages wait until the term and the vote are on the disk.
+    pub(super) is_durable: bool,
+}
+
+impl Condition {
+    pub(super) fn of(member: &Member) -> Condition {
+        let view = member.view();
+        Condition {
+            leadership: Leadership {
+                term: view.term,
+                leader: view.leader,
+                leads: view.role == Role::Leader,
+                hands_over: view.transfer.is_some(),
+                is_durable: (view.durable.term, view.durable.vote) == (view.term, view.vote),
+            },
+            applied: member.applied(),
+            commit: view.commit,
+            last_index: view.log.last_index(),
+            is_caught_up: member.is_caught_up(),
+            is_in_long_write: member.store().is_in_long_write(),
+            has_watch_behind: member.watches().behind_count() > 0,
+            knows_damage: member.damage().next().is_some(),
+            unwritten_bytes: member.unwritten_bytes(),
+            waiting: member.waiting(),
+            work: member.work_done(),
+            activity: member.activity(),
+        }
+    }
+}
+
+impl Step<'_> {
+    /// `text` describes the member's mistake, as a sentence without its subject.
+    pub(super) fn require(
+        &self,
+        holds: bool,
+        case: &str,
+        text: impl FnOnce() -> String,
+    ) -> Checked {
+        require(holds, case, || {
+            format!("n{} {} (at {} ms)", self.node, text(), self.now / 1_000_000)
+        })
+    }
+
+    pub(super) fn began_with(&self, timer: Timer) -> bool {
+        matches!(self.input, Some(Input::Timer(fired)) if *fired == timer)
+    }
+
+    pub(super) fn received(&self) -> Option<&PeerMessage> {
+        if let Input::Peer(message) = self.input? { Some(message) } else { None }
+    }
+
+    pub(super) fn sent(&self) -> impl Iterator<Item = &PeerMessage> {
+        self.outputs.iter().filter_map(|it| if let Output::Send(it) = it { Some(it) } else { None })
+    }
+
+    /// The requests that the step has applied, or skipped by a snapshot.
+    pub(super) fn applied(&self) -> &[Logged] {
+        let end = |last| self.log.entries.partition_point(|entry| entry.index <= last);
+        &self.log.entries[end(self.before.applied)..end(self.after.applied)]
+    }
+
+    pub(super) fn times_out(&self) -> bool {
+        self.outputs
+            .iter()
+            .any(|it| matches!(it, Output::Reply { result: Err(Error::TimedOut), .. }))
+    }
+
+    pub(super) fn has_restored(&self) -> bool {
+        self.after.applied > self.before.applied
+            && self.member.view().snapshot.index > self.before.applied
+    }
+
+    /// Whether the member has followed one leader throughout the step.
+    pub(super) fn follows(&self) -> bool {
+        let Leadership { leader, leads, is_durable, .. } = self.after.leadership;
+        self.before.leadership == self.after.leadership && leader.is_some() && !leads && is_durable
+    }
+
+    /// The member's states from an entry on, the newest first.
+    pub(super) fn states_from(&self, first: LogIndex) -> impl Iterator<Item = LogIndex> + use<> {
+        (first.0..=self.after.applied.0).rev().map(LogIndex)
+    }
+}
+
+pub(super) struct CommittedLog {
+    pub(super) model: Model,
+    pub(super) entries: Vec<Logged>,
+}
+
+pub(super) struct Logged {
+    pub(super) index: LogIndex,
+    /// The member that a client has asked; `None` for a member's own request.
+    pub(super) asked: Option<NodeId>,
+    pub(super) sender: Option<Identity>,
+    pub(super) request: Request,
+    pub(super) outcome: Outcome,
+    pub(super) bytes: usize,
+}
+
+impl CommittedLog {
+    /// Feeds the model with the entries that this member is the first to apply.
+    pub(super) fn follow(&mut self, member: &Member) {
+        while self.model.last_index() < member.applied() {
+            let index = self.model.last_index().next();
+            let entry = member.entry(index).expect("the first to apply an entry still has it");
+            if entry.kind == EntryKind::Change {
+                self.model.reconfigure(member.view().configuration.clone(), &[]);
+                continue;
+            }
+            let Some(request) = entry.request() else {
+                self.model.skip();
+                continue;
+            };
+            let decoded = InternalRaftRequest::decode(entry.payload.clone()).ok();
+            let header = decoded.and_then(|it| it.header).expect("a request has a header");
+            let revision = AuthRevision(header.auth_revision);
+            let asked = (revision.0 != u64::MAX).then_some(NodeId(header.requester_member_id));
+            let sender = (revision.0 > 0).then_some(Identity { user: header.username, revision });
+            let outcome = self.model.apply(sender.as_ref(), &request);
+            let bytes = entry.payload.len();
+            self.entries.push(Logged { index, asked, sender, request, outcome, bytes });
+        }
+    }
+
+    pub(super) fn has_auth(&self, at: LogIndex) -> bool {
+        self.model.state(at).auth.enabled
+    }
+
+    pub(super) fn admit(
+        &self,
+        at: LogIndex,
+        credential: Option<&str>,
+        request: &Request,
+    ) -> Result<(), Error> {
+        self.model.admit(at, self.model.identify(at, credential)?.as_ref(), request)
+    }
+}
+
+/// Whether a token claims to come from an entry after this one.
+pub(super) fn is_issued_after(credential: Option<&str>, at: LogIndex) -> bool {
+    credential.and_then(|token| token.rsplit_once('.')?.1.parse::<u64>().ok()) > Some(at.0)
+}

@@ -1,0 +1,112 @@
+//! The end of an episode: the members agree, their disks are sound and tidy, and they do nothing.
+
+use std::collections::BTreeSet;
+
+use quorate_engine::FileKind;
+use quorate_member::{Member, Recovery, Time, Timer};
+use quorate_mvcc::{Opened, SegmentId};
+use quorate_oracle::consensus::Checked;
+use quorate_oracle::disk_layout::{directory, rot_to_repair};
+use quorate_vfs::{MemDisk, ReadDisk};
+
+use super::counted_reads::{self, Reads};
+use super::files;
+use super::monitored_cluster::{MonitoredCluster, TICK};
+use crate::member_harness::Delivery;
+use crate::verdict::require;
+
+/// Enough for several transfers to expire, and for several rounds of each scrubber.
+const MAX_TICKS: u64 = 200;
+/// One upkeep may decide on work that only the next one begins.
+const QUIET_TICKS: u64 = 2;
+
+/// Ends all disturbances, and waits until the cluster is at rest.
+pub(super) fn reach(run: &mut MonitoredCluster<'_>) -> Checked {
+    run.cluster.network = Box::new(|_| Delivery::Deliver);
+    run.settle()?;
+    run.elect()?;
+    run.active_at = run.cluster.now;
+    let mut unfinished = None;
+    for _ in 0..MAX_TICKS {
+        run.pass(1)?;
+        for (node, state) in run.cluster.nodes.iter().enumerate() {
+            let halted = &state.halted;
+            require(halted.is_none(), "halts", || format!("n{node} halts: {halted:?}"))?;
+        }
+        if run.cluster.now >= run.active_at + QUIET_TICKS * TICK {
+            let mut nodes = 0..run.cluster.nodes.len();
+            unfinished = nodes.find_map(|node| Some((node, unfinished_work(run, node)?)));
+            if unfinished.is_none() {
+                return Ok(());
+            }
+        }
+    }
+    let (node, case) = unfinished.unwrap_or((run.leader(), "stays-active"));
+    require(false, case, || {
+        let files = Vec::from_iter(run.disk(node).files().map(|file| file.name()));
+        format!("n{node} does not come to rest: '{case}', with the files {}", files.join(" "))
+    })
+}
+
+/// Reaches the rest, and demands that a member's repairs are right and would survive a restart.
+pub(super) fn reach_and_verify(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
+    reach(run)?;
+    let mut reads = Reads::new();
+    run.cluster.with_member(node, |member, _| member.set_scrub_interval(None));
+    counted_reads::upkeep(run, node, &mut reads)?;
+    require(reads.is_empty(), "reads-at-rest", || format!("n{node} reads {reads:?} at rest"))?;
+    let hash = |node| run.member(node).store().reader(run.disk(node)).hash_kv(None);
+    let own = hash(node);
+    let peers = hash((node + 1) % run.cluster.nodes.len());
+    require(own.is_ok() && own == peers, "other-history", || {
+        format!("the history of n{node} is {own:?}, and that of its peer {peers:?}")
+    })?;
+    let mut copy = run.disk(node).clone();
+    copy.power_loss(|_| false);
+    let config = run.cluster.nodes[node].config.clone();
+    let report = Member::start(config, &mut copy, Time(0)).map(|(_, report)| report);
+    require(report.as_ref().is_ok_and(is_uneventful), "repair-incomplete", || {
+        format!("n{node} is at rest, but a start would report {report:?}")
+    })
+}
+
+fn is_uneventful(report: &Recovery) -> bool {
+    let Recovery { entries, snapshot, .. } = *report;
+    let store = Opened { read_bytes: report.store.read_bytes, ..Opened::default() };
+    *report == Recovery { entries, snapshot, store, ..Recovery::default() }
+}
+
+fn unfinished_work(run: &MonitoredCluster<'_>, node: usize) -> Option<&'static str> {
+    let member = run.member(node);
+    let state = &run.cluster.nodes[node];
+    let health = member.health();
+    let conditions = [
+        (member.applied() < run.member(run.leader()).view().log.last_index(), "behind"),
+        (member.view().abstains || !member.is_caught_up(), "not-caught-up"),
+        (member.is_receiving_snapshot(), "receiving"),
+        (member.damage().next().is_some(), "damage-known"),
+        (health.logs_damaged != health.logs_renewed, "log-not-renewed"),
+        (member.store().is_at_work() || state.timers.contains_key(&Timer::Compaction), "working"),
+        (rot_to_repair(member, &state.disk).next().is_some(), "rot-left"),
+    ];
+    let found = conditions.into_iter().find_map(|(holds, case)| holds.then_some(case));
+    found.or_else(|| wasted_space(member, &state.disk, state.config.store.segment_bytes.into()))
+}
+
+/// A member keeps its store and two snapshots, which may hold only a fraction beyond the store.
+fn wasted_space(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<&'static str> {
+    let snapshots = files::snapshots(disk);
+    let named = snapshots.iter().flat_map(|(_, manifest)| &manifest.segments);
+    let named = BTreeSet::from_iter(named.map(|info| info.id));
+    let own = BTreeSet::from_iter(member.store().segments().iter().map(|segment| segment.id));
+    let mut obsolete_bytes = 0;
+    for file in disk.files().filter(|file| file.is_in(directory(FileKind::Store))) {
+        match SegmentId::of_file(file.name()) {
+            Some(id) if own.contains(&id) => {}
+            Some(id) if named.contains(&id) => obsolete_bytes += disk.len(file).unwrap_or(0),
+            _ => return Some("needless-file"),
+        }
+    }
+    let is_crowded = obsolete_bytes > member.store().file_bytes() / 2 + segment_bytes / 8;
+    (snapshots.len() > 2 || is_crowded).then_some("space-not-freed")
+}

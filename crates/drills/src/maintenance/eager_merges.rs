@@ -1,0 +1,62 @@
+//! A member whose files exceed its quota frees as much as a defragmentation would. One whose files
+//! fit merges no more than a twin without a quota.
+
+use quorate_member::Request;
+use quorate_mvcc::CompactRequest;
+use quorate_oracle::consensus::Checked;
+
+use crate::drill::Drill;
+use crate::member_harness::{Cluster, SECOND, put};
+use crate::verdict::{require, same};
+
+const STEPS: u32 = 50;
+/// The files hold each key twice, so with long keys they exceed a quota that the history fits.
+const KEY_BYTES: usize = 200;
+
+/// The size of the store's files at three times.
+#[derive(Debug, PartialEq, Eq)]
+struct FileBytes {
+    written: u64,
+    compacted: u64,
+    defragmented: u64,
+}
+
+pub(super) fn run(drill: &mut Drill) -> Checked {
+    let key_count = drill.within(30..=120);
+    let mut keys = Vec::new();
+    while drill.next_step(STEPS) {
+        keys.push(drill.within(1..=key_count) as u8);
+    }
+    drill.note(|| format!("a client puts the keys {keys:?}, and compacts"));
+    let twin = file_bytes(&keys, None);
+    if drill.one_in(3) {
+        let quota = twin.written.max(twin.compacted);
+        return same("files-within-quota", file_bytes(&keys, Some(quota)), twin);
+    }
+    let quota = twin.compacted.saturating_sub(1);
+    let found = file_bytes(&keys, Some(quota));
+    require(found.compacted <= quota.max(found.defragmented), "files-above-quota", || {
+        format!("with a quota of {quota} bytes the files have {found:?}")
+    })
+}
+
+fn file_bytes(keys: &[u8], quota: Option<u64>) -> FileBytes {
+    let mut cluster = Cluster::with_leader(1, &|config| {
+        config.quota_bytes = quota;
+        config.store.segment_bytes = 2 << 10;
+        config.store.flush_bytes = 1;
+    });
+    let when_idle = |cluster: &mut Cluster| {
+        cluster.advance(SECOND);
+        cluster.member(0).store().file_bytes()
+    };
+    for key in keys {
+        cluster.request(0, put(vec![*key; KEY_BYTES], ""));
+    }
+    let written = when_idle(&mut cluster);
+    let revision = cluster.member(0).store().revision();
+    cluster.request(0, Request::Compact(CompactRequest { revision }));
+    let compacted = when_idle(&mut cluster);
+    cluster.with_member(0, |member, _| member.defragment());
+    FileBytes { written, compacted, defragmented: when_idle(&mut cluster) }
+}

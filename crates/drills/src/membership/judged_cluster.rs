@@ -1,0 +1,176 @@
+//! Runs the members one input at a time, and shows each step to the checks.
+
+use std::sync::Arc;
+
+use quorate_member::{EntryKind, MembersRequest, Request, membership};
+use quorate_oracle::consensus::Checked;
+use quorate_oracle::etcd_model::Members;
+use quorate_raft::{LogIndex, NodeId};
+
+use super::decision::Leader;
+use super::leadership::Leadership;
+use super::peers::{Peers, about_members};
+use super::requests::Requests;
+use super::step::{State, Step};
+use crate::drill::Drill;
+use crate::group_rules::changed;
+use crate::member_harness::{Cluster, Event, id_of};
+use crate::verdict::require;
+
+/// No drill has this much to do at one moment, unless members answer each other without end.
+const MAX_STEPS_AT_ONCE: u32 = 10_000;
+
+pub(super) struct JudgedCluster {
+    /// Each input has to be followed by [`JudgedCluster::judge`].
+    pub(super) cluster: Cluster,
+    pub(super) ids: Vec<NodeId>,
+    is_strict: bool,
+    processes: Vec<Process>,
+    requests: Requests,
+    history: Vec<Arc<Members>>,
+}
+
+/// What the checks remember of a member since its start.
+#[derive(Default)]
+struct Process {
+    state: State,
+    reading: u64,
+    elapsed: u64,
+    leadership: Leadership,
+    peers: Peers,
+}
+
+impl JudgedCluster {
+    pub(super) fn new(cluster: Cluster, is_strict: bool) -> JudgedCluster {
+        JudgedCluster {
+            ids: (0..cluster.nodes.len()).map(id_of).collect(),
+            processes: cluster.nodes.iter().map(|_| Process::default()).collect(),
+            cluster,
+            is_strict,
+            requests: Requests::default(),
+            history: vec![Arc::default()],
+        }
+    }
+
+    pub(super) fn start(&mut self, drill: &mut Drill, node: usize) -> Checked {
+        self.cluster.restart(node);
+        if !self.is_strict {
+            self.cluster.with_member(node, |member, _| member.set_strict_reconfiguration(false));
+        }
+        self.processes[node] = Process::default();
+        self.requests.waiting.retain(|_, (id, _)| *id != id_of(node));
+        self.judge(drill)
+    }
+
+    /// Delivers messages and completes batches. Returns early if nothing is left.
+    pub(super) fn take_steps(&mut self, drill: &mut Drill, count: u32) -> Checked {
+        for _ in 0..count {
+            if !self.cluster.step() {
+                break;
+            }
+            self.judge(drill)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn settle(&mut self, drill: &mut Drill) -> Checked {
+        self.take_steps(drill, MAX_STEPS_AT_ONCE)?;
+        require(!self.cluster.step(), "endless-exchange", || {
+            "the members send or write without end, though no time passes".to_owned()
+        })
+    }
+
+    pub(super) fn advance(&mut self, drill: &mut Drill, duration: u64) -> Checked {
+        let deadline = self.cluster.now + duration;
+        self.settle(drill)?;
+        while self.cluster.fire_next_timer(deadline) {
+            self.judge(drill)?;
+            self.settle(drill)?;
+        }
+        Ok(())
+    }
+
+    /// A peer's word that a member is removed answers just the clients that asked it for that.
+    pub(super) fn tell_of_removal(&mut self, node: usize) -> Checked {
+        let own = (id_of(node), Request::Members(MembersRequest::Remove(id_of(node))));
+        let waiting = &mut self.requests.waiting;
+        let due = Vec::from_iter(waiting.iter().filter(|it| *it.1 == own).map(|it| *it.0));
+        waiting.retain(|_, it| *it != own);
+        self.cluster.replies.clear();
+        self.cluster.with_member(node, |member, _| member.note_removal());
+        self.cluster.records.clear();
+        let replies = &self.cluster.replies;
+        let is_right = replies.keys().eq(&due) && replies.values().all(Result::is_ok);
+        require(is_right, "own-removal", || {
+            format!("the requests {due:?} have succeeded, but the answers are {replies:?}")
+        })
+    }
+
+    /// Judges the last input or start, unless it was lost.
+    pub(super) fn judge(&mut self, drill: &mut Drill) -> Checked {
+        let Some(node) = self.cluster.records.first().map(|it| it.node) else { return Ok(()) };
+        let mut input = None;
+        let mut outputs = Vec::new();
+        for record in self.cluster.records.drain(..) {
+            match record.event {
+                Event::Input(it) => input = Some(it),
+                Event::Output(it) => outputs.push(it),
+                Event::Start => {}
+            }
+        }
+        drill.observe(outputs.len());
+        self.follow_commit(node);
+        let Process { state, reading, elapsed, leadership, peers } = &mut self.processes[node];
+        let now = self.cluster.now;
+        match now.checked_sub(std::mem::replace(reading, now)) {
+            Some(passed) => *elapsed += passed,
+            None => leadership.begun.clear(),
+        }
+        let member = self.cluster.member(node);
+        let before = std::mem::replace(state, State::of(member));
+        let step = &Step {
+            config: &self.cluster.nodes[node].config,
+            member,
+            input: input.as_ref(),
+            outputs: &outputs,
+            before: &before,
+            after: state,
+            now,
+            elapsed: *elapsed,
+            history: &self.history,
+        };
+        let leader = Leader { step, contacts: &leadership.contacts, is_strict: self.is_strict };
+        self.requests.check(&leader, drill)?;
+        leadership.check(step, drill)?;
+        peers.check(step, &self.ids, drill)?;
+        match self.cluster.nodes[node].halted {
+            Some(_) => self.start(drill, node),
+            None => Ok(()),
+        }
+    }
+
+    /// Gives the model the entries that this member is the first to commit.
+    fn follow_commit(&mut self, node: usize) {
+        let member = self.cluster.member(node);
+        for index in (self.history.len() as u64..=member.view().commit.0).map(LogIndex) {
+            let entry = member.entry(index).expect("a snapshot comes after the commit");
+            let mut model = Arc::clone(&self.history[self.history.len() - 1]);
+            if entry.kind == EntryKind::Change {
+                let change = membership::decode(&entry.payload).expect("a member has encoded it");
+                let group =
+                    changed(&model.configuration, &change).expect("a leader has checked it");
+                let urls = match self.requests.accepted.get(&(entry.term, index)) {
+                    Some((_, Request::Members(MembersRequest::Add { peer_urls, .. }))) => {
+                        &peer_urls[..]
+                    }
+                    _ => &[],
+                };
+                model = Arc::new(model.reconfigured(group, urls));
+            } else if let Some(request) = about_members(entry) {
+                // A refused entry changes nothing.
+                let _ = model.execute(&request);
+            }
+            self.history.push(model);
+        }
+    }
+}

@@ -1,0 +1,314 @@
+//! One client sends requests of any kind, one at a time. The model predicts each answer and each
+//! counter, and what a backup holds. No answer takes time, and a local read needs no peer.
+
+use prost::Message as _;
+use quorate_auth::{AuthRevision, Identity, Request as Auth, vouched};
+use quorate_member::{
+    Activity, EntryKind, Input, LeaseRequest, MembersRequest, PeerMessage, Request, Time, Timer,
+};
+use quorate_mvcc::Ttl;
+use quorate_oracle::consensus::Checked;
+use quorate_oracle::etcd_model::validation::validate;
+use quorate_oracle::etcd_model::{Model, Outcome, Route};
+use quorate_proto::etcdserverpb::InternalRaftRequest;
+use quorate_raft::{Body, Configuration, LogIndex, Message, NodeId, Term};
+
+use super::backups::Backup;
+use super::random_requests::{self, USERS};
+use super::{counters, kv_messages};
+use crate::drill::Drill;
+use crate::member_checks::{await_agreement, check_outputs};
+use crate::member_harness::{Cluster, MILLISECOND, SECOND, id_of, node_of};
+use crate::verdict::same;
+
+const STEPS: u32 = 90;
+
+struct Requests {
+    cluster: Cluster,
+    /// It has an entry for each one of the log.
+    model: Model,
+    applied: Vec<Applied>,
+    /// What each member has to have counted.
+    counters: Vec<Activity>,
+    /// Members may have forgotten the tokens from before the last restart.
+    restarted_at: LogIndex,
+    backup: Option<Backup>,
+}
+
+struct Applied {
+    index: LogIndex,
+    request: Request,
+    outcome: Outcome,
+    /// The member that has made the request, if no client has.
+    author: Option<usize>,
+}
+
+pub(super) fn run(drill: &mut Drill) -> Checked {
+    let mut requests = Requests::start(drill);
+    requests.follow_members()?;
+    for request in random_requests::auth_setup(drill) {
+        requests.send(0, None, Request::Auth(request), drill)?;
+    }
+    while drill.next_step(STEPS) {
+        let node = drill.pick(&requests.cluster.running());
+        match drill.within(0..=59) {
+            0 => requests.restart(node, drill)?,
+            1 | 2 => requests.pass_time(drill),
+            3 => requests.check_read_lease(node, drill)?,
+            4 => requests.misaddress(node, drill)?,
+            5 => kv_messages::check_equivalent_messages(drill)?,
+            6 => kv_messages::check_malformed_message(drill)?,
+            7..=10 => requests.back_up(node, drill)?,
+            _ => requests.send_any(node, drill)?,
+        }
+        requests.follow_members()?;
+    }
+    Ok(())
+}
+
+impl Requests {
+    fn start(drill: &mut Drill) -> Requests {
+        let size = drill.pick(&[1, 2, 3]);
+        let election_timeout_ns = drill.pick(&[600, 1_000, 1_400]) * MILLISECOND;
+        let snapshot_every = drill.pick(&[7, 1_000]);
+        let lease_reads = drill.one_in(2);
+        let cluster = Cluster::with_leader(size, &|config| {
+            config.election_timeout_ns = election_timeout_ns;
+            config.snapshot_every = snapshot_every;
+            config.raft.lease_reads = lease_reads;
+        });
+        Requests {
+            cluster,
+            model: Model::new(),
+            applied: Vec::new(),
+            counters: vec![Activity::default(); size],
+            restarted_at: LogIndex::ZERO,
+            backup: None,
+        }
+    }
+
+    fn send_any(&mut self, node: usize, drill: &mut Drill) -> Checked {
+        let before = self.model.last_index();
+        let (request, message) = random_requests::request(drill, self.model.state(before));
+        self.send(node, self.draw_credential(drill), request, drill)?;
+        match message.filter(|_| self.model.last_index() > before) {
+            Some(sent) => {
+                let logged = InternalRaftRequest { header: None, ..self.message_at(before.next()) };
+                same("message-in-entry", logged, sent)
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn send(
+        &mut self,
+        node: usize,
+        credential: Option<String>,
+        request: Request,
+        drill: &mut Drill,
+    ) -> Checked {
+        drill.note(|| format!("n{node} gets from {credential:?} {request:?}"));
+        let route = Route::of(&request);
+        let kind = [request.is_read_only(), request.is_serializable()];
+        same("route", kind, [route != Route::Log, route == Route::Serializable])?;
+        let member = self.cluster.member(node);
+        let work = member.work_done();
+        let had_work = member.has_pending_work();
+        let needs_no_peer =
+            self.cluster.nodes.len() == 1 || member.holds_lease(Time(self.cluster.now));
+        let before = self.model.last_index();
+        let expected = self.predict(node, credential.as_deref(), request.clone());
+        let is_logged = self.model.last_index() > before;
+        let token = self.cluster.request_as(node, credential, request);
+        let is_answered = self.cluster.replies.contains_key(&token);
+        if expected.is_ok() {
+            let is_local = route == Route::Serializable || !is_logged && needs_no_peer;
+            same("answered-at-once", is_answered, is_local)?;
+        }
+        let member = self.cluster.member(node);
+        let pending = [is_logged, !is_answered].map(usize::from);
+        same("pending-requests", [member.proposals(), member.waiting()], pending)?;
+        self.cluster.settle();
+        let found = self.cluster.replies.remove(&token).map(|reply| Ok(reply?.body));
+        drill.observe(expected.as_ref().err());
+        let is_definite = expected.as_ref().err().is_none_or(|error| error.is_definite());
+        same("refusal-is-definite", is_definite, true)?;
+        same("answer", found, Some(expected))?;
+        let member = self.cluster.member(node);
+        same("has-pending-work", member.has_pending_work(), had_work)?;
+        let is_metered = !is_logged || member.work_done() > work;
+        same("entry-counts-as-work", is_metered, true)
+    }
+
+    fn predict(&mut self, node: usize, credential: Option<&str>, mut request: Request) -> Outcome {
+        validate(&request)?;
+        let at = self.model.last_index();
+        let logs_in =
+            matches!(request, Request::Auth(Auth::Password { .. } | Auth::Authenticate { .. }));
+        let sender = self.model.identify(at, credential.filter(|_| !logs_in))?;
+        if let Request::Lease(LeaseRequest::Grant { ttl, .. }) = &mut request {
+            // As in etcd, a lease lasts for one and a half election timeouts at least.
+            let election_timeout = self.cluster.nodes[node].config.election_timeout_ns;
+            *ttl = Ttl(ttl.0.max((3 * election_timeout).div_ceil(2 * SECOND)));
+        }
+        if Route::of(&request) == Route::Log {
+            return self.apply(sender.as_ref(), request, None);
+        }
+        self.model.admit(at, sender.as_ref(), &request)?;
+        let outcome = self.model.answer(at, &request);
+        counters::count(&mut self.counters[node], &request, &outcome, false);
+        outcome
+    }
+
+    fn apply(&mut self, by: Option<&Identity>, request: Request, author: Option<usize>) -> Outcome {
+        let outcome = self.model.apply(by, &request);
+        for (node, counters) in self.counters.iter_mut().enumerate() {
+            counters::count(counters, &request, &outcome, author == Some(node));
+        }
+        let index = self.model.last_index();
+        self.applied.push(Applied { index, request, outcome: outcome.clone(), author });
+        outcome
+    }
+
+    /// Applies the entries that members have made themselves, and compares the counters.
+    fn follow_members(&mut self) -> Checked {
+        while self.model.last_index() < self.cluster.member(0).applied() {
+            let index = self.model.last_index().next();
+            let entry = self.cluster.member(0).entry(index).expect("the log keeps its entries");
+            if entry.kind == EntryKind::Change {
+                let founders = (0..self.cluster.nodes.len()).map(id_of);
+                self.model.reconfigure(Configuration::of_voters(founders), &[]);
+            } else if let Some(request) = entry.request() {
+                let header = self.message_at(index).header.unwrap_or_default();
+                same("auth-revision-of-own-entry", header.auth_revision, u64::MAX)?;
+                let author = node_of(NodeId(header.requester_member_id));
+                let root = Identity::root(AuthRevision(u64::MAX));
+                // No client waits for the outcome.
+                let _ = self.apply(Some(&root), request, Some(author));
+            } else {
+                self.model.skip();
+            }
+        }
+        let version = self.model.state(self.model.last_index()).members.version;
+        for (node, expected) in self.counters.iter().enumerate() {
+            let member = self.cluster.member(node);
+            same("applied", member.applied(), self.model.last_index())?;
+            same("counters", member.activity(), *expected)?;
+            same("cluster-version", member.cluster_version(), version)?;
+            let has_snapshot = member.view().snapshot.index > LogIndex::ZERO;
+            same("keeps-manifests", !member.manifests().is_empty(), has_snapshot)?;
+            same("receives-snapshot", member.is_receiving_snapshot(), false)?;
+        }
+        check_outputs(&mut self.cluster)
+    }
+
+    fn restart(&mut self, node: usize, drill: &mut Drill) -> Checked {
+        drill.note(|| format!("n{node} restarts"));
+        self.backup.take_if(|backup| backup.node == node);
+        self.restarted_at = self.model.last_index();
+        let snapshot = self.cluster.restart(node).snapshot;
+        same("is-caught-up", self.cluster.member(node).is_caught_up(), false)?;
+        await_agreement(&mut self.cluster)?;
+        let counters = &mut self.counters[node];
+        *counters = Activity::default();
+        // Its first read index has waited for a leader.
+        counters.slow_read_indexes = self.cluster.member(node).activity().slow_read_indexes;
+        for replayed in self.applied.iter().filter(|entry| Some(entry.index) > snapshot) {
+            let is_own = replayed.author == Some(node);
+            counters::count(counters, &replayed.request, &replayed.outcome, is_own);
+        }
+        self.pass_time(drill);
+        Ok(())
+    }
+
+    /// Afterwards no expiry is due that the next request could set off.
+    fn pass_time(&mut self, drill: &mut Drill) {
+        let duration = drill.within(0..=2 * SECOND);
+        drill.note(|| format!("{duration} ns pass"));
+        self.cluster.advance(duration);
+        for node in self.cluster.running() {
+            self.cluster.fire(node, Timer::Upkeep);
+        }
+        self.cluster.settle();
+    }
+
+    /// A round of heartbeats gives a leader its lease, until it runs out or the clock goes back.
+    fn check_read_lease(&mut self, node: usize, drill: &mut Drill) -> Checked {
+        if self.cluster.nodes.len() == 1 {
+            return Ok(());
+        }
+        drill.note(|| format!("n{node} may send heartbeats, and then its clock goes back"));
+        self.cluster.fire(node, Timer::Heartbeat);
+        self.cluster.settle();
+        let config = &self.cluster.nodes[node].config;
+        let is_due = config.raft.lease_reads && self.cluster.leader() == Some(node);
+        let now = self.cluster.now;
+        let times = [now - 1, now, now + config.election_timeout_ns];
+        let holds = times.map(|time| self.cluster.member(node).holds_lease(Time(time)));
+        same("read-lease-before-now-and-later", holds, [false, is_due, false])?;
+        self.cluster.now -= 1;
+        self.cluster.fire(node, Timer::Watches);
+        self.cluster.now += 1;
+        same("read-lease", self.cluster.member(node).holds_lease(Time(now)), false)
+    }
+
+    fn misaddress(&mut self, node: usize, drill: &mut Drill) -> Checked {
+        drill.note(|| format!("n{node} gets a message for an earlier member at its address"));
+        let term = self.cluster.member(node).view().term;
+        let body = Body::Heartbeat { commit: LogIndex::ZERO, round: 1 };
+        let to = id_of(self.cluster.nodes.len());
+        let message = Message { from: id_of(node ^ 1), to, term: Term(term.0 + 1), body };
+        self.cluster.input(node, Input::Peer(PeerMessage::Raft { message, payloads: Vec::new() }));
+        same("term", self.cluster.member(node).view().term, term)
+    }
+
+    /// Begins a backup, or reads the next part of one.
+    fn back_up(&mut self, node: usize, drill: &mut Drill) -> Checked {
+        let mut budget = drill.pick(&[1, 1_000, usize::MAX]);
+        if self.backup.is_none() {
+            if !drill.one_in(6) {
+                return self.begin_backup(node, drill);
+            }
+            // This backup pins nothing, since it is for a member that has stopped.
+            self.backup = Some(Backup::new(node, self.cluster.member(node).backup()));
+            budget = usize::MAX;
+        }
+        drill.note(|| format!("a backup reads {budget} bytes"));
+        self.backup.iter_mut().try_for_each(|backup| backup.read(&mut self.cluster, budget))?;
+        let complete = self.backup.take_if(|backup| backup.is_complete);
+        complete.map_or(Ok(()), |backup| backup.check_restored(&self.model, drill))
+    }
+
+    fn begin_backup(&mut self, node: usize, drill: &mut Drill) -> Checked {
+        let credential = self.draw_credential(drill);
+        let credential = credential.as_deref();
+        drill.note(|| format!("{credential:?} asks n{node} for its status and a backup"));
+        let at = self.model.last_index();
+        // These two requests need the same rights as a status and a backup.
+        let [as_user, as_root] = [Request::Members(MembersRequest::List), Request::Hash]
+            .map(|like| self.model.admit(at, self.model.identify(at, credential)?.as_ref(), &like));
+        let authorized = self.cluster.with_member(node, |member, _| {
+            [false, true].map(|needs_root| member.authorize(credential, needs_root))
+        });
+        same("authorized", authorized, [Some(as_user), Some(as_root)])?;
+        let start = self.cluster.with_member(node, |member, _| member.begin_backup(credential));
+        same("refusal-of-backup", start.as_ref().err().copied(), as_root.err())?;
+        let Ok(start) = start else { return Ok(()) };
+        self.backup.insert(Backup::new(node, start)).check_start(&self.cluster, &self.model)
+    }
+
+    fn draw_credential(&self, drill: &mut Drill) -> Option<String> {
+        let known = self.model.tokens.iter().filter(|(_, (at, _))| *at > self.restarted_at);
+        match drill.within(0..=11) {
+            0 => Some("forged.1".to_owned()),
+            1 | 2 => drill.any(known).map(|(token, _)| token.clone()),
+            3..=7 => Some(vouched(drill.pick(&USERS), None)),
+            _ => Some(vouched("root", None)),
+        }
+    }
+
+    fn message_at(&self, index: LogIndex) -> InternalRaftRequest {
+        let entry = self.cluster.member(0).entry(index).expect("the log keeps its entries");
+        InternalRaftRequest::decode(entry.payload.clone()).expect("the entry holds a request")
+    }
+}

@@ -1,88 +1,97 @@
-//! The program that `cargo run` starts in a clone. It has only `quorate sim`, which needs less than
-//! half of the build. For any other command it has cargo build and run the whole `quorate`.
+//! The program that `cargo run` starts in a clone. It simulates the store, replays, shrinks, draws
+//! and checks its runs, and searches the models. That needs neither the server nor the simulated
+//! Linux, which are half of the build. It leaves the other commands to the [`whole_program`].
+
+mod own_build;
+mod whole_program;
 
 use std::env;
-use std::ffi::OsString;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
-use clap::Parser;
-use quorate_cli_core::Error;
-use quorate_cli_core::exit_codes::conclude;
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use quorate_cli_core::commands::{HistoryCommand, replay, shrink};
+use quorate_cli_core::exit_codes::{Exit, conclude};
 use quorate_cli_core::output::{ColorWhen, Format, GlobalArgs, Output, exit_with_usage};
-use quorate_cli_sim::SimArgs;
+use quorate_cli_core::{help, invocation};
+use quorate_cli_sim::{MistakeArg, SimulatorCommand};
+use quorate_history::{Error, program_name};
 
 /// The allocator of the whole program, so that a campaign is as fast here as there.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+const REPLAY_EXAMPLES: &str = "\
+Examples:
+  quorate replay out/swarm-42/repro.toml
+  quorate replay swarm --seed 42 --out run     its history, and a line for each step";
+
+/// Deterministic simulation for systems that have to survive crashes, and an etcd-compatible store.
 #[derive(Debug, Parser)]
-#[command(name = "quorate", bin_name = "quorate", max_term_width = 100)]
+#[command(
+    name = "quorate",
+    bin_name = "quorate",
+    version,
+    arg_required_else_help = true,
+    disable_help_subcommand = true,
+    max_term_width = 100
+)]
 struct Cli {
     #[command(flatten)]
     global: GlobalArgs,
     #[command(subcommand)]
-    command: Subcommand,
+    command: Command,
 }
 
-#[derive(Debug, clap::Subcommand)]
-enum Subcommand {
-    Sim(SimArgs),
+#[derive(Debug, Subcommand)]
+enum Command {
+    #[command(flatten)]
+    OfSimulator(SimulatorCommand),
+    /// Replay a saved run, and check that it has the same outcome
+    #[command(after_help = REPLAY_EXAMPLES)]
+    Replay {
+        #[command(flatten)]
+        run: replay::RunArgs,
+        #[command(flatten)]
+        mistake: MistakeArg,
+    },
+    /// Find the smallest schedule that still fails in the same way
+    #[command(after_help = shrink::EXAMPLES)]
+    Shrink(shrink::ShrinkArgs),
+    #[command(flatten)]
+    OfHistory(HistoryCommand),
 }
 
 fn main() -> ExitCode {
-    let words: Vec<OsString> = env::args_os().skip(1).collect();
-    if words.first().is_none_or(|word| word != "sim") {
+    program_name::set(own_build::cargo_run().unwrap_or_else(invocation::as_started));
+    let line = help::with_help_flag(env::args_os().collect());
+    let words = line.get(1..).unwrap_or_default();
+    if whole_program::is_needed_for(words, Command::has_subcommand) {
         let output = Output::new(Format::default(), ColorWhen::default());
-        return match run_whole_program(&words) {
-            Ok(code) => code,
-            Err(error) => conclude(&output, &|| Err(cannot_start_cargo(&error))),
-        };
+        return whole_program::run(words).unwrap_or_else(|error| {
+            output.error(&error);
+            Exit::Error.into()
+        });
     }
-    let Cli { global, command: Subcommand::Sim(args) } =
-        Cli::try_parse().unwrap_or_else(|error| exit_with_usage(&error));
+    let parsed = grammar().try_get_matches_from(line).and_then(|it| Cli::from_arg_matches(&it));
+    let Cli { global, command } = parsed.unwrap_or_else(|error| exit_with_usage(&error));
     let output = Output::new(global.format, global.color);
-    conclude(&output, &|| quorate_cli_sim::run(&args, &output))
+    conclude(&output, &|| run(&command, &output))
 }
 
-/// Runs `quorate` with the profile and the target directory of this program.
-fn run_whole_program(words: &[OsString]) -> std::io::Result<ExitCode> {
-    let program = env::current_exe()?;
-    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.args(["run", "--bin", "quorate", "--manifest-path"]);
-    cargo.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml"));
-    if let Some(folder) = program.parent()
-        && let (Some(target), Some(profile)) = (folder.parent(), folder.file_name())
-    {
-        cargo.arg("--target-dir").arg(target);
-        if profile != "debug" {
-            cargo.arg("--profile").arg(profile);
-        }
+fn grammar() -> clap::Command {
+    let others = Vec::from_iter(help::commands().filter(|name| !Command::has_subcommand(name)));
+    help::grouped(Cli::command()).color(help::color()).after_help(format!(
+        "These commands first build the rest of quorate, which takes a few minutes:\n  {}\n\n{}",
+        others.join(", "),
+        help::EXIT_CODES
+    ))
+}
+
+fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
+    match command {
+        Command::OfSimulator(command) => command.run(output),
+        Command::Replay { run, mistake } => quorate_cli_sim::replay(run, mistake, output),
+        Command::Shrink(args) => quorate_cli_sim::shrink(args, output),
+        Command::OfHistory(command) => command.run(quorate_cli_sim::step_through, output),
     }
-    // `cargo run` has set these for this program. Build scripts watch them, and would run again.
-    for (name, _) in env::vars_os() {
-        let text = name.to_string_lossy();
-        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
-            cargo.env_remove(name);
-        }
-    }
-    hand_over(cargo.arg("--").args(words))
-}
-
-/// Replaces this process, so that signals and the exit code are those of `quorate`.
-#[cfg(unix)]
-fn hand_over(command: &mut Command) -> std::io::Result<ExitCode> {
-    Err(std::os::unix::process::CommandExt::exec(command))
-}
-
-#[cfg(not(unix))]
-fn hand_over(command: &mut Command) -> std::io::Result<ExitCode> {
-    let code = command.status()?.code().and_then(|code| u8::try_from(code).ok());
-    Ok(code.map_or(quorate_cli_core::exit_codes::Exit::Error.into(), ExitCode::from))
-}
-
-fn cannot_start_cargo(error: &std::io::Error) -> Error {
-    Error::with_remedy(
-        format!("this program has only 'sim', and cannot start cargo for the others: {error}"),
-        "install the whole program with 'cargo install --locked --path crates/cli'",
-    )
 }

@@ -53,8 +53,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("sim", &["cluster", "engine", "history", "member", "oracle", "vfs"]),
     ("verifier", &["history"]),
     ("testing", &[]),
-    ("cli-core", &["engine", "history", "judge"]),
-    ("cli-sim", &["cli-core", "sim"]),
+    ("cli-core", &["checker", "engine", "history", "judge", "page"]),
+    ("cli-sim", &["cli-core", "engine", "history", "models", "page", "sim", "spec"]),
     (
         "cli",
         &[

@@ -1,56 +1,44 @@
-//! `quorate sim`: campaigns of scenarios.
+//! The commands of the store's simulator and of its models.
 //!
-//! It is a crate so that `cargo run -- sim` builds neither the server nor the simulated Linux. Only
-//! quorate's own programs use it, and its API may change with any release.
+//! They are a crate so that `cargo run` builds neither the server nor the simulated Linux for them.
+//! Only quorate's own programs use it, and its API may change with any release.
 #![doc(hidden)]
+#![allow(missing_docs, reason = "its items are public only for quorate's own programs")]
 
-use clap::Args;
-use quorate_cli_core::Error;
-use quorate_cli_core::campaign::{self, CampaignArgs, Extras, Pairs};
+mod mistake_arg;
+mod model;
+mod replay_and_shrink;
+mod sim;
+mod step_through_server;
+mod validate_trace;
+
+use clap::Subcommand;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
-use quorate_sim::campaign::{feature_pairs, pairs};
-use quorate_sim::scenario::Scenario;
+use quorate_history::Error;
 
-/// A campaign of this size has to reach every mark, and all shipped scenarios together take a few
-/// minutes.
-const DEFAULT_SEEDS: u64 = 200;
+pub use self::mistake_arg::MistakeArg;
+use self::model::ModelArgs;
+pub use self::replay_and_shrink::{replay, shrink};
+use self::sim::SimArgs;
+pub use self::step_through_server::serve as step_through;
+use self::validate_trace::TraceArgs;
 
-const EXAMPLES: &str = "\
-Examples:
-  quorate sim                                      the shipped scenarios, a few minutes
-  quorate sim swarm --seeds 10000 --from 1         these seeds of one scenario
-  quorate sim swarm --from 1 --for 8h --shard 1/4  as many as fit, on one machine of four
-  quorate sim smoke --verbose                      with statistics on faults and coverage
-  quorate sim --resume                             resume the last campaign after ^C
-  quorate sim --merge one/out two/out              merge the results of several machines
-  quorate sim my-scenario.toml --seed 0x2a         one seed of your own scenario";
-
-/// Simulate quorate's own key-value store under faults, and check every step
-#[derive(Debug, Args)]
-#[command(after_help = EXAMPLES)]
-pub struct SimArgs {
-    /// Names of shipped scenarios, or scenario files [default: all shipped scenarios]
-    #[arg(value_name = "SCENARIO")]
-    scenarios: Vec<String>,
-    #[command(flatten)]
-    campaign: CampaignArgs,
+#[derive(Debug, Subcommand)]
+pub enum SimulatorCommand {
+    Sim(SimArgs),
+    /// Model-check the store's Raft protocol or code; without a name, list the models
+    Model(ModelArgs),
+    /// Check the trace of a simulated run against the specification of the protocol
+    Trace(TraceArgs),
 }
 
-/// Runs the campaign, and prints its summary.
-pub fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
-    let names = match &args.scenarios[..] {
-        [] => Scenario::shipped_names().map(str::to_owned).collect(),
-        named => named.to_vec(),
-    };
-    let pairs = Pairs { inputs: |reached| pairs(reached).collect(), features: feature_pairs };
-    let extras = Extras { pairs, ..Extras::default() };
-    campaign::run(
-        names,
-        DEFAULT_SEEDS,
-        &|name, _| Ok(Scenario::find(name)?),
-        &args.campaign,
-        extras,
-        output,
-    )
+impl SimulatorCommand {
+    pub fn run(&self, output: &Output) -> Result<Exit, Error> {
+        match self {
+            Self::Sim(args) => sim::run(args, output),
+            Self::Model(args) => model::run(args, output),
+            Self::Trace(args) => Ok(validate_trace::run(args, output)),
+        }
+    }
 }

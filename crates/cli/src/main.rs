@@ -2,10 +2,8 @@
 //! server. It owns everything that they must not touch: files, the clock, the terminal, the exit
 //! code.
 //!
-//! [`args`] lists the subcommands, and each has a module in [`commands`]. The other modules are
-//! shared, and import no command: [`history_args`] parses arguments; [`render_history`] serves
-//! `check` and `view`. `quorate-cli-core` has the output, the errors and the exit codes of all
-//! commands.
+//! [`args`] lists the subcommands, and each has a module in [`commands`]. `quorate-cli-core` has
+//! the commands for histories, and the output, the errors and the exit codes of all commands.
 //!
 //! The store is the default feature `store`. Without it the program is the workbench alone.
 
@@ -13,8 +11,6 @@ mod args;
 mod command_line;
 mod command_reference;
 mod commands;
-mod history_args;
-mod render_history;
 
 /// The allocators of musl and glibc cost a busy server, and the simulator, a tenth of their time or
 /// more.
@@ -26,18 +22,16 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
-use clap::{ColorChoice, CommandFactory, FromArgMatches};
+use clap::{CommandFactory, FromArgMatches};
 use quorate_cli_core::exit_codes::{Exit, conclude};
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{ColorWhen, Format, Output, exit_with_usage};
-use quorate_history::Error;
+use quorate_cli_core::{help, invocation};
+use quorate_history::{Error, program_name};
 
 use args::{Cli, Command, CompletionsArgs};
 use command_line::CommandLine;
-use commands::{
-    check, convert_history, generate_history, maelstrom, replay_and_shrink, run_programs, store,
-    verify_certificate, view,
-};
+use commands::{maelstrom, replay_and_shrink, run_programs, store};
 
 /// With this one argument, a campaign starts the program again as one of its jobs.
 const JOB_ARGUMENT: &str = "--job-of-campaign";
@@ -47,9 +41,9 @@ fn main() -> ExitCode {
         return serve_as_job().into();
     }
     quorate_run::use_job_processes(JOB_ARGUMENT);
-    // The help is colored before the arguments are parsed, so the color option is looked up first.
-    let grammar = args::grammar().color(help_color());
-    let line = with_help_flag(env::args_os().collect());
+    program_name::set(invocation::as_started());
+    let grammar = args::grammar().color(help::color());
+    let line = help::with_help_flag(env::args_os().collect());
     if let Some(version) = store::etcd_version(&line) {
         Output::new(Format::default(), ColorWhen::default()).data(version);
         return Exit::Success.into();
@@ -106,11 +100,7 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
         Command::Replay(args) => replay_and_shrink::run(args, output),
         Command::Shrink(args) => replay_and_shrink::shrink(args, output),
         Command::Pack(args) => commands::pack::run(args, output),
-        Command::Check(args) => check::run(args, output),
-        Command::View(args) => view::run(args, output),
-        Command::Verify(args) => verify_certificate::run(args, output),
-        Command::Convert(args) => convert_history::run(args, output),
-        Command::Generate(args) => generate_history::run(args, output),
+        Command::OfHistory(command) => command.run(store::step_through, output),
         Command::OfStore(command) => command.run(output),
         Command::Completions(args) => Ok(completions(args, output)),
         Command::Schema(args) => Ok(commands::schema::run(args, output)),
@@ -132,15 +122,6 @@ fn completions(args: &CompletionsArgs, output: &Output) -> Exit {
     Exit::Success
 }
 
-/// Turns `quorate help sim` into `quorate sim --help`.
-fn with_help_flag(mut line: Vec<OsString>) -> Vec<OsString> {
-    if line.get(1).is_some_and(|word| word == "help") {
-        line.remove(1);
-        line.push("--help".into());
-    }
-    line
-}
-
 /// Turns `replay --gdb FOLDER` into `replay FOLDER --gdb`, and likewise for `--strace`. The option's
 /// value may be left out, and clap takes the next word for it.
 fn with_path_before_process(mut line: Vec<OsString>) -> Option<Vec<OsString>> {
@@ -150,15 +131,4 @@ fn with_path_before_process(mut line: Vec<OsString>) -> Option<Vec<OsString>> {
     (path.exists() || path.parent().is_some_and(Path::is_dir)).then_some(())?;
     line.swap(option, option + 1);
     Some(line)
-}
-
-fn help_color() -> ColorChoice {
-    let words: Vec<_> = env::args_os().filter_map(|word| word.into_string().ok()).collect();
-    let spaced = words.windows(2).filter(|pair| pair[0] == "--color").map(|pair| pair[1].as_str());
-    let joined = words.iter().filter_map(|word| word.strip_prefix("--color="));
-    match spaced.chain(joined).last() {
-        Some("always") => ColorChoice::Always,
-        Some("never") => ColorChoice::Never,
-        _ => ColorChoice::Auto,
-    }
 }

@@ -19,6 +19,8 @@ mod initial_values;
 mod jepsen_workload_names;
 #[doc(hidden)]
 pub mod log_calls;
+#[doc(hidden)]
+pub mod program_name;
 mod reader;
 mod recorder;
 mod spelling_suggestions;

@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
+use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 use quorate_history::{
     Event, FileFormat, History, Model, Problem, ReadError, Reader, Remarks, ReportFile,
@@ -194,7 +195,9 @@ fn read_report(
                  files like client-1/operations.json"
             ),
             match history_below(folder) {
-                Some(file) => format!("name a file, as in: quorate check {}", shell_path(file)),
+                Some(file) => {
+                    format!("name a file, as in: {} check {}", quorate(), shell_path(file))
+                }
                 None => {
                     "there is no history in it either: name another folder, or a file".to_owned()
                 }

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use quorate_history::Error;
+use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 
 /// The files with the history, the most complete one first.
@@ -28,7 +29,9 @@ pub(crate) fn refusal(file: &Path) -> Option<Error> {
         _ => return None,
     };
     let remedy = match history_near(file) {
-        Some(history) => format!("name the run's history: quorate check {}", shell_path(history)),
+        Some(history) => {
+            format!("name the run's history: {} check {}", quorate(), shell_path(history))
+        }
         None => "name the history.edn, history.txt or jepsen.log of the same run".to_owned(),
     };
     Some(Error::with_remedy(format!("{} {what}", file.display()), remedy))

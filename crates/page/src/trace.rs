@@ -453,14 +453,12 @@ impl Output {
 
 /// The events as lines of `trace.jsonl`.
 // Inlined, so that it is as optimised as the simulator that calls it.
-#[inline]
 #[must_use]
 pub fn to_lines(events: &[TraceEvent]) -> Vec<Value> {
     events.iter().map(|event| serde_json::to_value(event).expect("an event is data")).collect()
 }
 
 /// Parses lines of `trace.jsonl`, and skips those that are not events.
-#[inline]
 #[must_use]
 pub fn from_lines(lines: &[Value]) -> Vec<TraceEvent> {
     lines.iter().filter_map(|line| TraceEvent::deserialize(line).ok()).collect()

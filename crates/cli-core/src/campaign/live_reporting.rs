@@ -14,6 +14,7 @@ use quorate_engine::campaign::{
     ShrinkLimits, Subject, investigate, write_repro,
 };
 use quorate_engine::stopwatch::{Stopwatch, process_time};
+use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 
 use super::pooling::{AfterRun, Pooling};
@@ -420,8 +421,14 @@ impl<'a, S: Subject> Observer<'a, S> {
             let file = shell_path(file);
             match self.reporter {
                 // What it repeats may end with a user's command.
-                Some(own) => format!("quorate {} --resume {file}{more}{repeated}", own.command()),
-                None => format!("quorate {} --resume {file}{repeated}{more}", S::Schedule::SUBJECT),
+                Some(own) => {
+                    format!("{} {} --resume {file}{more}{repeated}", quorate(), own.command())
+                }
+                None => format!(
+                    "{} {} --resume {file}{repeated}{more}",
+                    quorate(),
+                    S::Schedule::SUBJECT
+                ),
             }
         });
         (self.exit, resume)
@@ -442,7 +449,11 @@ fn how_to_continue_shard(ended: Ended) -> Option<&'static str> {
 
 /// Says how to continue after shrinking has ended early.
 pub fn shrink_further(repro: &Path) -> String {
-    format!("shrinking was cut short; to shrink further: quorate shrink {}", shell_path(repro))
+    format!(
+        "shrinking was cut short; to shrink further: {} shrink {}",
+        quorate(),
+        shell_path(repro)
+    )
 }
 
 /// Formats a failure's report so that it stands out in a long output.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use quorate_engine::campaign::{
     Ended, MergeError, Merged, Overlap, Record, Report, Subject, merge, uneven_shards,
 };
+use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 
 use super::coverage::Covered;
@@ -119,7 +120,7 @@ fn add_up(inputs: &Inputs, command: Option<&str>, output: &Output) -> Result<Rep
             "start its shard again with --continue".to_owned()
         } else {
             let command = command.unwrap_or(records[at].subject());
-            format!("quorate {command} --resume {}", shell_path(file))
+            format!("{} {command} --resume {}", quorate(), shell_path(file))
         };
         output.message(format_args!("{file} has not ended; to continue: {remedy}"));
     }

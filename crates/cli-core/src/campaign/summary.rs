@@ -8,6 +8,7 @@ use quorate_engine::campaign::{
     NO_CHECK, Report, STAYED_DOWN, Shard, Shortcoming, Tally, only_counts_runs,
 };
 use quorate_engine::trace::excerpt;
+use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path};
 use quorate_judge::text::wrapped;
 
@@ -292,8 +293,8 @@ impl Summary<'_> {
         let resume = resume.map(|command| format!("to continue: {command}"));
         let mut steps = Vec::from_iter(open.into_iter().chain(resume));
         if steps.is_empty() && self.report.failures.is_empty() {
-            let rest =
-                merged_by.map(|it| format!("for more runs: quorate {it} --resume DIR --for 10m"));
+            let rest = merged_by
+                .map(|it| format!("for more runs: {} {it} --resume DIR --for 10m", quorate()));
             let step = match self.report.ended {
                 Ended::Complete if shortcomings(self.report).is_empty() => {
                     "run longer, for example with --for 1h"
@@ -324,7 +325,8 @@ impl Summary<'_> {
         let name = shell_path(self.cluster?.replay_name.filter(|_| is_single)?);
         let seed = self.report.from;
         Some(format!(
-            "for the programs' output: quorate replay {name} --seed {seed} --out first-run"
+            "for the programs' output: {} replay {name} --seed {seed} --out first-run",
+            quorate()
         ))
     }
 
@@ -370,7 +372,7 @@ fn runs_of(finding: &Finding, searches: &ByScenario) -> String {
     let runs = plural(finding.runs().count() as u64, "run");
     // The path names the scenario and the run.
     if let Some(repro) = repro {
-        return format!("    in {runs}: quorate replay {}", shell_path(repro));
+        return format!("    in {runs}: {} replay {}", quorate(), shell_path(repro));
     }
     let first = searches::run_name(searches, scenario, *seed);
     format!("    in {runs}, first in {scenario}, {first}: no repro file")

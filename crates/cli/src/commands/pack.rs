@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_cli_core::build_info;
+use quorate_cli_core::commands::replay::repro_file;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::interrupt::Interrupt;
@@ -17,7 +18,7 @@ use quorate_run::Plan;
 use quorate_run::archive::{Packed, try_pack};
 use serde_json::json;
 
-use super::replay_and_shrink::{ProjectArgs, refuse_archive, repro_file};
+use super::replay_and_shrink::{ProjectArgs, refuse_archive};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -60,7 +61,7 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
         _ => {}
     }
     let (mut plan, expected) = repro::read::<Plan>(&file)?;
-    args.project.apply(Some(&mut plan), output)?;
+    args.project.apply(&mut plan, output);
     args.env.iter().try_for_each(|name| plan.keep_variable(name))?;
     let archive = args.out.clone().unwrap_or_else(|| default_name(&args.what));
     if archive.symlink_metadata().is_ok() {

@@ -5,7 +5,9 @@ use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
+use quorate_cli_core::commands::replay::RunArgs;
+use quorate_cli_core::commands::shrink::ShrinkArgs;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
@@ -46,12 +48,29 @@ pub(crate) fn etcd_version(_: &[OsString]) -> Option<String> {
     None
 }
 
+#[derive(Debug, Args)]
+pub(crate) struct MistakeArg {}
+
+impl MistakeArg {
+    pub(crate) fn refuse(&self) -> Result<(), Error> {
+        Ok(())
+    }
+}
+
+pub(crate) fn replay(args: &RunArgs, _: &MistakeArg, _: &Output) -> Result<Exit, Error> {
+    Err(is_needed_by("a run of 'quorate sim'").about(args.what.display()))
+}
+
+pub(crate) fn shrink(args: &ShrinkArgs, _: &Output) -> Result<Exit, Error> {
+    Err(is_needed_by("a run of 'quorate sim'").about(args.repro.display()))
+}
+
 pub(crate) fn step_through(_: &Path, _: SocketAddr, _: &Output) -> Result<Exit, Error> {
     Err(is_needed_by("--serve"))
 }
 
 /// The error for something that only the whole program can do.
-pub(crate) fn is_needed_by(what: &str) -> Error {
+fn is_needed_by(what: &str) -> Error {
     Error::with_remedy(
         format!("{what} needs the store, and this program was built without it"),
         "install the whole program: cargo install --locked --path crates/cli",

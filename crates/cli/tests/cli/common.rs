@@ -3,6 +3,7 @@
 use std::env;
 use std::ffi::OsStr;
 use std::io::Write;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
@@ -105,6 +106,8 @@ impl Workdir {
 /// The binary, with an environment of its own so that the caller's settings do not reach it.
 pub(crate) fn quorate() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    // The commands that it suggests then are those of an installed program.
+    command.arg0("quorate");
     let names = env::vars_os().map(|(name, _)| name);
     let of_etcd = names.filter(|name| name.as_encoded_bytes().starts_with(b"ETCD"));
     for name in of_etcd.chain(TERMINAL_VARIABLES.map(Into::into)) {

@@ -25,8 +25,8 @@ use serde_json::{Value, json};
 use super::coverage_marks::Milestones;
 use super::message::{Io, Message, mark_if};
 use super::watch_streams::Streams;
-use super::{fault_triggers, member_settings};
-use crate::schedule::{Schedule, StepsPlan};
+use super::{fault_triggers, member_settings, planted_mistakes};
+use crate::schedule::{Mistake, Schedule, StepsPlan};
 use crate::time_bounds::{Monitor, Settings};
 
 /// How often a member maintains its store.
@@ -49,6 +49,7 @@ pub(crate) struct MemberNode {
     pub(crate) monitor: Monitor,
     schedule: Arc<Schedule>,
     steps: Option<StepsPlan>,
+    mistake: Option<Mistake>,
     /// The extra delay of background work until `heal_at`.
     background_delay: Nanos,
     /// Whether the member has refused a write as full, and has had neither room nor its alarm since.
@@ -245,6 +246,10 @@ impl MemberNode {
             upkeep: MAINTENANCE_INTERVAL.as_nanos(),
             work_pause: COMPACTION_PAUSE.as_nanos(),
         };
+        let mistake = schedule.mistake();
+        if mistake == Some(Mistake::ForgottenVote) {
+            planted_mistakes::forget_vote(io.disk(), config.wal);
+        }
         let (mut member, report) = Member::start(config, io.disk(), now)
             .map_err(|error| (no_start(&error), error.to_string()))?;
         member.set_step_limit(schedule.steps().map_or(u32::MAX, |steps| steps.limit).into());
@@ -273,6 +278,7 @@ impl MemberNode {
             next_token: 0,
             schedule: Arc::clone(schedule),
             steps: schedule.steps(),
+            mistake,
             background_delay: schedule.background_delay(node),
             is_short_of_space: false,
             is_alarmed: false,
@@ -331,7 +337,10 @@ impl MemberNode {
                 }
                 MemberInput::Peer(message)
             }
-            Input::Message { from, message: Message::Request { id, credential, request } } => {
+            Input::Message { from, message: Message::Request { id, credential, mut request } } => {
+                if self.mistake == Some(Mistake::StaleRead) {
+                    planted_mistakes::read_locally(&mut request);
+                }
                 let token = RequestToken(self.next_token);
                 self.next_token += 1;
                 let call = self.call(&request, credential.clone(), acknowledged, io);
@@ -476,7 +485,10 @@ impl MemberNode {
                     self.monitor.note_timer(timer, due.as_nanos());
                     io.set_timer(to_timer_id(timer), after);
                 }
-                Output::Disk { batch, operations } => {
+                Output::Disk { batch, mut operations } => {
+                    if self.mistake == Some(Mistake::SkippedSync) {
+                        planted_mistakes::skip_sync(&mut operations);
+                    }
                     self.activity.submitted = Some(batch);
                     io.submit(batch.0, operations);
                 }

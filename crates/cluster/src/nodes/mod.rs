@@ -11,6 +11,7 @@ pub(crate) mod held_states;
 mod member_driver;
 pub(crate) mod member_settings;
 mod message;
+mod planted_mistakes;
 mod request_translation;
 pub(crate) mod state_features;
 pub(crate) mod step_descriptions;

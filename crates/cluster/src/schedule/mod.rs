@@ -14,6 +14,7 @@ pub(crate) mod fixture;
 pub mod holds;
 mod hung_disk;
 mod message_kind;
+mod mistake;
 #[doc(hidden)]
 pub mod syntax;
 mod work_per_step;
@@ -41,6 +42,7 @@ pub use locks::{Ending, LockerPlan, Turn, Wants};
 pub use membership::{ChangeTextError, MemberChange, OperatorAction, OperatorPlan, PlannedChange};
 #[doc(hidden)]
 pub use message_kind::MessageKind;
+pub use mistake::Mistake;
 use quorate_drills::Drills;
 use quorate_engine::{
     DiskConfig, DriftPpm, Fault, Nanos, NetworkConfig, NodeId, NoiseSeed, ScheduledFault, Seed,

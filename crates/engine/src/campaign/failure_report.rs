@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_history::program_name;
 use quorate_history::units::TimeUnit;
 use quorate_judge::text::{count, plural};
 use quorate_page::list;
@@ -153,7 +154,7 @@ impl<S: Schedule> From<&Arc<S>> for Size {
 impl<S: Schedule> FailureReport<S> {
     /// The command that runs the shrunk schedule again.
     pub fn replay_command(&self) -> String {
-        self.schedule.replay_command(&self.artifacts.repro)
+        program_name::adapt(self.schedule.replay_command(&self.artifacts.repro))
     }
 
     /// The line of the JSON format.

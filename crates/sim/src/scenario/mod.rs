@@ -20,6 +20,7 @@ use std::path::Path;
 pub(crate) use kv::ActionKind;
 pub(crate) use leases::HoldersSpec;
 pub(crate) use membership::{FalseAlarmsSpec, MembershipSpec, Reconfiguration, TransfersSpec};
+use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 use thiserror::Error;
 pub(crate) use toml_tables::{LimitsSpec, Spec};
@@ -28,7 +29,7 @@ use crate::document::{self, DocumentError};
 use crate::engine::TraceHash;
 pub(crate) use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within};
 use crate::files;
-use crate::schedule::is_name;
+use crate::schedule::{Mistake, is_name};
 
 macro_rules! with_texts {
     ($($name:literal)+) => {
@@ -95,7 +96,7 @@ impl ScenarioError {
             ),
             ScenarioError::Repro { file } => (
                 format!("{file}: this is a repro file, not a scenario"),
-                format!("run it again with: quorate replay {}", shell_path(file)),
+                format!("run it again with: {} replay {}", quorate(), shell_path(file)),
             ),
             ScenarioError::Invalid(error) => return error.clone().into(),
         };
@@ -119,10 +120,15 @@ impl Scenario {
     }
 
     /// Finds a shipped scenario by name, or reads a path that has a separator or ends in `.toml`.
+    /// A [mistake](Mistake::plant_in) may follow either.
     ///
     /// # Errors
     /// If the scenario is missing or invalid; the error names the location and the remedy.
     pub fn find(name: &str) -> Result<Scenario, ScenarioError> {
+        if let (plain, Some(mistake)) = Mistake::split(name) {
+            let scenario = Scenario::find(plain)?;
+            return Ok(Scenario { name: mistake.plant_in(&scenario.name), ..scenario });
+        }
         if let Some((name, text)) = SHIPPED.iter().find(|(shipped, _)| *shipped == name) {
             return Scenario::read(&format!("sim-scenarios/{name}.toml"), text);
         }

@@ -9,6 +9,7 @@ use quorate_cli_core::output::Output;
 use quorate_engine::campaign::{Ended, Report, RunOptions, Schedule as _, Subject as _};
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_history::Error;
+use quorate_history::program_name::quorate;
 use quorate_history::user_text::{shell_path, shell_word};
 use quorate_run::{Cluster, RunFigures};
 use serde_json::json;
@@ -53,7 +54,8 @@ pub(super) fn show(
     if report.failures.is_empty() {
         let folder =
             shell_path(Path::new(file).with_file_name(format!("{}-{seed}", cluster.name())));
-        let command = format!("quorate replay {} --seed {seed} --out {folder}", shell_word(file));
+        let command =
+            format!("{} replay {} --seed {seed} --out {folder}", quorate(), shell_word(file));
         lines.push(("for a page", command));
     }
     for (label, text) in lines {

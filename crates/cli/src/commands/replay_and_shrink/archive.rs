@@ -16,8 +16,8 @@ pub(super) fn open(
     kept_in: Option<&Path>,
     output: &Output,
 ) -> Result<(Unpacked, TempDir), Error> {
-    let name = args.what.display();
-    if args.seed.is_some() || args.project.is_given() {
+    let name = args.run.what.display();
+    if args.run.seed.is_some() || args.project.is_given() {
         let what = format!("{name} is an archive, and has its own schedule and programs");
         return Err(Error::with_remedy(what, "leave out --seed, --directory and --path"));
     }
@@ -31,7 +31,7 @@ pub(super) fn open(
             if kept_in.is_some() { "name another --out" } else { "set TMPDIR" },
         )
     })?;
-    let unpacked = try_unpack(&args.what, folder.path())?;
+    let unpacked = try_unpack(&args.run.what, folder.path())?;
     folder.disable_cleanup(kept_in.is_some());
     output.warning(format_args!(
         "{name} holds programs, which run now with your rights; trust it as you would its sender"

@@ -33,22 +33,20 @@ impl ProjectArgs {
         directory.chain(path).collect()
     }
 
-    /// Changes the plan, if the run has one, and returns the folder of its programs. A message
-    /// names that folder unless it is the working directory.
-    pub(crate) fn apply(
-        &self,
-        plan: Option<&mut Plan>,
-        output: &Output,
-    ) -> Result<Option<PathBuf>, Error> {
-        let Some(plan) = plan else {
-            return match self.is_given() {
-                false => Ok(None),
-                true => Err(Error::with_remedy(
-                    "only a run of 'quorate run' has programs to find",
-                    "leave out --directory and --path",
-                )),
-            };
-        };
+    /// Fails if one of the options is given, for a run that has no programs.
+    pub(super) fn refuse(&self) -> Result<(), Error> {
+        match self.is_given() {
+            false => Ok(()),
+            true => Err(Error::with_remedy(
+                "only a run of 'quorate run' has programs to find",
+                "leave out --directory and --path",
+            )),
+        }
+    }
+
+    /// Changes the plan, and returns the folder of its programs. A message names that folder unless
+    /// it is the working directory.
+    pub(crate) fn apply(&self, plan: &mut Plan, output: &Output) -> PathBuf {
         if let Some(folder) = &self.directory {
             plan.set_directory(folder);
         }
@@ -63,6 +61,6 @@ impl ProjectArgs {
                 folder.display()
             ));
         }
-        Ok(Some(folder.to_owned()))
+        folder.to_owned()
     }
 }

@@ -1,18 +1,15 @@
 //! The commands of the feature `store`. `migrate` is in [`restore_and_migrate`], `etcd-client` in
-//! [`record`], and `sim` in `quorate-cli-sim`. [`data_dir`] opens a member's directory, and
-//! [`logging`] is the server's log.
+//! [`record`], and `sim`, `model` and `trace` in `quorate-cli-sim`. [`data_dir`] opens a member's
+//! directory, and [`logging`] is the server's log.
 //!
 //! A build without the feature has `without_store` in this module's place.
 
 mod data_dir;
 mod inspect_store;
 mod logging;
-mod model;
 mod record;
 mod restore_and_migrate;
 mod serve;
-mod step_through_server;
-mod validate_trace;
 mod wal;
 
 use std::env;
@@ -21,21 +18,18 @@ use std::ffi::OsString;
 use clap::{Subcommand, ValueEnum as _};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::{Log, Output};
-use quorate_cli_sim::SimArgs;
+use quorate_cli_sim::SimulatorCommand;
+pub(crate) use quorate_cli_sim::{MistakeArg, replay, shrink, step_through};
 use quorate_history::Error;
 
 use self::inspect_store::StoreArgs;
 use self::logging::LogFormat;
-use self::model::ModelArgs;
-pub(crate) use self::model::counterexample::CounterexampleFile;
 use self::record::RecordArgs;
 use self::record::etcd_client::{self, EtcdClientArgs};
 use self::restore_and_migrate::{MigrateArgs, RestoreArgs};
 use self::serve::ServeArgs;
 pub(crate) use self::serve::etcd_flags::version as etcd_version;
 use self::serve::etcd_flags::{self, ServeCommand};
-pub(crate) use self::step_through_server::serve as step_through;
-use self::validate_trace::TraceArgs;
 use self::wal::WalArgs;
 use crate::command_line::CommandLine;
 
@@ -45,13 +39,10 @@ const IS_FOR_CAMPAIGNS: bool = option_env!("QUORATE_FOR_CAMPAIGNS").is_some();
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    Sim(SimArgs),
+    #[command(flatten)]
+    OfSimulator(SimulatorCommand),
     /// Run clients against a running etcd or quorate cluster, and check what they saw
     Record(Box<RecordArgs>),
-    /// Model-check the store's Raft protocol or code; without a name, list the models
-    Model(ModelArgs),
-    /// Check the trace of a simulated run against the specification of the protocol
-    Trace(TraceArgs),
     /// Serve etcd's v3 API, as one member of a cluster
     Serve(Box<ServeArgs>),
     /// Create a data directory from a snapshot of etcd or quorate
@@ -75,14 +66,16 @@ impl Command {
 
     pub(crate) fn run(&self, output: &Output) -> Result<Exit, Error> {
         match self {
-            Command::Serve(_) | Command::Model(_) if IS_FOR_CAMPAIGNS => Err(Error::with_remedy(
-                "this program was built for campaigns, without the server and the models",
-                "use the one that 'cargo build --release' builds",
-            )),
-            Command::Sim(args) => quorate_cli_sim::run(args, output),
+            Command::Serve(_) | Command::OfSimulator(SimulatorCommand::Model(_))
+                if IS_FOR_CAMPAIGNS =>
+            {
+                Err(Error::with_remedy(
+                    "this program was built for campaigns, without the server and the models",
+                    "use the one that 'cargo build --release -p quorate-cli' builds",
+                ))
+            }
+            Command::OfSimulator(command) => command.run(output),
             Command::Record(args) => record::run(args, output),
-            Command::Model(args) => model::run(args, output),
-            Command::Trace(args) => Ok(validate_trace::run(args, output)),
             Command::Serve(args) => serve::run(args, output),
             Command::Restore(args) => restore_and_migrate::restore(args, output),
             Command::Migrate(args) => restore_and_migrate::migrate(args, output),

@@ -8,6 +8,7 @@ use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_engine::campaign::{Failure, FailureReport, MAX_REPORT_LINES};
 use quorate_engine::trace::excerpt;
 use quorate_engine::{Cancellation, Nanos, files};
+use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path};
 use quorate_run::test_command::{Rate, Verdict};
 use quorate_run::{Access, Plan, SourceLine, Switch, SwitchSide, WAKE_UP};
@@ -106,7 +107,7 @@ pub(crate) fn format(written: &FailureReport<Plan>, rate: Option<Rate>, cause: &
         _ => explanation(written, cause),
     });
     let folder = &written.artifacts.directory;
-    let replay = format!("quorate replay {}", shell_path(folder));
+    let replay = format!("{} replay {}", quorate(), shell_path(folder));
     let output = shell_path(folder.join("output.log"));
     let commands = format!("output   {output}\nreplay   {replay}\ndebug    {replay} --gdb");
     if cause.is_shrunk {
@@ -143,7 +144,8 @@ fn explanation(written: &FailureReport<Plan>, cause: &Cause) -> String {
     if !cause.is_shrunk {
         let repro = shell_path(&written.artifacts.repro);
         return format!(
-            "To find the thread switch that causes the failure: quorate shrink {repro}"
+            "To find the thread switch that causes the failure: {} shrink {repro}",
+            quorate()
         );
     }
     let mut text = introduction(cause.switches.len(), total_stall(&cause.switches));

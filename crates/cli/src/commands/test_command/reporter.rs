@@ -11,6 +11,7 @@ use quorate_engine::Nanos;
 use quorate_engine::campaign::{
     Ended, FailureReport, Finding, KNOWN_FAILURE_PREFIX, MarkList, NO_CHECK, Report, Tally,
 };
+use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};
 use quorate_run::test_command::{Rate, Verdict, test_of};
 use quorate_run::{Cluster, Plan, Switch, SwitchSide};
@@ -63,7 +64,7 @@ impl TestReporter {
         let is_unprinted =
             self.examined.borrow().get(&finding.signature).is_none_or(|it| it.is_restored);
         let repro = finding.repro.as_ref().filter(|_| is_unprinted)?;
-        Some(format!("quorate replay {}", shell_path(repro)))
+        Some(format!("{} replay {}", quorate(), shell_path(repro)))
     }
 
     fn line_of_failure(&self, report: &Report, finding: &Finding) -> String {

@@ -22,7 +22,7 @@ use quorate_record::{Feature, Recorder, Recording};
 
 use self::client_args::{AccessArgs, WorkloadArgs};
 use self::etcd_client::print_status;
-use crate::commands::check::check_with_defaults;
+use quorate_cli_core::commands::check::check_with_defaults;
 
 /// All clients share one thread, and each has several connections to each member.
 const MAX_CLIENTS: i64 = 1_000;

@@ -30,7 +30,7 @@ struct CachedRun {
     changes: String,
 }
 
-pub(crate) fn serve(repro: &Path, address: SocketAddr, output: &Output) -> Result<Exit, Error> {
+pub fn serve(repro: &Path, address: SocketAddr, output: &Output) -> Result<Exit, Error> {
     let file = repro.join("repro.toml");
     let file = if file.is_file() { &file } else { repro };
     let repro = Repro::read(file).map_err(|error| {

@@ -4,8 +4,8 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate_cli_core::campaign::coverage::Covered;
-use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
+use crate::campaign::coverage::Covered;
+use crate::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_engine::campaign::Search;
 use quorate_engine::campaign::{Finding, Record, Tally};
 use quorate_history::user_text::shell_path;

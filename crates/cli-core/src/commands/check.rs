@@ -9,21 +9,21 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::{RoundedNanos, parse_bytes, parse_duration, plural};
+use crate::interrupt::Interrupt;
+use crate::output::Output;
+use crate::progress::Progress;
 use clap::Args;
-use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::{RoundedNanos, parse_bytes, parse_duration, plural};
-use quorate_cli_core::interrupt::Interrupt;
-use quorate_cli_core::output::Output;
-use quorate_cli_core::progress::Progress;
 use quorate_history::Error;
 use quorate_history::{FileFormat, Value};
 use quorate_judge::input::name_of;
 use quorate_judge::{Consistency, Judge, Judgement, Verdict};
 use serde::Serialize;
 
+use crate::commands::history_args::{self, FormatName, ModelChoice};
+use crate::commands::render_history;
 use crate::commands::verify_certificate::Certificates;
-use crate::history_args::{self, FormatName, ModelChoice};
-use crate::render_history;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -38,7 +38,7 @@ Examples:
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-pub(crate) struct CheckArgs {
+pub struct CheckArgs {
     /// Histories of quorate, Jepsen or Porcupine, folders with reports of etcd's robustness tests,
     /// or
     /// - for standard input
@@ -184,8 +184,7 @@ impl CheckArgs {
 /// Judges and reports one history as `quorate check` does without options, for a command that
 /// already listens for ^C. If there is a `doubt`, a valid history is reported as unknown for that
 /// reason.
-#[cfg(feature = "store")]
-pub(crate) fn check_with_defaults(
+pub fn check_with_defaults(
     file: &Path,
     doubt: Option<String>,
     interrupt: &Interrupt,

@@ -5,15 +5,15 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::plural;
+use crate::output::Output;
 use clap::Args;
-use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::plural;
-use quorate_cli_core::output::Output;
 use quorate_history::Error;
 use quorate_history::{History, WorkloadKind};
 use quorate_judge::input;
 
-use crate::history_args::{FormatName, workload_parser};
+use crate::commands::history_args::{FormatName, workload_parser};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -23,7 +23,7 @@ Examples:
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-pub(crate) struct ConvertArgs {
+pub struct ConvertArgs {
     /// A history in any format that 'quorate check' reads, or - for standard input
     #[arg(value_name = "FILE")]
     file: PathBuf,

@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate_cli_core::campaign::coverage::{Covered, Share, unreached_parts};
-use quorate_cli_core::campaign::lcov::local_path;
-use quorate_cli_core::flag_value_parsers::{count, plural};
+use crate::campaign::coverage::{Covered, Share, unreached_parts};
+use crate::campaign::lcov::local_path;
+use crate::flag_value_parsers::{count, plural};
 use quorate_engine::campaign::{Coverage, SourceFile};
 
 use super::html::escaped;

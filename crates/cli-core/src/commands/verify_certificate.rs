@@ -5,9 +5,9 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
+use crate::exit_codes::Exit;
+use crate::output::Output;
 use clap::Args;
-use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::output::Output;
 use quorate_history::Error;
 use quorate_judge::{Consistency, Proof, Verification};
 use serde::Serialize;
@@ -19,7 +19,7 @@ Examples:
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-pub(crate) struct VerifyArgs {
+pub struct VerifyArgs {
     /// Files that 'quorate check --certificate' wrote; the histories must still be where they were
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,

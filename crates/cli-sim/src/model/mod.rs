@@ -26,6 +26,7 @@ use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
 use quorate_engine::Seed;
 use quorate_history::Error;
+use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 use quorate_models::{
     Bounds, Expectation, ModelInfo, Outcome, Parameter, PropertyReport, Report, RunOptions,
@@ -47,7 +48,7 @@ Examples:
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-pub(crate) struct ModelArgs {
+pub struct ModelArgs {
     /// The model to search
     #[arg(value_name = "NAME")]
     pub(crate) name: Option<String>,
@@ -157,7 +158,11 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
         match CounterexampleFile::of(&report) {
             Some(trail) => {
                 trail.write(file)?;
-                output.message(format_args!("to replay it: quorate replay {}", shell_path(file)));
+                output.message(format_args!(
+                    "to replay it: {} replay {}",
+                    quorate(),
+                    shell_path(file)
+                ));
             }
             None => {
                 output.message(format_args!("no counterexample: nothing is written to {file_name}"))
@@ -192,7 +197,7 @@ fn list(output: &Output) {
             output.data(format_args!("  --mistake    {}", names(model).join(", ")));
         }
     }
-    output.message("\nsearch one with: quorate model NAME");
+    output.message(format_args!("\nsearch one with: {} model NAME", quorate()));
 }
 
 fn names(model: &ModelInfo) -> Vec<&'static str> {

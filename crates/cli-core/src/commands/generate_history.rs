@@ -7,13 +7,11 @@ use std::io::{self, BufWriter, Write};
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::{parse_count, parse_number, parse_ppm, parse_seed, plural};
+use crate::output::Output;
 use clap::{Args, ValueEnum};
 use quorate_checker::{Generated, TransactionKind, Workload};
-use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::{
-    parse_count, parse_number, parse_ppm, parse_seed, plural,
-};
-use quorate_cli_core::output::Output;
 use quorate_engine::Seed;
 use quorate_history::Error;
 use quorate_history::{Consistency, Header, Model, write_event, write_header};
@@ -41,7 +39,7 @@ enum StoreKind {
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-pub(crate) struct GenerateArgs {
+pub struct GenerateArgs {
     /// The kind of store
     #[arg(value_enum, value_name = "MODEL")]
     model: StoreKind,

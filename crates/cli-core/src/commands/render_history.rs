@@ -5,8 +5,8 @@
 use std::fs;
 use std::path::Path;
 
+use crate::output::Output;
 use clap::ValueEnum;
-use quorate_cli_core::output::Output;
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::repro::Head;
 use quorate_engine::campaign::{Failure, FailureKind};
@@ -19,7 +19,7 @@ use quorate_page::trace::TraceEvent;
 use quorate_page::{Finding, TracedRun, Twin};
 use serde_json::{Value, json};
 
-use crate::history_args::{self, FormatName};
+use crate::commands::history_args::{self, FormatName};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputKind {

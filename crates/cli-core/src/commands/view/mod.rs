@@ -9,22 +9,22 @@ mod line_chart;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use crate::campaign::coverage::Covered;
+use crate::campaign::lcov;
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::parse_address;
+use crate::interrupt::Interrupt;
+use crate::output::Output;
 use clap::Args;
-use quorate_cli_core::campaign::coverage::Covered;
-use quorate_cli_core::campaign::lcov;
-use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::parse_address;
-use quorate_cli_core::interrupt::Interrupt;
-use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Record;
 use quorate_history::Error;
 use quorate_history::WorkloadKind;
+use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 use quorate_judge::{Consistency, Judge, input};
 
-use crate::commands::store;
-use crate::history_args::{FormatName, workload_parser};
-use crate::render_history::{OutputKind, RunFiles, draw_as, write};
+use crate::commands::history_args::{FormatName, workload_parser};
+use crate::commands::render_history::{OutputKind, RunFiles, draw_as, write};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -36,7 +36,7 @@ Examples:
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-pub(crate) struct ViewArgs {
+pub struct ViewArgs {
     /// A history in any format that 'quorate check' reads, or the folder of a simulated run or of a
     /// campaign
     #[arg(value_name = "FILE|DIR")]
@@ -64,6 +64,9 @@ pub(crate) struct ViewArgs {
     serve: Option<SocketAddr>,
 }
 
+/// Serves a run of the store's simulator, which this crate does not know.
+pub type StepThrough = fn(&Path, SocketAddr, &Output) -> Result<Exit, Error>;
+
 /// The folder of a run, if the path names one of the run's files.
 fn folder_of(named: &Path) -> &Path {
     let is_of_run =
@@ -84,7 +87,7 @@ fn nothing_to_show(folder: &Path) -> Error {
     }
     let what = format!("{}: this folder holds neither a campaign nor a run", folder.display());
     let remedy = match input::history_below(folder) {
-        Some(file) => format!("name a file in it, as in: quorate view {}", shell_path(file)),
+        Some(file) => format!("name a file in it, as in: {} view {}", quorate(), shell_path(file)),
         None => advice.to_owned(),
     };
     Error::with_remedy(what, remedy)
@@ -99,10 +102,14 @@ fn lcov_of(record: &Record, file: &Path) -> Result<String, Error> {
     Ok(lcov::format(&covered))
 }
 
-pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
+pub(crate) fn run(
+    args: &ViewArgs,
+    step_through: StepThrough,
+    output: &Output,
+) -> Result<Exit, Error> {
     let run = folder_of(&args.run);
     if let Some(address) = args.serve {
-        return store::step_through(run, address, output);
+        return step_through(run, address, output);
     }
     let usual = match args.kind {
         OutputKind::Page => "page.html",

@@ -25,7 +25,7 @@ Examples:
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, arg_required_else_help = true)]
-pub(crate) struct TraceArgs {
+pub struct TraceArgs {
     #[command(subcommand)]
     command: TraceCommand,
 }

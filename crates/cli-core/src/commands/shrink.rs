@@ -1,0 +1,96 @@
+//! `quorate shrink`: minimizes a failing schedule of any kind.
+
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+use quorate_engine::campaign::{
+    Expected, FailureReport, Found, Schedule, ShrinkLimits, investigate,
+};
+use quorate_engine::stopwatch::Stopwatch;
+use quorate_history::Error;
+
+use super::replay::{cannot_write, run_schedule};
+use crate::build_info;
+use crate::campaign::{format_failure, shrink_further};
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::{parse_count, parse_duration};
+use crate::interrupt::Interrupt;
+use crate::output::Output;
+use crate::progress::Progress;
+
+pub const EXAMPLES: &str = "\
+Examples:
+  quorate shrink out/swarm-42/repro-full.toml
+  quorate shrink out/swarm-42/repro.toml --reruns 20000 --for 10m";
+
+#[derive(Debug, Args)]
+#[group(skip)]
+pub struct ShrinkArgs {
+    /// A repro file
+    #[arg(value_name = "REPRO")]
+    pub repro: PathBuf,
+    /// How many smaller schedules to try at most
+    #[arg(long, value_name = "N", default_value = "2000", value_parser = parse_count::<NonZeroU32>)]
+    pub reruns: NonZeroU32,
+    /// Stop trying after this time
+    #[arg(long = "for", alias = "shrink-for", value_name = "DURATION", value_parser = parse_duration)]
+    pub time_limit: Option<Duration>,
+    /// The directory for the smaller schedule, its history and its trace
+    #[arg(long, value_name = "DIR", default_value = "out/shrunk")]
+    pub out: PathBuf,
+}
+
+/// Finds a smaller schedule that fails in the same way, writes its files, and prints its report.
+pub fn run<S: Schedule>(
+    args: &ShrinkArgs,
+    schedule: S,
+    expected: Expected,
+    describe: fn(&FailureReport<S>) -> String,
+    output: &Output,
+) -> Result<Exit, Error> {
+    let name = args.repro.display();
+    let schedule = Arc::new(schedule);
+    let interrupt = Interrupt::listen()?;
+    let first = interrupt.cancelling(|| run_schedule(&schedule, &args.repro, false));
+    if first.is_err() && interrupt.is_raised() {
+        output.message(format_args!("stopped before the first run had ended; {name} is unchanged"));
+        return Ok(Exit::Undecided);
+    }
+    let Some(failure) = first?.failure else {
+        let what = format!("{name} does not fail, so there is nothing to shrink");
+        return Err(match expected.violation {
+            Some(_) => Error::with_remedy(
+                what,
+                format!("it did at commit {} (quorate {})", expected.commit, expected.version),
+            ),
+            None => Error::new(what),
+        });
+    };
+    let exit = Exit::from(failure.kind);
+    output.message(format_args!("{}\n  in {name}; shrinking its schedule", failure.headline()));
+    let progress = Progress::new(None);
+    progress.update(0, format!("shrinking {name}"));
+    let limits = ShrinkLimits { reruns: args.reruns.get(), steps: u64::MAX, time: args.time_limit };
+    let found = Found::new(schedule, failure);
+    let watch = Stopwatch::start();
+    let written =
+        interrupt.cancelling(|| investigate(&found, &args.out, limits, &build_info::current()));
+    drop(progress);
+    let report = written.map_err(|error| match error.downcast::<Error>() {
+        Ok(cannot_run) => cannot_run,
+        Err(error) => cannot_write(&args.out, &error),
+    })?;
+    if output.is_json() {
+        output.json(&report.to_json());
+    } else {
+        let text = interrupt.cancelling(|| describe(&report));
+        output.data(format_failure(&text, "1 of 1", output));
+    }
+    if interrupt.is_raised() || watch.is_over(limits.time) {
+        output.message(shrink_further(&report.artifacts.repro));
+    }
+    Ok(exit)
+}

@@ -1,0 +1,75 @@
+//! The help of the program as a whole.
+
+use std::env;
+use std::ffi::OsString;
+
+use clap::ColorChoice;
+
+pub const EXIT_CODES: &str = "\
+Exit codes:
+  0  success
+  1  a violation was found
+  2  bad usage or input, or an internal error
+  3  undecided: a limit was reached, too little was tested, or the work was interrupted
+  4  a liveness violation: no answer was wrong, but the cluster did not recover in time";
+
+/// The commands in `--help`, below their headings.
+pub const GROUPS: [(&str, &[&str]); 4] = [
+    (
+        "Test a system",
+        &["test", "run", "maelstrom", "sim", "replay", "shrink", "pack", "model", "trace"],
+    ),
+    ("Check a history", &["check", "record", "view", "verify", "convert", "generate"]),
+    ("Operate the store", &["serve", "restore", "migrate", "store", "wal"]),
+    ("Set up a shell or an editor", &["completions", "schema"]),
+];
+
+/// The names of the commands in `--help`.
+pub fn commands() -> impl Iterator<Item = &'static str> {
+    GROUPS.into_iter().flat_map(|(_, names)| names).copied()
+}
+
+/// The grammar, with a help that groups the commands. clap has headings only for options.
+pub fn grouped(grammar: clap::Command) -> clap::Command {
+    let style = *grammar.get_styles().get_header();
+    let bold = *grammar.get_styles().get_literal();
+    let mut template = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
+    for (heading, names) in GROUPS {
+        // A smaller program lacks some commands, and whole groups.
+        let mut commands = names.iter().filter_map(|name| shown_command(&grammar, name)).peekable();
+        if commands.peek().is_some() {
+            template += &format!("\n{style}{heading}:{style:#}\n");
+        }
+        for command in commands {
+            let about = command.get_about().expect("it is described");
+            template += &format!("  {bold}{:<11}{bold:#}  {about}\n", command.get_name());
+        }
+    }
+    grammar
+        .help_template(template + &format!("\n{style}Options:{style:#}\n{{options}}{{after-help}}"))
+}
+
+fn shown_command<'a>(grammar: &'a clap::Command, name: &str) -> Option<&'a clap::Command> {
+    grammar.find_subcommand(name).filter(|command| !command.is_hide_set())
+}
+
+/// Turns `quorate help sim` into `quorate sim --help`.
+pub fn with_help_flag(mut line: Vec<OsString>) -> Vec<OsString> {
+    if line.get(1).is_some_and(|word| word == "help") {
+        line.remove(1);
+        line.push("--help".into());
+    }
+    line
+}
+
+/// The help is colored before the arguments are parsed, so the option is looked up first.
+pub fn color() -> ColorChoice {
+    let words: Vec<_> = env::args_os().filter_map(|word| word.into_string().ok()).collect();
+    let spaced = words.windows(2).filter(|pair| pair[0] == "--color").map(|pair| pair[1].as_str());
+    let joined = words.iter().filter_map(|word| word.strip_prefix("--color="));
+    match spaced.chain(joined).last() {
+        Some("always") => ColorChoice::Always,
+        Some("never") => ColorChoice::Never,
+        _ => ColorChoice::Auto,
+    }
+}

@@ -1,0 +1,47 @@
+//! `quorate replay` and `quorate shrink`, for runs of the simulator and counterexamples of models.
+
+use quorate_cli_core::commands::replay::{Replay, RunArgs, Wording, repro_file};
+use quorate_cli_core::commands::shrink::{self, ShrinkArgs};
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::output::Output;
+use quorate_engine::campaign::repro;
+use quorate_history::Error;
+use quorate_history::user_text::shell_path;
+use quorate_sim::scenario::Scenario;
+use quorate_sim::schedule::Schedule;
+
+use crate::mistake_arg::MistakeArg;
+use crate::model::counterexample::CounterexampleFile;
+
+/// Runs a schedule or follows a counterexample again, and reports whether the outcome is the same.
+pub fn replay(args: &RunArgs, mistake: &MistakeArg, output: &Output) -> Result<Exit, Error> {
+    let name = args.what.to_string_lossy();
+    if args.seed.is_none() && args.what.exists() {
+        mistake.refuse()?;
+        if let Some(counterexample) = CounterexampleFile::read(&args.what)? {
+            let Some(out) = &args.out else { return counterexample.replay(&name, output) };
+            let what = format!("{name} is a model's counterexample, and leaves no files");
+            return Err(Error::with_remedy(what, format!("leave out --out {}", shell_path(out))));
+        }
+    }
+    let (schedule, expected) = args.load(|_| Ok(Scenario::find(&mistake.plant_in(&name))?))?;
+    let replay = Replay::run(args, schedule, expected, None)?;
+    if output.is_json() {
+        output.json(&replay.to_json());
+    } else {
+        output.data(replay.to_text(&Wording::default(), output.paint()));
+    }
+    replay.explain_seed(&mistake.to_words(), output);
+    Ok(replay.exit())
+}
+
+/// Finds a smaller schedule that fails in the same way, and writes its files.
+pub fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
+    if CounterexampleFile::read(&args.repro)?.is_some() {
+        let name = args.repro.display();
+        let what = format!("{name} is a model's counterexample, not a schedule of the simulator");
+        return Err(Error::with_remedy(what, "it is already minimal"));
+    }
+    let (schedule, expected) = repro::read::<Schedule>(&repro_file(&args.repro))?;
+    shrink::run(args, schedule, expected, ToString::to_string, output)
+}

@@ -1,0 +1,34 @@
+//! Makes a correct member behave as if it had a [`Mistake`](crate::schedule::Mistake), by changing
+//! what passes between it and the world. The checks are not told.
+
+use quorate_engine::FileKind;
+use quorate_member::Request;
+use quorate_oracle::disk_layout::directory;
+use quorate_proto::raftpb::{Entry, HardState};
+use quorate_vfs::{Disk, DiskOp};
+use quorate_wal::{SnapshotId, Wal, WalOptions};
+
+/// Erases the vote from the log of a member that is about to start. Returns `None` for a log that is
+/// missing or damaged, which is the member's to deal with.
+pub(super) fn forget_vote(disk: &mut dyn Disk, options: WalOptions) -> Option<()> {
+    let contents = Wal::read(disk, directory(FileKind::Log)).ok()?;
+    let newest = contents.snapshots().last().filter(|_| contents.damage().is_empty())?;
+    let start = SnapshotId { index: newest.index, term: newest.term };
+    let mut wal = contents.open(disk, start, options).ok()?.wal;
+    wal.append::<Entry>(Some(HardState { vote: 0, ..wal.hard_state() }), []);
+    DiskOp::execute_all(&wal.take_ops(), disk).ok()
+}
+
+/// Drops the syncs of the log from a batch.
+pub(super) fn skip_sync(batch: &mut Vec<DiskOp>) {
+    let log = directory(FileKind::Log);
+    batch.retain(|operation| !matches!(operation, DiskOp::Sync { file } if file.is_in(log)));
+}
+
+/// Lets the member answer a read from its own state. The invariants see a request that allows that,
+/// so only the client's history shows the mistake.
+pub(super) fn read_locally(request: &mut Request) {
+    if let Request::Range(range) = request {
+        range.serializable = true;
+    }
+}

@@ -2,6 +2,7 @@
 
 mod corruptions;
 mod determinism;
+mod histories;
 
 /// The program's allocator, with which schedules take a tenth less time.
 #[global_allocator]

@@ -9,6 +9,7 @@ mod corruption_phase;
 mod deadline;
 mod deadline_extensions;
 mod engine_adapter;
+mod history_annotations;
 mod liveness;
 mod member_progress;
 mod quiet_phases;
@@ -21,8 +22,8 @@ use std::sync::Arc;
 use quorate_engine::campaign::{Case, ClassifiedFailure};
 pub use quorate_engine::campaign::{Failure, FailureKind, RunOptions};
 use quorate_engine::{
-    Counters, Nanos, NodeConfig, NodeId, NoiseSeed, ScheduledFault, Stop, TraceHash, World,
-    WorldConfig, WorldTime, campaign, panics, trace,
+    Counters, Nanos, NodeConfig, NodeId, NoiseSeed, Stop, TraceHash, World, WorldConfig, WorldTime,
+    campaign, panics, trace,
 };
 use quorate_history::History;
 use quorate_oracle::consensus::Breach;
@@ -120,7 +121,7 @@ pub(crate) fn run_and_classify(
 fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<ClassifiedFailure> {
     judge_phases(world, schedule, |world| {
         let healed = WorldTime::ZERO + schedule.phases.heal_at;
-        run_with_faults(world, schedule, healed)?;
+        world.run_until(healed)?;
         if let Some(missing) = liveness::run(world, schedule)? {
             return Ok(Some(liveness_failure(world.now().since(healed), missing)));
         }
@@ -157,7 +158,7 @@ pub(crate) fn run_prefix(
     until: WorldTime,
 ) -> Result<campaign::Outcome, String> {
     let mut world = build(schedule, u64::MAX)?;
-    let prefix = |world: &mut _| run_with_faults(world, schedule, until).map(|()| None);
+    let prefix = |world: &mut World<Cluster>| world.run_until(until).map(|()| None);
     let failure = judge_phases(&mut world, schedule, prefix);
     let mut outcome = campaign::Outcome::of_world(&mut world, None);
     outcome.set_failure(failure);
@@ -201,22 +202,6 @@ pub(super) type Stopped = Stop<Breach>;
 /// The result of a phase: a description of what was missing at its deadline, if anything.
 type PhaseResult = Result<Option<Symptom>, Stopped>;
 
-/// Runs the world up to a time, with the faults that begin until then.
-fn run_with_faults(
-    world: &mut World<Cluster>,
-    schedule: &Schedule,
-    until: WorldTime,
-) -> Result<(), Stopped> {
-    let mut faults: Vec<&ScheduledFault> =
-        schedule.faults.iter().filter(|fault| fault.at <= until).collect();
-    faults.sort_by_key(|fault| fault.at);
-    for fault in faults {
-        world.run_until(fault.at)?;
-        world.system_mut().record_fault(fault.at, serde_json::json!(fault));
-    }
-    world.run_until(until)
-}
-
 fn liveness_failure(waited: Nanos, missing: Symptom) -> ClassifiedFailure {
     let statement = "once the faults are over, every member serves every kind of request, and all \
                      reach the same state, within a bound";
@@ -237,6 +222,7 @@ fn into_outcome(
     }
     marks.append(&mut world.system().pairs.marks().collect());
     marks.extend(world.system().states_by_role.marks(schedule));
+    let faults = world.injected_faults();
     let (history, invariants);
     let mut outcome = Outcome {
         failure: None,
@@ -257,6 +243,8 @@ fn into_outcome(
             history
         },
     };
+    history_annotations::add_faults(&mut outcome.history, faults);
+    history_annotations::name_clients(&mut outcome.history);
     outcome.empty = missed_floor(schedule, &outcome);
     if failure.as_ref().is_none_or(|it| it.failure.kind == FailureKind::Liveness) {
         let judged =
@@ -289,6 +277,7 @@ fn decide_history(
     outcome.marks.insert("history-judged-with-the-log", 1);
     let changes = invariants.committed_changes();
     outcome.history = committed_log_as_watch::append(&outcome.history, &changes, outcome.lived);
+    history_annotations::name_clients(&mut outcome.history);
     judge_history(outcome, schedule)
 }
 

@@ -5,7 +5,10 @@
 use quorate_events::well_formed::Validator;
 use serde_json::{Map, Value as Json};
 
-use crate::{Event, EventKind, Model, Problem, Step};
+use crate::{ClientId, Event, EventKind, Model, Problem, Step, Time};
+
+/// The key of the clients' names in a header's source.
+const CLIENT_NAMES: &str = "client_names";
 
 /// A history's first line.
 #[derive(Clone, Debug, PartialEq)]
@@ -14,6 +17,22 @@ pub struct Header {
     pub model: Model,
     /// Where the history comes from, in free form: scenario, seed, commit, foreign file.
     pub source: Map<String, Json>,
+}
+
+impl Header {
+    /// What reports call a client: its name in `source.client_names`, or else `client 7`.
+    #[must_use]
+    pub fn client_name(&self, client: ClientId) -> String {
+        let name = self.client_names().and_then(|names| names.get(&client.to_string())?.as_str());
+        name.map_or_else(|| format!("client {client}"), str::to_owned)
+    }
+
+    /// The names of clients by their numbers, if the history has any.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn client_names(&self) -> Option<&Map<String, Json>> {
+        self.source.get(CLIENT_NAMES)?.as_object()
+    }
 }
 
 /// The location of an event in the file that it was read from.
@@ -139,6 +158,30 @@ impl History {
     #[must_use]
     pub const fn has_locations(&self) -> bool {
         !self.locations.is_empty()
+    }
+
+    /// Inserts faults, which are in the order of their times, into a recorded history. A simulator
+    /// knows only afterwards which of them took effect, and when they ended.
+    #[doc(hidden)]
+    pub fn insert_faults(&mut self, faults: Vec<(Time, Json)>) {
+        assert!(!self.has_locations(), "a file's events keep their places");
+        let mut faults = faults.into_iter().peekable();
+        let to_event = |(time, fault)| Event { time, kind: EventKind::Fault(fault) };
+        let room = Vec::with_capacity(self.events.len() + faults.len());
+        for event in std::mem::replace(&mut self.events, room) {
+            while let Some(fault) = faults.next_if(|(time, _)| *time < event.time) {
+                self.events.push(to_event(fault));
+            }
+            self.events.push(event);
+        }
+        self.events.extend(faults.map(to_event));
+    }
+
+    /// Gives clients the [names](Header::client_name) by which reports call them.
+    #[doc(hidden)]
+    pub fn name_clients(&mut self, names: Vec<(ClientId, String)>) {
+        let names = names.into_iter().map(|(client, name)| (client.to_string(), Json::from(name)));
+        self.header.source.insert(CLIENT_NAMES.to_owned(), names.collect());
     }
 
     pub(crate) const fn source_mut(&mut self) -> &mut Map<String, Json> {

@@ -99,7 +99,8 @@ fn lines(history: &History, operations: &[OperationId]) -> Vec<String> {
         {
             *line += &match step {
                 Step::Invoke(op) => {
-                    format!("operation {id}, client {client}, at {}: {}", event.time, json(op))
+                    let client = history.header().client_name(*client);
+                    format!("operation {id}, {client}, at {}: {}", event.time, json(op))
                 }
                 Step::Ok(result) => format!("\n      ok at {}: {}", event.time, json(result)),
                 Step::Fail(error) => format!("\n      failed at {}: {error}", event.time),

@@ -191,11 +191,11 @@ impl Explainer<'_> {
                     Wording::Queues => "the element",
                     _ => "the value",
                 };
-                (format!("client {}'s {requested}{on} {outcome}", wrong.client), it)
+                (format!("{}'s {requested}{on} {outcome}", wrong.client_name), it)
             }
             _ => {
                 let from = self.key().map_or_else(String::new, |key| format!(" from {key}"));
-                (format!("client {} {}{from}", wrong.client, wrong.phrase), "it")
+                (format!("{} {}{from}", wrong.client_name, wrong.phrase), "it")
             }
         };
         let either = |values: &[Value]| {
@@ -229,18 +229,18 @@ impl Explainer<'_> {
 
     /// Explains why a transaction's answer is impossible together with the `others`.
     fn explain_transaction(&self, ops: &[KvOp], others: &[OperationId]) -> Vec<String> {
-        let client = self.row(self.wrong).client;
+        let client = self.client_of(self.wrong);
         if let Some((key, part)) = self.unwritten(ops) {
             let (key, part) = (self.wording.key(key), self.wording.part(&Value::Data(part)));
-            let what = format!("client {client} read {part} from {key}, and nobody had begun to");
+            let what = format!("{client} read {part} from {key}, and nobody had begun to");
             let verb = if self.wording == Wording::Lists { "append" } else { "write" };
             return vec![format!("{what} {verb} that by then")];
         }
         if others.is_empty() {
             let what = "transaction cannot have been answered so, whatever became of the others";
-            return vec![format!("client {client}'s {what}")];
+            return vec![format!("{client}'s {what}")];
         }
-        let what = format!("no order of these transactions explains what client {client} read");
+        let what = format!("no order of these transactions explains what {client} read");
         let rule = "each takes effect at one moment between its beginning and its end";
         vec![what, rule.to_owned()]
     }
@@ -504,7 +504,7 @@ impl Explainer<'_> {
     }
 
     fn client_of(&self, id: OperationId) -> String {
-        format!("client {}", self.row(id).client)
+        self.row(id).client_name.clone()
     }
 
     /// The operation with its client.

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_history::units::TimeUnit;
-use quorate_history::{EventKind, EventLocation, History, Op, OperationId, Step};
+use quorate_history::{ClientId, EventKind, EventLocation, History, Op, OperationId, Step};
 use quorate_page::{Phrase, Wording};
 use serde::Serialize;
 
@@ -21,6 +21,8 @@ const MIN_BAR_WIDTH: usize = 8;
 pub(crate) struct Row {
     pub(crate) operation: OperationId,
     pub(crate) client: u64,
+    #[serde(skip)]
+    pub(crate) client_name: String,
     /// The lines of its invocation and of its answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) line: Option<u32>,
@@ -59,7 +61,7 @@ impl Row {
             return "the initial values".to_owned();
         }
         let parts = [
-            Some(format!("client {}", self.client)),
+            Some(self.client_name.clone()),
             self.line.map(|_| format!("line {}", span(self.line, self.answer_line))),
             self.index.map(|_| format!(":index {}", span(self.index, self.answer_index))),
             self.has_failed.then(|| "failed".to_owned()),
@@ -102,13 +104,15 @@ pub(crate) fn rows(history: &History, chosen: &[OperationId]) -> Vec<Row> {
         let answered = end.filter(|(_, step)| !matches!(step, Step::Info(_)));
         let answer_place = answered.and_then(|(at, _)| history.location(at));
         let index = |place: Option<EventLocation>| place.and_then(|place| place.index);
+        let client = match wording {
+            // The upper half of the number tells apart the elements that a client took at once.
+            Wording::Queues => client.0 & u64::from(u32::MAX),
+            _ => client.0,
+        };
         let row = Row {
             operation,
-            client: match wording {
-                // The upper half of the number tells apart the elements that a client took at once.
-                Wording::Queues => client.0 & u64::from(u32::MAX),
-                _ => client.0,
-            },
+            client,
+            client_name: history.header().client_name(ClientId(client)),
             line: place.map(|place| place.line),
             answer_line: answer_place.map(|place| place.line),
             index: index(place),
@@ -148,7 +152,13 @@ pub(crate) fn draw(rows: &[Row], wrong: &[OperationId], has_ids: bool, paint: Pa
     if rows.iter().all(|row| row.is_timed || is_start(row)) {
         columns.push(("time", times(rows)));
     }
-    let client = |row: &Row| if is_start(row) { String::new() } else { row.client.to_string() };
+    let client = |row: &Row| {
+        if is_start(row) {
+            String::new()
+        } else {
+            row.client_name.trim_start_matches("client ").to_owned()
+        }
+    };
     columns.push(("client", rows.iter().map(client).collect()));
     columns.push(("", rows.iter().map(|row| row.text.clone()).collect()));
     let mut lines = vec!["    ".to_owned()];

@@ -23,6 +23,9 @@ pub(crate) struct PageData {
     operations: Columns,
     /// The distinct descriptions of operations. `Columns::text` has indexes into them.
     texts: Vec<String>,
+    /// By the clients' numbers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    client_names: Option<serde_json::Map<String, serde_json::Value>>,
     pub(crate) faults: Vec<Span>,
     leases: Vec<Span>,
     notes: Vec<Span>,
@@ -103,6 +106,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
     let history = page.history;
     let mut found: BTreeMap<OperationId, usize> = BTreeMap::new();
     let mut operations: Vec<(OperationId, HistoryOperation<'_>)> = Vec::new();
+    let traced_faults = if has_true_faults(history) { &[] } else { page.events };
     let (mut faults, mut notes) = (Vec::new(), Vec::new());
     for (at, event) in history.events().iter().enumerate() {
         match &event.kind {
@@ -115,8 +119,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
                     operations[*position].1.end = Some((event.time.0, step));
                 }
             }
-            // The trace knows when planned faults struck, and which nodes.
-            EventKind::Fault(fault) if page.events.is_empty() || fault["at_ns"].is_null() => {
+            EventKind::Fault(fault) if traced_faults.is_empty() || fault["at_ns"].is_null() => {
                 faults.extend(timeline_lanes::fault(event.time.0, fault, page.events));
             }
             EventKind::Fault(_) => {}
@@ -125,7 +128,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
             }
         }
     }
-    for event in page.events {
+    for event in traced_faults {
         if let Kind::Fault { fault, .. } = &event.kind {
             faults.extend(timeline_lanes::fault(event.time, fault, page.events));
         }
@@ -148,12 +151,20 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
         leases: leases(history),
         operations: columns,
         texts: texts.all,
+        client_names: history.header().client_names().cloned(),
         faults,
         notes,
         members: timeline_lanes::members(page.events),
         until: page.events.last().map_or(0, |event| event.time),
         is_timed: history.location(0).is_none_or(|place| place.is_timed),
     }
+}
+
+/// Whether a history has its faults as they happened, with their ends. Other histories may have
+/// only the plan, and then the trace knows better.
+fn has_true_faults(history: &History) -> bool {
+    let mut kinds = history.events().iter().map(|event| &event.kind);
+    kinds.any(|kind| matches!(kind, EventKind::Fault(fault) if fault.get("ended_ns").is_some()))
 }
 
 fn to_columns(

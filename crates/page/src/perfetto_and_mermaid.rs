@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use quorate_history::ClientId;
 use serde_json::{Value as Json, json};
 
 use crate::trace::Kind;
@@ -49,7 +50,8 @@ impl TracedRun<'_> {
         for operation in page_data.each_operation() {
             let process = 1_000 + operation.client;
             if clients.insert(process) {
-                events.push(named(process, &format!("client {}", operation.client)));
+                let name = self.history.header().client_name(ClientId(operation.client));
+                events.push(named(process, &name));
             }
             events.push(slice(process, operation.from, operation.to, operation.text));
         }

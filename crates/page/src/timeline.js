@@ -67,7 +67,7 @@
   }
 
   // The upper 32 bits distinguish the elements that a client took in one operation.
-  function nameOf(client) { return "client " + (client > 2 ** 32 ? client % 2 ** 32 : client); }
+  function nameOf(client) { return String(pageData.client_names?.[client] ?? "client " + (client % 2 ** 32)); }
 
   // ---- The view.
   const canvas = $("canvas"), pen = canvas.getContext("2d");
@@ -388,7 +388,8 @@
       const word = query.toLowerCase(), fits = texts.map((text) => text.toLowerCase().includes(word));
       for (let i = 0; i < count; i++) {
         const is = client ? operations.client[i] % 2 ** 32 === Number(client)
-          : revision ? operations.revision[i] === Number(revision) : fits[operations.text[i]];
+          : revision ? operations.revision[i] === Number(revision)
+          : fits[operations.text[i]] || pageData.client_names?.[operations.client[i]] === word;
         if (is) matches.push(i);
       }
     }

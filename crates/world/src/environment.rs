@@ -19,6 +19,7 @@ use crate::disk::{DiskConfig, DiskEpoch, NodeDisk};
 use crate::event_queue::EventQueue;
 use crate::fault::{Fault, ScheduledFault};
 use crate::fault_and_event_counters::{Count, Counters};
+use crate::fault_log::FaultLog;
 use crate::ids::{NodeId, TimerId};
 use crate::network::{Delivery, Link, NetworkConfig, Noise};
 use crate::random_stream::{NameTable, NoiseSeed, Stream};
@@ -167,6 +168,7 @@ pub(crate) struct WorldState<M> {
     /// The sum of all noise that is active.
     noise: Noise,
     pub(crate) faults: Vec<FaultEntry>,
+    pub(crate) fault_log: FaultLog,
     /// Active faults that have not taken effect yet. The list is mostly empty, so checks are cheap.
     pub(crate) without_effect: Vec<u32>,
     /// Faults that wait for a moment.
@@ -217,6 +219,7 @@ impl<M: Clone> WorldState<M> {
             links: (0..count * count).map(|_| Link::default()).collect(),
             noise: Noise::default(),
             faults: Vec::new(),
+            fault_log: FaultLog::default(),
             without_effect: Vec::new(),
             waiting: Vec::new(),
             intercepts: Vec::new(),
@@ -493,6 +496,7 @@ impl<M: Clone> WorldState<M> {
             );
         }
         for _ in 0..struck.misdirected_reads {
+            self.fault_log.misread(node, self.now);
             self.count_first_effect(
                 |fault| matches!(fault, Fault::MisdirectedRead { node: n, .. } if *n == node),
             );
@@ -516,6 +520,7 @@ impl<M: Clone> WorldState<M> {
     /// Ends a fault. If it had no effect so far, it will have none.
     pub(crate) fn deactivate(&mut self, index: u32) {
         self.faults[index as usize].active = false;
+        self.fault_log.end(index, self.now);
         self.without_effect.retain(|without_effect| *without_effect != index);
     }
 

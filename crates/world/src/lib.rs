@@ -10,7 +10,7 @@
 //! | the event loop | `world`, `environment`, `event_queue`, `world_config` |
 //! | simulated hardware | `network`, `disk`, `clock`, `timers`, `time` |
 //! | randomness and faults | `seed`, `random_stream`, `fault` |
-//! | the record of a run | [`trace`], `digest`, `fault_and_event_counters` |
+//! | the record of a run | [`trace`], `digest`, `fault_log`, `fault_and_event_counters` |
 
 mod clock;
 mod deprecated;
@@ -20,6 +20,7 @@ mod environment;
 mod event_queue;
 mod fault;
 mod fault_and_event_counters;
+mod fault_log;
 mod ids;
 mod network;
 mod process_io;
@@ -41,6 +42,7 @@ pub use event_queue::EventQueue;
 pub use fault::MAX_ROTTEN_BITS_AT_LOG_END;
 pub use fault::{Exposed, Fault, FaultError, FileKind, ScheduledFault, Trigger};
 pub use fault_and_event_counters::{Count, Counters};
+pub use fault_log::InjectedFault;
 pub use ids::{NodeId, TimerId};
 pub use network::{Delivery, NetworkConfig, Noise};
 pub use process_io::Io;

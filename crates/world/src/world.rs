@@ -16,6 +16,7 @@ use crate::disk::Completion;
 use crate::environment::{Envelope, Event, FaultEntry, PendingInput, WorldState};
 use crate::fault::{Fault, FaultError, ScheduledFault};
 use crate::fault_and_event_counters::{Count, Counters};
+use crate::fault_log::InjectedFault;
 use crate::ids::NodeId;
 use crate::process_io::Io;
 use crate::step_and_cause::{Cause, Step};
@@ -210,6 +211,11 @@ impl<S: System> World<S> {
         self.state.faults.iter().map(|entry| (&entry.scheduled, entry.took_effect))
     }
 
+    /// The faults that have taken effect, as they happened and in that order.
+    pub fn injected_faults(&self) -> Vec<InjectedFault> {
+        self.state.fault_log.effective(&|index| self.state.faults[index as usize].took_effect)
+    }
+
     /// The system.
     pub fn system(&self) -> &S {
         &self.system
@@ -376,6 +382,7 @@ impl<S: System> World<S> {
         process.running = true;
         process.incarnation += 1;
         let incarnation = process.incarnation;
+        self.state.fault_log.start(node, self.state.now);
         if incarnation > 1 {
             self.state.counters.one(Count::Restart);
         }

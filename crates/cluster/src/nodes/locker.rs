@@ -134,6 +134,11 @@ fn client(locker: usize, number: u64) -> ClientId {
     ClientId(FIRST_CLIENT + locker as u64 * CLIENTS_PER_LOCKER + number)
 }
 
+/// The inverse of [`client`]; `None` for an id below those of the lockers.
+pub(super) fn index_of(client: ClientId) -> Option<usize> {
+    Some((client.0.checked_sub(FIRST_CLIENT)? / CLIENTS_PER_LOCKER) as usize)
+}
+
 impl LockerNode {
     pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> LockerNode {
         io.set_timer(ADVANCE, schedule.lockers[index].begin_at);

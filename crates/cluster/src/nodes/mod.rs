@@ -40,7 +40,7 @@ pub(crate) use member_settings::store_segment_bytes;
 pub use message::{Connection, Frame, Message};
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
 use quorate_engine::{LocalTime, Nanos, NodeId, System, View};
-use quorate_history::Recorder;
+use quorate_history::{ClientId, Recorder};
 use quorate_member::Member;
 use quorate_mvcc::Reader;
 use quorate_vfs::MemDisk;
@@ -76,6 +76,25 @@ impl NodeKind {
         nodes.extend((!schedule.operator.operations.is_empty()).then_some(NodeKind::Operator));
         nodes.extend((0..schedule.watchers.len()).map(NodeKind::Watcher));
         nodes
+    }
+
+    /// The node that records its requests under this id.
+    pub(crate) fn of_client(client: ClientId) -> NodeKind {
+        let locker = locker::index_of(client).map(NodeKind::Locker);
+        let watcher = watcher::index_of(client).map(NodeKind::Watcher);
+        // The lockers' ids lie above the watchers'.
+        locker.or(watcher).unwrap_or(NodeKind::Client(client.0 as usize))
+    }
+
+    /// Its name in reports, traces and histories. A member is known by its id.
+    pub(crate) fn name(self) -> Option<String> {
+        match self {
+            NodeKind::Member => None,
+            NodeKind::Client(index) => Some(format!("client {index}")),
+            NodeKind::Locker(index) => Some(format!("locker {index}")),
+            NodeKind::Operator => Some("the operator".to_owned()),
+            NodeKind::Watcher(index) => Some(format!("watcher {index}")),
+        }
     }
 }
 

@@ -118,6 +118,11 @@ fn client(watcher: usize, number: u64) -> ClientId {
     ClientId(FIRST_CLIENT + watcher as u64 * MAX_WATCHES + number)
 }
 
+/// The inverse of [`client`]; `None` for an id below those of the watchers.
+pub(super) fn index_of(client: ClientId) -> Option<usize> {
+    Some((client.0.checked_sub(FIRST_CLIENT)? / MAX_WATCHES) as usize)
+}
+
 impl WatcherNode {
     /// The timer at which the watcher goes on at another member.
     pub(crate) const LEAVE: TimerId = TimerId(3);

@@ -13,7 +13,7 @@ use quorate_mvcc::{self as mvcc, Revision, WatchRequest};
 use crate::nodes::{to_watch, to_watch_event};
 
 /// The client id under which the history lists the watch.
-const CLIENT: ClientId = ClientId(1_000_001);
+pub(super) const CLIENT: ClientId = ClientId(1_000_001);
 
 /// Appends a watch of all keys that receives `changes` at the end of the run.
 pub(super) fn append(history: &History, changes: &[mvcc::Event], end: Nanos) -> History {

@@ -32,7 +32,7 @@ use crate::run_phase::Phase;
 use crate::schedule::{PlannedChange, Schedule};
 
 /// The client id under which the history lists automatic compactions.
-const AUTO_COMPACTION_CLIENT: u64 = 1_000_000;
+pub(super) const AUTO_COMPACTION_CLIENT: ClientId = ClientId(1_000_000);
 /// The share of ordinary clients whose pause ends when a state is held open.
 const WOKEN_SHARE: u32 = 300_000;
 
@@ -177,9 +177,9 @@ impl Cluster {
             return;
         }
         self.compacted = revision;
-        let (at, nobody) = (quorate_history::Time(at.as_nanos()), ClientId(AUTO_COMPACTION_CLIENT));
+        let at = quorate_history::Time(at.as_nanos());
         let compaction = EtcdOp::Compact { at: quorate_history::Revision(revision.0 as u64) };
-        let operation = self.shared.recorder.invoke(at, nobody, compaction);
+        let operation = self.shared.recorder.invoke(at, AUTO_COMPACTION_CLIENT, compaction);
         self.shared.recorder.info(at, operation, "members compact by themselves");
     }
 
@@ -368,7 +368,7 @@ impl System for Cluster {
 
     fn observe(&mut self, step: &Step, view: &View<'_, Cluster>) -> Result<(), Breach> {
         if let Some(rewound) = &mut self.rewound {
-            rewound.look(step, view);
+            rewound.look(step, view, &self.nodes);
         }
         if step.cause == Cause::Replaced {
             self.replaced[step.node.index()] = true;
@@ -436,13 +436,7 @@ impl System for Cluster {
     }
 
     fn node_name(&self, node: NodeId) -> Option<String> {
-        match self.nodes.get(node.index())? {
-            NodeKind::Member => None,
-            NodeKind::Client(index) => Some(format!("client {index}")),
-            NodeKind::Locker(index) => Some(format!("locker {index}")),
-            NodeKind::Operator => Some("the operator".to_owned()),
-            NodeKind::Watcher(index) => Some(format!("watcher {index}")),
-        }
+        self.nodes.get(node.index())?.name()
     }
 
     fn timer_name(&self, node: NodeId, timer: TimerId) -> Option<String> {

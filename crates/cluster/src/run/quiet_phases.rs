@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::{Nanos, NodeId, ScheduledFault, World};
+use quorate_engine::{Nanos, NodeId, World};
 use quorate_member::Member;
 use quorate_mvcc::{LeaseId, Revision};
 use quorate_oracle::disk_layout::rot_to_repair;
@@ -48,8 +48,6 @@ pub(super) fn come_to_rest(world: &mut World<Cluster>, schedule: &Schedule) -> P
     for fault in &schedule.phases.at_rest {
         let system = world.system();
         if system.shadow().may_strike_at_rest(fault, &system.absent) && world.strike(fault)? {
-            let planned = ScheduledFault { at: world.now(), on: None, fault: fault.clone() };
-            world.system_mut().record_fault(planned.at, serde_json::json!(planned));
             struck.push(fault.to_string());
             down.extend(fault.nodes());
             lasts = lasts.max(fault.duration().unwrap_or(Nanos::ZERO));

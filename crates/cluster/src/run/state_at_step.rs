@@ -10,7 +10,7 @@ use quorate_vfs::{DiskPath, ReadDisk};
 use serde_json::{Value, json};
 
 use crate::invariants::files;
-use crate::nodes::{ClusterNode, MemberNode, to_node};
+use crate::nodes::{ClusterNode, MemberNode, NodeKind, to_node};
 use crate::schedule::Schedule;
 
 /// How many items of each list are shown: the last entries of a log, the first keys of a store.
@@ -25,26 +25,28 @@ pub(super) struct RewindRequest {
 
 impl RewindRequest {
     /// Records the members' state once the step is reached.
-    pub(super) fn look(&mut self, step: &Step, view: &View<'_, impl System<Node = ClusterNode>>) {
+    pub(super) fn look(
+        &mut self,
+        step: &Step,
+        view: &View<'_, impl System<Node = ClusterNode>>,
+        kinds: &[NodeKind],
+    ) {
         if self.found.is_none() && step.index >= self.step {
             let nodes =
                 (0..).map(NodeId).map_while(|node| describe(node, view)).collect::<Vec<_>>();
             self.found = Some(json!({
                 "step": step.index,
                 "time": step.time.as_nanos(),
-                "what": in_words(step, nodes.len()),
+                "what": in_words(step, kinds),
                 "members": nodes,
             }));
         }
     }
 }
 
-/// A step as a sentence. The nodes after the members are clients.
-fn in_words(step: &Step, members: usize) -> String {
-    let name = |node: NodeId| match node.index() < members {
-        true => node.to_string(),
-        false => format!("client node {}", node.0),
-    };
+/// A step as a sentence.
+fn in_words(step: &Step, kinds: &[NodeKind]) -> String {
+    let name = |node: NodeId| kinds[node.index()].name().unwrap_or_else(|| node.to_string());
     let cause = match step.cause {
         Cause::Message { from, number } => format!("handles message {number} from {}", name(from)),
         other => other.to_string(),

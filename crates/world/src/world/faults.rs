@@ -9,6 +9,7 @@ use crate::disk::NodeDisk;
 use crate::environment::Event;
 use crate::fault::{Exposed, Fault, FileKind};
 use crate::fault_and_event_counters::Count;
+use crate::fault_log::Origin;
 use crate::ids::NodeId;
 use crate::step_and_cause::Cause;
 use crate::system_trait::{System, View};
@@ -52,6 +53,8 @@ impl<S: System> World<S> {
             );
             self.wake_now(*node);
         }
+        let processes = &self.state.processes;
+        self.state.fault_log.heal(&|node| processes[node.index()].healed, self.state.now);
         self.state.release_held();
         self.state.update_connections();
         self.state.record(|| Kind::Healed { nodes: nodes.iter().map(|node| node.0).collect() });
@@ -69,6 +72,7 @@ impl<S: System> World<S> {
     pub(super) fn begin_fault(&mut self, index: u32) -> Result<(), Stop<S::Violation>> {
         let scheduled = self.state.faults[index as usize].scheduled.clone();
         self.state.record(|| scheduled.begins());
+        self.state.fault_log.begin(Origin::Scheduled(index), &scheduled, self.state.now);
         self.state.faults[index as usize].active = true;
         self.state.without_effect.push(index);
         if let Some(duration) = scheduled.fault.duration() {

@@ -3,8 +3,9 @@
 
 use super::{Stop, World};
 use crate::environment::Event;
-use crate::fault::Fault;
+use crate::fault::{Fault, ScheduledFault};
 use crate::fault_and_event_counters::Count;
+use crate::fault_log::Origin;
 use crate::ids::NodeId;
 use crate::step_and_cause::Cause;
 use crate::system_trait::System;
@@ -63,8 +64,14 @@ impl<S: System> World<S> {
     /// [possible at rest](Fault::strikes_at_rest).
     pub fn strike(&mut self, fault: &Fault) -> Result<bool, Stop<S::Violation>> {
         match fault {
-            Fault::Crash { node, .. } => self.keep_down(*node)?,
+            Fault::Crash { node, .. } => {
+                if self.state.processes[node.index()].running {
+                    self.note_strike(fault);
+                }
+                self.keep_down(*node)?;
+            }
             Fault::PowerLoss { nodes, .. } => {
+                self.note_strike(fault);
                 for node in nodes {
                     self.take_down(*node);
                     self.lose_unsynced(*node);
@@ -77,12 +84,14 @@ impl<S: System> World<S> {
                 let Some(exposed) = self.exposed(*node, *files) else { return Ok(false) };
                 let changed = self.damage(*node, |disk| disk.rot(&exposed, *bits)) > 0;
                 if changed {
+                    self.note_strike(fault);
                     self.state.counters.one(Count::BitRot);
                     self.damaged(*node, *files)?;
                 }
                 return Ok(changed);
             }
             Fault::MisdirectedRead { node, files } => {
+                self.note_strike(fault);
                 let directory = self.system.directory(*node, *files);
                 let disk = self.state.disk(*node);
                 directory.into_iter().for_each(|directory| disk.misdirect_read(directory));
@@ -90,6 +99,14 @@ impl<S: System> World<S> {
             other => panic!("{} cannot be injected at rest", other.kind()),
         }
         Ok(true)
+    }
+
+    /// Adds a fault that strikes now to the trace and to the log.
+    fn note_strike(&mut self, fault: &Fault) {
+        let now = self.state.now;
+        let fault = ScheduledFault { at: now, on: None, fault: fault.clone() };
+        self.state.record(|| fault.begins());
+        self.state.fault_log.begin(Origin::Immediate, &fault, now);
     }
 
     /// Takes a node down, and returns whether that killed a running process.

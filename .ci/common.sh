@@ -13,7 +13,7 @@ fi
 seed=$((${QUORATE_SEED:-16#$(git rev-parse HEAD | cut -c 1-12)}))
 
 build_tests() {
-    cargo test --locked --quiet --no-run
+    cargo test --locked --workspace --quiet --no-run
 }
 
 # Sets `quorate` to an optimised program: the one in QUORATE, or else the one with the canaries in it, which makes
@@ -77,9 +77,9 @@ need() {
     done
 }
 
-# install_from_conda_forge PACKAGE=VERSION FOLDER
+# install_from_conda_forge PACKAGE=VERSION FOLDER [PACKAGE=VERSION…]
 install_from_conda_forge() {
-    micromamba create --quiet --yes --prefix "$2" --override-channels --channel conda-forge "$1"
+    micromamba create --quiet --yes --prefix "$2" --override-channels --channel conda-forge "$1" "${@:3}"
 }
 
 make_venv() {

@@ -1,4 +1,4 @@
-//! Fuzzing: at least 5,000 schedules over all shipped scenarios, on all cores.
+//! Fuzzing: thousands of schedules over all shipped scenarios, on all cores.
 //!
 //! The first seed is a hash of the sources, so each change explores new schedules.
 //! `QUORATE_SEED=random` draws a fresh one, and a number repeats an earlier run.
@@ -10,11 +10,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use quorate_history::program_name;
 use quorate_sim::Seed;
 use quorate_sim::artifacts::investigate;
-use quorate_sim::campaign::{
-    self, Batch, CampaignOptions, Ended, Failed, Finding, Observer, Report, Shard,
-};
+use quorate_sim::campaign::{self, Batch, CampaignOptions, Ended, Failed, Finding, Shard};
 use quorate_sim::cluster::{FailureKind, RunOptions};
 use quorate_sim::repro::{Program, Repro};
 use quorate_sim::scenario::Scenario;
@@ -24,33 +23,36 @@ use quorate_sim::shrink::ShrinkLimits;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Seeds of each scenario: 5,000 in all at least.
-const SEEDS_EACH: u64 = 250;
-
-fn fuzz(from: Seed, observer: Observer<'_>) -> Report {
-    let batch = |scenario| Batch { scenario: Arc::new(scenario), seeds: SEEDS_EACH };
-    let options = CampaignOptions {
-        batches: Scenario::shipped().into_iter().map(batch).collect(),
+/// The runs of `quorate sim --runs RUNS --from FROM`.
+fn options(runs: u64, from: Seed) -> CampaignOptions {
+    let batch = |scenario| Batch { scenario: Arc::new(scenario), seeds: 0 };
+    let mut batches = Vec::from_iter(Scenario::shipped().into_iter().map(batch));
+    Batch::divide(&mut batches, runs);
+    CampaignOptions {
+        batches,
         from,
         jobs: std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN),
         shard: Shard::WHOLE,
         time_limit: None,
         max_failures: NonZeroUsize::new(3).expect("it is not zero"),
-    };
-    campaign::run(&options, &AtomicBool::new(false), observer)
+    }
 }
 
 #[test]
-fn five_thousand_schedules_hold_every_guarantee() {
+fn thousands_of_schedules_hold_every_guarantee() {
     let from = Seed(quorate_testing::seed());
+    let runs = quorate_testing::size(3_000, 20_000);
+    let options = options(runs, from);
+    // Whoever reads a report here has a clone, and perhaps no installed program.
+    program_name::set("cargo run --".to_owned());
     // The test harness does not capture this, so the user sees the progress.
     let say = |line: String| drop(writeln!(std::io::stderr(), "{line}"));
-    say(format!("fuzzing {SEEDS_EACH} schedules of each scenario, from seed {from} on"));
+    say(format!("fuzzing {runs} schedules of the store, from seed {from} on"));
     let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("fuzz");
     let mut done = 0;
-    let report = fuzz(from, &mut |report, failed| {
+    let report = campaign::run(&options, &AtomicBool::new(false), &mut |report, failed| {
         if let Some(scenario) = report.scenarios.get(done)
-            && scenario.runs.seeds == SEEDS_EACH
+            && scenario.runs.seeds == options.share(done)
         {
             done += 1;
             say(format!("  {} is done, {done} of {}", scenario.name, report.scenarios.len()));
@@ -61,7 +63,6 @@ fn five_thousand_schedules_hold_every_guarantee() {
             println!("\n{told}\n");
         }
     });
-    println!("{}", report.to_json());
     // A history that the checker could not decide in time says nothing against the cluster; more
     // than one in a thousand would say that the workload is no longer fit to be judged.
     let undecided = |finding: &&Finding| finding.kind == FailureKind::Undecided;
@@ -74,13 +75,13 @@ fn five_thousand_schedules_hold_every_guarantee() {
     assert!(left_open <= 2, "{left_open} histories were left open");
     assert_eq!(report.ended, Ended::Complete);
     let total = report.total();
-    assert!(total.seeds >= 2_000, "only {} schedules were run", total.seeds);
+    assert!(total.seeds >= runs, "only {} schedules were run", total.seeds);
     assert!(total.compared > 50, "only {} schedules were run twice", total.compared);
     assert_eq!(report.shortcomings(), [], "the campaign proves too little");
     let empty = total.empty_runs();
     assert!(empty * 50 < total.seeds, "{empty} of {} runs tested too little", total.seeds);
-    for scenario in &report.scenarios {
-        assert!(scenario.runs.seeds >= SEEDS_EACH, "{}", scenario.name);
+    for (scenario, batch) in report.scenarios.iter().zip(&options.batches) {
+        assert!(scenario.runs.seeds >= batch.seeds.max(1), "{}", scenario.name);
     }
 }
 

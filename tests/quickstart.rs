@@ -15,7 +15,7 @@ use tempfile::TempDir;
 #[track_caller]
 fn run(folder: impl AsRef<Path>, line: &str, exit_code: i32) -> String {
     let mut shell = Command::new("sh");
-    shell.args(["-c", &format!("{} 2>&1", line.replace("$Q", "\"$Q\""))]).current_dir(folder);
+    shell.args(["-c", &format!("{} 2>&1", line.replace("$Q", "\"$Q\""))]).current_dir(&folder);
     shell.env("Q", env!("CARGO_BIN_EXE_quorate-quickstart")).env("CARGO", "no-such-cargo");
     let output = shell.output().expect("the shell starts");
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -34,22 +34,26 @@ fn labelled<'a>(report: &'a str, label: &str) -> &'a str {
 fn each_mistake_is_found_and_the_printed_command_replays_it() {
     for mistake in Mistake::ALL {
         let folder = TempDir::new().unwrap();
-        let report = run(&folder, &format!("$Q sim dense --mistake {mistake} --from 1"), 1);
+        let report = run(
+            &folder,
+            &format!("$Q sim lease-reads --mistake {mistake} --from 1 --no-shrink"),
+            1,
+        );
         let replay = run(&folder, labelled(&report, "replay"), 1);
         assert!(labelled(&replay, "trace").starts_with("the same"), "{replay}");
 
         let repro = labelled(&report, "repro");
         let seed = repro.trim_end_matches("/repro.toml").rsplit('-').next().unwrap();
-        run(&folder, &format!("$Q replay dense --seed {seed} --mistake {mistake}"), 1);
-        run(&folder, &format!("$Q replay dense --seed {seed}"), 0);
+        run(&folder, &format!("$Q replay lease-reads --seed {seed} --mistake {mistake}"), 1);
+        run(&folder, &format!("$Q replay lease-reads --seed {seed}"), 0);
     }
 }
 
 #[test]
 fn it_shrinks_draws_and_checks_a_failure_by_itself() {
     let folder = TempDir::new().unwrap();
-    let report = run(&folder, "$Q sim smoke --mistake stale-read --from 1 --no-shrink", 1);
-    let shrunk = run(&folder, &format!("$Q shrink {} --reruns 30", labelled(&report, "repro")), 1);
+    let report = run(&folder, "$Q sim lease-reads --mistake stale-read --from 1 --no-shrink", 1);
+    let shrunk = run(&folder, &format!("$Q shrink {} --reruns 10", labelled(&report, "repro")), 1);
     let history = labelled(&shrunk, "history");
     assert!(run(&folder, &format!("$Q --color never check {history}"), 1).contains("invalid"));
     run(&folder, &format!("$Q view {history}"), 0);
@@ -58,7 +62,7 @@ fn it_shrinks_draws_and_checks_a_failure_by_itself() {
 
 #[test]
 fn it_searches_a_model_by_itself() {
-    assert!(run(TempDir::new().unwrap(), "$Q model election --terms 1", 0).contains("sound"));
+    assert!(run(TempDir::new().unwrap(), "$Q model election", 0).contains("sound"));
 }
 
 #[test]

@@ -38,6 +38,7 @@ jobs:
       matrix:
         include:
           - { cache: tests, steps: test kill-nine }
+          - { cache: full-size, steps: full-size }
           - { cache: canaries, steps: programs antithesis postgres }
     uses: ./.github/workflows/steps.yml
     with:

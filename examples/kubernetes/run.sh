@@ -16,7 +16,7 @@ work=${WORK:-$(mktemp -d)}
 mkdir -p "$work"
 echo "members: $members, files: $work"
 
-[ -x "$quorate" ] || (cd "$here/../.." && cargo build --release --locked)
+[ -x "$quorate" ] || (cd "$here/../.." && cargo build --release --locked --package quorate-cli)
 build() { (cd "$here" && go build -o "$work/bin/$1" "$2"); }
 build kube-apiserver ./apiserver
 build workload ./workload

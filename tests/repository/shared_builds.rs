@@ -1,20 +1,24 @@
-//! `cargo run`, the workbench and the whole program share their compiled crates. Cargo compiles a
-//! crate again if it, or anything below it, gets other features.
+//! The README's commands share their compiled crates, and so do the workbench and the whole program.
+//! Cargo compiles a crate again if it, or anything below it, gets other features.
 
 use std::collections::BTreeSet;
 use std::process::Command;
 
 use quorate_testing::repository;
 
-const WHOLE_PROGRAM: &[&str] = &["--package", "quorate-cli"];
-const WORKBENCH: &[&str] = &["--package", "quorate-cli", "--no-default-features"];
+const WHOLE_PROGRAM: &[&str] = &["--edges=no-dev", "--package", "quorate-cli"];
+const WORKBENCH: &[&str] = &["--edges=no-dev", "--package", "quorate-cli", "--no-default-features"];
 /// `cargo run` resolves the features of all default members together.
-const CARGO_RUN: &[&str] = &[];
+const CARGO_RUN: &[&str] = &["--edges=no-dev"];
+const CARGO_TEST: &[&str] = &[];
+const ALL_TESTS: &[&str] = &["--workspace"];
+/// What the program of `cargo run` has cargo build for its other commands.
+const HANDOVER: &[&str] = &["--edges=no-dev", "--workspace"];
 
 /// Each package of a build, with its version and its features.
 fn packages(build: &[&str]) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))
-        .args(["tree", "--offline", "--edges", "normal,build", "--prefix", "none"])
+        .args(["tree", "--offline", "--prefix", "none"])
         .args(["--format", "{p} with [{f}]"])
         .args(build)
         .current_dir(repository())
@@ -26,26 +30,27 @@ fn packages(build: &[&str]) -> BTreeSet<String> {
 }
 
 #[track_caller]
-fn assert_is_part_of(part: &[&str], whole: &[&str]) {
+fn assert_is_part_of(part: &[&str], whole: &[&str], manifest: &str) {
     let whole = packages(whole);
     let mut others = packages(part);
     assert!(others.len() > 50, "{others:?}");
     others.retain(|package| !whole.contains(package) && !package.starts_with("quorate-cli v"));
     assert!(
         others.is_empty(),
-        "the larger build gives these other features; ask for those in crates/cli-core/Cargo.toml: \
-         {others:#?}"
+        "the larger build gives these other features; ask for those in {manifest}: {others:#?}"
     );
 }
 
 #[test]
 fn the_whole_program_reuses_the_workbench() {
-    assert_is_part_of(WORKBENCH, WHOLE_PROGRAM);
+    assert_is_part_of(WORKBENCH, WHOLE_PROGRAM, "crates/cli-core/Cargo.toml");
 }
 
 #[test]
-fn an_installation_reuses_what_cargo_run_has_built() {
-    assert_is_part_of(WHOLE_PROGRAM, CARGO_RUN);
+fn tests_and_the_whole_program_reuse_what_cargo_run_has_built() {
+    assert_is_part_of(CARGO_RUN, HANDOVER, "Cargo.toml");
+    assert_is_part_of(CARGO_RUN, CARGO_TEST, "Cargo.toml");
+    assert_is_part_of(CARGO_TEST, ALL_TESTS, "Cargo.toml");
 }
 
 #[test]

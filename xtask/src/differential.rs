@@ -21,7 +21,14 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let tests = || {
         let mut cargo = cargo_build::cargo();
-        cargo.args(["test", "--test", "programs", "--", &format!("differential {}", options.area)]);
+        cargo.args([
+            "test",
+            "--workspace",
+            "--test",
+            "programs",
+            "--",
+            &format!("differential {}", options.area),
+        ]);
         // With `CI`, a machine that forbids ptrace fails the tests instead of skipping them.
         cargo.env("CI", "true").env("PROPTEST_CASES", options.sequences.to_string());
         cargo.env("QUORATE_SEED", std::env::var_os("QUORATE_SEED").unwrap_or("random".into()));

@@ -118,7 +118,7 @@ impl Hunt {
 }
 
 /// Reads the output of a campaign, and adds it to `tally`.
-fn first_report(answer: &Answer, tally: &mut Tally) -> Result<Option<Report>, String> {
+pub(crate) fn first_report(answer: &Answer, tally: &mut Tally) -> Result<Option<Report>, String> {
     let (lines, said) = (answer.json_lines()?, answer.stderr.trim());
     let summary = lines.split_last().filter(|(last, _)| last["summary"] == true);
     let (summary, failures) = summary.ok_or_else(|| format!("ends without a summary: {said}"))?;

@@ -10,6 +10,7 @@ mod branch_probes;
 mod canaries;
 mod canary_patch;
 mod cargo_build;
+mod catches;
 mod differential;
 mod dist;
 mod ext4;
@@ -42,6 +43,8 @@ use clap::Parser;
 enum Task {
     /// Plants each mistake of canaries/ in a copy of the code and requires that it is reported
     Canaries(canaries::Options),
+    /// Counts the canaries that the campaign of 'cargo test' catches, and the scenarios that catch them
+    Catches(catches::Options),
     /// Builds target/canaries/release/quorate, which has all mistakes of canaries/ in it
     Program,
     /// Requires that searches of the models find the mistakes of the specification, and the canaries
@@ -125,6 +128,7 @@ impl Error {
 fn main() -> ExitCode {
     let outcome = match Task::parse() {
         Task::Canaries(options) => canaries::run(&options),
+        Task::Catches(options) => catches::run(&options),
         Task::Program => program::Program::with_canaries(&root(), false).map(|_| true),
         Task::Models { record } => models::run(record),
         Task::Independent(options) => independent::run(&options),
@@ -170,7 +174,8 @@ fn scenarios(files: &source_tree_copy::Files) -> Vec<String> {
     let names = files.keys().filter_map(|file| file.strip_prefix("sim-scenarios/"));
     let names =
         names.filter(|name| !name.contains('/')).filter_map(|name| name.strip_suffix(".toml"));
-    names.map(str::to_owned).collect()
+    // This one has no file.
+    names.chain(["long"]).map(str::to_owned).collect()
 }
 
 /// The workspace.

@@ -1,24 +1,28 @@
 //! `quorate sim`: campaigns of scenarios.
 
-use std::num::NonZeroUsize;
+use std::num::{NonZeroU64, NonZeroUsize};
 
 use clap::Args;
-use quorate_cli_core::Error;
 use quorate_cli_core::campaign::{self, CampaignArgs, Extras, Pairs};
 use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::parse_count;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_sim::campaign::{feature_pairs, pairs};
 use quorate_sim::scenario::Scenario;
+use serde_json::json;
 
 use crate::mistake_arg::MistakeArg;
 
-/// A campaign of this size has to reach every mark, and all shipped scenarios together take a few
-/// minutes.
+/// The runs of a scenario that the user names. A campaign of this size has to reach every mark.
 const DEFAULT_SEEDS: u64 = 200;
+/// The runs of all shipped scenarios together, which take less than a minute.
+const DEFAULT_RUNS: NonZeroU64 = NonZeroU64::new(1_000).expect("it is not zero");
 
 const EXAMPLES: &str = "\
 Examples:
-  quorate sim                                      the shipped scenarios, a few minutes
+  quorate sim                                      1,000 runs of the shipped scenarios
+  quorate sim --mistake stale-read                 plant a bug, and see it caught
   quorate sim swarm --seeds 10000 --from 1         these seeds of one scenario
   quorate sim swarm --from 1 --for 8h --shard 1/4  as many as fit, on one machine of four
   quorate sim smoke --verbose                      with statistics on faults and coverage
@@ -31,35 +35,77 @@ Examples:
 #[command(after_help = EXAMPLES)]
 #[command(mut_arg("mistake", |arg| arg.conflicts_with_all(["resume", "merge"])))]
 pub struct SimArgs {
-    /// Names of shipped scenarios, or scenario files [default: all shipped scenarios]
-    #[arg(value_name = "SCENARIO")]
+    #[arg(value_name = "SCENARIO", help = scenarios_help())]
     scenarios: Vec<String>,
+    /// Say what each scenario tests, and run nothing
+    #[arg(long)]
+    list: bool,
     #[command(flatten)]
     mistake: MistakeArg,
+    /// The number of runs in all, which the scenarios share by their weights [default: 1000,
+    /// without a scenario, --seeds or --for]
+    ///
+    /// With 1,000 or more, a scenario that misses a required coverage point gets extra runs.
+    #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU64>)]
+    #[arg(conflicts_with_all = ["seeds", "seed", "resume", "merge"])]
+    runs: Option<NonZeroU64>,
     #[command(flatten)]
     campaign: CampaignArgs,
 }
 
+impl SimArgs {
+    fn scenario_names(&self) -> Vec<String> {
+        // A mistake is planted in the cluster, and not in the drills.
+        let shipped = Scenario::shipped_names()
+            .filter(|name| *name != "components" || !self.mistake.is_given());
+        match &self.scenarios[..] {
+            [] => shipped.map(|name| self.mistake.plant_in(name)).collect(),
+            named => named.iter().map(|name| self.mistake.plant_in(name)).collect(),
+        }
+    }
+
+    /// The campaign's options, with the defaults of this command.
+    fn campaign(&self) -> CampaignArgs {
+        let mut args = self.campaign.clone();
+        let has_size = args.seeds.is_some() || args.seed.is_some() || args.time_limit.is_some();
+        args.runs = self.runs.or((self.scenarios.is_empty() && !has_size).then_some(DEFAULT_RUNS));
+        if self.mistake.is_given() {
+            // There is one bug to find.
+            args.max_failures.get_or_insert(NonZeroUsize::MIN);
+        }
+        args
+    }
+}
+
+fn scenarios_help() -> String {
+    let names = Vec::from_iter(Scenario::shipped_names()).join(", ");
+    format!("Scenario files, or some of the shipped scenarios: {names} [default: all of these]")
+}
+
 /// Runs the campaign, and prints its summary.
 pub(crate) fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
-    let names = match &args.scenarios[..] {
-        [] => Scenario::shipped_names().map(str::to_owned).collect(),
-        named => named.to_vec(),
-    };
-    let names = names.iter().map(|name| args.mistake.plant_in(name)).collect();
-    let mut campaign = args.campaign.clone();
-    if args.mistake.is_given() {
-        // There is one bug to find.
-        campaign.max_failures.get_or_insert(NonZeroUsize::MIN);
+    let names = args.scenario_names();
+    if args.list {
+        return list(&names, output);
     }
     let pairs = Pairs { inputs: |reached| pairs(reached).collect(), features: feature_pairs };
     let extras = Extras { pairs, ..Extras::default() };
-    campaign::run(
-        names,
-        DEFAULT_SEEDS,
-        &|name, _| Ok(Scenario::find(name)?),
-        &campaign,
-        extras,
-        output,
-    )
+    let find = &|name: &str, _: &_| Ok(Scenario::find(name)?);
+    campaign::run(names, DEFAULT_SEEDS, find, &args.campaign(), extras, output)
+}
+
+fn list(names: &[String], output: &Output) -> Result<Exit, Error> {
+    for name in names {
+        let scenario = Scenario::find(name)?;
+        if output.is_json() {
+            output.json(&json!({ "scenario": scenario.name(), "about": scenario.about() }));
+        } else {
+            output.data(format_args!(
+                "{}\n  {}",
+                output.paint().bold(scenario.name()),
+                scenario.about()
+            ));
+        }
+    }
+    Ok(Exit::Success)
 }

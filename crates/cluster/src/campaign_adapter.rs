@@ -119,7 +119,7 @@ fn settings(cluster: &ClusterPlan) -> String {
     let ClusterPlan { members, spares, snapshots, limits, quota, lease, priorities, .. } = cluster;
     let SnapshotPlan { every, keep } = snapshots;
     let settings = [
-        Some(format!("{members} members")),
+        Some(format!("{members} member{}", if *members == 1 { "" } else { "s" })),
         (*spares > 0).then(|| format!("{spares} spare{}", if *spares == 1 { "" } else { "s" })),
         (*snapshots != SnapshotPlan::default())
             .then(|| format!("snapshots every {every} entries keeping {keep}")),

@@ -19,6 +19,7 @@ mod voided_read_lease;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_checker::Verdict;
 use quorate_engine::campaign::{Case, ClassifiedFailure};
 pub use quorate_engine::campaign::{Failure, FailureKind, RunOptions};
 use quorate_engine::{
@@ -36,6 +37,9 @@ use crate::check_exceptions::Exception;
 use crate::invariants::{self, Invariants, fault_model};
 use crate::nodes::ClientCounts;
 use crate::schedule::Schedule;
+
+/// A hundredth of the checker's default limit, which nearly all histories stay far below.
+const QUICK_CHECK_STEPS: u64 = 10_000;
 
 /// The outcome of a run.
 #[derive(Debug)]
@@ -270,6 +274,9 @@ fn decide_history(
     schedule: &Schedule,
     invariants: &Invariants,
 ) -> Option<ClassifiedFailure> {
+    if is_quickly_shown_valid(outcome, invariants) {
+        return None;
+    }
     let judged = judge_history(outcome, schedule)?;
     if judged.failure.kind != FailureKind::Undecided {
         return Some(judged);
@@ -279,6 +286,20 @@ fn decide_history(
     outcome.history = committed_log_as_watch::append(&outcome.history, &changes, outcome.lived);
     history_annotations::name_clients(&mut outcome.history);
     judge_history(outcome, schedule)
+}
+
+/// A rare history takes the checker's search as long as hundreds of runs, but not with the log's help.
+fn is_quickly_shown_valid(outcome: &Outcome, invariants: &Invariants) -> bool {
+    let options = quorate_checker::Options { steps: QUICK_CHECK_STEPS, ..Default::default() };
+    let check = |history: &History| quorate_checker::check(history, &options).verdict;
+    match check(&outcome.history) {
+        Verdict::Unknown { .. } => {
+            let changes = invariants.committed_changes();
+            check(&committed_log_as_watch::append(&outcome.history, &changes, outcome.lived))
+                == Verdict::Valid
+        }
+        verdict => verdict == Verdict::Valid,
+    }
 }
 
 fn judge_history(outcome: &mut Outcome, schedule: &Schedule) -> Option<ClassifiedFailure> {

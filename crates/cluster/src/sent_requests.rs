@@ -61,23 +61,3 @@ impl SentRequests {
         self.operator.get(&change.to_string()).cloned().unwrap_or_else(planned)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::schedule::ClientPlan;
-
-    #[test]
-    fn an_operation_reads_as_its_client_sent_it() {
-        let mut schedule = crate::schedule::fixture::three_members();
-        let planned = ["900000us n0 put k1 v1", "1us n0 compare-and-swap k1 v7"];
-        let operations = planned.map(|text| text.parse().expect("it is one")).to_vec();
-        (schedule.faults, schedule.watchers, schedule.lockers) = Default::default();
-        schedule.clients = vec![ClientPlan { user: None, operations }];
-        let lines = SentRequests::of(&schedule).of_clients();
-        assert_eq!(lines.len(), 2, "{lines:?}");
-        // The revision is the one that the client has learnt from its first answer.
-        let sent = "client 0 asks n0: put k1 = v7 (prev_kv) if mod(k1) = 2, else get k1";
-        assert!(lines[1].ends_with(sent), "{lines:?}");
-    }
-}

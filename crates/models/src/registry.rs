@@ -227,7 +227,7 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "joint",
-        summary: "the same of five servers, while n1 n2 n3 hand over to n3 n4 n5 through a joint group",
+        summary: "like raft, with five servers, while n1 n2 n3 hand over to n3 n4 n5 through a joint group",
         mistakes: &[
             planted("joint-only-new"),
             planted("joint-only-old"),
@@ -238,13 +238,13 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "growth",
-        summary: "the same, while a group of three takes in two voters, one at a time",
+        summary: "like raft, while a group of three takes in two voters, one at a time",
         mistakes: &[planted("changes-while-changing")],
         ..ATOMIC
     },
     ModelInfo {
         name: "rivals",
-        summary: "the same, while a group of four may take in a voter or lose one",
+        summary: "like raft, while a group of four may take in a voter or lose one",
         sizes: &[(Parameter::Terms, bounds(3, 2, 4)), (Parameter::Entries, bounds(2, 2, 3))],
         mistakes: &[planted("changes-before-own-commit")],
         ..ATOMIC
@@ -279,7 +279,7 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "handover",
-        summary: "the same, while n1 hands over to n2 and n3 through a joint group",
+        summary: "like messages, while n1 hands over to n2 and n3 through a joint group",
         mistakes: &[planted("joint-only-new")],
         ..MESSAGES
     },
@@ -298,22 +298,22 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "core-joint",
-        summary: "the same of five members, while n1 n2 n3 hand over to n3 n4 n5 through a joint group",
+        summary: "like core-raft, with five members, while n1 n2 n3 hand over to n3 n4 n5 through a joint group",
         ..CORE_ROUNDS
     },
     ModelInfo {
         name: "core-growth",
-        summary: "the same, while a group of three takes in two voters, one at a time",
+        summary: "like core-raft, while a group of three takes in two voters, one at a time",
         ..CORE_ROUNDS
     },
     ModelInfo {
         name: "core-rivals",
-        summary: "the same, while a group of four may take in a voter or lose one",
+        summary: "like core-raft, while a group of four may take in a voter or lose one",
         ..CORE_ROUNDS
     },
     ModelInfo {
         name: "core-learners",
-        summary: "the same, while a group of three takes in two learners and gives them votes",
+        summary: "like core-raft, while a group of three takes in two learners and gives them votes",
         ..CORE_ROUNDS
     },
     ModelInfo {
@@ -330,7 +330,7 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "core-handover",
-        summary: "the same, while n1 hands over to n2 and n3 through a joint group",
+        summary: "like core-messages, while n1 hands over to n2 and n3 through a joint group",
         ..CORE_MESSAGES
     },
 ];

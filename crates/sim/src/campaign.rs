@@ -65,6 +65,7 @@ impl campaign::Subject for Scenario {
         // In large runs the limit on steps ends the search long before this one.
         limits.shrink.reruns = 1_000;
         limits.hang_after *= u32::try_from(millions).unwrap_or(u32::MAX);
+        limits.weight = self.weight();
         limits
     }
 

@@ -12,8 +12,10 @@ use std::sync::Arc;
 use quorate_checker::{Options, Random, Verdict, certify, check};
 use quorate_history::{Certificate, History};
 use quorate_sim::cluster::{self, RunOptions};
+use quorate_sim::repro::Repro;
 use quorate_sim::scenario::Scenario;
 use quorate_sim::{Seed, generate};
+use quorate_testing::size;
 use quorate_verifier::Verifier;
 
 use editable_history::EditableHistory;
@@ -21,14 +23,11 @@ use editable_history::EditableHistory;
 /// Puts a mistake into a history at the operation with this index, if it can be made there.
 type Corruption = fn(&mut EditableHistory, usize) -> Option<()>;
 
-/// Runs of each scenario whose histories are changed.
-const RUNS_PER_SCENARIO: u64 = 3;
-
 /// Histories of the shipped scenarios, all of them found valid.
 fn valid_histories(first: Seed) -> Vec<(String, History)> {
     let mut histories = Vec::new();
     for scenario in Scenario::shipped() {
-        for number in 0..RUNS_PER_SCENARIO {
+        for number in 0..size(2, 8) {
             let seed = Seed(first.0.wrapping_add(number));
             let schedule = Arc::new(generate(&scenario, seed));
             let outcome = cluster::run(&schedule, RunOptions::default());
@@ -108,24 +107,29 @@ fn whatever_is_corrupted_in_a_valid_history_is_seen() {
 
 #[test]
 fn a_holder_that_nobody_put_is_refuted_among_many_unknown_outcomes() {
-    assert_refuted(Seed(0xb8_7619_5f00_0000), "a lock held by a key that nobody put");
+    assert_refuted(
+        include_str!("holder-among-unknown-outcomes.toml"),
+        "a lock held by a key that nobody put",
+    );
 }
 
 #[test]
 fn a_range_that_contradicts_its_count_is_refuted_among_many_unknown_outcomes() {
-    assert_refuted(Seed(0xcf_7a49_f200_0002), "a key left out, and counted");
+    assert_refuted(
+        include_str!("count-among-unknown-outcomes.toml"),
+        "a key left out, and counted",
+    );
 }
 
-/// The history of such a seed has so many writes of unknown outcome that a search through them
+/// The history of such a run has so many writes of unknown outcome that a search through them
 /// reaches its limit.
-fn assert_refuted(seed: Seed, corruption: &str) {
-    let scenario = Scenario::shipped().into_iter().find(|it| it.name() == "partition-leader");
-    let schedule = Arc::new(generate(&scenario.expect("it is shipped"), seed));
+fn assert_refuted(repro: &str, corruption: &str) {
+    let Repro { schedule, .. } = Repro::parse(corruption, repro).expect("it is a repro file");
     let outcome = cluster::run(&schedule, RunOptions::default()).expect("it is possible");
     let subject = EditableHistory::of(&outcome.history);
     let named = wrong_answers::ALL.iter().find(|it| it.0 == corruption);
     let corruption = named.expect("it is listed").1;
-    let mut random = Random::new(seed.0);
+    let mut random = Random::new(schedule.seed.0);
     for _ in 0..40 {
         let (index, corrupted) = subject.corrupted(corruption, &mut random).expect("it fits");
         let verdict = check(&corrupted, &Options::default()).verdict;

@@ -13,6 +13,8 @@ use crate::{Error, in_parallel};
 
 /// One process gets this many schedules, which take a few seconds.
 const RUNS_PER_PROCESS: usize = 25;
+/// The drills get this many times the seeds, since 15 components share them.
+const DRILLS_FACTOR: u64 = 3;
 const MAX_CPU_S: u64 = 300;
 /// The worth of a place that only one run reaches. It sets the precision, since worths are integers.
 const FULL_WORTH: u64 = 1 << 30;
@@ -36,7 +38,10 @@ pub(crate) fn measure(
 ) -> Result<Vec<Run>, Error> {
     let mut journal = Journal::<Run>::open(folder, "runs")?;
     let known = BTreeSet::from_iter(journal.entries().iter().map(|it| (&*it.scenario, it.seed)));
-    let all = scenarios.iter().flat_map(|name| (1..=seeds).map(move |seed| (name.as_str(), seed)));
+    let seeds_of = |name: &str| if name == "components" { seeds * DRILLS_FACTOR } else { seeds };
+    let all = scenarios
+        .iter()
+        .flat_map(|name| (1..=seeds_of(name)).map(move |seed| (name.as_str(), seed)));
     let missing = Vec::from_iter(all.filter(|schedule| !known.contains(schedule)));
     if !missing.is_empty() {
         eprintln!("runs {} schedules without a mutant", missing.len());

@@ -35,7 +35,7 @@ pub(crate) struct Options {
     /// Only the K-th of N parts, for one of several machines
     #[arg(long, value_name = "K/N", default_value = "1/1")]
     pub(super) shard: Shard,
-    /// Schedules of each scenario, among which a hunt chooses; the default is that of 'quorate sim'
+    /// Schedules of each scenario, among which a hunt chooses; 'components' has three times as many
     #[arg(long, value_name = "N", default_value = "200", value_parser = clap::value_parser!(u64).range(1..=10_000))]
     pub(super) seeds: u64,
     #[command(flatten)]

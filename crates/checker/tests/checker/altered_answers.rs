@@ -5,9 +5,8 @@ use std::num::NonZeroU64;
 
 use quorate_checker::{Options, Random, Verdict, Workload, check, longest_valid_prefix};
 use quorate_history::{History, Model, OperationId, write_event, write_header};
+use quorate_testing::size;
 use serde_json::{Value as Json, json};
-
-const HISTORIES: u64 = 400;
 
 fn below(random: &mut Random, bound: usize) -> usize {
     (random.next() % bound as u64) as usize
@@ -79,7 +78,8 @@ fn the_report_names_the_altered_answer() {
     let count = |count| NonZeroU64::new(count).expect("there are some");
     let options = Options::default();
     let (mut invalid, mut unnamed) = (0, Vec::new());
-    for seed in 0..HISTORIES {
+    let histories = size(40, 400);
+    for seed in 0..histories {
         let workload = Workload {
             model: Model::Etcd,
             operations: 300,
@@ -99,6 +99,6 @@ fn the_report_names_the_altered_answer() {
             unnamed.push(format!("seed {seed}, operation {altered}, {what}: {}", found.violation));
         }
     }
-    assert!(invalid > HISTORIES * 9 / 10, "only {invalid} were invalid");
+    assert!(invalid > histories * 9 / 10, "only {invalid} were invalid");
     assert!(unnamed.is_empty(), "{} of {invalid}: {unnamed:#?}", unnamed.len());
 }

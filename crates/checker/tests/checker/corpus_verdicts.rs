@@ -9,6 +9,7 @@ use quorate_history::{
     Data, EtcdResponse, Event, EventKind, History, KeyValue, Model, OpResult, OperationId, Step,
     WatchEventKind,
 };
+use quorate_testing::size;
 
 /// The files of a folder of the corpus, by name.
 fn files(verdict: &str) -> Vec<PathBuf> {
@@ -30,8 +31,13 @@ fn read(path: &Path) -> History {
 fn every_history_has_the_verdict_of_its_folder() {
     for (verdict, least) in [("valid", 8), ("invalid", 12), ("unknown", 2)] {
         let files = files(verdict);
+        let mut options = Options::default();
+        if verdict == "unknown" {
+            // These searches go on up to their limit.
+            options.steps /= size(50, 1);
+        }
         for path in &files {
-            let report = check(&read(path), &Options::default());
+            let report = check(&read(path), &options);
             let (found, path) = (report.verdict.name(), path.display());
             assert_eq!(found, verdict, "{path}: {:?}", report.verdict);
             if let Verdict::Invalid(violation) = report.verdict {

@@ -16,6 +16,7 @@ use quorate_checker::{
     longest_valid_prefix,
 };
 use quorate_history::*;
+use quorate_testing::size;
 use quorate_verifier::Verifier;
 
 /// Histories of each model: 190,000 in all.
@@ -183,7 +184,8 @@ fn check_valid_prefix(history: &History, violation: &Violation) -> Result<(), St
 }
 
 /// Runs both checkers on many histories.
-fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<GeneratedOp>, histories: u64) {
+fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<GeneratedOp>, full_size: u64) {
+    let histories = size(full_size / 20, full_size);
     let first = quorate_testing::seed();
     let (mut valid, mut apart, mut read_at_once) = (0, 0, 0);
     let (mut looked_at, mut explained) = (0, 0);

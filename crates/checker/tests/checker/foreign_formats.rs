@@ -7,6 +7,7 @@ use std::path::Path;
 use crate::common::Random;
 use quorate_checker::{Options, Verdict, certify, check};
 use quorate_history::{History, Remarks, ReportFile, WorkloadKind};
+use quorate_testing::size;
 use quorate_verifier::Verifier;
 use serde_json::json;
 
@@ -161,7 +162,8 @@ fn edn(operations: &[SetOp]) -> String {
 fn a_set_as_text_is_valid_just_when_some_order_explains_its_reads() {
     let mut random = Random::new(1);
     let mut counts = [0, 0];
-    for _ in 0..20_000 {
+    let cases = size(2_000, 20_000);
+    for _ in 0..cases {
         let number = 2 + random.below(5) as usize;
         let mut times: Vec<usize> = (0..2 * number).collect();
         let mut operations = Vec::new();
@@ -192,5 +194,5 @@ fn a_set_as_text_is_valid_just_when_some_order_explains_its_reads() {
         counts[usize::from(expected)] += 1;
     }
     let [invalid, valid] = counts;
-    assert!(invalid > 1000 && valid > 1000, "{invalid} invalid, {valid} valid");
+    assert!(invalid > cases / 20 && valid > cases / 20, "{invalid} invalid, {valid} valid");
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_checker::{Options, Verdict, certify, check, longest_valid_prefix, minimize};
 use quorate_history::{Certificate, Consistency, History, Remarks, WorkloadKind};
+use quorate_testing::size;
 use quorate_verifier::{Verifier, verify_at};
 
 use crate::common::Random;
@@ -173,7 +174,7 @@ fn queue_has_order(calls: &[Call], is_fifo: bool) -> bool {
 
 #[test]
 fn a_fifo_queue_is_valid_just_when_some_order_explains_it() {
-    agrees(WorkloadKind::FifoQueue, 10_000, |random| {
+    agrees(WorkloadKind::FifoQueue, size(1_000, 10_000), |random| {
         let calls = draw_queue(random);
         let is_observed = calls.iter().any(|call| call.is_ok() && call.f != "enqueue");
         let expected = is_observed.then(|| queue_has_order(&calls, true));
@@ -183,7 +184,7 @@ fn a_fifo_queue_is_valid_just_when_some_order_explains_it() {
 
 #[test]
 fn an_unordered_queue_is_valid_just_when_some_order_explains_it() {
-    agrees(WorkloadKind::Queue, 10_000, |random| {
+    agrees(WorkloadKind::Queue, size(1_000, 10_000), |random| {
         let calls = draw_queue(random);
         let expected = queue_has_order(&calls, false);
         (calls, Some(expected))

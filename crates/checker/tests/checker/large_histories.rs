@@ -9,6 +9,7 @@ use crate::common::reference_store::{COMPACTED, FUTURE};
 use crate::common::{Random, generate};
 use quorate_checker::{Options, Report, Verdict, Workload, check, check_while_reading, minimize};
 use quorate_history::*;
+use quorate_testing::size;
 
 const SHAPE: Shape = Shape {
     operations: 400,
@@ -30,7 +31,7 @@ fn judge(model: Model, made: &[GeneratedOp]) -> Report {
 
 #[test]
 fn valid_histories_are_valid_whatever_was_unknown() {
-    for seed in 0..200 {
+    for seed in 0..size(24, 200) {
         for unknown_percent in [0, 5, 10] {
             let shape = Shape {
                 unknown_percent,
@@ -64,7 +65,8 @@ fn the_search_leaves_out_no_order_that_a_valid_history_needs() {
     ];
     let (first, few) = (quorate_testing::seed(), Options { steps: 20_000, ..Options::default() });
     let mut undecided = 0;
-    for seed in (0..20_000).map(|number| first.wrapping_add(number)) {
+    let cases = size(1_000, 20_000);
+    for seed in (0..cases).map(|number| first.wrapping_add(number)) {
         let mut random = Random::new(seed);
         let shape = Shape {
             operations: 8 + random.below(20),
@@ -84,13 +86,18 @@ fn the_search_leaves_out_no_order_that_a_valid_history_needs() {
             }
         }
     }
-    assert!(undecided < 100, "QUORATE_SEED={first}: {undecided} histories were not decided");
+    assert!(
+        undecided < size(15, 100),
+        "QUORATE_SEED={first}: {undecided} histories were not decided"
+    );
 }
 
 #[test]
 fn the_writer_of_a_hidden_revision_is_found_among_many_keys() {
     let count = |count| NonZeroU64::new(count).expect("there are some");
-    for (seed, keys) in [30, 100, 300, 1_000, 3_000].into_iter().cycle().take(15).enumerate() {
+    for (seed, keys) in
+        [30, 100, 300, 1_000, 3_000].into_iter().cycle().take(size(2, 15)).enumerate()
+    {
         let workload = Workload {
             model: Model::Etcd,
             operations: 20_000,
@@ -129,7 +136,7 @@ fn long_histories_are_judged_while_they_are_read() {
     let count = |count| NonZeroU64::new(count).expect("there are some");
     let options = Options { window: 256, ..Options::default() };
     for model in [Model::Etcd, Model::Register, Model::Kv] {
-        for (seed, keys) in [1, 10, 100, 1_000].into_iter().enumerate() {
+        for (seed, keys) in [1, 10, 100, 1_000].into_iter().enumerate().skip(size(3, 0)) {
             let workload = Workload {
                 model,
                 operations: 20_000,
@@ -455,7 +462,7 @@ const CORRUPTIONS: &[(&str, Corruption)] = &[
 fn every_way_of_breaking_a_promise_is_seen_wherever_it_happens() {
     for (name, break_it) in CORRUPTIONS {
         let (mut broken, mut seed) = (0, 0);
-        while broken < 60 {
+        while broken < size(8, 60) {
             seed += 1;
             assert!(seed < 400, "{name}: only {broken} histories could be broken so");
             let mut random = Random::new(seed);

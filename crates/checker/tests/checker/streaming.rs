@@ -9,6 +9,7 @@ use quorate_history::{
     EtcdOp, EtcdResponse, EtcdResult, Event, EventKind, History, KeyValue, LeaseId, Model, Op,
     OpResult, Revision, Step, WatchResponse,
 };
+use quorate_testing::size;
 
 fn below(random: &mut Random, bound: usize) -> usize {
     (random.next() % bound as u64) as usize
@@ -128,8 +129,9 @@ fn compare(seeds: std::ops::Range<u64>) -> [u64; 4] {
 
 #[test]
 fn leases_and_watches_are_judged_while_reading_as_they_are_as_a_whole() {
-    let [valid, read, invalid, refuted] = compare(0..1_500);
-    assert!(invalid > 300, "only {invalid} were invalid");
+    let cases = size(100, 1_500);
+    let [valid, read, invalid, refuted] = compare(0..cases);
+    assert!(invalid > cases / 5, "only {invalid} were invalid");
     assert!(read > valid * 3 / 4, "{read} of {valid} were judged while they were read");
     assert!(refuted > invalid / 4, "{refuted} of {invalid} were refuted while they were read");
 }

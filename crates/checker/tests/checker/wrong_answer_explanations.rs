@@ -10,6 +10,7 @@ use quorate_history::{
     ClientId, Data, Event, EventKind, History, KvOp, KvResult, Model, Op, OpResult, OperationId,
     Recorder, RegisterOp, RegisterResult, Step, Time, Value,
 };
+use quorate_testing::size;
 
 use crate::common::Random;
 
@@ -186,7 +187,8 @@ fn transactions(random: &mut Random, are_lists: bool) -> History {
 fn the_named_transactions_contradict_each_other_by_themselves() {
     let (mut random, options) = (Random::new(1), Options::default());
     let mut told_of = 0;
-    for round in 0..4000 {
+    let rounds = size(400, 4_000);
+    for round in 0..rounds {
         let history = transactions(&mut random, round % 2 == 0);
         let Verdict::Invalid(violation) = check(&history, &options).verdict else { continue };
         let found = longest_valid_prefix(&history, &violation, &options).expect("it is small");
@@ -212,7 +214,7 @@ fn the_named_transactions_contradict_each_other_by_themselves() {
         assert!(matches!(verdict, Verdict::Invalid(_)), "{wrong} and {others:?} of {history:?}");
         told_of += 1;
     }
-    assert!(told_of > 500, "only {told_of} were invalid");
+    assert!(told_of > rounds / 8, "only {told_of} were invalid");
 }
 
 #[test]

@@ -37,6 +37,8 @@ const MAX_OTHER_REPROS: usize = 100;
 /// A campaign that begins or resumes.
 pub(crate) struct Campaign<S> {
     pub(crate) plan: Plan,
+    /// See [`Record::runs`].
+    pub(crate) runs: Option<u64>,
     pub(crate) options: CampaignOptions<S>,
     /// The results so far.
     pub(crate) report: Report,
@@ -364,6 +366,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         let Campaign { plan, out, .. } = self.campaign;
         let mut record = Record::new(build_info::current(), plan.clone(), report.clone());
         record.report.set_processor_time(self.processor_time());
+        record.runs = self.campaign.runs;
         record.searches = self.campaign.searches.read(Clone::clone);
         let diagnosis = |it: &Finding| Some((it.signature.clone(), self.reporter?.diagnosis(it)?));
         record.diagnoses = report.failures.iter().filter_map(diagnosis).collect();

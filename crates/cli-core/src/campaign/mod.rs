@@ -54,6 +54,8 @@ const DEFAULT_MAX_FAILURES: NonZeroUsize = NonZeroUsize::new(10).expect("it is n
 /// A shard waits this long for another: enough for machines that were started together, and little
 /// if a scheduler starts them one after the other.
 const DEFAULT_WAIT: Duration = Duration::from_secs(30);
+/// The heading of the options that few users need.
+const SHARDS_HEADING: &str = "Several machines";
 
 /// The options of a campaign. The command names its subjects by an argument with the id
 /// `scenarios`.
@@ -66,6 +68,9 @@ pub struct CampaignArgs {
     /// reaches that point, up to 2,000 runs.
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU64>)]
     pub seeds: Option<NonZeroU64>,
+    /// The number of runs that all scenarios share, by their weights. Only `sim` has a flag for it.
+    #[arg(skip)]
+    pub runs: Option<NonZeroU64>,
     /// The first seed, decimal or 0x… [default: a random seed, which is printed]
     #[arg(long, value_name = "S", value_parser = parse_seed)]
     pub from: Option<Seed>,
@@ -89,25 +94,30 @@ pub struct CampaignArgs {
     ///
     /// All shards need the same --from.
     #[arg(long, value_name = "K/N", value_parser = parse_shard, requires = "from")]
+    #[arg(help_heading = SHARDS_HEADING)]
     pub shard: Option<Shard>,
     /// A directory that all shards can access, where they share what their searches find
     ///
     /// Shard K writes to DIR/K. '--merge DIR' combines the results.
     #[arg(long, value_name = "DIR", requires = "shard", conflicts_with_all = ["out", "resume", "seed"])]
+    #[arg(help_heading = SHARDS_HEADING)]
     pub shared: Option<PathBuf>,
     /// Continue a shard from its results in --shared; the tested programs must be unchanged
     #[arg(long = "continue", requires = "shared", conflicts_with_all = ["out", "resume", "seed", "merge"])]
+    #[arg(help_heading = SHARDS_HEADING)]
     pub continues: bool,
     /// A name that is unique to this launch of the shards, such as the ID of their batch job
     ///
     /// A shard that is restarted under the same name needs no --continue. --merge passes only if
     /// all shards have ended under this name.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new(), requires = "with_shards")]
+    #[arg(help_heading = SHARDS_HEADING)]
     pub launch: Option<String>,
     /// How long to wait for a shard that is behind [default: 30s; with --merge, not at all]
     ///
     /// --merge then waits until all shards have ended, or none has made progress for this long.
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "with_shards")]
+    #[arg(help_heading = SHARDS_HEADING)]
     pub wait: Option<Duration>,
     /// Stop after this many different failures [default: 10]
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroUsize>)]
@@ -148,6 +158,7 @@ pub struct CampaignArgs {
             "max_failures", "no_shrink", "shrink_for"
         ]
     )]
+    #[arg(help_heading = SHARDS_HEADING)]
     pub merge: Vec<PathBuf>,
 }
 
@@ -321,8 +332,9 @@ fn begin<S: Subject>(
         (Some(_), ..) => Some(1),
         (None, Some(seeds), _) => Some(seeds.get()),
         (None, None, Some(_)) => None,
-        (None, None, None) => Some(default_seeds),
+        (None, None, None) => args.runs.is_none().then_some(default_seeds),
     };
+    let runs = args.runs.map(NonZeroU64::get);
     let plan = Plan {
         scenarios,
         seeds,
@@ -333,12 +345,13 @@ fn begin<S: Subject>(
     let from = args.seed.or(args.from).unwrap_or_else(fresh_seed);
     let shard = args.shard.unwrap_or(Shard::WHOLE);
     let out = args.out_directory();
-    let options = options(&plan, find, from, shard, args.jobs, &out)?;
+    let options = options(&plan, runs, find, from, shard, args.jobs, &out)?;
     let max_wait = args.wait.unwrap_or(DEFAULT_WAIT);
     let fresh = Campaign {
         report: Report::new(&options),
         searches: Searches::default(),
         plan,
+        runs,
         options,
         out,
         file: None,
@@ -369,7 +382,7 @@ fn begin<S: Subject>(
 /// Lets a shard go on from its record. Its limits are those of the command line, for all its starts
 /// together, so a scheduler can repeat the command at any time.
 fn continue_shard<S: Subject>(mut fresh: Campaign<S>, file: PathBuf) -> Result<Campaign<S>, Error> {
-    let Record { plan, mut report, searches, diagnoses, .. } = read_own_record::<S>(&file)?;
+    let Record { plan, runs, mut report, searches, diagnoses, .. } = read_own_record::<S>(&file)?;
     let identity = |report: &Report| {
         let scenarios = report.scenarios.iter().map(|it| (it.name.clone(), it.digest.clone()));
         (report.from, report.shard, Vec::from_iter(scenarios))
@@ -381,7 +394,7 @@ fn continue_shard<S: Subject>(mut fresh: Campaign<S>, file: PathBuf) -> Result<C
             "restore them, or name a new directory with --shared",
         ));
     }
-    if plan.seeds != fresh.plan.seeds || report.ended != Ended::Complete {
+    if plan.seeds != fresh.plan.seeds || runs != fresh.runs || report.ended != Ended::Complete {
         report.ended = Ended::Stopped;
     }
     let used = Duration::from_nanos(report.wall_ns);
@@ -418,14 +431,14 @@ fn resume<S: Subject>(
 ) -> Result<Campaign<S>, Error> {
     let file = Record::find(path)?;
     let name = file.display();
-    let Record { mut plan, report, searches, diagnoses, .. } = read_own_record::<S>(&file)?;
+    let Record { mut plan, runs, report, searches, diagnoses, .. } = read_own_record::<S>(&file)?;
     if let Some(more) = args.time_limit {
         plan.time_limit_ns = Some(report.wall_ns.saturating_add(nanos(more)));
     }
     plan.max_failures = args.max_failures.unwrap_or(plan.max_failures);
     plan.shrink = plan.shrink && !args.no_shrink || args.shrink_for.is_some();
     let out = file.parent().unwrap_or(Path::new("")).to_owned();
-    let mut options = options(&plan, find, report.from, report.shard, args.jobs, &out)?;
+    let mut options = options(&plan, runs, find, report.from, report.shard, args.jobs, &out)?;
     let left = |limit: Duration| limit.saturating_sub(Duration::from_nanos(report.wall_ns));
     options.time_limit = options.time_limit.map(left);
     let mut scenarios = plan.scenarios.iter().zip(&options.batches).zip(&report.scenarios);
@@ -436,6 +449,7 @@ fn resume<S: Subject>(
     }
     Ok(Campaign {
         plan,
+        runs,
         options,
         report,
         searches: searches.into(),
@@ -450,6 +464,7 @@ fn resume<S: Subject>(
 
 fn options<S: Subject>(
     plan: &Plan,
+    runs: Option<u64>,
     find: Finder<'_, S>,
     from: Seed,
     shard: Shard,
@@ -467,6 +482,9 @@ fn options<S: Subject>(
         }
         let seeds = plan.seeds.unwrap_or(u64::MAX);
         batches.push(Batch { scenario: Arc::new(scenario), seeds });
+    }
+    if let Some(runs) = runs {
+        Batch::divide(&mut batches, runs);
     }
     Ok(CampaignOptions {
         batches,

@@ -271,9 +271,27 @@ fn a_scenario_with_a_mistake_is_refused_with_file_line_and_remedy() {
     $ quorate sim smok
     --- stderr
     error: there is no scenario 'smok'
-    help:  did you mean 'smoke'? Give one of smoke, partition-leader, crash-loop, clock-skew, power-loss, alone, quota, disk-faults, fetched, membership-churn, lease-reads, auth, watches, dense, dense-copies, dense-groups, dense-repairs, large, components, swarm, or the path of a .toml file
+    help:  did you mean 'smoke'? Give one of components, smoke, partition-leader, crash-loop, clock-skew, power-loss, alone, quota, disk-faults, fetched, membership-churn, lease-reads, auth, watches, dense, dense-copies, dense-groups, dense-repairs, large, swarm, long, or the path of a .toml file
     --- exit code 2
     "#);
+}
+
+#[test]
+fn runs_are_divided_by_weight_also_after_a_resume() {
+    let workdir = Workdir::new();
+    workdir.run("sim auth smoke --runs 14 --from 1 --for 1ns --jobs 1");
+    let resumed = workdir.run("sim --resume --for 1h").expect_code(0);
+    assert!(
+        resumed.stderr.contains("auth: 12 runs") && resumed.stderr.contains("smoke: 2 runs"),
+        "{resumed}"
+    );
+}
+
+#[test]
+fn the_list_says_what_each_scenario_tests() {
+    let listed = Workdir::new().run("sim --list --format json").expect_code(0).json_lines();
+    assert!(listed.iter().any(|line| line["scenario"] == "partition-leader"), "{listed:?}");
+    assert!(listed.iter().all(|line| line["about"].is_string()), "{listed:?}");
 }
 
 #[test]

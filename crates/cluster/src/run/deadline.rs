@@ -11,7 +11,7 @@ use super::PhaseResult;
 use super::engine_adapter::Cluster;
 use crate::check_exceptions::Exception;
 
-const POLL_INTERVAL: Nanos = Nanos::from_millis(50);
+pub(super) const POLL_INTERVAL: Nanos = Nanos::from_millis(50);
 /// A schedule may slow a batch until the end of simulated time, where a deadline would overflow.
 const MAX_SLOWED_BATCH: Nanos = Nanos::from_secs(3_600);
 

@@ -15,18 +15,23 @@ use quorate_oracle::symptom::Symptom;
 use quorate_raft::LogIndex;
 use serde_json::json;
 
-use super::deadline::Deadline;
+use super::deadline::{Deadline, POLL_INTERVAL};
 use super::deadline_extensions::SlowClients;
 use super::engine_adapter::Cluster;
 use super::member_progress::{leader, missing_at_members, running};
-use super::{PhaseResult, quiet_phases};
+use super::{PhaseResult, Stopped, quiet_phases};
 use crate::check_exceptions::Exception;
 use crate::nodes::{ClusterNode, to_node};
 use crate::run_phase::Phase;
-use crate::schedule::Schedule;
+use crate::schedule::{FORMAT_WITHOUT_SHORT_RUNS, Schedule};
 
-/// The minimum length of [`Phase::Recovery`], so that the schedule's clients work in it.
+/// A run with this much time of faults is a long one.
+const LONG_RUN: Nanos = Nanos::from_secs(4);
+/// The minimum length of a long run's [`Phase::Recovery`], which also tests a cluster that has been
+/// healthy for a while.
 const MIN_RECOVERY: Nanos = Nanos::from_millis(1_500);
+/// The answers that a short run waits for: what the scenarios' `operations_after_heal` asks.
+const MIN_ANSWERS: u64 = 5;
 /// The minimum time that the phase continues after absent members have returned.
 const MIN_AFTER_RETURN: Nanos = Nanos::from_millis(300);
 /// How long a member may take to apply what its leader has applied, while clients go on writing.
@@ -50,7 +55,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
     world.system_mut().enter(Phase::Recovery);
     let hung = hang_disk(world, schedule);
     let mut deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
-    world.run_until(world.now() + MIN_RECOVERY)?;
+    let_clients_work(world, schedule)?;
     if let Some(node) = hung {
         let mut slow = SlowClients::default();
         let missing = deadline.wait(world, |world, deadline| {
@@ -89,6 +94,25 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
         world.mark(Exception::RefusingMemberStaysDown.mark());
     }
     Ok(missing)
+}
+
+/// Lets the clients write, so that watchers and followers then have something new to catch up with.
+/// A short run goes on as soon as they have.
+fn let_clients_work(world: &mut World<Cluster>, schedule: &Schedule) -> Result<(), Stopped> {
+    let end = world.now() + MIN_RECOVERY;
+    if schedule.format <= FORMAT_WITHOUT_SHORT_RUNS || schedule.phases.heal_at >= LONG_RUN {
+        return world.run_until(end);
+    }
+    while world.now() < end && !have_clients_worked(world) {
+        world.run_until(world.now() + POLL_INTERVAL)?;
+    }
+    Ok(())
+}
+
+/// Whether each member has served its prober, and the schedule's clients have had some answers too.
+fn have_clients_worked(world: &World<Cluster>) -> bool {
+    world.system().shared.counts.ok_after_heal >= MIN_ANSWERS
+        && missing_at_members(world, Some(LogIndex::ZERO)).is_none()
 }
 
 /// Lets the schedule's disk hang, if the others can do without its member, which counts as absent.

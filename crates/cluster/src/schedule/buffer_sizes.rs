@@ -2,7 +2,7 @@
 //! limit](super::work_per_step) they follow from the seed, so a change needs a new format.
 
 use quorate_engine::quantity::Within;
-use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
+use quorate_engine::{Nanos, NodeId, Stream};
 use quorate_member::Config;
 
 use super::{FORMAT_WITHOUT_HOLDS, FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule};
@@ -68,7 +68,7 @@ impl Schedule {
     }
 
     fn tuning_stream(&self, purpose: u64, node: NodeId) -> Stream {
-        Stream::new(NoiseSeed(self.seed.0), "generate/tuning", purpose, node.0.into())
+        Stream::new(self.settings_seed(), "generate/tuning", purpose, node.0.into())
     }
 }
 

@@ -1,7 +1,7 @@
 //! The disk that hangs once the faults are over. From format 4 on it follows from the seed, like
 //! the [limit on a step's work](super::work_per_step).
 
-use quorate_engine::{NodeId, NoiseSeed, Stream};
+use quorate_engine::{NodeId, Stream};
 
 /// The last format in which no disk hangs.
 pub(crate) const FORMAT_WITHOUT_HUNG_DISKS: u32 = 3;
@@ -20,7 +20,7 @@ pub(crate) struct HungDisk {
 
 impl super::Schedule {
     pub(crate) fn hung_disk(&self) -> Option<HungDisk> {
-        let mut stream = Stream::new(NoiseSeed(self.seed.0), "generate/hung-disk", 0, 0);
+        let mut stream = Stream::new(self.settings_seed(), "generate/hung-disk", 0, 0);
         (self.format > FORMAT_WITHOUT_HUNG_DISKS && stream.chance(HUNG_SHARE)).then(|| HungDisk {
             prefers_leader: stream.chance(LEADERS_SHARE),
             node: NodeId((stream.next_u64() % u64::from(self.cluster.members.max(1))) as u32),

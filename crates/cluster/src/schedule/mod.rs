@@ -46,7 +46,7 @@ pub use mistake::Mistake;
 use quorate_drills::Drills;
 use quorate_engine::{
     DiskConfig, DriftPpm, Fault, Nanos, NetworkConfig, NodeId, NoiseSeed, ScheduledFault, Seed,
-    SignedNanos, WorldTime,
+    SignedNanos, Stream, WorldTime,
 };
 pub use quorate_oracle::etcd_model::ROOT;
 use serde::{Deserialize, Serialize};
@@ -59,8 +59,11 @@ pub(crate) use work_per_step::{FORMAT_WITHOUT_STEPS, StepsPlan};
 /// Format 2 added spares, the operator, snapshots, limits and leases. In format 3 the seed also
 /// draws a limit for the members' steps, and the sizes of each member's buffers and queues. In
 /// format 4 it also draws a disk that hangs. Format 5 has holds, limited steps in more runs, and
-/// stores without a cache. Format 6 has drills of single components, and more kinds of requests.
-pub const FORMAT: u32 = 6;
+/// stores without a cache. Format 6 has drills of single components, and more kinds of requests. In
+/// format 7 the seed's draws also depend on the scenario's name, and a short run ends its recovery
+/// once that is shown.
+pub const FORMAT: u32 = 7;
+pub(crate) const FORMAT_WITHOUT_SHORT_RUNS: u32 = 6;
 pub(crate) const FORMAT_WITHOUT_COMPONENTS: u32 = 5;
 const FORMAT_WITHOUT_HOLDS: u32 = 4;
 /// The oldest format that is still read.
@@ -123,6 +126,14 @@ pub struct Schedule {
 pub fn is_name(name: &str) -> bool {
     let strays = |letter: char| letter.is_control() || matches!(letter, '/' | '\\');
     !name.is_empty() && !name.starts_with('.') && !name.contains(strays)
+}
+
+/// The seed of a scenario's draws. A campaign gives all scenarios the same seeds, and they would
+/// otherwise draw the same lengths, delays and drills. A mistake changes no draw.
+#[doc(hidden)]
+pub fn seed_of_scenario(scenario: &str, seed: Seed) -> Seed {
+    let (plain, _) = Mistake::split(scenario);
+    Seed(Stream::new(NoiseSeed(seed.0), plain, 0, 0).next_u64())
 }
 
 /// Checks that a fault's moment and its kind of messages exist.
@@ -242,7 +253,21 @@ impl Schedule {
     #[doc(hidden)]
     pub fn component_drills(&self) -> Drills {
         let count = if self.format > FORMAT_WITHOUT_COMPONENTS { self.phases.drills } else { 0 };
-        Drills { turn: self.seed.0, seed: NoiseSeed(self.noise_seed.0), count }
+        // Scenarios begin with different components, so that together they soon have had them all.
+        let first = self.scenario_seed(Seed(0)).0;
+        Drills { turn: first.wrapping_add(self.seed.0), seed: NoiseSeed(self.noise_seed.0), count }
+    }
+
+    /// The seed of the settings that have no field.
+    fn settings_seed(&self) -> NoiseSeed {
+        NoiseSeed(self.scenario_seed(self.seed).0)
+    }
+
+    fn scenario_seed(&self, seed: Seed) -> Seed {
+        match self.format > FORMAT_WITHOUT_SHORT_RUNS {
+            true => seed_of_scenario(&self.scenario, seed),
+            false => seed,
+        }
     }
 
     /// Whether the contents of a disk may change by themselves, or be read wrongly.

@@ -1,7 +1,7 @@
 //! The limit on a member's work per step. From format 3 on it follows from the seed, so a change
 //! here needs a new format. It is not a field, since released programs build schedules by literals.
 
-use quorate_engine::{Nanos, NoiseSeed, Stream};
+use quorate_engine::{Nanos, Stream};
 
 use super::FORMAT_WITHOUT_HOLDS;
 
@@ -30,7 +30,7 @@ pub(crate) struct StepsPlan {
 impl super::Schedule {
     /// `None` if a step may do any work, in no time.
     pub(crate) fn steps(&self) -> Option<StepsPlan> {
-        let mut stream = Stream::new(NoiseSeed(self.seed.0), "generate/steps", 0, 0);
+        let mut stream = Stream::new(self.settings_seed(), "generate/steps", 0, 0);
         let share =
             if self.format > FORMAT_WITHOUT_HOLDS { STEPS_SHARE } else { FORMER_STEPS_SHARE };
         (self.format > FORMAT_WITHOUT_STEPS && stream.chance(share)).then(|| StepsPlan {

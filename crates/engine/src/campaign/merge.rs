@@ -181,13 +181,14 @@ fn campaign_key(report: &Report) -> impl Ord {
 /// early.
 #[must_use]
 pub fn uneven_shards(records: &[Record], overlaps: &[Overlap]) -> Option<[usize; 2]> {
+    let size = |record: &Record| (record.plan.seeds, record.runs);
     let mut first = BTreeMap::new();
     records.iter().enumerate().find_map(|(at, record)| {
         if record.report.shard == Shard::WHOLE || !counts(at, &record.report, overlaps) {
             return None;
         }
         let first = *first.entry(campaign_key(&record.report)).or_insert(at);
-        (records[first].plan.seeds != record.plan.seeds).then_some([first, at])
+        (size(&records[first]) != size(record)).then_some([first, at])
     })
 }
 

@@ -50,6 +50,7 @@ mod subject_traits;
 mod task;
 mod task_source;
 mod twin;
+mod weight;
 mod window;
 mod workers;
 
@@ -108,8 +109,11 @@ pub use subject_traits::{Limits, Schedule, Subject};
 use task::schedule_of;
 #[doc(hidden)]
 pub use task::{Counted, RunRequest, Runner};
+pub use weight::Weight;
 use workers::{Spawn, Workers};
 
+/// A campaign counts as large from this many large batches' runs on: by default 1,000.
+const LARGE_CAMPAIGN_FACTOR: u64 = 5;
 /// [`until_failure`] prints its progress each time this many seconds have passed.
 const PROGRESS_INTERVAL_S: u64 = 30;
 
@@ -122,6 +126,16 @@ pub struct Batch<S> {
     /// the scenario misses a mark that it has to reach or has too many empty runs, up to
     /// [`MAX_RUNS_FOR_MARKS`].
     pub seeds: u64,
+}
+
+impl<S: Subject> Batch<S> {
+    /// Divides `runs` among the batches, by the [weights](Limits::weight) of their scenarios.
+    pub fn divide(batches: &mut [Batch<S>], runs: u64) {
+        let weights = Vec::from_iter(batches.iter().map(|batch| batch.scenario.limits().weight));
+        for (batch, share) in batches.iter_mut().zip(Weight::divide(runs, &weights)) {
+            batch.seeds = share;
+        }
+    }
 }
 
 /// The runs of a campaign, and its limits.
@@ -164,7 +178,10 @@ impl<S: Subject> CampaignOptions<S> {
             None if !is_endless && !is_urgent => Order::OneByOne,
             _ => Order::InTurns,
         };
-        let queue = |seeds: &[u64]| Queue::new(seeds, self.from, self.shard, order, done());
+        let weights = || self.batches.iter().map(|batch| batch.scenario.limits().weight);
+        let queue = |seeds: &[u64]| {
+            Queue::new(seeds, self.from, self.shard, order, done()).weighted(weights())
+        };
         let mut seeds: Vec<u64> = self.batches.iter().map(|batch| batch.seeds).collect();
         if queue(&seeds).left() == Some(0)
             && let Some(batch) =
@@ -181,8 +198,17 @@ impl<S: Subject> CampaignOptions<S> {
         let scenario = &report.scenarios[batch];
         scenario.falls_short()
             && report.failures.is_empty()
-            && self.batches[batch].seeds >= self.batches[batch].scenario.limits().extend_from
+            && self.has_to_reach_marks(batch)
             && scenario.runs.seeds < self.shard.share(MAX_RUNS_FOR_MARKS)
+    }
+
+    /// Whether a batch is large, or is a share of a large campaign that was [divided](Batch::divide).
+    fn has_to_reach_marks(&self, batch: usize) -> bool {
+        let Batch { scenario, seeds } = &self.batches[batch];
+        let extend_from = scenario.limits().extend_from;
+        let is_divided = self.batches.iter().any(|other| other.seeds != *seeds);
+        let total = self.batches.iter().map(|it| it.seeds).fold(0, u64::saturating_add);
+        *seeds >= extend_from || is_divided && total / LARGE_CAMPAIGN_FACTOR >= extend_from
     }
 }
 

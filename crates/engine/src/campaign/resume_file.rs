@@ -31,6 +31,9 @@ pub struct Record {
     pub program: Program,
     /// The plan of the campaign.
     pub plan: Plan,
+    /// The runs of all scenarios and shards, if they are divided by [weight](super::Weight).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runs: Option<u64>,
     /// The results of the campaign.
     pub report: Report,
     /// What the searches of its guided scenarios have learnt, by their names.
@@ -47,7 +50,7 @@ pub struct Record {
 pub struct Plan {
     /// The scenarios, by the names or files that the user gave.
     pub scenarios: Vec<String>,
-    /// The seeds per scenario, over all shards; `None` for no limit.
+    /// The seeds per scenario, over all shards; `None` for no limit but [`Record::runs`].
     pub seeds: Option<u64>,
     /// The campaign's total limit in real time, in nanoseconds.
     pub time_limit_ns: Option<u64>,
@@ -140,6 +143,7 @@ impl Record {
             subject: default_subject(),
             program,
             plan,
+            runs: None,
             report,
             searches: BTreeMap::new(),
             diagnoses: BTreeMap::new(),

@@ -1,6 +1,6 @@
 //! The order of a campaign's runs: the seeds of one scenario after the other, or of all in turns.
 
-use super::Shard;
+use super::{Shard, Weight};
 use crate::Seed;
 
 /// One seed to be run.
@@ -31,7 +31,8 @@ pub(super) struct Queue {
 pub(super) enum Order {
     /// One after the other: the result of a scenario can be reported as soon as it is done.
     OneByOne,
-    /// The scenario with the fewest runs is next, so each has its share when the time runs out.
+    /// The scenario with the fewest runs for its weight is next, so each has its share when the
+    /// time runs out.
     InTurns,
 }
 
@@ -42,6 +43,7 @@ struct BatchProgress {
     done: u64,
     /// The number of all its seeds in this shard; `u64::MAX` without an end.
     share: u64,
+    weight: Weight,
 }
 
 impl Queue {
@@ -53,9 +55,19 @@ impl Queue {
         order: Order,
         done: impl IntoIterator<Item = u64>,
     ) -> Queue {
-        let turn = |(seeds, done): (&u64, u64)| BatchProgress { done, share: shard.share(*seeds) };
+        let turn = |(seeds, done): (&u64, u64)| BatchProgress {
+            done,
+            share: shard.share(*seeds),
+            weight: Weight::default(),
+        };
         let turns = seeds.iter().zip(done).map(turn).collect();
         Queue { from, shard, order, turns, handed_out: 0 }
+    }
+
+    /// The same queue with a weight for each batch. Otherwise all weigh the same.
+    pub(super) fn weighted(mut self, weights: impl Iterator<Item = Weight>) -> Queue {
+        self.turns.iter_mut().zip(weights).for_each(|(turn, weight)| turn.weight = weight);
+        self
     }
 
     /// How many tasks are left; `None` without an end.
@@ -71,7 +83,7 @@ impl Queue {
         let mut unfinished = self.turns.iter_mut().enumerate().filter(|(_, it)| it.done < it.share);
         let (batch, turn) = match self.order {
             Order::OneByOne => unfinished.next(),
-            Order::InTurns => unfinished.min_by_key(|(_, turn)| turn.done),
+            Order::InTurns => unfinished.min_by_key(|(_, turn)| turn.weight.turn(turn.done)),
         }?;
         let (index, seed) = (turn.done, self.shard.seed(self.from, turn.done));
         let task = Task { number: self.handed_out, batch, index, seed };
@@ -99,6 +111,13 @@ mod tests {
         assert_eq!(queue.left(), Some(4));
         assert_eq!(all(queue), [(0, 7), (1, 7), (1, 8), (1, 9)]);
         assert_eq!(all(Queue::new(&[], Seed(0), Shard::WHOLE, Order::InTurns, [])), []);
+    }
+
+    #[test]
+    fn a_heavier_scenario_gets_more_turns() {
+        let weights = [1, 2].map(|weight| Weight::Fixed(weight.try_into().unwrap()));
+        let queue = queue(&[2, 4], 1, Shard::WHOLE).weighted(weights.into_iter());
+        assert_eq!(all(queue), [(0, 1), (1, 1), (1, 2), (0, 2), (1, 3), (1, 4)]);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use quorate_history::user_text::shell_path;
 
 use super::{
     BranchPoint, Counted, Coverage, Expected, Failure, Fork, Happening, LineHits, Outcome, Program,
-    RunName, RunOptions, RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage,
+    RunName, RunOptions, RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage, Weight,
 };
 use crate::trace::TraceEvent;
 use crate::{NodeId, ScheduledFault, Seed};
@@ -89,16 +89,25 @@ pub struct Limits {
     /// One passing run in this many is run twice, and none for 0. A failing run always is.
     pub twice_in: u64,
     /// A batch of at least this many seeds is extended while it [falls
-    /// short](super::ScenarioReport::falls_short).
+    /// short](super::ScenarioReport::falls_short). So are batches of different sizes that together
+    /// have five times as many.
     pub extend_from: u64,
     /// The limits for shrinking a failure while the campaign runs.
     pub shrink: ShrinkLimits,
+    /// The subject's share of a campaign in which subjects take turns.
+    pub weight: Weight,
 }
 
 impl Default for Limits {
     fn default() -> Limits {
         let hang_after = Duration::from_secs(120);
-        Limits { hang_after, twice_in: 20, extend_from: 200, shrink: ShrinkLimits::default() }
+        Limits {
+            hang_after,
+            twice_in: 20,
+            extend_from: 200,
+            shrink: ShrinkLimits::default(),
+            weight: Weight::default(),
+        }
     }
 }
 

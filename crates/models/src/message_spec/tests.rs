@@ -1,5 +1,7 @@
 //! Complete searches with their counts, and mistakes that the search has to find.
 
+use quorate_testing::size;
+
 use super::*;
 use crate::interner::Interner;
 use crate::report::{Outcome, Verdict};
@@ -46,6 +48,10 @@ fn every_planted_mistake_is_found() {
         models.flat_map(|model| model.mistakes.iter().map(move |planted| (model, planted.name)));
     for ((model, mistake), (name, broken)) in planted.zip(BROKEN) {
         assert_eq!(mistake, name, "in the order of the registry");
+        // This one takes ten times as long as all others together. The model `raft` has it too.
+        if size(mistake == "commits-older-term", false) {
+            continue;
+        }
         let options = RunOptions { mistake: Some(mistake.to_owned()), ..RunOptions::default() };
         let report = run(model.name, &options).expect("a listed mistake");
         let violated = report.properties.iter().find_map(|property| match &property.verdict {

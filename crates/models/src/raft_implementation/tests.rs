@@ -1,5 +1,6 @@
 //! Complete searches of the shipped core, and random walks through larger spaces.
 
+use quorate_testing::size;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -29,7 +30,9 @@ const COUNTS: &[Counted] = &[
 
 #[test]
 fn the_spaces_are_searched_completely_and_are_sound() {
-    let counted: Vec<_> = COUNTS
+    let mut counts = COUNTS.to_vec();
+    counts.retain(|(_, _, states, ..)| *states <= size(2_000_000, u64::MAX));
+    let counted: Vec<_> = counts
         .iter()
         .map(|&(name, sizes, ..)| {
             let report = run(name, &options(sizes)).expect("within the bounds");
@@ -37,7 +40,7 @@ fn the_spaces_are_searched_completely_and_are_sound() {
             (name, sizes, report.states, report.unique_states, report.depth - 1)
         })
         .collect();
-    assert_eq!(counted, COUNTS);
+    assert_eq!(counted, counts);
 }
 
 #[test]
@@ -74,7 +77,7 @@ fn members_that_count_as_equal_have_the_same_future() {
     for model in ["core-raft", "core-joint", "core-growth", "core-rivals", "core-learners"] {
         let model = Rounds::of(&Request { model, sizes: sizes.into(), mistake: None });
         let mut generator = ChaCha8Rng::seed_from_u64(1);
-        for _ in 0..200 {
+        for _ in 0..size(30, 200) {
             model.compare_with_real_members(30, |choices| {
                 (generator.next_u64() % choices as u64) as usize
             });

@@ -12,9 +12,7 @@ use proptest::test_runner::{TestRng, TestRunner};
 use super::invariants::Marks;
 use super::random_walk_steps::{Setting, Step, Walk};
 use quorate_raft::{Change, NodeId, Options, Transition};
-
-/// Walks in a plain `cargo test`.
-const WALKS: u32 = 5000;
+use quorate_testing::size;
 
 fn any_change() -> impl Strategy<Value = Change> {
     let id = (1u64..7).prop_map(NodeId);
@@ -149,7 +147,9 @@ fn walk(setting: &Setting, steps: Vec<Step>) -> Marks {
 /// The number of walks, which is set when the tests are built.
 fn walks() -> u32 {
     let wanted = option_env!("QUORATE_RAFT_WALKS");
-    wanted.map_or(WALKS, |number| number.parse().expect("QUORATE_RAFT_WALKS is a number"))
+    wanted.map_or(size(1_500, 5_000), |number| {
+        number.parse().expect("QUORATE_RAFT_WALKS is a number")
+    })
 }
 
 proptest! {

@@ -11,6 +11,7 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
+#[cfg(target_os = "linux")]
 use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
 
 pub(crate) fn run(name: &str) {
@@ -32,6 +33,7 @@ pub(crate) fn run(name: &str) {
                 thread::yield_now();
             }
         }
+        #[cfg(target_os = "linux")]
         "steals" => {
             let error = pidfd_getfd(std::io::stdin(), 0, PidfdGetfdFlags::empty()).unwrap_err();
             println!("{:?}", error.kind());

@@ -6,6 +6,7 @@
 
 mod holds;
 mod random_cluster_settings;
+mod run_length;
 mod unusual_keys_and_leases;
 
 mod auth;
@@ -24,7 +25,7 @@ use crate::engine::{Fault, FileKind, Nanos, NodeConfig, NodeId, NoiseSeed, Strea
 use crate::scenario::{Choices, LimitsSpec, Quantity, Scenario, Spec, Within};
 use crate::schedule::{
     ClockPlan, ClusterPlan, FORMAT, LeasePlan, LimitsPlan, OperatorAction, Phases, Schedule,
-    SnapshotPlan,
+    SnapshotPlan, seed_of_scenario,
 };
 
 const MAX_PRIORITY: u64 = 3;
@@ -47,8 +48,10 @@ const MAX_DRAIN_TIME: Nanos = Nanos::from_millis(2_500);
 
 /// The schedule that `seed` draws from `scenario`: the same on every machine.
 pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
-    let draw = Draw { seed: NoiseSeed(seed.0) };
-    let (spec, nemesis) = &random_cluster_settings::draw_settings(scenario.spec(), seed);
+    let own_seed = seed_of_scenario(scenario.name(), seed);
+    let draw = Draw { seed: NoiseSeed(own_seed.0) };
+    let spec = run_length::draw_spec(scenario, draw);
+    let (spec, nemesis) = &random_cluster_settings::draw_settings(spec, own_seed);
     let members = *spec.cluster.members.draw(&mut draw.stream("members", 0, 0));
     let churn = membership::draw(spec, draw, members);
     let cluster = cluster(spec, draw, members, churn.spares);

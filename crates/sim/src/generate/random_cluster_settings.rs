@@ -13,8 +13,7 @@ const WAL_SEGMENT_SIZE: Within<Bytes> = Within::new(Bytes(4 << 10), Bytes(256 <<
 const LONG_REQUESTS_SHARE: u32 = 300_000;
 
 /// Returns the scenario with this run's settings, and the source of the run's faults.
-pub(super) fn draw_settings(spec: &Spec, seed: Seed) -> (Spec, SeededNemesis) {
-    let mut spec = spec.clone();
+pub(super) fn draw_settings(mut spec: Spec, seed: Seed) -> (Spec, SeededNemesis) {
     let mut shortened = None;
     let nemesis = SeededNemesis::new(spec.nemesis(), seed, |part, stream| {
         shortened = Some(part);

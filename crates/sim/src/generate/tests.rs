@@ -76,7 +76,10 @@ fn clients_have_operations_until_the_tail_ends() {
             let is_idle = |client: &&ClientPlan| client.operations.is_empty() || client.is_aimed();
             let busy =
                 schedule.clients.iter().filter(|client| !is_root(client) && !is_idle(client));
-            let fewest = scenario.spec().cluster.clients.least.min(2) as usize;
+            // A random world may have a single client.
+            let spec = scenario.spec();
+            let may_be_one = scenario.specs().iter().any(|spec| spec.worlds.is_some());
+            let fewest = if may_be_one { 1 } else { spec.cluster.clients.least.min(2) as usize };
             assert!(busy.clone().count() >= fewest, "{} {seed}", scenario.name());
             for client in busy {
                 let thought = client
@@ -235,6 +238,25 @@ fn tables_about_the_cluster_change_no_faults_clients_or_clocks() {
 }
 
 #[test]
+fn scenarios_draw_different_runs_from_one_seed_and_a_mistake_changes_no_draw() {
+    let drawn = |name: &str| generate(&Scenario::find(name).unwrap(), Seed(1));
+    let noise_seeds = BTreeSet::from_iter(Scenario::shipped_names().map(|it| drawn(it).noise_seed));
+    assert_eq!(noise_seeds.len(), Scenario::shipped_names().count());
+    assert_eq!(Schedule { scenario: "dense".into(), ..drawn("dense+stale-read") }, drawn("dense"));
+}
+
+#[test]
+fn most_runs_are_short_except_in_the_scenario_long() {
+    let long_runs = |name| {
+        let scenario = Scenario::find(name).unwrap();
+        let lengths = (0..300).map(|seed| generate(&scenario, Seed(seed)).phases.heal_at);
+        lengths.filter(|length| *length > Nanos::from_secs(2)).count()
+    };
+    assert!((1..30).contains(&long_runs("crash-loop")));
+    assert!(long_runs("long") > 180);
+}
+
+#[test]
 fn the_swarm_draws_runs_of_very_different_length_size_and_density() {
     let swarm = Scenario::find("swarm").unwrap();
     let schedules: Vec<Schedule> = (0..200).map(|seed| generate(&swarm, Seed(seed))).collect();
@@ -243,7 +265,8 @@ fn the_swarm_draws_runs_of_very_different_length_size_and_density() {
     };
     let millis = |schedule: &Schedule| schedule.phases.heal_at.as_nanos() / 1_000_000;
     assert!(share(&|schedule| millis(schedule) < 1_000) > 10);
-    assert!(share(&|schedule| millis(schedule) == 8_000) > 30);
+    assert!(share(&|schedule| millis(schedule) == 2_000) > 30);
+    assert!(share(&|schedule| millis(schedule) > 2_000) > 1);
     assert!(share(&|schedule| schedule.network.base > Nanos::from_millis(5)) > 5);
     assert!(share(&|schedule| schedule.cluster.members == 2) > 3);
     let is_dense = |schedule: &Schedule| schedule.faults.len() as u64 * 100 > millis(schedule);

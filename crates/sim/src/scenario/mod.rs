@@ -15,6 +15,7 @@ mod locks;
 mod membership;
 mod watches;
 
+use std::num::NonZeroU32;
 use std::path::Path;
 
 pub(crate) use kv::ActionKind;
@@ -27,6 +28,7 @@ pub(crate) use toml_tables::{LimitsSpec, Spec};
 
 use crate::document::{self, DocumentError};
 use crate::engine::TraceHash;
+use crate::engine::campaign::Weight;
 pub(crate) use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within};
 use crate::files;
 use crate::schedule::{Mistake, is_name};
@@ -37,18 +39,28 @@ macro_rules! with_texts {
     };
 }
 
-/// The scenarios that come with the program, each with its file's text.
+/// The scenarios that come with the program, each with its file's text. The drills catch most
+/// mistakes soonest, so they come first.
 const SHIPPED: [(&str, &str); 20] = with_texts! {
-    "smoke" "partition-leader" "crash-loop" "clock-skew" "power-loss" "alone" "quota" "disk-faults"
-    "fetched" "membership-churn" "lease-reads" "auth" "watches" "dense" "dense-copies"
-    "dense-groups" "dense-repairs" "large" "components" "swarm"
+    "components" "smoke" "partition-leader" "crash-loop" "clock-skew" "power-loss" "alone" "quota"
+    "disk-faults" "fetched" "membership-churn" "lease-reads" "auth" "watches" "dense" "dense-copies"
+    "dense-groups" "dense-repairs" "large" "swarm"
 };
+
+/// The shipped scenario without a file: the full-length runs of those that have `[short]`.
+const LONG: &str = "long";
+const ABOUT_LONG: &str = "The other scenarios at their full length, for bugs that take time to \
+    build up. Its share grows with the campaign.";
+/// About half of the others' weights, so long runs come to take most of a night's time.
+const MAX_WEIGHT_OF_LONG: NonZeroU32 = NonZeroU32::new(100).expect("it is not zero");
 
 /// A validated scenario: every schedule drawn from it can be run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {
     name: String,
-    spec: Spec,
+    /// Each run draws one of these. A file has just one.
+    specs: Vec<Spec>,
+    weight: Weight,
     text: TraceHash,
 }
 
@@ -107,7 +119,7 @@ impl ScenarioError {
 impl Scenario {
     /// The names of the shipped scenarios, in the order of the default campaign.
     pub fn shipped_names() -> impl Iterator<Item = &'static str> {
-        SHIPPED.iter().map(|(name, _)| *name)
+        SHIPPED.iter().map(|(name, _)| *name).chain([LONG])
     }
 
     /// All scenarios that come with the program.
@@ -128,6 +140,9 @@ impl Scenario {
         if let (plain, Some(mistake)) = Mistake::split(name) {
             let scenario = Scenario::find(plain)?;
             return Ok(Scenario { name: mistake.plant_in(&scenario.name), ..scenario });
+        }
+        if name == LONG {
+            return Scenario::long();
         }
         if let Some((name, text)) = SHIPPED.iter().find(|(shipped, _)| *shipped == name) {
             return Scenario::read(&format!("sim-scenarios/{name}.toml"), text);
@@ -156,7 +171,7 @@ impl Scenario {
     /// # Errors
     /// If the text is not a valid scenario.
     pub fn read(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        let spec = document::read_all(file, text, validation::check)?;
+        let spec: Spec = document::read_all(file, text, validation::check)?;
         let stem = Path::new(file).file_stem().unwrap_or_default();
         let name = stem.to_string_lossy().into_owned();
         if !is_name(&name) {
@@ -164,7 +179,27 @@ impl Scenario {
             let remedy = "name the file with letters, digits, '-' and '_'".to_owned();
             return Err(document::error_at(file, text, "about", what, remedy).into());
         }
-        Ok(Scenario { name, spec, text: hash(text) })
+        Ok(Scenario {
+            name,
+            weight: Weight::Fixed(spec.weight),
+            specs: vec![spec],
+            text: hash(text),
+        })
+    }
+
+    /// It has to reach the marks of its first scenario, `smoke`, which has a little of everything.
+    fn long() -> Result<Scenario, ScenarioError> {
+        let mut specs = Vec::new();
+        let mut text = TraceHash::EMPTY;
+        for (name, _) in SHIPPED {
+            let scenario = Scenario::find(name)?;
+            text.mix(scenario.text.value());
+            for spec in scenario.specs.into_iter().filter(|spec| spec.short.is_some()) {
+                specs.push(Spec { about: ABOUT_LONG.into(), short: None, ..spec });
+            }
+        }
+        let weight = Weight::GrowingTo(MAX_WEIGHT_OF_LONG);
+        Ok(Scenario { name: LONG.to_owned(), specs, weight, text })
     }
 
     /// The scenario's name.
@@ -179,16 +214,25 @@ impl Scenario {
 
     /// The scenario's purpose, in a sentence.
     pub fn about(&self) -> &str {
-        &self.spec.about
+        &self.spec().about
     }
 
     /// The marks and counts that a campaign of this scenario has to reach.
     pub fn must_reach(&self) -> impl Iterator<Item = &str> {
-        self.spec.must_reach.iter().map(|name| name.0.as_str())
+        self.spec().must_reach.iter().map(|name| name.0.as_str())
     }
 
+    /// The tables of the scenario's file; the first ones, if it has several.
     pub(crate) fn spec(&self) -> &Spec {
-        &self.spec
+        &self.specs[0]
+    }
+
+    pub(crate) fn specs(&self) -> &[Spec] {
+        &self.specs
+    }
+
+    pub(crate) fn weight(&self) -> Weight {
+        self.weight
     }
 }
 

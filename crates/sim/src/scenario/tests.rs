@@ -20,7 +20,7 @@ fn the_shipped_scenarios_are_valid_and_found_by_name() {
 fn an_unknown_scenario_is_refused_with_a_suggestion() {
     let error = |name: &str| Scenario::find(name).expect_err(name).to_string();
     assert!(error("swrm").contains("did you mean 'swarm'?"), "{}", error("swrm"));
-    assert!(error("entirely-different").contains("give one of smoke, "));
+    assert!(error("entirely-different").contains("give one of components, smoke, "));
     assert!(error("no/such/file.toml").starts_with("no/such/file.toml: the scenario cannot be"));
 }
 

@@ -3,6 +3,8 @@
 //! Parsing checks single values, and `validation` checks that they fit together.
 //! The comments on the fields are for users: `schema_tests` makes the reference page of them.
 
+use std::num::NonZeroU32;
+
 use serde::Deserialize;
 
 use super::auth::AuthSpec;
@@ -31,6 +33,10 @@ pub(crate) struct Spec {
     #[serde(default)]
     #[cfg_attr(test, schemars(with = "Vec<String>"))]
     pub(crate) must_reach: Vec<Reachable>,
+    /// The scenario's share of a campaign of several, in proportion to their weights. It counts with
+    /// `--runs` and `--for`, and not with `--seeds`.
+    #[serde(default = "default_weight")]
+    pub(crate) weight: NonZeroU32,
     /// The size of the cluster, and the timeouts of its members and clients.
     #[serde(default)]
     pub(crate) cluster: ClusterSpec,
@@ -38,6 +44,9 @@ pub(crate) struct Spec {
     /// cluster has to recover.
     #[serde(default)]
     pub(crate) phases: PhasesSpec,
+    /// Makes most runs short. They keep the number of faults, which are then denser, and catch most
+    /// bugs in a fraction of the time. Their `floors` are lower.
+    pub(crate) short: Option<ShortSpec>,
     /// The minimum of work that a run has to do. A run below any of these numbers is vacuous. Set
     /// them so that you notice if the faults keep the cluster from doing anything.
     #[serde(default)]
@@ -101,6 +110,11 @@ pub(crate) struct Spec {
     /// magnitude. Short, dense runs make it likelier that faults overlap. With this table, faults
     /// may also come in series that hit one member again and again.
     pub(crate) worlds: Option<WorldsSpec>,
+}
+
+/// Leaves room for lighter scenarios.
+fn default_weight() -> NonZeroU32 {
+    NonZeroU32::new(10).expect("it is not zero")
 }
 
 impl Spec {
@@ -386,6 +400,20 @@ table! {
         ///
         /// Default: `"50%"`.
         at_rest: Ppm = Ppm(500_000) => "single",
+    }
+}
+
+table! {
+    /// `[short]`
+    ShortSpec {
+        /// The share of runs that are short.
+        ///
+        /// Default: `"95%"`.
+        share: Ppm = Ppm(950_000) => "single",
+        /// How long faults are injected in a short run, unless `phases.fault_time` is less.
+        ///
+        /// Default: `"2s"`.
+        fault_time: Nanos = ms(2_000) => "single",
     }
 }
 

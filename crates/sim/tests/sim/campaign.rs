@@ -9,9 +9,10 @@ use quorate_sim::Seed;
 use quorate_sim::campaign::*;
 use quorate_sim::scenario::Scenario;
 
-/// Smoke, and a scenario whose runs end too early: each is a message storm, as it seems.
+/// Smoke, and a scenario whose runs end too early: each is a message storm, as it seems. They
+/// have the same weight.
 fn options(jobs: usize, seeds: u64) -> CampaignOptions {
-    let storm = "about = 'a budget of events that no run can keep'\n\
+    let storm = "about = 'a budget of events that no run can keep'\nweight = 3\n\
                  [cluster]\nmembers = 3\nclients = 2\n\
                  [phases]\nfault_time = '2s'\nevent_budget = 1500";
     let scenarios = [Scenario::find("smoke"), Scenario::read("storm.toml", storm)];

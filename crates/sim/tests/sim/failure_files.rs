@@ -6,8 +6,10 @@ use std::sync::Arc;
 use quorate_sim::artifacts::*;
 use quorate_sim::campaign::Found;
 use quorate_sim::cluster::{self, RunOptions};
+use quorate_sim::engine::campaign::Schedule as _;
 use quorate_sim::repro::{Program, Repro};
 use quorate_sim::scenario::Scenario;
+use quorate_sim::schedule::ClientPlan;
 use quorate_sim::shrink::ShrinkLimits;
 use quorate_sim::{Seed, generate};
 use serde_json::Value;
@@ -52,4 +54,19 @@ fn the_report_names_the_violation_the_schedule_the_files_the_command_and_the_com
     let report =
         investigate(&found(), out.path(), limits, &program).expect("the files can be written");
     insta::assert_snapshot!(report.to_string().replace(&out.path().display().to_string(), "[OUT]"));
+}
+
+#[test]
+fn an_operation_reads_as_its_client_sent_it() {
+    let calm = Scenario::read("calm.toml", "about = 'no faults'").expect("it is right");
+    let mut schedule = generate(&calm, Seed(1));
+    let planned = ["900000us n0 put k1 v1", "1us n0 compare-and-swap k1 v7"];
+    let operations = planned.map(|text| text.parse().expect("it is one")).to_vec();
+    schedule.clients = vec![ClientPlan { user: None, operations }];
+    let mut lines = schedule.describe();
+    lines.retain(|line| line.contains("client 0"));
+    assert_eq!(lines.len(), 2, "{lines:?}");
+    // The revision is the one that the client has learnt from its first answer.
+    let sent = "client 0 asks n0: put k1 = v7 (prev_kv) if mod(k1) = 2, else get k1";
+    assert!(lines[1].ends_with(sent), "{lines:?}");
 }

@@ -10,7 +10,7 @@ use super::fields::{
 use crate::{assert_generated, repository};
 
 const MARKER: &str = "<!-- The rest is generated from the doc comments of the fields. \
-                      To update it: INSTA_UPDATE=always cargo test --lib schema_tests -->\n";
+                      To update it: INSTA_UPDATE=always cargo test --workspace --lib schema_tests -->\n";
 /// A longer list of values is left to an editor's completion.
 const MAX_LISTED_VALUES: usize = 40;
 /// A table with fewer fields fits on a screen, and needs no index.

@@ -3,6 +3,7 @@
 use quorate_checker::isolation::{self, IsolationReport};
 use quorate_checker::{Options, TransactionKind, Verdict, Workload};
 use quorate_history::{Certificate, Consistency, EventKind, History, Model, OperationId, Time};
+use quorate_testing::size;
 use quorate_verifier::{Budget, verify_at, verify_at_within};
 
 /// The name of an anomaly, its transactions, and the strongest levels that hold in spite of it.
@@ -105,11 +106,11 @@ fn check_and_verify(history: &History, level: Consistency, context: &str) -> Iso
 }
 
 #[test]
-fn each_anomaly_is_named_alone_and_among_ten_thousand_transactions() {
+fn each_anomaly_is_named_alone_and_among_many_transactions() {
     for (kind, cases) in
         [(TransactionKind::ListAppend, LISTS), (TransactionKind::RwRegister, REGISTERS)]
     {
-        let large = generated(kind, Consistency::default(), 10_000, 26);
+        let large = generated(kind, Consistency::default(), size(1_000, 10_000), 26);
         for &(name, rounds, strongest) in cases {
             for history in [parse(rounds), planted(&large, parse(rounds))] {
                 let result = check_and_verify(&history, Consistency::default(), rounds);
@@ -145,7 +146,7 @@ fn generated_histories_keep_their_level_and_each_verdict_is_verified() {
     for (&own, seed) in Consistency::DISTINCT.iter().zip((0..).map(|it| first.wrapping_add(it))) {
         for kind in [TransactionKind::ListAppend, TransactionKind::RwRegister] {
             let (history, context) =
-                (generated(kind, own, 200, seed), format!("QUORATE_SEED={first}, {own}"));
+                (generated(kind, own, size(50, 200), seed), format!("QUORATE_SEED={first}, {own}"));
             for &level in Consistency::DISTINCT {
                 let verdict = check_and_verify(&history, level, &context).report.verdict;
                 assert!(

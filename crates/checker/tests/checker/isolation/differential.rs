@@ -3,13 +3,14 @@
 use quorate_checker::isolation::{Anomaly, DependencyKind};
 use quorate_checker::{Options, isolation};
 use quorate_history::{Certificate, Consistency, Effect, Isolation, OperationId, Precedence};
+use quorate_testing::size;
 use quorate_verifier::verify_at;
 
 use super::oracle;
 use super::random_histories::{Case, Shape};
 use crate::common::Random;
 
-/// The number of histories of each shape, unless `QUORATE_HISTORIES` sets it.
+/// The number of histories of each shape at full size, unless `QUORATE_HISTORIES` sets it.
 const HISTORIES: u64 = 500;
 const MAX_TRANSACTIONS: u64 = 6;
 
@@ -34,8 +35,8 @@ fn single_operations_agree_with_all_orders() {
 }
 
 fn compare(shape: Shape) {
-    let histories =
-        std::env::var("QUORATE_HISTORIES").map_or(HISTORIES, |it| it.parse().expect("a number"));
+    let histories = std::env::var("QUORATE_HISTORIES")
+        .map_or(size(HISTORIES / 4, HISTORIES), |it| it.parse().expect("a number"));
     let (first, mut valid) = (quorate_testing::seed(), vec![0; Consistency::DISTINCT.len()]);
     for seed in (0..histories).map(|number| first.wrapping_add(number)) {
         let case = Case::draw(shape, MAX_TRANSACTIONS, &mut Random::new(seed));

@@ -96,9 +96,10 @@ fn check_cluster(spec: &Spec) -> Result<(), Misfit> {
 
 fn check_times(spec: &Spec) -> Result<(), Misfit> {
     let phases = &spec.phases;
-    for (path, time) in
-        [("phases.fault_time", phases.fault_time), ("phases.live_within", phases.live_within)]
-    {
+    let lengths =
+        [("phases.fault_time", phases.fault_time), ("phases.live_within", phases.live_within)];
+    let short = spec.short.as_ref().map(|short| ("short.fault_time", short.fault_time));
+    for (path, time) in lengths.into_iter().chain(short) {
         if time == Nanos::ZERO || time > MAX_DURATION {
             return misfit(path, format!("{time} is not a valid length"), "give up to 1h, not 0");
         }

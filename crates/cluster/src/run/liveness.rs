@@ -165,21 +165,29 @@ fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Phase
             applied = leader(world).map(Member::applied);
             deadline.extend(Exception::FollowerBehind, world.now() + MAX_FOLLOWER_LAG);
         }
-        missing_at_members(world, applied).or_else(|| rot_in_replaced_segment(world))
+        missing_at_members(world, applied).or_else(|| rot_about_to_go(world))
     })
 }
 
-/// Names rot in a segment that a repaired store no longer uses. Such a file stays until two new
-/// snapshots have released it, and RotRepaired would report it if the run ended before that.
-fn rot_in_replaced_segment(world: &World<Cluster>) -> Option<Symptom> {
+/// Names rot that a member has dealt with, and that RotRepaired would report if the run ended now.
+/// The repair may still be on its way to the disk. And a segment that a repaired store no longer
+/// uses stays until two new snapshots have released it.
+fn rot_about_to_go(world: &World<Cluster>) -> Option<Symptom> {
     let group = leader(world)?.view().configuration;
     running(world).find_map(|(node, member)| {
         let is_damaged = world.system().shadow().members[node.index()].damage.is_some();
         if is_damaged || !group.contains(member.view().id) {
             return None;
         }
+        let disk = world.view().disk(node)?;
+        if member.is_writing()
+            && let Some((file, byte)) = rot_to_repair(member, disk).next()
+        {
+            let text = format!("{node} has not written the repair of byte {byte} of {file}");
+            return Some(Symptom::new("repair-unwritten", text).about(&[&node, &file]));
+        }
         let is_replaced = |id| member.store().segments().iter().all(|segment| segment.id != id);
-        let (file, byte) = rot_to_repair(member, world.view().disk(node)?)
+        let (file, byte) = rot_to_repair(member, disk)
             .find(|(file, _)| SegmentId::of_file(file.name()).is_some_and(is_replaced))?;
         Some(
             Symptom::new(

@@ -30,7 +30,9 @@ async function main(chosen) {
 }
 
 function concepts() {
-  execFileSync("dot", ["-Tsvg", "-o", "concepts.svg", "concepts.dot"], { cwd: IMAGES });
+  for (const name of ["concepts", "store"]) {
+    execFileSync("dot", ["-Tsvg", "-o", `${name}.svg`, `${name}.dot`], { cwd: IMAGES });
+  }
 }
 
 /** @param {Page} page */
@@ -51,18 +53,17 @@ async function shop(page) {
  * @param {Page} page
  */
 async function sim(page) {
-  const env = { ...process.env, QUORATE_CANARY: "vote-not-persisted" };
-  expectFailure(["sim", "crash-loop", "--seed", "1", "--out", "sim"], env);
-  const failure = path.join(work, "sim/crash-loop-1");
+  expectFailure(["sim", "crash-loop", "--seed", "1", "--mistake", "forgotten-vote", "--out", "sim"], process.env);
+  const failure = path.join(work, "sim/crash-loop+forgotten-vote-1");
   await shootCause(page, failure, "a-failing-seed.png");
 
   // The run as it was found, with all its faults and clients.
-  expectFailure(["replay", path.join(failure, "repro-full.toml"), "--out", "whole"], env);
+  expectFailure(["replay", path.join(failure, "repro-full.toml"), "--out", "whole"], process.env);
   await load(page, path.join(work, "whole"), 760);
   await page.click("#views >> text=Timeline");
   await shoot(page, "a-run.png");
 
-  const server = spawn(program, ["view", failure, "--serve"], { env, stdio: ["ignore", "pipe", "ignore"] });
+  const server = spawn(program, ["view", failure, "--serve"], { stdio: ["ignore", "pipe", "ignore"] });
   try {
     const greeting = String(await once(server.stdout, "data"));
     await page.setViewportSize({ width: 1200, height: 900 });

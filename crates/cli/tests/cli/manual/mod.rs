@@ -14,7 +14,12 @@ use quorate_testing::repository;
 
 /// The folders whose pages are followed. `operators_guide` has the pages on the store.
 const FOLDERS: [&str; 3] = ["docs/tutorials", "docs/guides", "docs/concepts"];
-const SINGLE_PAGES: [&str; 3] = ["README.md", "docs/install.md", "sim-scenarios/README.md"];
+const SINGLE_PAGES: [&str; 4] = [
+    "README.md",
+    "docs/install.md",
+    "docs/internals/debugging-a-seed.md",
+    "sim-scenarios/README.md",
+];
 
 fn all_pages() -> Vec<PathBuf> {
     let mut pages = Vec::from(SINGLE_PAGES.map(|page| repository().join(page)));

@@ -279,10 +279,10 @@ fn a_scenario_with_a_mistake_is_refused_with_file_line_and_remedy() {
 #[test]
 fn runs_are_divided_by_weight_also_after_a_resume() {
     let workdir = Workdir::new();
-    workdir.run("sim auth smoke --runs 14 --from 1 --for 1ns --jobs 1");
+    workdir.run("sim auth smoke --runs 12 --from 1 --for 1ns --jobs 1");
     let resumed = workdir.run("sim --resume --for 1h").expect_code(0);
     assert!(
-        resumed.stderr.contains("auth: 12 runs") && resumed.stderr.contains("smoke: 2 runs"),
+        resumed.stderr.contains("auth: 10 runs") && resumed.stderr.contains("smoke: 2 runs"),
         "{resumed}"
     );
 }

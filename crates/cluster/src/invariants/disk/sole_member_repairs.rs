@@ -26,7 +26,7 @@ pub(crate) const STATEMENT: &str = "a member without others sets a flipped bit r
     brings back a record whose value its log has";
 
 /// The number of copies. Each has one damaged byte.
-const COPIES: usize = 4;
+const COPIES: usize = 12;
 const FILES: [FileKind; 8] = [
     FileKind::Log,
     FileKind::LogEnd,

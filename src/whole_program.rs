@@ -1,6 +1,7 @@
 //! Has cargo build the whole `quorate`, and hands a command over to it.
 
 use std::ffi::OsString;
+use std::io::Read as _;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::{env, io};
@@ -58,8 +59,18 @@ fn runs_programs(path: &Path) -> bool {
     if EXTENSIONS_OF_RUN.iter().any(|known| extension.eq_ignore_ascii_case(known)) {
         return path.is_file();
     }
+    if is_gzip(path) {
+        return true;
+    }
     let table = files::read(path).ok().and_then(|text| text.parse::<toml::Table>().ok());
     table.is_some_and(|table| table.contains_key("nodes") || table.contains_key("group"))
+}
+
+#[expect(clippy::disallowed_types, reason = "an archive may have any name")]
+fn is_gzip(path: &Path) -> bool {
+    let mut magic = [0; 2];
+    let read = std::fs::File::open(path).and_then(|mut file| file.read_exact(&mut magic));
+    read.is_ok() && magic == [0x1f, 0x8b]
 }
 
 /// Builds `quorate` beside this program, and runs it.

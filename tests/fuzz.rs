@@ -7,7 +7,6 @@
 use std::io::Write as _;
 use std::num::NonZeroUsize;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use quorate_history::program_name;
@@ -25,11 +24,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The runs of `quorate sim --runs RUNS --from FROM`.
 fn options(runs: u64, from: Seed) -> CampaignOptions {
-    let batch = |scenario| Batch { scenario: Arc::new(scenario), seeds: 0 };
-    let mut batches = Vec::from_iter(Scenario::shipped().into_iter().map(batch));
-    Batch::divide(&mut batches, runs);
     CampaignOptions {
-        batches,
+        batches: Batch::divide(Scenario::shipped(), runs),
         from,
         jobs: std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN),
         shard: Shard::WHOLE,

@@ -93,3 +93,14 @@ fn other_commands_and_runs_of_programs_need_the_whole_program() {
         assert!(refusal.contains("cargo install"), "{refusal}");
     }
 }
+
+#[test]
+fn it_has_the_whole_program_built_beside_itself_and_hands_over_to_it() {
+    let folder = TempDir::new().unwrap();
+    // `echo` stands for cargo and for its product, since the real build takes minutes.
+    run(&folder, "mkdir release && cd release && touch .cargo-lock && cp $Q small", 0);
+    run(&folder, r"printf '#!/bin/sh\necho whole: $*' >release/quorate && chmod +x release/*", 0);
+    let said = run(&folder, "CARGO=echo release/small serve --name one", 0);
+    assert!(said.starts_with("build --workspace --bin quorate --profile release "), "{said}");
+    assert!(said.ends_with("\nwhole: serve --name one\n"), "{said}");
+}

@@ -53,12 +53,12 @@ async function shop(page) {
  * @param {Page} page
  */
 async function sim(page) {
-  expectFailure(["sim", "crash-loop", "--seed", "1", "--mistake", "forgotten-vote", "--out", "sim"], process.env);
+  expectFailure(["sim", "crash-loop", "--seed", "1", "--mistake", "forgotten-vote", "--out", "sim"]);
   const failure = path.join(work, "sim/crash-loop+forgotten-vote-1");
   await shootCause(page, failure, "a-failing-seed.png");
 
   // The run as it was found, with all its faults and clients.
-  expectFailure(["replay", path.join(failure, "repro-full.toml"), "--out", "whole"], process.env);
+  expectFailure(["replay", path.join(failure, "repro-full.toml"), "--out", "whole"]);
   await load(page, path.join(work, "whole"), 760);
   await page.click("#views >> text=Timeline");
   await shoot(page, "a-run.png");
@@ -81,7 +81,7 @@ async function sim(page) {
  * @param {string[]} words
  * @param {NodeJS.ProcessEnv} env
  */
-function expectFailure(words, env) {
+function expectFailure(words, env = process.env) {
   const { status, stdout, stderr } = spawnSync(program, words, { cwd: work, env, encoding: "utf8" });
   assert.equal(status, 1, `expected a failure of: quorate ${words.join(" ")}\n${stdout}${stderr}`);
 }

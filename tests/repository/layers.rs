@@ -58,9 +58,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "backup", "checker", "cli-core", "cli-sim", "disk", "engine", "history", "judge",
-            "member", "models", "mvcc", "page", "proto", "record", "run", "server", "sim", "spec",
-            "vfs", "wal",
+            "backup", "cli-core", "cli-sim", "disk", "engine", "history", "judge", "member",
+            "models", "mvcc", "proto", "record", "run", "server", "vfs", "wal",
         ],
     ),
 ];

@@ -56,7 +56,11 @@ fn a_history_has_just_the_faults_that_took_effect_at_their_times_and_nodes() {
         // Faults at rest have no trigger, and come after healing.
         let scheduled =
             faults(run).filter(|(time, it)| *time <= healed.time || !it["on"].is_null());
-        assert_eq!(scheduled.count(), run.took_effect.iter().filter(|it| **it).count());
+        // A clock also changes while its member is down, which does not count as an effect.
+        let (of_clocks, others): (Vec<_>, Vec<_>) =
+            scheduled.partition(|(_, it)| it["kind"] == "clock_jump");
+        let effects = run.took_effect.iter().filter(|it| **it).count();
+        assert!((others.len()..=others.len() + of_clocks.len()).contains(&effects));
     }
 }
 
@@ -75,6 +79,25 @@ fn a_crash_lasts_from_the_members_death_to_its_next_start() {
         }
     }
     assert!(triggered > 0);
+}
+
+#[test]
+fn a_power_loss_has_the_restart_of_each_member() {
+    let mut most_members = 0;
+    for run in RUNS.iter() {
+        for (time, loss) in faults(run).filter(|(_, fault)| fault["kind"] == "power_loss") {
+            let nodes = loss["nodes"].as_array().unwrap();
+            for (position, node) in nodes.iter().enumerate() {
+                let of_member = run.trace.iter().filter(|it| it.node.is_some_and(|it| *node == it));
+                let mut steps =
+                    of_member.skip_while(|it| it.time < time || it.kind != Kind::PowerLoss);
+                let start = steps.find(|it| matches!(it.kind, Kind::Boot { .. })).unwrap().time;
+                assert_eq!(loss["restarted_ns"][position], start, "{loss}");
+            }
+            most_members = most_members.max(nodes.len());
+        }
+    }
+    assert!(most_members > 1);
 }
 
 #[test]

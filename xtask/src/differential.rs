@@ -1,4 +1,4 @@
-//! Starts the tests that compare the simulated kernel with Linux, for longer than `cargo test` does.
+//! Starts the tests that compare the simulated kernel with Linux, for longer than the gate does.
 
 use std::path::Path;
 use std::process::Stdio;

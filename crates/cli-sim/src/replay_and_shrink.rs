@@ -24,14 +24,16 @@ pub fn replay(args: &RunArgs, mistake: &MistakeArg, output: &Output) -> Result<E
             return Err(Error::with_remedy(what, format!("leave out --out {}", shell_path(out))));
         }
     }
-    let (schedule, expected) = args.load(|_| Ok(Scenario::find(&mistake.plant_in(&name))?))?;
+    let options = mistake.to_words();
+    let (schedule, expected) =
+        args.load(|_| Ok(Scenario::find(&mistake.plant_in(&name))?), &options)?;
     let replay = Replay::run(args, schedule, expected, None)?;
     if output.is_json() {
         output.json(&replay.to_json());
     } else {
         output.data(replay.to_text(&Wording::default(), output.paint()));
     }
-    replay.explain_seed(&mistake.to_words(), output);
+    replay.explain_seed(&options, output);
     Ok(replay.exit())
 }
 

@@ -19,6 +19,8 @@ const DEFAULT_SEEDS: u64 = 200;
 /// The runs of all shipped scenarios together, which take less than a minute.
 const DEFAULT_RUNS: NonZeroU64 = NonZeroU64::new(1_000).expect("it is not zero");
 
+const MAX_FAILURES_HELP: &str =
+    "Stop after this many different failures [default: 10; with --mistake, 1]";
 const EXAMPLES: &str = "\
 Examples:
   quorate sim                                      1,000 runs of the shipped scenarios
@@ -34,6 +36,7 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 #[command(mut_arg("mistake", |arg| arg.conflicts_with_all(["resume", "merge"])))]
+#[command(mut_arg("max_failures", |arg| arg.help(MAX_FAILURES_HELP)))]
 pub struct SimArgs {
     #[arg(value_name = "SCENARIO", help = scenarios_help())]
     scenarios: Vec<String>,
@@ -69,7 +72,7 @@ impl SimArgs {
         let mut args = self.campaign.clone();
         let has_size = args.seeds.is_some() || args.seed.is_some() || args.time_limit.is_some();
         args.runs = self.runs.or((self.scenarios.is_empty() && !has_size).then_some(DEFAULT_RUNS));
-        if self.mistake.is_given() {
+        if self.mistake.is_given() && args.seed.is_none() {
             // There is one bug to find.
             args.max_failures.get_or_insert(NonZeroUsize::MIN);
         }
@@ -91,7 +94,11 @@ pub(crate) fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
     let pairs = Pairs { inputs: |reached| pairs(reached).collect(), features: feature_pairs };
     let extras = Extras { pairs, ..Extras::default() };
     let find = &|name: &str, _: &_| Ok(Scenario::find(name)?);
-    campaign::run(names, DEFAULT_SEEDS, find, &args.campaign(), extras, output)
+    let exit = campaign::run(names, DEFAULT_SEEDS, find, &args.campaign(), extras, output)?;
+    if args.mistake.is_given() && exit == Exit::Success && !args.scenarios.is_empty() {
+        output.message("the mistake has not shown; it may need more members or other faults, so try without naming a scenario");
+    }
+    Ok(exit)
 }
 
 fn list(names: &[String], output: &Output) -> Result<Exit, Error> {

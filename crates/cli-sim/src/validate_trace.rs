@@ -46,6 +46,7 @@ pub(crate) fn run(args: &TraceArgs, output: &Output) -> Exit {
     let TraceCommand::Validate { files } = &args.command;
     let mut exit = Exit::Success;
     for file in files {
+        let file = &if file.is_dir() { file.join("trace.jsonl") } else { file.clone() };
         let result = match validate(file) {
             Ok(result) => {
                 report(file, &result, output);

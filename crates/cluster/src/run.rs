@@ -1,7 +1,7 @@
 //! Runs one schedule, and judges it.
 //!
-//! A run goes through its [phases](crate::run_phase), and each phase after the faults has a
-//! [`deadline`]. Invariants check every step; the checker judges the history at the end.
+//! A run goes through its phases, and each phase after the faults has a
+//! deadline. Invariants check every step; the checker judges the history at the end.
 
 mod altered_entries;
 mod committed_log_as_watch;

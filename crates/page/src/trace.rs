@@ -452,7 +452,6 @@ impl Output {
 }
 
 /// The events as lines of `trace.jsonl`.
-// Inlined, so that it is as optimised as the simulator that calls it.
 #[must_use]
 pub fn to_lines(events: &[TraceEvent]) -> Vec<Value> {
     events.iter().map(|event| serde_json::to_value(event).expect("an event is data")).collect()

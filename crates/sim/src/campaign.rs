@@ -17,6 +17,9 @@ use crate::generate::generate;
 use crate::scenario::Scenario;
 use crate::schedule::Schedule;
 
+/// From this many shared runs on, reaching the last marks adds only about a tenth.
+const LARGE_CAMPAIGN: u64 = 1_000;
+
 /// How many seeds of a scenario to run.
 pub type Batch = campaign::Batch<Scenario>;
 /// The runs of a campaign, and its limits.
@@ -66,7 +69,14 @@ impl campaign::Subject for Scenario {
         limits.shrink.reruns = 1_000;
         limits.hang_after *= u32::try_from(millions).unwrap_or(u32::MAX);
         limits.weight = self.weight();
+        if self.is_in_large_campaign {
+            limits.extend_from = 0;
+        }
         limits
+    }
+
+    fn share_campaign(&mut self, runs: u64) {
+        self.is_in_large_campaign = runs >= LARGE_CAMPAIGN;
     }
 
     fn hang_factor(&self, seed: Seed) -> u32 {

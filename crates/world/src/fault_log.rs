@@ -17,6 +17,8 @@ pub struct InjectedFault {
     /// When it ended, if it has. A crash or a power loss ends when its last node starts again, and a
     /// fault that waits for an operation of a disk ends with that operation.
     pub ended: Option<WorldTime>,
+    /// The nodes that it has kept down and that have started again, each with that time.
+    pub restarts: Vec<(NodeId, WorldTime)>,
 }
 
 /// Where a fault came from, which tells how to know its effect.
@@ -34,6 +36,7 @@ struct Entry {
     injected: InjectedFault,
     /// The nodes that it has killed, and that have not started since.
     down: Vec<NodeId>,
+    has_changed_clock: bool,
 }
 
 /// All faults that have begun, in that order.
@@ -46,7 +49,12 @@ impl FaultLog {
         let down = if kills { planned.fault.nodes() } else { Vec::new() };
         let ended = matches!(planned.fault, Fault::BitRot { .. }).then_some(now);
         let fault = ScheduledFault { at: now, ..planned.clone() };
-        self.0.push(Entry { origin, injected: InjectedFault { fault, ended }, down });
+        self.0.push(Entry {
+            origin,
+            injected: InjectedFault { fault, ended, restarts: Vec::new() },
+            down,
+            has_changed_clock: false,
+        });
     }
 
     /// Notes that a scheduled fault is over, unless its nodes are still down.
@@ -54,11 +62,18 @@ impl FaultLog {
         self.end_where(now, |it| it.origin == Origin::Scheduled(index) && it.down.is_empty());
     }
 
+    /// Notes that the fault that has just begun has changed a clock. The counters leave that out if
+    /// the node is down, but the node meets the change when it starts.
+    pub(crate) fn change_clock(&mut self) {
+        self.0.last_mut().expect("a fault has begun").has_changed_clock = true;
+    }
+
     /// Notes that a node starts.
     pub(crate) fn start(&mut self, node: NodeId, now: WorldTime) {
         self.end_where(now, |entry| {
             let was_down = entry.down.contains(&node);
             entry.down.retain(|down| *down != node);
+            entry.injected.restarts.extend(was_down.then_some((node, now)));
             was_down && entry.down.is_empty()
         });
     }
@@ -83,7 +98,7 @@ impl FaultLog {
     /// The faults that have had an effect. `took_effect` knows that of the scheduled ones.
     pub(crate) fn effective(&self, took_effect: &dyn Fn(u32) -> bool) -> Vec<InjectedFault> {
         let effective = self.0.iter().filter(|entry| match entry.origin {
-            Origin::Scheduled(index) => took_effect(index),
+            Origin::Scheduled(index) => took_effect(index) || entry.has_changed_clock,
             Origin::Immediate => entry.awaited_reader().is_none(),
         });
         effective.map(|entry| entry.injected.clone()).collect()

@@ -58,6 +58,9 @@ pub(crate) fn tests(root: &Path, work: &Path, crates: &[&str]) -> Result<Vec<Pro
     let packages = Vec::from_iter(crates.iter().map(|name| format!("--package=quorate-{name}")));
     let mut arguments = vec!["test", "--no-run", "--tests"];
     arguments.extend(packages.iter().map(String::as_str));
+    if crates.contains(&"mvcc") {
+        arguments.push("--features=quorate-mvcc/slow-assertions");
+    }
     // As in `cargo test`, an overflow panics. More optimisation would take longer than the hunts.
     arguments.push("--config=profile.release.overflow-checks=true");
     arguments.push("--config=profile.release.opt-level=1");

@@ -103,6 +103,7 @@ impl Program {
     fn command(&self, test: &str) -> Command {
         let mut command = Command::new(&self.file);
         command.args(["--exact", test]).current_dir(&self.folder).env_remove(CHOICE_VARIABLE);
+        command.env("QUORATE_FULL_SIZE", "1");
         // A failure must leave no file that changes what later tests do.
         command.envs([
             ("INSTA_UPDATE", "no"),

@@ -96,7 +96,7 @@ fn the_search_leaves_out_no_order_that_a_valid_history_needs() {
 fn the_writer_of_a_hidden_revision_is_found_among_many_keys() {
     let count = |count| NonZeroU64::new(count).expect("there are some");
     for (seed, keys) in
-        [30, 100, 300, 1_000, 3_000].into_iter().cycle().take(size(2, 15)).enumerate()
+        [30, 100, 300, 1_000, 3_000].into_iter().cycle().take(15).enumerate().step_by(size(14, 1))
     {
         let workload = Workload {
             model: Model::Etcd,
@@ -136,7 +136,7 @@ fn long_histories_are_judged_while_they_are_read() {
     let count = |count| NonZeroU64::new(count).expect("there are some");
     let options = Options { window: 256, ..Options::default() };
     for model in [Model::Etcd, Model::Register, Model::Kv] {
-        for (seed, keys) in [1, 10, 100, 1_000].into_iter().enumerate().skip(size(3, 0)) {
+        for (seed, keys) in [1, 10, 100, 1_000].into_iter().enumerate().step_by(size(3, 1)) {
             let workload = Workload {
                 model,
                 operations: 20_000,

@@ -225,7 +225,7 @@ impl<'a, S: Subject> Observer<'a, S> {
             && scenario.runs.seeds >= self.campaign.options.share(self.done)
         {
             self.done += 1;
-            if self.output.is_json() || self.reporter.is_some() {
+            if self.output.is_json() || self.reporter.is_some() || scenario.runs.seeds == 0 {
                 continue;
             }
             let runs = report.failures.iter().flat_map(Finding::runs);

@@ -100,8 +100,9 @@ fn add_up(inputs: &Inputs, command: Option<&str>, output: &Output) -> Result<Rep
         output.message(format_args!("the campaigns come from different builds: {programs}"));
     }
     if let Some([one, other]) = uneven_shards(records, &overlaps) {
+        let flag = if records[one].runs == records[other].runs { "--seeds" } else { "--runs" };
         output.message(format_args!(
-            "seeds are missing: {} and {} are shards with different --seeds",
+            "seeds are missing: {} and {} are shards with different {flag}",
             files[one], files[other]
         ));
         report.ended = report.ended.max(Ended::InPart);

@@ -471,7 +471,7 @@ fn options<S: Subject>(
     jobs: Option<NonZeroUsize>,
     out: &Path,
 ) -> Result<CampaignOptions<S>, Error> {
-    let mut batches = Vec::new();
+    let mut scenarios = Vec::new();
     let mut names = BTreeSet::new();
     for given in &plan.scenarios {
         let scenario = find(given, out)?;
@@ -480,12 +480,13 @@ fn options<S: Subject>(
             let what = format!("{given}: there are two scenarios '{}'", scenario.name());
             return Err(Error::with_remedy(what, "name it once, or rename one of the files"));
         }
-        let seeds = plan.seeds.unwrap_or(u64::MAX);
-        batches.push(Batch { scenario: Arc::new(scenario), seeds });
+        scenarios.push(scenario);
     }
-    if let Some(runs) = runs {
-        Batch::divide(&mut batches, runs);
-    }
+    let seeds = plan.seeds.unwrap_or(u64::MAX);
+    let batches = match runs {
+        Some(runs) => Batch::divide(scenarios, runs),
+        None => scenarios.into_iter().map(|it| Batch { scenario: Arc::new(it), seeds }).collect(),
+    };
     Ok(CampaignOptions {
         batches,
         from,

@@ -129,7 +129,7 @@ impl Summary<'_> {
         let Tally { seeds, compared, operations, events, virtual_ns, cpu_ns, .. } = self.total;
         let scenarios = match &self.report.scenarios[..] {
             [only] => only.name.clone(),
-            all => plural(all.len() as u64, "scenario"),
+            all => plural(all.iter().filter(|it| it.runs.seeds > 0).count() as u64, "scenario"),
         };
         // Clients that write no history have no operations that could be counted.
         let operations = match operations {

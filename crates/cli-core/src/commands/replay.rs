@@ -36,10 +36,11 @@ pub struct RunArgs {
 
 impl RunArgs {
     /// The schedule, and its stored outcome unless a seed has drawn it. `find` resolves the name of
-    /// a subject.
+    /// a subject, and a suggested command keeps the `options`, each after a space.
     pub fn load<S: Subject<Schedule: DeserializeOwned>>(
         &self,
         find: impl Fn(&Path) -> Result<S, Error>,
+        options: &str,
     ) -> Result<(S::Schedule, Option<Expected>), Error> {
         let path = &self.what;
         if let Some(seed) = self.seed {
@@ -50,15 +51,24 @@ impl RunArgs {
             Ok((schedule, expected)) => Ok((schedule, Some(expected))),
             Err(_) if find(path).is_ok() => Err(Error::with_remedy(
                 format!("{} is a scenario, and stands for many schedules", path.display()),
-                format!("choose one with --seed, as in: {} replay {word} --seed 42", quorate()),
+                format!(
+                    "choose one with --seed, as in: {} replay {word} --seed 42{options}",
+                    quorate()
+                ),
             )),
             Err(_) if !path.exists() && parse_seed(&word).is_ok() => Err(Error::with_remedy(
                 format!("there is no file {word}, and a seed gives another run in each scenario"),
                 format!(
-                    "name the report's scenario too: {} replay SCENARIO --seed {word}",
+                    "name the report's scenario too: {} replay SCENARIO --seed {word}{options}",
                     quorate()
                 ),
             )),
+            Err(_) if path.is_file() && path.extension().is_some_and(|it| it == "jsonl") => {
+                Err(Error::with_remedy(
+                    format!("{} is a record of a run, and not its schedule", path.display()),
+                    "name the run's folder, or the repro.toml in it",
+                ))
+            }
             Err(error) => Err(error.into()),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::{InjectedFault, WorldTime};
+use quorate_engine::{Fault, InjectedFault, WorldTime};
 use quorate_history::{ClientId, EventKind, History, Time};
 use serde_json::json;
 
@@ -11,9 +11,13 @@ use super::engine_adapter::AUTO_COMPACTION_CLIENT;
 use crate::nodes::NodeKind;
 
 pub(super) fn add_faults(history: &mut History, faults: Vec<InjectedFault>) {
-    let events = faults.into_iter().map(|InjectedFault { fault, ended, .. }| {
+    let events = faults.into_iter().map(|InjectedFault { fault, ended, restarts, .. }| {
         let mut described = json!(fault);
         described["ended_ns"] = json!(ended.map(WorldTime::as_nanos));
+        if let Fault::PowerLoss { nodes, .. } = &fault.fault {
+            let restart = |node| restarts.iter().find(|it| it.0 == node).map(|it| it.1.as_nanos());
+            described["restarted_ns"] = nodes.iter().copied().map(restart).collect();
+        }
         (Time(fault.at.as_nanos()), described)
     });
     history.insert_faults(events.collect());

@@ -42,9 +42,10 @@ pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 22] = [
 ];
 
 /// Older formats have no exception for a read lease that a clock voids. With them, a real failure could
-/// shrink to one that only the clock causes.
+/// shrink to one that only the clock causes. Nor do they have mistakes.
 fn lower_format(schedule: &mut Schedule, format: u32) {
-    if schedule.cluster.lease.is_none() || schedule.clock_bound().is_some() {
+    let needs_exception = schedule.cluster.lease.is_some() && schedule.clock_bound().is_none();
+    if !needs_exception && schedule.mistake().is_none() {
         schedule.format = format;
     }
 }

@@ -112,8 +112,6 @@ pub use task::{Counted, RunRequest, Runner};
 pub use weight::Weight;
 use workers::{Spawn, Workers};
 
-/// A campaign counts as large from this many large batches' runs on: by default 1,000.
-const LARGE_CAMPAIGN_FACTOR: u64 = 5;
 /// [`until_failure`] prints its progress each time this many seconds have passed.
 const PROGRESS_INTERVAL_S: u64 = 30;
 
@@ -129,12 +127,16 @@ pub struct Batch<S> {
 }
 
 impl<S: Subject> Batch<S> {
-    /// Divides `runs` among the batches, by the [weights](Limits::weight) of their scenarios.
-    pub fn divide(batches: &mut [Batch<S>], runs: u64) {
-        let weights = Vec::from_iter(batches.iter().map(|batch| batch.scenario.limits().weight));
-        for (batch, share) in batches.iter_mut().zip(Weight::divide(runs, &weights)) {
-            batch.seeds = share;
-        }
+    /// Divides `runs` among scenarios, by their [weights](Limits::weight).
+    pub fn divide(scenarios: Vec<S>, runs: u64) -> Vec<Batch<S>> {
+        let weights = Vec::from_iter(scenarios.iter().map(|scenario| scenario.limits().weight));
+        let batches = scenarios.into_iter().zip(Weight::divide(runs, &weights));
+        batches
+            .map(|(mut scenario, seeds)| {
+                scenario.share_campaign(runs);
+                Batch { scenario: Arc::new(scenario), seeds }
+            })
+            .collect()
     }
 }
 
@@ -196,19 +198,10 @@ impl<S: Subject> CampaignOptions<S> {
     /// shard cannot see the others' marks, so it continues until it has reached each mark itself.
     fn needs_more_seeds(&self, batch: usize, report: &Report) -> bool {
         let scenario = &report.scenarios[batch];
-        scenario.falls_short()
+        (scenario.falls_short() || scenario.is_too_small_to_judge(self.batches[batch].seeds))
             && report.failures.is_empty()
-            && self.has_to_reach_marks(batch)
+            && self.batches[batch].seeds >= self.batches[batch].scenario.limits().extend_from
             && scenario.runs.seeds < self.shard.share(MAX_RUNS_FOR_MARKS)
-    }
-
-    /// Whether a batch is large, or is a share of a large campaign that was [divided](Batch::divide).
-    fn has_to_reach_marks(&self, batch: usize) -> bool {
-        let Batch { scenario, seeds } = &self.batches[batch];
-        let extend_from = scenario.limits().extend_from;
-        let is_divided = self.batches.iter().any(|other| other.seeds != *seeds);
-        let total = self.batches.iter().map(|it| it.seeds).fold(0, u64::saturating_add);
-        *seeds >= extend_from || is_divided && total / LARGE_CAMPAIGN_FACTOR >= extend_from
     }
 }
 

@@ -179,6 +179,11 @@ impl ScenarioReport {
         });
     }
 
+    /// Whether many runs are empty, but the `planned` ones are too few for that to be judged.
+    pub(super) fn is_too_small_to_judge(&self, planned: u64) -> bool {
+        planned < MIN_RUNS_TO_JUDGE_EMPTY && too_many_empty(self.runs.empty_runs(), self.runs.seeds)
+    }
+
     fn has_too_many_empty(&self) -> bool {
         let seeds = self.runs.seeds;
         let is_judged = seeds >= MIN_RUNS_TO_JUDGE_EMPTY;

@@ -44,6 +44,11 @@ pub trait Subject: Send + Sync {
         Limits::default()
     }
 
+    /// Tells the subject that it gets a [share](super::Batch::divide) of so many runs, which its
+    /// limits may depend on.
+    #[doc(hidden)]
+    fn share_campaign(&mut self, _runs: u64) {}
+
     /// The factor for [`Limits::hang_after`], for a seed with an unusually long schedule.
     fn hang_factor(&self, _seed: Seed) -> u32 {
         1
@@ -89,8 +94,7 @@ pub struct Limits {
     /// One passing run in this many is run twice, and none for 0. A failing run always is.
     pub twice_in: u64,
     /// A batch of at least this many seeds is extended while it [falls
-    /// short](super::ScenarioReport::falls_short). So are batches of different sizes that together
-    /// have five times as many.
+    /// short](super::ScenarioReport::falls_short).
     pub extend_from: u64,
     /// The limits for shrinking a failure while the campaign runs.
     pub shrink: ShrinkLimits,

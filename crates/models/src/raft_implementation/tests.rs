@@ -21,6 +21,7 @@ type Counted = (&'static str, &'static [(Parameter, u8)], u64, u64, u64);
 const COUNTS: &[Counted] = &[
     ("core-raft", &[], 128_675, 45_379, 18),
     ("core-raft", &[(Parameter::Elections, 2), (Parameter::Snapshots, 1)], 33_438, 12_894, 12),
+    ("core-joint", &[], 15_391, 5_957, 15),
     ("core-joint", &[(Parameter::Elections, 2)], 2_288_151, 436_605, 20),
     ("core-growth", &[], 51_721, 17_647, 19),
     ("core-rivals", &[], 47_182, 16_978, 13),

@@ -2,7 +2,7 @@
 //!
 //! They look only at a node's term, vote, role, log and commit index. An adapter reports each step
 //! of its nodes to [`Consensus`], as `examples/raft-rs` does for raft-rs. The same code judges
-//! quorate's own members, through the shadow in `invariants`.
+//! quorate's own members, through the shadow in the invariants of `quorate-cluster`.
 
 mod check_all_invariants;
 pub mod commit_current_term;

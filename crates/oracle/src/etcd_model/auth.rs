@@ -17,7 +17,6 @@ use super::kv::contains;
 use super::require;
 
 /// The user that has to exist, and the role that allows everything.
-/// The user and the role that may do everything.
 pub const ROOT: &str = "root";
 
 /// The store of users and roles.

@@ -61,6 +61,8 @@ pub struct Scenario {
     /// Each run draws one of these. A file has just one.
     specs: Vec<Spec>,
     weight: Weight,
+    /// Whether it has to reach its marks and floors, however few its own runs are.
+    pub(crate) is_in_large_campaign: bool,
     text: TraceHash,
 }
 
@@ -181,8 +183,9 @@ impl Scenario {
         }
         Ok(Scenario {
             name,
-            weight: Weight::Fixed(spec.weight),
+            weight: Weight::Fixed(spec.weight.try_into().expect("it was validated")),
             specs: vec![spec],
+            is_in_large_campaign: false,
             text: hash(text),
         })
     }
@@ -199,7 +202,7 @@ impl Scenario {
             }
         }
         let weight = Weight::GrowingTo(MAX_WEIGHT_OF_LONG);
-        Ok(Scenario { name: LONG.to_owned(), specs, weight, text })
+        Ok(Scenario { name: LONG.to_owned(), specs, weight, is_in_large_campaign: false, text })
     }
 
     /// The scenario's name.

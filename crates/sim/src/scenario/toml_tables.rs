@@ -3,8 +3,6 @@
 //! Parsing checks single values, and `validation` checks that they fit together.
 //! The comments on the fields are for users: `schema_tests` makes the reference page of them.
 
-use std::num::NonZeroU32;
-
 use serde::Deserialize;
 
 use super::auth::AuthSpec;
@@ -36,7 +34,7 @@ pub(crate) struct Spec {
     /// The scenario's share of a campaign of several, in proportion to their weights. It counts with
     /// `--runs` and `--for`, and not with `--seeds`.
     #[serde(default = "default_weight")]
-    pub(crate) weight: NonZeroU32,
+    pub(crate) weight: u32,
     /// The size of the cluster, and the timeouts of its members and clients.
     #[serde(default)]
     pub(crate) cluster: ClusterSpec,
@@ -113,8 +111,8 @@ pub(crate) struct Spec {
 }
 
 /// Leaves room for lighter scenarios.
-fn default_weight() -> NonZeroU32 {
-    NonZeroU32::new(10).expect("it is not zero")
+fn default_weight() -> u32 {
+    10
 }
 
 impl Spec {

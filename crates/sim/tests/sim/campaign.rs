@@ -297,3 +297,20 @@ mod records {
         }
     }
 }
+
+#[test]
+fn a_small_share_of_a_large_campaign_runs_until_its_vacuous_runs_are_judged() {
+    let idle = "about = 'too short for its floor'\n[cluster]\nmembers = 1\nclients = 1\n\
+                [phases]\nfault_time = '10ms'\nquiet = '0%'\n[floors]\nelections = 5";
+    let idle = Scenario::read("idle.toml", idle).expect("it is right");
+    let falls_short = |runs| {
+        let mut batches = Batch::divide(vec![idle.clone()], runs);
+        batches[0].seeds = 5;
+        let stop = AtomicBool::new(false);
+        let report = run(&CampaignOptions { batches, ..options(1, 0) }, &stop, &mut |report, _| {
+            stop.store(report.scenarios[0].falls_short(), Ordering::Relaxed);
+        });
+        report.scenarios[0].falls_short()
+    };
+    assert_eq!([999, 1_000].map(falls_short), [false, true]);
+}

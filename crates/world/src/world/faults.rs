@@ -99,6 +99,7 @@ impl<S: System> World<S> {
                 let process = &mut self.state.processes[node.index()];
                 if !process.healed {
                     process.clock.jump(now, *by);
+                    self.state.fault_log.change_clock();
                     if *by < SignedNanos::ZERO {
                         process.timers.set_back(*by);
                     }
@@ -113,7 +114,11 @@ impl<S: System> World<S> {
             Fault::ClockDrift { node, ppm, .. } => {
                 let process = &mut self.state.processes[node.index()];
                 process.added_drift += ppm.0;
-                let felt = process.running && !process.healed && *ppm != DriftPpm(0);
+                let drifts = !process.healed && *ppm != DriftPpm(0);
+                let felt = drifts && process.running;
+                if drifts {
+                    self.state.fault_log.change_clock();
+                }
                 self.state.apply_drift(*node);
                 if felt {
                     self.state.count_effect(index);

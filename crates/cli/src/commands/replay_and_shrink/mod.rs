@@ -123,6 +123,7 @@ fn runs_programs(name: &Path) -> Result<bool, Error> {
 pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     let path = &args.run.what;
     if is_archive(path) {
+        args.mistake.refuse()?;
         return replay_programs(args, output);
     } else if is_extracted(&repro_file(path)) {
         let what = format!("{} was taken out of an archive", path.display());
@@ -218,7 +219,7 @@ impl Loaded {
 }
 
 fn load(args: &ReplayArgs, output: &Output) -> Result<Loaded, Error> {
-    let (mut schedule, expected) = args.run.load(read_cluster)?;
+    let (mut schedule, expected) = args.run.load(read_cluster, "")?;
     let directory = Some(args.project.apply(&mut schedule, output));
     let head = Head::read(&repro_file(&args.run.what));
     let recording = head.and_then(|head| Recording::from_table(head.recorded));

@@ -16,6 +16,9 @@ const MAX_CLIENTS: u32 = 64;
 const MAX_DURATION: Nanos = Nanos::from_secs(3_600);
 
 pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
+    if spec.weight == 0 {
+        return misfit("weight", "the scenario would get no runs", "give 1 or more; 10 is usual");
+    }
     check_cluster(spec)?;
     check_times(spec)?;
     workloads::check_workload(spec)?;

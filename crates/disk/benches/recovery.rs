@@ -17,7 +17,6 @@ use quorate_disk::FsDisk;
 use quorate_proto::raftpb::Entry;
 use quorate_vfs::{DiskOp, DiskPath};
 use quorate_wal::{Wal, WalOptions};
-use rustix::fs::{Advice, fadvise};
 
 const ENTRIES: u64 = 1_000_000;
 const ENTRY_BYTES: usize = 128;
@@ -52,12 +51,13 @@ fn write(disk: &mut FsDisk) -> u64 {
     bytes
 }
 
-/// Evicts the files from the page cache.
+/// Evicts the files from the page cache, which only Linux can be asked to do.
 fn forget(folder: &Path) {
     for file in std::fs::read_dir(folder).expect("it is there") {
         let file = File::open(file.expect("it is there").path()).expect("it is there");
         file.sync_all().expect("a healthy disk");
-        fadvise(&file, 0, None, Advice::DontNeed).expect("it is a file");
+        #[cfg(target_os = "linux")]
+        rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).expect("it is a file");
     }
 }
 

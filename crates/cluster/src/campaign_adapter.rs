@@ -67,9 +67,14 @@ impl campaign::Schedule for Schedule {
     }
 
     fn describe(&self) -> Vec<String> {
-        if let Some(steps) = self.component_drills().explain() {
-            // As one entry, since a report counts equal entries, and the steps have an order.
-            return vec![steps.join("\n  ")];
+        let drills = self.component_drills();
+        if drills.fail() {
+            let steps =
+                if drills.shrinks { "only the steps that it needs" } else { "all its steps" };
+            return vec![format!(
+                "a drill of the component '{}', with {steps}",
+                drills.component_name()
+            )];
         }
         let mut lines =
             vec![format!("{}, heal at {}", settings(&self.cluster), self.phases.heal_at)];

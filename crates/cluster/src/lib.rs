@@ -10,6 +10,7 @@
 mod campaign_adapter;
 mod check_exceptions;
 pub mod chronicle;
+mod component_drills;
 mod invariants;
 mod nodes;
 pub mod run;

@@ -115,8 +115,17 @@ pub(crate) fn run_and_classify(
         world.record_trace();
     }
     let drilled = schedule.component_drills().run();
-    let failure = drilled.failure.or_else(|| run_phases(&mut world, schedule));
+    let failure = match &drilled.failed {
+        Some(drill) => Some(drill.failure.clone()),
+        None => run_phases(&mut world, schedule),
+    };
     let (mut outcome, failure) = into_outcome(world, failure, schedule);
+    if let Some(drill) = &drilled.failed {
+        outcome.history = drill.history(outcome.history.header());
+        if options.trace {
+            outcome.trace = trace::to_lines(&drill.trace());
+        }
+    }
     outcome.marks.extend(drilled.marks);
     drilled.digests.into_iter().for_each(|digest| outcome.trace_hash.mix(digest));
     Ok((outcome, failure))

@@ -12,18 +12,18 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 pub(super) use counting_disk::{CountingDisk, LoggedRead};
 pub(super) use frames::{Frame, frames};
+use quorate_drill::Checked;
 use quorate_member::{Error, LeaseRequest, LeaseResponse, Request, ResponseBody};
 use quorate_mvcc::{
     Change, Event, EventKind, Failure, KeyValue, LeaseGrantRequest, Manifest, RangeRequest,
     Revision, Store, StoreOptions,
 };
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::{Model, State};
 use quorate_vfs::{Disk, DiskOp, DiskPath};
 pub(super) use workload::Workload;
 
-use super::drill::Drill;
-use super::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// Far more steps than the compaction of any drill's store takes.
 const MAX_WORK_STEPS: u32 = 200_000;

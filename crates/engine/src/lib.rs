@@ -13,18 +13,16 @@
 //! | --- | --- |
 //! | one run | the crate `quorate-world`, all of which this one re-exports |
 //! | random faults | [`nemesis`] |
-//! | many runs | [`campaign`], `delta_debugging`, [`panics`], [`stopwatch`] |
+//! | many runs | [`campaign`], [`minimize`], [`panics`], [`stopwatch`] |
 //! | tests of your own system | [`fuzz`], [`service`], [`workload`] |
 //! | input files | [`document`], [`quantity`], `quantity_schemas`, [`files`] |
 
 pub mod campaign;
 mod cancellation;
-mod delta_debugging;
 pub mod document;
 pub mod files;
 pub mod fuzz;
 pub mod nemesis;
-pub mod panics;
 pub mod quantity;
 #[cfg(feature = "file-schemas")]
 mod quantity_schemas;
@@ -33,11 +31,11 @@ pub mod stopwatch;
 pub mod workload;
 
 pub use cancellation::Cancellation;
-pub use delta_debugging::minimize;
 /// The crates for histories, their checker, and disks, so that a system in a world needs no
 /// dependency but this crate.
 pub use quorate_checker as checker;
 pub use quorate_history as history;
 pub use quorate_judge as judge;
+pub use quorate_shrink::{minimize, panics};
 pub use quorate_vfs as vfs;
 pub use quorate_world::*;

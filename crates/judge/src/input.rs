@@ -167,6 +167,10 @@ pub(crate) fn read_from(
             format!("{name} holds no operation"),
             "check that the test got to its operations; if it logs none, name its history.edn",
         ),
+        None if !history.events().is_empty() => (
+            format!("{name} holds no operation, only faults or notes"),
+            "name the history of a run in which clients have made requests",
+        ),
         None => (
             format!("{name} holds no operation"),
             "check that the file is a history, and is not truncated",

@@ -43,7 +43,6 @@ pub use membership::{ChangeTextError, MemberChange, OperatorAction, OperatorPlan
 #[doc(hidden)]
 pub use message_kind::MessageKind;
 pub use mistake::Mistake;
-use quorate_drills::Drills;
 use quorate_engine::{
     DiskConfig, DriftPpm, Fault, Nanos, NetworkConfig, NodeId, NoiseSeed, ScheduledFault, Seed,
     SignedNanos, Stream, WorldTime,
@@ -53,6 +52,8 @@ use serde::{Deserialize, Serialize};
 use syntax::Word;
 pub use watches::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
 pub(crate) use work_per_step::{FORMAT_WITHOUT_STEPS, StepsPlan};
+
+use crate::component_drills::Drills;
 
 /// The version of the schedule format. A change of meaning raises it.
 ///
@@ -255,7 +256,10 @@ impl Schedule {
         let count = if self.format > FORMAT_WITHOUT_COMPONENTS { self.phases.drills } else { 0 };
         // Scenarios begin with different components, so that together they soon have had them all.
         let first = self.scenario_seed(Seed(0)).0;
-        Drills { turn: first.wrapping_add(self.seed.0), seed: NoiseSeed(self.noise_seed.0), count }
+        // A schedule does not list a drill's steps. They shrink once nothing else is left of it.
+        let shrinks = self.faults.is_empty()
+            && self.clients.iter().all(|client| client.operations.is_empty());
+        Drills { turn: first.wrapping_add(self.seed.0), seed: self.noise_seed.0, count, shrinks }
     }
 
     /// The seed of the settings that have no field.

@@ -39,8 +39,8 @@ type OperationIndex = (usize, usize);
 pub(crate) fn search(shrinker: &mut Shrinker) {
     // Floors do not affect a run, and a shrunk run need not reach them.
     shrinker.best.floors = Floors::default();
-    if shrinker.best.component_drills().run().failure.is_some() {
-        // The drill fails before the cluster starts. Its own steps shrink when they are described.
+    if shrinker.best.component_drills().have_caused(&shrinker.failure) {
+        // The drill fails before the cluster starts. Its own steps shrink in a run without entries.
         shrinker.attempt_with(|schedule| {
             schedule.faults.clear();
             schedule.operator.operations.clear();
@@ -83,8 +83,8 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
 pub(crate) fn long_enough(candidate: &Schedule, failure: &Failure) -> Option<WorldTime> {
     let until = failure.at + Nanos::from_nanos(failure.at.as_nanos() / 4) + CANDIDATE_EXTRA_TIME;
     let is_early = until < WorldTime::ZERO + candidate.phases.heal_at;
-    // Only a whole run has the drills of components, which come before any time passes.
-    let is_of_cluster = failure.at > WorldTime::ZERO;
+    // Only a whole run has the drills of components.
+    let is_of_cluster = !candidate.component_drills().have_caused(failure);
     (is_seen_at_once(failure.kind) && is_early && is_of_cluster).then_some(until)
 }
 

@@ -1,8 +1,8 @@
 //! The steps of a drill: what clients ask, and what goes wrong meanwhile.
 
+use quorate_drill::Checked;
 use quorate_member::{Input, MembersRequest, Request, StreamRequest, Timer};
 use quorate_mvcc::{CompactRequest, StreamId, WatchId};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::Kind;
 use quorate_vfs::{Disk, ReadDisk};
 
@@ -11,9 +11,9 @@ use super::lease_times::TICK;
 use super::step::is_issued_after;
 use super::streams::MAX_WAITING_PER_STREAM;
 use super::{limits, requests};
-use crate::drill::Drill;
 use crate::member_harness::{SECOND, id_of, node_of};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// More credit than a stream's responses ever take.
 const WINDOW_BYTES: u64 = 1 << 40;
@@ -79,9 +79,9 @@ impl Turn<'_> {
             Action::Compact => {
                 Request::Compact(CompactRequest { revision: requests::present(model).revision })
             }
-            Action::Transfer => Request::TransferLeadership(id_of(
-                drill.stream.below(judged.judges.len() as u64) as usize,
-            )),
+            Action::Transfer => {
+                Request::TransferLeadership(id_of(drill.below(judged.judges.len() as u64) as usize))
+            }
             Action::Watch => return self.use_stream(credential),
             Action::ProbeLimit => return limits::probe(drill, judged, *node),
             _ => return self.disturb(action),

@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 
+use quorate_drill::Checked;
 use quorate_member::{
     Error, Input, LeaseMessage, Output, PeerMessage, Request, RequestToken, Timer,
 };
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::{Outcome, Part, Route, any_part};
 use quorate_raft::{Body, Message};
 

@@ -3,8 +3,8 @@
 //! Messages, disks and long work take no time unless a fault holds them. So once no fault is left,
 //! no client may wait at all, except for a retry after a loss, an election or a repair.
 
+use quorate_drill::{Breach, Checked};
 use quorate_member::{Input, Output, PeerMessage, Request, RequestToken, Timer};
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_oracle::etcd_model::{Kind, Model, Route};
 use quorate_raft::Body;
 
@@ -15,7 +15,7 @@ use super::requests::present;
 use super::step::{CommittedLog, Condition, Step};
 use super::streams::Streams;
 use crate::member_harness::{Cluster, Event, SECOND, node_of};
-use crate::verdict::require;
+use quorate_drill::verdict::require;
 
 /// Far more steps than all work of a drill takes.
 const MAX_STEPS_AT_ONCE: u32 = 50_000;

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use quorate_drill::Checked;
 use quorate_member::{
     Input, LeaseMessage, LeaseRequest, LeaseResponse, Member, Output, PeerMessage, Request,
     RequestToken, Response, ResponseBody, Timer,
 };
 use quorate_mvcc::{Lease, LeaseCheckpoint, LeaseId, Ttl};
-use quorate_oracle::consensus::Checked;
 use quorate_raft::{LogIndex, NodeId};
 
 use super::step::Step;

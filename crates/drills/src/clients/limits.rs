@@ -2,17 +2,17 @@
 
 use bytes::Bytes;
 use prost::Message as _;
+use quorate_drill::Checked;
 use quorate_member::{Error, Input, PeerMessage, Request, Ticket, Timer};
 use quorate_mvcc::{CompactRequest, Error as StoreError};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::Kind;
 use quorate_proto::etcdserverpb::{InternalRaftRequest, PutRequest, RequestHeader};
 
 use super::judged_cluster::JudgedCluster;
 use super::requests;
-use crate::drill::Drill;
 use crate::member_harness::{Cluster, SECOND, id_of, put};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// The lengths of this value and of the largest one take equally many bytes in an entry.
 const SAMPLE_VALUE_BYTES: usize = 200;
@@ -80,7 +80,7 @@ fn forwarded_payload(drill: &mut Drill, judged: &mut JudgedCluster) -> Checked {
         from: id_of((leader + 1) % judged.judges.len()),
         to: id_of(leader),
         term: before.leadership.term,
-        ticket: Ticket { process: drill.stream.next_u64(), number: 0 },
+        ticket: Ticket { process: drill.next_u64(), number: 0 },
         payload: payload.clone(),
     };
     (0..2).try_for_each(|_| judged.input(leader, Input::Peer(message.clone())))?;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_drill::Checked;
 use quorate_member::{Input, RequestToken, ResponseBody};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::{Kind, Outcome, Part, Route, any_part};
 
 use super::answers::{Call, Size};

@@ -26,16 +26,16 @@ mod requests;
 mod step;
 mod streams;
 
+use quorate_drill::Checked;
 use quorate_member::{Config, Error, Member, Request, Timer};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::Kind;
 
 use self::actions::{Action, Feature, Turn};
 use self::judged_cluster::JudgedCluster;
 use self::lease_times::TICK;
-use super::Component;
-use super::drill::Drill;
 use super::member_harness::{Cluster, SECOND};
+use quorate_drill::Component;
+use quorate_drill::Drill;
 
 pub(super) const REQUESTS: Component = Component {
     name: "requests",
@@ -81,9 +81,9 @@ fn run(drill: &mut Drill, favours_leases: bool) -> Checked {
     set_up(drill, &mut judged, feature)?;
     let weights = weights(drill, feature, favours_leases);
     // Most steps concern one member, so that its faults and its clients meet.
-    let favourite = drill.stream.below(size as u64);
+    let favourite = drill.below(size as u64);
     while drill.next_step(STEPS) {
-        let node = if drill.one_in(3) { drill.stream.below(size as u64) } else { favourite };
+        let node = if drill.one_in(3) { drill.below(size as u64) } else { favourite };
         let action = drill.weighted(&weights);
         let comes_in_bursts = matches!(
             action,

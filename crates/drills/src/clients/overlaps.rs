@@ -1,8 +1,8 @@
 //! Brings about the overlaps that single random steps would hardly ever make. The details are still
 //! drawn, and the usual checks judge the outcome.
 
+use quorate_drill::Checked;
 use quorate_member::{Input, Request, Timer};
-use quorate_oracle::consensus::Checked;
 
 use super::actions::{Action, Feature, Turn};
 use super::judged_cluster::{Fault, Traffic};

@@ -5,19 +5,19 @@
 
 use bytes::Bytes;
 use quorate_auth::Error as AuthError;
+use quorate_drill::Checked;
 use quorate_member::recipes::{
     Acquisition, Departure, LockKey, Observation, RecipeError, Step, proclaim,
 };
 use quorate_member::{Error, LeaseRequest, Request, Response};
 use quorate_mvcc::{Error as StoreError, EventKind, KeyValue, LeaseId, Ttl, WatchRequest};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::{Model, Route, contains};
 use quorate_raft::Term;
 
 use super::requests::{present, revoke};
-use crate::drill::Drill;
 use crate::member_harness::{id_of, put};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 const STEPS: u32 = 400;
 const LOCK: Bytes = Bytes::from_static(b"lock");
@@ -53,7 +53,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
         Election { drill, model: Model::new(), observation: Observation::of(LOCK), observed: None };
     let mut clients: [Client; CLIENTS] = Default::default();
     while election.drill.next_step(STEPS) {
-        let index = election.drill.stream.below(CLIENTS as u64) as usize;
+        let index = election.drill.below(CLIENTS as u64) as usize;
         let lease = LeaseId::from_wire(index as i64 + 10).expect("it is not 0");
         let neighbour = election.drill.pick(&["lock", "lock.", "lock0"]);
         match election.drill.within(0..=23) {

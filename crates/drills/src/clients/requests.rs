@@ -10,8 +10,8 @@ use quorate_mvcc::{
 use quorate_oracle::etcd_model::{Model, ROOT, State};
 
 use super::lease_times::LEASES;
-use crate::drill::Drill;
 use crate::member_harness::id_of;
+use quorate_drill::Drill;
 
 /// The one ordinary user, and its role.
 const USER: &str = "user";
@@ -178,7 +178,7 @@ fn permit(first: Bytes, end: u64) -> Auth {
 }
 
 fn put(drill: &mut Drill, number: u64, lease: Option<LeaseId>) -> PutRequest {
-    let mut value = drill.stream.next_u64().to_string().into_bytes();
+    let mut value = drill.next_u64().to_string().into_bytes();
     value.resize(drill.within(20..=MAX_VALUE_BYTES) as usize, b'.');
     PutRequest { key: key(number), value: value.into(), lease, ..PutRequest::default() }
 }

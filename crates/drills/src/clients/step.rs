@@ -2,15 +2,15 @@
 
 use prost::Message as _;
 use quorate_auth::{AuthRevision, Identity};
+use quorate_drill::Checked;
 use quorate_member::{
     Activity, Config, EntryKind, Error, Input, Member, Output, PeerMessage, Request, Timer,
 };
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::{Model, Outcome};
 use quorate_proto::etcdserverpb::InternalRaftRequest;
 use quorate_raft::{LogIndex, NodeId, Role, Term};
 
-use crate::verdict::require;
+use quorate_drill::verdict::require;
 
 pub(super) struct Step<'a> {
     pub(super) node: usize,

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use quorate_auth::{Error as AuthError, Identity};
+use quorate_drill::Checked;
 use quorate_member::{Error, Input, Output, Request, StreamRequest, Timer};
 use quorate_mvcc::{
     CancelReason, RangeRequest, Revision, StreamId, WatchId, WatchNews, WatchRequest, WatchResponse,
 };
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::{Kind, Model, contains};
 use quorate_raft::LogIndex;
 

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_member::{Input, Time, Timer};
-use quorate_oracle::consensus::Checked;
 use quorate_vfs::{DiskError, DiskPath, MemDisk, ReadDisk, Uncached};
 
 use super::monitored_cluster::MonitoredCluster;

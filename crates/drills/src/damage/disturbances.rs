@@ -2,8 +2,8 @@
 //! disk and its work stall, it restarts, and the cluster goes on.
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_member::{Member, PeerMessage, Request, StoreMessage, Timer};
-use quorate_oracle::consensus::Checked;
 use quorate_raft::LogIndex;
 
 use super::monitored_cluster::MonitoredCluster;

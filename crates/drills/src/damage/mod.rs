@@ -12,12 +12,12 @@ mod monitored_cluster;
 mod monitors;
 mod rest;
 
-use quorate_oracle::consensus::Checked;
+use quorate_drill::Checked;
 
 use self::episodes::{background_pace, first_start, restart, rot, transfer};
 use self::monitored_cluster::MonitoredCluster;
-use super::Component;
-use super::drill::Drill;
+use quorate_drill::Component;
+use quorate_drill::Drill;
 
 /// What a member does with its own disk alone.
 pub(super) const RECOVERY: Component = Component {

@@ -1,23 +1,23 @@
 //! A cluster with tiny limits, each of whose steps the monitors judge.
 
 use bytes::Bytes;
-use quorate_engine::Exposed;
+use quorate_drill::Checked;
 use quorate_member::{Config, Member, Output, PeerMessage, Request, StoreMessage, Timer};
 use quorate_mvcc::{
     CompactRequest, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, Revision, Scan,
     StoreOptions, TxnRequest,
 };
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::disk_layout::harmful_rot;
 use quorate_oracle::etcd_model::every_key;
 use quorate_vfs::MemDisk;
+use quorate_world::Exposed;
 
 use super::files::{self, Record};
 use super::monitors::Monitors;
 use super::monitors::step::{is_about_files, store_message};
-use crate::drill::Drill;
 use crate::member_harness::{Cluster, Event, MILLISECOND, SECOND};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// The time between two upkeeps of a member.
 pub(super) const TICK: u64 = 100 * MILLISECOND;
@@ -197,12 +197,12 @@ impl<'a> MonitoredCluster<'a> {
 
     /// Puts a value that no other write has, or deletes a key.
     pub(super) fn write(&mut self) -> Checked {
-        let key = Bytes::from(format!("k{}", self.drill.stream.below(self.keys)));
+        let key = Bytes::from(format!("k{}", self.drill.below(self.keys)));
         let width = self.drill.within(16..=80) as usize;
-        let value = Bytes::from(format!("{:-<width$x}", self.drill.stream.next_u64()));
+        let value = Bytes::from(format!("{:-<width$x}", self.drill.next_u64()));
         let put = PutRequest { key: key.clone(), value, ..PutRequest::default() };
         let txn = |operation| TxnRequest { success: vec![operation], ..TxnRequest::default() };
-        let request = match self.drill.stream.below(8) {
+        let request = match self.drill.below(8) {
             0 => Request::DeleteRange(DeleteRangeRequest { key, ..DeleteRangeRequest::default() }),
             1 => Request::Txn(txn(RequestOp::Put(put))),
             2 => Request::Txn(txn(RequestOp::Txn(txn(RequestOp::Put(put))))),

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::FileKind;
+use quorate_drill::Checked;
 use quorate_member::{Member, Recovery, Time, Timer};
 use quorate_mvcc::{Opened, SegmentId};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::disk_layout::{directory, rot_to_repair};
 use quorate_vfs::{MemDisk, ReadDisk};
+use quorate_world::FileKind;
 
 use super::counted_reads::{self, Reads};
 use super::files;
 use super::monitored_cluster::{MonitoredCluster, TICK};
 use crate::member_harness::Delivery;
-use crate::verdict::require;
+use quorate_drill::verdict::require;
 
 /// Enough for several transfers to expire, and for several rounds of each scrubber.
 const MAX_TICKS: u64 = 200;

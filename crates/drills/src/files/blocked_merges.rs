@@ -1,16 +1,16 @@
 //! Lets a merge meet damage that lasts, that the page cache hides, or that was only a wrong read.
 
+use quorate_drill::Checked;
 use quorate_mvcc::DamagedPart;
-use quorate_oracle::consensus::Checked;
 
 use super::checks::{check_whole, compact_all, has_segment, work_until_idle};
 use super::layout::{Checkpointed, Segment, set_content};
 use super::ledger::{self, Cause, Ledger, check_reports};
 use super::repair::check_gone;
 use super::retention::AgedStore;
-use crate::drill::Drill;
 use crate::store_harness::StoreHarness;
-use crate::verdict::{breach_by, require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{breach_by, require_of, same};
 
 /// Where damage turns out to be when the store looks again.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -1,15 +1,15 @@
 //! Judges where watchers that are behind begin to read the files, turn by turn.
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_mvcc::{Event, Revision, StreamId, WatchNews, WatchOptions, WatchRequest, Watches};
-use quorate_oracle::consensus::Checked;
 
 use super::checks::put;
 use super::layout::{Checkpointed, patched, set_content};
 use super::retention::AgedStore;
-use crate::drill::Drill;
 use crate::store_harness::{LoggedRead, StoreHarness};
-use crate::verdict::{at_most, require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{at_most, require_of, same};
 
 /// A turn may read this fraction of `flush_bytes` again before it reaches its position.
 const REREAD_DIVISOR: u64 = 4;

@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use quorate_drill::{Breach, Checked};
 use quorate_member::Request;
 use quorate_mvcc::{
     Change, CompactRequest, Damage, DeleteRangeRequest, HistoryReader, PutRequest, Revision,
     SegmentId, inspect,
 };
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_vfs::{DiskPath, ReadDisk};
 
-use crate::drill::Drill;
 use crate::store_harness::{LoggedRead, StoreHarness, changes};
-use crate::verdict::{at_most, breach_by, require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{at_most, breach_by, require_of, same};
 
 /// A pass over a file reads at least this much at once, on average.
 pub(super) const MIN_READ_BYTES: u64 = 16 << 10;

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use quorate_drill::{Breach, Checked};
 use quorate_mvcc::{
     Change, Error, Failure, HistoryPart, HistoryReader, KeyValue, LeaseGrantRequest, Revision,
     Store, Ttl,
 };
-use quorate_oracle::consensus::{Breach, Checked};
 
 use super::checks::{
     MAX_STEPS, as_in_model, check_content, check_one_pass, check_whole, compact_all, history, put,
@@ -15,9 +15,9 @@ use super::checks::{
 use super::format::{self, FRAME_HEADER_BYTES};
 use super::layout::Checkpointed;
 use super::retention::AgedStore;
-use crate::drill::Drill;
 use crate::store_harness::{StoreHarness, tiny_options};
-use crate::verdict::{at_most, breach_by, require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{at_most, breach_by, require_of, same};
 
 /// What a record may cost besides its bytes, at least and at most.
 const MIN_RECORD_COST: u64 = 128;
@@ -37,7 +37,7 @@ pub(super) fn export(drill: &mut Drill, aged: &AgedStore) -> Checked {
     same("export-compacted", reader.compacted(), harness.state().compacted)?;
     let mut changes = Vec::new();
     for _ in 0..MAX_STEPS {
-        match drill.stream.below(8) {
+        match drill.below(8) {
             0 => harness.write(drill)?,
             1 => drop(harness.checkpoint()),
             2 => {

@@ -5,7 +5,7 @@ use quorate_mvcc::{ChunkError, Defect};
 use super::forgery::{other_body, undecodable_body, with_body};
 use super::format::{self, KIND_OFFSET};
 use super::layout::{Segment, patched};
-use crate::drill::Drill;
+use quorate_drill::Drill;
 
 /// A wrong version of a segment, which is sent until the receiver refuses it.
 pub(super) struct Flaw {
@@ -32,7 +32,7 @@ impl Flaw {
         let forged = |body: Vec<u8>, what| {
             damaged(with_body(segment, frame, &body), frame.body().start + body.len(), what)
         };
-        let flaw = match drill.stream.below(5) {
+        let flaw = match drill.below(5) {
             0 => damaged(flipped(frame.place.start), frame.body().start, Defect::Header),
             1 => damaged(flipped(frame.place.end - 1), frame.place.end, Defect::Body),
             2 => forged(undecodable_body(drill, frame), Defect::Undecodable),

@@ -1,26 +1,26 @@
 //! Files with right checksums and wrong contents, as a bug or a mix-up of files would leave them.
 
+use quorate_drill::{Breach, Checked};
 use quorate_mvcc::inspect::{self, Survey};
 use quorate_mvcc::{Change, Damage, Defect, Failure, HistoryReader, Manifest, OpenError, Store};
-use quorate_oracle::consensus::{Breach, Checked};
 
 use super::format::{self, BlockContent, KIND_OFFSET, ManifestFields, SegmentFields};
 use super::layout::{Checkpointed, Frame, Segment, patched, set_content};
 use super::retention::AgedStore;
-use crate::drill::Drill;
 use crate::store_harness::StoreHarness;
-use crate::verdict::{breach_by, require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{breach_by, require_of, same};
 
 /// A body that encodes no record, and is no longer than the frame's own.
 pub(super) fn undecodable_body(drill: &mut Drill, frame: &Frame) -> Vec<u8> {
     let kv = &frame.change.kv;
     let body = format::body(&frame.change);
     let with_key_len = |len: usize| patched(&body, KIND_OFFSET + 1, &(len as u32).to_le_bytes());
-    match drill.stream.below(4) {
+    match drill.below(4) {
         0 => patched(&body, KIND_OFFSET, &[2]),
         1 => with_key_len(kv.key.len() + kv.value.len() + 1),
         2 if frame.change.is_deletion => with_key_len(kv.key.len() - 1),
-        _ => body[..drill.stream.below((body.len() - kv.value.len()) as u64) as usize].to_vec(),
+        _ => body[..drill.below((body.len() - kv.value.len()) as u64) as usize].to_vec(),
     }
 }
 
@@ -40,7 +40,7 @@ pub(super) fn forge_record(drill: &mut Drill, aged: &AgedStore) -> Checked {
     let Checkpointed { mut harness, manifest, segments } = Checkpointed::copy_of(&aged.harness)?;
     let Some(segment) = drill.any(&segments) else { return Ok(()) };
     let frame = &drill.pick(&segment.frames);
-    let (body, defect) = match drill.stream.below(4) {
+    let (body, defect) = match drill.below(4) {
         0 => (other_body(frame), Defect::Foreign),
         1 => (vec![0; segment.data.len() - frame.body().start + 1], Defect::Missing),
         _ => (undecodable_body(drill, frame), Defect::Undecodable),
@@ -77,12 +77,12 @@ pub(super) fn forge_history(drill: &mut Drill, aged: &AgedStore) -> Checked {
         return Ok(());
     };
     let mut changes = Vec::from_iter(segment.frames.iter().map(|frame| frame.change.clone()));
-    let index = drill.stream.below(changes.len() as u64) as usize;
+    let index = drill.below(changes.len() as u64) as usize;
     let before = index.checked_sub(1).map(|before| changes[before].clone());
     let change = &mut changes[index];
     let is_checked_put = !change.is_deletion && change.kv.mod_revision > manifest.compacted;
     let mut breaks_a_key = false;
-    match (drill.stream.below(6), before) {
+    match (drill.below(6), before) {
         (0 | 1, _) if is_checked_put => {
             change.kv.version += 1;
             breaks_a_key = true;

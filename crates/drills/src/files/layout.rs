@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use quorate_drill::{Breach, Checked};
 use quorate_mvcc::{Change, ChangeId, DamagedPart, Defect, Manifest, SegmentId};
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
 
 use super::checks::files_of;
@@ -12,7 +12,7 @@ use super::format::{
     self, BLOCK_HEADER_BYTES, BlockContent, FRAME_HEADER_BYTES, ManifestFields, SegmentFields,
 };
 use crate::store_harness::StoreHarness;
-use crate::verdict::{at_most, breach_by, require_of, same};
+use quorate_drill::verdict::{at_most, breach_by, require_of, same};
 
 /// No entry begins beyond this offset of its block, since damage costs a whole block.
 const MAX_BLOCK_BYTES: u64 = 32 << 10;

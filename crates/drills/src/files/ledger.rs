@@ -5,14 +5,14 @@
 
 use std::ops::Range;
 
+use quorate_drill::Checked;
 use quorate_mvcc::{Damage, DamagedPart, Defect, SegmentId};
-use quorate_oracle::consensus::Checked;
 use quorate_vfs::{Disk, DiskError, DiskPath, MemDisk};
 
 use super::format::{self, BLOCK_HEADER_BYTES, BlockContent, FRAME_HEADER_BYTES};
 use super::layout::{Segment, content, patched, set_content};
-use crate::drill::Drill;
-use crate::verdict::compared;
+use quorate_drill::Drill;
+use quorate_drill::verdict::compared;
 
 /// One damaged record or keys file.
 #[derive(Clone, Debug)]
@@ -151,7 +151,7 @@ pub(super) fn inject(drill: &mut Drill, disk: &mut MemDisk, segments: &mut [Segm
     }
     for _ in 0..drill.pick(&[0, 1, 1, 1, 2, 2, 3, 4]) {
         if drill.one_in(2) {
-            index = drill.stream.below(segments.len() as u64) as usize;
+            index = drill.below(segments.len() as u64) as usize;
         }
         damage_one_file(drill, disk, &segments[index]);
     }
@@ -174,13 +174,13 @@ pub(super) fn damage_place(
     place: Range<usize>,
     header_bytes: usize,
 ) {
-    let any = drill.stream.below(place.len() as u64) as usize;
+    let any = drill.below(place.len() as u64) as usize;
     let length_field = header_bytes.saturating_sub(size_of::<u32>());
     let at = place.start + drill.pick(&[0, length_field, header_bytes, place.len() - 1, any, any]);
     let Some(old) = content(disk, file).filter(|old| at < old.len()) else { return };
     let len = drill.pick(&[2, 8, 100, 512]);
-    let (shape, new) = match drill.stream.below(8) {
-        0..3 => ("a flipped bit", patched(&old, at, &[old[at] ^ (1 << drill.stream.below(8))])),
+    let (shape, new) = match drill.below(8) {
+        0..3 => ("a flipped bit", patched(&old, at, &[old[at] ^ (1 << drill.below(8))])),
         3 => ("a byte that is one too high", patched(&old, at, &[old[at].wrapping_add(1)])),
         4 => ("zeros", patched(&old, at, &vec![0; len])),
         5 => ("ones", patched(&old, at, &vec![u8::MAX; len])),
@@ -203,7 +203,7 @@ fn forge_block(drill: &mut Drill, disk: &mut MemDisk, segment: &mut Segment) {
     let first_entry = BlockContent::new(segment.frames[block.frames.start].place.start).bytes.len();
     let last = bytes.len() - 1;
     let mut defect = Defect::Undecodable;
-    match drill.stream.below(6) {
+    match drill.below(6) {
         0 => bytes[0] ^= 1,
         1 => bytes[first_entry] = 2,
         2 => bytes.truncate(drill.pick(&[0, first_entry, first_entry + 1, last])),

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_mvcc::{Manifest, ManifestError};
-use quorate_oracle::consensus::Checked;
 
 use super::format::{self, MANIFEST_VERSION, ManifestFields};
 use super::layout::patched;
 use super::retention::AgedStore;
-use crate::drill::Drill;
-use crate::verdict::{compared, require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{compared, require_of, same};
 
 const VARIANTS: u32 = 12;
 const MAGIC_END: usize = 8;
@@ -46,7 +46,7 @@ pub(super) fn decode_variants(drill: &mut Drill, aged: &AgedStore) -> Checked {
 
 fn check_damaged(drill: &mut Drill, bytes: &[u8]) -> Checked {
     let end = drill.pick(&[format::MANIFEST_HEADER_BYTES, bytes.len()]);
-    let at = drill.stream.below(end as u64) as usize;
+    let at = drill.below(end as u64) as usize;
     let is_cut = drill.one_in(2);
     let damaged = if is_cut { bytes[..at].to_vec() } else { patched(bytes, at, &[bytes[at] ^ 1]) };
     let error = Manifest::decode(&damaged).err();
@@ -63,7 +63,7 @@ fn check_damaged(drill: &mut Drill, bytes: &[u8]) -> Checked {
 
 /// The header and the checksum are right, but the content ends too early or too late.
 fn check_wrong_length(drill: &mut Drill, mut content: Vec<u8>) -> Checked {
-    let any = drill.stream.below(content.len() as u64) as usize;
+    let any = drill.below(content.len() as u64) as usize;
     let short = (MIN_CONTENT_BYTES + any % 32).min(content.len()) - 1;
     content.resize(drill.pick(&[any, short, MIN_CONTENT_BYTES, content.len() + 1]), 0);
     let error = Manifest::decode(&format::manifest_bytes(&content)).err();
@@ -85,7 +85,7 @@ fn variant(drill: &mut Drill, mut fields: ManifestFields) -> ManifestFields {
     let before = index.checked_sub(1).map_or((1, u32::MAX), |it| fields.segments[it].last);
     let around = |(revision, sub): (i64, u32)| (revision, sub.saturating_add_signed(step as i32));
     let segment = &mut fields.segments[index];
-    match drill.stream.below(10) {
+    match drill.below(10) {
         0 => fields.current += step,
         1 => fields.compacted = drill.pick(&[-1, fields.current]) + step,
         2 => fields.leases.clear(),

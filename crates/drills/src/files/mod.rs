@@ -21,14 +21,14 @@ mod scrubbing;
 mod transfer;
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_member::Request;
 use quorate_mvcc::{LeaseCheckpoint, PutRequest, Ttl};
-use quorate_oracle::consensus::Checked;
 use retention::AgedStore;
 
-use super::Component;
-use super::drill::Drill;
 use super::store_harness::{StoreHarness, tiny_options};
+use quorate_drill::Component;
+use quorate_drill::Drill;
 
 pub(super) const FILES: Component = Component {
     name: "files",
@@ -75,7 +75,7 @@ fn run(drill: &mut Drill, trials: &[(u64, Trial)]) -> Checked {
     let mut large_writes = 0..if is_large { 3 } else { 0 };
     while drill.next_step(STEPS) {
         let harness = &mut aged.harness;
-        match if harness.model.events.is_empty() { 0 } else { drill.stream.below(20) } {
+        match if harness.model.events.is_empty() { 0 } else { drill.below(20) } {
             0..6 => {
                 if large_writes.next().is_some() {
                     write_large_record(drill, harness)?;

@@ -1,8 +1,8 @@
 //! Surveys damaged files, offers them as a replacement, and starts from them.
 
+use quorate_drill::{Breach, Checked};
 use quorate_mvcc::inspect::{self, Survey};
 use quorate_mvcc::{OpenError, Opened, Store};
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_vfs::{DiskPath, ReadDisk};
 
 use super::checks::{MIN_READ_BYTES, check_one_pass, listing, put};
@@ -10,9 +10,9 @@ use super::layout::{Checkpointed, Segment, content, set_content};
 use super::ledger::{self, Ledger, check_reports};
 use super::repair::{leave_unfinished_keys_file, repair_records};
 use super::retention::AgedStore;
-use crate::drill::Drill;
 use crate::store_harness::LoggedRead;
-use crate::verdict::{at_most, breach_by, compared, require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{at_most, breach_by, compared, require_of, same};
 
 pub(super) fn start_from_damage(drill: &mut Drill, aged: &AgedStore) -> Checked {
     drill.note(|| "trial: a copy starts from damaged files".to_owned());

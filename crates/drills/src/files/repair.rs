@@ -1,8 +1,8 @@
 //! Damages the files of a running store, and repairs them in each way that it offers.
 
 use bytes::Bytes;
+use quorate_drill::{Breach, Checked};
 use quorate_mvcc::{Damage, Defect, Failure, HistoryReader, RepairError, Revision, SegmentId};
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_wal::bit_flip;
 
 use super::checks::{as_in_model, check_whole, compact_all, history};
@@ -10,9 +10,9 @@ use super::layout::{Frame, Segment, content, set_content, written_segments};
 use super::ledger::{self, Cause, Ledger};
 use super::retention::AgedStore;
 use super::scrubbing::check_rounds;
-use crate::drill::Drill;
 use crate::store_harness::StoreHarness;
-use crate::verdict::{compared, require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{compared, require_of, same};
 
 /// A flipped bit has to be found in a record of up to this size.
 const SEARCHED_BYTES: usize = 1 << 10;
@@ -62,7 +62,7 @@ pub(super) fn leave_unfinished_keys_file(
 /// A repair waits exactly while the record's entry is on its way from memory to the disk.
 fn check_waiting(drill: &mut Drill, harness: &StoreHarness, segments: &[Segment]) -> Checked {
     let Some(tail) = segments.last() else { return Ok(()) };
-    let index = drill.stream.below(tail.frames.len() as u64) as usize;
+    let index = drill.below(tail.frames.len() as u64) as usize;
     let damage =
         Damage { segment: tail.id, part: tail.frames[index].part(true), what: Defect::Body };
     let mut store = harness.store.clone();

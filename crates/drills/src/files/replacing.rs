@@ -1,12 +1,12 @@
 //! Replaces a running store by a snapshot that it has received.
 
+use quorate_drill::Checked;
 use quorate_mvcc::{Manifest, Replacement};
-use quorate_oracle::consensus::Checked;
 
 use super::checks::{check_content, check_whole, put};
-use crate::drill::Drill;
 use crate::store_harness::StoreHarness;
-use crate::verdict::{at_most, breach_by, require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{at_most, breach_by, require_of, same};
 
 /// What loading one record or attaching one key may cost.
 const MAX_ITEM_WORK: u64 = 4096;

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use quorate_drill::Checked;
 use quorate_mvcc::{Manifest, SegmentId};
-use quorate_oracle::consensus::Checked;
 use quorate_vfs::{Disk, DiskPath, ReadDisk};
 
 use super::checks::{check_content, files_of, has_segment, listing};
-use crate::drill::Drill;
 use crate::store_harness::StoreHarness;
-use crate::verdict::{require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require_of, same};
 
 /// Obsolete files are too small to matter below the first of these fractions of a segment, and do
 /// matter above the second.

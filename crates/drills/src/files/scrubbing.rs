@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_drill::Checked;
 use quorate_mvcc::{Scrubber, SegmentId, SnapshotScrubber, Store};
-use quorate_oracle::consensus::Checked;
 use quorate_vfs::DiskPath;
 
 use super::checks::{check_one_pass, compact_all, has_segment, history, put, work_until_idle};
 use super::layout::{Segment, content, patched, set_content, written_segments};
 use super::ledger::{self, Ledger, check_reports};
 use super::retention::AgedStore;
-use crate::drill::Drill;
 use crate::store_harness::StoreHarness;
-use crate::verdict::{at_most, require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{at_most, require_of, same};
 
 /// What a read of a block may count against a step's budget, at least and at most.
 const MIN_BLOCK_COST: u64 = 1 << 10;
@@ -143,7 +143,7 @@ pub(super) fn scrub_snapshots(drill: &mut Drill, aged: &AgedStore) -> Checked {
     for (file, kept) in &mut files {
         let disk = &mut harness.disk.inner;
         let intact = content(disk, file).unwrap_or_default();
-        match drill.stream.below(12) {
+        match drill.below(12) {
             0 => ledger::remove(drill, disk, file),
             1..3 => ledger::damage_place(drill, disk, file, 0..intact.len(), 0),
             _ => continue,

@@ -3,8 +3,8 @@
 //! The drill knows each chunk that the receiver has to ask for. So nothing is fetched twice, unless
 //! it was damaged or lost.
 
+use quorate_drill::{Breach, Checked};
 use quorate_mvcc::{ChunkError, ChunkId, Incoming, Manifest, SegmentId};
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_vfs::{Disk, DiskFailure, DiskOp, DiskPath};
 
 use super::checks::{check_no_other_files, listing, replace_all_segments};
@@ -15,9 +15,9 @@ use super::layout::{Checkpointed, Segment, content, set_content};
 use super::ledger;
 use super::replacing::install;
 use super::retention::AgedStore;
-use crate::drill::Drill;
 use crate::store_harness::StoreHarness;
-use crate::verdict::{breach_by, compared, require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{breach_by, compared, require_of, same};
 
 /// The transfer has to end, so only this many chunks may meet a fault.
 const FAULTY_CHUNKS: u32 = 30;
@@ -54,7 +54,7 @@ pub(super) fn transfer(drill: &mut Drill, aged: &AgedStore) -> Checked {
     let mut transfer = Transfer::begin(drill, aged)?;
     let mut faulty = 0..FAULTY_CHUNKS;
     while let Some((index, chunk)) = transfer.next_chunk()? {
-        let fault = faulty.next().map(|_| drill.stream.below(12));
+        let fault = faulty.next().map(|_| drill.below(12));
         match fault {
             Some(0) => transfer.send_unexpected(drill, index, chunk)?,
             Some(1 | 2) => transfer.draw_flaw(drill, index),
@@ -133,7 +133,7 @@ impl Transfer {
 
     fn send_unexpected(&mut self, drill: &mut Drill, index: usize, mut chunk: ChunkId) -> Checked {
         let mut data = self.sender.segments[index].data[chunk.offset as usize..].to_vec();
-        match drill.stream.below(4) {
+        match drill.below(4) {
             0 => chunk.offset ^= 1,
             1 => chunk.segment.0 += 1,
             2 => data.clear(),
@@ -272,7 +272,7 @@ impl Arrival {
     ) {
         let disk = &mut receiver.disk.inner;
         let frame = drill.pick(&segment.frames);
-        match drill.stream.below(5) {
+        match drill.below(5) {
             0 => {
                 drill.note(|| "the receiver loses power".to_owned());
                 disk.power_loss(|_| drill.one_in(2));

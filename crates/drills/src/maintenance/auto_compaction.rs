@@ -1,13 +1,13 @@
 //! Automatic compaction keeps the retained history, drops older history in each period, and writes
 //! at most one entry in a period. Times count in ticks of upkeep, which may be minutes long.
 
+use quorate_drill::Checked;
 use quorate_member::Retention;
-use quorate_oracle::consensus::Checked;
 
-use crate::drill::Drill;
 use crate::member_checks::check_outputs;
 use crate::member_harness::{Cluster, SECOND, put};
-use crate::verdict::{require, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require, same};
 
 const STEPS: u32 = 120;
 const MINUTE: u64 = 60 * SECOND;

@@ -4,15 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use quorate_drill::{Breach, Checked};
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, PeerMessage, Request, StoreMessage, Timer};
 use quorate_mvcc::Revision;
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_raft::NodeId;
 
-use crate::drill::Drill;
 use crate::member_checks::{await_agreement, check_outputs, sent_messages};
 use crate::member_harness::{Cluster, Delivery, MILLISECOND, id_of, node_of, put};
-use crate::verdict::{breach, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{breach, same};
 
 const STEPS: u32 = 3;
 const TICK: u64 = 100 * MILLISECOND;

@@ -1,14 +1,14 @@
 //! A hash or a backup that meets a rotten record waits for its repair from a peer, and then ends as
 //! it does at that peer.
 
+use quorate_drill::Checked;
 use quorate_member::{Request, ResponseBody};
 use quorate_mvcc::Change;
-use quorate_oracle::consensus::Checked;
 
-use crate::drill::Drill;
 use crate::member_checks::check_outputs;
 use crate::member_harness::{Cluster, put};
-use crate::verdict::same;
+use quorate_drill::Drill;
+use quorate_drill::verdict::same;
 
 const STEPS: u32 = 6;
 /// A snapshot makes the store's records durable, so that they can rot.

@@ -2,16 +2,16 @@
 //! "A member's disk hangs". The drill times each batch and each entry itself.
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_member::{PeerMessage, Request, Timer};
-use quorate_oracle::consensus::Checked;
 use quorate_raft::{
     Body, Change, LogIndex, MembershipChange, Message, NodeId, Progress, Role, Term,
 };
 
-use crate::drill::Drill;
 use crate::member_checks::check_outputs;
 use crate::member_harness::{Cluster, Delivery, Intervals, SECOND, id_of, put};
-use crate::verdict::{require, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require, same};
 
 const STEPS: u32 = 6;
 /// The manual's figures: the limits of a batch in election timeouts, how long a slow batch extends

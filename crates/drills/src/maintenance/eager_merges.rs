@@ -1,13 +1,13 @@
 //! A member whose files exceed its quota frees as much as a defragmentation would. One whose files
 //! fit merges no more than a twin without a quota.
 
+use quorate_drill::Checked;
 use quorate_member::Request;
 use quorate_mvcc::CompactRequest;
-use quorate_oracle::consensus::Checked;
 
-use crate::drill::Drill;
 use crate::member_harness::{Cluster, SECOND, put};
-use crate::verdict::{require, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require, same};
 
 const STEPS: u32 = 50;
 /// The files hold each key twice, so with long keys they exceed a quota that the history fits.

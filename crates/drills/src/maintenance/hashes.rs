@@ -1,17 +1,17 @@
 //! A member takes one hash after the other without a pause, those of clients first. Each equals the
 //! hash that the store gives in one step, whatever is written or compacted meanwhile.
 
+use quorate_drill::Checked;
 use quorate_member::{
     Error, PeerMessage, Request, RequestToken, ResponseBody, StoreMessage, Timer,
 };
 use quorate_mvcc::{CompactRequest, Failure, KvHash, Revision};
-use quorate_oracle::consensus::Checked;
 use quorate_raft::NodeId;
 
-use crate::drill::Drill;
 use crate::member_checks::{check_outputs, sent_messages};
 use crate::member_harness::{Cluster, id_of, is_in_state, put};
-use crate::verdict::{require, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require, same};
 
 const STEPS: u32 = 250;
 /// A member's limit on pending hashes lies between these.

@@ -11,10 +11,10 @@ mod eager_merges;
 mod hashes;
 mod quota;
 
-use quorate_oracle::consensus::Checked;
+use quorate_drill::Checked;
 
-use super::Component;
-use super::drill::Drill;
+use quorate_drill::Component;
+use quorate_drill::Drill;
 
 pub(super) const COMPONENT: Component = Component {
     name: "maintenance",

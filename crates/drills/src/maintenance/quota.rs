@@ -4,16 +4,16 @@
 use std::collections::BTreeSet;
 
 use prost::Message as _;
+use quorate_drill::Checked;
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Error, LeaseRequest, PeerMessage, Request};
 use quorate_mvcc::{CompactRequest, DeleteRangeRequest, PutRequest, RequestOp, Ttl, TxnRequest};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::needs_space;
 use quorate_proto::etcdserverpb::InternalRaftRequest;
 
-use crate::drill::Drill;
 use crate::member_checks::{await_agreement, check_outputs, sent_messages};
 use crate::member_harness::{Cluster, Delivery, MILLISECOND, id_of, put};
-use crate::verdict::{require, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require, same};
 
 const STEPS: u32 = 30;
 const RETRY: u64 = 200 * MILLISECOND;

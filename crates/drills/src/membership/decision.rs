@@ -7,7 +7,7 @@ use quorate_oracle::follower_contacts::Contacts;
 use quorate_raft::{Change, ChangeError, Configuration, MembershipChange, NodeId};
 
 use super::step::Step;
-use crate::group_rules::{changed, is_majority, members};
+use quorate_raft_drills::group_rules::{changed, is_majority, members};
 
 pub(super) struct Leader<'a> {
     pub(super) step: &'a Step<'a>,

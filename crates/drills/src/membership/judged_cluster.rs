@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use quorate_drill::Checked;
 use quorate_member::{EntryKind, MembersRequest, Request, membership};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::Members;
 use quorate_raft::{LogIndex, NodeId};
 
@@ -12,10 +12,10 @@ use super::leadership::Leadership;
 use super::peers::{Peers, about_members};
 use super::requests::Requests;
 use super::step::{State, Step};
-use crate::drill::Drill;
-use crate::group_rules::changed;
 use crate::member_harness::{Cluster, Event, id_of};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
+use quorate_raft_drills::group_rules::changed;
 
 /// No drill has this much to do at one moment, unless members answer each other without end.
 const MAX_STEPS_AT_ONCE: u32 = 10_000;

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use quorate_drill::Checked;
 use quorate_member::{Input, Request, Time, Timer};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::follower_contacts::Contacts;
 use quorate_oracle::raft_to_spec_messages::to_trace;
 use quorate_raft::{Body, NodeId};
 
 use super::step::Step;
-use crate::drill::Drill;
-use crate::group_rules::{is_quorum, members};
+use quorate_drill::Drill;
+use quorate_raft_drills::group_rules::{is_quorum, members};
 
 const MILLION: u64 = 1_000_000;
 

@@ -12,16 +12,16 @@ mod requests;
 mod step;
 
 use judged_cluster::JudgedCluster;
+use quorate_drill::Checked;
 use quorate_member::{
     Config, FirstStartMessage, Member, MembersRequest, PeerMessage, Request, Timer, Version,
 };
-use quorate_oracle::consensus::Checked;
 use quorate_raft::{Body, Change, MembershipChange, Message, NodeId, Term};
 
-use super::Component;
-use super::drill::Drill;
-use super::group_rules::{draw_change, members};
 use super::member_harness::{Cluster, Delivery, SECOND, attributes_of, get, id_of, node_of, put};
+use quorate_drill::Component;
+use quorate_drill::Drill;
+use quorate_raft_drills::group_rules::{draw_change, members};
 
 pub(super) const COMPONENT: Component = Component {
     name: "membership",

@@ -3,16 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use quorate_drill::Checked;
 use quorate_member::{
     Entry, EntryKind, FirstStartMessage, Input, MembersRequest, Output, PeerMessage, Request,
     Standing, Timer,
 };
-use quorate_oracle::consensus::Checked;
 use quorate_raft::{AppendOutcome, Body, LogIndex, Message, NodeId, Term};
 
 use super::step::Step;
-use crate::drill::Drill;
-use crate::group_rules::members;
+use quorate_drill::Drill;
+use quorate_raft_drills::group_rules::members;
 
 /// A log that ends here holds nothing that a peer has sent.
 const FOUNDING_ENTRY: LogIndex = LogIndex(1);

@@ -3,16 +3,16 @@
 
 use std::collections::BTreeMap;
 
+use quorate_drill::{Breach, Checked};
 use quorate_member::{
     Error, Input, MembersRequest, PeerMessage, Request, RequestToken, ResponseBody, Ticket,
 };
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_raft::{LogIndex, NodeId, Term};
 
 use super::decision::Leader;
 use super::step::Step;
-use crate::drill::Drill;
-use crate::group_rules::votes;
+use quorate_drill::Drill;
+use quorate_raft_drills::group_rules::votes;
 
 #[derive(Default)]
 pub(super) struct Requests {

@@ -3,12 +3,12 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use quorate_drill::Checked;
 use quorate_member::{Config, Error, Input, Member, Output, PeerMessage, RequestToken, Response};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::Members;
 use quorate_raft::{Body, Configuration, LogIndex, Message, NodeId, Term};
 
-use crate::verdict::require;
+use quorate_drill::verdict::require;
 
 /// The state of Raft comes from its view, which the drill of Raft judges.
 #[derive(Clone, Default)]

@@ -9,8 +9,8 @@ use quorate_mvcc::{
 };
 use quorate_oracle::etcd_model::validation::validate;
 
-use crate::drill::Drill;
 use crate::store_harness::{StoreHarness, put_bytes};
+use quorate_drill::Drill;
 
 pub(super) type Answer = Result<ResponseOp, Failure>;
 

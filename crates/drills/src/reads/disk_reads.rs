@@ -3,12 +3,12 @@
 //! The store chooses which records share a read, which it caches, and which it copies. Each pair of
 //! constants below leaves it room for that, and says where only one choice makes sense.
 
+use quorate_drill::Checked;
 use quorate_mvcc::KeyValue;
-use quorate_oracle::consensus::Checked;
 
-use crate::drill::Drill;
 use crate::store_harness::{Frame, LoggedRead, StoreHarness, frames};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 const NARROW_GAP_BYTES: u64 = 2 << 10;
 const WIDE_GAP_BYTES: u64 = 8 << 10;

@@ -3,17 +3,17 @@
 //! Members of different versions compare their hashes, and manifests keep the digest. So the hash
 //! function is a format, of which this is a second implementation.
 
+use quorate_drill::{Breach, Checked};
 use quorate_member::{Request, ResponseBody};
 use quorate_mvcc::{
     CHANGE_WORK, Change, Error, Failure, Hashing, HistoryReader, KvHash, LeaseId, RECORD_WORK,
     Revision,
 };
-use quorate_oracle::consensus::{Breach, Checked};
 
 use super::{DATA_FILES, answers, requests};
-use crate::drill::Drill;
 use crate::store_harness::{StoreHarness, changes, frame_bytes};
-use crate::verdict::{require, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require, same};
 
 const SEED: u64 = 0x9e37_79b9_7f4a_7c15;
 const MULTIPLIER: u128 = 0xbb67_ae85_84ca_a73b;

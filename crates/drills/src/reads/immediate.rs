@@ -1,15 +1,15 @@
 //! Requests that take one step: under limits on their answers, and while no value can be read.
 
+use quorate_drill::{Breach, Checked};
 use quorate_member::Request;
 use quorate_mvcc::{CompareTarget, Failure, RangeRequest, RangeResponse, RequestOp, ResponseOp};
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_oracle::etcd_model::{Part, any_part};
 
 use super::answers::{self, Answer, Bounds, KEY_VALUE_BYTES, is_filtered, is_sorted, sort_memory};
 use super::{DATA_FILES, disk_reads, requests, work};
-use crate::drill::Drill;
 use crate::store_harness::StoreHarness;
-use crate::verdict::{require, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require, same};
 
 pub(super) fn range(drill: &mut Drill, harness: &StoreHarness) -> Checked {
     let StoreHarness { store, disk, .. } = harness;

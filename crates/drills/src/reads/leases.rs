@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use quorate_drill::Checked;
 use quorate_member::{LeaseRequest, Request};
 use quorate_mvcc::{
     Error, GrantNumber, Lease, LeaseCheckpoint, LeaseGrantRequest, LeaseId, LeaseRevokeRequest, Ttl,
 };
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::validation::MAX_TTL;
 
 use super::hashes::{Digest, GRANT, REMAINING_TTL, REVOCATION};
-use crate::drill::Drill;
 use crate::store_harness::StoreHarness;
-use crate::verdict::same;
+use quorate_drill::Drill;
+use quorate_drill::verdict::same;
 
 /// The remaining TTL of each grant. Only a leader can make the request that would tell the model.
 #[derive(Default)]

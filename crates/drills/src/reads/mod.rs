@@ -15,14 +15,14 @@ mod work;
 
 use hashes::{Digest, OpenHash};
 use leases::LeaseTimes;
+use quorate_drill::Checked;
 use quorate_member::Request;
 use quorate_mvcc::{RequestOp, TxnRequest};
-use quorate_oracle::consensus::Checked;
 use scans::OpenScan;
 
-use super::Component;
-use super::drill::Drill;
 use super::store_harness::{StoreHarness, tiny_options};
+use quorate_drill::Component;
+use quorate_drill::Drill;
 
 pub(super) const COMPONENT: Component = Component {
     name: "reads",
@@ -92,7 +92,7 @@ impl Reads {
 
     fn step(&mut self, drill: &mut Drill) -> Checked {
         let harness = &mut self.harness;
-        match drill.stream.below(64) {
+        match drill.below(64) {
             0..8 => harness.write(drill),
             8..16 => immediate::write(drill, harness),
             16..30 => immediate::range(drill, harness),

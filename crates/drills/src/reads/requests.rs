@@ -6,8 +6,8 @@ use quorate_mvcc::{
     RequestOp, Revision, SortOrder, SortTarget, TxnRequest,
 };
 
-use crate::drill::Drill;
 use crate::store_harness::{StoreHarness, Workload};
+use quorate_drill::Drill;
 
 /// One part of a request in so many is malformed.
 const MALFORMED: u64 = 60;
@@ -29,7 +29,7 @@ fn key(drill: &mut Drill, harness: &StoreHarness) -> Bytes {
 /// A key and a range's end.
 fn keys(drill: &mut Drill, harness: &StoreHarness) -> (Bytes, Bytes) {
     let zero = Bytes::from_static(b"\0");
-    match drill.stream.below(8) {
+    match drill.below(8) {
         0..3 => (zero.clone(), zero),
         3 => (key(drill, harness), zero),
         4 => (key(drill, harness), Bytes::new()),
@@ -39,7 +39,7 @@ fn keys(drill: &mut Drill, harness: &StoreHarness) -> (Bytes, Bytes) {
 }
 
 fn few_keys(drill: &mut Drill, harness: &StoreHarness) -> (Bytes, Bytes) {
-    let first = drill.stream.below(harness.workload.keys);
+    let first = drill.below(harness.workload.keys);
     (nth_key(first), nth_key(first + drill.within(0..=5)))
 }
 
@@ -47,7 +47,7 @@ fn few_keys(drill: &mut Drill, harness: &StoreHarness) -> (Bytes, Bytes) {
 pub(super) fn revision(drill: &mut Drill, harness: &StoreHarness) -> Revision {
     let oldest = harness.state().compacted.0.max(1) as u64;
     let current = harness.state().revision.0 as u64;
-    Revision(match drill.stream.below(10) {
+    Revision(match drill.below(10) {
         0 => drill.around(oldest) as i64,
         1 => drill.around(current) as i64,
         2 => drill.pick(&[0, 0, -1, -2]),
@@ -88,7 +88,7 @@ pub(super) fn range(drill: &mut Drill, harness: &StoreHarness) -> RangeRequest {
 
 /// A put, a delete or a transaction, which may be invalid.
 pub(super) fn write(drill: &mut Drill, harness: &StoreHarness) -> RequestOp {
-    match drill.stream.below(3) {
+    match drill.below(3) {
         0 => RequestOp::Txn(txn(drill, harness, true)),
         _ => put_or_delete(drill, harness),
     }
@@ -113,7 +113,7 @@ fn put_or_delete(drill: &mut Drill, harness: &StoreHarness) -> RequestOp {
 
 pub(super) fn txn(drill: &mut Drill, harness: &StoreHarness, writes: bool) -> TxnRequest {
     // A transaction has less than one nested transaction on average, so the recursion ends.
-    let operation = |drill: &mut Drill| match drill.stream.below(8) {
+    let operation = |drill: &mut Drill| match drill.below(8) {
         0 => RequestOp::Txn(txn(drill, harness, writes)),
         1..5 if writes => put_or_delete(drill, harness),
         _ => RequestOp::Range(range(drill, harness)),
@@ -131,7 +131,7 @@ fn compare(drill: &mut Drill, harness: &StoreHarness) -> Compare {
     let live = harness.model.keys((&key, &range_end), harness.state().revision);
     let sample = drill.any(live).cloned().unwrap_or_default();
     let offset = drill.pick(&[-1, 0, 0, 1]);
-    let target = match drill.stream.below(7) {
+    let target = match drill.below(7) {
         0 => CompareTarget::Version(sample.version + offset),
         1 => CompareTarget::CreateRevision(sample.create_revision.0 + offset),
         2 => CompareTarget::ModRevision(sample.mod_revision.0 + offset),

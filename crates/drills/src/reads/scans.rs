@@ -1,18 +1,18 @@
 //! A scan gives the answer of the moment at which it began, in steps that keep to their limits.
 
+use quorate_drill::{Breach, Checked};
 use quorate_member::Request;
 use quorate_mvcc::{
     Error, Failure, KEY_WORK, KeyValue, RangeRequest, RequestOp, Revision, Scan, ScanPart,
 };
-use quorate_oracle::consensus::{Breach, Checked};
 
 use super::answers::{self, Answer, Bounds, is_filtered, is_sorted, sort_memory};
 use super::immediate::check_limited;
 use super::work::{MAX_FETCHES, fetch_work, ranges_of};
 use super::{DATA_FILES, requests};
-use crate::drill::Drill;
 use crate::store_harness::{StoreHarness, execute};
-use crate::verdict::{require, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require, same};
 
 /// What it may cost to begin and to end a step, an operation or a pass of a sort.
 const OVERHEAD_WORK: u64 = 4 * KEY_WORK;
@@ -187,7 +187,7 @@ impl OpenScan {
         if is_overtaken {
             drill.mark("reads-drill:scan-after-compaction");
         }
-        match drill.stream.below(10) {
+        match drill.below(10) {
             0 => self.measure(drill),
             1 => self.rewind(drill),
             _ => {}

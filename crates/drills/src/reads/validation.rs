@@ -1,18 +1,18 @@
 //! Transactions on the border of validity: with overlapping writes, long lists and deep nesting.
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_member::Request;
 use quorate_mvcc::{
     DeleteRangeRequest, Deletion, Error, PutRequest, RequestOp, TxnRequest, validate_operations,
     validate_txn,
 };
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::validation::{MAX_DEPTH, MAX_OPERATIONS, validate};
 
 use super::{answers, requests};
-use crate::drill::Drill;
 use crate::store_harness::StoreHarness;
-use crate::verdict::same;
+use quorate_drill::Drill;
+use quorate_drill::verdict::same;
 
 /// A validation is so cheap that a step has several.
 const OVERLAPS_PER_STEP: u32 = 10;
@@ -70,7 +70,7 @@ fn overlapping(drill: &mut Drill, max_operations: u64) -> TxnRequest {
             if drill.one_in(if following == 0 { 2 } else { 12 }) {
                 return RequestOp::Put(PutRequest { key: key(first), ..PutRequest::default() });
             }
-            let range_end = match drill.stream.below(16) {
+            let range_end = match drill.below(16) {
                 0..2 => return RequestOp::Txn(overlapping(drill, max_operations / 2)),
                 2 => Bytes::from_static(b"\0"),
                 3..6 => Bytes::new(),

@@ -1,18 +1,18 @@
 //! The work of reads: the meter against the model's keys, and estimates against the meter.
 
+use quorate_drill::Checked;
 use quorate_member::Request;
 use quorate_mvcc::{
     KEY_WORK, KeyValue, RECORD_WORK, RangeRequest, RangeResponse, SortTarget, Store,
 };
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::validation::validate;
 use quorate_oracle::etcd_model::{Part, any_part};
 
 use super::answers::{self, Bounds, is_filtered, is_sorted, needed_keys};
 use super::requests;
-use crate::drill::Drill;
 use crate::store_harness::StoreHarness;
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// A read fetches a key's record at most to filter it, to rank it and to answer with it.
 pub(super) const MAX_FETCHES: u64 = 3;

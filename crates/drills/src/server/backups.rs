@@ -1,16 +1,16 @@
 //! A backup is read in steps while the cluster goes on. A cluster that is founded from it then
 //! answers as the model did when the backup began.
 
+use quorate_drill::Checked;
 use quorate_member::{BackupStart, Member, RecoveryError, Request, ResponseBody, write_out};
 use quorate_mvcc::{Change, LeaseGrantRequest, RangeRequest, Revision};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::{Model, every_key};
 use quorate_raft::LogIndex;
 
-use crate::drill::Drill;
 use crate::member_checks::await_agreement;
 use crate::member_harness::{Cluster, id_of};
-use crate::verdict::same;
+use quorate_drill::Drill;
+use quorate_drill::verdict::same;
 
 /// A restored store writes its records once it has so many bytes of them.
 const FLUSH_BYTES: u32 = 64;

@@ -3,16 +3,16 @@
 //! The drawn messages have the form that a member writes, so an entry has to hold them unchanged.
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_member::wire::{self, Malformed};
 use quorate_mvcc::{Error, RequestOp};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::validation::MAX_DEPTH;
 use quorate_proto::etcdserverpb as pb;
 use quorate_proto::etcdserverpb::compare::TargetUnion;
 use quorate_proto::etcdserverpb::request_op::Request as Operation;
 
-use crate::drill::Drill;
-use crate::verdict::same;
+use quorate_drill::Drill;
+use quorate_drill::verdict::same;
 
 /// No enumeration of the API has this value.
 const UNDEFINED: i32 = 9;

@@ -9,15 +9,15 @@ use quorate_auth::{
     AuthRevision, AuthStore, Error as AuthError, Identity, Request as Auth, Response, Tokens,
     vouched,
 };
+use quorate_drill::Checked;
 use quorate_member::{Error, MembersRequest, Request, ResponseBody};
 use quorate_mvcc::Revision;
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::Model;
 
 use super::kv_messages;
 use super::random_requests::{self, USERS};
-use crate::drill::Drill;
-use crate::verdict::same;
+use quorate_drill::Drill;
+use quorate_drill::verdict::same;
 
 const STEPS: u32 = 800;
 /// More logins than a member remembers.
@@ -158,7 +158,7 @@ fn check_password(drill: &mut Drill) -> Checked {
     let Cost { memory_kib, passes } = Cost::MIN;
     let cost = Cost { memory_kib, passes: passes + drill.within(0..=1) as u32 };
     let password = drill.pick(&["", "secret"]);
-    let hash = passwords::hash(password, &drill.stream.next_u64().to_le_bytes(), cost);
+    let hash = passwords::hash(password, &drill.next_u64().to_le_bytes(), cost);
     let mut altered = hash.clone();
     let position = drill.within(0..=hash.len() as u64 - 1) as usize;
     match drill.within(0..=3) {

@@ -12,10 +12,10 @@ mod peers_on_disk;
 mod random_requests;
 mod requests;
 
-use quorate_oracle::consensus::Checked;
+use quorate_drill::Checked;
 
-use super::Component;
-use super::drill::Drill;
+use quorate_drill::Component;
+use quorate_drill::Drill;
 
 pub(super) const COMPONENT: Component = Component {
     name: "server",

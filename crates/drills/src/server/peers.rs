@@ -4,16 +4,16 @@
 
 use std::collections::BTreeMap;
 
+use quorate_drill::{Breach, Checked};
 use quorate_member::{
     Attributes, Error, KnownMember, MembersRequest, Request, ResponseBody, Standing,
 };
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_raft::{LogIndex, NodeId};
 
-use crate::drill::Drill;
 use crate::member_checks::{await_agreement, check_outputs};
 use crate::member_harness::{Cluster, attributes_of, id_of, node_of};
-use crate::verdict::same;
+use quorate_drill::Drill;
+use quorate_drill::verdict::same;
 
 const STEPS: u32 = 14;
 const MAX_MEMBERS: usize = 4;
@@ -204,7 +204,7 @@ impl Peers {
         let founders = self.cluster.nodes.iter().map(|node| &node.config.attributes);
         let all = self.list.values().map(|member| &member.attributes).chain(founders);
         let known = drill.any(all.flat_map(|it| &it.peer_urls)).filter(|_| drill.one_in(2));
-        let new = format!("http://h{}:2380", drill.stream.next_u64());
+        let new = format!("http://h{}:2380", drill.next_u64());
         known.cloned().into_iter().chain([new]).collect()
     }
 

@@ -3,10 +3,10 @@
 //! start empty, and any other must start, again and again.
 
 use prost::Message as _;
+use quorate_drill::Checked;
 use quorate_member::layout::Layout;
 use quorate_member::membership::{from_metadata, to_metadata};
 use quorate_member::{Config, Member, Peers, RecoveryError, RecoveryPreview, Time};
-use quorate_oracle::consensus::Checked;
 use quorate_proto::etcdserverpb::Metadata;
 use quorate_proto::raftpb::{self, ConfChangeTransition, ConfChangeType};
 use quorate_proto::walpb;
@@ -16,8 +16,8 @@ use quorate_raft::{
 use quorate_vfs::{Disk, DiskOp, MemDisk};
 use quorate_wal::{Wal, WalError, WalOptions, snap};
 
-use crate::drill::Drill;
-use crate::verdict::same;
+use quorate_drill::Drill;
+use quorate_drill::verdict::same;
 
 const STEPS: u32 = 30;
 const OWN: NodeId = NodeId(1);

@@ -11,7 +11,7 @@ use quorate_proto::etcdserverpb::{AlarmRequest, CompactionRequest, InternalRaftR
 use quorate_raft::NodeId;
 
 use super::kv_messages;
-use crate::drill::Drill;
+use quorate_drill::Drill;
 
 pub(super) const USERS: [&str; 6] = ["root", "root", "u", "u", "v", ""];
 const ROLES: [&str; 6] = ["root", "r", "r", "r", "s", ""];

@@ -3,11 +3,11 @@
 
 use prost::Message as _;
 use quorate_auth::{AuthRevision, Identity, Request as Auth, vouched};
+use quorate_drill::Checked;
 use quorate_member::{
     Activity, EntryKind, Input, LeaseRequest, MembersRequest, PeerMessage, Request, Time, Timer,
 };
 use quorate_mvcc::Ttl;
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::validation::validate;
 use quorate_oracle::etcd_model::{Model, Outcome, Route};
 use quorate_proto::etcdserverpb::InternalRaftRequest;
@@ -16,10 +16,10 @@ use quorate_raft::{Body, Configuration, LogIndex, Message, NodeId, Term};
 use super::backups::Backup;
 use super::random_requests::{self, USERS};
 use super::{counters, kv_messages};
-use crate::drill::Drill;
 use crate::member_checks::{await_agreement, check_outputs};
 use crate::member_harness::{Cluster, MILLISECOND, SECOND, id_of, node_of};
-use crate::verdict::same;
+use quorate_drill::Drill;
+use quorate_drill::verdict::same;
 
 const STEPS: u32 = 90;
 

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use quorate_drill::{Breach, Checked};
 use quorate_mvcc::{Manifest, RangeRequest, Revision, SegmentId};
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_vfs::{DiskOp, ReadDisk};
 
 use super::StoreDrill;
-use crate::drill::Drill;
 use crate::store_harness::{all_keys, rounding};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 impl StoreDrill {
     pub(super) fn advance_disk(&mut self, drill: &mut Drill) -> Checked {

@@ -1,17 +1,17 @@
 //! Judges deletions in parts: which requests need parts, how large each is, and what readers see.
 
+use quorate_drill::{Breach, Checked};
 use quorate_member::{LeaseRequest, LeaseResponse, Request, ResponseBody};
 use quorate_mvcc::{
     CHANGE_WORK, DeleteRangeRequest, Deleted, Deletion, Error, Event, EventKind, Failure, KEY_WORK,
     KeyValue, LeaseRevokeRequest, PutRequest, RequestOp, TxnRequest,
 };
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_vfs::MemDisk;
 
 use super::StoreDrill;
-use crate::drill::Drill;
 use crate::store_harness::{describe, execute, frame_bytes, put_bytes, rounding};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// A long write that has begun.
 struct Parts {
@@ -46,7 +46,7 @@ impl StoreDrill {
         while answer.is_none() {
             self.check_like_twin()?;
             self.check_unwritten()?;
-            match drill.stream.below(6) {
+            match drill.below(6) {
                 0 => parts.is_answered = false,
                 1 => self.advance_disk(drill)?,
                 2 => self.work_a_while(drill)?,
@@ -80,7 +80,7 @@ impl StoreDrill {
     fn draw_deletion(&self, drill: &mut Drill) -> Request {
         let model = &self.harness.model;
         let workload = &self.harness.workload;
-        match (drill.stream.below(3), drill.any(model.leases(model.last_index()))) {
+        match (drill.below(3), drill.any(model.leases(model.last_index()))) {
             (0, Some((id, _))) => {
                 Request::Lease(LeaseRequest::Revoke(LeaseRevokeRequest { id, grant: None }))
             }
@@ -103,7 +103,7 @@ impl StoreDrill {
     }
 
     fn draw_parts(&self, drill: &mut Drill, request: &Request) -> Parts {
-        let keys = drill.stream.below(4) as usize;
+        let keys = drill.below(4) as usize;
         let search_work = if matches!(request, Request::Lease(_)) { 0 } else { KEY_WORK };
         let indexed: usize =
             self.harness.store.footprint().chunks.iter().map(|it| it.keys.len).sum();

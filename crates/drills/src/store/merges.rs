@@ -5,13 +5,13 @@ mod policy;
 
 use std::collections::BTreeSet;
 
+use quorate_drill::{Breach, Checked};
 use quorate_mvcc::{Damage, DamagedPart, Progress, SegmentId, SegmentUse};
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_vfs::DiskFailure;
 
 use super::StoreDrill;
-use crate::drill::Drill;
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// A step of a merge handles this fraction of the changes that a step of a sweep does.
 const LOOKUP_DIVISOR: u64 = 4;
@@ -82,7 +82,7 @@ impl StoreDrill {
         drill.note(|| "the disk is flushed, and misdirects a read of the next step".to_owned());
         self.flush()?;
         let dir = self.harness.dir.clone();
-        let place = drill.stream.next_u64();
+        let place = drill.next_u64();
         self.harness.disk.inner.arm(DiskFailure::MisdirectedRead { dir, place });
         self.work(drill, true).map(drop)
     }

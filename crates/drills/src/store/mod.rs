@@ -12,12 +12,12 @@ mod sweeps;
 mod writes;
 
 use ledger::Ledger;
+use quorate_drill::Checked;
 use quorate_mvcc::{SegmentId, Store};
-use quorate_oracle::consensus::Checked;
 
-use super::Component;
-use super::drill::Drill;
 use super::store_harness::{StoreHarness, tiny_options};
+use quorate_drill::Component;
+use quorate_drill::Drill;
 
 const STEPS: u32 = 170;
 

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use quorate_drill::Checked;
 use quorate_mvcc::{Budget, Error, KEY_WORK, Revision, Scan};
-use quorate_oracle::consensus::Checked;
 use quorate_vfs::MemDisk;
 
 use super::StoreDrill;
-use crate::drill::Drill;
 use crate::store_harness::{Workload, all_keys};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 #[derive(Default)]
 pub(super) struct Sweeps {
@@ -149,7 +149,7 @@ impl StoreDrill {
     }
 
     pub(super) fn change_pins(&mut self, drill: &mut Drill) -> Checked {
-        match (drill.stream.below(5), drill.any(0..self.sweeps.reads.len())) {
+        match (drill.below(5), drill.any(0..self.sweeps.reads.len())) {
             (0, _) => {
                 drill.note(|| "the store breaks its pins".to_owned());
                 let delayed = self.harness.store.delayed_compaction();

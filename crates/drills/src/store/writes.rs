@@ -1,16 +1,16 @@
 //! Judges writes of one step: their work, their reads, their segment, and their rollback.
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_member::{LeaseRequest, LeaseResponse, Request, ResponseBody};
 use quorate_mvcc::{CHANGE_WORK, Failure, PutRequest, RECORD_WORK, RequestOp, SegmentUse};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::contains;
 use quorate_vfs::MemDisk;
 
 use super::StoreDrill;
-use crate::drill::Drill;
 use crate::store_harness::{describe, execute, frame_bytes, put_bytes, rounding};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// A few keys of this length fill a block of a keys file.
 const LONG_KEY_BYTES: usize = 3000;

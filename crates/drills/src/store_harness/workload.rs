@@ -8,7 +8,7 @@ use quorate_mvcc::{
 };
 use quorate_oracle::etcd_model::Model;
 
-use crate::drill::Drill;
+use quorate_drill::Drill;
 
 /// So few that each lease gets several keys.
 const LEASES: u64 = 3;
@@ -41,12 +41,12 @@ impl Workload {
     }
 
     pub(crate) fn key(&self, drill: &mut Drill) -> Bytes {
-        Workload::nth_key(drill.stream.below(self.keys))
+        Workload::nth_key(drill.below(self.keys))
     }
 
     /// A key and a range's end: one key, all from a key on, or an interval that may be empty.
     pub(crate) fn range(&self, drill: &mut Drill) -> (Bytes, Bytes) {
-        let range_end = match drill.stream.below(8) {
+        let range_end = match drill.below(8) {
             0 => Bytes::from_static(b"\0"),
             1..4 => self.key(drill),
             _ => Bytes::new(),
@@ -56,7 +56,7 @@ impl Workload {
 
     /// A put, a delete, a transaction, a grant or a revocation.
     pub(crate) fn write(&self, drill: &mut Drill, model: &Model) -> Request {
-        match drill.stream.below(15 + self.deletes + self.leases) {
+        match drill.below(15 + self.deletes + self.leases) {
             0..12 => {
                 let key = self.key(drill);
                 Request::Put(self.put(drill, model, key))
@@ -77,7 +77,7 @@ impl Workload {
         let ignore_value = exists && drill.one_in(8);
         let ignore_lease = exists && drill.one_in(8);
         let len = if ignore_value { 0 } else { drill.within(0..=self.max_value_bytes) };
-        let value = Bytes::from(vec![b'a' + drill.stream.below(26) as u8; len as usize]);
+        let value = Bytes::from(vec![b'a' + drill.below(26) as u8; len as usize]);
         let lease = drill.any(model.leases(model.last_index()).map(|(id, _)| id));
         let lease = lease.filter(|_| !ignore_lease && drill.one_in(2));
         PutRequest { key, value, lease, prev_kv: drill.one_in(4), ignore_value, ignore_lease }
@@ -86,7 +86,7 @@ impl Workload {
     /// Puts and deletes of different keys, without conditions.
     pub(crate) fn txn(&self, drill: &mut Drill, model: &Model) -> TxnRequest {
         let mut success = Vec::new();
-        let mut next = drill.stream.below(self.keys);
+        let mut next = drill.below(self.keys);
         while next < self.keys && success.len() < 6 {
             let key = Workload::nth_key(next);
             next += drill.within(1..=3);

@@ -2,13 +2,13 @@
 
 use std::ops::RangeInclusive;
 
+use quorate_drill::{Breach, Checked};
 use quorate_member::Request;
 use quorate_mvcc::{KEY_WORK, PutRequest, RECORD_WORK, RangeRequest, StoreOptions};
-use quorate_oracle::consensus::{Breach, Checked};
 
-use crate::drill::Drill;
 use crate::store_harness::{StoreHarness, Workload, put_bytes, rounding};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 const STEPS: u32 = 80;
 const KEYS: u64 = 12;
@@ -107,7 +107,7 @@ fn get(harness: &mut StoreHarness, drill: &mut Drill, key: u64) -> Result<u64, B
     let key = Workload::nth_key(key);
     let bytes = harness.model.keys((&key, &[]), harness.state().revision).map(put_bytes).sum();
     let work = KEY_WORK + RECORD_WORK + bytes;
-    let owners_work = drill.stream.below(100);
+    let owners_work = drill.below(100);
     let budget = harness.store.budget(owners_work + work + rounding(bytes) + 1);
     harness.store.count_work(owners_work);
     harness.disk.take_counts();

@@ -1,11 +1,11 @@
 //! Judges how an index packs its keys: the size of its chunks, and when they split and join.
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_mvcc::{ChunkFootprint, MAX_CHUNK_BYTES, MAX_CHUNK_KEYS, Revision};
-use quorate_oracle::consensus::Checked;
 
-use crate::drill::Drill;
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// A chunk's buffers have at most this fraction to spare.
 const SPARE_DIVISOR: usize = 8;

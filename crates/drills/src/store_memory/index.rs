@@ -1,18 +1,18 @@
 //! Fills and empties an index in bulk, and judges the work of its sweeps, counts and walks.
 
 use bytes::Bytes;
+use quorate_drill::{Breach, Checked};
 use quorate_member::Request;
 use quorate_mvcc::{
     ChunkFootprint, DeleteRangeRequest, EventKind, KEY_WORK, MAX_CHUNK_BYTES, MAX_CHUNK_KEYS,
     PutRequest, RECORD_WORK, RangeRequest, Revision, Store, StoreOptions,
 };
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_oracle::etcd_model::contains;
 
 use super::chunks::{self, Key, MAX_QUEUE_FACTOR};
-use crate::drill::Drill;
 use crate::store_harness::{StoreHarness, Workload, execute};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 const STEPS: u32 = 24;
 /// The queue of records in memory may always have room for this many.
@@ -78,7 +78,7 @@ impl IndexDrill {
     fn put_many(&mut self, drill: &mut Drill) -> Checked {
         let all = self.harness.workload.keys;
         let count = if self.keys.is_empty() { all / 2 } else { drill.pick(&[1, 12, all / 6]) };
-        let first = drill.stream.below(all);
+        let first = drill.below(all);
         let stride = drill.pick(&[1, 1, 2, 37, all - 1, u64::from(count > 12)]);
         drill.note(|| format!("{count} puts from key {first} on, at strides of {stride} in {all}"));
         let names = Vec::from_iter((0..count).map(|at| self.name((first + at * stride) % all)));

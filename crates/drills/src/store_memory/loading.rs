@@ -1,10 +1,10 @@
 //! An index loads a key's changes exactly if some history and a compaction could have left them.
 
+use quorate_drill::Checked;
 use quorate_mvcc::{Change, KeyValue, Revision, Store};
-use quorate_oracle::consensus::Checked;
 
-use crate::drill::Drill;
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 const STEPS: u32 = 200;
 

@@ -5,10 +5,10 @@ mod chunks;
 mod index;
 mod loading;
 
-use quorate_oracle::consensus::Checked;
+use quorate_drill::Checked;
 
-use super::Component;
-use super::drill::Drill;
+use quorate_drill::Component;
+use quorate_drill::Drill;
 
 pub(super) const COMPONENT: Component = Component {
     name: "store-memory",

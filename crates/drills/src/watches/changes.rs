@@ -1,18 +1,18 @@
 //! What happens to the watched store: writes, long writes, compactions and damage.
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_member::Request;
 use quorate_mvcc::{
     CHANGE_WORK, Damage, DeleteRangeRequest, Deletion, Event, KeyValue, PutRequest,
 };
-use quorate_oracle::consensus::Checked;
 use quorate_vfs::{Disk, DiskPath, ReadDisk};
 
 use super::WatchDrill;
 use super::clients::{Watcher, WatcherId, empty_response_bytes};
-use crate::drill::Drill;
 use crate::store_harness::{Frame, StoreHarness, describe, frames};
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// Without these files, the store cannot tell the key of a damaged record.
 const KEYS_FILES: &str = ".keys";
@@ -27,7 +27,7 @@ pub(super) struct Rot {
 
 impl WatchDrill {
     pub(super) fn write(&mut self, drill: &mut Drill) -> Checked {
-        match drill.stream.below(14) {
+        match drill.below(14) {
             0..2 => self.long_write(drill)?,
             2..5 if self.rot.is_some() => self.long_write(drill)?,
             5 => {
@@ -85,7 +85,7 @@ impl WatchDrill {
             }
             drill.mark("watches-drill:long-write");
             self.harness.flush();
-            match drill.stream.below(4) {
+            match drill.below(4) {
                 0 => self.create(drill)?,
                 1 => self.cancel(drill)?,
                 2 => self.add_credit(drill)?,

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use quorate_drill::{Breach, Checked};
 use quorate_mvcc::{
     CancelReason, Event, EventKind, KeyValue, Revision, StreamId, WatchId, WatchNews, WatchRequest,
     WatchResponse,
 };
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_oracle::etcd_model::contains;
 
 use super::WatchDrill;
-use crate::drill::Drill;
 use crate::store_harness::Workload;
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// More than any drill uses up.
 pub(super) const AMPLE_CREDIT: u64 = 1 << 40;

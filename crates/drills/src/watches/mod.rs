@@ -13,12 +13,12 @@ use std::collections::BTreeMap;
 
 use changes::Rot;
 use clients::{Stream, Watcher, WatcherId};
+use quorate_drill::Checked;
 use quorate_mvcc::{Revision, StreamId, WatchOptions, Watches};
-use quorate_oracle::consensus::Checked;
 
-use super::Component;
-use super::drill::Drill;
 use super::store_harness::{StoreHarness, tiny_options};
+use quorate_drill::Component;
+use quorate_drill::Drill;
 
 pub(super) const COMPONENT: Component = Component {
     name: "watches",
@@ -49,7 +49,7 @@ fn run(drill: &mut Drill) -> Checked {
     let has_rot = drill.one_in(2);
     let compacts = drill.one_in(2);
     while drill.next_step(STEPS) {
-        match drill.stream.below(40) {
+        match drill.below(40) {
             0..11 => state.write(drill),
             11..18 if state.watchers.len() < state.max_watchers => state.create(drill),
             11..20 => state.cancel(drill),

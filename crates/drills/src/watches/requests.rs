@@ -1,16 +1,16 @@
 //! The requests of clients, each with the response that it has to get at once.
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_mvcc::{CancelReason, Revision, StreamId, WatchId, WatchNews, WatchRequest, Watches};
-use quorate_oracle::consensus::Checked;
 
 use super::WatchDrill;
 use super::clients::{
     AMPLE_CREDIT, Watcher, WatcherId, empty_response_bytes, smallest_event_bytes,
 };
-use crate::drill::Drill;
 use crate::store_harness::Workload;
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 impl WatchDrill {
     pub(super) fn create(&mut self, drill: &mut Drill) -> Checked {
@@ -50,22 +50,22 @@ impl WatchDrill {
             watches.audit();
         }
         for _ in 0..WATCHES {
-            let watch = WatchId(drill.stream.below(WATCHES) as i64);
+            let watch = WatchId(drill.below(WATCHES) as i64);
             watches.cancel(StreamId(0), watch, CancelReason::Asked);
             watches.audit();
         }
     }
 
     fn draw_request(&self, drill: &mut Drill) -> WatchRequest {
-        let first = drill.stream.below(self.harness.workload.keys);
-        let range_end = match drill.stream.below(8) {
+        let first = drill.below(self.harness.workload.keys);
+        let range_end = match drill.below(8) {
             0 => Bytes::new(),
             1..3 => Bytes::from_static(b"\0"),
             _ => Workload::nth_key((first + drill.within(0..=16)).saturating_sub(1)),
         };
         let head = self.head().0 as u64;
         let oldest = self.harness.state().compacted.0.max(0) as u64;
-        let start = match drill.stream.below(10) {
+        let start = match drill.below(10) {
             0 => Some(drill.around(oldest + 1) as i64 - 1),
             1..3 => Some(drill.within(head..=head + 4) as i64),
             3 => drill.any(self.watchers.values()).map(|other| other.position.0),

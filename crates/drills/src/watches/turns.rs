@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_drill::Checked;
 use quorate_mvcc::{Event, RECORD_WORK, Revision};
-use quorate_oracle::consensus::Checked;
 
 use super::WatchDrill;
 use super::clients::{WatcherId, between};
-use crate::drill::Drill;
 use crate::store_harness::frame_bytes;
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// The position of a watcher that was behind, before and after a turn.
 #[derive(Debug)]

@@ -53,6 +53,13 @@ pub struct Breach {
     pub symptom: Box<Symptom>,
 }
 
+/// In a drill the component names the violation.
+impl From<Breach> for quorate_drill::Breach {
+    fn from(Breach { symptom, .. }: Breach) -> Self {
+        quorate_drill::verdict::breach(&symptom.case, symptom.text)
+    }
+}
+
 impl Breach {
     pub fn new(invariant: &'static str, case: &str, about: About<'_>, message: String) -> Breach {
         Breach { invariant, symptom: Symptom::new(case, message).about(about).into() }

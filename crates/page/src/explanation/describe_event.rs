@@ -237,7 +237,7 @@ impl Writer<'_> {
                 Clause::of_topic("dropped", text)
             }
             Kind::Healed { .. } => Clause::of_topic("healed", "the faults are over"),
-            Kind::Note { text } => Clause::of_topic("note", cut(text)),
+            Kind::Note { text } => Clause::of_topic("note", cut_line(text)),
             _ => Clause::of_topic("unknown", "an event of a later version"),
         }
     }

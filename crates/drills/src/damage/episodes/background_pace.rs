@@ -1,16 +1,16 @@
 //! Snapshots, compactions and scrubbing come neither sooner nor later than they are asked for.
 
-use quorate_engine::FileKind;
+use quorate_drill::{Breach, Checked};
 use quorate_member::{Member, Timer};
-use quorate_oracle::consensus::{Breach, Checked};
 use quorate_oracle::disk_layout::{directory, is_set_aside};
 use quorate_raft::LogIndex;
 use quorate_vfs::DiskPath;
+use quorate_world::FileKind;
 
 use crate::damage::counted_reads::{self, Reads};
 use crate::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster, TICK};
 use crate::damage::{files, rest};
-use crate::verdict::require;
+use quorate_drill::verdict::require;
 
 /// More upkeeps than a few rounds of scrubbing take, at one file each.
 const MAX_SCRUB_STEPS: u32 = 200;

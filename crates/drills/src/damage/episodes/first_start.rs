@@ -1,18 +1,18 @@
 //! A first start that fails can be repeated, and a log that no member can have written is refused.
 
-use quorate_engine::FileKind;
+use quorate_drill::Checked;
 use quorate_member::{Config, Member, Peers, RecoveryError, Time};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::disk_layout::directory;
 use quorate_oracle::starts_as_previewed;
 use quorate_proto::raftpb::EntryType::{EntryConfChange, EntryConfChangeV2, EntryNormal};
 use quorate_proto::raftpb::{Entry, HardState};
 use quorate_vfs::{DiskFailure, DiskOp, MemDisk};
 use quorate_wal::Wal;
+use quorate_world::FileKind;
 
 use crate::damage::monitored_cluster::MonitoredCluster;
-use crate::drill::Drill;
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// More changes of the disk than a first start makes.
 const MAX_CHANGES: u64 = 12;
@@ -33,7 +33,7 @@ fn check_founding(drill: &mut Drill, founder: &Config, joiner: &Config) -> Check
     let after = drill.within(0..=MAX_CHANGES) as u32;
     drill.note(|| format!("an empty disk fails after {after} changes"));
     let disk = &mut MemDisk::new();
-    disk.arm(DiskFailure::Operation { after, spared: drill.stream.next_u64() });
+    disk.arm(DiskFailure::Operation { after, spared: drill.next_u64() });
     let has_failed = Member::start(founder.clone(), disk, Time(0)).is_err();
     disk.disarm();
     if has_failed {

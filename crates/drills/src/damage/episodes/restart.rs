@@ -3,22 +3,22 @@
 //! The log and the store, which have drills of their own, say what is left. The member has to start
 //! from the newest snapshot that is usable, and may give up only without one.
 
-use quorate_engine::{Exposed, FileKind};
+use quorate_drill::Checked;
 use quorate_member::layout::Layout;
 use quorate_member::{Config, Member, Peers, Recovery, RecoveryPreview, Remedy, StartFrom, Time};
 use quorate_mvcc::inspect::survey;
 use quorate_mvcc::{Manifest, Store};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::disk_layout::{directory, log_segments};
 use quorate_oracle::starts_as_previewed::{self, Started, check_advice};
 use quorate_raft::LogIndex;
 use quorate_vfs::{Disk, DiskFailure, DiskPath, MemDisk, ReadDisk};
 use quorate_wal::{Contents, SnapshotId, Wal, snap};
+use quorate_world::{Exposed, FileKind};
 
 use crate::damage::files;
 use crate::damage::monitored_cluster::MonitoredCluster;
-use crate::drill::Drill;
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 const COPIES: u32 = 4;
 
@@ -71,10 +71,10 @@ fn damage(drill: &mut Drill, disk: &mut MemDisk) {
 }
 
 fn destroy(drill: &mut Drill, disk: &mut MemDisk, place: &Exposed) {
-    match drill.stream.below(4) {
+    match drill.below(4) {
         0 => remove(drill, disk, &place.file),
         1 => {
-            let length = drill.stream.below(place.bytes.end);
+            let length = drill.below(place.bytes.end);
             drill.note(|| format!("{} is cut to {length} bytes", place.file));
             disk.set_len(&place.file, length).expect("the file is there");
         }
@@ -218,7 +218,7 @@ impl Trial<'_> {
         let is_whole = report.store.rebuilt.len() == store.damage.len();
         let expected = if is_whole { Remedy::RebuildKeys } else { Remedy::RepairRecords };
         self.require(remedy == Some(expected), "store-remedy")?;
-        check_advice(expected, self.preview.peers, true)
+        Ok(check_advice(expected, self.preview.peers, true)?)
     }
 
     /// A failed operation is no evidence of damage: the start fails, and the next one loses nothing.
@@ -233,7 +233,7 @@ impl Trial<'_> {
         let after = drill.pick(&[0, 0, 1, 2, 4, 7, 11]);
         drill.note(|| format!("a start meets a failure after {after} changes of the disk"));
         let disk = &mut self.damaged.clone();
-        disk.arm(DiskFailure::Operation { after, spared: drill.stream.next_u64() });
+        disk.arm(DiskFailure::Operation { after, spared: drill.next_u64() });
         let first = Member::start(config.clone(), disk, Time(0));
         self.require(first.is_err() == (disk.take_struck().operations > 0), "failure-ignored")?;
         disk.disarm();

@@ -2,20 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::{Exposed, FileKind};
+use quorate_drill::Checked;
 use quorate_member::layout::Layout;
 use quorate_member::{HaltReason, Health, RecoveryError, Request, StoreMessage, Timer};
 use quorate_mvcc::{RangeRequest, SegmentId};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::disk_layout::{directory, is_set_aside};
 use quorate_oracle::etcd_model::every_key;
 use quorate_vfs::{Disk, DiskFailure, MemDisk, ReadDisk};
+use quorate_world::{Exposed, FileKind};
 
 use crate::damage::files::{self, Record};
 use crate::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster};
 use crate::damage::{disturbances, rest};
 use crate::member_harness::put;
-use crate::verdict::require;
+use quorate_drill::verdict::require;
 
 /// Enough upkeeps to find damage, and to try a repair a dozen times.
 const REPAIR_TICKS: u64 = 20;
@@ -61,7 +61,7 @@ pub(crate) fn misread(run: &mut MonitoredCluster<'_>) -> Checked {
     run.drill.note(|| "a read of its store goes astray".to_owned());
     let before = run.member(node).health();
     let dir = directory(FileKind::Store).clone();
-    let place = run.drill.stream.next_u64();
+    let place = run.drill.next_u64();
     run.cluster.nodes[node].disk.arm(DiskFailure::MisdirectedRead { dir, place });
     run.cluster.request(node, Request::Range(RangeRequest { serializable: true, ..every_key() }));
     run.cluster.nodes[node].disk.disarm();

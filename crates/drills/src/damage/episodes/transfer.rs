@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::FileKind;
+use quorate_drill::Checked;
 use quorate_member::{PeerMessage, Request, StoreMessage, Timer};
 use quorate_mvcc::{Manifest, PutRequest};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::etcd_model::every_key;
+use quorate_world::FileKind;
 
 use crate::damage::files::{self, Record};
 use crate::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster, TICK};
 use crate::damage::monitors::step::{snapshot_in, store_message};
 use crate::damage::{disturbances, rest};
 use crate::member_harness::Delivery;
-use crate::verdict::require;
+use quorate_drill::verdict::require;
 
 /// More entries than lie between two snapshots and stay before one.
 const MAX_LAG: u64 = 20;
@@ -31,7 +31,7 @@ pub(crate) fn to_lagging_follower(run: &mut MonitoredCluster<'_>) -> Checked {
     run.cluster.network = Box::new(disturbances::held);
     run.settle()?;
     run.wait(10, "snapshot-sent", &|run| !run.cluster.messages.is_empty())?;
-    match run.drill.stream.below(6) {
+    match run.drill.below(6) {
         0 => check_undisturbed(run, node)?,
         1 => check_backlog(run, node)?,
         2 => disturbances::trickle(run, SLOW_TICKS)?,
@@ -137,7 +137,7 @@ fn replace_store(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
     let Some(sender) = run.cluster.messages.front().map(PeerMessage::from) else {
         return require(false, "no-offer", || format!("no peer offers n{node} a snapshot"));
     };
-    match run.drill.stream.below(6) {
+    match run.drill.below(6) {
         0 => disturbances::deliver(run, MAX_STEPS.into())?,
         1 => {
             run.drill.note(|| "the peer falls silent after its offer".to_owned());

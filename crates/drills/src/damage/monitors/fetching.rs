@@ -2,9 +2,9 @@
 //! It fetches for just as long as the snapshot is of use, and loads it only as long work.
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_member::{PeerMessage, StoreMessage};
 use quorate_mvcc::ChunkId;
-use quorate_oracle::consensus::Checked;
 use quorate_raft::LogIndex;
 
 use super::step::{Step, snapshot_in};

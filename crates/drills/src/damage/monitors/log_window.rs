@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_oracle::consensus::Checked;
+use quorate_drill::Checked;
 use quorate_raft::LogIndex;
 
 use super::step::Step;

@@ -10,8 +10,8 @@ mod record_requests;
 mod sending;
 pub(super) mod step;
 
+use quorate_drill::Checked;
 use quorate_member::{Input, Member, PeerMessage};
-use quorate_oracle::consensus::Checked;
 use quorate_oracle::damage_counts::check_counts;
 
 use self::step::{State, Step};

@@ -1,8 +1,8 @@
 //! Only a member that damage has blocked for a while asks for a snapshot. It asks its peers in turn,
 //! and each offers its newest one if that helps.
 
+use quorate_drill::Checked;
 use quorate_member::StoreMessage;
-use quorate_oracle::consensus::Checked;
 use quorate_raft::NodeId;
 
 use super::step::{Step, snapshot_in};

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_member::StoreMessage;
 use quorate_mvcc::{ChangeId, DamagedPart, SegmentId};
-use quorate_oracle::consensus::Checked;
 
 use super::step::{GARBLED, Step};
 

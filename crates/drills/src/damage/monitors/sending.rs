@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use quorate_drill::Checked;
 use quorate_member::{PeerMessage, StoreMessage};
 use quorate_mvcc::{ChunkId, Manifest};
-use quorate_oracle::consensus::Checked;
 use quorate_raft::{LogIndex, NodeId};
 
 use super::step::{Step, snapshot_in, store_message};

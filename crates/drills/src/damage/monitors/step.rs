@@ -1,12 +1,12 @@
 //! One step of a member, as the monitors see it.
 
 use bytes::Bytes;
+use quorate_drill::Checked;
 use quorate_member::{Health, Input, Member, PeerMessage, StoreMessage, Timer};
-use quorate_oracle::consensus::Checked;
 use quorate_raft::{Body, LogIndex, NodeId, ProgressState};
 
 use crate::member_harness::{Node, is_in_state};
-use crate::verdict::require;
+use quorate_drill::verdict::require;
 
 /// Each byte of a garbled chunk or record.
 pub(crate) const GARBLED: u8 = 0xa5;

@@ -4,13 +4,13 @@
 
 use std::ops::Range;
 
+use quorate_drill::Checked;
 use quorate_mvcc::{Revision, SegmentId, SegmentUse};
-use quorate_oracle::consensus::Checked;
 
-use crate::drill::Drill;
 use crate::store::StoreDrill;
 use crate::store_harness::rounding;
-use crate::verdict::require;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require;
 
 /// A segment is merged if this fraction of it is dead.
 const DEAD_DIVISOR: u64 = 2;

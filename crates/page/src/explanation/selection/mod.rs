@@ -51,6 +51,14 @@ pub(super) struct Chosen {
 
 /// The steps, the most telling first.
 pub(super) fn choose(evidence: &Evidence<'_>) -> Vec<Chosen> {
+    // A trace of notes alone is an account that its subject has already chosen.
+    let events = evidence.links.events;
+    if events.iter().all(|event| matches!(event.kind, Kind::Note { .. })) {
+        let last = (0..events.len()).rev().take(MAX_STEPS);
+        return last
+            .map(|position| Chosen { position, events: vec![position], times: None })
+            .collect();
+    }
     let repeats = anomalies::repeats(evidence);
     let mentions = values::mentions(evidence, &repeats);
     let faults = faults::by_relevance(evidence, &mentions);

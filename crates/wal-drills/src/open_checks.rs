@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use quorate_oracle::consensus::{Breach, Checked};
+use quorate_drill::{Breach, Checked};
 use quorate_proto::raftpb::{ConfState, Entry};
 use quorate_proto::walpb::Snapshot;
 use quorate_vfs::{Disk, DiskFailure, DiskOp, MemDisk, ReadDisk};
@@ -14,8 +14,8 @@ use super::log_state::LogState;
 use super::model::{Model, Opened};
 use super::read_checks::{ReadLog, id, read};
 use super::recording_disk::{RecordingDisk, written_bytes};
-use crate::drill::Drill;
-use crate::verdict::{at_most, failed, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{at_most, failed, same};
 
 /// A log that has been opened as predicted, on a copy of the disk.
 pub(super) struct OpenLog {
@@ -88,7 +88,7 @@ impl ReadLog<'_> {
         let mut from = id(&start.expected.snapshot);
         if !start.starts_over && !self.reading.loses(&start.expected.snapshot) {
             if drill.one_in(4) {
-                let place = drill.stream.next_u64();
+                let place = drill.next_u64();
                 disk.disk.arm(DiskFailure::MisdirectedRead { dir: DIR.clone(), place });
             }
             return contents.open(disk, from, self.model.options).map_err(failed);

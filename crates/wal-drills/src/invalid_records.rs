@@ -1,7 +1,7 @@
 //! Records with right checksums that no correct writer appends. The log has to refuse each one.
 
 use bytes::Bytes;
-use quorate_oracle::consensus::Checked;
+use quorate_drill::Checked;
 use quorate_proto::raftpb::{Entry, HardState};
 use quorate_wal::inspect::ItemKind;
 use quorate_wal::{Corruption, Wal, WalError};
@@ -9,8 +9,8 @@ use quorate_wal::{Corruption, Wal, WalError};
 use super::format::{self, DIR, Segment};
 use super::log_state::LogState;
 use super::model::Model;
-use crate::drill::Drill;
-use crate::verdict::{failed, mismatch, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{failed, mismatch, same};
 
 /// A finding about a record's data, without its wording.
 const BAD_CONTENT: Corruption = Corruption::Content { expected: "", message: String::new() };

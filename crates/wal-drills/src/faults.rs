@@ -6,7 +6,7 @@ use quorate_vfs::{Disk, DiskError, DiskFailure, DiskOp, MemDisk, ReadDisk};
 
 use super::format::{Frame, SECTOR, Segment, TYPE_AT, WORD, length_field};
 use super::model::Model;
-use crate::drill::Drill;
+use quorate_drill::Drill;
 
 /// Carries out the first operations, of which the last may fail, and perhaps cuts the power.
 /// Returns whether the cache may now show bytes that no sync will write.
@@ -28,7 +28,7 @@ pub(super) fn interrupt(
         return Ok(false);
     }
     let Some(next) = operations.get(done) else { return Ok(false) };
-    let spared = drill.stream.next_u64();
+    let spared = drill.next_u64();
     disk.arm(DiskFailure::SyncKeepingCache { spared });
     disk.arm(DiskFailure::Operation { after: 0, spared });
     let result = next.execute(disk);
@@ -153,9 +153,7 @@ fn strike(
     drill.note(|| format!("{shape:?} strikes {file}, frame at {}, byte {byte}", frame.at));
     let (at, bytes) = match shape {
         Shape::FlippedBit => (byte, vec![written[byte] ^ (1 << drill.within(0..=7))]),
-        Shape::Garbage => {
-            (byte, drill.stream.next_u64().to_le_bytes()[among(drill, 0..WORD)..].to_vec())
-        }
+        Shape::Garbage => (byte, drill.next_u64().to_le_bytes()[among(drill, 0..WORD)..].to_vec()),
         Shape::Zeros => (edge, vec![0; drill.pick(&[WORD, frame.end - edge, SECTOR / 2])]),
         Shape::WrongLength => {
             let to_the_end = (segment.len - frame.at - WORD).max(2 * WORD);
@@ -186,5 +184,5 @@ fn strike(
 }
 
 fn among(drill: &mut Drill, range: Range<usize>) -> usize {
-    range.start + drill.stream.below(range.len() as u64) as usize
+    range.start + drill.below(range.len() as u64) as usize
 }

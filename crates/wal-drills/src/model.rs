@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
-use quorate_oracle::consensus::Checked;
+use quorate_drill::Checked;
 use quorate_proto::raftpb::{Entry, HardState};
 use quorate_proto::walpb::Snapshot;
 use quorate_vfs::{Disk, DiskError, MemDisk, ReadDisk};
@@ -12,7 +12,7 @@ use quorate_wal::{LogEnd, Wal, WalOptions};
 
 use super::format::{DIR, SECTOR, Segment, is_zero};
 use super::log_state::LogState;
-use crate::verdict::{failed, require, same};
+use quorate_drill::verdict::{failed, require, same};
 
 /// Somebody else's file in the log's directory, whose name is nearly a segment's.
 pub(super) const FOREIGN_FILE: &str = "000000000000000A-0000000000000001.wal";

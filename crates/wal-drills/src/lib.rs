@@ -26,7 +26,7 @@ use format::DIR;
 use model::{Model, Opened};
 use open_checks::OpenLog;
 use prediction::MAX_CORRECTED_BYTES;
-use quorate_oracle::consensus::{Breach, Checked};
+use quorate_drill::{Breach, Checked};
 use quorate_vfs::{DiskFailure, DiskOp, MemDisk, ReadDisk};
 use quorate_wal::inspect::ItemKind;
 use quorate_wal::{LogEnd, LogScrubber, Wal, WalError, WalOptions, bit_flip};
@@ -34,11 +34,12 @@ use read_checks::ReadLog;
 use snapshot_files::SnapshotFiles;
 use workload::Workload;
 
-use super::Component;
-use super::drill::Drill;
-use super::verdict::{at_most, failed, mismatch, same};
+use quorate_drill::Component;
+use quorate_drill::Drill;
+use quorate_drill::verdict::{at_most, failed, mismatch, same};
 
-pub(super) const COMPONENT: Component = Component {
+/// The drills of `quorate-wal`.
+pub const COMPONENT: Component = Component {
     name: "wal",
     invariant: "LogAsWritten",
     statement: "a log writes the bytes of its format, and after a crash or damage it loses, doubts \
@@ -328,9 +329,9 @@ fn create(drill: &mut Drill, model: &Model, disk: &mut MemDisk) -> Result<Wal, B
 fn check_bit_correction(drill: &mut Drill) -> Checked {
     let boundary = drill.pick(&[2, 100, MAX_CORRECTED_BYTES as u64]);
     let len = drill.around(boundary);
-    let written = vec![drill.stream.next_u64() as u8; len as usize];
+    let written = vec![drill.next_u64() as u8; len as usize];
     let mut held = written.clone();
-    held[drill.stream.below(len) as usize] ^= 1 << drill.within(0..=7);
+    held[drill.below(len) as usize] ^= 1 << drill.within(0..=7);
     let corrected = bit_flip::correct(&held, crc32c::crc32c(&written));
     same("corrected", corrected, Some(written).filter(|it| it.len() <= MAX_CORRECTED_BYTES))
 }

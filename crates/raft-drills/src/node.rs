@@ -1,6 +1,6 @@
 //! One Raft under observation: each step's effects have to be its duties, no more and no fewer.
 
-use quorate_oracle::consensus::{Breach, Checked};
+use quorate_drill::{Breach, Checked};
 use quorate_raft::{
     Body, Effect, EntryRange, Event, HardState, InvalidState, LogIndex, Membership,
     MembershipChange, Message, NodeId, Options, Raft, Restored,
@@ -9,8 +9,8 @@ use quorate_raft::{
 use super::driver::{Disk, Driver};
 use super::duties::{Duties, Owed};
 use super::flow::Source;
-use crate::drill::Drill;
-use crate::verdict::{require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require_of, same};
 
 /// No default limit is below this, which is more than a drill ever proposes.
 const MIN_DEFAULT_BYTES: u64 = 1 << 16;

@@ -1,6 +1,6 @@
 //! Reads a log after a fault, and compares its findings and their cost with the prediction.
 
-use quorate_oracle::consensus::{Breach, Checked};
+use quorate_drill::{Breach, Checked};
 use quorate_proto::walpb::Snapshot;
 use quorate_vfs::{MemDisk, ReadDisk};
 use quorate_wal::{Contents, Corruption, Damage, LogEnd, OpenPreview, SnapshotId, Wal, WalError};
@@ -11,8 +11,8 @@ use super::log_state::LogState;
 use super::model::{Model, Opened};
 use super::prediction::{self, Reading, Unread};
 use super::recording_disk::RecordingDisk;
-use crate::drill::Drill;
-use crate::verdict::{at_most, failed, mismatch, require, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{at_most, failed, mismatch, require, same};
 
 /// An intact segment is read for its header, its frames, the word after them, and the zeros.
 const READS_PER_SEGMENT: usize = 4;

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use prost::Message as _;
-use quorate_oracle::consensus::{Breach, Checked};
+use quorate_drill::{Breach, Checked};
 use quorate_proto::raftpb::{Snapshot, SnapshotMetadata};
 use quorate_proto::snappb;
 use quorate_vfs::{Disk, DiskError, DiskFailure, DiskOp, DiskPath, MemDisk, ReadDisk};
 use quorate_wal::{SnapshotId, snap};
 
 use super::faults;
-use crate::drill::Drill;
-use crate::verdict::{failed, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{failed, same};
 
 pub(super) struct SnapshotFiles {
     disk: MemDisk,
@@ -91,7 +91,7 @@ impl SnapshotFiles {
     /// Loads the newest of all but one, despite a misdirected read, and sets the damaged ones aside.
     fn check_load(&mut self, drill: &mut Drill) -> Checked {
         let excluded = draw_id(drill);
-        let place = drill.stream.next_u64();
+        let place = drill.next_u64();
         self.disk.arm(DiskFailure::MisdirectedRead { dir: self.dir.clone(), place });
         let loaded =
             snap::load_newest(&self.disk, &self.dir, |id| id != excluded).map_err(failed)?;

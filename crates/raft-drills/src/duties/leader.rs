@@ -7,8 +7,8 @@ use quorate_raft::{
 };
 
 use super::{Duties, Leading, Read, Transfer};
+use crate::flow::Link;
 use crate::group_rules::{changed, is_quorum, members, votes};
-use crate::raft::flow::Link;
 
 /// A transfer is given up at this check of the quorum, so it has at least one whole timeout.
 const TRANSFER_TIMEOUTS: u32 = 2;

@@ -8,23 +8,26 @@ mod driver;
 mod duties;
 mod events;
 mod flow;
+#[doc(hidden)]
+pub mod group_rules;
 mod node;
 mod plain_log;
 
 use driver::Disk;
 use node::Node;
 use plain_log::PlainLog;
-use quorate_oracle::consensus::{Breach, Checked};
+use quorate_drill::{Breach, Checked};
 use quorate_raft::{
     Body, Configuration, Effect, Event, IoId, LogIndex, MembershipChange, Message, NodeId, Options,
     Restored, TimerKind,
 };
 
-use super::Component;
-use super::drill::Drill;
-use super::verdict::same;
+use quorate_drill::Component;
+use quorate_drill::Drill;
+use quorate_drill::verdict::same;
 
-pub(super) const COMPONENT: Component = Component {
+/// The drills of `quorate-raft`.
+pub const COMPONENT: Component = Component {
     name: "raft",
     invariant: "RaftDuties",
     statement: "after each event Raft writes, sends, answers and times all that is due, and \

@@ -10,8 +10,8 @@ use quorate_raft::{
 
 use super::duties::Duties;
 use super::node::Node;
-use crate::drill::Drill;
 use crate::group_rules::{changed, draw_change};
+use quorate_drill::Drill;
 
 /// The limits on bytes are a few times this, so that sums often meet them exactly.
 const MAX_ENTRY_BYTES: u64 = 4;
@@ -19,7 +19,7 @@ const MAX_ENTRY_BYTES: u64 = 4;
 /// An event of the member's own machine: of a client, an operator, the disk or the transport.
 pub(super) fn local(drill: &mut Drill, node: &Node, ids: &[NodeId]) -> Event {
     let Duties { log, leading, term, .. } = &node.duties;
-    let id = ReadId(drill.stream.next_u64());
+    let id = ReadId(drill.next_u64());
     let to = drill.pick(ids);
     match drill.within(0..=19) {
         0 | 1 => Event::Read(id),

@@ -1,6 +1,6 @@
 //! A round of the scrubber reports the first change of each segment, in steps of about its budget.
 
-use quorate_oracle::consensus::{Breach, Checked};
+use quorate_drill::{Breach, Checked};
 use quorate_vfs::{DiskError, DiskFailure, MemDisk};
 use quorate_wal::{Corruption, LogScrubber, Rot, RotKind, Wal};
 
@@ -8,8 +8,8 @@ use super::comparison::{Compared, coarse};
 use super::format::{DIR, WORD};
 use super::model::Model;
 use super::recording_disk::RecordingDisk;
-use crate::drill::Drill;
-use crate::verdict::{at_most, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{at_most, same};
 
 pub(super) const BUDGETS: &[u64] = &[64, 200, 512, 3_000, 1 << 20];
 
@@ -50,7 +50,7 @@ pub(super) fn check_intact(
     let mut disk = RecordingDisk::copy_of(disk);
     let is_misdirected = drill.one_in(2);
     if is_misdirected {
-        let place = drill.stream.next_u64();
+        let place = drill.next_u64();
         disk.disk.arm(DiskFailure::MisdirectedRead { dir: DIR.clone(), place });
     }
     let budget = drill.pick(BUDGETS);

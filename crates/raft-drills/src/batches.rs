@@ -4,14 +4,14 @@
 //! at random. The twin has to give the same answers in the same order, except acknowledgements of
 //! entries that were replaced meanwhile. In the end both disks have to be equal.
 
-use quorate_oracle::consensus::Checked;
+use quorate_drill::Checked;
 use quorate_raft::{AppendOutcome, Body, Effect, Event, Message, NodeId, Role};
 
 use super::driver::Driver;
 use super::events;
 use super::node::{Node, is_flow_controlled};
-use crate::drill::Drill;
-use crate::verdict::{require_of, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require_of, same};
 
 const MAX_EVENTS: u64 = 8;
 

@@ -4,7 +4,7 @@ use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId, Role, Snapshot, Term};
 
 use super::Duties;
 use crate::group_rules::votes;
-use crate::raft::plain_log::PlainLog;
+use crate::plain_log::PlainLog;
 
 impl Duties {
     pub(super) fn receive_as_follower(&mut self, from: NodeId, body: &Body) {

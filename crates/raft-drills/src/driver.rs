@@ -2,15 +2,15 @@
 //!
 //! It checks what the driver's contract promises of each effect, however late that is polled.
 
-use quorate_oracle::consensus::{Breach, Checked};
+use quorate_drill::{Breach, Checked};
 use quorate_raft::{
     AppendOutcome, Body, Effect, EntryMeta, EntryRange, HardState, IoId, LogIndex,
     MembershipChange, Message, Raft, Snapshot,
 };
 
 use super::plain_log::PlainLog;
-use crate::drill::Drill;
-use crate::verdict::require_of;
+use quorate_drill::Drill;
+use quorate_drill::verdict::require_of;
 
 /// The snapshot is the log's base.
 #[derive(Clone, Debug)]

@@ -6,27 +6,27 @@ use std::collections::BTreeSet;
 
 use quorate_raft::{Change, ChangeError, Configuration, MembershipChange, NodeId, Transition};
 
-use super::drill::Drill;
+use quorate_drill::Drill;
 
-pub(super) fn votes(group: &Configuration, id: NodeId) -> bool {
+pub fn votes(group: &Configuration, id: NodeId) -> bool {
     group.voters.contains(&id) || group.outgoing.contains(&id)
 }
 
-pub(super) fn members(group: &Configuration) -> BTreeSet<NodeId> {
+pub fn members(group: &Configuration) -> BTreeSet<NodeId> {
     group.voters.iter().chain(&group.outgoing).chain(&group.learners).copied().collect()
 }
 
-pub(super) fn is_majority(voters: &[NodeId], counts: &dyn Fn(NodeId) -> bool) -> bool {
+pub fn is_majority(voters: &[NodeId], counts: &dyn Fn(NodeId) -> bool) -> bool {
     voters.iter().filter(|id| counts(**id)).count() * 2 > voters.len()
 }
 
-pub(super) fn is_quorum(group: &Configuration, counts: &dyn Fn(NodeId) -> bool) -> bool {
+pub fn is_quorum(group: &Configuration, counts: &dyn Fn(NodeId) -> bool) -> bool {
     is_majority(&group.voters, counts)
         && (group.outgoing.is_empty() || is_majority(&group.outgoing, counts))
 }
 
 /// The group after a change, or why there is none.
-pub(super) fn changed(
+pub fn changed(
     old: &Configuration,
     change: &MembershipChange,
 ) -> Result<Configuration, ChangeError> {
@@ -66,11 +66,7 @@ pub(super) fn changed(
 }
 
 /// A change of some of these members, which is often possible in this group.
-pub(super) fn draw_change(
-    drill: &mut Drill,
-    group: &Configuration,
-    ids: &[NodeId],
-) -> MembershipChange {
+pub fn draw_change(drill: &mut Drill, group: &Configuration, ids: &[NodeId]) -> MembershipChange {
     if group.outgoing.is_empty() == drill.one_in(12) {
         return MembershipChange::leave();
     }

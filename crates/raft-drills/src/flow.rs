@@ -3,11 +3,11 @@
 //! A leader sends each entry once, in full messages, and as soon as the window has room. It goes
 //! back only for a sign of loss. Then it sends one probe at a time, until the follower accepts one.
 
-use quorate_oracle::consensus::Checked;
+use quorate_drill::Checked;
 use quorate_raft::{AppendOutcome, Body, LogIndex, Options, Progress, ProgressState, Snapshot};
 
 use super::plain_log::PlainLog;
-use crate::verdict::{require_of, same};
+use quorate_drill::verdict::{require_of, same};
 
 /// What a leader has for its followers.
 pub(super) struct Source<'a> {

@@ -7,7 +7,7 @@ use quorate_proto::walpb::Snapshot;
 use super::format::{SEAL_FRAME_BYTES, SECTOR, WORD};
 use super::log_state::LogState;
 use super::model::Model;
-use crate::drill::Drill;
+use quorate_drill::Drill;
 
 /// About what a frame needs beside an entry's payload.
 const ENTRY_OVERHEAD_BYTES: usize = 31;

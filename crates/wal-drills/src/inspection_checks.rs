@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use quorate_oracle::consensus::Checked;
+use quorate_drill::Checked;
 use quorate_vfs::{MemDisk, ReadDisk};
 use quorate_wal::WalError;
 use quorate_wal::inspect::{self, ItemKind, SegmentItem};
@@ -10,8 +10,8 @@ use quorate_wal::inspect::{self, ItemKind, SegmentItem};
 use super::comparison::{Compared, coarse};
 use super::format::DIR;
 use super::model::Model;
-use crate::drill::Drill;
-use crate::verdict::{failed, same};
+use quorate_drill::Drill;
+use quorate_drill::verdict::{failed, same};
 
 pub(super) fn check(drill: &mut Drill, model: &Model, disk: &MemDisk) -> Checked {
     let files = Vec::from_iter(model.kept().iter().filter_map(|it| Compared::of(it, disk)));

@@ -1,0 +1,19 @@
+//! A *drill* takes one component through random steps, with the test as all its neighbours.
+//!
+//! In a cluster, retries and other members hide a part's mistakes, and a check cannot know which of
+//! many inputs has caused a cost or a delay. A drill makes every input itself. So it can bound each
+//! outcome, aim at boundaries, and take far more steps in the same time.
+//!
+//! A [`Component`] draws its steps from a [`Drill`], and fails by the functions of [`verdict`].
+//! `quorate sim` and the tests of the component's crate run the same drills.
+//!
+//! Only quorate's own tests and simulator use this crate, and its API may change with any release.
+
+mod component;
+mod differences;
+mod drill;
+pub mod verdict;
+
+pub use component::{Component, Failure, Shrunk};
+pub use drill::{Drill, Note};
+pub use verdict::{Breach, Checked};

@@ -1,0 +1,7 @@
+//! What campaigns and drills share to make a failure small: [`panics`] turns a panic into a result,
+//! and [`minimize`] removes what the failure does not need.
+
+mod delta_debugging;
+pub mod panics;
+
+pub use delta_debugging::minimize;

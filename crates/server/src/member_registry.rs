@@ -1,6 +1,6 @@
 //! The peers as the member saw them last: their names, their addresses, and who may connect.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -29,8 +29,6 @@ struct Peers {
     /// This member's addresses by its options. If it was moved while it was down, its list lacks
     /// them until a leader reaches it.
     configured: Vec<Url>,
-    /// The members, this one too, at which no client waits, watches or has read lately.
-    idle: BTreeSet<NodeId>,
 }
 
 impl MemberRegistry {
@@ -58,20 +56,6 @@ impl MemberRegistry {
         if peers.callers.len() < MAX_CALLERS || peers.listed.contains_key(&caller) {
             peers.callers.insert(caller, urls);
         }
-    }
-
-    pub(crate) fn set_idle(&self, member: NodeId, is_idle: bool) {
-        let mut peers = self.peers();
-        if is_idle && peers.listed.contains_key(&member) {
-            peers.idle.insert(member);
-        } else {
-            peers.idle.remove(&member);
-        }
-    }
-
-    /// Whether the member can do without hearing of each commit at once.
-    pub(crate) fn is_idle(&self, member: NodeId) -> bool {
-        self.peers().idle.contains(&member)
     }
 
     pub(crate) fn contains(&self, member: NodeId) -> bool {

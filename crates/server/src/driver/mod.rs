@@ -11,17 +11,14 @@
 mod compaction_waiters;
 pub(crate) mod disk_thread;
 pub(crate) mod event_logger;
-mod group_commit;
 pub(crate) mod membership;
-pub(crate) mod peer_outbox;
 pub(crate) mod timers;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use quorate_member::{
-    Error, HaltReason, Input, Member, Output, PeerMessage, RequestToken, Response, StreamRequest,
-    Timer,
+    Error, HaltReason, Input, Member, Output, RequestToken, Response, StreamRequest, Timer,
 };
 use quorate_mvcc::StreamId;
 use quorate_vfs::Disk;
@@ -31,16 +28,13 @@ use tokio::time::Instant;
 use self::compaction_waiters::CompactionWaiters;
 use self::disk_thread::{DiskBatch, DiskQueue};
 use self::event_logger::EventLogger;
-use self::group_commit::GroupCommit;
 use self::membership::MembershipTracker;
-use self::peer_outbox::PeerOutbox;
 use self::timers::Timers;
 use crate::fault_injection::Faults;
 use crate::member_channel::{
     Delivery, Event, Inbox, InboxMessage, Outbox, QueuedRequest, ScanProgress, ScanSender,
     ThreadIndex, WatchSender,
 };
-use crate::member_registry::MemberRegistry;
 use crate::member_status::MemberStatus;
 use crate::net::Clock;
 use crate::peer::Links;
@@ -50,8 +44,6 @@ const BACKUP_STEP_BYTES: usize = 1 << 20;
 /// After this long the driver yields to the peers' connections, which share its thread. They send
 /// the accumulated messages in one write per peer.
 const MAX_BUSY_TIME: Duration = Duration::from_micros(500);
-/// For this long after a read, a member expects another one, and wants to hear of commits at once.
-const READER_LINGER: Duration = Duration::from_secs(1);
 
 /// A member with everything that it needs to run.
 pub(crate) struct Driver<R> {
@@ -61,8 +53,6 @@ pub(crate) struct Driver<R> {
     pub(crate) clock: Clock,
     pub(crate) timers: Timers,
     pub(crate) links: Links,
-    pub(crate) peer_outbox: PeerOutbox,
-    pub(crate) registry: MemberRegistry,
     pub(crate) disk: DiskQueue,
     pub(crate) waiting: WaitingClients,
     /// The open watch streams, each with its client's thread.
@@ -83,20 +73,9 @@ pub(crate) struct WaitingClients {
     for_leader: Vec<(QueuedRequest, ThreadIndex)>,
     /// Requests that have left the inbox, and that the member has not seen yet.
     for_turn: VecDeque<(QueuedRequest, ThreadIndex)>,
-    /// A leader's writes that wait for others.
-    group: GroupCommit<HeldWrite>,
-    /// When a client has last read here.
-    last_read: Option<Instant>,
     cleanups: CompactionWaiters,
     last: u64,
     clients: BTreeMap<RequestToken, (ResponseSender, ThreadIndex, ScanSender)>,
-}
-
-/// A write that the member has not seen yet.
-#[derive(Debug)]
-enum HeldWrite {
-    OfClient(QueuedRequest, ThreadIndex),
-    Forwarded(PeerMessage),
 }
 
 /// Why the member has ended.
@@ -116,8 +95,6 @@ enum Turn {
     InboxMessage(InboxMessage),
     /// Continues with the requests that an earlier turn has left over.
     Requests,
-    /// Only ends the turn, which lets go of what was held back until now.
-    Release,
 }
 
 impl WaitingClients {
@@ -150,7 +127,6 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             return DriverExit::Halted(reason);
         }
         let mut busy_since = Instant::now();
-        self.send_to_peers(busy_since);
         loop {
             tokio::select! {
                 biased;
@@ -164,7 +140,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             let turn = match self.next_turn(&mut inbox, begun) {
                 Some(turn) => turn,
                 None => {
-                    let next = self.timers.next().into_iter().chain(self.next_release()).min();
+                    let next = self.timers.next();
                     let arrival = tokio::select! {
                         biased;
                         _ = stop.wait_for(|stop| *stop) => return DriverExit::Stopped,
@@ -186,18 +162,15 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                     }
                     self.handle_timer(timer)
                 }
-                Turn::InboxMessage(InboxMessage::Event(event)) => self.handle_event(event, begun),
+                Turn::InboxMessage(InboxMessage::Event(event)) => self.handle_event(event),
                 Turn::InboxMessage(InboxMessage::Requests(batch)) => {
                     let thread = self.outbox.index_of(&batch.reply_to);
-                    for request in batch.requests {
-                        self.accept_request(request, thread, begun);
-                    }
+                    let requests = batch.requests.into_iter().map(|request| (request, thread));
+                    self.waiting.for_turn.extend(requests);
                     self.handle_requests()
                 }
                 Turn::Requests => self.handle_requests(),
-                Turn::Release => Ok(()),
             };
-            let done = done.and_then(|()| self.release_group(begun));
             let now = Instant::now();
             self.logger.metrics().stepped(now.duration_since(begun));
             self.release_writes();
@@ -206,7 +179,6 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             }
             self.logger.observe(&self.member, now);
             self.outbox.send();
-            self.send_to_peers(now);
             if let Err(reason) = done {
                 return DriverExit::Halted(reason);
             }
@@ -230,54 +202,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
         if let Some(arrival) = inbox.try_next().or_else(|| inbox.try_event()) {
             return Some(Turn::InboxMessage(arrival));
         }
-        if self.next_release().is_some_and(|deadline| deadline <= now) {
-            return Some(Turn::Release);
-        }
         self.member.has_pending_work().then(|| Turn::Timer(self.timers.take_work()))
-    }
-
-    /// When writes or messages that are held back have waited long enough.
-    fn next_release(&self) -> Option<Instant> {
-        self.waiting.group.deadline().into_iter().chain(self.peer_outbox.deadline()).min()
-    }
-
-    fn accept_request(&mut self, queued: QueuedRequest, thread: ThreadIndex, now: Instant) {
-        let view = self.member.view();
-        if queued.request.is_read_only() {
-            self.waiting.last_read = Some(now);
-        } else if view.leader == Some(view.id) {
-            return self.hold(HeldWrite::OfClient(queued, thread), now);
-        }
-        self.waiting.for_turn.push_back((queued, thread));
-    }
-
-    fn hold(&mut self, write: HeldWrite, now: Instant) {
-        let view = self.member.view();
-        let uncommitted = view.log.last_index().0.saturating_sub(view.commit.0);
-        self.waiting.group.add(write, usize::try_from(uncommitted).unwrap_or_default(), now);
-    }
-
-    /// Hands the held writes to the member, if they are due.
-    fn release_group(&mut self, now: Instant) -> Result<(), HaltReason> {
-        let Some(group) = self.waiting.group.take_due(now) else { return Ok(()) };
-        for write in group {
-            match write {
-                HeldWrite::OfClient(queued, thread) => {
-                    self.waiting.for_turn.push_back((queued, thread));
-                }
-                HeldWrite::Forwarded(message) => self.step(Input::Peer(message))?,
-            }
-        }
-        self.handle_requests()
-    }
-
-    /// Sends the turn's messages. Those of a follower say whether it is idle.
-    fn send_to_peers(&mut self, now: Instant) {
-        let has_readers = self.waiting.last_read.is_some_and(|read| now < read + READER_LINGER);
-        let is_idle = self.waiting.clients.is_empty() && self.streams.is_empty() && !has_readers;
-        self.registry.set_idle(self.member.view().id, is_idle);
-        let send = |message| self.links.send(message);
-        self.peer_outbox.flush(now, |peer| self.registry.is_idle(peer), send);
     }
 
     fn handle_timer(&mut self, timer: Timer) -> Result<(), HaltReason> {
@@ -289,11 +214,8 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
         Ok(())
     }
 
-    fn handle_event(&mut self, event: Event, now: Instant) -> Result<(), HaltReason> {
+    fn handle_event(&mut self, event: Event) -> Result<(), HaltReason> {
         match event {
-            Event::Input(Input::Peer(message @ PeerMessage::Propose { .. })) => {
-                self.hold(HeldWrite::Forwarded(message), now);
-            }
             Event::Input(input) => {
                 if let Input::Watch { stream, request: StreamRequest::Close } = &input {
                     self.streams.remove(stream);
@@ -403,7 +325,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
     fn perform_outputs(&mut self) -> Result<(), HaltReason> {
         while let Some(output) = self.member.poll() {
             match output {
-                Output::Send(message) => self.peer_outbox.add(message, |it| self.links.send(it)),
+                Output::Send(message) => self.links.send(message),
                 Output::Reply { token, result } => {
                     let (client, thread, _) = self.waiting.take(token);
                     self.outbox.add(thread, Delivery::Answer(client, result));

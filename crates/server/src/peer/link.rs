@@ -325,8 +325,7 @@ impl Peer {
                 message = queue.next() => message,
             };
             let Some(message) = message else { return Disconnect::Done };
-            let mut frame = wire::to_frame(message);
-            wire::mark_idle(&mut frame, || self.names.is_idle(NodeId(self.hello.from)));
+            let frame = wire::to_frame(message);
             self.counts.sent(frame.encoded_len());
             tokio::select! {
                 ended = &mut call => return self.disconnect_reason(ended),

@@ -120,9 +120,6 @@ impl PeerService {
     }
 
     async fn handle_frame(&self, peer: NodeId, frame: Frame) -> Result<(), Status> {
-        if let Some(is_idle) = wire::says_idle(&frame) {
-            self.members.set_idle(peer, is_idle);
-        }
         let message =
             wire::from_frame(frame).map_err(|error| Status::invalid_argument(error.to_string()))?;
         if message.from() != peer {

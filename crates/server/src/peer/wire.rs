@@ -10,7 +10,7 @@
 //! | `RequestVote` | MsgVote | index, logTerm: last entry; context `CampaignTransfer` |
 //! | `RequestVoteReply` | MsgVoteResp | reject |
 //! | `Append` | MsgApp | index, logTerm: previous entry; commit; entries |
-//! | `AppendReply` | MsgAppResp | index; reject, rejectHint, logTerm; context `EntriesLost` or `Idle` |
+//! | `AppendReply` | MsgAppResp | index; reject, rejectHint, logTerm; context `EntriesLost` |
 //! | `Commit` | MsgHeartbeat | commit; no context |
 //! | `Heartbeat` | MsgHeartbeat | commit; context: the round |
 //! | `HeartbeatReply` | MsgHeartbeatResp | context: the round |
@@ -36,9 +36,6 @@ const TRANSFER_CONTEXT: &[u8] = b"CampaignTransfer";
 /// Our mark of a follower whose disk has lost entries. Then index is the last entry that it knows
 /// to be committed, and rejectHint the last one that it may have acknowledged.
 const ENTRIES_LOST_CONTEXT: &[u8] = b"EntriesLost";
-/// Our mark of a follower that accepts entries, and is in no hurry to hear of their commit.
-/// Versions before 0.5.0 neither send nor read it.
-const IDLE_CONTEXT: &[u8] = b"Idle";
 
 /// Why a frame is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -108,26 +105,6 @@ pub(super) fn to_frame(message: PeerMessage) -> Frame {
         }
     };
     Frame { frame: Some(frame) }
-}
-
-/// If the frame accepts entries, lets it say whether its sender is idle.
-pub(super) fn mark_idle(frame: &mut Frame, is_idle: impl FnOnce() -> bool) {
-    if let Some(frame::Frame::Raft(message)) = &mut frame.frame
-        && accepts_entries(message)
-        && is_idle()
-    {
-        message.context = Some(Bytes::from_static(IDLE_CONTEXT));
-    }
-}
-
-/// Whether the frame's sender is idle; `None` if the frame is not of the kind that says so.
-pub(super) fn says_idle(frame: &Frame) -> Option<bool> {
-    let Some(frame::Frame::Raft(message)) = &frame.frame else { return None };
-    accepts_entries(message).then(|| message.context.as_deref() == Some(IDLE_CONTEXT))
-}
-
-fn accepts_entries(message: &raftpb::Message) -> bool {
-    message.r#type == i32::from(MessageType::MsgAppResp) && !message.reject
 }
 
 pub(super) fn from_frame(frame: Frame) -> Result<PeerMessage, WireError> {

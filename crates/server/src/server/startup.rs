@@ -16,7 +16,6 @@ use crate::api::{Api, Services};
 use crate::driver::disk_thread::{self, DiskQueue};
 use crate::driver::event_logger::EventLogger;
 use crate::driver::membership::MembershipTracker;
-use crate::driver::peer_outbox::PeerOutbox;
 use crate::driver::timers::Timers;
 use crate::driver::{Driver, WaitingClients};
 use crate::error::StartError;
@@ -182,8 +181,6 @@ impl Startup<'_> {
             clock,
             timers: Timers::new(timing, settings.options.limits.watch_progress),
             links,
-            peer_outbox: PeerOutbox::default(),
-            registry: names.clone(),
             disk,
             waiting: WaitingClients::default(),
             streams: BTreeMap::new(),

@@ -69,6 +69,8 @@ pub use api::peer_store_messages::StoreMessage;
 pub use api::request::{Request, RequestToken, Response, ResponseBody};
 pub use api::work_counters::Activity;
 pub use backup_and_restore::{BackupStart, write_out};
+#[doc(hidden)]
+pub use codec::request_in_entry;
 pub use codec::{conf_change as membership, kv as wire, leader_requests as leader_request_codec};
 pub use config::{Config, Retention};
 pub use consensus::log_journal::{Entry, EntryKind};

@@ -12,7 +12,7 @@ use quorate_member::{HaltReason, RecoveryError};
 use crate::net::{LoginError, TlsError};
 use crate::options::OptionsError;
 use crate::peer::JoinError;
-use crate::restore::RestoreError;
+use crate::restore::{MigrateError, RestoreError};
 
 /// Why a server does not start.
 #[derive(Debug, thiserror::Error)]
@@ -70,6 +70,22 @@ pub enum StartError {
         data_dir: String,
         /// What is wrong with it.
         error: RestoreError,
+    },
+    /// An etcd with a `--wal-dir` has run in the data directory.
+    #[error("{data_dir}: {}", RecoveryError::OfEtcd)]
+    OfEtcdWithLog {
+        /// The data directory.
+        data_dir: String,
+        /// The directory of etcd's log.
+        wal_dir: PathBuf,
+    },
+    /// The data directory is etcd's, and cannot be migrated as it is.
+    #[error("{data_dir} is etcd's, and cannot be converted: {error}")]
+    CannotMigrate {
+        /// The data directory.
+        data_dir: String,
+        /// What is in the way.
+        error: MigrateError,
     },
     /// A new cluster cannot be forced, since the member's log lacks entries.
     #[error(

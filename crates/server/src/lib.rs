@@ -63,6 +63,7 @@ mod frontend;
 mod ids;
 mod initial_cluster_file;
 mod join_handle;
+mod log_rate;
 mod member_channel;
 mod member_registry;
 mod member_status;
@@ -80,6 +81,7 @@ mod server;
 mod settings;
 #[cfg(all(test, madsim))]
 mod simulation_tests;
+mod slow_log;
 mod systemd;
 
 pub use quorate_member::Retention;
@@ -93,7 +95,9 @@ pub use options::{
     Tls, Url,
 };
 pub use peer::JoinError;
-pub use restore::{MigrateError, RestoreError, Restored, backup_of_etcd, restore};
+pub use restore::{
+    MigrateError, RestoreError, Restored, backup_of_etcd, backup_of_etcd_with_log, restore,
+};
 #[cfg(not(madsim))]
 pub use run_until_signal::{ServeError, serve, serve_with};
 pub use server::{About, Server};

@@ -20,7 +20,7 @@ use quorate_proto::raftpb::{Entry, HardState};
 use quorate_vfs::{Disk, DiskOp};
 use quorate_wal::{Wal, WalError, WalOptions};
 
-pub use self::etcd_dir::{MigrateError, backup_of_etcd};
+pub use self::etcd_dir::{MigrateError, backup_of_etcd, backup_of_etcd_with_log};
 use self::staging::{Staging, UNFINISHED, unwritable};
 use crate::ids;
 use crate::initial_cluster_file;

@@ -97,7 +97,7 @@ impl Server {
         }
         let listeners = Listeners::bind(settings, &addresses).await?;
         let mut disk = quorate_disk::FsDisk::open(&options.data_dir)?;
-        prepare(options)?;
+        prepare(options, settings.etcd_wal_dir.as_deref())?;
         let reader = disk.reader()?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
         assemble(settings, &identity, listeners, disk, reader).await

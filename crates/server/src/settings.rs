@@ -38,6 +38,13 @@ pub struct Settings {
     pub scrub_interval: Option<Duration>,
     /// The size from which the log goes on in a new file, in bytes. It may change between starts.
     pub wal_segment_bytes: u64,
+    /// Where the log is if etcd or `etcdutl` has written the data directory with `--wal-dir`. The
+    /// member's own log is always in the data directory.
+    pub etcd_wal_dir: Option<PathBuf>,
+    /// A request that takes longer than this is logged.
+    pub warning_unary_request_duration: Duration,
+    /// A read of keys, or a step of the member, that takes longer than this is logged.
+    pub warning_apply_duration: Duration,
     /// The cost of the hashes of new passwords, from 4 to 31. As in etcd, any other stands for 10.
     pub bcrypt_cost: u32,
     /// The URLs that serve the JSON gateway, health and metrics. If there are any,
@@ -124,6 +131,9 @@ impl Settings {
             unsafe_no_fsync: false,
             scrub_interval: Some(DEFAULT_SCRUB_INTERVAL),
             wal_segment_bytes: WalOptions::default().segment_bytes,
+            etcd_wal_dir: None,
+            warning_unary_request_duration: Duration::from_millis(300),
+            warning_apply_duration: Duration::from_millis(100),
             bcrypt_cost: DEFAULT_BCRYPT_COST,
             listen_client_http_urls: Vec::new(),
             enable_grpc_gateway: true,

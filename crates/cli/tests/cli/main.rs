@@ -37,6 +37,7 @@ mod serve_deployments;
 mod shared_shards;
 mod sim_replay_and_shrink;
 mod slurm_and_kubernetes;
+mod store_remedies;
 mod strace;
 mod test_command;
 mod test_runners;

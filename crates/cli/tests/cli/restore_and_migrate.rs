@@ -19,6 +19,18 @@ fn of_etcd(name: &str) -> String {
     format!("{}/../server/testdata/etcd-3.7/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 
+/// Copies a data directory that etcd wrote into `data_dir`, and its log into `wal_dir`.
+pub(crate) fn copy_of_etcd(name: &str, folder: &Workdir, data_dir: &str, wal_dir: &str) {
+    let snap_dir = folder.join(data_dir).join("member/snap");
+    for (from, to) in [("snap", snap_dir), ("wal", folder.join(wal_dir))] {
+        fs::create_dir_all(&to).expect("there is room");
+        for file in fs::read_dir(of_etcd(&format!("{name}/member/{from}"))).expect("it is there") {
+            let file = file.expect("it can be listed");
+            fs::copy(file.path(), to.join(file.file_name())).expect("there is room");
+        }
+    }
+}
+
 /// A folder with a link `etcd` to the data directories that etcd wrote.
 fn with_data_of_etcd() -> Workdir {
     let folder = Workdir::new();
@@ -124,14 +136,7 @@ async fn a_store_that_etcdutl_has_bumped_is_bumped_again_and_serves_from_there()
 #[tokio::test]
 async fn under_the_name_etcd_a_member_starts_from_the_default_directory_of_etcdutl() {
     let folder = Workdir::new();
-    for dir in ["member/snap", "member/wal"] {
-        let to = folder.join("default.etcd").join(dir);
-        fs::create_dir_all(&to).expect("there is room");
-        for file in fs::read_dir(of_etcd(&format!("restored/{dir}"))).expect("it is there") {
-            let file = file.expect("it can be listed");
-            fs::copy(file.path(), to.join(file.file_name())).expect("there is room");
-        }
-    }
+    copy_of_etcd("restored", &folder, "default.etcd", "default.etcd/member/wal");
     for _ in 0..2 {
         let mut command = quorate();
         command.arg0("etcd").current_dir(folder.path()).args(["--format", "json"]);
@@ -145,5 +150,26 @@ async fn under_the_name_etcd_a_member_starts_from_the_default_directory_of_etcdu
         let mut client = kv_client(ready["client_urls"][0].as_str().expect("a URL"));
         let found = client.range(RangeRequest { key: "a".into(), ..RangeRequest::default() }).await;
         assert_eq!(found.expect("it answers").into_inner().count, 1);
+    }
+}
+
+#[test]
+fn the_flags_of_a_server_with_a_wal_dir_serve_all_three_commands() {
+    let flags = "--wal-dir log --max-wals=9 -snapshot-count 5 --format json";
+    for (source, command) in [
+        ("restored", None),
+        ("stopped", Some("migrate old")),
+        ("stopped", Some("restore --skip-hash-check old/member/snap/db")),
+    ] {
+        let folder = Workdir::new();
+        copy_of_etcd(source, &folder, "old", "log");
+        if let Some(command) = command {
+            folder.run(&format!("{command} --data-dir new {flags}")).expect_code(0);
+        }
+        let mut server = serve(&folder.join(command.map_or("old", |_| "new")));
+        server.current_dir(folder.path()).args(flags.split(' '));
+        for _ in 0..2 {
+            assert!(Serving::start(&mut server).ready.contains("member_id"), "{command:?}");
+        }
     }
 }

@@ -77,7 +77,8 @@ impl Drop for Serving {
 fn serve_prints_one_line_when_ready_and_stops_on_a_signal() {
     let folder = TempDir::new().expect("a folder");
     for signal in [Signal::TERM, Signal::INT] {
-        let serving = Serving::start(&mut serve(folder.path()));
+        // On a busy machine any step may be long.
+        let serving = Serving::start(serve(folder.path()).arg("--warning-apply-duration=1h"));
         let begin = "ready: member 18872ab49415b7e4 (default) of cluster e75700c5e2c7c3ee, \
                      clients at http://127.0.0.1:";
         assert!(serving.ready.starts_with(begin), "{}", serving.ready);
@@ -148,6 +149,30 @@ fn serve_names_what_it_cannot_use_and_exits_with_2() {
 
     runs.push(folder.run("serve --listen-client-urls https://127.0.0.1:2379").expect_refusal());
     assert_snapshot!(transcript(runs));
+}
+
+#[tokio::test]
+async fn a_slow_request_is_logged_with_its_key_and_client_and_without_its_value() {
+    for (limit, lines) in [("1ns", 1), ("1h", 0)] {
+        let folder = TempDir::new().expect("a folder");
+        let mut command = serve(folder.path());
+        command.args(["--format=json", "--log-format=json", "--warning-apply-duration", limit]);
+        let serving = Serving::start(command.env("ETCD_WARNING_UNARY_REQUEST_DURATION", limit));
+        let ready: Value = serde_json::from_str(&serving.ready).expect("a line of JSON");
+        let mut client = kv_client(ready["client_urls"][0].as_str().expect("a URL"));
+        let put = PutRequest { key: "/slow".into(), value: "secret".into(), ..Default::default() };
+        client.put(put).await.expect("it is written");
+        let (_, log) = serving.stop(Signal::KILL);
+        let events = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let slow = Vec::from_iter(events.filter(|event| event["msg"] == "request stats"));
+        assert_eq!(slow.len(), lines, "{log}");
+        for event in slow {
+            assert_eq!(event["request"], r#"Put key:"/slow" size:11"#);
+            assert!(event["remote"].as_str().is_some_and(|it| it.starts_with("127.0.0.1:")));
+        }
+        assert_eq!(log.contains("apply request took too long"), lines > 0, "{log}");
+        assert!(!log.contains("secret"));
+    }
 }
 
 #[test]

@@ -38,6 +38,7 @@ use crate::member_channel::{
 use crate::member_status::MemberStatus;
 use crate::net::Clock;
 use crate::peer::Links;
+use crate::slow_log::LongSteps;
 
 /// How many bytes of history one step of a backup reads. Other requests wait during the step.
 const BACKUP_STEP_BYTES: usize = 1 << 20;
@@ -60,6 +61,7 @@ pub(crate) struct Driver<R> {
     /// The deliveries that leave at the end of the current turn.
     pub(crate) outbox: Outbox,
     pub(crate) logger: EventLogger,
+    pub(crate) long_steps: LongSteps,
     pub(crate) membership: MembershipTracker,
     pub(crate) faults: Faults,
 }
@@ -95,6 +97,18 @@ enum Turn {
     InboxMessage(InboxMessage),
     /// Continues with the requests that an earlier turn has left over.
     Requests,
+}
+
+impl Turn {
+    /// What has begun the turn, for the log.
+    fn cause(&self) -> &'static str {
+        match self {
+            Turn::Timer(_) => "a timer",
+            Turn::InboxMessage(InboxMessage::Event(Event::Input(Input::Peer(_)))) => "a peer",
+            Turn::InboxMessage(InboxMessage::Event(Event::Input(Input::Disk { .. }))) => "the disk",
+            Turn::InboxMessage(_) | Turn::Requests => "a client",
+        }
+    }
 }
 
 impl WaitingClients {
@@ -153,6 +167,8 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                     Turn::InboxMessage(arrival)
                 }
             };
+            let cause = turn.cause();
+            let applied = self.member.applied();
             let done = match turn {
                 Turn::Timer(timer) => {
                     if timer == Timer::Upkeep
@@ -172,7 +188,9 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 Turn::Requests => self.handle_requests(),
             };
             let now = Instant::now();
-            self.logger.metrics().stepped(now.duration_since(begun));
+            let took = now.duration_since(begun);
+            self.logger.metrics().stepped(took);
+            self.long_steps.observe(took, cause, &self.member, applied);
             self.release_writes();
             if self.member.has_pending_work() {
                 self.timers.hasten_work(now);

@@ -3,8 +3,9 @@
 //! Some messages of the core already name the remedy; then there is none here.
 
 use std::io;
+use std::path::Path;
 
-use quorate_history::user_text::shell_word;
+use quorate_history::user_text::{shell_path, shell_word};
 use quorate_member::{HaltReason, Peers, RecoveryError, Remedy};
 use quorate_mvcc::OpenError;
 use quorate_vfs::DiskError;
@@ -12,6 +13,7 @@ use quorate_wal::WalError;
 
 use super::{RunError, StartError};
 use crate::peer::JoinError;
+use crate::restore::etcd_dir::{DATABASE, new_data_dir_flag};
 
 const FREE_SPACE_REMEDY: &str = "free some space, then start it again";
 
@@ -48,15 +50,37 @@ impl StartError {
             }
             StartError::Login(_) => None,
             StartError::Restore { error, .. } => error.remedy(),
-            StartError::CannotForce { .. } => Some(
-                "force another member, or keep what this one has with 'quorate restore DIR \
-                 --data-dir NEW'"
-                    .to_owned(),
-            ),
+            StartError::CannotForce { data_dir } => Some(format!(
+                "force another member, or keep what this one has: {}",
+                command_for_new_dir("restore", Path::new(data_dir))
+            )),
+            StartError::CannotMigrate { data_dir, error } => {
+                Some(error.remedy_for(Path::new(data_dir)))
+            }
+            StartError::OfEtcdWithLog { data_dir, wal_dir } => {
+                Some(format!("{} --wal-dir {}", of_etcd(Path::new(data_dir)), shell_path(wal_dir)))
+            }
+            StartError::Recovery { data_dir, error: RecoveryError::OfEtcd } => {
+                Some(of_etcd(Path::new(data_dir)))
+            }
             StartError::DataDir(error) => error.remedy().map(str::to_owned),
             StartError::Recovery { error, .. } => of_recovery(error),
         }
     }
+}
+
+fn of_etcd(data_dir: &Path) -> String {
+    if !data_dir.join(DATABASE).exists() {
+        return format!("etcd's {DATABASE} is missing: restore a snapshot into another --data-dir");
+    }
+    format!(
+        "copy the data into a new directory, adding this member's --name and --initial flags: {}",
+        command_for_new_dir("migrate", data_dir)
+    )
+}
+
+fn command_for_new_dir(command: &str, data_dir: &Path) -> String {
+    format!("quorate {command} {} {}", shell_path(data_dir), new_data_dir_flag(data_dir))
 }
 
 fn of_recovery(error: &RecoveryError) -> Option<String> {
@@ -65,9 +89,6 @@ fn of_recovery(error: &RecoveryError) -> Option<String> {
         | RecoveryError::Store { error: OpenError::Disk(DiskError::NoSpace { .. }), .. } => {
             Some(FREE_SPACE_REMEDY.to_owned())
         }
-        RecoveryError::OfEtcd => Some(
-            "choose another --data-dir, and move the data there with 'quorate migrate'".to_owned(),
-        ),
         RecoveryError::Metadata(_)
         | RecoveryError::Gap { .. }
         | RecoveryError::EntryType { .. }

@@ -21,7 +21,7 @@ use tonic::body::Body;
 
 use super::authority_header::ValidAuthority;
 use super::buffered_socket::BufferedSocket;
-use super::handler_trait::{Client, Handler, ResponseFuture, Upgrade};
+use super::handler_trait::{Client, ClientConnection, Handler, ResponseFuture, Upgrade};
 use super::handshake::OpenConnection;
 use super::peer_threads::{Executor, PeerConnection};
 use super::port_access;
@@ -93,13 +93,14 @@ fn unavailable(request: &Request<Incoming>, why: &str) -> Response<Body> {
 
 /// Serves until the client is gone, or until `stopped` resolves and the current requests are done.
 pub(super) async fn serve(
-    OpenConnection { socket, user, is_tls, is_http2, is_beyond_limit }: OpenConnection,
+    OpenConnection { socket, from, user, is_tls, is_http2, is_beyond_limit }: OpenConnection,
     port: Arc<Port>,
     handler: Arc<dyn Handler>,
     peer: Option<PeerConnection>,
     stopped: impl Future<Output = ()>,
 ) {
-    let connection = ConnectionId(NEXT_CONNECTION.fetch_add(1, Relaxed));
+    let connection =
+        ClientConnection::new(ConnectionId(NEXT_CONNECTION.fetch_add(1, Relaxed)), from);
     let client = Client { connection, user, upgrade: Upgrade::default() };
     let (upgrade, is_used) = (client.upgrade.clone(), Arc::new(AtomicBool::new(false)));
     let service = ConnectionService {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use hyper::body::{Body as HttpBody, Incoming};
-use hyper::header::CONTENT_TYPE;
+use hyper::header::{CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method as HttpMethod, Request, Response, StatusCode, Version};
 use tokio::time::Instant;
 use tonic::body::Body;
@@ -16,7 +16,7 @@ use tonic::{Code, Status};
 
 use super::compression::{self, Gzip};
 use super::grpc_deadline;
-use super::handler_trait::{Client, ResponseFuture};
+use super::handler_trait::{Client, ClientConnection, ResponseFuture};
 use super::kv_fast_path::KvFastPath;
 use super::message_limits::{LimitedMessages, MessageBoundaries, MessageLimits};
 use crate::api::large_range::ListBudget;
@@ -28,6 +28,7 @@ use crate::net::caller_identity::{self, CertificateUser};
 use crate::net::stubs::etcdserverpb::kv_server;
 use crate::net::stubs::etcdserverpb::watch_server::{self, WatchServer};
 use crate::proto_descriptors;
+use crate::slow_log::REMOTE_HEADER;
 
 /// The reflection method, which serves the descriptors and is not among them.
 const REFLECTION_PATH: &str = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
@@ -71,7 +72,7 @@ impl Grpc {
     /// Answers a request that a client has sent as gRPC.
     pub(super) fn answer(&self, request: Request<Incoming>, client: &Client) -> ResponseFuture {
         match admit(&request) {
-            Ok(deadline) => self.call(request, deadline, client.connection, &client.user),
+            Ok(deadline) => self.call(request, deadline, client.connection.clone(), &client.user),
             Err((code, status)) => refuse(code, status),
         }
     }
@@ -81,13 +82,16 @@ impl Grpc {
         &self,
         mut request: Request<B>,
         deadline: Option<Instant>,
-        connection: ConnectionId,
+        connection: ClientConnection,
         user: &CertificateUser,
     ) -> ResponseFuture
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
         caller_identity::vouch(request.headers_mut(), user, self.signer.as_deref());
+        request
+            .headers_mut()
+            .insert(const { HeaderName::from_static(REMOTE_HEADER) }, connection.remote);
         let path = request.uri().path();
         let method = self.metrics.of_method(path);
         if method.is_none() && path != REFLECTION_PATH {
@@ -104,7 +108,7 @@ impl Grpc {
             _ => LimitedMessages::all(body, self.limits, method.cloned()),
         });
         let request = request.map(|messages| messages.in_gzip(gzip.requests));
-        let answer = self.route(request, method.map(|method| &**method), deadline, connection);
+        let answer = self.route(request, method.map(|method| &**method), deadline, connection.id);
         if !gzip.responses {
             return Box::pin(finish(answer, deadline, call));
         }

@@ -1,10 +1,12 @@
 //! The interface between a connection and the code that handles its requests.
 
 use std::convert::Infallible;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
+use hyper::header::HeaderValue;
 use hyper::{Request, Response};
 use tonic::body::Body;
 
@@ -22,9 +24,27 @@ pub(crate) type ResponseFuture = BoxFuture<'static, Result<Response<Body>, Infal
 /// The connection on which a request has come.
 #[derive(Clone)]
 pub(crate) struct Client {
-    pub(crate) connection: ConnectionId,
+    pub(crate) connection: ClientConnection,
     pub(crate) user: CertificateUser,
     pub(crate) upgrade: Upgrade,
+}
+
+/// The connection over which a call has come.
+#[derive(Clone)]
+pub(crate) struct ClientConnection {
+    pub(super) id: ConnectionId,
+    /// The client's address. It is formatted once, since each call carries it.
+    pub(super) remote: HeaderValue,
+}
+
+impl ClientConnection {
+    pub(super) fn new(id: ConnectionId, from: Option<SocketAddr>) -> ClientConnection {
+        let address = from.and_then(|from| from.to_string().try_into().ok());
+        ClientConnection {
+            id,
+            remote: address.unwrap_or(HeaderValue::from_static("a Unix socket")),
+        }
+    }
 }
 
 /// The future that serves a connection after its upgrade to a WebSocket. The connection's own task

@@ -29,6 +29,7 @@ const MAX_PEEKED_BYTES: usize = 8 << 10;
 /// A connection that is ready for HTTP.
 pub(super) struct OpenConnection {
     pub(super) socket: CountedSocket,
+    pub(super) from: Option<SocketAddr>,
     pub(super) user: CertificateUser,
     pub(super) is_tls: bool,
     pub(super) is_http2: bool,
@@ -89,7 +90,7 @@ async fn handshake(
         }
     };
     let is_http2 = unless_evicted(port, detect_version).await?;
-    Ok(OpenConnection { socket, user, is_tls, is_http2, is_beyond_limit })
+    Ok(OpenConnection { socket, from, user, is_tls, is_http2, is_beyond_limit })
 }
 
 /// Runs a stage in which the caller has to act. It is not evicted while it waits for us.

@@ -10,6 +10,7 @@ use std::path::Path;
 use prost::Message as _;
 use quorate_backup::{Backup, BackupError};
 use quorate_disk::ReadOnlyDisk;
+use quorate_history::user_text::shell_path;
 use quorate_member::layout::{MEMBER_DIR, WAL_DIR};
 use quorate_proto::etcdserverpb::Metadata;
 use quorate_proto::raftpb::{ConfChange, ConfChangeType, Entry, EntryType};
@@ -69,6 +70,32 @@ impl MigrateError {
             }
         }
     }
+
+    /// Like [`MigrateError::remedy`], with a command that works for this directory as it stands.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn remedy_for(&self, data_dir: &Path) -> String {
+        let first = match self {
+            MigrateError::Log(_) => "name etcd's --wal-dir, if it had one. Otherwise start",
+            MigrateError::Unapplied { .. } => "start",
+            _ => return self.remedy().to_owned(),
+        };
+        format!(
+            "{first} etcd once more, with a quorum, and stop it with SIGTERM or restore a snapshot \
+             of it. To give up the last writes: quorate restore {} --skip-hash-check {}",
+            shell_path(data_dir.join(DATABASE)),
+            new_data_dir_flag(data_dir)
+        )
+    }
+}
+
+/// A `--data-dir` beside `data_dir` that nothing has taken, for the command in a remedy.
+pub(crate) fn new_data_dir_flag(data_dir: &Path) -> String {
+    let old = data_dir.components().as_path().display();
+    let numbered = (2_u64..).map(|number| format!("{old}.new{number}"));
+    let mut names = std::iter::once(format!("{old}.new")).chain(numbered);
+    let free = names.find(|name| !Path::new(name).exists()).expect("the numbers do not end");
+    format!("--data-dir {}", shell_path(Path::new(&free)))
 }
 
 /// Opens the database of a stopped etcd as a backup, if it has every write that etcd can have
@@ -77,6 +104,17 @@ impl MigrateError {
 /// # Errors
 /// If etcd still runs, or its log may have writes that the database lacks.
 pub fn backup_of_etcd(data_dir: &Path) -> Result<Backup, MigrateError> {
+    backup_of_etcd_with_log(data_dir, None)
+}
+
+/// Like [`backup_of_etcd`], for an etcd that may have had a `--wal-dir`.
+///
+/// # Errors
+/// Those of [`backup_of_etcd`].
+pub fn backup_of_etcd_with_log(
+    data_dir: &Path,
+    wal_dir: Option<&Path>,
+) -> Result<Backup, MigrateError> {
     let file = File::open(data_dir.join(DATABASE)).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound | io::ErrorKind::NotADirectory => MigrateError::NoDatabase,
         _ => BackupError::Io(error).into(),
@@ -85,7 +123,7 @@ pub fn backup_of_etcd(data_dir: &Path) -> Result<Backup, MigrateError> {
         return Err(MigrateError::Running);
     }
     let backup = Backup::open(file)?;
-    let (applied, log) = (backup.applied(), EtcdLog::read(data_dir)?);
+    let (applied, log) = (backup.applied(), EtcdLog::read(data_dir, wal_dir)?);
     if let Some(unreadable) = log.unreadable {
         return Err(MigrateError::Log(unreadable));
     }
@@ -115,13 +153,21 @@ pub(crate) struct EtcdLog {
 }
 
 impl EtcdLog {
-    pub(crate) fn read(data_dir: &Path) -> Result<EtcdLog, MigrateError> {
-        // The caller may hold the lock of the data directory itself.
-        let disk = ReadOnlyDisk::open(data_dir.join(MEMBER_DIR))
-            .map_err(|error| MigrateError::Log(error.to_string()))?;
-        let failed = |error: WalError| MigrateError::Log(format!("{MEMBER_DIR}/{error}"));
-        let (segments, _) =
-            inspect::segments(&disk, &DiskPath::root().join(WAL_DIR)).map_err(failed)?;
+    /// Our own log is always in the data directory. Where there is one, `wal_dir` is a leftover.
+    pub(crate) fn read(data_dir: &Path, wal_dir: Option<&Path>) -> Result<EtcdLog, MigrateError> {
+        let own = Path::new(MEMBER_DIR).join(WAL_DIR);
+        match (EtcdLog::read_in(&data_dir.join(&own), &own), wal_dir) {
+            (Ok(log), _) if log.is_sealed => Ok(log),
+            (_, Some(wal_dir)) => EtcdLog::read_in(wal_dir, wal_dir),
+            (log, None) => log,
+        }
+    }
+
+    fn read_in(dir: &Path, shown: &Path) -> Result<EtcdLog, MigrateError> {
+        let shown = shown.display();
+        let disk = ReadOnlyDisk::open(dir).map_err(|error| MigrateError::Log(error.to_string()))?;
+        let failed = |error: WalError| MigrateError::Log(format!("{shown}: {}", error.problem()));
+        let (segments, _) = inspect::segments(&disk, &DiskPath::root()).map_err(failed)?;
         let (mut log, mut chain) = (EtcdLog::default(), None);
         for segment in &segments {
             chain = inspect::segment(&disk, segment, chain, |found| match found.what {
@@ -130,7 +176,7 @@ impl EtcdLog {
                 ItemKind::Snapshot(snapshot) => log.snapshot = log.snapshot.max(snapshot.index),
                 ItemKind::Seal(_) | ItemKind::SealOfDamaged(_) => log.is_sealed = true,
                 ItemKind::Undecodable(why) | ItemKind::Unreadable { found: why, .. } => {
-                    let location = format!("{MEMBER_DIR}/{}, byte {}", segment.file, found.offset);
+                    let location = format!("{shown}/{}, byte {}", segment.file, found.offset);
                     log.unreadable.get_or_insert(format!("{location}: {why}"));
                 }
                 _ => {}

@@ -67,7 +67,7 @@ fn start(dir: &Path) -> Result<Member, RecoveryError> {
 
 /// The revision at which a server would start.
 fn revision(dir: &Path) -> i64 {
-    prepare(&options(dir)).expect("it is ready for a start");
+    prepare(&options(dir), None).expect("it is ready for a start");
     start(dir).expect("it starts").store().revision().0
 }
 
@@ -108,7 +108,7 @@ fn no_member_starts_from_an_interrupted_restore_and_the_next_one_completes_it() 
             copy(whole.path(), &unfinished);
         }
         let is_refused = || {
-            let refused = prepare(&options(folder.path()));
+            let refused = prepare(&options(folder.path()), None);
             matches!(refused, Err(StartError::Restore { error: RestoreError::Unfinished, .. }))
         };
         assert!(is_refused());
@@ -223,7 +223,7 @@ fn converted_founders_know_each_other_whatever_their_options_say() {
 #[test]
 fn a_conversion_that_is_interrupted_at_any_rename_is_completed_by_the_next_start() {
     let converted = copy_of("restored");
-    prepare(&options(converted.path())).expect("it is converted");
+    prepare(&options(converted.path()), None).expect("it is converted");
     let (ours, etcds) = (converted.path().join(MEMBER_DIR), testdata("restored/member"));
     for (ours_at, etcds_at) in [
         (".unfinished/member", "member"),
@@ -246,8 +246,8 @@ fn a_directory_in_which_etcd_has_run_is_refused_and_stays_as_it_is() {
     fs::remove_dir_all(without_log.path().join("member/wal")).expect("it is there");
     for folder in [copy_of("stopped"), copy_of("killed"), without_log] {
         let before = files(folder.path());
-        let refused = prepare(&options(folder.path())).expect_err("it is etcd's");
-        assert!(refused.remedy().expect("it has one").contains("'quorate migrate'"), "{refused}");
+        let refused = prepare(&options(folder.path()), None).expect_err("it is etcd's");
+        assert!(refused.remedy().expect("it has one").contains(": quorate "), "{refused}");
         assert!(files(folder.path()) == before);
     }
 }

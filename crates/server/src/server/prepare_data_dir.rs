@@ -17,7 +17,7 @@ use tracing::info;
 
 use crate::error::StartError;
 use crate::options::Options;
-use crate::restore::etcd_dir::{DATABASE, EtcdLog, MigrateError, backup_of_etcd};
+use crate::restore::etcd_dir::{DATABASE, EtcdLog, MigrateError, backup_of_etcd_with_log};
 use crate::restore::staging::{self, Staging, UNFINISHED};
 use crate::restore::{RestoreError, write_member};
 
@@ -27,13 +27,13 @@ const CONVERTED_DIR: &str = "member.converted";
 const ETCD_FILES_DIR: &str = "member.etcd";
 
 /// Makes [`Options::data_dir`], whose lock the caller holds, ready for a member's start.
-pub(crate) fn prepare(options: &Options) -> Result<(), StartError> {
+pub(crate) fn prepare(options: &Options, wal_dir: Option<&Path>) -> Result<(), StartError> {
     let dir = &options.data_dir;
     let failed = |error| StartError::Restore { data_dir: dir.display().to_string(), error };
     let (member, converted) = (dir.join(MEMBER_DIR), dir.join(CONVERTED_DIR));
-    if dir.join(DATABASE).exists() && convert(options).map_err(failed)? == DirFormat::Etcd {
-        let data_dir = dir.display().to_string();
-        return Err(StartError::Recovery { data_dir, error: RecoveryError::OfEtcd });
+    if dir.join(DATABASE).exists() && convert(options, wal_dir).map_err(failed)? == DirFormat::Etcd
+    {
+        return Err(refusal_of_etcd(dir, wal_dir));
     }
     if converted.exists() && !member.exists() {
         staging::rename(&converted, &member).map_err(failed)?;
@@ -48,6 +48,18 @@ pub(crate) fn prepare(options: &Options) -> Result<(), StartError> {
     Ok(())
 }
 
+/// Tries what `quorate migrate` would, so that the remedy names that only if it works.
+fn refusal_of_etcd(dir: &Path, wal_dir: Option<&Path>) -> StartError {
+    let data_dir = dir.display().to_string();
+    match (backup_of_etcd_with_log(dir, wal_dir), wal_dir) {
+        (Err(error), _) => StartError::CannotMigrate { data_dir, error },
+        (Ok(_), Some(wal_dir)) => {
+            StartError::OfEtcdWithLog { data_dir, wal_dir: wal_dir.to_owned() }
+        }
+        (Ok(_), None) => StartError::Recovery { data_dir, error: RecoveryError::OfEtcd },
+    }
+}
+
 /// Which program has written a data directory.
 #[derive(Debug, PartialEq, Eq)]
 enum DirFormat {
@@ -57,16 +69,16 @@ enum DirFormat {
 
 /// Converts a directory with a database of etcd's, if no etcd has run in it. The member of a
 /// cluster that has run cannot be converted: it could not talk to the others.
-fn convert(options: &Options) -> Result<DirFormat, RestoreError> {
+fn convert(options: &Options, wal_dir: Option<&Path>) -> Result<DirFormat, RestoreError> {
     let dir = &options.data_dir;
-    let identity = match EtcdLog::read(dir) {
+    let identity = match EtcdLog::read(dir, wal_dir) {
         // etcd's database was copied into a directory of quorate's.
         Ok(log) if log.is_sealed => return Ok(DirFormat::Quorate),
         Ok(log) => log.restored_identity(),
         Err(_) => None,
     };
     let Some(identity) = identity else { return Ok(DirFormat::Etcd) };
-    let backup = match backup_of_etcd(dir) {
+    let backup = match backup_of_etcd_with_log(dir, wal_dir) {
         Ok(backup) => backup,
         Err(MigrateError::Database(error)) => return Err(error.into()),
         Err(_) => return Ok(DirFormat::Etcd),

@@ -29,6 +29,7 @@ use crate::net::{self, Clock, Signer, Spawner};
 use crate::options::{Identity, InitialMember, nanos};
 use crate::peer::{Links, PeerService};
 use crate::settings::Settings;
+use crate::slow_log::{LongSteps, SlowRequests};
 
 /// How much larger a client's message may be than the request in it. As in etcd, a request that is
 /// a little too large is then refused with etcd's text.
@@ -36,9 +37,9 @@ const MESSAGE_OVERHEAD_BYTES: usize = 512 * 1024;
 /// The bytes in a peer's message around the payload of one entry: the term, the index and the
 /// lengths of fields; and as many for the message itself.
 pub(super) const ENTRY_OVERHEAD_BYTES: usize = 64;
-/// The largest store manifest that is accepted. A manifest has about 80 bytes per segment and 12
-/// per lease. So this fits 200,000 segments (16 MB) with terabytes of data, and four million
-/// leases.
+/// The largest store manifest that is accepted. A manifest has about 80 bytes per segment and up to
+/// 23 per lease. So this fits 200,000 segments (16 MB) with terabytes of data, and the two million
+/// leases that a member grants.
 const MAX_MANIFEST_BYTES: usize = 64 << 20;
 /// A stream that needs a leader ends after this many election timeouts without one.
 const MAX_LEADERLESS_ELECTION_TIMEOUTS: u32 = 3;
@@ -186,6 +187,7 @@ impl Startup<'_> {
             streams: BTreeMap::new(),
             outbox: Outbox::default(),
             logger,
+            long_steps: LongSteps::new(settings.warning_apply_duration),
             membership,
             faults: faults.clone(),
         }
@@ -202,6 +204,10 @@ impl Startup<'_> {
             (logger.has_leader.subscribe(), logger.is_learner.subscribe()),
             (request_timeout, MAX_LEADERLESS_ELECTION_TIMEOUTS * election_timeout),
             ListBudget::new(settings.list_memory_bytes, settings.max_list_bytes),
+            SlowRequests::new(
+                settings.warning_unary_request_duration,
+                settings.warning_apply_duration,
+            ),
         );
         Services {
             api,

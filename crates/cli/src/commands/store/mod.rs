@@ -5,6 +5,7 @@
 //! A build without the feature has `without_store` in this module's place.
 
 mod data_dir;
+mod etcd_flags;
 mod inspect_store;
 mod logging;
 mod record;
@@ -22,14 +23,14 @@ use quorate_cli_sim::SimulatorCommand;
 pub(crate) use quorate_cli_sim::{MistakeArg, replay, shrink, step_through};
 use quorate_history::Error;
 
+use self::etcd_flags::ServeCommand;
+pub(crate) use self::etcd_flags::version as etcd_version;
 use self::inspect_store::StoreArgs;
 use self::logging::LogFormat;
 use self::record::RecordArgs;
 use self::record::etcd_client::{self, EtcdClientArgs};
 use self::restore_and_migrate::{MigrateArgs, RestoreArgs};
 use self::serve::ServeArgs;
-pub(crate) use self::serve::etcd_flags::version as etcd_version;
-use self::serve::etcd_flags::{self, ServeCommand};
 use self::wal::WalArgs;
 use crate::command_line::CommandLine;
 
@@ -86,7 +87,7 @@ impl Command {
     }
 }
 
-/// Translates what `serve` takes over from etcd. If the log is in JSON, panics go there from now on.
+/// Translates what `serve`, `restore` and `migrate` take over from etcd. If the log is in JSON, panics go there from now on.
 pub(crate) fn read_command_line(line: Vec<OsString>) -> CommandLine {
     let translated = etcd_flags::read_all(line.clone(), env::vars_os());
     let log_format = match &translated {

@@ -12,6 +12,7 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{count, parse_number, plural};
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
+use quorate_history::user_text::shell_path;
 use quorate_server::{OfflineError, RestoreError, Restored};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
@@ -104,20 +105,26 @@ impl BackupArgs {
 pub(crate) fn restore(args: &RestoreArgs, output: &Output) -> Result<Exit, Error> {
     let RestoreArgs { file, founding, backup_args } = args;
     let read = || {
-        if file.is_dir() { backup_of_member(file) } else { open(file, backup_args.skip_hash_check) }
+        if file.is_dir() {
+            backup_of_member(file, founding)
+        } else {
+            open(file, backup_args.skip_hash_check)
+        }
     };
     create_data_dir(file, read, founding, backup_args, output)
 }
 
 /// Takes the backup from a member's directory, for a cluster with too few members left to serve.
-fn backup_of_member(dir: &Path) -> Result<Backup, Error> {
+fn backup_of_member(dir: &Path, founding: &FoundingArgs) -> Result<Backup, Error> {
     quorate_server::backup_of(dir).map_err(|error| {
         let what = format!("{}: {error}", dir.display());
         match error {
             OfflineError::Nobody | OfflineError::Recovery(_)
                 if dir.join(ETCD_DATABASE).exists() =>
             {
-                Error::with_remedy(what, "it is etcd's: use 'quorate migrate'")
+                let command = format!("quorate migrate {}", shell_path(dir));
+                let remedy = format!("it is etcd's, so give the same flags to: {command}");
+                backup_of_etcd(dir, founding).err().unwrap_or(Error::with_remedy(what, remedy))
             }
             OfflineError::Nobody => {
                 Error::with_remedy(what, "name a member's --data-dir, or a snapshot's file")
@@ -136,12 +143,13 @@ fn backup_of_member(dir: &Path) -> Result<Backup, Error> {
 
 pub(crate) fn migrate(args: &MigrateArgs, output: &Output) -> Result<Exit, Error> {
     let MigrateArgs { dir, founding, backup_args } = args;
-    let read = || {
-        quorate_server::backup_of_etcd(dir).map_err(|error| {
-            Error::with_remedy(format!("{}: {error}", dir.display()), error.remedy())
-        })
-    };
-    create_data_dir(dir, read, founding, backup_args, output)
+    create_data_dir(dir, || backup_of_etcd(dir, founding), founding, backup_args, output)
+}
+
+fn backup_of_etcd(dir: &Path, founding: &FoundingArgs) -> Result<Backup, Error> {
+    quorate_server::backup_of_etcd_with_log(dir, founding.wal_dir.as_deref()).map_err(|error| {
+        Error::with_remedy(format!("{}: {error}", dir.display()), error.remedy_for(dir))
+    })
 }
 
 fn open(path: &Path, skip_hash_check: bool) -> Result<Backup, Error> {

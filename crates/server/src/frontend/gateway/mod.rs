@@ -33,7 +33,7 @@ use super::grpc_deadline;
 use super::handler_trait::Client;
 use super::large_range_encoding::Format;
 use super::message_limits::MessageLimits;
-use crate::member_channel::ConnectionId;
+use crate::frontend::handler_trait::ClientConnection;
 use crate::net::caller_identity::CertificateUser;
 
 /// The gateway to the services of one thread.
@@ -72,7 +72,7 @@ impl Gateway {
             &method,
             &head.headers,
             body,
-            client.connection,
+            client.connection.clone(),
             Some(&large_range_json::JSON),
         );
         let mut answers = match called.await {
@@ -121,7 +121,7 @@ impl Gateway {
         method: &MethodDescriptor,
         headers: &HeaderMap,
         body: Body,
-        connection: ConnectionId,
+        connection: ClientConnection,
     ) -> JsonResponses {
         to_answers(method, self.send(method, headers, body, connection, None).await)
     }
@@ -133,7 +133,7 @@ impl Gateway {
         method: &MethodDescriptor,
         headers: &HeaderMap,
         body: Body,
-        connection: ConnectionId,
+        connection: ClientConnection,
         format: Option<&'static Format>,
     ) -> CallResult {
         let timeout = grpc_deadline::timeout(headers)

@@ -26,7 +26,7 @@ use tonic::Status;
 use super::requests::{LINGER_TIMEOUT, too_large};
 use super::{Gateway, protobuf_to_json, refusal};
 use crate::frontend::handler_trait::Client;
-use crate::member_channel::ConnectionId;
+use crate::frontend::handler_trait::ClientConnection;
 
 /// The library would reserve 128 KiB for each connection.
 const READ_BUFFER_BYTES: usize = 4 << 10;
@@ -66,7 +66,7 @@ pub(super) fn accept(
     if let Some(token) = token(&headers) {
         headers.insert(AUTHORIZATION, token);
     }
-    let connection = client.connection;
+    let connection = client.connection.clone();
     let work = async move {
         if let Ok(socket) = upgraded.await {
             serve(socket, &gateway, &method, &headers, connection).await;
@@ -90,7 +90,7 @@ async fn serve(
     gateway: &Gateway,
     method: &MethodDescriptor,
     headers: &HeaderMap,
-    connection: ConnectionId,
+    connection: ClientConnection,
 ) {
     let max_bytes = gateway.limits().max_bytes;
     let config = WebSocketConfig::default()

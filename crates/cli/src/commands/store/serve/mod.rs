@@ -1,7 +1,6 @@
 //! `quorate serve`: runs one member of a cluster as a process. This module owns the flags, which
 //! are etcd's, and the messages; the server owns everything else.
 
-pub(crate) mod etcd_flags;
 mod network_flags;
 
 use std::num::{NonZeroU32, NonZeroU64};
@@ -50,6 +49,10 @@ pub(crate) struct FoundingArgs {
     /// The member's data directory [default: NAME.quorate]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
+    /// Where etcd or etcdutl has its log, if not in its data directory. quorate only reads it, and
+    /// keeps its own log in --data-dir
+    #[arg(long, value_name = "DIR")]
+    pub(super) wal_dir: Option<PathBuf>,
     /// The founding members, the same list for each of them [default: this member alone]. Like the
     /// other --initial flags, it is ignored once the member has data
     #[arg(long, value_name = "NAME=URL,…", value_parser = parse::<InitialCluster>)]
@@ -136,8 +139,8 @@ pub(crate) struct ServeArgs {
     /// Take a snapshot, which shortens the log, after this many writes
     #[arg(long, value_name = "N", default_value = "10000", value_parser = parse_count::<NonZeroU64>)]
     snapshot_count: NonZeroU64,
-    /// The quota for the keys, the values and their history; beyond it the member refuses writes
-    /// and raises an alarm [0: 2 GiB; below 0: no limit]
+    /// The quota for the keys, values, history, leases and users; beyond it the member refuses
+    /// writes and raises an alarm [0: 2 GiB; below 0: no limit]
     #[arg(long, value_name = "BYTES", default_value = "0", allow_negative_numbers = true,
           value_parser = parse_quota)]
     quota_backend_bytes: i64,
@@ -194,6 +197,12 @@ pub(crate) struct ServeArgs {
     /// The format of the log: lines for people, or JSON with etcd's fields
     #[arg(long, value_name = "FORMAT", default_value = "console")]
     log_format: LogFormat,
+    /// Log each request that takes longer than this, with its keys and its client
+    #[arg(long, value_name = "DURATION", default_value = "300ms", value_parser = parse_duration)]
+    warning_unary_request_duration: Duration,
+    /// Log each read of keys, and each step of the member, that takes longer than this
+    #[arg(long, value_name = "DURATION", default_value = "100ms", value_parser = parse_duration)]
+    warning_apply_duration: Duration,
     /// The cost of the hashes of new passwords, from 4 to 31
     #[arg(long, value_name = "N", default_value = "10", value_parser = parse_number::<u32>)]
     bcrypt_cost: u32,
@@ -323,6 +332,9 @@ fn to_settings(args: &ServeArgs) -> Result<Settings, Error> {
     settings.wal_segment_bytes = args.wal_segment_bytes;
     settings.list_memory_bytes = args.list_memory_bytes;
     settings.max_list_bytes = args.max_answer_bytes;
+    settings.etcd_wal_dir = args.founding.wal_dir.clone();
+    settings.warning_unary_request_duration = args.warning_unary_request_duration;
+    settings.warning_apply_duration = args.warning_apply_duration;
     settings.bcrypt_cost = args.bcrypt_cost;
     let advertised =
         [&args.founding.initial_advertise_peer_urls[..], &args.listen_peer_urls].concat();
@@ -336,6 +348,7 @@ fn to_options(args: &ServeArgs) -> Result<Options, Error> {
     let FoundingArgs {
         name,
         data_dir,
+        wal_dir: _,
         initial_cluster,
         initial_cluster_token,
         initial_advertise_peer_urls,

@@ -1,12 +1,16 @@
 //! The table of etcd's flags, and how `quorate serve` handles each. It passes on the flags that it
 //! supports. It ignores a flag without an effect, with a warning unless the value matches quorate's
 //! behaviour. It refuses a flag that it cannot safely ignore.
+//!
+//! `restore` and `migrate` accept all of them, so that an operator can give them the server's flags.
 
 /// How a flag of etcd's is handled.
 #[derive(Clone, Copy)]
 pub(super) enum Handling {
     /// `quorate serve` has the flag, and it takes a value.
     Supported,
+    /// Like `Supported`, and `restore` and `migrate` have it too.
+    Founding,
     /// Like `Supported`, but zero means the default.
     SupportedUnlessZero,
     /// `quorate serve` has the flag as a switch: `true` sets it.
@@ -26,7 +30,7 @@ pub(super) enum Handling {
 }
 
 use Handling::{
-    DefaultSwitch, FeatureGates, Ignored, IgnoredSwitch, Obsolete, Refused, Supported,
+    DefaultSwitch, FeatureGates, Founding, Ignored, IgnoredSwitch, Obsolete, Refused, Supported,
     SupportedUnlessZero, Switch,
 };
 
@@ -40,9 +44,9 @@ const NO_TRACING: &str = "requests are not traced";
 const LOGS_TO_STDERR: &str = "events go to standard error, a line each";
 
 pub(super) const FLAGS: &[(&str, Handling)] = &[
-    ("name", Supported),
-    ("data-dir", Supported),
-    ("wal-dir", Ignored(&[], "the log lies in --data-dir")),
+    ("name", Founding),
+    ("data-dir", Founding),
+    ("wal-dir", Founding),
     ("snapshot-count", SupportedUnlessZero),
     ("heartbeat-interval", Supported),
     ("election-timeout", Supported),
@@ -75,10 +79,10 @@ pub(super) const FLAGS: &[(&str, Handling)] = &[
     ("raft-read-timeout", Ignored(&["5s", "5000000000"], FIXED_TIMEOUTS)),
     ("raft-write-timeout", Ignored(&["5s", "5000000000"], FIXED_TIMEOUTS)),
     ("feature-gates", FeatureGates),
-    ("initial-advertise-peer-urls", Supported),
-    ("initial-cluster", Supported),
+    ("initial-advertise-peer-urls", Founding),
+    ("initial-cluster", Founding),
     ("initial-cluster-state", Supported),
-    ("initial-cluster-token", Supported),
+    ("initial-cluster-token", Founding),
     ("advertise-client-urls", Supported),
     ("discovery", Refused(&[], NO_DISCOVERY)),
     ("discovery-token", Refused(&[], NO_DISCOVERY)),
@@ -140,8 +144,8 @@ pub(super) const FLAGS: &[(&str, Handling)] = &[
     ("log-format", Supported),
     ("enable-log-rotation", IgnoredSwitch("false", LOGS_TO_STDERR)),
     ("log-rotation-config-json", Ignored(&[], LOGS_TO_STDERR)),
-    ("warning-unary-request-duration", Ignored(&["300ms"], "slow requests are not logged")),
-    ("warning-apply-duration", Ignored(&["100ms"], "slow requests are not logged")),
+    ("warning-unary-request-duration", SupportedUnlessZero),
+    ("warning-apply-duration", SupportedUnlessZero),
     ("enable-distributed-tracing", IgnoredSwitch("false", NO_TRACING)),
     ("distributed-tracing-address", Ignored(&["localhost:4317"], NO_TRACING)),
     ("distributed-tracing-service-name", Ignored(&["etcd"], NO_TRACING)),

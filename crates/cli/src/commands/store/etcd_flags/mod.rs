@@ -1,5 +1,5 @@
 //! Reads etcd's flags from the command line, from environment variables like `ETCD_NAME`, and from
-//! etcd's YAML file, and turns them into arguments of `quorate serve`.
+//! etcd's YAML file, and turns them into arguments of `quorate serve`, `restore` or `migrate`.
 
 mod config_file;
 mod table;
@@ -12,8 +12,8 @@ use std::path::Path;
 
 use quorate_history::Error;
 use table::Handling::{
-    self, DefaultSwitch, FeatureGates, Ignored, IgnoredSwitch, Obsolete, Refused, Supported,
-    SupportedUnlessZero, Switch,
+    self, DefaultSwitch, FeatureGates, Founding, Ignored, IgnoredSwitch, Obsolete, Refused,
+    Supported, SupportedUnlessZero, Switch,
 };
 
 /// If the program is called by this name, it runs `serve` and takes no subcommand.
@@ -26,6 +26,8 @@ enum Dialect {
     Quorate,
     /// A repeated flag replaces the earlier one: deployers override a default that way.
     Etcd,
+    /// That of `restore` and `migrate`: like `Quorate`, but only the flags that found a member count.
+    Offline,
 }
 
 /// A command line for `quorate serve`.
@@ -37,7 +39,8 @@ pub(crate) struct ServeCommand {
 }
 
 /// Reads the whole command line. For `serve` it also reads the environment and the config file, as
-/// etcd does. Other commands pass unchanged.
+/// etcd does. `restore` and `migrate` ignore the environment, as etcdutl does. Other commands pass
+/// unchanged.
 pub(crate) fn read_all(
     line: Vec<OsString>,
     environment: impl IntoIterator<Item = (OsString, OsString)>,
@@ -45,6 +48,10 @@ pub(crate) fn read_all(
     let (mut before, behind) = match command(&line) {
         _ if is_etcd(&line) => (vec!["quorate".into(), "serve".into()], line[1..].to_vec()),
         Some(at) if line[at] == "serve" => (line[..=at].to_vec(), line[at + 1..].to_vec()),
+        Some(at) if line[at] == "restore" || line[at] == "migrate" => {
+            let offline = read(line[at + 1..].to_vec(), [], Dialect::Offline)?;
+            return Ok(ServeCommand { words: [&line[..=at], &offline.words].concat(), ..offline });
+        }
         _ => return Ok(ServeCommand { words: line, warnings: Vec::new() }),
     };
     let environment =
@@ -100,7 +107,7 @@ fn read(
     let mut serve = ServeCommand::default();
     let mut given: BTreeMap<String, OsString> = BTreeMap::new();
     let mut words = words.into_iter().peekable();
-    while let Some(word) = words.next() {
+    while let Some(word) = words.next_if(|word| word != "--") {
         let Some((name, value)) = split(&word).filter(|(name, _)| is_known(name)) else {
             serve.words.push(word);
             continue;
@@ -111,7 +118,7 @@ fn read(
             _ if name == "snapshot-count" && value == "0" && dialect == Dialect::Quorate => {
                 serve.set(&name, value)
             }
-            Some(urls) if name.ends_with("-urls") && dialect == Dialect::Quorate => {
+            Some(urls) if name.ends_with("-urls") && dialect != Dialect::Etcd => {
                 urls.push(",");
                 urls.push(value);
             }
@@ -146,8 +153,10 @@ fn read(
         serve.warnings.extend(settings.warnings);
         given = settings.given.into_iter().map(|(name, value)| (name, value.into())).collect();
     }
-    if dialect == Dialect::Etcd {
-        use_etcds_default_directory(&mut given);
+    match dialect {
+        Dialect::Quorate => {}
+        Dialect::Etcd => use_etcds_default_directory(&mut given),
+        Dialect::Offline => serve.warnings.extend(keep_founding_flags(&mut given)),
     }
     for (name, value) in &given {
         // A flag's new name overrides its old one.
@@ -155,7 +164,24 @@ fn read(
             serve.add(name, value)?;
         }
     }
+    serve.words.extend(words);
     Ok(serve)
+}
+
+/// Drops the flags that only a running server has use for. Returns a warning that names them.
+fn keep_founding_flags(given: &mut BTreeMap<String, OsString>) -> Option<String> {
+    // A server advertises the URLs that it listens at, unless it is given others.
+    if let Some(urls) = given.remove("listen-peer-urls")
+        && !given.contains_key("initial-cluster")
+    {
+        given.entry("initial-advertise-peer-urls".to_owned()).or_insert(urls);
+    }
+    let is_kept = |name: &str| matches!(Handling::of(name), Some(Founding | Refused(..)));
+    let dropped = given.keys().filter(|name| !is_kept(name)).map(|name| format!("--{name}"));
+    let dropped = Vec::from_iter(dropped).join(" ");
+    given.retain(|name, _| is_kept(name));
+    (!dropped.is_empty())
+        .then(|| format!("these flags are a server's, and are ignored here: {dropped}"))
 }
 
 /// etcd and etcdutl keep their data in `NAME.etcd` by default. A member that ignored that directory
@@ -218,7 +244,13 @@ impl ServeCommand {
             Supported if name == "log-level" => {
                 self.set(ours, value.to_lowercase().replace("dpanic", "panic"))
             }
-            Supported | SupportedUnlessZero => self.set(ours, given),
+            Founding if name == "wal-dir" => {
+                let warning =
+                    "--wal-dir only finds a log of etcd's: quorate's own lies in --data-dir";
+                self.warnings.push(warning.to_owned());
+                self.set(ours, given);
+            }
+            Supported | SupportedUnlessZero | Founding => self.set(ours, given),
             Switch if is_set => self.turn_on(ours),
             DefaultSwitch if !is_set => self.set(ours, "false"),
             Switch | DefaultSwitch => {}

@@ -49,7 +49,9 @@ impl AuthStore {
             tokens_since: AuthRevision(image.tokens_since),
             users: users.collect(),
             roles: roles.collect::<Option<_>>()?,
+            taken_bytes: 0,
         };
+        store.count_bytes();
         store.merge(|_, _| true);
         Some(store)
     }

@@ -21,6 +21,8 @@ pub struct AuthStore {
     pub(crate) tokens_since: AuthRevision,
     pub(crate) users: BTreeMap<String, User>,
     pub(crate) roles: BTreeMap<String, Role>,
+    /// See [`AuthStore::taken_bytes`]. Each write asks for it, and changes are rare.
+    pub(crate) taken_bytes: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -62,7 +64,25 @@ impl AuthStore {
             tokens_since: AuthRevision(1),
             users: BTreeMap::new(),
             roles: BTreeMap::new(),
+            taken_bytes: 0,
         }
+    }
+
+    /// The size that counts against a quota: all names, hashes and permitted keys.
+    #[must_use]
+    pub fn taken_bytes(&self) -> u64 {
+        self.taken_bytes
+    }
+
+    pub(crate) fn count_bytes(&mut self) {
+        let of_users = self
+            .users
+            .iter()
+            .flat_map(|(name, user)| [name].into_iter().chain(&user.password).chain(&user.roles));
+        let texts = of_users.chain(self.roles.keys()).map(String::len);
+        let permissions = self.roles.values().flat_map(|role| &role.permissions);
+        let keys = permissions.map(|permission| permission.key.len() + permission.range_end.len());
+        self.taken_bytes = texts.chain(keys).sum::<usize>() as u64;
     }
 
     /// Whether authentication is on.
@@ -111,6 +131,7 @@ impl AuthStore {
         self.administrate(by)?;
         if self.change(request)? {
             self.revision.0 += 1;
+            self.count_bytes();
         }
         Ok(Response::Done)
     }

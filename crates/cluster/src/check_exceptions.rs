@@ -52,7 +52,7 @@ exceptions! {
     /// AsDocumented: the member's disk is busy, and the model does not count the bytes that wait for it.
     QueueMayBeFull,
     /// AsDocumented: a write has waited for its token, and the step that refuses it has also
-    /// applied a compaction or a snapshot, before which the store may have been full.
+    /// applied a snapshot or an entry that frees space, before which the store may have been full.
     StoreMayBeFull,
     /// BoundedSteps: the step has work that the store does not divide (`docs/limits/server.md`).
     IndivisibleWork,

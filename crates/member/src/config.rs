@@ -57,7 +57,7 @@ pub struct Config {
     pub snapshot_retry_ns: u64,
     /// The store's files and cache.
     pub store: quorate_mvcc::StoreOptions,
-    /// The limit on the [size of the store's history](quorate_mvcc::Store::taken_bytes), in bytes
+    /// The limit on the [size of the replicated state](crate::Member::taken_bytes), in bytes
     /// (etcd's `--quota-backend-bytes`); `None` for no limit.
     pub quota_bytes: Option<u64>,
     /// How watches are served.

@@ -38,7 +38,7 @@ impl Core {
 
     /// Whether the store exceeds its quota.
     pub(crate) fn is_full(&self) -> bool {
-        self.config.quota_bytes.is_some_and(|quota| self.state.store.taken_bytes() > quota)
+        self.config.quota_bytes.is_some_and(|quota| self.state.taken_bytes() > quota)
     }
 
     /// The bytes that wait for the disk, not counting the store's write buffer.

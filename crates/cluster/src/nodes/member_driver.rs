@@ -294,7 +294,7 @@ impl MemberNode {
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.schedule.cluster.quota.is_some_and(|quota| self.member.store().taken_bytes() > quota)
+        self.schedule.cluster.quota.is_some_and(|quota| self.member.taken_bytes() > quota)
     }
 
     /// The requests that the member has not answered, or has answered in its last step.

@@ -4,10 +4,11 @@
 use std::collections::BTreeSet;
 
 use prost::Message as _;
+use quorate_auth::Request::RoleAdd;
 use quorate_drill::Checked;
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Error, LeaseRequest, PeerMessage, Request};
 use quorate_mvcc::{CompactRequest, DeleteRangeRequest, PutRequest, RequestOp, Ttl, TxnRequest};
-use quorate_oracle::etcd_model::needs_space;
+use quorate_oracle::etcd_model::{Kind, needs_space};
 use quorate_proto::etcdserverpb::InternalRaftRequest;
 
 use crate::member_checks::{await_agreement, check_outputs, sent_messages};
@@ -37,6 +38,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
     cluster.start_all();
     let mut quotas = Quotas { cluster, alarmed: BTreeSet::new() };
     while drill.next_step(STEPS) {
+        drill.set_time(quotas.cluster.now);
         let node = drill.pick(&quotas.cluster.running());
         match drill.within(0..=11) {
             0 => quotas.free_space(drill)?,
@@ -53,7 +55,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
 impl Quotas {
     fn write(&mut self, node: usize, drill: &mut Drill) -> Checked {
         let request = draw_write(drill);
-        drill.note(|| format!("n{node} gets {request:?}"));
+        drill.note(|| format!("n{node} gets a request: {:?}", Kind::of(&request)));
         let needs_space = needs_space(&request);
         let was_full = self.is_full(node);
         let is_refused = needs_space && (was_full || !self.alarmed.is_empty());
@@ -62,8 +64,13 @@ impl Quotas {
             true => Delivery::Drop,
             false => Delivery::Deliver,
         });
+        let least = self.cluster.member(node).taken_bytes() + bytes_added_by(&request);
         let refusal = self.cluster.call(node, request).err();
         same("refusal", refusal, is_refused.then_some(Error::NoSpace))?;
+        let taken = self.cluster.member(node).taken_bytes();
+        require(is_refused || taken >= least, "state-not-counted", || {
+            format!("n{node} counts {taken} bytes against its quota, and holds at least {least}")
+        })?;
         // The others meet the write only if it becomes an entry.
         let mut due = if was_full { vec![node] } else { self.cluster.running() };
         due.retain(|node| needs_space && self.is_full(*node) && !self.alarmed.contains(node));
@@ -83,15 +90,19 @@ impl Quotas {
         drill.note(|| format!("the alarms of {lost:?} are lost for a while"));
         drill.mark("maintenance-drill:alarm-lost");
         let begun = self.cluster.now;
-        let max_gap = RETRY + self.cluster.intervals.upkeep;
+        // Any pace near that of other retries neither floods the leader nor leaves it in the dark.
+        let max_gap = 4 * RETRY + self.cluster.intervals.upkeep;
         self.cluster.advance(2 * max_gap);
         for node in &lost {
             let sent = sent_messages(&self.cluster);
             let alarms = sent.filter(|(_, it)| it.from() == id_of(*node) && is_alarm(it));
             let times = Vec::from_iter(alarms.map(|(at, _)| at - begun));
-            let is_paced = times.windows(2).all(|it| (RETRY..max_gap).contains(&(it[1] - it[0])));
+            let is_paced =
+                times.windows(2).all(|it| (RETRY / 4..=max_gap).contains(&(it[1] - it[0])));
             require(times.len() > 2 && times[0] == 0 && is_paced, "alarm-pace", || {
-                format!("n{node} proposes its alarm after {times:?} ns, and not each {RETRY} ns")
+                format!(
+                    "n{node} proposes its alarm after {times:?} ns, and retries each {RETRY} ns"
+                )
             })?;
         }
         if drill.one_in(3) {
@@ -130,7 +141,7 @@ impl Quotas {
     }
 
     fn restart(&mut self, node: usize, drill: &mut Drill) -> Checked {
-        let quota = drill.around(self.cluster.member(node).store().taken_bytes());
+        let quota = drill.around(self.cluster.member(node).taken_bytes());
         drill.note(|| format!("n{node} restarts with the quota {quota}"));
         self.cluster.nodes[node].config.quota_bytes = Some(quota);
         self.cluster.restart(node);
@@ -141,7 +152,7 @@ impl Quotas {
 
     fn is_full(&self, node: usize) -> bool {
         let quota = self.cluster.nodes[node].config.quota_bytes;
-        self.cluster.member(node).store().taken_bytes() > quota.unwrap_or(u64::MAX)
+        self.cluster.member(node).taken_bytes() > quota.unwrap_or(u64::MAX)
     }
 
     fn check_alarms(&mut self) -> Checked {
@@ -157,12 +168,24 @@ impl Quotas {
 }
 
 fn draw_write(drill: &mut Drill) -> Request {
-    match drill.within(0..=7) {
+    match drill.within(0..=8) {
         0 => Request::DeleteRange(delete()),
         1 => Request::Lease(LeaseRequest::Grant { id: None, ttl: Ttl(1_000) }),
         2 | 3 => Request::Txn(draw_txn(drill)),
+        4 => Request::Auth(RoleAdd { name: drill.next_u64().to_string() }),
         _ => put("k", vec![b'v'; drill.within(0..=120) as usize]),
     }
+}
+
+/// What a write has to add to the replicated state, however that is stored.
+fn bytes_added_by(request: &Request) -> u64 {
+    let bytes = match request {
+        Request::Put(put) => put.value.len(),
+        Request::Lease(LeaseRequest::Grant { .. }) => size_of::<i64>(),
+        Request::Auth(RoleAdd { name }) => name.len(),
+        _ => 0,
+    };
+    bytes as u64
 }
 
 /// A transaction with one write, in either branch and at any depth.

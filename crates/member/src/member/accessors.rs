@@ -143,6 +143,13 @@ impl Member {
         successors(&self.view()).first().map(|(id, _)| *id)
     }
 
+    /// The size that counts against the quota: the [readable history](Store::taken_bytes), the leases,
+    /// the users and roles, and the list of members. The same state takes at least as much in etcd.
+    #[must_use]
+    pub fn taken_bytes(&self) -> u64 {
+        self.core.state.taken_bytes()
+    }
+
     /// Whether the store exceeds its quota.
     #[must_use]
     pub fn is_full(&self) -> bool {

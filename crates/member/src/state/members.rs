@@ -32,6 +32,15 @@ impl Members {
         self.version
     }
 
+    /// The size of all names and addresses.
+    pub(crate) fn taken_bytes(&self) -> u64 {
+        let texts = self.known().flat_map(|member| {
+            let Attributes { name, peer_urls, client_urls, .. } = &member.attributes;
+            [name].into_iter().chain(peer_urls).chain(client_urls)
+        });
+        texts.map(|text| text.len() as u64).sum()
+    }
+
     /// Updates the list to a committed configuration.
     pub(crate) fn follow(&mut self, configuration: &Configuration, joining: Option<KnownMember>) {
         self.known.retain(|id, _| configuration.contains(*id));

@@ -11,6 +11,10 @@ use quorate_raft::{Configuration, LogIndex};
 use crate::api::request::ResponseBody;
 use crate::state::cluster_metadata::ClusterState;
 
+/// What a lease takes in etcd's database at the least: 16 bytes of its page's table, its id as the
+/// key, and 4 for a small id and TTL.
+const LEASE_BYTES: u64 = 28;
+
 /// The state that the applied entries have led to.
 #[derive(Debug)]
 pub(crate) struct AppliedState {
@@ -24,6 +28,14 @@ pub(crate) struct AppliedState {
 }
 
 impl AppliedState {
+    /// The size that counts against the quota. Alarms are left out, so that none keeps itself raised.
+    pub(crate) fn taken_bytes(&self) -> u64 {
+        self.store.taken_bytes()
+            + self.store.leases().len() as u64 * LEASE_BYTES
+            + self.cluster.auth.taken_bytes()
+            + self.cluster.members.taken_bytes()
+    }
+
     /// A response with the applied list of members and `configuration`.
     pub(crate) fn members(&self, configuration: &Configuration) -> ResponseBody {
         ResponseBody::Members {

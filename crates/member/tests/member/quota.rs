@@ -2,14 +2,19 @@
 //! those. Guarantee 33: a cluster whose members differ serves no client.
 
 use bytes::Bytes;
+use quorate_auth::AuthStore;
 use quorate_mvcc::{
-    CompactRequest, DeleteRangeRequest, PutRequest, RequestOp, Revision, TxnRequest,
+    CompactRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseId, PutRequest, RequestOp,
+    Revision, Ttl, TxnRequest,
 };
 use quorate_raft::NodeId;
 
 use super::alarms::{NO_SPACE, ask};
 use super::cluster_harness::{Group, get, put};
-use quorate_member::{Alarm, AlarmKind, AlarmRequest, Config, Error, Request, Timer};
+use quorate_member::{
+    Alarm, AlarmKind, AlarmRequest, Config, Error, LeaseRequest, Member, RecoveryError, Request,
+    Timer,
+};
 
 const QUOTA_BYTES: u64 = 30_000;
 
@@ -233,4 +238,38 @@ fn guarantee_33_a_corrupt_cluster_serves_nobody() {
     }
     assert_eq!(ask(&mut group, 0, AlarmRequest::Disarm(corrupt)), [corrupt]);
     assert_eq!(result(&mut group, 1, put("a", "1")), Ok(()));
+}
+
+const GRANT: Request = Request::Lease(LeaseRequest::Grant { id: None, ttl: Ttl(1_000) });
+
+#[test]
+fn guarantee_32_leases_and_roles_fill_the_quota() {
+    let mut group = led();
+    let refusal = (0..QUOTA_BYTES / 16).find_map(|_| result(&mut group, 0, GRANT).err());
+    assert_eq!(refusal, Some(Error::NoSpace));
+
+    let mut group = led();
+    let name = "r".repeat(QUOTA_BYTES as usize + 1);
+    assert_eq!(
+        result(&mut group, 1, Request::Auth(quorate_auth::Request::RoleAdd { name })),
+        Ok(())
+    );
+    assert_eq!(result(&mut group, 1, put("a", "1")), Err(Error::NoSpace));
+}
+
+#[test]
+fn no_lease_is_granted_beyond_what_a_snapshot_can_carry_and_other_writes_go_on() {
+    let mut group = Group::on_disks(1, |config, disk| {
+        let made = Member::found_from(config, disk, AuthStore::new(), |store, _| {
+            for id in (1..2_000_000).filter_map(LeaseId::from_wire) {
+                store.grant_lease(&LeaseGrantRequest { id, ttl: Ttl(1_000) }).expect("it is new");
+            }
+            Ok::<_, RecoveryError>(())
+        });
+        made.expect("the disk is empty");
+    });
+    group.settle();
+    assert_eq!(result(&mut group, 0, GRANT), Ok(()));
+    assert_eq!(result(&mut group, 0, GRANT), Err(Error::NoSpace));
+    assert_eq!(result(&mut group, 0, put("a", "1")), Ok(()));
 }

@@ -63,7 +63,8 @@ fn of_store(status: &MemberStatus, quota_bytes: Option<u64>, text: &mut Expositi
     let statistics = &status.statistics;
     let help = "Bytes that the store may take before writes are refused; 0 if there is no limit.";
     text.gauge("etcd_server_quota_backend_bytes", help).value(quota_bytes.unwrap_or(0));
-    let help = "Bytes that count against the quota: the keys and values of the readable history.";
+    let help =
+        "Bytes that count against the quota: the readable history, leases, users and members.";
     text.gauge("quorate_quota_used_bytes", help).value(statistics.taken_bytes);
     let help = "Bytes that count against the quota, but at least 4096.";
     text.gauge("etcd_mvcc_db_total_size_in_bytes", help).value(status.db_size);

@@ -3,9 +3,11 @@
 //! A member refuses after it has taken the step's input. Nothing is committed and no batch completes
 //! in the rest of the step, so the backlog that was the cause is still there at its end.
 
-use quorate_member::{Config, Error, PeerMessage, Request};
+use quorate_member::{
+    Config, Entry, EntryKind, Error, LeaseRequest, PeerMessage, Request, request_in_entry,
+};
 use quorate_oracle::symptom::Symptom;
-use quorate_raft::Role;
+use quorate_raft::{LogIndex, Role};
 
 use super::{AsDocumented, Verdict};
 use crate::check_exceptions::{Exception, Exceptions};
@@ -20,7 +22,7 @@ pub(super) struct Load {
     /// The step began with the leader's refusal of a forwarded request as one too many.
     pub(super) is_leader_overloaded: bool,
     pub(super) is_over_quota: bool,
-    /// The step has applied a compaction or a snapshot.
+    /// The step has applied a snapshot, or an entry that may free space.
     pub(super) may_have_freed_space: bool,
     /// The clients that waited for a hash during the step.
     pub(super) hashes: usize,
@@ -44,6 +46,20 @@ impl Load {
     }
 }
 
+/// Whether an entry may remove history, a lease, a user, a role or a member.
+fn may_free_space(entry: &Entry) -> bool {
+    entry.kind == EntryKind::Change
+        || matches!(
+            request_in_entry(&entry.payload),
+            Some(
+                Request::Compact(_)
+                    | Request::Lease(LeaseRequest::Revoke(_))
+                    | Request::Auth(_)
+                    | Request::Members(_)
+            )
+        )
+}
+
 impl AsDocumented {
     /// Notes the load for the step's replies, and judges the refusals that it sends to followers.
     pub(super) fn check_load(&mut self, step: &MemberStep<'_>, exceptions: &Exceptions) -> Verdict {
@@ -56,13 +72,14 @@ impl AsDocumented {
             return Ok(());
         }
         let view = node.member.view();
-        let compacted = |at| self.model.state(at).compacted;
+        let applied = change.before.applied.next().0..=change.after.applied.0;
+        let mut entries = applied.map(|index| node.member.entry(LogIndex(index)));
+        let may_have_shrunk = change.restored() || entries.any(|it| it.is_none_or(may_free_space));
         let record = &mut self.members[change.member];
         record.load = Load {
             is_leader_overloaded: activity.refusal == Some(Error::TooManyRequests),
             is_over_quota: node.is_full(),
-            may_have_freed_space: change.restored()
-                || compacted(change.before.applied) != compacted(change.after.applied),
+            may_have_freed_space: may_have_shrunk,
             hashes: node
                 .requests()
                 .filter(|it| matches!(it, Request::Hash | Request::HashKv(_)))

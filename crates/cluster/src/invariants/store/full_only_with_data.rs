@@ -1,10 +1,12 @@
-//! FullOnlyWithData: a member whose readable history fits into the quota is not full, so it
+//! FullOnlyWithData: a member whose replicated state fits into the quota is not full, so it
 //! neither refuses writes nor raises NOSPACE.
 //!
 //! AsDocumented accepts `NoSpace` from any member that calls itself full. Here the size comes from
 //! reading the history. A member is not judged while its index still has changes that no read sees:
 //! before it has swept a compaction, and during a long write.
 
+use prost::Message as _;
+use quorate_member::Member;
 use quorate_mvcc::Revision;
 
 use super::frees_space::history_bytes;
@@ -12,10 +14,12 @@ use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure};
 
 pub(crate) const NAME: &str = "FullOnlyWithData";
 pub(crate) const STATEMENT: &str =
-    "a member whose readable history fits into the quota does not count as full";
+    "a member whose replicated state fits into the quota does not count as full";
 
 /// What a change takes in etcd's database besides its key and value, at the least.
 const ETCD_CHANGE_BYTES: usize = 41;
+/// What a lease takes there, at the least.
+const ETCD_LEASE_BYTES: usize = 28;
 
 #[derive(Debug)]
 pub(crate) struct FullOnlyWithData {
@@ -44,9 +48,20 @@ impl Invariant for FullOnlyWithData {
         }
         let size = |key: usize, value: usize| key + value + ETCD_CHANGE_BYTES;
         let Some(bytes) = history_bytes(member, step.disk, size) else { return Ok(()) };
+        let bytes = bytes + bytes_beside_history(member);
         let node = &step.change.member;
         ensure(bytes > quota, NAME, "full-below-quota", &[node], || {
-            format!("n{node} counts as full with {bytes} bytes of history, at a quota of {quota}")
+            format!("n{node} counts as full with {bytes} bytes of state, at a quota of {quota}")
         })
     }
+}
+
+fn bytes_beside_history(member: &Member) -> u64 {
+    let state = member.cluster_state();
+    let attributes = state.members().map(|known| &known.attributes);
+    let texts =
+        attributes.flat_map(|it| it.peer_urls.iter().chain(&it.client_urls).chain([&it.name]));
+    let members: usize = texts.map(String::len).sum();
+    let leases = member.store().leases().len() * ETCD_LEASE_BYTES;
+    (members + leases + state.auth().encode().encoded_len()) as u64
 }

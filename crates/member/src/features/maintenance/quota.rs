@@ -1,6 +1,6 @@
 //! Enforces the store's quota.
 //!
-//! The quota bounds the readable history. A member that exceeds it refuses writes that need space,
+//! The quota bounds the replicated state. A member that exceeds it refuses writes that need space,
 //! and raises the alarm NOSPACE through the log. From that entry on every member refuses such
 //! writes. So an entry's outcome depends only on the log, never on one member's disk.
 //!
@@ -10,9 +10,14 @@
 use crate::action_queue::Actions;
 use crate::api::alarms::{Alarm, AlarmKind, AlarmRequest};
 use crate::api::error::Error;
+use crate::api::leases::LeaseRequest;
 use crate::api::request::Request;
 use crate::core::Core;
 use crate::time::Time;
+
+/// A snapshot has all leases in one message of at most 64 MiB, and each takes up to 23 bytes there.
+/// The rest is for the list of the store's files.
+const MAX_LEASES: usize = 2_000_000;
 
 /// Tracks whether the alarm NOSPACE has to be raised.
 #[derive(Debug, Default)]
@@ -35,6 +40,11 @@ impl Quota {
         if request.needs_space() && core.is_full() {
             self.needs_alarm = true;
             self.raise_alarm_if_full(core, actions);
+            return Err(Error::NoSpace);
+        }
+        // Other writes still have room, so this raises no alarm.
+        let is_grant = matches!(request, Request::Lease(LeaseRequest::Grant { .. }));
+        if is_grant && core.state.store.leases().len() >= MAX_LEASES {
             return Err(Error::NoSpace);
         }
         Ok(())

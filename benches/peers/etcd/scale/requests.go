@@ -59,20 +59,28 @@ func (c *cluster) saturated(name string, inFlight int, send request) {
 	c.recordRequests(name, slices.Concat(latencies...), time.Since(startTime), c.processorTime()-before)
 }
 
-// Sends requests at a fixed rate, the same for both servers. Latency counts from when a request was
-// due, which avoids coordinated omission.
+// Sends requests at a fixed rate, the same for both servers.
 func (c *cluster) paced(name string, perSecond float64, send request) {
+	c.openLoop(name, func(int) float64 { return 1 / perSecond }, send)
+}
+
+// Sends requests with the given seconds between them, whether earlier ones are answered or not. Latency
+// counts from when a request was due, which avoids coordinated omission.
+func (c *cluster) openLoop(name string, gapAfter func(number int) float64, send request) {
 	c.awaitIdle()
 	ctx, cancel := context.WithTimeout(context.Background(), *duration+5*time.Minute)
 	defer cancel()
-	interval := time.Duration(float64(time.Second) / (perSecond * *load))
-	latencies := make([]time.Duration, 1+*duration/interval)
+	var times []time.Duration
+	for at := 0.0; at <= duration.Seconds(); at += gapAfter(len(times)) / *load {
+		times = append(times, time.Duration(at*float64(time.Second)))
+	}
+	latencies := make([]time.Duration, len(times))
 	startTime, before := time.Now(), c.processorTime()
 	var all sync.WaitGroup
 	for client := range clients {
 		all.Go(func() {
 			for number := client; number < len(latencies); number += clients {
-				due := startTime.Add(time.Duration(number) * interval)
+				due := startTime.Add(times[number])
 				time.Sleep(time.Until(due))
 				must("measure "+name+" at "+c.name, send(ctx, client, number))
 				latencies[number] = time.Since(due)

@@ -49,6 +49,7 @@ pub use reader::Reader;
 pub use reader::event_counts::{EventCount, Reason};
 #[doc(hidden)]
 pub use reader::in_both_ways;
+pub use reader::outcomes::Outcomes;
 pub use reader::unchecked_input::Remarks;
 pub use recorder::Recorder;
 #[doc(hidden)]

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 use quorate_history::{
-    Event, FileFormat, History, Model, Problem, ReadError, Reader, Remarks, ReportFile,
+    Event, FileFormat, Header, History, Problem, ReadError, Reader, Remarks, ReportFile,
     WorkloadKind,
 };
 
@@ -110,26 +110,25 @@ pub(crate) fn as_workload(
     history.judged_as(workload).ok_or_else(misfit)
 }
 
-/// Streams the events of a large file in our own format, with its model. Returns `None` for any
+/// Streams the events of a large file in our own format, with its header. Returns `None` for any
 /// other file; [`read`] reports what is wrong with it. `remarks` are complete once the events end.
 pub(crate) fn stream(
     file: &Path,
     remarks: &RefCell<Remarks>,
-) -> Option<(Model, impl Iterator<Item = Result<Event, Error>>)> {
+) -> Option<(Header, impl Iterator<Item = Result<Event, Error>>)> {
     let open = File::open(file).ok()?;
     let is_large =
         open.metadata().is_ok_and(|data| data.is_file() && data.len() >= MIN_STREAMING_BYTES);
     let input = is_large.then(|| BufReader::with_capacity(READ_BUFFER_BYTES, open))?;
     let mut reader = Reader::new(decode(input, MemoryBudget::UNLIMITED).ok()?).ok()?;
     // Only linearizability is judged while reading.
-    let header = reader.header();
+    let header = reader.header().clone();
     if header.consistency().is_some()
         || header.own_rules().is_some()
         || !header.not_judged().is_empty()
     {
         return None;
     }
-    let model = reader.header().model;
     let name = name_of(file);
     let events = std::iter::from_fn(move || {
         let event = reader.next();
@@ -138,7 +137,7 @@ pub(crate) fn stream(
         }
         Some(event?.map_err(|error| in_file(&name, &error)))
     });
-    Some((model, events))
+    Some((header, events))
 }
 
 pub(crate) fn read_from(

@@ -16,6 +16,7 @@ use crate::judgement::Judgement;
 use crate::limits::Limits;
 use crate::memory_budget::MemoryBudget;
 use crate::streaming;
+use crate::tried_changes::TriedChanges;
 use crate::verdict_scope::{Coverage, Scope};
 use quorate_history::Error;
 
@@ -224,13 +225,22 @@ impl<'a> Judge<'a> {
         let no_proof = coverage.why_no_proof(&remarks).filter(|_| self.wanted.certificate);
         let certificate = self.wanted.certificate && no_proof.is_none();
         let wanted = WantedEvidence { certificate, ..self.wanted };
-        let scope = Scope { name, model: Some(model), operations, coverage, remarks, no_proof };
-        let (diagnosis, mut support) = match level {
-            Some(level) => {
-                by_consistency_level::judge(&scope, &history, level, &self.limits, wanted)
-            }
-            None => by_model::judge(&scope, &history, &self.limits, wanted),
+        let model = Some(model);
+        let mut scope =
+            Scope { name, model, operations, coverage, remarks, no_proof, is_unchanged: false };
+        let check = |scope: &Scope, history: &History, wanted| match level {
+            Some(level) => by_consistency_level::judge(scope, history, level, &self.limits, wanted),
+            None => by_model::judge(scope, history, &self.limits, wanted),
         };
+        let changes = TriedChanges::of(&history);
+        let is_any_seen = || {
+            let (found, _) =
+                check(&scope, &changes.without_unknown(&history), WantedEvidence::default());
+            matches!(found.verdict, Verdict::Invalid(_))
+        };
+        scope.is_unchanged =
+            changes.are_unacknowledged() && !(changes.has_unknown() && is_any_seen());
+        let (diagnosis, mut support) = check(&scope, &history, wanted);
         if let Some(proof) = &mut support.proof {
             proof.from = self.format;
         }

@@ -185,6 +185,12 @@ impl Judgement {
 
     /// The other lines of the report, each after a line break.
     pub fn details(&self, paint: Paint) -> String {
+        self.reasons(paint) + &unchecked_input_notes::outcomes_in_words(&self.scope.remarks)
+    }
+
+    /// The [details](Judgement::details) without the statistics.
+    #[doc(hidden)]
+    pub fn reasons(&self, paint: Paint) -> String {
         let mut text = String::new();
         let levels: String =
             self.level_lines().map(|(label, line)| format!("\n  {label:<11} {line}")).collect();

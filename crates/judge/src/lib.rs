@@ -50,6 +50,7 @@ mod memory_budget;
 mod streaming;
 pub mod text;
 mod text_timeline;
+mod tried_changes;
 mod unchecked_input_notes;
 mod verdict_scope;
 mod verification;

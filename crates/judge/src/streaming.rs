@@ -11,6 +11,7 @@ use quorate_history::{EventKind, Header, History, Model, Step};
 use crate::explain_violation::Explanation;
 use crate::input::{self, name_of};
 use crate::judgement::{Diagnosis, Judgement, ValidUntil};
+use crate::tried_changes::TriedChanges;
 use crate::verdict_scope::Scope;
 use quorate_history::Error;
 
@@ -21,14 +22,23 @@ pub(crate) fn judge(
     options: &Options<'_>,
 ) -> Result<Option<Judgement>, Error> {
     let remarks = RefCell::default();
-    let Some((model, events)) = input::stream(file, &remarks) else { return Ok(None) };
+    let Some((header, events)) = input::stream(file, &remarks) else { return Ok(None) };
+    let model = header.model;
     if requested.is_some_and(|requested| requested != model) {
         return Ok(None);
     }
+    let mut changes = TriedChanges::new(&header);
+    let events = events.inspect(|event| event.iter().for_each(|event| changes.add(event)));
     let found = check_while_reading(model, events, options)?;
     let Some(StreamingReport { report, each, valid_until }) = found else { return Ok(None) };
+    let is_unchanged = changes.are_unacknowledged();
+    // Whether an answer has shown one of them takes a second verdict.
+    if is_unchanged && changes.has_unknown() && report.verdict == Verdict::Valid {
+        return Ok(None);
+    }
     let (name, operations, remarks) = (name_of(file), report.operations, remarks.take());
-    let scope = Scope { name, model: Some(model), operations, remarks, ..Scope::default() };
+    let scope =
+        Scope { name, model: Some(model), operations, remarks, is_unchanged, ..Scope::default() };
     let verdict = scope.decide(report.verdict);
     let valid_until = valid_until.map(|(events, operation, time)| ValidUntil {
         events,
@@ -51,7 +61,9 @@ pub(crate) fn judge(
 /// streamed.
 pub(crate) fn measure(file: &Path) -> Result<(Option<Model>, usize), Error> {
     let remarks = RefCell::default();
-    let Some((model, events)) = input::stream(file, &remarks) else { return Ok((None, 0)) };
+    let Some((Header { model, .. }, events)) = input::stream(file, &remarks) else {
+        return Ok((None, 0));
+    };
     let mut operations = 0;
     for event in events {
         let is_invoked = |kind| matches!(kind, EventKind::Operation { step: Step::Invoke(_), .. });
@@ -69,7 +81,7 @@ fn read_operations(
 ) -> Result<History, Error> {
     let remarks = RefCell::default();
     let changed = || Error::new(format!("{} has changed since it was judged", name_of(file)));
-    let (model, all) = input::stream(file, &remarks).ok_or_else(changed)?;
+    let (Header { model, .. }, all) = input::stream(file, &remarks).ok_or_else(changed)?;
     let mut events = Vec::new();
     for (at, event) in all.enumerate() {
         let event = event?;

@@ -2,7 +2,7 @@
 
 use quorate_history::{EventCount, Remarks};
 
-use crate::text::plural;
+use crate::text::{count, plural};
 
 /// The text names at most this many clients.
 const MAX_NAMED_CLIENTS: usize = 20;
@@ -39,6 +39,19 @@ pub(crate) fn in_words(remarks: &Remarks) -> String {
     lines.map(|(label, text)| format!("\n  {label:<11} {text}")).collect()
 }
 
+/// The line with the outcomes of each function, after a line break.
+pub(crate) fn outcomes_in_words(remarks: &Remarks) -> String {
+    let functions = remarks.outcomes.iter().map(|(function, outcomes)| {
+        let others = [(outcomes.failed, "failed"), (outcomes.unknown, "unknown")];
+        let others = others.iter().filter(|(number, _)| *number > 0);
+        let others =
+            String::from_iter(others.map(|(number, how)| format!(", {} {how}", count(*number))));
+        format!("{} {} ok{others}", function.escape_debug(), count(outcomes.ok))
+    });
+    let line = Vec::from_iter(functions).join("; ");
+    if line.is_empty() { line } else { format!("\n  outcomes:   {line}") }
+}
+
 /// One line for each remark about the file `name`.
 pub(crate) fn notes(name: &str, remarks: &Remarks, is_invalid: bool) -> Vec<String> {
     let mut notes = Vec::new();
@@ -49,8 +62,8 @@ pub(crate) fn notes(name: &str, remarks: &Remarks, is_invalid: bool) -> Vec<Stri
     }
     if let Some(value) = &remarks.initial {
         notes.push(format!(
-            "{name}: registers are taken to start with {value}: every read before the first write answers \
-             that, and nobody writes it; --initial names another start"
+            "{name}: registers are taken to start with {value}: the first answers show that before \
+             anybody has written it; --initial names another start"
         ));
     }
     if let Some(first) = remarks.first_unread {

@@ -67,14 +67,20 @@ pub(crate) struct Scope {
     pub(crate) coverage: Coverage,
     /// The parts of the file that the verdict does not cover.
     pub(crate) remarks: Remarks,
+    /// Whether changes were tried, and none was acknowledged or seen.
+    pub(crate) is_unchanged: bool,
     /// Why the requested certificate cannot exist.
     pub(crate) no_proof: Option<String>,
 }
 
 impl Scope {
-    /// Takes the checker's verdict. A history without any informative answer cannot count as valid.
+    /// Takes the checker's verdict. A history without any informative answer, or whose changes have
+    /// all come to nothing, cannot count as valid.
     pub(crate) fn decide(&self, verdict: Verdict) -> Verdict {
-        match self.coverage.why_unobserved(&self.remarks) {
+        let unchanged =
+            "no change took effect: none of those that were tried was acknowledged or seen";
+        match self.coverage.why_unobserved(&self.remarks).or(self.is_unchanged.then_some(unchanged))
+        {
             Some(reason) if verdict == Verdict::Valid => Verdict::Unknown { reason: reason.into() },
             _ => verdict,
         }

@@ -280,7 +280,7 @@ fn write_explanation<S: Schedule>(
         let text = match violation_of(&judgement)
             .filter(|_| !failure.is_explained_by(&judgement, history))
         {
-            None => format!("history.jsonl is invalid:\n{}", judgement.details(Paint::new(false))),
+            None => format!("history.jsonl is invalid:\n{}", judgement.reasons(Paint::new(false))),
             Some(other) => format!(
                 "history.jsonl has another violation too ({}), which 'quorate check' explains",
                 other.guarantee

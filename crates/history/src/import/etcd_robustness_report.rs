@@ -11,7 +11,7 @@
 
 use quorate_events::ReadError;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Deserializer, Map, Value as Json};
 
 use super::ImportError;
@@ -41,6 +41,9 @@ pub struct ReportError {
     pub error: ReadError,
 }
 
+/// A request with an argument that is not understood would be judged as another request.
+const OTHER_FORMAT: &str = "this is an older or a newer format of reports than quorate reads, so judge it with etcd's own tests";
+
 /// The TTL of leases in etcd's tests.
 const LEASE_TTL_SECONDS: i64 = 7200;
 
@@ -59,7 +62,8 @@ pub(super) fn read(
     source: Map<String, Json>,
     remarks: &mut Remarks,
 ) -> Result<History, ReportError> {
-    let mut report = Report::default();
+    let marks_creations = files.iter().any(|file| file.text.contains("\"IsCreate\""));
+    let mut report = Report { marks_creations, ..Report::default() };
     for (index, file) in files.iter().enumerate() {
         let read = match file.name.ends_with("watch.json") {
             true => report.add_watches(index, &file.text),
@@ -77,6 +81,8 @@ fn in_file(file: &ReportFile, error: ImportError) -> ReportError {
 /// All operations and their steps, in the order of the files.
 #[derive(Default)]
 struct Report {
+    /// Whether its format says of a put's event whether that created the key.
+    marks_creations: bool,
     operations: Vec<Operation>,
     steps: Vec<TimedStep>,
 }
@@ -133,7 +139,10 @@ impl Report {
     fn add_watches(&mut self, file: usize, text: &str) -> Result<(), ImportError> {
         for watch in objects(text) {
             let (at, WatchOperation { request, responses }) = watch?;
-            let responses = responses.unwrap_or_default();
+            let mut responses = responses.unwrap_or_default();
+            for change in responses.iter_mut().flat_map(|it| it.events.iter_mut().flatten()) {
+                change.is_create = change.is_create.or(self.marks_creations.then_some(false));
+            }
             self.add_watch(file, at, &request, &responses)?;
             // An event has one `prev_kv`, which cannot say both that the key existed and that its
             // previous value was withheld. A second watch, which did not ask for previous values,
@@ -226,6 +235,10 @@ fn objects<T: DeserializeOwned>(
                 .sum::<usize>();
             let message = error.to_string();
             let message = message.split(" at line ").next().unwrap_or(&message);
+            let message = match message.starts_with("unknown field") {
+                true => format!("{message}; {OTHER_FORMAT}"),
+                false => message.to_owned(),
+            };
             ImportError::new((line + error.column().max(1) - 1).min(text.len()), message)
         }))
     })
@@ -255,7 +268,7 @@ struct Input {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
+#[serde(default, rename_all = "PascalCase", deny_unknown_fields)]
 struct RangeOptions {
     start: String,
     end: String,
@@ -265,7 +278,7 @@ struct RangeOptions {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
+#[serde(default, rename_all = "PascalCase", deny_unknown_fields)]
 struct TxnInput {
     conditions: Option<Vec<Condition>>,
     operations_on_success: Option<Vec<TxnOperation>>,
@@ -273,7 +286,7 @@ struct TxnInput {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
+#[serde(default, rename_all = "PascalCase", deny_unknown_fields)]
 struct Condition {
     key: String,
     expected_revision: i64,
@@ -281,7 +294,7 @@ struct Condition {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
+#[serde(default, rename_all = "PascalCase", deny_unknown_fields)]
 struct TxnOperation {
     #[serde(rename = "Type")]
     kind: String,
@@ -291,7 +304,7 @@ struct TxnOperation {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
+#[serde(default, rename_all = "PascalCase", deny_unknown_fields)]
 struct PutOptions {
     key: String,
     value: ValueOrHash,
@@ -300,7 +313,7 @@ struct PutOptions {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
+#[serde(default, rename_all = "PascalCase", deny_unknown_fields)]
 struct DeleteOptions {
     key: String,
 }
@@ -333,12 +346,15 @@ struct Output {
     /// The error with which etcd refused the request.
     client_error: String,
     /// The client saw no answer, and the test found the request in a log.
+    #[serde(alias = "PartialResponse", alias = "ResultUnknown")]
     persisted: bool,
     error: String,
+    /// Until July 2023 an error was written here, as an object without its text.
+    err: Option<IgnoredAny>,
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
+#[serde(default, rename_all = "PascalCase", deny_unknown_fields)]
 struct TxnOutput {
     failure: bool,
     results: Option<Vec<OperationResult>>,
@@ -379,7 +395,7 @@ struct WatchOperation {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
+#[serde(default, rename_all = "PascalCase", deny_unknown_fields)]
 struct WatchRequest {
     key: String,
     /// etcd cancels a watch from a negative revision as compacted. Here such a watch has no start.
@@ -408,7 +424,8 @@ struct Change {
     key: String,
     value: ValueOrHash,
     revision: u64,
-    is_create: bool,
+    /// Reports from before February 2024 lack it, and the latest ones omit it where it is false.
+    is_create: Option<bool>,
     prev_value: Option<ValueRevision>,
 }
 
@@ -538,7 +555,7 @@ impl Output {
         if !self.error.is_empty() {
             return Ok(failure(self.error));
         }
-        if self.persisted {
+        if self.persisted || self.err.is_some() {
             return Ok(Step::Info("the client saw no answer".into()));
         }
         let missing = || format!("an answer that does not fit the request, {}", op.name());
@@ -659,7 +676,7 @@ impl ReportedWatchResponse {
 
 impl Change {
     fn is_update(&self) -> bool {
-        self.kind == "put-operation" && !self.is_create
+        self.kind == "put-operation" && self.is_create == Some(false)
     }
 
     fn event(&self, request: &WatchRequest) -> Result<WatchEvent, String> {
@@ -668,7 +685,7 @@ impl Change {
             "delete-operation" => WatchEventKind::Delete,
             other => return Err(format!("a change of type {other:?} is not known here")),
         };
-        let created = self.is_create.then_some(self.revision);
+        let created = (self.is_create == Some(true)).then_some(self.revision);
         let kv = KeyValue {
             value: (kind == WatchEventKind::Put).then(|| self.value.data()),
             create: created.map(Revision),

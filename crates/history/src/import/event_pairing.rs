@@ -10,6 +10,7 @@ use super::edn::{Form, Forms, Kind};
 use super::micro_ops::{is_keyed_transaction, is_transaction};
 use super::{Import, ImportError};
 use crate::jepsen_workload_names::WORKLOAD;
+use crate::reader::outcomes::{self, Counted};
 use crate::spelling_suggestions::closest;
 use crate::{
     ClientId, EventLocation, History, Model, Op, OpResult, OperationId, Reason, Recorder, Time,
@@ -263,6 +264,8 @@ fn time(form: Form<'_>) -> Result<Option<Moment>, ImportError> {
 /// Translates the operations of one kind of test into one of our models.
 pub(super) trait Workload {
     const MODEL: Model;
+    /// False if the events were rewritten for it, so that their outcomes are not the clients'.
+    const HAS_EVENTS_OF_FILE: bool = true;
 
     /// Translates an invocation.
     fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError>;
@@ -304,6 +307,17 @@ impl Lines {
 }
 
 impl Import<'_> {
+    /// Counts an event for the outcomes of its function.
+    pub(super) fn count_outcome(&mut self, event: &Event<'_>) {
+        let step = match event.kind {
+            Type::Invoke => Counted::Invoke,
+            Type::Ok => Counted::Ok,
+            Type::Fail => Counted::Fail,
+            Type::Info => return,
+        };
+        outcomes::count(&mut self.remarks.outcomes, event.f, step);
+    }
+
     /// Builds a history from events in real-time order, with `name` as the header's workload.
     ///
     /// Times increase strictly: an event gets its `:time`, or else its line number, but at least
@@ -338,6 +352,9 @@ impl Import<'_> {
                 recorder.note(Time(now), event.text);
                 continue;
             };
+            if W::HAS_EVENTS_OF_FILE {
+                self.count_outcome(&event);
+            }
             if event.kind == Type::Invoke {
                 let Entry::Vacant(idle) = open.entry(process) else {
                     return Err(unpaired(&event, process));

@@ -740,6 +740,36 @@ fn a_report_is_one_history_of_all_clients_in_order_of_time() {
 }
 
 #[test]
+fn an_older_report_says_nothing_by_a_field_that_it_lacks_or_is_refused() {
+    let watch = |more: &str| {
+        let text = format!(
+            r#"{{"Request":{{"Key":"a"}},"Responses":[{{"Time":1,"Events":[{{"Type":"put-operation","Key":"a","Revision":2{more}}},{{"Type":"put-operation","Key":"a","Revision":3}}]}}]}}"#
+        );
+        lines(&report(&[("client-1/watch.json", &text)]).expect("a report"))
+    };
+    assert!(!watch("").contains("prev_kv"), "no event says whether the key existed");
+    assert_eq!(watch(r#","IsCreate":true"#).matches("prev_kv").count(), 1);
+
+    let request = |input: &str, output: &str| {
+        let text =
+            format!(r#"{{"ClientId":1,"Call":1,"Return":2,"Input":{input},"Output":{output}}}"#);
+        report(&[("client-1/operations.json", &text)])
+    };
+    for output in [r#"{"Err":{}}"#, r#"{"PartialResponse":true}"#, r#"{"ResultUnknown":true}"#] {
+        let read = request(r#"{"Type":"leaseRevoke","LeaseRevoke":{"LeaseID":9}}"#, output);
+        assert!(lines(&read.expect("a report")).contains(r#""type":"info""#), "{output}");
+    }
+    for input in [
+        r#"{"Type":"range","Range":{"Key":"a","WithPrefix":true}}"#,
+        r#"{"Type":"txn","Txn":{"Conds":null,"Ops":[]}}"#,
+        r#"{"Type":"txn","Txn":{"OperationsOnSuccess":[{"Type":"put-operation","Key":"a"}]}}"#,
+    ] {
+        let refusal = request(input, "{}").expect_err(input);
+        assert!(refusal.contains("an older or a newer format"), "{refusal}");
+    }
+}
+
+#[test]
 fn a_report_that_cannot_be_read_is_refused_with_file_and_place() {
     let request = |client: u64, call: u64, end: u64, input: &str| {
         format!(

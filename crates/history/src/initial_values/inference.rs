@@ -17,10 +17,10 @@ use crate::{
 pub(crate) enum InferredInitial {
     /// Some operation adds to a register, so the registers are counters and start at 0.
     Counter,
-    /// All reads before the first write return this value, and no client writes it.
+    /// All reads before the first write return this value, which no client had tried to write.
     Agreed(Value),
-    /// The first answers point to this value, but somebody tries to write it, or too few clients
-    /// have read it. It may be a wrong answer, so it counts only if the caller sets it.
+    /// The first answers point to this value, but somebody had tried to write it, or too few
+    /// clients have read it. It may be a wrong answer, so it counts only if the caller sets it.
     Doubtful(Value),
 }
 
@@ -86,18 +86,40 @@ impl History {
             witnesses.push(observation);
         }
         let starts = starts.filter(|starts| !starts.contains(&Value::Null))?;
-        // A write that has failed counts too: a read of its value is a known anomaly.
-        let is_written = |value: &Value| asked().flat_map(changes_of).any(|it| it.new == *value);
-        let Some(start) = starts.iter().find(|start| !is_written(start)).cloned() else {
-            return starts.into_iter().next().map(InferredInitial::Doubtful);
-        };
-        witnesses.retain(|observation| observation.value == start);
-        // Most stores answer 0 before the first write.
-        let is_plausible = count_clients(&witnesses) > 1 || start == Value::Integer(0);
-        Some(match is_plausible && witnesses.iter().any(|observation| observation.is_read) {
-            true => InferredInitial::Agreed(start),
-            false => InferredInitial::Doubtful(start),
+        Some(match starts.iter().find(|start| self.is_shown_to_start_with(start, &witnesses)) {
+            Some(start) => InferredInitial::Agreed(start.clone()),
+            None => {
+                let is_written =
+                    |it: &&Value| asked().flat_map(changes_of).any(|to| to.new == **it);
+                let likeliest = starts.iter().find(|it| !is_written(it)).or(starts.first());
+                InferredInitial::Doubtful(likeliest?.clone())
+            }
         })
+    }
+
+    /// Whether enough clients have seen a value before anybody had tried to write it. A write that
+    /// has failed counts too, since a read of its value is a known anomaly.
+    fn is_shown_to_start_with(&self, start: &Value, observations: &[&Observation<'_>]) -> bool {
+        // Most stores answer 0 before the first write, and most tests write it again and again. So
+        // only a plain write of the same register is a likelier source of it than the start.
+        let is_usual = *start == Value::Integer(0);
+        let mut first_tried = BTreeMap::new();
+        for event in self.events() {
+            for change in invoked(event).into_iter().flat_map(changes_of) {
+                if change.new == *start && (change.old.is_none() || !is_usual) {
+                    first_tried.entry(is_usual.then_some(change.key)).or_insert(event.time);
+                }
+            }
+        }
+        let mut witnesses = observations.to_vec();
+        witnesses.retain(|it| {
+            let tried = first_tried.get(&is_usual.then_some(it.key));
+            it.value == *start && tried.is_none_or(|tried| it.answered < *tried)
+        });
+        match is_usual {
+            true => !witnesses.is_empty(),
+            false => count_clients(&witnesses) > 1 && witnesses.iter().any(|it| it.is_read),
+        }
     }
 
     /// What the operations saw that began before any change of their register was acknowledged.
@@ -287,6 +309,21 @@ mod tests {
     }
 
     #[test]
+    fn a_write_that_cannot_be_the_source_of_an_answer_casts_no_doubt_on_the_start() {
+        assert_eq!(infer(&format!("{TWO_READS}; 3 :call :write 8")), Some(Agreed(8.into())));
+        for events in [
+            "1 :call :read 0; 2 :call :write 3; 2 :call :write 0",
+            "2 :invoke :cas [4 0]; 2 :fail :cas [4 0]; 1 :call :read 0",
+            "2 :call :write [:a 0]; 1 :call :read [:b 0]",
+            "1 :call :cas [0 2]; 1 :call :write 0",
+        ] {
+            assert_eq!(infer(events), Some(Agreed(0.into())), "{events}");
+        }
+        let dirty_read = "2 :invoke :write 0; 2 :fail :write 0; 1 :call :read 0";
+        assert_eq!(infer(dirty_read), Some(Doubtful(0.into())));
+    }
+
+    #[test]
     fn keys_and_transactions_are_alike() {
         let keys = "3 :call :write [:a 5]; 3 :invoke :write [:b 5]; 3 :info :write [:b 5]; \
                     1 :call :read [:a 5]; 1 :call :read [:b 8]; 2 :call :read [:c 8]";
@@ -300,7 +337,7 @@ mod tests {
     fn a_value_that_may_be_a_wrong_answer_is_doubtful() {
         for events in [
             "1 :call :read 8; 1 :call :read 8".to_owned(),
-            format!("{TWO_READS}; 3 :call :write 8"),
+            "1 :call :read 8; 3 :call :write 8".to_owned(),
             format!("3 :invoke :write 8; 3 :fail :write 8; {TWO_READS}"),
             format!("3 :invoke :write 8; {TWO_READS}; 3 :fail :write 8"),
             format!("{TWO_READS}; 3 :call :read 9"),

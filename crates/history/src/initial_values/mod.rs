@@ -11,12 +11,21 @@ use serde_json::json;
 
 pub(crate) use self::inference::InferredInitial;
 use crate::{
-    ClientId, Data, Event, EventKind, EventLocation, History, KvOp, KvResult, Model, Op, OpResult,
-    OperationId, RegisterOp, RegisterResult, Step, Time, Value,
+    ClientId, Data, Event, EventKind, EventLocation, Header, History, KvOp, KvResult, Model, Op,
+    OpResult, OperationId, RegisterOp, RegisterResult, Step, Time, Value,
 };
 
 /// The field of the header's source that holds the initial value, if such writes were inserted.
 const INITIAL_VALUE_FIELD: &str = "registers_start_with";
+
+impl Header {
+    /// Whether the history begins with [`History::initial_writes`], which have a client of their own.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_initial_writes(&self) -> bool {
+        self.source.contains_key(INITIAL_VALUE_FIELD)
+    }
+}
 
 impl History {
     /// Whether [`History::starting_with`] applies: the model is `register`, or the history has
@@ -34,7 +43,7 @@ impl History {
     /// all others at every consistency level, and `convert` keeps them.
     #[must_use]
     pub fn initial_writes(&self) -> usize {
-        if !self.header().source.contains_key(INITIAL_VALUE_FIELD) {
+        if !self.header().has_initial_writes() {
             return 0;
         }
         let all_keys = self.events().iter().filter_map(invoked).flat_map(keys);

@@ -5,6 +5,7 @@
 pub(crate) mod event_counts;
 mod fast_path;
 mod misspelt_fields;
+pub(crate) mod outcomes;
 mod result_fields;
 mod sort_by_time;
 pub(crate) mod unchecked_input;

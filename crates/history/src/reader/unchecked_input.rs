@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::event_counts::{self, EventCount, Reason};
 use super::misspelt_fields::{is_observed, returns_state, shows_state};
+use super::outcomes::{self, Outcomes};
 use crate::{Event, EventKind, History, KvOp, KvResult, Op, OpResult, Step, Value, WorkloadKind};
 
 /// The maximum number of entries in [`Remarks::unknown_fields`].
@@ -16,6 +17,9 @@ const MAX_UNKNOWN_FIELDS: usize = 16;
 /// Remarks about a file: the parts that the reader skipped, and how much was observed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Remarks {
+    /// How the operations have ended, by the names that their functions have in the file.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub outcomes: BTreeMap<String, Outcomes>,
     /// The events that were not judged, or only in part.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<EventCount>,
@@ -126,13 +130,18 @@ impl Remarks {
         line: u64,
     ) -> bool {
         match &event.kind {
-            EventKind::Operation { client, id, step: Step::Ok(answer) } => {
+            EventKind::Operation { step: Step::Watch(_), .. } => self.is_anything_observed = true,
+            EventKind::Operation { step: step @ Step::Invoke(op), .. } => {
+                outcomes::count_step(&mut self.outcomes, op, step);
+            }
+            EventKind::Operation { client, id, step } => {
                 if let Some(op) = validator.open(*client, *id) {
-                    self.count(answer, op, Some(line));
+                    outcomes::count_step(&mut self.outcomes, op, step);
+                    if let Step::Ok(answer) = step {
+                        self.count(answer, op, Some(line));
+                    }
                 }
             }
-            EventKind::Operation { step: Step::Watch(_), .. } => self.is_anything_observed = true,
-            EventKind::Operation { .. } => {}
             // Faults and notes are free-form.
             EventKind::Fault(_) | EventKind::Note(_) => {
                 self.skip(Reason::FaultOrNote, Some(line));
@@ -153,9 +162,15 @@ impl Remarks {
 
     /// Counts the observed and unobserved answers of a whole history.
     pub fn count_all(&mut self, history: &History) {
+        // An import has counted the outcomes under the file's own names.
+        let lacks_outcomes = self.outcomes.is_empty();
         let mut open = BTreeMap::new();
         for (at, event) in history.events().iter().enumerate() {
             let EventKind::Operation { id, step, .. } = &event.kind else { continue };
+            if lacks_outcomes {
+                let op = if let Step::Invoke(op) = step { op } else { open[id] };
+                outcomes::count_step(&mut self.outcomes, op, step);
+            }
             match step {
                 Step::Invoke(op) => _ = open.insert(*id, op),
                 Step::Ok(answer) => {

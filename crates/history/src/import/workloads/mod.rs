@@ -132,6 +132,7 @@ pub(super) fn read(
         }
         WorkloadKind::FifoQueue => import.record(name, FifoQueues::default(), all),
         WorkloadKind::Queue => {
+            of_clients(&events).for_each(|event| import.count_outcome(event));
             import.record(name, queues::Elements, queues::by_element(events)?.into_iter().map(Ok))
         }
         WorkloadKind::CasRegister => {

@@ -262,6 +262,7 @@ pub(super) struct Elements;
 
 impl Workload for Elements {
     const MODEL: Model = Model::Register;
+    const HAS_EVENTS_OF_FILE: bool = false;
 
     fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
         let key = qualified(event, event.value);

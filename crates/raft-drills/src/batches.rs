@@ -1,119 +1,115 @@
 //! A driver may handle several events before it polls, and may stop polling at any effect.
 //!
 //! So two copies of a member get the same events. One is drained after each, and its twin is polled
-//! at random. The twin has to give the same answers in the same order, except acknowledgements of
-//! entries that were replaced meanwhile. In the end both disks have to be equal.
+//! at random. The twin may merge and reorder its effects, but nothing that counts may be lost.
 
-use quorate_drill::Checked;
-use quorate_raft::{AppendOutcome, Body, Effect, Event, Message, NodeId, Role};
+use std::collections::BTreeSet;
 
-use super::driver::Driver;
-use super::events;
-use super::node::{Node, is_flow_controlled};
-use quorate_drill::Drill;
-use quorate_drill::verdict::{require_of, same};
+use quorate_drill::verdict::same;
+use quorate_drill::{Breach, Checked, Drill};
+use quorate_raft::{AppendOutcome, Body, Effect, Event, NodeId, Role, Term, TimerKind};
+
+use crate::harness::{Node, PlainLog};
+use crate::setting::Setting;
+use crate::{events, phrases};
 
 const MAX_EVENTS: u64 = 8;
 
-struct Twin {
-    driver: Driver,
-    /// The effects that it has not handed out yet.
-    due: Vec<Effect>,
+#[derive(Debug, PartialEq)]
+struct Outcome<'a> {
+    log: &'a PlainLog,
+    vote: (Term, Option<NodeId>),
+    leader: Option<NodeId>,
+    applied: u64,
+    /// The highest acknowledgement in the last term.
+    acknowledged: u64,
+    /// Who was granted a vote, or had a heartbeat answered, in the last term.
+    supported: BTreeSet<NodeId>,
+    dropped_proposals: usize,
 }
 
-pub(super) fn compare(drill: &mut Drill, mut node: Node, ids: &[NodeId]) -> Checked {
-    drill.note(|| format!("a copy of {} gets a batch:", node.duties.id));
-    let mut twin = Twin { driver: node.driver.clone(), due: Vec::new() };
+pub(crate) fn compare(drill: &mut Drill, mut node: Node, setting: &Setting) -> Checked {
+    let mut twin = node.clone();
+    let mut effects = Vec::new();
+    let mut twins_effects = Vec::new();
     let max_polls = drill.pick(&[0, 1, 1, 2, 4]);
     for _ in 0..drill.within(2..=MAX_EVENTS) {
-        let event = match events::invented(drill, &node, ids) {
-            // These refer to effects that the twin may not have handed out.
-            Event::Persisted(_) | Event::Timer(_) | Event::Compact { .. } => None,
-            event => Some(event).filter(|_| node.duties.leads() != drill.one_in(4)),
-        };
-        let event = event.unwrap_or_else(|| events::of_leader(drill, &node.duties, ids));
-        // A notice is handed out first, so polling it leaves a write in the queue.
-        let notice = Event::Propose { sizes: Vec::new().into() };
-        for event in [Some(event), drill.one_in(2).then_some(notice)].into_iter().flatten() {
-            twin.driver.raft.handle(event.clone());
-            for effect in node.step(drill, event)? {
-                twin.expect(drill, effect);
-            }
-        }
-        if let Some(&Effect::SetTimer(outdated)) = drill.any(&twin.due) {
-            twin.driver.raft.handle(Event::Timer(outdated));
-        }
-        // A follower's decisions do not depend on the speed of its disk.
-        if node.duties.role == Role::Follower && drill.one_in(3) {
-            twin.complete_writes();
-        }
+        let event = draw_event(drill, &node, setting);
         let polls = drill.within(0..=max_polls);
-        drill.note(|| format!("its twin is polled {polls} times"));
-        twin.poll(polls)?;
-    }
-    twin.poll(u64::MAX)?;
-    same("handed-out-in-batch", twin.driver.raft.view().applying.0, twin.driver.applied)?;
-    while let Some(id) = node.driver.writes.last().map(|it| it.id) {
-        for effect in node.step(drill, Event::Persisted(id))? {
-            twin.expect(drill, effect);
-        }
-        twin.complete_writes();
-        twin.poll(u64::MAX)?;
-    }
-    require_of(twin.due.is_empty(), "lost-in-batch", &twin.due)?;
-    let [found, due] =
-        [&twin.driver, &node.driver].map(|Driver { disk, applied, raft, .. }| {
-            (disk.hard.term, disk.hard.vote, applied, raft.leader(), &disk.log)
-        });
-    same("state-after-batch", found, due)
-}
-
-impl Twin {
-    fn expect(&mut self, drill: &mut Drill, effect: Effect) {
-        let first_replaced = match &effect {
-            Effect::Persist { snapshot: Some(_), .. } => 1,
-            Effect::Persist { entries: Some(range), .. } => range.first.0,
-            Effect::SetTimer(_) if self.due.contains(&effect) => return,
-            _ => return self.due.extend(comparable(effect)),
-        };
-        let is_void = |effect: &mut Effect| match effect {
-            Effect::Send { message: Message { body: Body::AppendReply(outcome), .. }, .. } => {
-                matches!(outcome, AppendOutcome::Accepted { matched } if matched.0 >= first_replaced)
+        drill.note(|| format!("a twin {}, and is polled {polls} times", phrases::event(&event)));
+        let (last_term, last) = node.log.end();
+        let is_unwritten = twin.log.end() != node.log.end();
+        // A notice is handed out first, so polling it leaves a write in the queue.
+        let notice = drill.one_in(2).then(|| Event::Propose { sizes: 0.into() });
+        for event in [Some(event), notice].into_iter().flatten() {
+            twin.handle(event.clone())?;
+            node.handle(event)?;
+            let new = node.drain()?;
+            // The twin's timer may fire before its driver learns that it was set again.
+            if new.contains(&Effect::SetTimer(TimerKind::Election)) && drill.one_in(2) {
+                twin.handle(Event::Timer(TimerKind::Election))?;
             }
-            _ => false,
-        };
-        if self.due.extract_if(.., is_void).count() > 0 {
+            effects.extend(new);
+        }
+        if is_unwritten && !node.log.has(last.0, last_term) {
             drill.mark("raft-drill:replaced-within-batch");
         }
-    }
-
-    fn poll(&mut self, count: u64) -> Checked {
-        for _ in 0..count {
-            let Some(effect) = self.driver.poll(u64::MAX)? else { break };
-            let Some(effect) = comparable(effect) else { continue };
-            let first_of_kind = self.due.iter().position(|due| match (due, &effect) {
-                (Effect::SetTimer(_), _) | (_, Effect::SetTimer(_)) => *due == effect,
-                _ => matches!(due, Effect::Send { .. }) == matches!(effect, Effect::Send { .. }),
-            });
-            same("effect-of-batch", Some(effect), first_of_kind.map(|at| self.due.remove(at)))?;
+        // A follower's decisions do not depend on the speed of its disk.
+        if node.raft().role() == Role::Follower
+            && drill.one_in(3)
+            && let Some(report) = twin.sync(usize::MAX)?
+        {
+            twin.handle(report)?;
         }
-        Ok(())
-    }
-
-    fn complete_writes(&mut self) {
-        if let Some(id) = self.driver.writes.last().map(|it| it.id) {
-            self.driver.complete(id);
-            self.driver.raft.handle(Event::Persisted(id));
+        for _ in 0..polls {
+            twins_effects.extend(twin.poll()?);
         }
+    }
+    same("state-after-batch", finish(&mut twin, twins_effects)?, finish(&mut node, effects)?)
+}
+
+fn draw_event(drill: &mut Drill, node: &Node, setting: &Setting) -> Event {
+    if node.leads() == drill.one_in(4) {
+        return events::of_leader(drill, node, setting);
+    }
+    let from = events::peer(drill, node, setting);
+    match events::local(drill, node, setting, from) {
+        // These refer to effects that the twin may not have handed out.
+        Event::Timer(_) | Event::Compact { .. } => events::of_election(drill, node, from),
+        event => event,
     }
 }
 
-/// The effect without the write that it waits for, unless a batch may merge it with others.
-fn comparable(effect: Effect) -> Option<Effect> {
-    match effect {
-        Effect::Persist { .. } | Effect::Commit(_) | Effect::Restore(_) => None,
-        Effect::Send { message, .. } if is_flow_controlled(&message) => None,
-        Effect::Send { message, .. } => Some(Effect::Send { message, after: None }),
-        other => Some(other),
+fn finish(node: &mut Node, mut effects: Vec<Effect>) -> Result<Outcome<'_>, Breach> {
+    effects.extend(node.drain()?);
+    while let Some(report) = node.sync(usize::MAX)? {
+        node.handle(report)?;
+        effects.extend(node.drain()?);
     }
+    let view = node.raft().view();
+    let mut outcome = Outcome {
+        log: &node.disk.log,
+        vote: (view.term, view.vote),
+        leader: view.leader,
+        applied: node.applied,
+        acknowledged: 0,
+        supported: BTreeSet::new(),
+        dropped_proposals: 0,
+    };
+    for effect in effects {
+        match effect {
+            Effect::ProposalDropped(_) => outcome.dropped_proposals += 1,
+            Effect::Send { message, .. } if message.term == view.term => match message.body {
+                Body::AppendReply(AppendOutcome::Accepted { matched }) => {
+                    outcome.acknowledged = outcome.acknowledged.max(matched.0);
+                }
+                Body::RequestVoteReply { granted: true } | Body::HeartbeatReply { .. } => {
+                    outcome.supported.insert(message.to);
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+    }
+    Ok(outcome)
 }

@@ -1,159 +1,205 @@
 //! Draws events for one member, with arguments around the boundaries of its present state.
-//!
-//! Real peers reach some states only after several rare faults. So a copy of a member also gets
-//! invented messages, such as peers with other histories would send. Its effects go nowhere.
 
+use quorate_drill::{Checked, Drill};
 use quorate_raft::{
     AppendOutcome, Body, EntryMeta, Event, LogIndex, Message, NodeId, ReadId, Role, Round,
     Snapshot, Term, TimerKind,
 };
 
-use super::duties::Duties;
-use super::node::Node;
 use crate::group_rules::{changed, draw_change};
-use quorate_drill::Drill;
+use crate::harness::Node;
+use crate::promises::Promises;
+use crate::setting::Setting;
 
-/// The limits on bytes are a few times this, so that sums often meet them exactly.
-const MAX_ENTRY_BYTES: u64 = 4;
+/// How far a peer may be ahead. The leaps of a whole drill add up to less than an overflow.
+const MAX_LEAP: u64 = 1 << 48;
 
 /// An event of the member's own machine: of a client, an operator, the disk or the transport.
-pub(super) fn local(drill: &mut Drill, node: &Node, ids: &[NodeId]) -> Event {
-    let Duties { log, leading, term, .. } = &node.duties;
+/// If it is about another member, that is `to`.
+pub(crate) fn local(drill: &mut Drill, node: &Node, setting: &Setting, to: NodeId) -> Event {
     let id = ReadId(drill.next_u64());
-    let to = drill.pick(ids);
-    match drill.within(0..=19) {
+    match drill.within(0..=21) {
         0 | 1 => Event::Read(id),
         2 | 3 => {
-            let term = Term(term.0.saturating_sub(u64::from(drill.one_in(5))));
-            Event::LeaseRead { id, round: Round { term, number: drill.around(leading.confirmed) } }
+            let term = Term(node.raft().term().0.saturating_sub(u64::from(drill.one_in(5))));
+            let number = drill.around(node.confirmed.map_or(0, |it| it.number));
+            Event::LeaseRead { id, round: Round { term, number } }
         }
         4..=7 => {
-            Event::ProposeChange { change: draw_change(drill, log.group(), ids), size: size(drill) }
+            let change = draw_change(drill, node.log.group(), &setting.ids);
+            Event::ProposeChange { change, size: setting.draw_size(drill) }
         }
         8 => Event::Transfer { to },
         9 => Event::Unreachable(to),
         10 => Event::SnapshotReport { to, delivered: drill.one_in(2) },
-        11 | 12 => {
-            let snapshot = node.driver.applied.saturating_sub(drill.within(0..=1));
+        11..=13 => {
+            let snapshot = node.applied.saturating_sub(drill.within(0..=1));
             let through = snapshot.saturating_sub(drill.pick(&[0, 0, 1, 3]));
             Event::Compact { snapshot: LogIndex(snapshot), through: LogIndex(through) }
         }
-        13 | 14 => Event::Timer(TimerKind::Heartbeat),
-        _ => Event::Propose { sizes: (0..drill.within(0..=4)).map(|_| size(drill)).collect() },
-    }
-}
-
-fn size(drill: &mut Drill) -> u32 {
-    drill.within(0..=MAX_ENTRY_BYTES) as u32
-}
-
-/// Any event for a copy.
-pub(super) fn invented(drill: &mut Drill, node: &Node, ids: &[NodeId]) -> Event {
-    let duties = &node.duties;
-    if let Some(write) = drill.any(&node.driver.writes).filter(|_| drill.one_in(5)) {
-        return Event::Persisted(write.id);
-    }
-    let from = peer(drill, duties, ids);
-    let mut term = duties.term;
-    let body = match drill.within(0..=19) {
-        0 => return Event::Timer(TimerKind::Election),
-        1 => return local(drill, node, ids),
-        2..=7 if duties.leads() => return local(drill, node, ids),
-        8 if duties.leads() && duties.log.group().auto_leave => {
-            return Event::Transfer { to: from };
-        }
-        9 if duties.leads() => {
-            return Event::SnapshotReport { to: from, delivered: drill.one_in(2) };
-        }
-        8..=18 if duties.leads() => of_follower(drill, duties, from),
-        2 | 3 => return Event::Timer(TimerKind::Election),
-        4..=7 => return Event::Timer(TimerKind::Jitter),
-        8..=10 => return of_leader(drill, duties, ids),
+        14..=16 => Event::Timer(TimerKind::Heartbeat),
         _ => {
-            term.0 = if drill.one_in(3) { drill.around(term.0) } else { term.0 };
-            of_election(drill, duties)
+            let sizes = (0..drill.within(0..=4)).map(|_| setting.draw_size(drill)).collect();
+            Event::Propose { sizes }
+        }
+    }
+}
+
+/// A crash that may leave a part of the writes under way.
+pub(crate) fn crash(
+    drill: &mut Drill,
+    node: &mut Node,
+    setting: &Setting,
+    with_damage: bool,
+) -> Checked {
+    let torn = (!drill.one_in(3)).then(|| drill.within(0..=3) as usize);
+    node.crash(drill.pick(&[0, 0, 1, 2]), torn)?;
+    if with_damage && setting.admits_joiners() && drill.one_in(4) {
+        node.disk.lose_all();
+    } else if with_damage {
+        node.disk.lose(drill.magnitude(0..=12));
+    }
+    Ok(())
+}
+
+pub(crate) fn peer(drill: &mut Drill, node: &Node, setting: &Setting) -> NodeId {
+    let id = drill.pick(&setting.ids[1..]);
+    if id == node.id { setting.ids[0] } else { id }
+}
+
+fn leap(drill: &mut Drill) -> u64 {
+    if drill.one_in(8) { drill.magnitude(1..=MAX_LEAP) } else { 1 }
+}
+
+/// A number that is close to this one, or now and then far from it.
+fn near(drill: &mut Drill, number: u64) -> u64 {
+    let distance = leap(drill);
+    drill.pick(&[number.saturating_sub(distance), number, number + distance])
+}
+
+/// A message of a candidate or a voter.
+pub(crate) fn of_election(drill: &mut Drill, node: &Node, from: NodeId) -> Event {
+    let raft = node.raft();
+    let mut last_index = drill.pick(&[raft.commit(), LogIndex(node.log.last())]);
+    let mut last_term = node.log.term(last_index.0);
+    if drill.one_in(2) {
+        last_index.0 = near(drill, last_index.0);
+        last_term.0 = near(drill, last_term.0);
+    }
+    let mut draw_term =
+        || if drill.one_in(3) { Term(near(drill, raft.term().0)) } else { raft.term() };
+    let term = draw_term();
+    let campaign = draw_term().next();
+    let granted = !drill.one_in(3);
+    let body = match (drill.within(0..=11), raft.role()) {
+        (0..=5, Role::Candidate) | (6, _) => Body::RequestVoteReply { granted },
+        (0..=5, Role::PreCandidate) | (7, _) => Body::PreVoteReply { campaign, granted },
+        (8, _) => Body::TimeoutNow,
+        (0 | 9 | 10, _) => Body::RequestVote { last_index, last_term, transfer: drill.one_in(3) },
+        _ => {
+            let priority = near(drill, node.options.priority.into()) as u32;
+            Body::PreVote { last_index, last_term, priority }
         }
     };
-    Event::Message(Message { from, to: duties.id, term, body })
+    Event::Message(Message { from, to: node.id, term, body })
 }
 
-fn peer(drill: &mut Drill, duties: &Duties, ids: &[NodeId]) -> NodeId {
-    *drill.any(ids.iter().filter(|id| **id != duties.id)).expect("there are several machines")
-}
-
-fn of_election(drill: &mut Drill, duties: &Duties) -> Body {
-    let near = drill.pick(&[duties.commit, duties.log.last()]);
-    let mut last_index = LogIndex(near);
-    let mut last_term = duties.log.term(near);
-    if drill.one_in(2) {
-        last_index.0 = drill.around(near);
-        last_term.0 = drill.around(last_term.0);
-    }
-    let granted = !drill.one_in(3);
-    match (drill.within(0..=9), duties.role) {
-        (0..=4, Role::Candidate) => Body::RequestVoteReply { granted },
-        (0..=3, Role::PreCandidate) => Body::PreVoteReply { campaign: duties.term.next(), granted },
-        (5, _) => Body::TimeoutNow,
-        (6 | 7, _) => Body::RequestVote { last_index, last_term, transfer: drill.one_in(3) },
-        _ => Body::PreVote { last_index, last_term, priority: drill.within(0..=2) as u32 },
-    }
-}
-
-fn of_follower(drill: &mut Drill, duties: &Duties, from: NodeId) -> Body {
-    let Duties { log, leading, commit, .. } = duties;
-    let acknowledged = leading.links.get(&from).map_or(0, |link| link.acknowledged);
-    let near = drill.pick(&[acknowledged, acknowledged + 2, log.base, log.last(), log.last()]);
-    let index = drill.around(near).min(log.last());
-    let lower = index.saturating_sub(drill.within(0..=4));
-    Body::AppendReply(match drill.within(0..=9) {
-        0 | 1 => return Body::HeartbeatReply { round: drill.within(0..=leading.round) },
-        2..=4 => AppendOutcome::Rejected {
-            previous_index: LogIndex(index),
-            hint_index: LogIndex(lower),
-            hint_term: Term(drill.within(0..=duties.term.0)),
+/// An answer or a request for a leader.
+pub(crate) fn of_follower(
+    drill: &mut Drill,
+    node: &Node,
+    promises: &Promises,
+    from: NodeId,
+) -> Event {
+    let leader = promises.leader.as_ref().expect("the member leads");
+    let raft = node.raft();
+    let marks = leader.link(from).map(|it| [it.acknowledged, it.traffic.previous, it.traffic.sent]);
+    let [acknowledged, previous, sent] = marks.unwrap_or_default();
+    let index = drill.pick(&[acknowledged + 1, node.log.base, previous, sent, sent]);
+    let index = if drill.one_in(3) { drill.around(index) } else { index };
+    let index = LogIndex(index.min(node.log.last()));
+    let lower = LogIndex(index.0.saturating_sub(drill.within(0..=4) * leap(drill)));
+    let compacted = LogIndex(node.log.base.saturating_sub(1));
+    let lower = if drill.one_in(3) { lower.min(compacted) } else { lower };
+    let body = match drill.within(0..=15) {
+        0..=3 => Body::HeartbeatReply {
+            round: leader.reads.round.saturating_sub(drill.pick(&[0, 0, 1, 3])),
         },
-        5 => {
-            let committed = LogIndex(lower.min(*commit));
-            AppendOutcome::Lost { committed, doubtful: LogIndex(index) }
-        }
-        _ => AppendOutcome::Accepted { matched: LogIndex(index) },
-    })
+        4 => Body::ReadIndex { id: ReadId(drill.next_u64()) },
+        5..=7 => Body::AppendReply(AppendOutcome::Rejected {
+            previous_index: drill.pick(&[index, LogIndex(previous)]),
+            hint_index: lower,
+            hint_term: Term(raft.term().0.saturating_sub(drill.within(0..=3))),
+        }),
+        8 => Body::AppendReply(AppendOutcome::Lost {
+            committed: lower.min(raft.commit()),
+            doubtful: index,
+        }),
+        _ => Body::AppendReply(AppendOutcome::Accepted { matched: index }),
+    };
+    let term = Term(raft.term().0 - u64::from(drill.one_in(16)));
+    Event::Message(Message { from, to: node.id, term, body })
 }
 
 /// A message of a leader that has the member's committed entries, and some of its others.
-pub(super) fn of_leader(drill: &mut Drill, duties: &Duties, ids: &[NodeId]) -> Event {
-    let Duties { log, commit, .. } = duties;
-    let known = duties.leader.filter(|_| !duties.leads() && drill.one_in(2));
-    let term = if known.is_some() { duties.term } else { duties.term.next() };
+pub(crate) fn of_leader(drill: &mut Drill, node: &Node, setting: &Setting) -> Event {
+    let log = &node.log;
+    let raft = node.raft();
+    let committed = raft.commit().0;
+    let known = raft.leader().filter(|_| !node.leads() && drill.one_in(2));
+    let mut term = Term(raft.term().0 + if known.is_some() { 0 } else { leap(drill) });
     // A leader never replaces its own entries.
-    let shared = if known.is_some() { log.last() } else { drill.within(*commit..=log.last()) };
-    let near = drill.pick(&[*commit, *commit, shared, duties.loss.0]);
-    let commit = LogIndex(drill.around(near));
+    let shared = if known.is_some() { log.last() } else { drill.within(committed..=log.last()) };
+    let boundary = drill.pick(&[committed, committed, shared, node.disk.doubtful]);
+    let commit = LogIndex(drill.around(boundary));
+    let earlier = shared.saturating_sub(drill.pick(&[0, 0, 1, 3])).max(log.base);
     let group = &log.at(shared).group;
-    let change = draw_change(drill, group, ids);
     let count = drill.within(0..=3);
-    let has_change = count > 0 && drill.one_in(2) && changed(group, &change).is_ok();
-    let body = match drill.within(0..=7) {
-        kind if kind == 0 || group.voters.is_empty() => Body::Heartbeat { commit, round: 1 },
-        1 => {
-            let index = LogIndex(shared + 1 + count);
+    let body = match drill.within(0..=11) {
+        kind if kind == 0 || group.voters.is_empty() => {
+            Body::Heartbeat { commit, round: drill.magnitude(1..=u64::MAX) }
+        }
+        1 => Body::Commit { commit },
+        2 => Body::Snapshot(Box::new(log.snapshot(earlier))),
+        3 => {
+            let index = LogIndex(shared + count + leap(drill));
             Body::Snapshot(Box::new(Snapshot { index, term, ..log.snapshot(shared) }))
         }
-        2 => Body::Append {
-            previous_index: commit,
-            previous_term: Term(drill.within(1..=term.0)),
-            entries: Vec::new().into(),
-            changes: Vec::new(),
-            commit,
-        },
-        _ => Body::Append {
-            previous_index: LogIndex(shared),
-            previous_term: log.term(shared),
-            entries: (0..count).map(|_| EntryMeta { term, size: size(drill) }).collect(),
-            changes: Vec::from_iter(has_change.then_some((LogIndex(shared + count), change))),
-            commit,
-        },
+        4 => {
+            let previous_index = LogIndex(shared + count + leap(drill));
+            let entries = Vec::new().into();
+            Body::Append {
+                previous_index,
+                previous_term: term,
+                entries,
+                changes: Vec::new(),
+                commit,
+            }
+        }
+        _ => {
+            // A late append ends before the log does.
+            let end = if count == 0 { drill.within(earlier..=shared) } else { shared };
+            let mut changes = log.changes(earlier + 1..=end);
+            if count > 0 && drill.one_in(2) {
+                let change = draw_change(drill, group, &setting.ids);
+                let index = LogIndex(end + drill.within(1..=count));
+                changes.extend(changed(group, &change).is_ok().then_some((index, change)));
+            }
+            let new = (0..count).map(|_| EntryMeta { term, size: setting.draw_size(drill) });
+            let entries = (earlier + 1..=end).map(|at| log.at(at).meta).chain(new).collect();
+            let previous_term = log.term(earlier);
+            Body::Append {
+                previous_index: LogIndex(earlier),
+                previous_term,
+                entries,
+                changes,
+                commit,
+            }
+        }
     };
-    let from = known.unwrap_or_else(|| peer(drill, duties, ids));
-    Event::Message(Message { from, to: duties.id, term, body })
+    if raft.term().0 > 0 && drill.one_in(12) {
+        term.0 = raft.term().0 - 1;
+    }
+    let from = known.unwrap_or_else(|| peer(drill, node, setting));
+    Event::Message(Message { from, to: node.id, term, body })
 }

@@ -1,8 +1,7 @@
 //! Cases that a script cannot show: tables of many groups, drivers that report a write late or
 //! break their contract, and panics.
 
-use super::disk::Disk;
-use super::harness::{Group, N1, N2, N3, N4, append, is_append, to, vote_reply};
+use super::group::{Group, N1, N2, N3, N4, append, is_append, to, vote_reply};
 use quorate_raft::{
     AppendOutcome, Body, Change, Event, IoId, LogIndex, MembershipChange, Options, Role, Term,
     Transition,
@@ -37,8 +36,7 @@ fn logs_are_compared_by_the_last_term_then_by_length() {
         (&[1, 3], &[1, 2, 2], false),
     ];
     for &(voter, candidate, granted) in cases {
-        let disks = vec![Disk::with_log(5, candidate), Disk::with_log(5, voter)];
-        let mut group = Group::from_disks(disks, Options::default());
+        let mut group = Group::from_logs(5, &[candidate, voter], Options::default());
         group.pre_campaign(N1);
         group.deliver_where(to(N2));
         let pre_vote = group.take_only().body;
@@ -75,8 +73,7 @@ fn a_divergent_follower_is_repaired_in_few_round_trips() {
         (run(9, 300).collect(), run(8, 300).collect(), 1),
     ];
     for (leader, follower, refusals) in cases {
-        let disks = [&leader, &follower, &leader].map(|log| Disk::with_log(1000, log)).to_vec();
-        let mut group = Group::from_disks(disks, Options::default());
+        let mut group = Group::from_logs(1000, &[&leader, &follower, &leader], Options::default());
         group.campaign(N1);
         group.run_until_idle();
         assert_eq!(group.log(N2), group.log(N1));

@@ -1,6 +1,6 @@
 //! Batches: a driver handles several events before it asks for effects.
 
-use super::harness::{Group, N1, N2, N3, append, from, is_append};
+use super::group::{Group, N1, N2, N3, append, from, is_append};
 use quorate_raft::{
     AppendOutcome, Body, Effect, EntryRange, Event, LogIndex, Message, Options, Role, Term,
 };
@@ -24,7 +24,7 @@ fn entries_replaced_within_a_batch_are_neither_written_nor_acknowledged() {
     group.persist(N2);
     let answers: Vec<_> = group.take_where(from(N2)).iter().filter_map(accepted).collect();
     assert_eq!(answers, [(Term(2), 2)], "nobody hears of the three entries of term 1");
-    assert_eq!(group.node(N2).disk.log.len(), 2);
+    assert_eq!(group.node(N2).disk.log.last(), 2);
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn votes_in_two_terms_within_a_batch_are_one_write() {
 #[test]
 fn a_snapshot_and_the_entries_that_it_replaces_are_one_write() {
     let mut group = Group::with_laggard(0, 12, 12);
-    let (snapshot, _) = group.snapshots[&LogIndex(12)].clone();
+    let snapshot = group.view(N1).snapshot.clone();
     group.gather(N3, 3);
     let entries = &group.log(N1)[2..5];
     let body = Body::Append {
@@ -77,9 +77,9 @@ fn a_snapshot_and_the_entries_that_it_replaces_are_one_write() {
     group.deliver(Message { from: N1, to: N3, term: Term(2), body });
     group.deliver(append(N1, N3, 2, (12, 2), &[2, 2]));
     assert_eq!(group.pending_writes(N3), 1);
-    assert_eq!(group.node(N3).applied.len(), 2, "3 and 4 are in the snapshot");
+    assert_eq!(group.node(N3).applied, 2, "3 and 4 are in the snapshot");
     group.persist(N3);
-    assert_eq!(group.node(N3).applied.len(), 12);
+    assert_eq!(group.node(N3).applied, 12);
     let answers: Vec<_> = group.take_where(from(N3)).iter().filter_map(accepted).collect();
     assert_eq!(answers, [(Term(2), 12), (Term(2), 14)]);
 }
@@ -113,7 +113,7 @@ fn a_write_that_waits_is_dropped_when_its_entries_are_replaced() {
 #[test]
 fn entries_that_a_snapshot_replaces_are_not_applied() {
     let group = Group::with_laggard(0, 12, 12);
-    let (snapshot, _) = group.snapshots[&LogIndex(12)].clone();
+    let snapshot = group.view(N1).snapshot.clone();
     let entries = group.log(N1)[2..5].to_vec();
     let from_leader = |body| Event::Message(Message { from: N1, to: N3, term: Term(2), body });
     let mut raft = group.raft(N3).clone();

@@ -2,7 +2,7 @@
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
-use super::harness::{Group, N1, N2, N3, is_append};
+use super::group::{Group, N1, N2, N3, is_append};
 use quorate_raft::{
     Change, ChangeError, Configuration, EntryMeta, Event, HardState, InvalidState, Log, LogIndex,
     MembershipChange, NodeId, Options, Raft, Restored, Role, Snapshot, Term,

@@ -1,9 +1,9 @@
 //! Reads under a lease, and the loyalty of followers on which leases rest (dissertation 6.4).
 
-use super::harness::{ELECTION, Group, N1, N2, N3, from, is_heartbeat, to};
+use super::group::{ELECTION_MS, Group, N1, N2, N3, from, is_heartbeat, to};
 use quorate_raft::{
-    Body, Change, Event, LogIndex, MembershipChange, Message, Options, ReadId, Round, Term,
-    TimerKind, Transition,
+    Body, Change, Event, LogIndex, MembershipChange, Message, Options, Round, Term, TimerKind,
+    Transition,
 };
 
 fn leases() -> Options {
@@ -21,10 +21,8 @@ fn with_lease() -> Group {
 
 /// A read by a driver whose clock says that the lease of `round` holds.
 fn read_with(group: &mut Group, round: Round) -> Option<LogIndex> {
-    let id = ReadId(77);
-    group.node_mut(N1).answered.clear();
-    group.event(N1, Event::LeaseRead { id, round });
-    group.answer(N1, id)
+    let id = group.read(N1, Some(round));
+    group.answered.get(&id).copied()
 }
 
 #[test]
@@ -139,7 +137,7 @@ fn a_follower_stays_loyal_in_a_later_term() {
         group.deliver(Message { from: N3, to: N2, term: Term(term), body });
         group.persist(N2);
         let answers = group.take_where(from(N2));
-        let answer = answers.first().and_then(super::harness::vote_reply);
+        let answer = answers.first().and_then(super::group::vote_reply);
         assert_eq!(answer, granted, "in term {term}: it ignores requests of a later term");
     }
     assert_eq!(group.view(N2).term, Term(5));
@@ -155,11 +153,8 @@ fn a_follower_ignores_a_timer_that_a_heartbeat_of_the_same_batch_resets() {
     group.deliver_where(to(N2));
     group.event(N2, Event::Timer(TimerKind::Election));
     assert!(!group.view(N2).leader_silent);
-    assert!(
-        group.node(N2).running.contains_key(&TimerKind::Election),
-        "the heartbeat has reset it"
-    );
-    group.now += ELECTION;
+    assert!(group.node(N2).timer(TimerKind::Election).is_some(), "the heartbeat has reset it");
+    group.advance(ELECTION_MS);
     group.fire(N2, TimerKind::Election);
     assert!(group.view(N2).leader_silent);
 }

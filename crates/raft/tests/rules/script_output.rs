@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::disk::Write;
-use super::harness::Group;
+use super::group::{Group, LEASE_MS};
 use quorate_raft::{
-    AppendOutcome, Body, Configuration, EntryMeta, EntryRange, HardState, IoId, Log, LogIndex,
-    MembershipChange, Message, NodeId, Progress, ProgressState, ReadId, Role, Round, Term,
-    Transition,
+    AppendOutcome, Body, Configuration, Effect, EntryMeta, EntryRange, HardState, IoId, Log,
+    LogIndex, MembershipChange, Message, NodeId, Progress, ProgressState, ReadId, Role, Round,
+    Term, Transition,
 };
+use quorate_raft_drills::harness::Write;
 
 /// The payload of an entry. The core and the harness know its size only.
 #[derive(Clone, Debug)]
@@ -53,8 +53,6 @@ struct Narrated {
     /// None if it was down.
     state: Option<MemberState>,
     log: Log,
-    /// How many of its answers to reads were narrated.
-    answers: usize,
     /// Answers for which it has not applied enough.
     waiting: Vec<(ReadId, LogIndex)>,
 }
@@ -83,7 +81,7 @@ impl Payloads {
     }
 
     /// The entries from `first` on: `a b c`
-    pub(super) fn names(&self, first: LogIndex, entries: &[EntryMeta]) -> String {
+    fn names(&self, first: LogIndex, entries: &[EntryMeta]) -> String {
         names(&self.all(first, entries))
     }
 
@@ -168,12 +166,12 @@ impl Payloads {
 
     fn write(&self, write: &Write, term: Term) -> String {
         let snapshot = write.snapshot.as_ref();
-        let snapshot =
-            snapshot.map(|(snapshot, _)| format!("the snapshot up to {}", snapshot.index));
-        let entries = write.entries.as_ref().map(|(first, entries)| {
+        let snapshot = snapshot.map(|snapshot| format!("the snapshot up to {}", snapshot.index));
+        let entries = Some(&write.entries).filter(|it| !it.is_empty()).map(|entries| {
+            let first = LogIndex(write.first);
             let last = LogIndex(first.previous().0 + entries.len() as u64);
-            let range = range(EntryRange { first: *first, last });
-            format!("{range} {}", self.with_terms(*first, entries, term))
+            let range = range(EntryRange { first, last });
+            format!("{range} {}", self.with_terms(first, entries, term))
         });
         let hard_state = write.hard_state.map(|HardState { term, vote, commit }| {
             let vote = vote.map_or("no vote".to_owned(), |vote| format!("vote n{vote}"));
@@ -256,25 +254,53 @@ impl Group {
         self.narration = Some(narration);
     }
 
-    pub(super) fn narrate_write(&mut self, id: NodeId, write: &Write) {
+    /// Narrates an effect that the member's driver has just taken.
+    pub(super) fn narrate_effect(&mut self, id: NodeId, effect: &Effect) {
+        match *effect {
+            Effect::Persist { .. } => self.narrate_write(id),
+            Effect::Send { ref message, after: Some(after) } if self.node(id).outbox.is_empty() => {
+                self.narrate_waiting(message, after);
+            }
+            Effect::Commit(applied) => {
+                let entries = self.applied(id)[applied.first.0 as usize - 1..].to_vec();
+                self.narrate_outcome(|payloads| {
+                    let names = payloads.names(applied.first, &entries);
+                    format!("n{id} applies {}: {names}", range(applied))
+                });
+            }
+            Effect::Restore(_) => self.narrate_restored(id),
+            Effect::ReadDropped { id: read } => {
+                self.narrate_outcome(|_| format!("n{id} drops r{}", read.0));
+            }
+            Effect::ProposalDropped(reason) => {
+                self.narrate_outcome(|_| format!("n{id} drops the proposal: {reason}"));
+            }
+            Effect::RoundConfirmed(round) => self.narrate_lease(id, round),
+            _ => {}
+        }
+    }
+
+    fn narrate_write(&mut self, id: NodeId) {
         let Some(mut narration) = self.narration.take() else {
             return;
         };
+        let write = self.node(id).writes.back().expect("a write has begun");
         for (index, change) in &write.changes {
             let term = self.raft(id).log().term(*index).expect("it writes what its log has");
             narration.payloads.insert(*index, term, Payload::Change(change.clone()));
         }
-        if let (None, Some((first, _))) = (&write.snapshot, &write.entries) {
+        if write.snapshot.is_none() && !write.entries.is_empty() {
+            let first = LogIndex(write.first);
             let log = narration.members.entry(id).or_default().log.clone();
-            let replaced = log.slice(*first, usize::MAX, u64::MAX);
+            let replaced = log.slice(first, usize::MAX, u64::MAX);
             if !replaced.is_empty() {
-                let range = range(EntryRange { first: *first, last: log.last_index() });
-                let names = narration.payloads.names(*first, &replaced);
+                let range = range(EntryRange { first, last: log.last_index() });
+                let names = narration.payloads.names(first, &replaced);
                 narration.add(true, format!("n{id} gives up {range}: {names}"));
             }
         }
         let what = narration.payloads.write(write, self.view(id).term);
-        let line = match self.node(id).prompt {
+        let line = match self.prompt.contains(&id) {
             true => format!("n{id} writes {what}"),
             false => format!("n{id} begins write {}: {what}", write.id.sequence),
         };
@@ -282,7 +308,7 @@ impl Group {
         self.narration = Some(narration);
     }
 
-    pub(super) fn narrate_waiting(&mut self, message: &Message, after: IoId) {
+    fn narrate_waiting(&mut self, message: &Message, after: IoId) {
         let Message { from, to, .. } = message;
         self.narrate(|payloads| {
             let what = payloads.message(message);
@@ -320,9 +346,9 @@ impl Group {
         }
     }
 
-    pub(super) fn narrate_lease(&mut self, id: NodeId, round: Round) {
+    fn narrate_lease(&mut self, id: NodeId, round: Round) {
         let began = self.node(id).begun[&round];
-        let until = began + self.lease_length;
+        let until = began + LEASE_MS;
         self.narrate_outcome(|_| {
             format!(
                 "n{id} has a lease until {until} ms of its clock: round {}, begun at {began} ms, is confirmed",
@@ -331,11 +357,11 @@ impl Group {
         });
     }
 
-    pub(super) fn narrate_restored(&mut self, id: NodeId) {
+    fn narrate_restored(&mut self, id: NodeId) {
         if let Some(mut narration) = self.narration.take() {
             let node = self.node(id);
-            let state = narration.payloads.commands(&node.applied);
-            let index = node.disk.snapshot.index;
+            let state = narration.payloads.commands(self.applied(id));
+            let index = node.applied;
             narration.add(true, format!("n{id} restores the snapshot up to {index}: {state}"));
             self.narration = Some(narration);
         }
@@ -343,22 +369,20 @@ impl Group {
 
     /// The effects of a member's last events are carried out: it answers the reads for which it has
     /// applied enough.
-    pub(super) fn narrate_answers(&mut self, id: NodeId) {
+    pub(super) fn narrate_answers(&mut self, id: NodeId, new: &[(ReadId, LogIndex)]) {
         let Some(mut narration) = self.narration.take() else {
             return;
         };
         let node = self.node(id);
         let mut narrated = narration.members.remove(&id).unwrap_or_default();
         narrated.log = self.raft(id).log().clone();
-        let state = narration.payloads.commands(&node.applied);
-        let applied = LogIndex(node.applied.len() as u64);
-        let new = &node.answered[narrated.answers..];
+        let state = narration.payloads.commands(self.applied(id));
+        let applied = LogIndex(node.applied);
         for (read, index) in new.iter().filter(|(_, index)| *index > applied) {
             let line = format!("n{id} waits with r{} until it has applied {index}", read.0);
             narration.add(false, line);
         }
         narrated.waiting.extend(new);
-        narrated.answers = node.answered.len();
         for (read, index) in narrated.waiting.extract_if(.., |(_, index)| *index <= applied) {
             narration.add(true, format!("n{id} answers r{} from {index} on: {state}", read.0));
         }
@@ -369,8 +393,7 @@ impl Group {
     /// A member is down: its next start is narrated from scratch.
     pub(super) fn narrate_crash(&mut self, id: NodeId) {
         if let Some(narration) = &mut self.narration {
-            let narrated = narration.members.entry(id).or_default();
-            *narrated = Narrated { answers: narrated.answers, ..Narrated::default() };
+            narration.members.remove(&id);
         }
     }
 }
@@ -402,7 +425,7 @@ fn names(payloads: &[&Payload]) -> String {
 }
 
 /// `3` or `3–5`
-pub(super) fn range(EntryRange { first, last }: EntryRange) -> String {
+fn range(EntryRange { first, last }: EntryRange) -> String {
     if first == last { first.to_string() } else { format!("{first}–{last}") }
 }
 

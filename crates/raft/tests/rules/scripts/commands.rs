@@ -6,23 +6,16 @@ use std::collections::BTreeMap;
 
 use super::command_parser::{CommandParser, node, number};
 use super::message_selection::link;
-use crate::disk::Disk;
-use crate::harness::{Group, Node};
-use crate::invariants::Invariants;
+use crate::group::{ELECTION_MS, Group};
 use crate::script_output::{Narration, Payload};
 use quorate_raft::{
-    Body, Change, Configuration, Event, List, LogIndex, MembershipChange, Message, NodeId, Options,
-    Role, Term, TimerKind, Transition,
+    Body, Change, Event, List, LogIndex, MembershipChange, Message, NodeId, Options, Role,
+    Snapshot, Term, TimerKind, Transition,
 };
+use quorate_raft_drills::harness::{Disk, Node};
 
 /// Payload bytes of a command that does not say how large it is, and of a change.
 const ENTRY_BYTES: u32 = 10;
-
-/// How long followers keep to a leader that they no longer hear, on their own clocks.
-const ELECTION_TIMEOUT_MS: u64 = 100;
-
-/// By how much two clocks may differ over an election timeout.
-const DRIFT_MS: u64 = 10;
 
 /// The disk of a founder, as a script prepares it.
 struct PreparedDisk {
@@ -34,7 +27,6 @@ struct PreparedDisk {
 
 pub(super) struct Run {
     pub(super) group: Group,
-    invariants: Invariants,
     /// Messages that the network holds back.
     pub(super) delayed: Vec<Message>,
     /// For members that start from now on.
@@ -45,13 +37,8 @@ pub(super) struct Run {
 
 impl Run {
     pub(super) fn new() -> Run {
-        let mut group = Group::without_members(Configuration::default());
-        group.election_timeout = ELECTION_TIMEOUT_MS;
-        group.lease_length = ELECTION_TIMEOUT_MS - DRIFT_MS;
-        group.narration = Some(Narration::default());
         Run {
-            group,
-            invariants: Invariants::default(),
+            group: Group::of_script(),
             delayed: Vec::new(),
             options: Options::default(),
             options_of: BTreeMap::new(),
@@ -83,7 +70,7 @@ impl Run {
             self.narration().keep_outcomes();
         }
         outcome?;
-        self.check();
+        self.group.check();
         words.end()
     }
 
@@ -132,10 +119,6 @@ impl Run {
             "timers" => self.timers(words),
             _ => Err(format!("{verb:?} is no command; testdata/README.md lists them")),
         }
-    }
-
-    pub(super) fn check(&mut self) {
-        self.invariants.check(&mut self.group);
     }
 
     pub(super) fn node(&mut self, id: NodeId) -> Result<&mut Node, String> {
@@ -250,8 +233,9 @@ impl Run {
             };
             payloads.insert(index, Term(term), payload);
         }
-        let mut disk = Disk::with_log(prepared.term, &prepared.log).founded_by(founding);
-        disk.log.iter_mut().for_each(|entry| entry.size = ENTRY_BYTES);
+        let mut disk = Disk::of_founder(founding, ENTRY_BYTES);
+        prepared.log[1..].iter().for_each(|term| disk.log.push(Term(*term), ENTRY_BYTES));
+        disk.hard_state.term = Term(prepared.term);
         disk.hard_state.vote = prepared.vote;
         disk.hard_state.commit = LogIndex(prepared.commit);
         disk
@@ -259,9 +243,8 @@ impl Run {
 
     fn add(&mut self, id: NodeId, disk: Disk) {
         let options = self.options_of.get(&id).unwrap_or(&self.options).clone();
-        let mut node = Node::new(disk, options);
-        node.prompt = true;
-        self.group.join(node);
+        self.group.prompt.insert(id);
+        self.group.join(disk, options);
     }
 
     /// `join nX`: a member that knows nothing yet.
@@ -272,7 +255,7 @@ impl Run {
         if id != next {
             return Err(format!("n{id} cannot join: the next member is n{next}"));
         }
-        self.add(id, Disk::default());
+        self.add(id, Disk::after(&Snapshot::default()));
         Ok(())
     }
 
@@ -280,9 +263,9 @@ impl Run {
     fn fire_timer(&mut self, id: NodeId, timer: TimerKind) -> Result<(), String> {
         self.must_be_up(id)?;
         let node = self.group.node(id);
-        let since = node.running.get(&timer);
-        let since = *since.ok_or_else(|| format!("n{id}'s {timer:?} timer does not run"))?;
-        let left = (since + self.group.election_timeout).saturating_sub(self.group.clock(id));
+        let since = node.timer(timer);
+        let since = since.ok_or_else(|| format!("n{id}'s {timer:?} timer does not run"))?;
+        let left = (since + ELECTION_MS).saturating_sub(node.clock);
         if timer == TimerKind::Election && node.options.lease_reads && left > 0 {
             return Err(format!(
                 "leases rest on it: n{id}'s election timer still has {left} ms to go"
@@ -309,7 +292,7 @@ impl Run {
 
     /// The election timer fires if it still runs.
     fn expire_election_timer(&mut self, id: NodeId) -> Result<(), String> {
-        match self.group.node(id).running.contains_key(&TimerKind::Election) {
+        match self.group.node(id).timer(TimerKind::Election).is_some() {
             true => self.fire_timer(id, TimerKind::Election),
             false => Ok(()),
         }
@@ -403,7 +386,7 @@ impl Run {
     /// `slow nX …`: from now on their writes wait for `sync`.
     fn slow(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         for id in self.members(words)? {
-            self.group.node_mut(id).prompt = false;
+            self.group.prompt.remove(&id);
         }
         Ok(())
     }
@@ -412,7 +395,7 @@ impl Run {
     fn prompt(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         for id in self.members(words)? {
             self.group.persist(id);
-            self.group.node_mut(id).prompt = true;
+            self.group.prompt.insert(id);
         }
         Ok(())
     }
@@ -442,7 +425,7 @@ impl Run {
         let torn: Option<usize> = words.setting("torn")?;
         words.end()?;
         let node = self.group.node(id);
-        let (writes, unsent) = (node.writes.len(), node.unsent.len());
+        let (writes, unsent) = (node.writes.len(), node.held.len());
         if keep + usize::from(torn.is_some()) > writes {
             return Err(format!("n{id} has only {writes} writes under way"));
         }
@@ -468,10 +451,10 @@ impl Run {
     fn lose(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.stopped(words)?;
         if words.take("all") {
-            self.group.destroy(id);
+            self.group.node_mut(id).disk.lose_all();
         } else {
             let entries = words.number("a number of entries")?;
-            self.group.damage(id, entries);
+            self.group.node_mut(id).disk.lose(entries);
         }
         Ok(())
     }
@@ -482,7 +465,6 @@ impl Run {
         let id = self.stopped(words)?;
         words.end()?;
         self.group.empty(id);
-        self.invariants.forget(id);
         Ok(())
     }
 
@@ -504,10 +486,10 @@ impl Run {
     /// `done nX`: the driver carries out the effects of all these events.
     fn done(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
-        if self.group.node(id).gathers == 0 {
+        if !self.group.gathers.contains_key(&id) {
             return Err(format!("n{id} handles nothing together"));
         }
-        self.group.drain_now(id);
+        self.group.drain(id);
         Ok(())
     }
 
@@ -516,8 +498,7 @@ impl Run {
     /// `read nX`: the next request, r1, r2, …
     fn read(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
-        self.invariants.read_began(self.group.next_read());
-        self.group.read(id);
+        self.group.read(id, None);
         Ok(())
     }
 
@@ -527,8 +508,7 @@ impl Run {
         if self.group.lease(id).is_none() {
             self.group.narrate_outcome(|_| format!("n{id} has no lease, and asks"));
         }
-        self.invariants.read_began(self.group.next_read());
-        self.group.lease_read(id);
+        self.group.read(id, self.group.lease(id));
         Ok(())
     }
 
@@ -539,8 +519,8 @@ impl Run {
         let ms: u64 = number(time.strip_suffix("ms").ok_or("times end in ms")?, "a time in ms")?;
         words.end()?;
         match only {
-            Some(id) => self.group.node_mut(id).clock_ahead += ms,
-            None => self.group.now += ms,
+            Some(id) => self.group.node_mut(id).clock += ms,
+            None => self.group.advance(ms),
         }
         Ok(())
     }
@@ -619,7 +599,7 @@ impl Run {
         if index <= self.group.view(id).snapshot.index.0 || through > index {
             return Err("a new snapshot is later, and the log is kept from there on".to_owned());
         }
-        if index > self.group.node(id).applied.len() as u64 {
+        if index > self.group.node(id).applied {
             return Err(format!("{index} is not applied yet"));
         }
         self.group.compact(id, index, through);

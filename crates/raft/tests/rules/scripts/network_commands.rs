@@ -36,7 +36,7 @@ impl Run {
     pub(super) fn deliver(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         for message in self.take(&Selection::parse(words)?)? {
             self.group.deliver(message);
-            self.check();
+            self.group.check();
         }
         Ok(())
     }
@@ -92,7 +92,7 @@ impl Run {
             }
             let message = self.group.network.remove(0);
             self.group.deliver(message);
-            self.check();
+            self.group.check();
         }
         Err(format!("the group is not at rest after {MAX_DELIVERIES} messages"))
     }

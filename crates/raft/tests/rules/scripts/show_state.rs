@@ -2,9 +2,10 @@
 
 use super::command_parser::CommandParser;
 use super::commands::Run;
-use crate::harness::Group;
+use crate::group::Group;
 use crate::script_output;
 use quorate_raft::{LogIndex, NodeId, Role};
+use quorate_raft_drills::harness::TIMERS;
 
 impl Run {
     pub(super) fn chosen(&mut self, words: &mut CommandParser<'_>) -> Result<Vec<NodeId>, String> {
@@ -68,10 +69,11 @@ impl Run {
     /// `timers [nX …]`: which run, and since when on its clock.
     pub(super) fn timers(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         for id in self.chosen(words)? {
-            let timers = self.group.node(id).running.iter();
+            let node = self.group.node(id);
+            let timers = TIMERS.into_iter().filter_map(|timer| Some((timer, node.timer(timer)?)));
             let timers = timers.map(|(timer, since)| format!("{timer:?} since {since} ms"));
             let timers = timers.collect::<Vec<_>>().join(", ");
-            let clock = self.group.clock(id);
+            let clock = node.clock;
             self.group.narrate_outcome(|_| format!("n{id} at {clock} ms: {timers}"));
         }
         Ok(())

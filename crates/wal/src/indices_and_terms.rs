@@ -73,9 +73,8 @@ impl EntryRange {
     /// Applies a snapshot, by the Raft paper's rule (section 7): a log that has the snapshot's last
     /// entry, of the same term, stays as it is; any other is discarded.
     pub(crate) fn snapshot(&mut self, index: u64, term: u64) -> SnapshotFit {
-        // If the term is unknown, the entry's segment was released, so the entry was committed. The
-        // snapshot then belongs to this log, since later records have replaced any uncommitted
-        // entry.
+        // If the term is unknown, the entry's segment is gone. Should the snapshot have replaced the
+        // log, the next entry or seal shows that.
         let fits = index <= self.last && self.term(index).is_none_or(|known| known == term);
         self.snapshot = (index, term);
         if fits {
@@ -84,9 +83,14 @@ impl EntryRange {
             self.runs.drain(..after.saturating_sub(1));
             return SnapshotFit::OfThisLog;
         }
-        self.runs.clear();
-        (self.floor, self.last) = (index, index);
+        self.discard();
         SnapshotFit::ReplacesLog
+    }
+
+    /// Discards all entries, so that the next one follows the newest snapshot.
+    pub(crate) fn discard(&mut self) {
+        self.runs.clear();
+        (self.floor, self.last) = (self.snapshot.0, self.snapshot.0);
     }
 
     /// The term of the entry at `index`; `None` if it is not known.

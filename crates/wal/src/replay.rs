@@ -31,6 +31,8 @@ pub(crate) struct Replay {
     /// A snapshot since the last seal is of the unknown entry just before `entries`. Only its seal
     /// tells whether it has replaced them.
     may_be_replaced: bool,
+    /// The last snapshot since the last seal whose entry lies anywhere before the known ones.
+    unverified_snapshot: Option<u64>,
     /// The records since the last seal. They are applied at their seal, or at the end of the log.
     buffered: Vec<UnsealedRecord>,
 }
@@ -58,6 +60,7 @@ impl Replay {
             stated_last: None,
             agrees: true,
             may_be_replaced: false,
+            unverified_snapshot: None,
             buffered: Vec::new(),
         }
     }
@@ -83,6 +86,12 @@ impl Replay {
     /// Applies the buffered records, and then their seal's statement.
     pub(crate) fn seal(&mut self, statement: &Statement) -> Result<(), RecordError> {
         self.apply_buffered()?;
+        // The log ends with that snapshot, so it came from a leader. An interrupted release may have
+        // removed the entry that it conflicts with, and left later ones.
+        if self.unverified_snapshot.take() == Some(statement.last_index) {
+            self.range.discard();
+            self.entries.clear();
+        }
         self.hard_state = statement.hard_state;
         self.doubtful_up_to = statement.doubtful_up_to;
         self.stated_last = Some(statement.last_index);
@@ -147,9 +156,13 @@ impl Replay {
     }
 
     fn snapshot(&mut self, snapshot: walpb::Snapshot) {
-        self.may_be_replaced |= snapshot.index > 0
-            && snapshot.index == self.range.floor()
-            && self.range.term(snapshot.index).is_none();
+        let floor = self.range.floor();
+        let is_unverified =
+            (1..=floor).contains(&snapshot.index) && self.range.term(snapshot.index).is_none();
+        if is_unverified && !self.range.is_unknown() {
+            self.unverified_snapshot = Some(snapshot.index);
+            self.may_be_replaced |= snapshot.index == floor;
+        }
         match self.range.snapshot(snapshot.index, snapshot.term) {
             SnapshotFit::OfThisLog => {}
             SnapshotFit::ReplacesLog => self.entries.clear(),

@@ -201,6 +201,22 @@ fn segments_go_one_by_one_and_only_once_the_snapshot_is_durable() {
 }
 
 #[test]
+fn a_release_may_be_interrupted_after_leaders_snapshots_have_shortened_the_log() {
+    // Each batch fills a segment, so that one begins with entry 7 and the next with entry 5.
+    let (mut disk, mut wal) = created(WalOptions { segment_bytes: 0 });
+    save(&mut disk, &mut wal, None, &entries(1, 1..=6));
+    save_snapshot(&mut disk, &mut wal, (2, 4), None, &[]);
+    save_snapshot(&mut disk, &mut wal, (3, 5), None, &[]);
+    wal.release_to(5);
+    for op in wal.take_ops() {
+        op.execute(&mut disk).expect("a healthy disk");
+        let recovered = open_from(&mut disk.clone(), id(3, 5)).expect("it is kept");
+        assert_eq!((indices(&recovered), recovered.wal.last_index()), (vec![], 5));
+    }
+    assert_eq!(segments(&disk).len(), 1);
+}
+
+#[test]
 fn a_snapshot_whose_hard_state_was_torn_off_raises_the_one_before() {
     let (mut disk, mut wal) = created(WalOptions { segment_bytes: 1 << 16 });
     save(&mut disk, &mut wal, Some(state(3, 2, 1)), &entries(3, 1..=2));

@@ -2,22 +2,26 @@
 
 use std::ops::Range;
 
+use quorate_drill::Drill;
 use quorate_vfs::{Disk, DiskError, DiskFailure, DiskOp, MemDisk, ReadDisk};
 
+use super::files::Files;
 use super::format::{Frame, SECTOR, Segment, TYPE_AT, WORD, length_field};
-use super::model::Model;
-use quorate_drill::Drill;
 
-/// Carries out the first operations, of which the last may fail, and perhaps cuts the power.
-/// Returns whether the cache may now show bytes that no sync will write.
+/// After how many operations a process dies. Most is at stake just before a sync.
+pub(super) fn crash_point(drill: &mut Drill, operations: &[DiskOp]) -> usize {
+    let syncs = (0..operations.len()).filter(|at| operations[*at].is_sync());
+    let before_sync = drill.any(syncs).filter(|_| drill.one_in(2));
+    before_sync.unwrap_or_else(|| among(drill, 0..operations.len() + 1))
+}
+
+/// Carries out the first operations. Then the power fails, or the next operation does.
 pub(super) fn interrupt(
     drill: &mut Drill,
     disk: &mut MemDisk,
     operations: &[DiskOp],
-) -> Result<bool, DiskError> {
-    let syncs = (0..operations.len()).filter(|at| matches!(operations[*at], DiskOp::Sync { .. }));
-    let before_sync = drill.any(syncs).filter(|_| drill.one_in(2));
-    let done = before_sync.unwrap_or_else(|| among(drill, 0..operations.len() + 1));
+    done: usize,
+) -> Result<(), DiskError> {
     drill.note(|| format!("the process dies after {done} of {} operations", operations.len()));
     // What an earlier process has left in the cache stays, since the caller has counted on it.
     let may_lose_power = disk.is_clean();
@@ -25,16 +29,17 @@ pub(super) fn interrupt(
     if may_lose_power && drill.one_in(2) {
         drill.note(|| "the power fails".to_owned());
         disk.power_loss(|_| !drill.one_in(3));
-        return Ok(false);
+        return Ok(());
     }
-    let Some(next) = operations.get(done) else { return Ok(false) };
+    let Some(next) = operations.get(done).filter(|_| !drill.one_in(4)) else { return Ok(()) };
     let spared = drill.next_u64();
     disk.arm(DiskFailure::SyncKeepingCache { spared });
     disk.arm(DiskFailure::Operation { after: 0, spared });
-    let result = next.execute(disk);
-    drill.note(|| format!("the next one ends with {result:?}"));
+    if let Err(error) = next.execute(disk) {
+        drill.note(|| format!("the next one fails: {error}"));
+    }
     disk.disarm();
-    Ok(result.is_err() && next.is_sync())
+    Ok(())
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -46,6 +51,7 @@ enum Shape {
     WrongType,
     WrongPadding,
     LostSector,
+    ForeignSector,
     ZerosToTheEnd,
     Truncation,
     MisdirectedFrame,
@@ -62,6 +68,7 @@ const SHAPES: &[(u64, Shape)] = &[
     (1, Shape::WrongType),
     (2, Shape::WrongPadding),
     (8, Shape::LostSector),
+    (2, Shape::ForeignSector),
     (3, Shape::ZerosToTheEnd),
     (4, Shape::Truncation),
     (1, Shape::MisdirectedFrame),
@@ -73,13 +80,15 @@ const SHAPES: &[(u64, Shape)] = &[
 /// Damages a durable log in up to four places, which often lie in the same batch or the next file.
 pub(super) fn damage(
     drill: &mut Drill,
-    model: &Model,
+    files: &Files,
     disk: &mut MemDisk,
 ) -> Result<(), DiskError> {
-    if model.is_of_etcd && drill.one_in(2) && erase_within_entry(drill, disk, model.last())? {
-        return disk.sync(&model.last().file);
+    let is_of_etcd = files.last().seal_of(0).is_none();
+    if is_of_etcd && drill.one_in(2) && erase_within_entry(drill, disk, files.last())? {
+        return disk.sync(&files.last().file);
     }
-    let kept = model.kept();
+    let kept = &files.segments;
+    let shapes = if drill.one_in(6) { &[(1, Shape::FlippedBit)] } else { SHAPES };
     let mut file = 0;
     let mut frame = 0;
     for hit in 0..drill.weighted(&[(4, 1), (4, 2), (2, 3), (1, 4)]) {
@@ -87,15 +96,15 @@ pub(super) fn damage(
             file = if drill.one_in(2) { kept.len() - 1 } else { among(drill, 0..kept.len()) };
             frame = draw_frame(drill, &kept[file]);
         } else if drill.one_in(2) {
-            let rest = &kept[file].frames[frame..];
-            frame += rest.iter().position(|it| it.seal().is_some()).unwrap_or(0);
+            frame = kept[file].seal_of(frame).unwrap_or(frame);
         } else if file + 1 < kept.len() && drill.one_in(2) {
             file += 1;
             frame = 0;
         }
         if disk.len(&kept[file].file).is_ok() {
             let other = drill.pick(kept);
-            strike(drill, disk, &kept[file], frame, &other)?;
+            let shape = drill.weighted(shapes);
+            strike(drill, disk, shape, &kept[file], frame, &other)?;
         }
     }
     disk.power_loss(|_| true);
@@ -112,7 +121,7 @@ fn erase_within_entry(
     let inner_sector = |frame: &Frame| (frame.at + WORD).next_multiple_of(SECTOR);
     let long = segment.frames.iter().filter(|it| inner_sector(it) + SECTOR <= it.end);
     let Some(frame) = drill.any(long) else { return Ok(false) };
-    drill.note(|| format!("the frame at {} of {} loses a sector", frame.at, segment.file));
+    drill.note(|| format!("the frame at byte {} of the last segment loses a sector", frame.at));
     disk.write(&segment.file, inner_sector(frame) as u64, &[0; SECTOR])?;
     // Without its first fields, not even its type is known.
     let also_erased = drill.pick(&[0, WORD]);
@@ -135,6 +144,7 @@ fn draw_frame(drill: &mut Drill, segment: &Segment) -> usize {
 fn strike(
     drill: &mut Drill,
     disk: &mut MemDisk,
+    shape: Shape,
     segment: &Segment,
     frame: usize,
     other: &Segment,
@@ -149,14 +159,14 @@ fn strike(
     ]);
     let byte = among(drill, part);
     let edge = drill.pick(&[frame.at, byte]);
-    let shape = drill.weighted(SHAPES);
-    drill.note(|| format!("{shape:?} strikes {file}, frame at {}, byte {byte}", frame.at));
+    let sequence = segment.sequence;
     let (at, bytes) = match shape {
         Shape::FlippedBit => (byte, vec![written[byte] ^ (1 << drill.within(0..=7))]),
         Shape::Garbage => (byte, drill.next_u64().to_le_bytes()[among(drill, 0..WORD)..].to_vec()),
         Shape::Zeros => (edge, vec![0; drill.pick(&[WORD, frame.end - edge, SECTOR / 2])]),
         Shape::WrongLength => {
-            let to_the_end = (segment.len - frame.at - WORD).max(2 * WORD);
+            let to_the_end =
+                (disk.len(file)? as usize).saturating_sub(frame.at + WORD).max(2 * WORD);
             let len = drill.pick(&[3, 40, SECTOR, 3 * SECTOR, to_the_end, 1 << 40]);
             (frame.at, length_field(drill.around(len as u64) as usize).to_le_bytes().to_vec())
         }
@@ -166,8 +176,15 @@ fn strike(
             let at = (byte - byte % SECTOR).max(drill.pick(&[0, frame.at]));
             (at, vec![0; SECTOR - at % SECTOR])
         }
+        Shape::ForeignSector => {
+            let foreign = other.bytes.chunks(SECTOR).nth(byte / SECTOR);
+            (byte - byte % SECTOR, foreign.unwrap_or(&[0xa5; SECTOR]).to_vec())
+        }
         Shape::ZerosToTheEnd => (edge, vec![0; written.len() - edge]),
-        Shape::Truncation => return disk.set_len(file, disk.len(file)?.min(edge as u64)),
+        Shape::Truncation => {
+            drill.note(|| format!("segment {sequence} is cut at byte {edge}"));
+            return disk.set_len(file, disk.len(file)?.min(edge as u64));
+        }
         Shape::MisdirectedFrame => {
             let source = drill.pick(frames);
             (frame.at, written[source.at..source.end].to_vec())
@@ -177,9 +194,12 @@ fn strike(
             (at, drill.pick(&[&[16][..], &[1], &[3], &[1, 4], &[0]]).to_vec())
         }
         Shape::ContentOfOtherFile => (0, other.bytes.clone()),
-        Shape::MissingFile => return disk.remove(file),
+        Shape::MissingFile => {
+            drill.note(|| format!("segment {sequence} vanishes"));
+            return disk.remove(file);
+        }
     };
-    drill.note(|| format!("  and overwrites {} bytes at {at}", bytes.len()));
+    drill.note(|| format!("{shape:?} at bytes {at}..{} of segment {sequence}", at + bytes.len()));
     disk.write(file, at as u64, &bytes)
 }
 

@@ -1,101 +1,67 @@
-//! Inspecting a log shows each frame that is left, and just the changed bytes as unreadable.
+//! Inspecting a log shows each intact batch as it was written, and shows that others are damaged.
 
-use std::cell::Cell;
+use quorate_drill::verdict::{at_most, failed, require, same};
+use quorate_drill::{Checked, Drill};
+use quorate_vfs::MemDisk;
+use quorate_wal::inspect::{self, ItemKind};
 
-use quorate_drill::Checked;
-use quorate_vfs::{MemDisk, ReadDisk};
-use quorate_wal::WalError;
-use quorate_wal::inspect::{self, ItemKind, SegmentItem};
-
-use super::comparison::{Compared, coarse};
+use super::comparison::Compared;
 use super::format::DIR;
-use super::model::Model;
-use quorate_drill::Drill;
-use quorate_drill::verdict::{failed, same};
 
-pub(super) fn check(drill: &mut Drill, model: &Model, disk: &MemDisk) -> Checked {
-    let files = Vec::from_iter(model.kept().iter().filter_map(|it| Compared::of(it, disk)));
-    let listed = inspect::segments(disk, &DIR);
-    if files.is_empty() {
-        return same("listed", listed, Err(WalError::NoLog { dir: DIR.clone() }));
+pub(super) fn check(drill: &mut Drill, disk: &MemDisk, files: &[Compared<'_>]) -> Checked {
+    drill.note(|| "inspect the log".into());
+    let expected = Vec::from_iter(files.iter().filter_map(listing));
+    if expected.is_empty() {
+        return Ok(());
     }
-    let mut set_aside = disk.list(&DIR).map_err(failed)?;
-    set_aside.retain(|file| file.name().ends_with(".damaged"));
-    same("listed", listed, Ok((files.iter().map(listing).collect(), set_aside)))?;
-    files.iter().try_for_each(|file| check_segment(drill, file, disk))
+    let set_aside = disk.files().filter(|file| file.name().ends_with(".damaged")).cloned();
+    same("listed", inspect::segments(disk, &DIR), Ok((expected, set_aside.collect())))?;
+    files
+        .iter()
+        .filter(|file| !file.may_deceive())
+        .try_for_each(|it| check_segment(drill, disk, it))
 }
 
-fn listing(file: &Compared) -> inspect::Segment {
-    inspect::Segment {
+fn listing(file: &Compared<'_>) -> Option<inspect::Segment> {
+    Some(inspect::Segment {
         file: file.segment.file.clone(),
         sequence: file.segment.sequence,
         first_index: file.segment.first_index,
-        bytes: file.len as u64,
-    }
+        bytes: file.len? as u64,
+    })
 }
 
-fn check_segment(drill: &mut Drill, file: &Compared, disk: &MemDisk) -> Checked {
-    let right = file.segment.chain_before(0);
-    let chain = drill.pick(&[None, Some(right), Some(right), Some(!right)]);
-    let mut shown = Vec::new();
-    let show = |mut item: SegmentItem| {
-        if let ItemKind::Unreadable { found, .. } = &mut item.what {
-            *found = coarse(found.clone());
-        }
-        shown.push(item);
+fn check_segment(drill: &mut Drill, disk: &MemDisk, file: &Compared<'_>) -> Checked {
+    let segment = file.segment;
+    let (Some(listed), &ItemKind::Chain(right)) = (listing(file), &segment.frames[0].item) else {
+        return Ok(());
     };
-    let last_chain = inspect::segment(disk, &listing(file), chain, show).map_err(failed)?;
-    let Some((expected, expected_chain)) = predict(file, chain) else { return Ok(()) };
-    for at in 0..shown.len().max(expected.len()) {
-        same("inspected", shown.get(at), expected.get(at))?;
+    let chain = drill.pick(&[None, Some(right), Some(right), Some(!right)]);
+    let continues = chain != Some(!right);
+    let mut shown = Vec::new();
+    let last_chain = inspect::segment(disk, &listed, chain, |it| shown.push(it)).map_err(failed)?;
+    let last_seal = segment.frames.iter().rposition(|frame| frame.is_seal());
+    let mut rest = shown.iter();
+    for (number, frame) in segment.frames.iter().enumerate() {
+        let is_reached = continues && file.changed.first().is_none_or(|first| number < *first);
+        if is_reached || Some(number) <= last_seal && !file.is_in_changed_batch(number) {
+            let is_shown = rest.any(|it| it.offset == frame.at as u64 && it.what == frame.item);
+            require(is_shown, "inspected", || {
+                format!("an inspection lacks byte {} of segment {}", frame.at, segment.sequence)
+            })?;
+        }
     }
-    same("inspected-chain", last_chain, expected_chain)?;
-    if file.is_intact(0) {
-        let items = Cell::new(0);
-        let count = |_| items.set(items.get() + 1);
-        let is_done = || items.get() > 0;
-        inspect::segment_until(disk, &listing(file), None, count, is_done).map_err(failed)?;
-        same("inspected-until-done", items.get(), 1_u64)?;
+    let shows_damage = shown.iter().any(|item| {
+        use ItemKind::{FlippedBit, SealOfDamaged, Unreadable};
+        matches!(item.what, Unreadable { .. } | FlippedBit | SealOfDamaged(_))
+    });
+    if file.is_whole() && continues {
+        let mut items = 0;
+        inspect::segment_until(disk, &listed, chain, |_| items += 1, || true).map_err(failed)?;
+        at_most("inspected-after-done", items, 1)?;
+        return same("inspected-intact", (shows_damage, last_chain), (false, Some(segment.chain)));
     }
-    Ok(())
-}
-
-/// The items and the chain's last value. `None` if a changed frame may pass for intact.
-fn predict(file: &Compared, chain: Option<u32>) -> Option<(Vec<SegmentItem>, Option<u32>)> {
-    let segment = &file.segment;
-    let mut items = Vec::new();
-    let mut show = |at: usize, what| items.push(SegmentItem { offset: at as u64, what });
-    let continues = chain.is_none_or(|chain| chain == segment.chain_before(0));
-    let mut read = 0..if continues { file.next_stop(0) } else { 0 };
-    loop {
-        let stop = read.end;
-        for frame in read {
-            show(segment.offset(frame), segment.frames[frame].item.clone());
-            if let Some(at) = file.flip_in_seal(frame) {
-                show(at, ItemKind::FlippedBit);
-            }
-        }
-        if file.may_pass(stop, chain.is_some()) {
-            return None;
-        }
-        let at = segment.offset(stop);
-        if file.ends_at(stop) {
-            show(at, ItemKind::End);
-            return Some((items, Some(segment.chain_before(stop))));
-        }
-        let unreadable =
-            |end: usize| ItemKind::Unreadable { end: end as u64, found: file.finding(stop) };
-        let Some(seal) = file.next_seal(stop) else {
-            show(at, unreadable(file.data_end.max(at)));
-            return Some((items, None));
-        };
-        let resumed = file.resumption(stop, seal);
-        if seal > stop {
-            show(at, unreadable(segment.offset(resumed.min(seal))));
-        }
-        if resumed > seal {
-            show(segment.offset(seal), ItemKind::SealOfDamaged(segment.frames[seal].seal()?));
-        }
-        read = resumed..file.next_stop(resumed);
-    }
+    require(shows_damage || file.is_cut_cleanly(), "inspected-damage", || {
+        format!("an inspection shows no damage in segment {}", segment.sequence)
+    })
 }

@@ -25,10 +25,6 @@ impl RecordingDisk {
     }
 }
 
-pub(super) fn written_bytes(changes: &[DiskOp]) -> usize {
-    changes.iter().map(|change| change.written_bytes() as usize).sum()
-}
-
 impl DiskView for RecordingDisk {
     fn source(&self) -> &dyn ReadDisk {
         &self.disk

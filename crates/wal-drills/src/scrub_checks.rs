@@ -1,129 +1,130 @@
-//! A round of the scrubber reports the first change of each segment, in steps of about its budget.
+//! A round of the scrubber ends in time, and reports each damaged segment and no other.
 
-use quorate_drill::{Breach, Checked};
-use quorate_vfs::{DiskError, DiskFailure, MemDisk};
-use quorate_wal::{Corruption, LogScrubber, Rot, RotKind, Wal};
+use quorate_drill::verdict::{at_most, breach, require, same};
+use quorate_drill::{Breach, Checked, Drill};
+use quorate_vfs::{DiskFailure, MemDisk, ReadDisk};
+use quorate_wal::{LogScrubber, Rot};
 
-use super::comparison::{Compared, coarse};
-use super::format::{DIR, WORD};
-use super::model::Model;
+use super::comparison::Compared;
+use super::files::Files;
+use super::format::{DIR, SECTOR};
+use super::open_log::OpenLog;
 use super::recording_disk::RecordingDisk;
-use quorate_drill::Drill;
-use quorate_drill::verdict::{at_most, same};
 
-pub(super) const BUDGETS: &[u64] = &[64, 200, 512, 3_000, 1 << 20];
+/// A step reads "about" its budget: it may read ahead, stop early, and read a suspect again.
+const SLACK: usize = 8;
+/// A scrubber may read this much in a step, however small or large its budget is.
+const USUAL_READ_BYTES: usize = 64 << 10;
 
-/// The reports and the cost of a round.
-#[derive(Default)]
-struct Round {
-    reports: Vec<Rot>,
-    max_step_bytes: usize,
+/// Any budget with which a round takes a few dozen steps at most.
+pub(super) fn draw_budget(drill: &mut Drill, files: &Files) -> u64 {
+    let bytes = files.bytes() as u64;
+    let most = drill.pick(&[bytes, bytes, 1 << 40]);
+    drill.magnitude(bytes / 32..=most)
 }
 
-/// Scrubs a durable log on a disk that may be damaged.
+/// Ends a round over an intact log. One misdirected read is no damage.
+pub(super) fn check_intact(drill: &mut Drill, log: &mut OpenLog) -> Checked {
+    let mut disk = log.disk.clone();
+    let is_misdirected = drill.one_in(2);
+    if is_misdirected {
+        drill.note(|| "a read is misdirected".into());
+        disk.arm(DiskFailure::MisdirectedRead { dir: DIR.clone(), place: drill.next_u64() });
+    }
+    let mut scrubber = log.scrubber.clone();
+    let reports = finish_round(drill, &mut scrubber, log, &disk, !is_misdirected)?;
+    log.scrubber = scrubber;
+    same("scrubbed-intact", reports.first(), None)
+}
+
+/// A round ends although the log grows all the time, more slowly than it is scrubbed.
+pub(super) fn check_under_load(drill: &mut Drill, log: &mut OpenLog) -> Checked {
+    log.sync(drill)?;
+    let budget = log.files.bytes() / 8 + 2 * (SECTOR + log.wal.metadata().len());
+    drill.note(|| format!("scrub by {budget} bytes between the next batches"));
+    let rounds = log.scrubber.rounds();
+    for step in 0..max_steps(&log.files, budget) {
+        if step % 3 == 0 {
+            log.change_vote(drill)?;
+        }
+        let rot = log.scrubber.step(&log.wal, log.durable_end(), &log.disk, budget as u64);
+        same("scrubbed-intact", rot, None)?;
+        if log.scrubber.rounds() > rounds {
+            return Ok(());
+        }
+    }
+    Err(breach("scrub-stalls", "the scrubber ends no round while the log grows".into()))
+}
+
+/// Wherever the scrubber is when damage strikes, it has found that by the end of the next round.
 pub(super) fn check_damaged(
     drill: &mut Drill,
-    model: &Model,
-    wal: &Wal,
+    log: &OpenLog,
     disk: &MemDisk,
+    files: &[Compared<'_>],
 ) -> Checked {
-    let disk = RecordingDisk::copy_of(disk);
-    let mut scrubber = LogScrubber::default();
-    let expected = predict(model, &disk.disk);
-    for _ in 0..drill.pick(&[1, 1, 2]) {
-        let round = finish_round(&mut scrubber, model, wal, &disk, drill.pick(BUDGETS))?;
-        if let Some(expected) = &expected {
-            same("scrubbed", &round.reports, expected)?;
-        }
+    let mut scrubber = log.scrubber.clone();
+    let mut reports = finish_round(drill, &mut scrubber, log, disk, false)?;
+    reports.extend(finish_round(drill, &mut scrubber, log, disk, false)?);
+    let is_reported =
+        |file: &Compared<'_>| reports.iter().any(|it| it.segment == file.segment.file);
+    for (number, file) in files.iter().enumerate() {
+        let sequence = file.segment.sequence;
+        let may_pass = match files.get(number + 1) {
+            None => file.changed.is_empty(),
+            // A lost end shows in the next segment's chain, of which seals are no part.
+            Some(next) if file.is_cut_cleanly() => {
+                is_reported(next)
+                    || !next.is_whole()
+                    || file.changed.iter().all(|it| file.segment.frames[*it].is_seal())
+            }
+            Some(_) => file.is_whole(),
+        };
+        require(is_reported(file) || may_pass || file.may_deceive(), "rot-missed", || {
+            format!("the scrubber misses the damage in segment {sequence}")
+        })?;
+        let is_sound = files[number.saturating_sub(1)..=number].iter().all(Compared::is_whole);
+        require(!is_sound || !is_reported(file), "scrubbed-intact", || {
+            format!("the scrubber reports the intact segment {sequence}")
+        })?;
     }
     Ok(())
 }
 
-/// Ends a round over an intact, durable log. One misdirected read is no damage.
-pub(super) fn check_intact(
+/// Only where the lengths of frames are right is a step's reading bounded.
+fn finish_round(
     drill: &mut Drill,
     scrubber: &mut LogScrubber,
-    model: &Model,
-    wal: &Wal,
+    log: &OpenLog,
     disk: &MemDisk,
-) -> Checked {
-    let mut disk = RecordingDisk::copy_of(disk);
-    let is_misdirected = drill.one_in(2);
-    if is_misdirected {
-        let place = drill.next_u64();
-        disk.disk.arm(DiskFailure::MisdirectedRead { dir: DIR.clone(), place });
-    }
-    let budget = drill.pick(BUDGETS);
-    let round = finish_round(scrubber, model, wal, &disk, budget)?;
-    same("scrubbed", &round.reports, &Vec::new())?;
-    if is_misdirected {
-        return Ok(());
-    }
-    let frames = model.kept().iter().flat_map(|segment| &segment.frames);
-    let longest = frames.map(|frame| frame.end - frame.at).max().unwrap_or(0);
-    let earlier = model.kept().iter().rev().skip(1);
-    let zeros = earlier.map(|it| it.len - it.bytes.len()).max().unwrap_or(0);
-    // The frame that crosses the budget's end takes a second read.
-    let limit = 2 * budget as usize + longest + zeros + WORD;
-    at_most("bytes-of-scrub-step", round.max_step_bytes, limit)
-}
-
-fn finish_round(
-    scrubber: &mut LogScrubber,
-    model: &Model,
-    wal: &Wal,
-    disk: &RecordingDisk,
-    budget: u64,
-) -> Result<Round, Breach> {
-    // A suspect segment is read twice, and may hold another's content.
-    let longest = model.kept().iter().map(|it| it.bytes.len()).max().unwrap_or(0);
-    let steps = 2 * model.kept().len() * (longest / budget as usize + 1) + 1;
+    is_intact: bool,
+) -> Result<Vec<Rot>, Breach> {
+    let budget = draw_budget(drill, &log.files) as usize;
+    drill.note(|| format!("scrub by {budget} bytes to the end of the round"));
+    let max_bytes = if is_intact { max_step_bytes(log, budget) } else { usize::MAX };
+    let disk = RecordingDisk::copy_of(disk);
     let rounds = scrubber.rounds();
-    let mut round = Round::default();
-    for _ in 0..steps {
-        let was_in_doubt = scrubber.is_in_doubt();
-        if let Some(mut rot) = scrubber.step(wal, model.end(), disk, budget) {
-            same("doubt-before-report", was_in_doubt, true)?;
-            same("doubt-after-report", scrubber.is_in_doubt(), false)?;
-            if let RotKind::Changed(found) = rot.what {
-                rot.what = coarse(found).into();
-            }
-            round.reports.push(rot);
-        }
-        round.max_step_bytes = round.max_step_bytes.max(disk.read_bytes.take());
-        if scrubber.rounds() != rounds {
-            break;
+    let mut reports = Vec::new();
+    for _ in 0..max_steps(&log.files, budget) {
+        reports.extend(scrubber.step(&log.wal, log.durable_end(), &disk, budget as u64));
+        at_most("bytes-of-scrub-step", disk.read_bytes.take(), max_bytes)?;
+        if scrubber.rounds() > rounds {
+            return Ok(reports);
         }
     }
-    same("scrub-rounds", scrubber.rounds(), rounds + 1)?;
-    same("doubt-after-round", scrubber.is_in_doubt(), false)?;
-    Ok(round)
+    Err(breach("scrub-stalls", "the scrubber does not end its round".into()))
 }
 
-/// `None` if a changed frame may pass for intact.
-fn predict(model: &Model, disk: &MemDisk) -> Option<Vec<Rot>> {
-    let mut reports = Vec::new();
-    let mut next_chain = None;
-    for segment in model.kept() {
-        let chain = next_chain.take();
-        let rot = |at: usize, what| Rot { segment: segment.file.clone(), offset: at as u64, what };
-        let Some(file) = Compared::of(segment, disk) else {
-            reports.push(rot(0, DiskError::NotFound { path: segment.file.clone() }.into()));
-            continue;
-        };
-        let continues = chain.is_none_or(|chain| chain == segment.chain_before(0));
-        let stop = (0..).take_while(|frame| continues && file.is_intact(*frame)).count();
-        let is_last = segment.sequence == model.last().sequence;
-        let looks_whole = if is_last { stop == segment.frames.len() } else { file.ends_at(stop) };
-        if looks_whole {
-            next_chain = Some(segment.chain_before(stop));
-        } else if let Some(at) = file.flip_in_seal(stop) {
-            reports.push(rot(at, Corruption::FlippedBit.into()));
-        } else if file.may_pass(stop, chain.is_some()) {
-            return None;
-        } else {
-            reports.push(rot(segment.offset(stop), file.finding(stop).into()));
-        }
-    }
-    Some(reports)
+fn max_steps(files: &Files, budget: usize) -> usize {
+    SLACK * (files.bytes() / budget.min(USUAL_READ_BYTES) + files.segments.len() + 1)
+}
+
+/// A step may finish its frame, and the zeros at a segment's end.
+fn max_step_bytes(log: &OpenLog, budget: usize) -> usize {
+    let pieces = log.files.segments.iter().flat_map(|segment| {
+        let data_end = log.disk.data_end(&segment.file).unwrap_or(0) as usize;
+        let zeros = data_end.saturating_sub(segment.bytes.len());
+        segment.frames.iter().map(|frame| frame.end - frame.at).chain([zeros])
+    });
+    SLACK * (budget + pieces.max().unwrap_or(0)) + USUAL_READ_BYTES
 }

@@ -3,36 +3,42 @@
 use std::collections::BTreeMap;
 
 use prost::Message as _;
-use quorate_drill::{Breach, Checked};
+use quorate_drill::verdict::{failed, same};
+use quorate_drill::{Breach, Checked, Drill};
 use quorate_proto::raftpb::{Snapshot, SnapshotMetadata};
 use quorate_proto::snappb;
 use quorate_vfs::{Disk, DiskError, DiskFailure, DiskOp, DiskPath, MemDisk, ReadDisk};
 use quorate_wal::{SnapshotId, snap};
 
 use super::faults;
-use quorate_drill::Drill;
-use quorate_drill::verdict::{failed, same};
+use super::workload::MAX_JUMP;
 
 pub(super) struct SnapshotFiles {
     disk: MemDisk,
     dir: DiskPath,
     /// Whether each file is intact.
     files: BTreeMap<SnapshotId, bool>,
+    /// All snapshots lie near this index, so that they meet.
+    index: u64,
 }
 
 impl SnapshotFiles {
-    pub(super) fn new() -> Result<SnapshotFiles, Breach> {
+    pub(super) fn new(drill: &mut Drill) -> Result<SnapshotFiles, Breach> {
         let mut disk = MemDisk::new();
         let dir = DiskPath::root().join("snap");
         let loaded = snap::load_newest(&disk, &dir, |_| true).map_err(failed)?;
         same("loaded-snapshot", loaded.snapshot, None)?;
         snap::prepare(&mut disk, &dir).map_err(failed)?;
-        Ok(SnapshotFiles { disk, dir, files: BTreeMap::new() })
+        Ok(SnapshotFiles {
+            disk,
+            dir,
+            files: BTreeMap::new(),
+            index: drill.magnitude(3..=MAX_JUMP),
+        })
     }
 
     pub(super) fn step(&mut self, drill: &mut Drill) -> Checked {
-        let id = draw_id(drill);
-        drill.note(|| format!("the file of {id:?} changes"));
+        let id = self.draw_id(drill);
         self.change(drill, id).map_err(failed)?;
         same("snapshots-durable", self.disk.is_clean(), true)?;
         let mut files = Vec::from_iter(self.files.keys().map(|id| self.file(*id)));
@@ -51,28 +57,38 @@ impl SnapshotFiles {
 
     fn change(&mut self, drill: &mut Drill, id: SnapshotId) -> Result<(), DiskError> {
         let file = self.file(id);
-        let SnapshotFiles { disk, dir, files } = self;
-        match (files.contains_key(&id), drill.within(0..=3)) {
-            (false, 0) => {
-                faults::interrupt(drill, disk, &snap::write_ops(dir, &snapshot(id)))?;
-                files.extend(disk.len(&file).ok().map(|_| (id, true)));
+        let SnapshotFiles { disk, dir, files, .. } = self;
+        let name = || format!("the file of snapshot {}", id.index);
+        match drill.below(if files.contains_key(&id) { 8 } else { 3 }) {
+            0 => {
+                drill.note(|| format!("begin to write {}", name()));
+                let operations = snap::write_ops(dir, &snapshot(id));
+                let done = faults::crash_point(drill, &operations);
+                faults::interrupt(drill, disk, &operations, done)?;
+                if disk.read(&file, 0, usize::MAX).is_ok_and(|held| held == encoded(id)) {
+                    files.insert(id, true);
+                }
                 snap::prepare(disk, dir)
             }
-            (false, _) => {
+            1 | 2 => {
+                drill.note(|| format!("write {}", name()));
                 files.insert(id, true);
                 DiskOp::execute_all(&snap::write_ops(dir, &snapshot(id)), disk)
             }
-            (true, 0) => {
-                let keep = drill.within(1..=2) as usize;
+            3 | 4 => {
+                let keep = drill.within(1..=3) as usize;
+                drill.note(|| format!("keep {keep} files up to {}", name()));
                 let kept = Vec::from_iter(files.range(..=id).rev().take(keep).map(|it| *it.0));
                 files.retain(|other, _| *other > id || kept.contains(other));
                 DiskOp::execute_all(&snap::remove_ops(disk, dir, id, keep)?, disk)
             }
-            (true, 1) => {
+            5 => {
+                drill.note(|| format!("remove {}", name()));
                 files.remove(&id);
                 DiskOp::execute_all(&snap::removal_ops(dir, id), disk)
             }
-            (true, _) => {
+            _ => {
+                drill.note(|| format!("damage {}", name()));
                 files.insert(id, false);
                 let mut bytes = encoded(id);
                 let middle = bytes.len() / 2;
@@ -90,7 +106,7 @@ impl SnapshotFiles {
 
     /// Loads the newest of all but one, despite a misdirected read, and sets the damaged ones aside.
     fn check_load(&mut self, drill: &mut Drill) -> Checked {
-        let excluded = draw_id(drill);
+        let excluded = self.draw_id(drill);
         let place = drill.next_u64();
         self.disk.arm(DiskFailure::MisdirectedRead { dir: self.dir.clone(), place });
         let loaded =
@@ -116,17 +132,16 @@ impl SnapshotFiles {
     fn file(&self, id: SnapshotId) -> DiskPath {
         self.dir.join(&format!("{:016x}-{:016x}.snap", id.term, id.index))
     }
-}
 
-/// Few, so that they meet, and with letters in their names.
-fn draw_id(drill: &mut Drill) -> SnapshotId {
-    let index = drill.within(9..=12);
-    SnapshotId { term: index / 2, index }
+    fn draw_id(&self, drill: &mut Drill) -> SnapshotId {
+        let index = drill.within(self.index - 2..=self.index + 1);
+        SnapshotId { term: index / 2, index }
+    }
 }
 
 fn snapshot(SnapshotId { term, index }: SnapshotId) -> Snapshot {
     let metadata = SnapshotMetadata { term, index, ..SnapshotMetadata::default() };
-    Snapshot { data: Some(vec![7; 60 * index as usize].into()), metadata }
+    Snapshot { data: Some(vec![7; 20 << (index % 14)].into()), metadata }
 }
 
 fn encoded(id: SnapshotId) -> Vec<u8> {

@@ -1,136 +1,20 @@
-//! Loss of power, or of the process, at any moment: synced records are there, and the log can be
-//! appended to.
+//! Each point at which a creation or a repair can be interrupted, and each way to tear a batch.
 
 use std::ops::Range;
 
 use super::*;
 use quorate_vfs::CutOff;
 
-/// The content of a log.
-#[derive(Debug, Clone, PartialEq, Default)]
-struct LogContents {
-    hard_state: HardState,
-    entries: Vec<Entry>,
-}
-
-impl LogContents {
-    fn append(&mut self, entry: &Entry) {
-        self.entries.truncate(entry.index as usize - 1);
-        self.entries.push(entry.clone());
-    }
-}
-
-impl From<Recovered> for LogContents {
-    fn from(recovered: Recovered) -> LogContents {
-        LogContents { hard_state: recovered.hard_state, entries: recovered.entries }
-    }
-}
-
-/// A batch of random shape on top of `said`.
-fn random_batch(
-    draws: &mut SplitMix,
-    said: &LogContents,
-    term: u64,
-) -> (Option<HardState>, Vec<Entry>) {
-    let len = said.entries.len() as u64;
-    let back = if draws.below(4) == 0 { draws.below(4) } else { 0 };
-    let first = (len + 1).saturating_sub(back).max(1);
-    let entries = (first..first + draws.below(5))
-        .map(|index| {
-            let size = match draws.below(4) {
-                0 => draws.below(2500),
-                _ => draws.below(120),
-            };
-            // Zeros, too: a sector of them looks like one that was not written.
-            let byte = if draws.below(3) == 0 { 0 } else { draws.below(256) as u8 };
-            entry(index, term, vec![byte; size as usize])
-        })
-        .collect::<Vec<_>>();
-    let hard_state = (draws.below(2) == 0).then(|| state(term, draws.below(3), draws.below(100)));
-    (hard_state, entries)
-}
-
-/// The contents that a power loss during this batch may leave: each prefix of the batch.
-fn prefixes(
-    said: &LogContents,
-    hard_state: Option<HardState>,
-    entries: &[Entry],
-) -> Vec<LogContents> {
-    let mut all = vec![said.clone()];
-    let mut now = said.clone();
-    for entry in entries {
-        now.append(entry);
-        all.push(now.clone());
-    }
-    if let Some(hard_state) = hard_state {
-        now.hard_state = hard_state;
-        all.push(now);
-    }
-    all
-}
-
-/// Cuts the power, opens, checks, and sees that the log can be appended to and opened again.
-fn check_after_power_loss(disk: &MemDisk, draws: &mut SplitMix, allowed: &[LogContents]) -> bool {
-    let mut disk = disk.clone();
-    let mercy = draws.below(4);
-    disk.power_loss(|_| match mercy {
-        0 => false,
-        1 => true,
-        _ => draws.below(2) == 0,
-    });
-    let recovered = open(&mut disk).unwrap_or_else(|error| panic!("{error}"));
-    let torn = recovered.repaired.is_some();
-    assert!(disk.is_clean(), "what was recovered is durable");
-    let mut wal = open(&mut disk).expect("opens again").wal;
-    let mut said = LogContents::from(recovered);
-    assert!(allowed.contains(&said), "recovered {said:?}, which is none of {allowed:?}");
-    let next = entry(said.entries.len() as u64 + 1, 1000, "next");
-    save(&mut disk, &mut wal, None, std::slice::from_ref(&next));
-    said.append(&next);
-    let recovered = open(&mut disk).expect("a valid log");
-    assert_eq!(recovered.repaired, None);
-    assert_eq!(LogContents::from(recovered), said);
-    torn
-}
-
-#[test]
-fn synced_records_survive_a_loss_of_power_after_every_operation() {
-    let mut torn = 0;
-    let mut cuts = 0;
-    for seed in 0..40 {
-        let mut draws = SplitMix(seed);
-        let (mut disk, mut wal) = created(SMALL_SEGMENTS);
-        let mut said = LogContents::default();
-        for term in 1..=12 {
-            let (hard_state, entries) = random_batch(&mut draws, &said, term);
-            let mut allowed = prefixes(&said, hard_state, &entries);
-            wal.append(hard_state, &entries);
-            let ops = wal.take_ops();
-            cuts += usize::from(ops.len() > 2);
-            for op in &ops {
-                for _ in 0..4 {
-                    torn += u32::from(check_after_power_loss(&disk, &mut draws, &allowed));
-                }
-                op.execute(&mut disk).expect("a healthy disk");
-            }
-            said = allowed.pop().expect("at least the state before");
-            check_after_power_loss(&disk, &mut draws, std::slice::from_ref(&said));
-        }
-    }
-    assert!(torn > 50, "only {torn} torn tails were seen");
-    assert!(cuts > 50, "only {cuts} segments were cut");
-}
-
 #[test]
 fn a_loss_of_power_during_creation_leaves_no_log_or_an_empty_one() {
     let (mut none, mut empty) = (0, 0);
     for seed in 0..40 {
-        let mut draws = SplitMix(seed);
+        let mut draws = Drill::new(seed, 0);
         for changes_left in 0.. {
             let mut cut = CutOff { disk: MemDisk::new(), changes_left };
             let created = Wal::create(&mut cut, &dir(), Bytes::new(), SMALL_SEGMENTS);
             let mut disk = cut.disk;
-            disk.power_loss(|_| draws.below(2) == 0);
+            disk.power_loss(|_| draws.one_in(2));
             if Wal::exists(&disk, &dir()).expect("a healthy disk") {
                 assert_eq!(open(&mut disk).expect("a whole log").entries, []);
                 empty += 1;
@@ -152,10 +36,10 @@ fn a_loss_of_power_during_a_repair_is_recovered_from() {
     let (whole, file, start, end) = with_a_long_last_batch();
     let mut interrupted = 0;
     for seed in 0..300 {
-        let mut draws = SplitMix(seed);
+        let mut draws = Drill::new(seed, 0);
         let mut disk = whole.clone();
         for at in (start.next_multiple_of(512)..end).step_by(512) {
-            if draws.below(2) == 0 {
+            if draws.one_in(2) {
                 overwrite(&mut disk, &file, at, &[0; 512][..512.min(end - at)]);
             }
         }
@@ -163,7 +47,7 @@ fn a_loss_of_power_during_a_repair_is_recovered_from() {
         for changes_left in 0.. {
             let mut cut = CutOff { disk: disk.clone(), changes_left };
             let opened = Wal::open(&mut cut, &dir(), SMALL_SEGMENTS);
-            cut.disk.power_loss(|_| draws.below(2) == 0);
+            cut.disk.power_loss(|_| draws.one_in(2));
             interrupted += u32::from(opened.is_err());
             assert_eq!(open(&mut cut.disk).expect("a torn log").entries, expected);
             if opened.is_ok() {

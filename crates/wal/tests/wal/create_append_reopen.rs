@@ -1,7 +1,5 @@
 //! Creating, growing, reopening.
 
-use proptest::prelude::*;
-
 use super::*;
 use quorate_vfs::DiskError;
 
@@ -119,57 +117,4 @@ fn a_disk_error_while_opening_is_returned() {
         Wal::create(&mut disk, &dir(), Bytes::new(), SMALL_SEGMENTS),
         Err(WalError::Disk(DiskError::AlreadyExists { .. }))
     ));
-}
-
-/// One batch: how far it goes back, the sizes of its entries, whether it has a hard state.
-type Batch = (u64, Vec<Option<u16>>, bool);
-
-fn batch() -> impl Strategy<Value = Batch> {
-    (0..4_u64, prop::collection::vec(prop::option::of(0..3000_u16), 0..5), any::<bool>())
-}
-
-proptest! {
-    #![proptest_config(quorate_testing::proptest_config())]
-
-    #[test]
-    fn appended_records_are_recovered(
-        batches in prop::collection::vec(batch(), 1..25),
-        segment_bytes in 0..10_000_u64,
-        reopen in any::<u32>(),
-    ) {
-        let options = WalOptions { segment_bytes };
-        let (mut disk, mut wal) = created(options);
-        let mut expected: Vec<Entry> = Vec::new();
-        let mut hard_state = HardState::default();
-        for (term, (back, sizes, with_state)) in batches.into_iter().enumerate() {
-            let term = term as u64 + 1;
-            let first = (expected.len() as u64 + 1).saturating_sub(back).max(1);
-            let new: Vec<_> = sizes
-                .into_iter()
-                .zip(first..)
-                .map(|(size, index)| Entry {
-                    r#type: (index % 3) as i32,
-                    term,
-                    index,
-                    data: size.map(|size| Bytes::from(vec![term as u8; usize::from(size)])),
-                })
-                .collect();
-            if !new.is_empty() {
-                expected.truncate(first as usize - 1);
-                expected.extend_from_slice(&new);
-            }
-            if with_state {
-                hard_state = state(term, term % 3, first);
-            }
-            save(&mut disk, &mut wal, with_state.then_some(hard_state), &new);
-            if reopen & 1 << (term % 32) != 0 {
-                let recovered = Wal::open(&mut disk, &dir(), options).expect("a valid log");
-                prop_assert_eq!(recovered.repaired, None);
-                wal = recovered.wal;
-            }
-        }
-        let recovered = Wal::open(&mut disk, &dir(), options).expect("a valid log");
-        prop_assert_eq!(recovered.entries, expected);
-        prop_assert_eq!(recovered.hard_state, hard_state);
-    }
 }

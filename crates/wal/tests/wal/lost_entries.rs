@@ -7,7 +7,7 @@ use quorate_proto::walpb;
 
 use super::*;
 use quorate_vfs::CutOff;
-use quorate_wal::{Contents, SnapshotId};
+use quorate_wal::SnapshotId;
 
 /// Where each batch of one entry begins: segment and byte.
 type BatchOffsets = Vec<(DiskPath, u64)>;
@@ -39,17 +39,9 @@ fn rot(disk: &mut MemDisk, offsets: &BatchOffsets, index: usize) {
     overwrite(disk, file, at, &[flipped]);
 }
 
-fn read(disk: &MemDisk) -> Contents {
-    Wal::read(disk, &dir()).unwrap_or_else(|error| panic!("{error}"))
-}
-
 fn open_damaged(disk: &mut MemDisk, start: SnapshotId) -> Recovered {
     let opened = read(disk).open_damaged(disk, start, SMALL_SEGMENTS);
     opened.unwrap_or_else(|error| panic!("{error}"))
-}
-
-fn indices(recovered: &Recovered) -> Vec<u64> {
-    recovered.entries.iter().map(|entry| entry.index).collect()
 }
 
 fn all(range: RangeInclusive<u64>) -> Vec<u64> {
@@ -395,7 +387,7 @@ fn a_loss_of_power_at_any_step_of_the_repair_leaves_the_same_log() {
     let expected = open_damaged(&mut damaged.clone(), SnapshotId::BEGINNING);
     let (mut interrupted, mut resumed) = (0, 0);
     for seed in 0..200 {
-        let mut draws = SplitMix(seed);
+        let mut draws = Drill::new(seed, 0);
         for changes_left in 0.. {
             let mut cut = CutOff { disk: damaged.clone(), changes_left };
             let opened =
@@ -404,7 +396,7 @@ fn a_loss_of_power_at_any_step_of_the_repair_leaves_the_same_log() {
             disk.power_loss(|_| match seed {
                 0 => false,
                 1 => true,
-                _ => draws.below(2) == 0,
+                _ => draws.one_in(2),
             });
             interrupted += u32::from(opened.is_err());
             let contents = read(&disk);

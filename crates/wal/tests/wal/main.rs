@@ -2,7 +2,6 @@
 
 mod bit_flips;
 mod crash;
-mod crash_points;
 mod create_append_reopen;
 mod damage;
 mod failed_sync;
@@ -15,16 +14,23 @@ mod snapshots;
 mod written_by_etcd;
 
 use bytes::Bytes;
+use quorate_drill::Drill;
 use quorate_proto::raftpb::{Entry, HardState};
-
 use quorate_vfs::{Disk, DiskOp, DiskPath, MemDisk, ReadDisk};
-use quorate_wal::{Recovered, Wal, WalError, WalOptions};
+use quorate_wal::{Contents, Recovered, Wal, WalError, WalOptions};
+use quorate_wal_drills::{COMPONENT, DIR, segments};
 
 /// Small segments, so that a test sees many of them.
 const SMALL_SEGMENTS: WalOptions = WalOptions { segment_bytes: 2048 };
 
+/// Random appends, snapshots and releases, with crashes and damage at any point.
+#[test]
+fn the_log_passes_its_drills() {
+    COMPONENT.test(quorate_testing::seed(), quorate_testing::size(300, 20_000));
+}
+
 fn dir() -> DiskPath {
-    DiskPath::new("wal").expect("a valid name")
+    DIR.clone()
 }
 
 fn entry(index: u64, term: u64, data: impl Into<Bytes>) -> Entry {
@@ -52,11 +58,12 @@ fn open(disk: &mut MemDisk) -> Result<Recovered, WalError> {
     Wal::open(disk, &dir(), SMALL_SEGMENTS)
 }
 
-/// The segments' files in order.
-fn segments(disk: &MemDisk) -> Vec<DiskPath> {
-    let mut files = disk.list(&dir()).expect("the log's directory");
-    files.retain(|file| file.name().ends_with(".wal"));
-    files
+fn read(disk: &MemDisk) -> Contents {
+    Wal::read(disk, &dir()).unwrap_or_else(|error| panic!("{error}"))
+}
+
+fn indices(recovered: &Recovered) -> Vec<u64> {
+    recovered.entries.iter().map(|entry| entry.index).collect()
 }
 
 fn content(disk: &MemDisk, file: &DiskPath) -> Vec<u8> {
@@ -68,22 +75,4 @@ fn content(disk: &MemDisk, file: &DiskPath) -> Vec<u8> {
 fn overwrite(disk: &mut MemDisk, file: &DiskPath, offset: usize, data: &[u8]) {
     disk.write(file, offset as u64, data).expect("free space");
     disk.sync(file).expect("the file is there");
-}
-
-/// Numbers that look random, the same ones each time.
-struct SplitMix(u64);
-
-impl SplitMix {
-    fn next(&mut self) -> u64 {
-        // SplitMix64.
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    }
-
-    fn below(&mut self, bound: u64) -> u64 {
-        self.next() % bound
-    }
 }

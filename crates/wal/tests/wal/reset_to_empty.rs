@@ -5,7 +5,7 @@ use quorate_proto::walpb;
 
 use super::*;
 use quorate_vfs::CutOff;
-use quorate_wal::{Contents, SnapshotId};
+use quorate_wal::SnapshotId;
 
 fn members() -> Option<ConfState> {
     Some(ConfState { voters: vec![1, 2, 3], ..ConfState::default() })
@@ -25,10 +25,6 @@ fn shortened() -> (MemDisk, Wal) {
     wal.release_to(12);
     DiskOp::execute_all(&wal.take_ops(), &mut disk).expect("a healthy disk");
     (disk, wal)
-}
-
-fn read(disk: &MemDisk) -> Contents {
-    Wal::read(disk, &dir()).unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn start_over(disk: &mut MemDisk) -> Recovered {
@@ -136,7 +132,7 @@ fn a_loss_of_power_at_any_step_leaves_the_old_log_or_the_new_one() {
     for old in [&mut whole, &mut damaged] {
         let held = segments(old).len();
         for seed in 0..100 {
-            let mut draws = SplitMix(seed);
+            let mut draws = Drill::new(seed, 0);
             for changes_left in 0.. {
                 let mut cut = CutOff { disk: old.clone(), changes_left };
                 let begun = read(old).start_over(&mut cut, members(), SMALL_SEGMENTS);
@@ -144,7 +140,7 @@ fn a_loss_of_power_at_any_step_leaves_the_old_log_or_the_new_one() {
                 disk.power_loss(|_| match seed {
                     0 => false,
                     1 => true,
-                    _ => draws.below(2) == 0,
+                    _ => draws.one_in(2),
                 });
                 interrupted += u32::from(begun.is_err());
                 let contents = read(&disk);

@@ -6,8 +6,6 @@ use quorate_proto::walpb;
 use super::*;
 use quorate_wal::SnapshotId;
 
-mod crash;
-
 fn noted(term: u64, index: u64) -> walpb::Snapshot {
     let conf_state = ConfState { voters: vec![1, 2, index], ..ConfState::default() };
     walpb::Snapshot { index, term, conf_state: Some(conf_state) }
@@ -29,20 +27,12 @@ fn save_snapshot(
     save(disk, wal, hard_state, entries);
 }
 
-fn read(disk: &MemDisk) -> quorate_wal::Contents {
-    Wal::read(disk, &dir()).unwrap_or_else(|error| panic!("{error}"))
-}
-
 fn open_from(disk: &mut MemDisk, start: SnapshotId) -> Result<Recovered, WalError> {
     read(disk).open(disk, start, SMALL_SEGMENTS)
 }
 
 fn listed(disk: &MemDisk) -> Vec<(u64, u64)> {
     read(disk).snapshots().iter().map(|snapshot| (snapshot.term, snapshot.index)).collect()
-}
-
-fn indices(recovered: &Recovered) -> Vec<u64> {
-    recovered.entries.iter().map(|entry| entry.index).collect()
 }
 
 fn entries(term: u64, indices: std::ops::RangeInclusive<u64>) -> Vec<Entry> {

@@ -126,28 +126,6 @@ fn a_flipped_bit_in_the_data_of_real_etcds_log_is_noticed() {
     }
 }
 
-/// This log as etcd would have written it: the same records without seals.
-fn without_seals(disk: &MemDisk) -> MemDisk {
-    let mut stripped = disk.clone();
-    for file in segments(disk) {
-        let whole = content(disk, &file);
-        let (mut kept, mut rest) = (Vec::new(), &whole[..]);
-        while let Some((field, _)) = rest.split_first_chunk::<8>().filter(|(field, _)| field[0] > 0)
-        {
-            let len = u64::from_le_bytes(*field) & 0x00ff_ffff_ffff_ffff;
-            let (frame, behind) = rest.split_at(8 + len.next_multiple_of(8) as usize);
-            // Of type 4, and longer than the one that begins a segment.
-            if frame[9] != 4 || frame.len() < 32 {
-                kept.extend_from_slice(frame);
-            }
-            rest = behind;
-        }
-        kept.resize(whole.len(), 0);
-        overwrite(&mut stripped, &file, 0, &kept);
-    }
-    stripped
-}
-
 #[test]
 fn a_flipped_bit_before_etcds_last_save_is_refused_even_in_values_of_zeros() {
     let (mut disk, mut wal) = created(WalOptions { segment_bytes: 1 << 16 });
@@ -155,7 +133,7 @@ fn a_flipped_bit_before_etcds_last_save_is_refused_even_in_values_of_zeros() {
         let value = [&[index as u8; 40][..], &[0; 2000]].concat();
         save(&mut disk, &mut wal, Some(state(1, 1, index)), &[entry(index, 1, value)]);
     }
-    let disk = without_seals(&disk);
+    let disk = quorate_wal_drills::as_etcd_writes_it(&disk).expect("a valid log");
     let file = segments(&disk)[0].clone();
     let recovered = open(&mut disk.clone()).expect("as etcd would have written it");
     assert_eq!((recovered.entries.len(), recovered.repaired), (6, None));

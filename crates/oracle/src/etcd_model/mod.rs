@@ -2,10 +2,9 @@
 //!
 //! It shares the types of requests and responses with the members, and none of their logic. It
 //! forgets nothing, so it can answer as of any entry of the log: members apply the same entry at
-//! different times.
+//! different times. [`quorate_kv_model`] has its rules for keys and leases.
 
 mod auth;
-mod kv;
 mod leases;
 mod members;
 mod permissions;
@@ -20,19 +19,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use auth::ROOT;
-use bytes::Bytes;
-pub use kv::{contains, every_key};
 pub use members::Members;
 use quorate_auth::{
     AuthRevision, Error as AuthError, Identity, Request as AuthRequest, Response as AuthResponse,
 };
+use quorate_kv_model::{self as kv, History};
+pub use quorate_kv_model::{Part, contains, every_key};
 use quorate_member::{Alarm, AlarmRequest, Error, Request, ResponseBody};
-use quorate_mvcc::{
-    CompactResponse, Error as StoreError, Event, EventKind, KeyValue, KvHash, Lease, LeaseId,
-    Revision, TxnResponse,
-};
+use quorate_mvcc::{Event, KeyValue, Revision};
 use quorate_raft::{Configuration, LogIndex};
-pub use request_kinds::{Kind, Part, Route, any_part, needs_space};
+pub use request_kinds::{Kind, Route, any_part, needs_space};
 
 /// A response, or the reason for a refusal.
 pub type Outcome = Result<ResponseBody, Error>;
@@ -41,9 +37,7 @@ pub type Outcome = Result<ResponseBody, Error>;
 pub struct Model {
     /// The state after each entry; the first one is that of the empty log.
     states: Vec<State>,
-    keys: BTreeMap<Bytes, Versions<Revision, KeyValue>>,
-    leases: BTreeMap<LeaseId, Versions<LogIndex, Lease>>,
-    ever_attached: BTreeSet<(LeaseId, Bytes)>,
+    history: History,
     /// All changes of keys, in order.
     pub events: Vec<Event>,
     /// The index at which each token was issued, and its login.
@@ -63,24 +57,13 @@ pub struct State {
     pub members: Arc<Members>,
 }
 
-/// The versions of a key or a lease, each with its start; `None` marks a deletion.
-#[derive(Clone, Debug)]
-struct Versions<Time, T>(Vec<(Time, Option<T>)>);
-
-impl<Time: Ord, T> Versions<Time, T> {
-    fn at(&self, time: Time) -> Option<&T> {
-        self.0.iter().rfind(|(since, _)| *since <= time)?.1.as_ref()
-    }
-}
-
 /// A request being executed, with its pending changes. An error discards them.
 struct Execution<'a> {
     model: &'a Model,
     /// The index of the state on which the request runs.
     at: LogIndex,
     state: State,
-    events: Vec<Event>,
-    leases: Vec<(LeaseId, Option<Lease>)>,
+    kv: kv::Execution<'a>,
 }
 
 fn require(condition: bool, refusal: impl Into<Error>) -> Result<(), Error> {
@@ -89,7 +72,8 @@ fn require(condition: bool, refusal: impl Into<Error>) -> Result<(), Error> {
 
 impl Model {
     pub fn new() -> Model {
-        let empty = State { revision: Revision(1), compacted: Revision(-1), ..State::default() };
+        let kv::State { revision, compacted, .. } = kv::State::EMPTY;
+        let empty = State { revision, compacted, ..State::default() };
         Model { states: vec![empty], ..Model::default() }
     }
 
@@ -99,6 +83,20 @@ impl Model {
 
     pub fn state(&self, at: LogIndex) -> &State {
         &self.states[at.0 as usize]
+    }
+
+    /// The keys of a range at a revision, in order.
+    pub fn keys<'a>(
+        &'a self,
+        range: (&[u8], &[u8]),
+        at: Revision,
+    ) -> impl Iterator<Item = &'a KeyValue> {
+        self.history.keys(range, at)
+    }
+
+    /// How many keys of a range have ever existed.
+    pub fn ever_written(&self, range: (&[u8], &[u8])) -> u64 {
+        self.history.ever_written(range)
     }
 
     /// Appends an entry without effect.
@@ -118,21 +116,12 @@ impl Model {
         let (at, index) = (self.last_index(), LogIndex(self.states.len() as u64));
         let mut execution = self.begin(at);
         let outcome = self.admit(at, by, request).and_then(|()| execution.run(request));
-        let Execution { mut state, events, leases, .. } = execution;
+        let Execution { state, kv, .. } = execution;
+        let effect = kv.finish();
         let response = outcome.inspect_err(|_| self.skip())?;
-        for Event { kind, kv, prev_kv } in &events {
-            let value = (*kind == EventKind::Put).then(|| kv.clone());
-            state.revision = kv.mod_revision;
-            state.key_count += u64::from(value.is_some());
-            state.key_count -= u64::from(prev_kv.is_some());
-            self.ever_attached.extend(kv.lease.map(|id| (id, kv.key.clone())));
-            let versions = self.keys.entry(kv.key.clone()).or_insert(Versions(Vec::new()));
-            versions.0.push((kv.mod_revision, value));
-        }
-        self.events.extend(events);
-        for (id, lease) in leases {
-            self.leases.entry(id).or_insert(Versions(Vec::new())).0.push((index, lease));
-        }
+        let kv::State { revision, compacted, key_count, grants, .. } = self.history.commit(&effect);
+        let state = State { revision, compacted, key_count, grants, ..state };
+        self.events.extend(effect.events);
         if let Request::Auth(AuthRequest::Authenticate { name, .. }) = request
             && let ResponseBody::Auth { response: AuthResponse::Token(token), .. } = &response
         {
@@ -152,7 +141,10 @@ impl Model {
 
     fn begin(&self, at: LogIndex) -> Execution<'_> {
         let state = self.state(at).clone();
-        Execution { model: self, at, state, events: Vec::new(), leases: Vec::new() }
+        let State { revision, compacted, key_count, grants, .. } = state;
+        let kv =
+            self.history.begin(kv::State { index: at.0, revision, compacted, key_count, grants });
+        Execution { model: self, at, state, kv }
     }
 
     /// The user that a credential identifies after an entry. Token expiry is ignored.
@@ -191,27 +183,14 @@ impl Model {
 }
 
 impl Execution<'_> {
-    /// A request's first change of a key increments the revision.
-    fn revision(&self) -> Revision {
-        Revision(self.state.revision.0 + i64::from(!self.events.is_empty()))
-    }
-
     fn run(&mut self, request: &Request) -> Outcome {
-        let State { revision, compacted, .. } = self.state;
+        let revision = self.state.revision;
         Ok(match request {
-            Request::Range(range) => ResponseBody::Range(self.range(range)?),
-            Request::Put(put) => ResponseBody::Put(self.put(put)?),
-            Request::DeleteRange(delete) => ResponseBody::DeleteRange(self.delete_range(delete)),
-            Request::Txn(txn) => {
-                let response = self.txn(txn)?;
-                ResponseBody::Txn(TxnResponse { revision: self.revision(), ..response })
-            }
-            Request::Compact(compact) => {
-                require(compact.revision > compacted, StoreError::Compacted)?;
-                require(compact.revision <= revision, StoreError::FutureRevision)?;
-                self.state.compacted = compact.revision;
-                ResponseBody::Compact(CompactResponse { revision })
-            }
+            Request::Range(range) => ResponseBody::Range(self.kv.range(range)?),
+            Request::Put(put) => ResponseBody::Put(self.kv.put(put)?),
+            Request::DeleteRange(delete) => ResponseBody::DeleteRange(self.kv.delete_range(delete)),
+            Request::Txn(txn) => ResponseBody::Txn(self.kv.txn(txn)?),
+            Request::Compact(compact) => ResponseBody::Compact(self.kv.compact(compact.revision)?),
             Request::Lease(lease) => ResponseBody::Lease(self.lease_request(lease)?),
             Request::Alarm(alarm) => ResponseBody::Alarm { revision, alarms: self.alarm(*alarm) },
             Request::Auth(auth) => {
@@ -219,11 +198,7 @@ impl Execution<'_> {
                 ResponseBody::Auth { revision, response }
             }
             Request::Hash => ResponseBody::Hash { revision, hash: 0 },
-            Request::HashKv(at) => {
-                let (hash_revision, compact_revision) =
-                    (self.readable(*at)?.unwrap_or(revision), compacted);
-                ResponseBody::HashKv(KvHash { revision, hash: 0, hash_revision, compact_revision })
-            }
+            Request::HashKv(at) => ResponseBody::HashKv(self.kv.hash_kv(*at)?),
             Request::Members(members) => {
                 self.state.members.execute(members)?;
                 self.state.member_list()

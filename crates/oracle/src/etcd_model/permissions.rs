@@ -7,9 +7,8 @@ use quorate_mvcc::LeaseRevokeRequest;
 use quorate_raft::LogIndex;
 
 use super::auth::{Auth, ROOT};
-use super::kv::contains;
-use super::request_kinds::{Part, any_part, needs_space};
-use super::{Model, require};
+use super::request_kinds::{any_part, needs_space};
+use super::{Model, Part, contains, require};
 
 impl Model {
     /// Checks a request's permissions after an entry, and then the alarms.

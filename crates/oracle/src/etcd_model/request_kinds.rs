@@ -2,8 +2,9 @@
 //! the same list.
 
 use quorate_auth::Request as Auth;
+use quorate_kv_model::{Part, operations};
 use quorate_member::{AlarmRequest, LeaseRequest, MembersRequest, Request};
-use quorate_mvcc::{Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
+use quorate_mvcc::RequestOp;
 
 /// How a cluster serves a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,50 +110,15 @@ impl Route {
     }
 }
 
-/// A part of a request that names keys.
-#[derive(Clone, Copy, Debug)]
-pub enum Part<'a> {
-    Compare(&'a Compare),
-    Range(&'a RangeRequest),
-    Put(&'a PutRequest),
-    Delete(&'a DeleteRangeRequest),
-}
-
-impl<'a> Part<'a> {
-    /// The key and the range's end.
-    pub(super) fn keys(self) -> (&'a [u8], &'a [u8]) {
-        match self {
-            Part::Compare(Compare { key, range_end, .. })
-            | Part::Range(RangeRequest { key, range_end, .. })
-            | Part::Delete(DeleteRangeRequest { key, range_end, .. }) => (key, range_end),
-            Part::Put(put) => (&put.key, &[]),
-        }
-    }
-}
-
 /// Whether `test` holds for a part of a request, in either branch and at any depth.
 pub fn any_part(request: &Request, mut test: impl FnMut(Part<'_>) -> bool) -> bool {
-    fn within(txn: &TxnRequest, test: &mut impl FnMut(Part<'_>) -> bool) -> bool {
-        txn.compare.iter().any(|compare| test(Part::Compare(compare)))
-            || operations(txn).any(|operation| match operation {
-                RequestOp::Range(range) => test(Part::Range(range)),
-                RequestOp::Put(put) => test(Part::Put(put)),
-                RequestOp::DeleteRange(delete) => test(Part::Delete(delete)),
-                RequestOp::Txn(nested) => within(nested, test),
-            })
-    }
     match request {
         Request::Range(range) => test(Part::Range(range)),
         Request::Put(put) => test(Part::Put(put)),
         Request::DeleteRange(delete) => test(Part::Delete(delete)),
-        Request::Txn(txn) => within(txn, &mut test),
+        Request::Txn(txn) => quorate_kv_model::any_part(txn, &mut test),
         _ => false,
     }
-}
-
-/// The operations of both branches.
-pub(super) fn operations(txn: &TxnRequest) -> impl Iterator<Item = &RequestOp> {
-    txn.success.iter().chain(&txn.failure)
 }
 
 /// Whether a full store refuses the request.

@@ -1,11 +1,12 @@
 //! The model alone, on cases whose outcome etcd documents. Every simulated run compares it with the
 //! members.
 
+use bytes::Bytes;
 use quorate_auth::{Permission, PermissionKind};
 use quorate_member::{AlarmKind, LeaseRequest};
 use quorate_mvcc::{
-    CompactRequest, DeleteRangeRequest, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp,
-    SortOrder, SortTarget, Ttl, TxnRequest,
+    CompactRequest, DeleteRangeRequest, Error as StoreError, LeaseId, LeaseRevokeRequest,
+    PutRequest, RangeRequest, RequestOp, SortOrder, SortTarget, Ttl, TxnRequest,
 };
 use quorate_raft::NodeId;
 

@@ -4,15 +4,14 @@ use std::cmp::Ordering;
 use std::ops::Bound;
 
 use bytes::Bytes;
-use quorate_member::Error;
 use quorate_mvcc::{
-    Compare, CompareResult, CompareTarget, DeleteRangeRequest, DeleteRangeResponse,
-    Error as StoreError, Event, EventKind, KeyValue, LeaseId, PutRequest, PutResponse,
-    RangeRequest, RangeResponse, RequestOp, ResponseOp, Revision, SortOrder, SortTarget,
-    TxnRequest, TxnResponse,
+    CompactResponse, Compare, CompareResult, CompareTarget, DeleteRangeRequest,
+    DeleteRangeResponse, Error, Event, EventKind, KeyValue, KvHash, LeaseId, PutRequest,
+    PutResponse, RangeRequest, RangeResponse, RequestOp, ResponseOp, Revision, SortOrder,
+    SortTarget, TxnRequest, TxnResponse,
 };
 
-use super::{Execution, Model, require};
+use crate::{Execution, History, require};
 
 /// Whether a range contains a key. An empty end means a single key, and `\0` no upper bound.
 pub fn contains((first, range_end): (&[u8], &[u8]), key: &[u8]) -> bool {
@@ -23,7 +22,7 @@ pub fn contains((first, range_end): (&[u8], &[u8]), key: &[u8]) -> bool {
     }
 }
 
-impl Model {
+impl History {
     /// The keys of a range at a revision, in order.
     pub fn keys<'a>(
         &'a self,
@@ -44,7 +43,7 @@ impl Model {
 impl Execution<'_> {
     /// The keys of a range with the changes that this request has made so far.
     fn current(&self, range: (&[u8], &[u8])) -> Vec<&KeyValue> {
-        let mut kvs: Vec<_> = self.model.keys(range, self.state.revision).collect();
+        let mut kvs: Vec<_> = self.history.keys(range, self.state.revision).collect();
         for event in self.events.iter().filter(|event| contains(range, &event.kv.key)) {
             kvs.retain(|kv| kv.key != event.kv.key);
             if event.kind == EventKind::Put {
@@ -56,17 +55,17 @@ impl Execution<'_> {
 
     /// The requested revision, if it is readable. `None` and revisions below 1 mean the current
     /// one.
-    pub(super) fn readable(&self, revision: Option<Revision>) -> Result<Option<Revision>, Error> {
+    fn readable(&self, revision: Option<Revision>) -> Result<Option<Revision>, Error> {
         let Some(revision) = revision.filter(|revision| revision.0 > 0) else { return Ok(None) };
-        require(revision <= self.state.revision, StoreError::FutureRevision)?;
-        require(revision >= self.state.compacted, StoreError::Compacted)?;
+        require(revision <= self.state.revision, Error::FutureRevision)?;
+        require(revision >= self.state.compacted, Error::Compacted)?;
         Ok(Some(revision))
     }
 
-    pub(super) fn range(&self, range: &RangeRequest) -> Result<RangeResponse, Error> {
+    pub fn range(&self, range: &RangeRequest) -> Result<RangeResponse, Error> {
         let keys = (&range.key[..], &range.range_end[..]);
         let mut kvs = match self.readable(range.revision)? {
-            Some(past) => self.model.keys(keys, past).collect(),
+            Some(past) => self.history.keys(keys, past).collect(),
             None => self.current(keys),
         };
         let count = kvs.len() as u64;
@@ -104,11 +103,11 @@ impl Execution<'_> {
         Ok(RangeResponse { revision: self.revision(), kvs, more, count })
     }
 
-    pub(super) fn put(&mut self, put: &PutRequest) -> Result<PutResponse, Error> {
+    pub fn put(&mut self, put: &PutRequest) -> Result<PutResponse, Error> {
         put.lease.map(|id| self.lease(id)).transpose()?;
         // A valid request has not written this key before.
-        let old = self.model.keys((&put.key, &[]), self.state.revision).next();
-        require(old.is_some() || !(put.ignore_value || put.ignore_lease), StoreError::KeyNotFound)?;
+        let old = self.history.keys((&put.key, &[]), self.state.revision).next();
+        require(old.is_some() || !(put.ignore_value || put.ignore_lease), Error::KeyNotFound)?;
         let revision = Revision(self.state.revision.0 + 1);
         let kv = KeyValue {
             key: put.key.clone(),
@@ -122,7 +121,7 @@ impl Execution<'_> {
         Ok(PutResponse { revision, prev_kv: old.filter(|_| put.prev_kv).cloned() })
     }
 
-    pub(super) fn delete_range(&mut self, delete: &DeleteRangeRequest) -> DeleteRangeResponse {
+    pub fn delete_range(&mut self, delete: &DeleteRangeRequest) -> DeleteRangeResponse {
         let kvs = self.current((&delete.key, &delete.range_end));
         let kvs: Vec<_> = kvs.into_iter().cloned().collect();
         kvs.iter().for_each(|kv| self.delete(kv));
@@ -131,14 +130,33 @@ impl Execution<'_> {
         DeleteRangeResponse { revision: self.revision(), deleted, prev_kvs }
     }
 
-    pub(super) fn delete(&mut self, old: &KeyValue) {
+    pub(crate) fn delete(&mut self, old: &KeyValue) {
         let mod_revision = Revision(self.state.revision.0 + 1);
         let kv = KeyValue { key: old.key.clone(), mod_revision, ..KeyValue::default() };
         self.events.push(Event { kind: EventKind::Delete, kv, prev_kv: Some(old.clone()) });
     }
 
+    pub fn compact(&mut self, at: Revision) -> Result<CompactResponse, Error> {
+        require(at > self.state.compacted, Error::Compacted)?;
+        require(at <= self.state.revision, Error::FutureRevision)?;
+        self.state.compacted = at;
+        Ok(CompactResponse { revision: self.state.revision })
+    }
+
+    /// The hash itself is 0.
+    pub fn hash_kv(&self, at: Option<Revision>) -> Result<KvHash, Error> {
+        let revision = self.state.revision;
+        let hash_revision = self.readable(at)?.unwrap_or(revision);
+        Ok(KvHash { revision, hash: 0, hash_revision, compact_revision: self.state.compacted })
+    }
+
+    pub fn txn(&mut self, txn: &TxnRequest) -> Result<TxnResponse, Error> {
+        let response = self.nested_txn(txn)?;
+        Ok(TxnResponse { revision: self.revision(), ..response })
+    }
+
     /// The response has no revision, as that of a nested transaction has none in etcd.
-    pub(super) fn txn(&mut self, txn: &TxnRequest) -> Result<TxnResponse, Error> {
+    fn nested_txn(&mut self, txn: &TxnRequest) -> Result<TxnResponse, Error> {
         let succeeded = txn.compare.iter().all(|compare| self.holds(compare));
         let mut responses = Vec::new();
         for operation in if succeeded { &txn.success } else { &txn.failure } {
@@ -147,14 +165,14 @@ impl Execution<'_> {
                     // Within a transaction, etcd compares even a negative revision with the
                     // compaction.
                     let is_kept = range.revision.is_none_or(|at| at >= self.state.compacted);
-                    require(is_kept, StoreError::Compacted)?;
+                    require(is_kept, Error::Compacted)?;
                     ResponseOp::Range(self.range(range)?)
                 }
                 RequestOp::Put(put) => ResponseOp::Put(self.put(put)?),
                 RequestOp::DeleteRange(delete) => {
                     ResponseOp::DeleteRange(self.delete_range(delete))
                 }
-                RequestOp::Txn(nested) => ResponseOp::Txn(self.txn(nested)?),
+                RequestOp::Txn(nested) => ResponseOp::Txn(self.nested_txn(nested)?),
             });
         }
         Ok(TxnResponse { revision: Revision(0), succeeded, responses })
@@ -179,7 +197,7 @@ impl Execution<'_> {
                 CompareResult::Undefined(_) => true,
             }
         };
-        let kvs = self.model.keys((&compare.key, &compare.range_end), self.state.revision);
+        let kvs = self.history.keys((&compare.key, &compare.range_end), self.state.revision);
         // The numbers of a missing key are zero, and every comparison of its value fails.
         kvs.map(holds_for).reduce(|all, one| all && one).unwrap_or_else(|| {
             !matches!(compare.target, CompareTarget::Value(_)) && holds_for(&KeyValue::default())

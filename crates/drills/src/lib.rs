@@ -4,17 +4,11 @@
 
 mod clients;
 mod damage;
-mod files;
 mod maintenance;
 mod member_checks;
 mod member_harness;
 mod membership;
-mod reads;
 mod server;
-mod store;
-mod store_harness;
-mod store_memory;
-mod watches;
 
 use quorate_drill::Component;
 
@@ -22,17 +16,17 @@ use quorate_drill::Component;
 pub const COMPONENTS: &[Component] = &[
     clients::LEASES,
     clients::REQUESTS,
-    files::COPIES,
-    files::FILES,
+    quorate_mvcc_drills::COPIES,
+    quorate_mvcc_drills::FILES,
     damage::RECOVERY,
     damage::REPAIR,
     maintenance::COMPONENT,
     membership::COMPONENT,
     quorate_raft_drills::COMPONENT,
-    reads::COMPONENT,
+    quorate_mvcc_drills::READS,
     server::COMPONENT,
-    store::COMPONENT,
-    store_memory::COMPONENT,
+    quorate_mvcc_drills::STORE,
+    quorate_mvcc_drills::STORE_MEMORY,
     quorate_wal_drills::COMPONENT,
-    watches::COMPONENT,
+    quorate_mvcc_drills::WATCHES,
 ];

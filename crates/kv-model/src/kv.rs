@@ -121,6 +121,11 @@ impl Execution<'_> {
         Ok(PutResponse { revision, prev_kv: old.filter(|_| put.prev_kv).cloned() })
     }
 
+    /// Adds a key of a backup, with the revisions and the version that it has there.
+    pub fn restore(&mut self, kv: KeyValue) {
+        self.events.push(Event { kind: EventKind::Put, kv, prev_kv: None });
+    }
+
     pub fn delete_range(&mut self, delete: &DeleteRangeRequest) -> DeleteRangeResponse {
         let kvs = self.current((&delete.key, &delete.range_end));
         let kvs: Vec<_> = kvs.into_iter().cloned().collect();

@@ -5,12 +5,12 @@ use std::ops::Range;
 use bytes::Bytes;
 use quorate_member::Member;
 use quorate_mvcc::{ChangeId, Manifest, SegmentId};
+use quorate_mvcc_drills::frames;
 use quorate_oracle::disk_layout::{directory, exposed, is_set_aside};
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 use quorate_wal::{SnapshotId, snap};
 use quorate_world::{Exposed, FileKind};
 
-use crate::store_harness::frames;
 use quorate_drill::Drill;
 
 /// A snapshot's file begins with a checksum, some of whose bits have no meaning.

@@ -1,8 +1,9 @@
 //! Tests of the store's public API: on disks that crash and rot, and guarantee by guarantee.
-//! `crates/oracle/src/etcd_model/store_tests.rs` compares it with the reference model.
+//! `drills` compares it with the reference model.
 
 mod deprecated;
 mod disk;
+mod drills;
 mod import;
 mod kv_guarantees;
 mod tombstones;

@@ -10,8 +10,6 @@ mod members;
 mod permissions;
 mod request_kinds;
 #[cfg(test)]
-mod store_tests;
-#[cfg(test)]
 mod tests;
 pub mod validation;
 
@@ -92,11 +90,6 @@ impl Model {
         at: Revision,
     ) -> impl Iterator<Item = &'a KeyValue> {
         self.history.keys(range, at)
-    }
-
-    /// How many keys of a range have ever existed.
-    pub fn ever_written(&self, range: (&[u8], &[u8])) -> u64 {
-        self.history.ever_written(range)
     }
 
     /// Appends an entry without effect.

@@ -3,13 +3,14 @@
 use quorate_mvcc::{
     PutRequest, Revision, StreamId, WatchId, WatchNews, WatchOptions, WatchRequest, Watches,
 };
+use quorate_mvcc_drills::harness::StoreHarness;
 
-use super::support::{Machine, dir};
+use super::support::{dir, empty};
 
 const SLOW: StreamId = StreamId(1);
 const OTHER: StreamId = StreamId(2);
 
-fn put(machine: &mut Machine, key: &'static str, value_bytes: usize) {
+fn put(machine: &mut StoreHarness, key: &'static str, value_bytes: usize) {
     let value = vec![b'v'; value_bytes].into();
     let request = PutRequest { key: key.into(), value, ..PutRequest::default() };
     machine.store.applier(&machine.disk).put(&request).expect("it is valid");
@@ -17,7 +18,7 @@ fn put(machine: &mut Machine, key: &'static str, value_bytes: usize) {
 
 #[test]
 fn a_watcher_that_resumes_at_damage_of_an_unknown_key_keeps_no_credit_reserved() {
-    let mut machine = Machine::new();
+    let mut machine = empty();
     put(&mut machine, "old", 1);
     machine.checkpoint();
     let mut watches = Watches::new(WatchOptions::default(), &machine.store);
@@ -29,8 +30,8 @@ fn a_watcher_that_resumes_at_damage_of_an_unknown_key_keeps_no_credit_reserved()
 
     // While the first watcher waits for credit, another one meets damage at its position.
     let segment = machine.store.segments()[0].id;
-    assert!(machine.disk.flip_bit(&segment.data_file(&dir()), 0));
-    assert!(machine.disk.flip_bit(&segment.keys_file(&dir()), 0));
+    assert!(machine.disk.inner.flip_bit(&segment.data_file(&dir()), 0));
+    assert!(machine.disk.inner.flip_bit(&segment.keys_file(&dir()), 0));
     watches.create(OTHER, old, &machine.store);
     assert_eq!(watches.catch_up(&machine.store, &machine.disk).len(), 1);
     watches.add_credit(SLOW, 500);

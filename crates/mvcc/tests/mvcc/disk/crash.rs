@@ -2,10 +2,11 @@
 //! and without anything else.
 
 use bytes::Bytes;
-use quorate_mvcc::{Manifest, Store};
+use quorate_mvcc::{Manifest, Revision, Store};
+use quorate_mvcc_drills::harness::{Request, StoreHarness};
 use quorate_vfs::{DiskOp, MemDisk};
 
-use super::support::{Content, Draws, Machine, OPTIONS, Request, dir};
+use super::support::{Content, Draws, OPTIONS, Shorthands, aged, dir, empty, harness_of};
 
 /// Policies for which unsynced changes survive a power loss.
 const POWER_LOSS_POLICIES: [fn(u64) -> bool; 5] = [
@@ -17,7 +18,7 @@ const POWER_LOSS_POLICIES: [fn(u64) -> bool; 5] = [
 ];
 
 struct CrashTest {
-    machine: Machine,
+    machine: StoreHarness,
     /// An in-memory store that gets the same requests.
     twin: Store,
     /// The two newest durable manifests, with their expected content.
@@ -39,7 +40,7 @@ impl CrashTest {
 
     fn lose_power(&mut self) {
         for policy in POWER_LOSS_POLICIES {
-            let mut disk = self.machine.disk.clone();
+            let mut disk = self.machine.disk.inner.clone();
             let mut number = 0;
             disk.power_loss(|_| {
                 number += 1;
@@ -64,17 +65,17 @@ fn goes_on(mut disk: MemDisk, manifest: Option<&Manifest>, content: &Content, dr
     let opened = Store::open(&mut disk, &dir(), manifest, OPTIONS);
     let (store, opened) = opened.expect("what was synced is there");
     assert_eq!(opened.rebuilt, [], "what was synced is whole");
-    let mut machine = Machine { disk, store };
+    let mut machine = harness_of(disk, store);
     machine.content().assert_is(content);
     machine.store.retain(&manifest.into_iter().collect::<Vec<_>>(), None);
     for _ in 0..8 {
         let request = draws.request(machine.store.revision());
-        machine.apply(&request);
+        machine.submit(&request);
     }
-    machine.work();
+    machine.settle().expect("no damage blocks it");
     let content = machine.content();
     let manifest = machine.checkpoint();
-    machine.disk.power_loss(|_| false);
+    machine.disk.inner.power_loss(|_| false);
     let opened = Store::open(&mut machine.disk, &dir(), Some(&manifest), OPTIONS);
     machine.store = opened.expect("what was synced is there").0;
     machine.content().assert_is(&content);
@@ -83,13 +84,13 @@ fn goes_on(mut disk: MemDisk, manifest: Option<&Manifest>, content: &Content, dr
 #[test]
 fn after_a_loss_of_power_at_any_operation_the_store_matches_its_manifests() {
     let draws = Draws::new(0);
-    let (machine, twin) = (Machine::new(), Store::new());
+    let (machine, twin) = (empty(), Store::new());
     let mut life =
         CrashTest { machine, twin, manifests: Vec::new(), operations: 0, merged: 0, draws };
     let mut requests = Draws::new(7);
     for number in 1..=220 {
         let request = match number % 40 {
-            0 => Request::Compact(life.twin.revision().0 - 2),
+            0 => Request::Compact(Revision(life.twin.revision().0 - 2)),
             _ => requests.request(life.twin.revision()),
         };
         let CrashTest { machine, twin, .. } = &mut life;
@@ -124,7 +125,7 @@ fn after_a_loss_of_power_at_any_operation_the_store_matches_its_manifests() {
 
 #[test]
 fn a_file_that_a_crash_left_alone_is_removed_and_its_name_not_used_again() {
-    let mut machine = Machine::aged(3, 40);
+    let mut machine = aged(3, 40);
     let manifest = machine.checkpoint();
     let newest = manifest.segments.iter().map(|segment| segment.id).max().expect("there are some");
     let stray = quorate_mvcc::SegmentId(newest.0 + 9);
@@ -133,12 +134,12 @@ fn a_file_that_a_crash_left_alone_is_removed_and_its_name_not_used_again() {
     let opened = Store::open(&mut machine.disk, &dir(), Some(&manifest), OPTIONS);
     machine.store = opened.expect("it is whole").0;
     machine.store.retain(&[&manifest], None);
-    machine.write();
+    machine.flush();
     assert!(DiskOp::Create { file }.execute(&mut machine.disk).is_ok(), "it was removed");
     let mut draws = Draws::new(5);
     for _ in 0..60 {
         let request = draws.request(machine.store.revision());
-        machine.apply(&request);
+        machine.submit(&request);
     }
     let is_new = |id: quorate_mvcc::SegmentId| id <= newest || id > stray;
     assert!(machine.checkpoint().segments.iter().all(|segment| is_new(segment.id)));

@@ -6,24 +6,25 @@ use quorate_mvcc::{
     Failure, HistoryReader, Manifest, OpenError, PutRequest, RangeRequest, RepairError, RequestOp,
     Revision, Scrubber, Store, TxnRequest,
 };
+use quorate_mvcc_drills::harness::{Request, StoreHarness, all_keys};
 use quorate_vfs::{Disk, DiskFailure, DiskOp, DiskPath, MemDisk, ReadDisk};
 
-use super::support::{Content, Draws, Machine, OPTIONS, Request, apply, dir, everything};
+use super::support::{Content, Draws, OPTIONS, Shorthands, apply, dir, empty, harness_of};
 
 fn flip(disk: &mut MemDisk, file: &DiskPath, bit: u64) {
     let byte = disk.read(file, bit / 8, 1).expect("the file is there")[0];
     disk.write(file, bit / 8, &[byte ^ 1 << (bit % 8)]).expect("the file is there");
 }
 
-fn open(disk: MemDisk, manifest: &Manifest) -> (Machine, usize) {
+fn open(disk: MemDisk, manifest: &Manifest) -> (StoreHarness, usize) {
     let mut disk = disk;
     let opened = Store::open(&mut disk, &dir(), Some(manifest), OPTIONS);
     let (store, opened) = opened.expect("one file of the two is whole");
-    (Machine { disk, store }, opened.rebuilt.len())
+    (harness_of(disk, store), opened.rebuilt.len())
 }
 
 /// Returns all damage that the scrubber finds.
-fn scrub(machine: &Machine) -> Vec<Damage> {
+fn scrub(machine: &StoreHarness) -> Vec<Damage> {
     let (mut scrubber, mut found) = (Scrubber::default(), Vec::new());
     while scrubber.rounds() == 0 {
         found.extend(scrubber.step(&machine.store, &machine.disk, 200));
@@ -39,21 +40,21 @@ fn lost(damage: &Damage) -> &ChangeId {
 }
 
 /// Repairs a record from a peer that has it.
-fn repair(machine: &mut Machine, damage: &Damage, peer: &Machine) {
+fn repair(machine: &mut StoreHarness, damage: &Damage, peer: &StoreHarness) {
     let record = peer.store.reader(&peer.disk).record_at(lost(damage)).expect("it is sound there");
     let record = record.expect("the peer has it");
     let repaired = machine.store.repair(damage, &record, &machine.disk);
     assert_eq!(repaired, Ok(()));
-    machine.write();
+    machine.flush();
 }
 
 /// A store without dead changes.
-fn young() -> Machine {
-    let (mut machine, mut draws) = (Machine::new(), Draws::new(11));
+fn young() -> StoreHarness {
+    let (mut machine, mut draws) = (empty(), Draws::new(11));
     while machine.store.revision() < Revision(24) {
         match draws.request(machine.store.revision()) {
             Request::Compact(_) => {}
-            request => drop(machine.apply(&request)),
+            request => drop(machine.submit(&request)),
         }
     }
     machine
@@ -69,14 +70,14 @@ fn every_bit_of_a_small_store_that_flips_is_noticed_and_repaired() {
     for file in whole.disk.list(&dir()).expect("it is there") {
         let len = whole.disk.len(&file).expect("it is there");
         for bit in 0..len * 8 {
-            let mut disk = whole.disk.clone();
+            let mut disk = whole.disk.inner.clone();
             flip(&mut disk, &file, bit);
             let (mut machine, rebuilt) = open(disk, &manifest);
             let found = scrub(&machine);
             // Opening detects damage in a keys file, and reading detects it in the data.
             assert_eq!(rebuilt + found.len(), 1, "{file}, bit {bit}: {found:?}");
             for damage in &found {
-                let read = machine.store.reader(&machine.disk).range(&everything(None));
+                let read = machine.store.reader(&machine.disk).range(&all_keys(None));
                 let hash = machine.store.reader(&machine.disk).hash_kv(None);
                 assert!(matches!(&hash, Err(Failure::Damaged(_))), "{file}, bit {bit}: {hash:?}");
                 if let Err(failure) = read {
@@ -94,7 +95,11 @@ fn every_bit_of_a_small_store_that_flips_is_noticed_and_repaired() {
             }
             let bytes = |disk: &MemDisk| disk.read(&file, 0, len as usize).expect("it is there");
             if rebuilt == 0 {
-                assert_eq!(bytes(&machine.disk), bytes(&whole.disk), "{file}, bit {bit}");
+                assert_eq!(
+                    bytes(&machine.disk.inner),
+                    bytes(&whole.disk.inner),
+                    "{file}, bit {bit}"
+                );
             }
         }
     }
@@ -108,7 +113,7 @@ fn a_history_that_meets_damage_is_whole_after_the_repair() {
     let expected = HistoryReader::begin(&whole.store).next(&whole.store, &whole.disk, usize::MAX);
     let mut repairs = 0;
     for file in whole.disk.list(&dir()).expect("it is there") {
-        let mut disk = whole.disk.clone();
+        let mut disk = whole.disk.inner.clone();
         flip(&mut disk, &file, whole.disk.len(&file).expect("it is there") * 8 - 1);
         let (mut machine, _) = open(disk, &manifest);
         let mut reader = HistoryReader::begin(&machine.store);
@@ -132,7 +137,7 @@ fn a_file_that_is_gone_or_cut_off_is_noticed() {
         for cut in [None, Some(0), Some(1), Some(30)] {
             let (keys, data) = (segment.id.keys_file(&dir()), segment.id.data_file(&dir()));
             let damaged = |file: &DiskPath| {
-                let mut disk = whole.disk.clone();
+                let mut disk = whole.disk.inner.clone();
                 match cut {
                     None => disk.remove(file).expect("it is there"),
                     Some(len) => disk.set_len(file, len).expect("it is there"),
@@ -164,7 +169,7 @@ fn a_segment_whose_files_are_both_damaged_is_not_opened() {
     let mut whole = young();
     let manifest = whole.checkpoint();
     let id = manifest.segments[1].id;
-    let mut disk = whole.disk.clone();
+    let mut disk = whole.disk.inner.clone();
     flip(&mut disk, &id.keys_file(&dir()), 100);
     flip(&mut disk, &id.data_file(&dir()), 3000);
     let error = Store::open(&mut disk, &dir(), Some(&manifest), OPTIONS).err();
@@ -174,29 +179,29 @@ fn a_segment_whose_files_are_both_damaged_is_not_opened() {
 
 #[test]
 fn a_write_of_keys_that_went_into_the_data_file_is_repaired() {
-    let mut whole = Machine::new();
+    let mut whole = empty();
     let put = |number: u8| {
         let (key, value) = (format!("key {number}").into(), vec![number; 60].into());
         Request::Put(PutRequest { key, value, ..PutRequest::default() })
     };
-    (0..3).for_each(|number| drop(whole.apply(&put(number))));
+    (0..3).for_each(|number| drop(whole.submit(&put(number))));
     // From here on its keys are in another block.
     let before = whole.checkpoint().segments[0];
-    (3..20).for_each(|number| drop(whole.apply(&put(number))));
+    (3..20).for_each(|number| drop(whole.submit(&put(number))));
     let manifest = whole.checkpoint();
     let segment = manifest.segments[0];
     assert!(segment.id == before.id && segment.keys.len > before.keys.len);
     let (keys, data) = (segment.id.keys_file(&dir()), segment.id.data_file(&dir()));
     let frame = before.data.len / before.records;
     for (number, can_be_told) in [(0, true), (2, true), (3, false)] {
-        let mut disk = whole.disk.clone();
+        let mut disk = whole.disk.inner.clone();
         let astray = disk.read(&keys, before.keys.len, 20).expect("it is there");
         disk.set_len(&keys, before.keys.len).expect("it is there");
         disk.write(&data, number * frame, &astray).expect("it is there");
         let opened = Store::open(&mut disk.clone(), &dir(), Some(&manifest), OPTIONS);
         assert_eq!(opened.is_ok(), can_be_told, "record {number}: {:?}", opened.err());
         // The same holds for an open store.
-        let mut machine = Machine { disk, store: whole.store.clone() };
+        let mut machine = harness_of(disk, whole.store.clone());
         let found = scrub(&machine);
         let keys = found.iter().find(|damage| damage.part == DamagedPart::Keys);
         let keys = keys.expect("it ends too early").clone();
@@ -205,13 +210,13 @@ fn a_write_of_keys_that_went_into_the_data_file_is_repaired() {
         if !can_be_told {
             continue;
         }
-        machine.write();
+        machine.flush();
         let [damage] = &scrub(&machine)[..] else { panic!("one record is left") };
         repair(&mut machine, damage, &whole);
         assert_eq!(scrub(&machine), []);
         machine.content().assert_is(&whole.content());
         let manifest = machine.checkpoint();
-        assert_eq!(open(machine.disk, &manifest).1, 0);
+        assert_eq!(open(machine.disk.inner, &manifest).1, 0);
     }
 }
 
@@ -225,7 +230,7 @@ fn a_write_or_read_that_went_to_another_place_is_noticed() {
         (one.id.data_file(&dir()), other.id.data_file(&dir()), true),
         (other.id.keys_file(&dir()), one.id.keys_file(&dir()), false),
     ] {
-        let mut disk = whole.disk.clone();
+        let mut disk = whole.disk.inner.clone();
         disk.write(&to, 0, &read(&from)).expect("room");
         let (machine, rebuilt) = open(disk, &manifest);
         let found = scrub(&machine);
@@ -235,17 +240,17 @@ fn a_write_or_read_that_went_to_another_place_is_noticed() {
 
 #[test]
 fn a_request_that_meets_a_damaged_record_changes_nothing_and_can_be_tried_again() {
-    let mut whole = Machine::new();
+    let mut whole = empty();
     for number in 0..30 {
         let (key, value) = (format!("key {number:02}").into(), vec![number; 60].into());
-        whole.apply(&Request::Put(PutRequest { key, value, ..PutRequest::default() }));
+        whole.submit(&Request::Put(PutRequest { key, value, ..PutRequest::default() }));
     }
     let manifest = whole.checkpoint();
     let put = |key: &'static str| {
         let (key, value) = (Bytes::from(key), Bytes::from("new"));
         PutRequest { key, value, prev_kv: true, ..PutRequest::default() }
     };
-    let range = RangeRequest { limit: 6, ..everything(None) };
+    let range = RangeRequest { limit: 6, ..all_keys(None) };
     let everywhere = quorate_mvcc::DeleteRangeRequest {
         key: "\0".into(),
         range_end: "\0".into(),
@@ -272,26 +277,26 @@ fn a_request_that_meets_a_damaged_record_changes_nothing_and_can_be_tried_again(
     };
     let requests = [
         Request::Put(put("key 03")),
-        Request::Delete(everywhere),
+        Request::DeleteRange(everywhere),
         Request::Txn(txn),
         Request::Txn(txn_of_delete),
     ];
     // The fourth put is in the first segment.
     let segment = manifest.segments[0];
     for request in requests {
-        let mut disk = whole.disk.clone();
+        let mut disk = whole.disk.inner.clone();
         let frame = segment.data.len / segment.records;
         flip(&mut disk, &segment.id.data_file(&dir()), (3 * frame + 70) * 8);
         let (mut machine, _) = open(disk, &manifest);
-        let (mut peer, _) = open(whole.disk.clone(), &manifest);
+        let (mut peer, _) = open(whole.disk.inner.clone(), &manifest);
         let before = (machine.store.digest(), machine.store.revision());
-        let answer = machine.apply(&request);
+        let answer = machine.submit(&request);
         assert!(answer.starts_with("Err(Damaged"), "{request:?}: {answer}");
         assert_eq!(before, (machine.store.digest(), machine.store.revision()));
         let [damage] = &scrub(&machine)[..] else { panic!("one bit, one record") };
         repair(&mut machine, damage, &peer);
         machine.content().assert_is(&peer.content());
-        assert_eq!(machine.apply(&request), peer.apply(&request));
+        assert_eq!(machine.submit(&request), peer.submit(&request));
         machine.content().assert_is(&peer.content());
     }
 }
@@ -300,7 +305,7 @@ fn a_request_that_meets_a_damaged_record_changes_nothing_and_can_be_tried_again(
 fn only_the_original_record_is_accepted_as_a_repair() {
     let mut whole = young();
     let manifest = whole.checkpoint();
-    let mut disk = whole.disk.clone();
+    let mut disk = whole.disk.inner.clone();
     flip(&mut disk, &manifest.segments[0].id.data_file(&dir()), 150);
     let (mut machine, _) = open(disk, &manifest);
     let [damage] = &scrub(&machine)[..] else { panic!("one bit, one record") };
@@ -324,18 +329,18 @@ fn only_the_original_record_is_accepted_as_a_repair() {
 
 #[test]
 fn a_damaged_record_that_no_read_can_see_goes_with_its_segment() {
-    let mut whole = Machine::new();
+    let mut whole = empty();
     for number in 0..40 {
         let key = if number % 4 == 0 { "often".into() } else { format!("key {number}").into() };
         let value = vec![number; 60].into();
-        whole.apply(&Request::Put(PutRequest { key, value, ..PutRequest::default() }));
+        whole.submit(&Request::Put(PutRequest { key, value, ..PutRequest::default() }));
     }
-    whole.apply(&Request::Compact(whole.store.revision().0));
-    whole.work();
+    whole.submit(&Request::Compact(whole.store.revision()));
+    whole.settle().expect("no damage blocks it");
     let manifest = whole.checkpoint();
     // The first put of the first segment was superseded; the others live.
     let segment = manifest.segments[0];
-    let mut disk = whole.disk.clone();
+    let mut disk = whole.disk.inner.clone();
     flip(&mut disk, &segment.id.data_file(&dir()), 600);
     let (mut machine, _) = open(disk, &manifest);
     let content = whole.content();
@@ -344,7 +349,7 @@ fn a_damaged_record_that_no_read_can_see_goes_with_its_segment() {
     let reader = whole.store.reader(&whole.disk);
     assert_eq!(reader.record_at(lost(damage)), Ok(None), "no peer has it");
     assert!(machine.store.give_up(damage, &machine.disk));
-    machine.work();
+    machine.settle().expect("no damage blocks it");
     assert_eq!(scrub(&machine), [], "the segment was written anew without it");
     let manifest = machine.checkpoint();
     assert!(manifest.segments.iter().all(|info| info.id != segment.id));
@@ -355,21 +360,21 @@ fn a_damaged_record_that_no_read_can_see_goes_with_its_segment() {
 fn a_segment_with_a_damaged_record_that_no_read_can_see_is_written_anew_wherever_it_lies() {
     // The tail, which is never merged, and a segment of which a part may still be asked for.
     for (puts, compacted) in [(3, 3), (40, 4)] {
-        let mut whole = Machine::new();
+        let mut whole = empty();
         let put = |number| {
             let (key, value) = ("often".into(), vec![number; 60].into());
             Request::Put(PutRequest { key, value, ..PutRequest::default() })
         };
         for number in 0..puts {
-            whole.apply(&put(number));
+            whole.submit(&put(number));
         }
-        whole.apply(&Request::Compact(compacted));
-        whole.work();
+        whole.submit(&Request::Compact(Revision(compacted)));
+        whole.settle().expect("no damage blocks it");
         let manifest = whole.checkpoint();
         let segment = manifest.segments[0];
         assert!(segment.last_revision() > Revision(compacted));
         assert_eq!(manifest.segments.len() == 1, puts == 3);
-        let mut disk = whole.disk.clone();
+        let mut disk = whole.disk.inner.clone();
         // Damage the first put, at revision 2.
         flip(&mut disk, &segment.id.data_file(&dir()), 600);
         let (mut machine, _) = open(disk, &manifest);
@@ -378,82 +383,83 @@ fn a_segment_with_a_damaged_record_that_no_read_can_see_is_written_anew_wherever
         assert_eq!(reader.record_at(lost(damage)), Ok(None), "no peer has it");
         // The tail has more records on the disk than its keys file lists.
         for number in [100, 101] {
-            whole.apply(&put(number));
-            machine.apply(&put(number));
+            whole.submit(&put(number));
+            machine.submit(&put(number));
         }
         assert!(machine.store.give_up(damage, &machine.disk));
-        machine.work();
-        machine.write();
+        machine.settle().expect("no damage blocks it");
+        machine.flush();
         assert_eq!(scrub(&machine), []);
         machine.content().assert_is(&whole.content());
         let manifest = machine.checkpoint();
         assert!(manifest.segments.iter().all(|info| info.id != segment.id));
         // Now the store can be sent and opened.
-        let mut receiver = Machine::new();
+        let mut receiver = empty();
         let mut incoming = receiver.store.receive(manifest.clone(), &[], 1 << 10);
         while let Some(chunk) = incoming.next_missing(&receiver.disk).expect("it is sound") {
             let data = machine.store.reader(&machine.disk).chunk(&chunk).expect("it is there");
             let operations = incoming.accept(&chunk, &data).expect("every record is sound");
             DiskOp::execute_all(&operations, &mut receiver.disk).expect("room");
         }
-        open(machine.disk, &manifest).0.content().assert_is(&whole.content());
+        open(machine.disk.inner, &manifest).0.content().assert_is(&whole.content());
     }
 }
 
 #[test]
 fn a_damaged_tombstone_that_has_to_stay_is_written_anew_from_the_keys() {
-    let mut whole = Machine::new();
+    let mut whole = empty();
     let put = |key: &str| {
         let (key, value) = (key.to_owned().into(), vec![7; 60].into());
         Request::Put(PutRequest { key, value, ..PutRequest::default() })
     };
-    whole.apply(&put("gone"));
+    whole.submit(&put("gone"));
     for number in 0..12 {
-        whole.apply(&put(&format!("key {number}")));
+        whole.submit(&put(&format!("key {number}")));
     }
     let key = "gone".into();
-    whole.apply(&Request::Delete(DeleteRangeRequest { key, ..DeleteRangeRequest::default() }));
+    whole
+        .submit(&Request::DeleteRange(DeleteRangeRequest { key, ..DeleteRangeRequest::default() }));
     let before = whole.checkpoint();
     let segment = *before.segments.last().expect("it has the tombstone");
     assert!(before.segments.len() > 1 && segment.first_revision() > Revision(2));
-    whole.apply(&put("key 0"));
+    whole.submit(&put("key 0"));
     whole.checkpoint();
-    whole.apply(&Request::Compact(before.current.0 + 1));
+    whole.submit(&Request::Compact(Revision(before.current.0 + 1)));
     // The put that it buries is dead, and not merged away.
     let end = segment.data.len;
-    let mut machine = Machine { disk: whole.disk.clone(), store: whole.store.clone() };
-    flip(&mut machine.disk, &segment.id.data_file(&dir()), end * 8 - 1);
+    let mut machine = harness_of(whole.disk.inner.clone(), whole.store.clone());
+    flip(&mut machine.disk.inner, &segment.id.data_file(&dir()), end * 8 - 1);
     while !machine.store.work(&machine.disk, 400).is_idle {
-        machine.write();
+        machine.flush();
     }
     let [damage] = &scrub(&machine)[..] else { panic!("one bit, one record") };
     assert_eq!(lost(damage).key, "gone");
     assert!(machine.store.give_up(damage, &machine.disk));
-    machine.write();
+    machine.flush();
     assert_eq!(scrub(&machine), []);
     let bytes = |disk: &MemDisk| disk.read(&segment.id.data_file(&dir()), 0, end as usize);
-    assert_eq!(bytes(&machine.disk), bytes(&whole.disk));
+    assert_eq!(bytes(&machine.disk.inner), bytes(&whole.disk.inner));
 }
 
 #[test]
 fn a_merge_that_meets_damage_waits_for_the_repair() {
-    let mut whole = Machine::new();
+    let mut whole = empty();
     for number in 0..40_u8 {
         let key = if number % 4 > 0 { "often".into() } else { format!("key {number}").into() };
         let value = vec![number; 60].into();
-        whole.apply(&Request::Put(PutRequest { key, value, ..PutRequest::default() }));
+        whole.submit(&Request::Put(PutRequest { key, value, ..PutRequest::default() }));
     }
     let manifest = whole.checkpoint();
     let segment = manifest.segments[0];
-    let mut disk = whole.disk.clone();
+    let mut disk = whole.disk.inner.clone();
     // The first put lives on.
     flip(&mut disk, &segment.id.data_file(&dir()), 600);
     let (mut machine, _) = open(disk, &manifest);
-    machine.apply(&Request::Compact(manifest.current.0));
+    machine.submit(&Request::Compact(manifest.current));
     let mut met = None;
     for _ in 0..100 {
         let progress = machine.store.work(&machine.disk, 400);
-        machine.write();
+        machine.flush();
         met = met.or(progress.damage);
         if progress.is_idle {
             break;
@@ -463,9 +469,9 @@ fn a_merge_that_meets_damage_waits_for_the_repair() {
     assert_eq!(damage, scrub(&machine)[0]);
     let before = machine.store.segments().len();
     repair(&mut machine, &damage, &whole);
-    machine.work();
+    machine.settle().expect("no damage blocks it");
     assert!(machine.store.segments().len() < before, "the work goes on");
-    whole.apply(&Request::Compact(manifest.current.0));
+    whole.submit(&Request::Compact(manifest.current));
     machine.content().assert_is(&Content::of(&whole.store, &whole.disk));
 }
 
@@ -474,35 +480,35 @@ fn a_keys_file_that_rots_while_the_store_is_open_is_written_anew() {
     let mut machine = young();
     let manifest = machine.checkpoint();
     let (content, id) = (machine.content(), manifest.segments[0].id);
-    flip(&mut machine.disk, &id.keys_file(&dir()), 77);
+    flip(&mut machine.disk.inner, &id.keys_file(&dir()), 77);
     let [damage] = &scrub(&machine)[..] else { panic!("one bit, one file") };
     assert_eq!((damage.segment, &damage.part), (id, &DamagedPart::Keys));
     assert_eq!(machine.store.repair(damage, &[], &machine.disk), Ok(()));
-    machine.write();
+    machine.flush();
     assert_eq!(scrub(&machine), []);
     let manifest = machine.checkpoint();
-    let (machine, rebuilt) = open(machine.disk, &manifest);
+    let (machine, rebuilt) = open(machine.disk.inner, &manifest);
     assert_eq!((rebuilt, machine.content()), (0, content));
 }
 
 #[test]
 fn the_written_part_of_the_tail_is_scrubbed_while_it_grows() {
-    let mut whole = Machine::new();
+    let mut whole = empty();
     let put = |number: u8| {
         let (key, value) = (format!("key {number}").into(), vec![number; 20].into());
         Request::Put(PutRequest { key, value, ..PutRequest::default() })
     };
-    whole.apply(&put(0));
+    whole.submit(&put(0));
     let manifest = whole.checkpoint();
     let [tail] = &manifest.segments[..] else { panic!("one put, one segment") };
     let data = tail.id.data_file(&dir());
     // Some of the next records reach the disk before their keys block, and some stay in memory.
     let mut number = 1;
     while whole.disk.len(&data) == Ok(tail.data.len) {
-        whole.apply(&put(number));
+        whole.submit(&put(number));
         number += 1;
     }
-    whole.apply(&put(number));
+    whole.submit(&put(number));
     assert_eq!(whole.store.segments().len(), 1, "it is still the tail");
     assert_eq!(scrub(&whole), []);
     // The scrubber waits for a segment with pending writes, and does not count a round.
@@ -514,8 +520,8 @@ fn the_written_part_of_the_tail_is_scrubbed_while_it_grows() {
     let written = whole.disk.len(&data).expect("it is there");
     let content = whole.content();
     for bit in (0..written * 8).step_by(5) {
-        let mut machine = Machine { disk: whole.disk.clone(), store: whole.store.clone() };
-        flip(&mut machine.disk, &data, bit);
+        let mut machine = harness_of(whole.disk.inner.clone(), whole.store.clone());
+        flip(&mut machine.disk.inner, &data, bit);
         let [damage] = &scrub(&machine)[..] else { panic!("bit {bit}: one bit, one record") };
         repair(&mut machine, damage, &whole);
         assert_eq!(scrub(&machine), [], "bit {bit}");
@@ -530,7 +536,7 @@ fn a_store_that_is_always_being_written_is_scrubbed_too() {
     let sealed = manifest.segments[0];
     let mut draws = Draws::new(12);
     let (mut scrubber, mut found) = (Scrubber::default(), Vec::new());
-    flip(&mut machine.disk, &sealed.id.data_file(&dir()), 600);
+    flip(&mut machine.disk.inner, &sealed.id.data_file(&dir()), 600);
     for number in 0..400 {
         // At each step of the scrubber, a batch is partly written.
         while !machine.store.has_ops() {
@@ -555,7 +561,7 @@ fn a_keys_file_that_cannot_be_written_anew_stays_as_it_is() {
     let mut whole = young();
     let manifest = whole.checkpoint();
     let keys = manifest.segments[0].id.keys_file(&dir());
-    let mut disk = whole.disk.clone();
+    let mut disk = whole.disk.inner.clone();
     let sound = disk.read(&keys, 0, 1 << 20).expect("it is there");
     flip(&mut disk, &keys, 77);
     let damaged = disk.read(&keys, 0, 1 << 20).expect("it is there");
@@ -565,14 +571,14 @@ fn a_keys_file_that_cannot_be_written_anew_stays_as_it_is() {
     assert!(matches!(error, Some(OpenError::Disk(_))), "{error:?}");
     assert_eq!(disk.read(&keys, 0, 1 << 20), Ok(damaged.clone()));
     // The store is open, and each operation in turn is the last to succeed.
-    let mut machine = Machine { disk: whole.disk.clone(), store: whole.store.clone() };
-    flip(&mut machine.disk, &keys, 77);
+    let mut machine = harness_of(whole.disk.inner.clone(), whole.store.clone());
+    flip(&mut machine.disk.inner, &keys, 77);
     machine.disk.sync(&keys).expect("it is there");
     let [damage] = &scrub(&machine)[..] else { panic!("one bit, one file") };
     assert_eq!(machine.store.repair(damage, &[], &machine.disk), Ok(()));
     let operations = machine.store.take_ops();
     for count in 0..operations.len() {
-        let mut disk = machine.disk.clone();
+        let mut disk = machine.disk.inner.clone();
         DiskOp::execute_all(&operations[..count], &mut disk).expect("the disk is sound");
         let bytes = disk.read(&keys, 0, 1 << 20).expect("it is there");
         assert!(bytes == damaged || bytes == sound, "after {count} operations");
@@ -591,14 +597,14 @@ fn the_keys_file_of_the_tail_is_written_anew_once_the_tail_has_ended() {
     let manifest = machine.checkpoint();
     let tail = manifest.segments.last().expect("there is a tail").id;
     let content = machine.content();
-    flip(&mut machine.disk, &tail.keys_file(&dir()), 77);
+    flip(&mut machine.disk.inner, &tail.keys_file(&dir()), 77);
     let [damage] = &scrub(&machine)[..] else { panic!("one bit, one file") };
     assert_eq!((damage.segment, &damage.part), (tail, &DamagedPart::Keys));
     assert_eq!(machine.store.repair(damage, &[], &machine.disk), Err(RepairError::NotYet));
-    machine.write();
+    machine.flush();
     assert_eq!(scrub(&machine), std::slice::from_ref(damage), "as it was");
     assert_eq!(machine.store.repair(damage, &[], &machine.disk), Ok(()));
-    machine.write();
+    machine.flush();
     assert_eq!(scrub(&machine), []);
     machine.content().assert_is(&content);
 }
@@ -608,18 +614,18 @@ fn a_segment_is_not_lost_while_its_keys_are_on_their_way_to_the_disk() {
     let mut disk = MemDisk::new();
     let options = quorate_mvcc::StoreOptions { flush_bytes: 1, ..OPTIONS };
     let (store, _) = Store::open(&mut disk, &dir(), None, options).expect("the disk is empty");
-    let mut machine = Machine { disk, store };
+    let mut machine = harness_of(disk, store);
     let put = PutRequest { key: Bytes::from_static(b"a"), ..PutRequest::default() };
     machine.store.applier(&machine.disk).put(&put).expect("it is valid");
-    machine.write();
+    machine.flush();
     let segment = machine.store.segments()[0].id;
-    flip(&mut machine.disk, &segment.data_file(&dir()), 7);
+    flip(&mut machine.disk.inner, &segment.data_file(&dir()), 7);
     let keys = Damage::of_keys(segment, quorate_mvcc::Defect::Missing);
     // The first attempt ends the tail, and so queues its keys.
     for _ in 0..2 {
         assert_eq!(machine.store.repair(&keys, &[], &machine.disk), Err(RepairError::NotYet));
     }
-    machine.write();
+    machine.flush();
     assert_eq!(machine.store.repair(&keys, &[], &machine.disk), Ok(()));
 }
 
@@ -627,7 +633,7 @@ fn a_segment_is_not_lost_while_its_keys_are_on_their_way_to_the_disk() {
 fn a_keys_file_that_was_only_read_wrongly_is_not_written_anew() {
     let mut machine = young();
     machine.checkpoint();
-    machine.disk.arm(DiskFailure::MisdirectedRead { dir: dir(), place: 3 });
+    machine.disk.inner.arm(DiskFailure::MisdirectedRead { dir: dir(), place: 3 });
     let [damage] = &scrub(&machine)[..] else { panic!("one read went astray") };
     let keys = Damage { part: DamagedPart::Keys, ..damage.clone() };
     assert_eq!(machine.store.repair(&keys, &[], &machine.disk), Ok(()));
@@ -642,14 +648,14 @@ fn a_merge_resumes_whichever_of_its_reads_was_misdirected() {
         let mut machine = young();
         let manifest = machine.checkpoint();
         let before = machine.store.segments().len();
-        machine.apply(&Request::Compact(manifest.current.0));
+        machine.submit(&Request::Compact(manifest.current));
         for step in 0..200 {
             if step == misdirected {
-                machine.disk.arm(DiskFailure::MisdirectedRead { dir: dir(), place: 3 });
+                machine.disk.inner.arm(DiskFailure::MisdirectedRead { dir: dir(), place: 3 });
             }
             let progress = machine.store.work(&machine.disk, 400);
-            machine.disk.disarm_reads();
-            machine.write();
+            machine.disk.inner.disarm_reads();
+            machine.flush();
             match progress.damage {
                 Some(damage) if damage.part == DamagedPart::Keys => {
                     keys += 1;
@@ -673,7 +679,7 @@ fn a_merge_resumes_whichever_of_its_reads_was_misdirected() {
 fn a_segment_that_was_only_read_wrongly_is_not_given_up() {
     let mut whole = young();
     let manifest = whole.checkpoint();
-    let mut disk = whole.disk.clone();
+    let mut disk = whole.disk.inner.clone();
     for segment in &manifest.segments {
         disk.remove(&segment.id.keys_file(&dir())).expect("it is there");
     }
@@ -686,16 +692,16 @@ fn a_segment_that_was_only_read_wrongly_is_not_given_up() {
 
 #[test]
 fn damage_that_only_a_response_would_read_does_not_block_requests_without_one() {
-    let mut whole = Machine::new();
+    let mut whole = empty();
     let put = |value: &'static str| PutRequest {
         key: "key".into(),
         value: value.into(),
         prev_kv: true,
         ..PutRequest::default()
     };
-    whole.apply(&Request::Put(PutRequest { value: vec![7; 200].into(), ..put("") }));
+    whole.submit(&Request::Put(PutRequest { value: vec![7; 200].into(), ..put("") }));
     let manifest = whole.checkpoint();
-    let mut disk = whole.disk.clone();
+    let mut disk = whole.disk.inner.clone();
     flip(&mut disk, &manifest.segments[0].id.data_file(&dir()), 1500);
     let is_first = Compare {
         key: "key".into(),
@@ -706,25 +712,25 @@ fn damage_that_only_a_response_would_read_does_not_block_requests_without_one() 
     let everywhere = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: true };
     let txn = TxnRequest {
         compare: vec![is_first],
-        success: vec![RequestOp::Range(everything(None)), RequestOp::Put(put("third"))],
+        success: vec![RequestOp::Range(all_keys(None)), RequestOp::Put(put("third"))],
         ..TxnRequest::default()
     };
     let keeps = PutRequest { ignore_lease: true, ..put("second") };
-    let requests = [Request::Put(keeps), Request::Delete(everywhere), Request::Txn(txn)];
+    let requests = [Request::Put(keeps), Request::DeleteRange(everywhere), Request::Txn(txn)];
     for request in requests {
         let (mut machine, _) = open(disk.clone(), &manifest);
-        let (mut sound, _) = open(whole.disk.clone(), &manifest);
-        let answer = machine.apply(&request);
+        let (mut sound, _) = open(whole.disk.inner.clone(), &manifest);
+        let answer = machine.submit(&request);
         assert!(answer.starts_with("Err(Damaged"), "{request:?}: {answer}");
         let applier = machine.store.applier(&machine.disk).without_answers();
         let applied = match &request {
             Request::Put(put) => { applier }.put(put).map(drop),
-            Request::Delete(delete) => { applier }.delete_range(delete).map(drop),
+            Request::DeleteRange(delete) => { applier }.delete_range(delete).map(drop),
             Request::Txn(txn) => { applier }.txn(txn).map(|answer| assert!(answer.succeeded)),
-            Request::Compact(_) => unreachable!("it is none of them"),
+            _ => unreachable!("it is none of them"),
         };
         assert_eq!(applied, Ok(()));
-        sound.apply(&request);
+        sound.submit(&request);
         assert_eq!(machine.store.digest(), sound.store.digest(), "{request:?}");
     }
 }
@@ -734,7 +740,7 @@ fn repairs_of_one_file_share_a_sync() {
     let mut whole = young();
     let manifest = whole.checkpoint();
     let file = manifest.segments[0].id;
-    let (mut machine, _) = open(whole.disk.clone(), &manifest);
+    let (mut machine, _) = open(whole.disk.inner.clone(), &manifest);
     let name = machine.disk.list(&dir()).expect("it is there")[0].clone();
     assert!(name.as_str().ends_with(".data"), "{name}");
     let len = machine.disk.len(&name).expect("it is there");
@@ -759,7 +765,7 @@ fn data_that_is_gone_is_repaired_record_by_record() {
     let mut whole = young();
     let manifest = whole.checkpoint();
     for lost_bytes in [1, u64::MAX] {
-        let mut disk = whole.disk.clone();
+        let mut disk = whole.disk.inner.clone();
         let name = disk.list(&dir()).expect("it is there")[0].clone();
         match disk.len(&name).expect("it is there").checked_sub(lost_bytes) {
             Some(len) => disk.set_len(&name, len).expect("it is there"),
@@ -768,7 +774,7 @@ fn data_that_is_gone_is_repaired_record_by_record() {
         let opened = Store::open(&mut disk, &dir(), Some(&manifest), OPTIONS);
         let (store, opened) = opened.expect("its keys are there");
         assert_eq!(opened.emptied, [manifest.segments[0].id]);
-        let mut machine = Machine { disk, store };
+        let mut machine = harness_of(disk, store);
         let found = scrub(&machine);
         assert!(!found.is_empty());
         for damage in &found {

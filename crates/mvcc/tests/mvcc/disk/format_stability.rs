@@ -5,16 +5,17 @@
 //! alarm CORRUPT.
 
 use quorate_mvcc::{
-    DeleteRangeRequest, HistoryReader, LeaseGrantRequest, LeaseId, PutRequest, RequestOp, Ttl,
-    TxnRequest,
+    DeleteRangeRequest, HistoryReader, LeaseGrantRequest, LeaseId, PutRequest, RequestOp, Revision,
+    Ttl, TxnRequest,
 };
+use quorate_mvcc_drills::harness::{Request, StoreHarness};
 use quorate_vfs::{DiskPath, ReadDisk};
 
-use super::support::{Machine, Request, dir};
+use super::support::{Shorthands, dir, empty};
 
 /// A store with a record of each kind, and with two in one revision.
-fn written() -> Machine {
-    let mut machine = Machine::new();
+fn written() -> StoreHarness {
+    let mut machine = empty();
     let lease = LeaseId::from_wire(-7).expect("it is not 0");
     let grant = LeaseGrantRequest { id: lease, ttl: Ttl(60) };
     machine.store.grant_lease(&grant).expect("it is new");
@@ -25,10 +26,10 @@ fn written() -> Machine {
         ..PutRequest::default()
     };
     let success = vec![RequestOp::Put(put("a", None)), RequestOp::Put(put("b", Some(lease)))];
-    machine.apply(&Request::Txn(TxnRequest { success, ..TxnRequest::default() }));
-    machine.apply(&Request::Put(put("a", None)));
+    machine.submit(&Request::Txn(TxnRequest { success, ..TxnRequest::default() }));
+    machine.submit(&Request::Put(put("a", None)));
     let delete = DeleteRangeRequest { key: "a".into(), ..DeleteRangeRequest::default() };
-    machine.apply(&Request::Delete(delete));
+    machine.submit(&Request::DeleteRange(delete));
     machine
 }
 
@@ -52,7 +53,7 @@ fn the_files_of_a_store_keep_their_bytes() {
 #[test]
 fn the_hashes_of_a_store_keep_their_values() {
     let mut machine = written();
-    machine.apply(&Request::Compact(2));
+    machine.submit(&Request::Compact(Revision(2)));
     let hash = machine.store.reader(&machine.disk).hash_kv(None).expect("nothing is damaged");
     assert_eq!(
         (hash.hash, machine.store.digest()),
@@ -62,21 +63,21 @@ fn the_hashes_of_a_store_keep_their_values() {
 
 #[test]
 fn an_import_splits_no_revision_between_segments_and_its_digest_knows_the_compaction() {
-    let mut source = Machine::new();
+    let mut source = empty();
     for round in 0..20 {
         let put = |key| {
             let (key, value) = (format!("key {key}").into(), vec![round; 50].into());
             RequestOp::Put(PutRequest { key, value, ..PutRequest::default() })
         };
         let success = (0..4).map(put).collect();
-        source.apply(&Request::Txn(TxnRequest { success, ..TxnRequest::default() }));
+        source.submit(&Request::Txn(TxnRequest { success, ..TxnRequest::default() }));
     }
-    source.apply(&Request::Compact(2));
+    source.submit(&Request::Compact(Revision(2)));
     let mut history = HistoryReader::begin(&source.store);
     let all = history.next(&source.store, &source.disk, 1 << 20).expect("nothing is damaged");
     assert!(all.is_last);
 
-    let mut copy = Machine::new();
+    let mut copy = empty();
     let store = &mut copy.store;
     for change in all.changes {
         store.import(change, history.compacted()).expect("a store had it");

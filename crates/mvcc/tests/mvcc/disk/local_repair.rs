@@ -2,11 +2,12 @@
 
 use bytes::Bytes;
 use quorate_mvcc::{Damage, DamagedPart, DeleteRangeRequest, PutRequest, Revision, Scrubber};
+use quorate_mvcc_drills::harness::{Request, StoreHarness};
 use quorate_vfs::{Disk, ReadDisk};
 
-use super::support::{Draws, Machine, Request, dir};
+use super::support::{Draws, Shorthands, aged, dir, empty, harness_of};
 
-fn scrub(machine: &Machine) -> Vec<Damage> {
+fn scrub(machine: &StoreHarness) -> Vec<Damage> {
     let (mut scrubber, mut found) = (Scrubber::default(), Vec::new());
     while scrubber.rounds() == 0 {
         found.extend(scrubber.step(&machine.store, &machine.disk, 200));
@@ -15,7 +16,7 @@ fn scrub(machine: &Machine) -> Vec<Damage> {
 }
 
 /// Flips bits of one byte in a record's value, key or fixed fields.
-fn spoil(machine: &mut Machine, damage_at: (&Damage, u64), bits: u8) {
+fn spoil(machine: &mut StoreHarness, damage_at: (&Damage, u64), bits: u8) {
     let (Damage { segment, part: DamagedPart::Record { offset, .. }, .. }, at) = damage_at else {
         panic!("it is a record")
     };
@@ -26,22 +27,22 @@ fn spoil(machine: &mut Machine, damage_at: (&Damage, u64), bits: u8) {
 
 #[test]
 fn any_single_flipped_bit_of_a_record_is_corrected() {
-    let (mut whole, mut draws) = (Machine::new(), Draws::new(5));
+    let (mut whole, mut draws) = (empty(), Draws::new(5));
     for _ in 0..12 {
-        whole.apply(&Request::Put(draws.put()));
+        whole.submit(&Request::Put(draws.put()));
     }
     whole.checkpoint();
     let (content, mut repaired) = (whole.content(), 0);
     for segment in whole.store.segments() {
         let file = segment.id.data_file(&dir());
         for bit in (0..segment.data_bytes * 8).step_by(3) {
-            let mut machine = Machine { disk: whole.disk.clone(), store: whole.store.clone() };
+            let mut machine = harness_of(whole.disk.inner.clone(), whole.store.clone());
             let byte = machine.disk.read(&file, bit / 8, 1).expect("it is there")[0];
             machine.disk.write(&file, bit / 8, &[byte ^ 1 << (bit % 8)]).expect("it is there");
             let found = scrub(&machine);
             let [damage] = &found[..] else { panic!("{file}, bit {bit}: {found:?}") };
             assert!(machine.store.salvage(damage, &[], &machine.disk), "{file}, bit {bit}");
-            machine.write();
+            machine.flush();
             assert_eq!(scrub(&machine), [], "{file}, bit {bit}");
             if bit % 201 == 0 {
                 machine.content().assert_is(&content);
@@ -54,13 +55,13 @@ fn any_single_flipped_bit_of_a_record_is_corrected() {
 
 #[test]
 fn a_damaged_record_is_copied_from_a_merged_segment_that_is_still_there() {
-    let mut machine = Machine::aged(3, 150);
+    let mut machine = aged(3, 150);
     let older = machine.checkpoint();
-    machine.apply(&Request::Compact(machine.store.revision().0 - 5));
-    machine.work();
+    machine.submit(&Request::Compact(Revision(machine.store.revision().0 - 5)));
+    machine.settle().expect("no damage blocks it");
     let newer = machine.checkpoint();
     machine.store.retain(&[&older, &newer], None);
-    machine.write();
+    machine.flush();
     let content = machine.content();
     let is_merged = |id| older.segments.iter().all(|info| info.id != id);
     let merged = newer.segments.iter().find(|info| is_merged(info.id));
@@ -76,22 +77,22 @@ fn a_damaged_record_is_copied_from_a_merged_segment_that_is_still_there() {
         assert!(!machine.store.salvage(damage, &[&newer], &machine.disk), "{damage}");
         assert!(machine.store.salvage(damage, &[&older, &newer], &machine.disk), "{damage}");
     }
-    machine.write();
+    machine.flush();
     assert_eq!(scrub(&machine), []);
     machine.content().assert_is(&content);
 }
 
 #[test]
 fn a_value_repairs_only_the_record_that_had_it() {
-    let mut machine = Machine::new();
+    let mut machine = empty();
     let put = |value: &'static str| {
         Request::Put(PutRequest { key: "k".into(), value: value.into(), ..PutRequest::default() })
     };
-    machine.apply(&put("one"));
-    machine.apply(&put("two"));
+    machine.submit(&put("one"));
+    machine.submit(&put("two"));
     // This put keeps the previous value.
     let keeps = PutRequest { key: "k".into(), ignore_value: true, ..PutRequest::default() };
-    machine.apply(&Request::Put(keeps));
+    machine.submit(&Request::Put(keeps));
     machine.checkpoint();
     let content = machine.content();
     let id = machine.store.segments()[0].id;
@@ -118,7 +119,7 @@ fn a_value_repairs_only_the_record_that_had_it() {
                 assert!(machine.store.salvage_with(&damage, &value.into(), &machine.disk));
             }
         }
-        machine.write();
+        machine.flush();
         assert_eq!(machine.store.damage_at(id, *offset, &machine.disk), None);
     }
     machine.content().assert_is(&content);
@@ -131,13 +132,13 @@ fn a_record_without_a_value_is_repaired_from_the_keys_file_though_nothing_came_b
         Request::Put(PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() })
     };
     let delete = DeleteRangeRequest { key: "k".into(), ..DeleteRangeRequest::default() };
-    for last in [Request::Delete(delete), put("new", "")] {
-        let mut machine = Machine::new();
-        machine.apply(&put("k", "one"));
+    for last in [Request::DeleteRange(delete), put("new", "")] {
+        let mut machine = empty();
+        machine.submit(&put("k", "one"));
         machine.checkpoint();
         let before = machine.store.segments()[0];
-        machine.apply(&last);
-        machine.apply(&Request::Compact(3));
+        machine.submit(&last);
+        machine.submit(&Request::Compact(Revision(3)));
         machine.checkpoint();
         let content = machine.content();
         let (id, offset) = (before.id, before.data_bytes as u32);
@@ -146,7 +147,7 @@ fn a_record_without_a_value_is_repaired_from_the_keys_file_though_nothing_came_b
         spoil(&mut machine, (&place, 26), 0x18);
         let damage = machine.store.damage_at(id, offset, &machine.disk).expect("it is damaged");
         assert!(machine.store.salvage(&damage, &[], &machine.disk), "{damage}");
-        machine.write();
+        machine.flush();
         assert_eq!(machine.store.damage_at(id, offset, &machine.disk), None);
         machine.content().assert_is(&content);
     }

@@ -1,15 +1,14 @@
 //! Bounds on the store's memory, on what it reads from the disk, and on the work of one step.
 
-use std::cell::Cell;
-
 use bytes::Bytes;
 use quorate_mvcc::{
     DeleteRangeRequest, Failure, PutRequest, RangeRequest, RequestOp, Revision, SortOrder,
     SortTarget, Store, StoreOptions, TxnRequest,
 };
-use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath, MemDisk, ReadDisk};
+use quorate_mvcc_drills::harness::{CountingDisk, Request, all_keys};
+use quorate_vfs::{DiskOp, ReadDisk};
 
-use super::support::{Request, apply, dir, everything};
+use super::support::{apply, dir};
 
 const OPTIONS: StoreOptions = StoreOptions {
     segment_bytes: 64 << 10,
@@ -17,59 +16,6 @@ const OPTIONS: StoreOptions = StoreOptions {
     cache_bytes: 32 << 10,
     changes_a_step: 4096,
 };
-
-/// A disk that counts what is read.
-struct CountingDisk {
-    disk: MemDisk,
-    read_bytes: Cell<u64>,
-}
-
-impl CountingDisk {
-    fn take(&self) -> u64 {
-        self.read_bytes.take()
-    }
-}
-
-impl ReadDisk for CountingDisk {
-    fn list(&self, dir: &DiskPath) -> Result<Vec<DiskPath>, DiskError> {
-        self.disk.list(dir)
-    }
-    fn len(&self, file: &DiskPath) -> Result<u64, DiskError> {
-        self.disk.len(file)
-    }
-    fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        let bytes = self.disk.read(file, offset, len)?;
-        self.read_bytes.set(self.read_bytes.get() + bytes.len() as u64);
-        Ok(bytes)
-    }
-}
-
-impl Disk for CountingDisk {
-    fn create_dir(&mut self, dir: &DiskPath) -> Result<(), DiskError> {
-        self.disk.create_dir(dir)
-    }
-    fn create(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        self.disk.create(file)
-    }
-    fn set_len(&mut self, file: &DiskPath, len: u64) -> Result<(), DiskError> {
-        self.disk.set_len(file, len)
-    }
-    fn write(&mut self, file: &DiskPath, offset: u64, data: &[u8]) -> Result<(), DiskError> {
-        self.disk.write(file, offset, data)
-    }
-    fn sync(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        self.disk.sync(file)
-    }
-    fn sync_dir(&mut self, dir: &DiskPath) -> Result<(), DiskError> {
-        self.disk.sync_dir(dir)
-    }
-    fn rename(&mut self, from: &DiskPath, to: &DiskPath) -> Result<(), DiskError> {
-        self.disk.rename(from, to)
-    }
-    fn remove(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        self.disk.remove(file)
-    }
-}
 
 fn put(number: u64) -> Request {
     let key = Bytes::from(format!("/registry/pods/default/{number:08}"));
@@ -86,7 +32,7 @@ fn write(store: &mut Store, disk: &mut CountingDisk) {
 
 /// A store of `keys` keys, of which two in three are written `times` times.
 fn filled(keys: u64, times: u64) -> (Store, CountingDisk) {
-    let mut disk = CountingDisk { disk: MemDisk::new(), read_bytes: Cell::new(0) };
+    let mut disk = CountingDisk::default();
     let (mut store, _) = Store::open(&mut disk, &dir(), None, OPTIONS).expect("an empty disk");
     let is_written = |round: u64, number: u64| round == 0 || !number.is_multiple_of(3);
     let rounds = (0..times).flat_map(|round| (0..keys).map(move |number| (round, number)));
@@ -97,7 +43,7 @@ fn filled(keys: u64, times: u64) -> (Store, CountingDisk) {
         assert!(store.unwritten_bytes() <= limit, "{} bytes", store.unwritten_bytes());
         assert!(store.cached_bytes() <= OPTIONS.cache_bytes);
     }
-    assert_eq!(disk.take(), 0, "puts read nothing");
+    assert_eq!(disk.take_counts().read_bytes, 0, "puts read nothing");
     (store, disk)
 }
 
@@ -108,17 +54,17 @@ fn a_restart_reads_no_values() {
     write(&mut store, &mut disk);
     let (reopened, opened) =
         Store::open(&mut disk, &dir(), Some(&manifest), OPTIONS).expect("it is whole");
-    let read = disk.take();
+    let read = disk.take_counts().read_bytes;
     assert_eq!(read, opened.read_bytes);
     let keys: u64 = manifest.segments.iter().map(|segment| segment.keys.len).sum();
     assert_eq!(read, keys);
     assert!(keys < 3000 * (31 + 20), "{keys} bytes of keys");
     assert_eq!(reopened.revision(), Revision(3001));
-    let count = RangeRequest { count_only: true, ..everything(None) };
+    let count = RangeRequest { count_only: true, ..all_keys(None) };
     assert_eq!(reopened.reader(&disk).range(&count).map(|answer| answer.count), Ok(3000));
-    let keys = RangeRequest { keys_only: true, ..everything(None) };
+    let keys = RangeRequest { keys_only: true, ..all_keys(None) };
     assert_eq!(reopened.reader(&disk).range(&keys).map(|answer| answer.kvs.len()), Ok(3000));
-    assert_eq!(disk.take(), 0, "neither count nor keys need a value");
+    assert_eq!(disk.take_counts().read_bytes, 0, "neither count nor keys need a value");
 }
 
 #[test]
@@ -131,7 +77,7 @@ fn a_checkpoint_costs_the_same_however_large_the_store_is() {
         let manifest = store.checkpoint(Bytes::new()).encode().len() as u64;
         let written: u64 = store.take_ops().iter().map(DiskOp::written_bytes).sum();
         store.ops_done();
-        assert_eq!(disk.take(), 0);
+        assert_eq!(disk.take_counts().read_bytes, 0);
         (written, manifest)
     };
     let (small, large) = (cost(100), cost(5000));
@@ -144,14 +90,14 @@ fn no_step_of_a_compaction_reads_or_writes_more_than_its_budget_allows() {
     let (mut store, mut disk) = filled(6000, 3);
     let before: u64 = store.segments().iter().map(|segment| segment.data_bytes).sum();
     let current = store.revision().0;
-    apply(&mut store, &disk, &Request::Compact(current));
-    assert_eq!(disk.take(), 0, "a compaction itself touches nothing");
+    apply(&mut store, &disk, &Request::Compact(Revision(current)));
+    assert_eq!(disk.take_counts().read_bytes, 0, "a compaction itself touches nothing");
     let budget = 16 << 10;
     let mut steps = 0;
     loop {
         let progress = store.work(&disk, budget);
         // A read takes up to 64 KiB of data, or 256 KiB of keys.
-        assert!(disk.take() <= budget as u64 + (64 << 10) + (256 << 10));
+        assert!(disk.take_counts().read_bytes <= budget as u64 + (64 << 10) + (256 << 10));
         assert_eq!(progress.damage, None);
         if progress.is_idle {
             break;
@@ -191,7 +137,7 @@ fn segments_are_merged_also_where_compactions_come_faster_than_sweeps() {
         // A sweep takes more steps than there are between two compactions.
         if round % 2000 == 0 {
             let current = store.revision().0;
-            apply(&mut store, &disk, &Request::Compact(current));
+            apply(&mut store, &disk, &Request::Compact(Revision(current)));
         }
         if round % 500 == 0 {
             assert!(!store.work(&disk, 256 << 10).is_idle);
@@ -205,11 +151,11 @@ fn segments_are_merged_also_where_compactions_come_faster_than_sweeps() {
 #[test]
 fn a_response_that_would_be_too_large_is_refused_before_any_record_is_read() {
     let (mut store, disk) = filled(3000, 1);
-    let all = everything(None);
+    let all = all_keys(None);
     let size = 3000 * (256 + 31);
     let ask = |request: &RangeRequest, bytes| {
         let answer = store.reader(&disk).answering_within(bytes).range(request);
-        (answer.map(|answer| answer.kvs.len()), disk.take() > 0)
+        (answer.map(|answer| answer.kvs.len()), disk.take_counts().read_bytes > 0)
     };
     assert_eq!(ask(&all, size), (Err(Failure::TooLarge), false));
     assert_eq!(ask(&all, 2 * size), (Ok(3000), true));
@@ -234,7 +180,7 @@ fn a_response_that_would_be_too_large_is_refused_before_any_record_is_read() {
 fn the_limit_on_responses_does_not_affect_what_a_request_changes() {
     let delete = DeleteRangeRequest { key: "/".into(), range_end: "0".into(), prev_kv: true };
     let success = vec![
-        RequestOp::Range(everything(None)),
+        RequestOp::Range(all_keys(None)),
         RequestOp::DeleteRange(delete.clone()),
         RequestOp::Put(PutRequest { key: "new".into(), prev_kv: true, ..PutRequest::default() }),
     ];
@@ -244,7 +190,7 @@ fn the_limit_on_responses_does_not_affect_what_a_request_changes() {
     assert!(whole.0.applier(&whole.1).txn(&txn).is_ok());
     let mut applier = lean.0.applier(&lean.1).answering_within(10_000);
     assert_eq!(applier.txn(&txn), Err(Failure::TooLarge));
-    assert_eq!(lean.1.take(), 0, "and nothing was read for it");
+    assert_eq!(lean.1.take_counts().read_bytes, 0, "and nothing was read for it");
     assert_eq!(whole.0.digest(), lean.0.digest());
     for (store, disk) in [&mut whole, &mut lean] {
         apply(store, &*disk, &put(1));
@@ -252,7 +198,7 @@ fn the_limit_on_responses_does_not_affect_what_a_request_changes() {
         assert_eq!(applier.delete_range(&delete), Err(Failure::TooLarge));
     }
     assert_eq!((whole.0.revision(), whole.0.digest()), (lean.0.revision(), lean.0.digest()));
-    assert_eq!(lean.0.reader(&lean.1).range(&everything(None)).map(|answer| answer.count), Ok(1));
+    assert_eq!(lean.0.reader(&lean.1).range(&all_keys(None)).map(|answer| answer.count), Ok(1));
 }
 
 #[test]

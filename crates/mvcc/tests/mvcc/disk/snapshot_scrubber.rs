@@ -2,15 +2,15 @@
 
 use quorate_mvcc::SnapshotScrubber;
 
-use super::support::Machine;
+use super::support::{aged, empty};
 
 #[test]
 fn snapshots_that_change_in_the_middle_of_a_file_are_no_damage() {
-    let mut machine = Machine::aged(1, 60);
+    let mut machine = aged(1, 60);
     let mut manifest = machine.checkpoint();
     // This store uses none of the segments.
     manifest.segments.remove(0);
-    let store = Machine::new().store;
+    let store = empty().store;
     let mut later = manifest.clone();
     later.segments.remove(0);
     let mut scrubber = SnapshotScrubber::default();

@@ -1,14 +1,20 @@
 //! Transfer of a store to a member that is far behind.
 
-use quorate_mvcc::{ChunkError, ChunkId, Incoming, Manifest, Store};
+use quorate_mvcc::{ChunkError, ChunkId, Incoming, Manifest, Revision, Store};
+use quorate_mvcc_drills::harness::{BESIDE, Request, StoreHarness};
 use quorate_vfs::{DiskFailure, DiskOp, MemDisk, ReadDisk};
 
-use super::support::{BESIDE, Content, Draws, Machine, OPTIONS, Request, dir};
+use super::support::{Content, Draws, OPTIONS, Shorthands, aged, dir, empty, harness_of};
 
 const CHUNK_BYTES: u32 = 170;
 
 /// Fetches up to `limit` chunks. Returns whether the transfer is complete.
-fn fetch(sender: &Machine, receiver: &mut Machine, incoming: &mut Incoming, limit: usize) -> bool {
+fn fetch(
+    sender: &StoreHarness,
+    receiver: &mut StoreHarness,
+    incoming: &mut Incoming,
+    limit: usize,
+) -> bool {
     for _ in 0..limit {
         let Some(chunk) = incoming.next_missing(&receiver.disk).expect("the disk is sound") else {
             return true;
@@ -21,44 +27,44 @@ fn fetch(sender: &Machine, receiver: &mut Machine, incoming: &mut Incoming, limi
 }
 
 /// Opens the store that arrived, after a loss of power that spares nothing.
-fn install(receiver: &mut Machine, incoming: Incoming) -> Manifest {
+fn install(receiver: &mut StoreHarness, incoming: Incoming) -> Manifest {
     let (manifest, operations) = incoming.finish();
     assert_eq!(manifest.beside, BESIDE, "it comes along");
     DiskOp::execute_all(&operations, &mut receiver.disk).expect("all is there");
-    receiver.disk.power_loss(|_| false);
+    receiver.disk.inner.power_loss(|_| false);
     let opened = Store::open(&mut receiver.disk, &dir(), Some(&manifest), OPTIONS);
     let (store, opened) = opened.expect("all was verified");
     assert_eq!(opened.rebuilt, []);
     receiver.store = store;
     receiver.store.retain(&[&manifest], None);
-    receiver.write();
+    receiver.flush();
     manifest
 }
 
-fn live_on(machine: &mut Machine, draws: &mut Draws, requests: usize) {
+fn live_on(machine: &mut StoreHarness, draws: &mut Draws, requests: usize) {
     for _ in 0..requests {
         let request = draws.request(machine.store.revision());
-        machine.apply(&request);
+        machine.submit(&request);
     }
 }
 
 #[test]
 fn a_store_arrives_whole_while_the_sender_writes_and_compacts() {
-    let mut sender = Machine::aged(21, 150);
+    let mut sender = aged(21, 150);
     let manifest = sender.checkpoint();
     let content = sender.content();
-    let mut receiver = Machine::aged(5, 30);
+    let mut receiver = aged(5, 30);
     let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
     let mut draws = Draws::new(1);
     while !fetch(&sender, &mut receiver, &mut incoming, 2) {
         live_on(&mut sender, &mut draws, 3);
         let current = sender.store.revision().0;
-        sender.apply(&Request::Compact(current));
-        sender.work();
+        sender.submit(&Request::Compact(Revision(current)));
+        sender.settle().expect("no damage blocks it");
         let newer = sender.checkpoint();
         // The sender retains the snapshot during the transfer.
         sender.store.retain(&[&manifest, &newer], None);
-        sender.write();
+        sender.flush();
     }
     let total = manifest.segments.iter().map(|segment| segment.data.len).sum();
     assert_eq!(incoming.received(), (total, total));
@@ -70,11 +76,11 @@ fn a_store_arrives_whole_while_the_sender_writes_and_compacts() {
 
 #[test]
 fn a_transfer_resumes_after_each_loss_of_power() {
-    let mut sender = Machine::aged(22, 200);
+    let mut sender = aged(22, 200);
     let manifest = sender.checkpoint();
     let content = sender.content();
     for seed in 0..12 {
-        let mut receiver = Machine::new();
+        let mut receiver = empty();
         let mut draws = Draws::new(seed);
         let (mut fetched, mut losses) = (0, 0);
         let incoming = loop {
@@ -86,7 +92,7 @@ fn a_transfer_resumes_after_each_loss_of_power() {
             if fetch(&sender, &mut receiver, &mut incoming, limit) {
                 break incoming;
             }
-            receiver.disk.power_loss(|_| draws.below(2) == 0);
+            receiver.disk.inner.power_loss(|_| draws.below(2) == 0);
             let opened = Store::open(&mut receiver.disk, &dir(), None, OPTIONS);
             receiver.store = opened.expect("an empty store").0;
             losses += 1;
@@ -101,12 +107,12 @@ fn a_transfer_resumes_after_each_loss_of_power() {
 
 #[test]
 fn a_transfer_that_resumes_after_a_failed_sync_does_not_trust_the_page_cache() {
-    let mut sender = Machine::aged(22, 100);
+    let mut sender = aged(22, 100);
     let manifest = sender.checkpoint();
     let content = sender.content();
     // Each segment has a sync of its data, and one of its keys.
     for failing in 0..2 * manifest.segments.len() {
-        let mut receiver = Machine::new();
+        let mut receiver = empty();
         let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
         let mut syncs = 0;
         'fetching: loop {
@@ -116,7 +122,7 @@ fn a_transfer_that_resumes_after_a_failed_sync_does_not_trust_the_page_cache() {
             for operation in incoming.accept(&chunk, &data).expect("it is sound") {
                 if matches!(operation, DiskOp::Sync { .. }) {
                     if syncs == failing {
-                        receiver.disk.arm(DiskFailure::SyncKeepingCache { spared: 0 });
+                        receiver.disk.inner.arm(DiskFailure::SyncKeepingCache { spared: 0 });
                     }
                     syncs += 1;
                 }
@@ -136,9 +142,9 @@ fn a_transfer_that_resumes_after_a_failed_sync_does_not_trust_the_page_cache() {
 
 #[test]
 fn a_second_snapshot_soon_after_the_first_fetches_only_what_is_new() {
-    let mut sender = Machine::aged(23, 200);
+    let mut sender = aged(23, 200);
     let first = sender.checkpoint();
-    let mut receiver = Machine::new();
+    let mut receiver = empty();
     let mut incoming = receiver.store.receive(first.clone(), &[], CHUNK_BYTES);
     assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
     install(&mut receiver, incoming);
@@ -154,9 +160,9 @@ fn a_second_snapshot_soon_after_the_first_fetches_only_what_is_new() {
 
 #[test]
 fn a_transfer_that_replaces_another_is_not_disturbed_by_its_pending_operations() {
-    let mut sender = Machine::aged(28, 200);
+    let mut sender = aged(28, 200);
     let first = sender.checkpoint();
-    let mut receiver = Machine::new();
+    let mut receiver = empty();
     let mut incoming = receiver.store.receive(first.clone(), &[], CHUNK_BYTES);
     fetch(&sender, &mut receiver, &mut incoming, 6);
     // These operations are on their way to the disk while the next snapshot comes.
@@ -186,9 +192,9 @@ fn a_transfer_that_replaces_another_is_not_disturbed_by_its_pending_operations()
 /// Nothing that was damaged on the way, or at the sender, becomes part of a store.
 #[test]
 fn every_bit_that_flips_on_the_way_is_noticed() {
-    let mut sender = Machine::aged(24, 25);
+    let mut sender = aged(24, 25);
     let manifest = sender.checkpoint();
-    let mut receiver = Machine::new();
+    let mut receiver = empty();
     let mut incoming = receiver.store.receive(manifest, &[], CHUNK_BYTES);
     let mut refused = 0;
     while let Some(chunk) = incoming.next_missing(&receiver.disk).expect("the disk is sound") {
@@ -221,12 +227,12 @@ fn every_bit_that_flips_on_the_way_is_noticed() {
 
 #[test]
 fn sound_records_that_are_not_those_of_the_segment_are_fetched_anew() {
-    let mut sender = Machine::aged(25, 60);
+    let mut sender = aged(25, 60);
     let honest = sender.checkpoint();
     // A manifest whose checksum is that of other bytes: all records are intact.
     let mut manifest = honest.clone();
     manifest.segments[1].data.crc ^= 1;
-    let mut receiver = Machine::new();
+    let mut receiver = empty();
     let mut incoming = receiver.store.receive(manifest, &[], CHUNK_BYTES);
     let mut different = 0;
     for _ in 0..100 {
@@ -249,9 +255,9 @@ fn sound_records_that_are_not_those_of_the_segment_are_fetched_anew() {
 
 #[test]
 fn chunks_that_come_late_or_twice_are_not_taken() {
-    let mut sender = Machine::aged(26, 60);
+    let mut sender = aged(26, 60);
     let manifest = sender.checkpoint();
-    let mut receiver = Machine::new();
+    let mut receiver = empty();
     let mut incoming = receiver.store.receive(manifest, &[], CHUNK_BYTES);
     let first = incoming.next_missing(&receiver.disk).expect("sound").expect("all is missing");
     let read = |chunk: &ChunkId| sender.store.reader(&sender.disk).chunk(chunk).expect("there");
@@ -268,11 +274,11 @@ fn chunks_that_come_late_or_twice_are_not_taken() {
 
 #[test]
 fn an_empty_store_arrives_too_and_others_transfers_are_removed() {
-    let mut receiver = Machine::aged(3, 10);
-    let mut sender = Machine::aged(27, 50);
+    let mut receiver = aged(3, 10);
+    let mut sender = aged(27, 50);
     let mut incoming = receiver.store.receive(sender.checkpoint(), &[], CHUNK_BYTES);
     fetch(&sender, &mut receiver, &mut incoming, 3);
-    let nothing = Machine::new().checkpoint();
+    let nothing = empty().checkpoint();
     let mut incoming = receiver.store.receive(nothing, &[], CHUNK_BYTES);
     let others = incoming.remove_others(&receiver.disk).expect("the disk is sound");
     assert!(!others.is_empty());
@@ -285,14 +291,14 @@ fn an_empty_store_arrives_too_and_others_transfers_are_removed() {
 
 #[test]
 fn segments_that_are_known_to_be_damaged_are_fetched_again() {
-    let mut sender = Machine::aged(30, 200);
+    let mut sender = aged(30, 200);
     let first = sender.checkpoint();
-    let mut receiver = Machine::new();
+    let mut receiver = empty();
     let mut incoming = receiver.store.receive(first, &[], CHUNK_BYTES);
     assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
     let here = install(&mut receiver, incoming);
     let [damaged, ..] = here.segments[..] else { panic!("a store has segments") };
-    receiver.disk.flip_bit(&damaged.id.data_file(&dir()), 1000);
+    receiver.disk.inner.flip_bit(&damaged.id.data_file(&dir()), 1000);
     live_on(&mut sender, &mut Draws::new(3), 10);
     let second = sender.checkpoint();
     let mut incoming = receiver.store.receive(second, &[damaged.id], CHUNK_BYTES);
@@ -305,9 +311,9 @@ fn segments_that_are_known_to_be_damaged_are_fetched_again() {
 
 #[test]
 fn segments_that_an_arriving_store_shares_are_retained_until_it_is_complete() {
-    let mut sender = Machine::aged(31, 200);
+    let mut sender = aged(31, 200);
     let first = sender.checkpoint();
-    let mut receiver = Machine::new();
+    let mut receiver = empty();
     let mut incoming = receiver.store.receive(first, &[], CHUNK_BYTES);
     assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
     install(&mut receiver, incoming);
@@ -315,11 +321,11 @@ fn segments_that_an_arriving_store_shares_are_retained_until_it_is_complete() {
     let second = sender.checkpoint();
     let mut incoming = receiver.store.receive(second, &[], CHUNK_BYTES);
     // Meanwhile the receiver merges all its segments, and drops the old ones.
-    receiver.apply(&Request::Compact(receiver.store.revision().0));
-    receiver.work();
+    receiver.submit(&Request::Compact(receiver.store.revision()));
+    receiver.settle().expect("no damage blocks it");
     let merged = receiver.checkpoint();
     receiver.store.retain(&[&merged], Some(&incoming));
-    receiver.write();
+    receiver.flush();
     assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
     install(&mut receiver, incoming);
     receiver.content().assert_is(&sender.content());
@@ -327,12 +333,12 @@ fn segments_that_an_arriving_store_shares_are_retained_until_it_is_complete() {
 
 #[test]
 fn a_store_that_replaces_another_reuses_no_segment_name() {
-    let mut sender = Machine::aged(32, 120);
+    let mut sender = aged(32, 120);
     let (first, content) = (sender.checkpoint(), sender.content());
     live_on(&mut sender, &mut Draws::new(8), 60);
     let second = sender.checkpoint();
     sender.store.retain(&[&first, &second], None);
-    let mut receiver = Machine::new();
+    let mut receiver = empty();
     let mut incoming = receiver.store.receive(first, &[], CHUNK_BYTES);
     let mut later = receiver.store.receive(second, &[], CHUNK_BYTES);
     assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
@@ -347,9 +353,9 @@ fn a_store_that_replaces_another_reuses_no_segment_name() {
     let (arrived, operations) = later.finish();
     DiskOp::execute_all(&operations, &mut receiver.disk).expect("all is there");
     for (manifest, content) in [(own, own_content), (arrived, sender.content())] {
-        let mut disk = receiver.disk.clone();
+        let mut disk = receiver.disk.inner.clone();
         let opened = Store::open(&mut disk, &dir(), Some(&manifest), OPTIONS);
         let (store, _) = opened.expect("neither has written over the other");
-        Machine { disk, store }.content().assert_is(&content);
+        harness_of(disk, store).content().assert_is(&content);
     }
 }

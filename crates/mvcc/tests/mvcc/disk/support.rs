@@ -1,50 +1,18 @@
-//! Helpers for the tests of the store on a disk.
+//! Fixed histories and shorthands for the tests of single cases, on the harness of the drills.
 
 use bytes::Bytes;
 use quorate_mvcc::{
-    CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, KvHash, Manifest,
-    PutRequest, RangeRequest, RangeResponse, RequestOp, Revision, Store, StoreOptions, TxnRequest,
+    Compare, CompareResult, CompareTarget, DeleteRangeRequest, KvHash, PutRequest, RangeRequest,
+    RangeResponse, RequestOp, Revision, Store, StoreOptions, TxnRequest,
 };
-use quorate_vfs::{Disk, DiskOp, DiskPath, MemDisk};
+use quorate_mvcc_drills::harness::{Request, StoreHarness, all_keys, execute};
+use quorate_vfs::{Disk, DiskPath, MemDisk};
 
-/// The owner's state in a manifest.
-pub(crate) const BESIDE: &[u8] = b"alarms";
 pub(crate) const OPTIONS: StoreOptions =
     StoreOptions { segment_bytes: 600, flush_bytes: 150, cache_bytes: 4000, changes_a_step: 8 };
 
 pub(crate) fn dir() -> DiskPath {
     DiskPath::new("store").expect("a valid name")
-}
-
-#[derive(Clone, Debug)]
-pub(crate) enum Request {
-    Put(PutRequest),
-    Delete(DeleteRangeRequest),
-    Txn(TxnRequest),
-    /// Compacts at this revision.
-    Compact(i64),
-}
-
-/// The response, as text.
-pub(crate) fn apply(store: &mut Store, disk: &dyn Disk, request: &Request) -> String {
-    let mut applier = store.applier(disk);
-    match request {
-        Request::Put(put) => format!("{:?}", applier.put(put)),
-        Request::Delete(delete) => format!("{:?}", applier.delete_range(delete)),
-        Request::Txn(txn) => format!("{:?}", applier.txn(txn)),
-        Request::Compact(revision) => {
-            format!("{:?}", store.compact(&CompactRequest { revision: Revision(*revision) }))
-        }
-    }
-}
-
-pub(crate) fn everything(at: Option<Revision>) -> RangeRequest {
-    RangeRequest {
-        key: Bytes::from_static(b"\0"),
-        range_end: Bytes::from_static(b"\0"),
-        revision: at,
-        ..RangeRequest::default()
-    }
 }
 
 /// All that can be read of a store.
@@ -73,7 +41,7 @@ impl Content {
         let oldest = store.compact_revision().max(Revision::INITIAL);
         let at = (oldest.0..=store.revision().0).map(|revision| {
             let revision = Some(Revision(revision));
-            let all = reader.range(&everything(revision)).expect("nothing is damaged");
+            let all = reader.range(&all_keys(revision)).expect("nothing is damaged");
             (all, reader.hash_kv(revision).expect("nothing is damaged"))
         });
         let (digest, compacted) = (store.digest(), store.compact_revision());
@@ -120,7 +88,7 @@ impl Draws {
         };
         let success = vec![
             RequestOp::Put(self.put()),
-            RequestOp::Range(RangeRequest { limit: 3, ..everything(None) }),
+            RequestOp::Range(RangeRequest { limit: 3, ..all_keys(None) }),
             RequestOp::DeleteRange(self.delete()),
         ];
         let failure = vec![RequestOp::Put(self.put())];
@@ -130,70 +98,53 @@ impl Draws {
     pub(crate) fn request(&mut self, current: Revision) -> Request {
         match self.below(20) {
             0..12 => Request::Put(self.put()),
-            12..15 => Request::Delete(self.delete()),
+            12..15 => Request::DeleteRange(self.delete()),
             15..19 => Request::Txn(self.txn()),
-            _ => Request::Compact(current.0 - self.below(12) as i64),
+            _ => Request::Compact(Revision(current.0 - self.below(12) as i64)),
         }
     }
 }
 
-/// A store and a disk that carries out its operations at once.
-pub(crate) struct Machine {
-    pub(crate) disk: MemDisk,
-    pub(crate) store: Store,
+pub(crate) fn empty() -> StoreHarness {
+    StoreHarness::empty(OPTIONS)
 }
 
-impl Machine {
-    pub(crate) fn new() -> Machine {
-        let mut disk = MemDisk::new();
-        let (store, _) = Store::open(&mut disk, &dir(), None, OPTIONS).expect("an empty disk");
-        Machine { disk, store }
+/// A store that has applied random requests.
+pub(crate) fn aged(seed: u64, requests: usize) -> StoreHarness {
+    let mut harness = empty();
+    let mut draws = Draws::new(seed);
+    for _ in 0..requests {
+        harness.submit(&draws.request(harness.store.revision()));
     }
+    harness
+}
 
-    /// A store that has applied random requests.
-    pub(crate) fn aged(seed: u64, requests: usize) -> Machine {
-        let (mut machine, mut draws) = (Machine::new(), Draws::new(seed));
-        for _ in 0..requests {
-            let request = draws.request(machine.store.revision());
-            machine.apply(&request);
-        }
-        machine
-    }
+pub(crate) fn harness_of(disk: MemDisk, store: Store) -> StoreHarness {
+    let mut harness = empty();
+    harness.disk.inner = disk;
+    harness.store = store;
+    harness
+}
 
-    pub(crate) fn apply(&mut self, request: &Request) -> String {
+/// The response, as text.
+pub(crate) fn apply(store: &mut Store, disk: &dyn Disk, request: &Request) -> String {
+    format!("{:?}", execute(store, disk, request))
+}
+
+pub(crate) trait Shorthands {
+    /// Applies a request, which may meet damage, and carries out its writes.
+    fn submit(&mut self, request: &Request) -> String;
+    fn content(&self) -> Content;
+}
+
+impl Shorthands for StoreHarness {
+    fn submit(&mut self, request: &Request) -> String {
         let answer = apply(&mut self.store, &self.disk, request);
-        self.write();
+        self.flush();
         answer
     }
 
-    pub(crate) fn write(&mut self) {
-        while self.store.has_ops() {
-            let operations = self.store.take_ops();
-            DiskOp::execute_all(&operations, &mut self.disk).expect("the disk is sound");
-            self.store.ops_done();
-        }
-    }
-
-    /// Takes a checkpoint that carries `BESIDE`.
-    pub(crate) fn checkpoint(&mut self) -> Manifest {
-        let manifest = self.store.checkpoint(Bytes::from_static(BESIDE));
-        self.write();
-        manifest
-    }
-
-    /// Carries out all that compactions left to do.
-    pub(crate) fn work(&mut self) {
-        loop {
-            let progress = self.store.work(&self.disk, 400);
-            assert_eq!(progress.damage, None);
-            if progress.is_idle {
-                break;
-            }
-            self.write();
-        }
-    }
-
-    pub(crate) fn content(&self) -> Content {
+    fn content(&self) -> Content {
         Content::of(&self.store, &self.disk)
     }
 }

@@ -1,7 +1,10 @@
 //! A member whose disk is empty asks the others whether it has run before.
 
-use quorate_member::{Config, HaltReason, Member, Timer};
-use quorate_raft::{NodeId, Role};
+use quorate_member::{
+    Config, FirstStartMessage, HaltReason, Input, Member, Output, PeerMessage, RecoveryError, Time,
+    Timer,
+};
+use quorate_raft::{Body, LogIndex, Message, NodeId, Role, Snapshot};
 use quorate_vfs::MemDisk;
 
 use crate::cluster_harness::{Group, get, put, value};
@@ -63,4 +66,34 @@ fn a_founder_that_starts_late_votes_and_catches_up() {
     let read = group.ask(2, get("k"));
     group.beat(1);
     assert_eq!(value(group.answer(read)).as_deref(), Some(&b"v"[..]));
+}
+
+#[test]
+fn a_member_answers_without_a_search_of_the_entries_that_a_snapshot_replaces() {
+    let [from, to, asker] = [1, 2, 3].map(NodeId);
+    let config = Config::new(from, 7, Some(vec![from, to, asker]), 0);
+    let disk = &mut MemDisk::new();
+    Member::found_from::<RecoveryError>(config.clone(), disk, Default::default(), |_, _| Ok(()))
+        .expect("an empty disk");
+    let (leader, _) = Member::start(config, disk, Time(0)).expect("a sound disk");
+    let snapshot = Snapshot { index: LogIndex(1 << 50), ..leader.view().snapshot.clone() };
+    let term = snapshot.term;
+    let raft =
+        |body, payloads| PeerMessage::Raft { message: Message { from, to, term, body }, payloads };
+
+    // Its disk completes nothing, so the snapshot stays unapplied.
+    let disk = &mut MemDisk::new();
+    let (mut member, _) =
+        Member::start(Config::new(to, 7, None, 1 << 32), disk, Time(0)).expect("an empty disk");
+    for message in [
+        FirstStartMessage::NeverStarted.between(from, to),
+        raft(Body::Commit { commit: LogIndex::ZERO }, Vec::new()),
+        raft(Body::Snapshot(snapshot.into()), vec![leader.manifests()[0].encode()]),
+        FirstStartMessage::Question.between(asker, to),
+    ] {
+        member.handle(Time(0), Input::Peer(message), disk);
+    }
+    assert_eq!((member.applied(), member.view().log.base()), (LogIndex::ZERO, LogIndex(1 << 50)));
+    let mut outputs = std::iter::from_fn(|| member.poll());
+    assert!(outputs.any(|output| matches!(output, Output::Send(it) if it.to() == asker)));
 }

@@ -145,8 +145,9 @@ fn has_started(id: NodeId, core: &Core) -> bool {
     let (raft, journal) = (&core.consensus.raft, &core.consensus.journal);
     let known = core.state.cluster.members.get(id);
     let mut has_started = known.is_some_and(|known| !known.attributes.name.is_empty());
-    for index in (core.state.applied.0 + 1..=raft.log().last_index().0).map(LogIndex) {
-        // A snapshot that is not installed yet has replaced the entry.
+    // A snapshot that is not installed yet may have replaced billions of entries.
+    let after = core.state.applied.max(raft.log().base());
+    for index in (after.0 + 1..=raft.log().last_index().0).map(LogIndex) {
         let Some(entry) = journal.get(index) else { continue };
         if entry.kind == EntryKind::Change {
             has_started &= raft.membership().at(index).1.contains(id);

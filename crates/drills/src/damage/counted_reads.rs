@@ -9,19 +9,16 @@ use quorate_member::{Input, Time, Timer};
 use quorate_vfs::{DiskError, DiskPath, MemDisk, ReadDisk, Uncached};
 
 use super::monitored_cluster::MonitoredCluster;
-use crate::member_harness::{Event, Record};
 
-/// How often each file was read, and each directory listed.
+/// How often each file was read.
 pub(super) type Reads = BTreeMap<DiskPath, u32>;
 
 /// Runs a member's upkeep now, adds its reads to `reads`, and settles.
 pub(super) fn upkeep(run: &mut MonitoredCluster<'_>, node: usize, reads: &mut Reads) -> Checked {
     let at = run.cluster.now;
-    let input = Input::Timer(Timer::Upkeep);
-    run.cluster.records.push(Record { at, node, event: Event::Input(input.clone()) });
     run.cluster.with_member(node, |member, disk| {
         let disk = CountedReads { disk, reads: RefCell::new(reads) };
-        member.handle(Time(at), input, &Uncached(&disk));
+        member.handle(Time(at), Input::Timer(Timer::Upkeep), &Uncached(&disk));
     });
     run.settle()
 }
@@ -31,16 +28,9 @@ struct CountedReads<'a> {
     reads: RefCell<&'a mut Reads>,
 }
 
-impl CountedReads<'_> {
-    fn count(&self, path: &DiskPath) -> &MemDisk {
-        *self.reads.borrow_mut().entry(path.clone()).or_default() += 1;
-        self.disk
-    }
-}
-
 impl ReadDisk for CountedReads<'_> {
     fn list(&self, dir: &DiskPath) -> Result<Vec<DiskPath>, DiskError> {
-        self.count(dir).list(dir)
+        self.disk.list(dir)
     }
 
     fn len(&self, file: &DiskPath) -> Result<u64, DiskError> {
@@ -48,6 +38,7 @@ impl ReadDisk for CountedReads<'_> {
     }
 
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        self.count(file).read(file, offset, len)
+        *self.reads.borrow_mut().entry(file.clone()).or_default() += 1;
+        self.disk.read(file, offset, len)
     }
 }

@@ -3,52 +3,76 @@
 
 use bytes::Bytes;
 use quorate_drill::Checked;
+use quorate_drill::verdict::require;
 use quorate_member::{Member, PeerMessage, Request, StoreMessage, Timer};
 use quorate_raft::LogIndex;
 
 use super::monitored_cluster::MonitoredCluster;
-use super::monitors::step::{GARBLED, is_about_files};
-use crate::member_harness::{Delivery, id_of};
+use crate::member_harness::id_of;
 
-#[derive(Clone, Copy, Debug)]
-enum Disturbance {
-    Deliver,
-    Wait,
-    Trickle,
-    StaleRequest,
-    Lose,
-    Garble,
-    RepeatOld,
-    RepeatLastOften,
-    ToggleDisk,
-    CompleteBatch,
-    ToggleWork,
-    Restart,
-    Write,
-    Compact,
-    MoveLeader,
-}
+/// A note, and an action that takes the victim and a count.
+type Disturbance = (&'static str, fn(&mut MonitoredCluster<'_>, usize, u64) -> Checked);
 
-/// A network in which messages about records and snapshots wait for the drill.
-pub(super) fn held(message: &PeerMessage) -> Delivery {
-    if is_about_files(message) { Delivery::Hold } else { Delivery::Deliver }
-}
+const DELIVERY: Disturbance = ("messages arrive", |run, _, count| run.deliver_held(count * count));
+const DELAY: Disturbance = ("time passes", |run, victim, count| {
+    run.cluster.now += run.config(victim).snapshot_retry_ns / 12 * (count - 1);
+    run.pass(1)
+});
+const SLOW_DISK: Disturbance = ("the victim's disk hangs, or works again", |run, victim, _| {
+    run.cluster.nodes[victim].is_disk_held ^= true;
+    Ok(())
+});
+const SLOW_WORK: Disturbance = ("the victim's long work stops, or goes on", |run, victim, _| {
+    set_slow_work(run, victim, !run.cluster.nodes[victim].held_timers.contains(&Timer::Compaction));
+    Ok(())
+});
+const OTHERS: [Disturbance; 13] = [
+    SLOW_DISK,
+    SLOW_WORK,
+    ("the victim's disk completes a batch", |run, victim, _| {
+        run.cluster.complete_batch(victim);
+        Ok(())
+    }),
+    ("the messages under way are lost", |run, _, _| {
+        run.cluster.messages.clear();
+        Ok(())
+    }),
+    ("the data under way is garbled", |run, _, count| {
+        run.deliver_held(count.min(2))?;
+        run.cluster.messages.iter_mut().for_each(garble);
+        Ok(())
+    }),
+    ("an old message arrives again", |run, _, count| {
+        let old = run.drill.any(run.sent.iter().take(count as usize * 3)).cloned();
+        old.map_or(Ok(()), |message| run.deliver(message))
+    }),
+    ("the victim's last request arrives many times", |run, victim, count| {
+        let last = run.sent.iter().rfind(|it| it.from() == id_of(victim)).cloned();
+        last.into_iter().cycle().take(count as usize * 3).try_for_each(|it| run.deliver(it))
+    }),
+    ("an old request for a snapshot arrives", |run, victim, _| ask_for_any_snapshot(run, victim)),
+    ("the victim has many upkeeps at once", |run, victim, _| check_request_rate(run, victim)),
+    ("the victim loses power", |run, victim, _| run.restart(victim)),
+    ("clients write", |run, _, count| (0..count + 3).try_for_each(|_| run.write())),
+    ("a client compacts", |run, _, _| run.compact()),
+    ("the leader hands over", |run, victim, _| {
+        let leader = run.leader();
+        let next = run.cluster.running().into_iter().find(|it| ![leader, victim].contains(it));
+        run.submit(Request::TransferLeadership(id_of(next.unwrap_or(leader))))
+    }),
+];
 
 /// Draws some kinds of disturbances, and lets them strike. The messages have to be held.
 pub(super) fn strike(run: &mut MonitoredCluster<'_>, victim: usize) -> Checked {
-    use Disturbance::*;
-    let mut kinds = vec![(4, Deliver), (2, Wait), (1, CompleteBatch)];
-    let of_messages = [Trickle, StaleRequest, Lose, Garble, RepeatOld, RepeatLastOften];
-    let of_members = [ToggleDisk, ToggleWork, Restart, Write, Write, Compact, MoveLeader];
-    for kind in of_messages.into_iter().chain(of_members) {
-        kinds.push((run.drill.pick(&[0, 0, 1, 2]), kind));
-    }
+    let mut kinds = vec![(4, DELIVERY), (3, DELAY)];
+    kinds.extend(OTHERS.map(|kind| (run.drill.pick(&[0, 0, 1, 3]), kind)));
     // A stall matters only if it has begun before the repair ends.
-    let mut first = Some(run.drill.pick(&[ToggleDisk, ToggleWork, Deliver]));
+    let mut first = Some(run.drill.pick(&[SLOW_DISK, SLOW_WORK, DELIVERY]));
     for _ in 0..run.drill.within(3..=16) {
-        let kind = first.take().unwrap_or_else(|| run.drill.weighted(&kinds));
-        run.drill.note(|| format!("{kind:?}"));
-        disturb(run, victim, kind)?;
+        let (note, disturb) = first.take().unwrap_or_else(|| run.drill.weighted(&kinds));
+        let count = run.drill.pick(&[1, 1, 2, 3, 5, 14]);
+        run.drill.note(|| note.to_owned());
+        disturb(run, victim, count)?;
         run.settle()?;
     }
     run.cluster.nodes[victim].is_disk_held = false;
@@ -56,76 +80,31 @@ pub(super) fn strike(run: &mut MonitoredCluster<'_>, victim: usize) -> Checked {
     Ok(())
 }
 
-fn disturb(run: &mut MonitoredCluster<'_>, victim: usize, kind: Disturbance) -> Checked {
-    let count = run.drill.pick(&[1, 1, 2, 3, 5, 14]);
-    match kind {
-        Disturbance::Deliver => deliver(run, count * count)?,
-        Disturbance::Wait => run.pass(count)?,
-        Disturbance::Trickle => trickle(run, count)?,
-        Disturbance::StaleRequest => ask_for_any_snapshot(run, victim)?,
-        Disturbance::Lose => run.cluster.messages.clear(),
-        Disturbance::Garble => {
-            deliver(run, count.min(2))?;
-            run.cluster.messages.iter_mut().for_each(garble);
-        }
-        Disturbance::RepeatOld => {
-            let old = run.drill.any(run.sent.iter().take(count as usize * 3)).cloned();
-            old.into_iter().for_each(|message| run.cluster.deliver(message));
-        }
-        Disturbance::RepeatLastOften => {
-            let last = run.sent.iter().rfind(|it| it.from() == id_of(victim)).cloned();
-            for message in last.iter().cycle().take(count as usize * 3) {
-                run.cluster.deliver(message.clone());
-                run.settle()?;
-            }
-        }
-        Disturbance::ToggleDisk => run.cluster.nodes[victim].is_disk_held ^= true,
-        Disturbance::CompleteBatch => run.cluster.complete_batch(victim),
-        Disturbance::ToggleWork => {
-            let is_slow = run.cluster.nodes[victim].held_timers.is_empty();
-            set_slow_work(run, victim, is_slow);
-        }
-        Disturbance::Restart => run.restart(victim)?,
-        Disturbance::Write => run.write_up_to(12)?,
-        Disturbance::Compact => run.compact()?,
-        Disturbance::MoveLeader => {
-            let leader = run.leader();
-            let next = run.cluster.running().into_iter().find(|it| ![leader, victim].contains(it));
-            run.submit(Request::TransferLeadership(id_of(next.unwrap_or(leader))))?;
-        }
-    }
-    Ok(())
-}
-
-/// Delivers so many of the held messages, and of the answers to them.
-pub(super) fn deliver(run: &mut MonitoredCluster<'_>, count: u64) -> Checked {
-    for _ in 0..count {
-        let Some(message) = run.cluster.messages.pop_front() else { break };
-        run.cluster.deliver(message);
-        run.settle()?;
-    }
-    Ok(())
-}
-
-/// One request and its answer arrive in each tick.
-pub(super) fn trickle(run: &mut MonitoredCluster<'_>, ticks: u64) -> Checked {
-    (0..ticks).try_for_each(|_| run.pass(1).and_then(|()| deliver(run, 2)))
+/// A member gives its peers some time to answer, however often its timer fires.
+pub(super) fn check_request_rate(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
+    let earlier = run.sent.len();
+    (0..6).try_for_each(|_| run.fire(node, Timer::Upkeep))?;
+    let sent = &run.sent[earlier..];
+    let copies = sent.iter().filter(|it| Some(*it) == sent.last()).count();
+    require(copies <= 2, "request-flood", || {
+        format!("n{node} sends one request {copies} times, though no time passes")
+    })
 }
 
 /// A request arrives that the member may have sent long ago, so that it gets an offer unasked.
 pub(super) fn ask_for_any_snapshot(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
     let peer = (node + run.drill.pick(&[1, 2])) % run.cluster.nodes.len();
-    run.drill.note(|| format!("n{peer} gets an old request of n{node} for a snapshot"));
     let message = StoreMessage::WantSnapshot { after: LogIndex::ZERO };
-    run.cluster.deliver(PeerMessage::Store { from: id_of(node), to: id_of(peer), message });
-    run.settle()
+    run.deliver(PeerMessage::Store { from: id_of(node), to: id_of(peer), message })
 }
 
 /// Slow work takes the smallest first step, and no further one.
 fn set_slow_work(run: &mut MonitoredCluster<'_>, node: usize, is_slow: bool) {
     let limit = if is_slow { 1 } else { Member::DEFAULT_STEP_LIMIT };
     run.cluster.with_member(node, |member, _| member.set_step_limit(limit));
-    run.cluster.nodes[node].held_timers = Vec::from_iter(is_slow.then_some(Timer::Compaction));
+    let held = &mut run.cluster.nodes[node].held_timers;
+    held.retain(|timer| *timer != Timer::Compaction);
+    held.extend(is_slow.then_some(Timer::Compaction));
 }
 
 /// Changes the data, as a misdirected read of the sender would.
@@ -134,6 +113,6 @@ fn garble(message: &mut PeerMessage) {
         && let StoreMessage::Chunk { data, .. } | StoreMessage::Record { record: Some(data), .. } =
             message
     {
-        *data = Bytes::from(vec![GARBLED; data.len()]);
+        *data = Bytes::from(vec![0xa5; data.len()]);
     }
 }

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use quorate_drill::Drill;
 use quorate_member::Member;
 use quorate_mvcc::{ChangeId, Manifest, SegmentId};
 use quorate_mvcc_drills::frames;
@@ -10,8 +11,6 @@ use quorate_oracle::disk_layout::{directory, exposed, is_set_aside};
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 use quorate_wal::{SnapshotId, snap};
 use quorate_world::{Exposed, FileKind};
-
-use quorate_drill::Drill;
 
 /// A snapshot's file begins with a checksum, some of whose bits have no meaning.
 const SNAPSHOT_HEAD_BYTES: u64 = 6;
@@ -89,12 +88,10 @@ pub(super) fn whole(disk: &MemDisk, file: DiskPath) -> Option<Exposed> {
     (end > 0).then_some(Exposed { file, bytes: 0..end })
 }
 
-/// Flips the lowest bits of a byte, and returns its offset. A checksum can correct a single one.
-pub(super) fn flip(drill: &mut Drill, disk: &mut MemDisk, place: &Exposed, bits: u64) -> u64 {
+/// Flips the lowest bits of a byte. A checksum can correct a single one.
+pub(super) fn flip(drill: &mut Drill, disk: &mut MemDisk, place: &Exposed, bits: u64) {
     let byte = drill.within(place.bytes.start..=place.bytes.end - 1);
-    drill.note(|| format!("{bits} bits of byte {byte} of {} flip", place.file));
     for bit in 0..bits {
         disk.flip_bit(&place.file, byte * 8 + bit);
     }
-    byte
 }

@@ -1,23 +1,22 @@
 //! Drills of recovery, repair, snapshot transfer and background work.
 //!
-//! A drill is a few `episodes`. Each strikes a cluster that is at rest, so it knows exactly what has
-//! to follow, and ends when the cluster is [at rest](rest) again. Meanwhile `monitors` judge each
-//! step of each member.
+//! A drill is a few `episodes`, mostly at the same member. Each strikes a cluster that is at rest, so
+//! it can bound what has to follow, and ends when the cluster is [at rest](rest) again.
 
 mod counted_reads;
 mod disturbances;
 mod episodes;
 mod files;
+mod messages;
 mod monitored_cluster;
-mod monitors;
+pub(crate) mod old_age;
 mod rest;
+mod transfer_cost;
 
-use quorate_drill::Checked;
+use quorate_drill::{Checked, Component, Drill};
 
 use self::episodes::{background_pace, first_start, restart, rot, transfer};
 use self::monitored_cluster::MonitoredCluster;
-use quorate_drill::Component;
-use quorate_drill::Drill;
 
 /// What a member does with its own disk alone.
 pub(super) const RECOVERY: Component = Component {
@@ -32,10 +31,13 @@ pub(super) const RECOVERY: Component = Component {
 pub(super) const REPAIR: Component = Component {
     name: "repair",
     invariant: "RepairsFromPeers",
-    statement: "a member gets what it lacks from its peers in time, by the cheapest means, and \
-        asks again only after a loss",
+    statement: "a member gets what it lacks from its peers in time, and at little more than the \
+        necessary cost",
     run: run_repair,
 };
+
+/// About two years, in nanoseconds.
+const MAX_JUMP: u64 = 1 << 56;
 
 type Episode = fn(&mut MonitoredCluster<'_>) -> Checked;
 
@@ -70,8 +72,12 @@ fn run(drill: &mut Drill, size: usize, count: u32, episodes: &[(u64, Episode)]) 
     let mut run = MonitoredCluster::new(drill, size);
     // A member without peers may have to halt for good.
     while run.cluster.leader().is_some() && run.drill.next_step(count) {
+        if run.sometimes(4, "the clock jumps ahead") {
+            run.cluster.now += run.drill.magnitude(1..=MAX_JUMP);
+            rest::reach(&mut run)?;
+        }
         background_pace::of_snapshots(&mut run)?;
-        if run.drill.one_in(4) {
+        if run.sometimes(4, "a client compacts") {
             run.compact()?;
             rest::reach(&mut run)?;
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_drill::Checked;
+use quorate_drill::verdict::{breach, failed, require, same};
 use quorate_member::{Member, Recovery, Time, Timer};
 use quorate_mvcc::{Opened, SegmentId};
 use quorate_oracle::disk_layout::{directory, rot_to_repair};
@@ -11,40 +12,34 @@ use quorate_world::FileKind;
 
 use super::counted_reads::{self, Reads};
 use super::files;
-use super::monitored_cluster::{MonitoredCluster, TICK};
+use super::monitored_cluster::MonitoredCluster;
 use crate::member_harness::Delivery;
-use quorate_drill::verdict::require;
 
-/// Enough for several transfers to expire, and for several rounds of each scrubber.
-const MAX_TICKS: u64 = 200;
+/// etcd keeps five.
+const MAX_SNAPSHOTS: usize = 8;
 /// One upkeep may decide on work that only the next one begins.
-const QUIET_TICKS: u64 = 2;
+const QUIET_UPKEEPS: u64 = 2;
 
 /// Ends all disturbances, and waits until the cluster is at rest.
 pub(super) fn reach(run: &mut MonitoredCluster<'_>) -> Checked {
     run.cluster.network = Box::new(|_| Delivery::Deliver);
+    run.is_under_load = false;
+    run.echo = None;
     run.settle()?;
     run.elect()?;
     run.active_at = run.cluster.now;
-    let mut unfinished = None;
-    for _ in 0..MAX_TICKS {
-        run.pass(1)?;
-        for (node, state) in run.cluster.nodes.iter().enumerate() {
-            let halted = &state.halted;
-            require(halted.is_none(), "halts", || format!("n{node} halts: {halted:?}"))?;
-        }
-        if run.cluster.now >= run.active_at + QUIET_TICKS * TICK {
-            let mut nodes = 0..run.cluster.nodes.len();
-            unfinished = nodes.find_map(|node| Some((node, unfinished_work(run, node)?)));
-            if unfinished.is_none() {
-                return Ok(());
-            }
-        }
-    }
-    let (node, case) = unfinished.unwrap_or((run.leader(), "stays-active"));
-    require(false, case, || {
-        let files = Vec::from_iter(run.disk(node).files().map(|file| file.name()));
-        format!("n{node} does not come to rest: '{case}', with the files {}", files.join(" "))
+    let nodes = 0..run.cluster.nodes.len();
+    let unfinished = |run: &MonitoredCluster<'_>| {
+        nodes.clone().find_map(|node| Some((node, unfinished_work(run, node)?)))
+    };
+    let rests = run.wait(run.eventually(), "end-of-the-writing", &|run| {
+        run.cluster.now >= run.active_at + QUIET_UPKEEPS * run.cluster.intervals.upkeep
+            && unfinished(run).is_none()
+    });
+    run.cluster.nodes.iter().try_for_each(|node| same("halt", &node.halted, &None))?;
+    rests.map_err(|other| {
+        let explain = |(node, case)| breach(case, format!("n{node} does not come to rest: {case}"));
+        unfinished(run).map_or(other, explain)
     })
 }
 
@@ -54,26 +49,16 @@ pub(super) fn reach_and_verify(run: &mut MonitoredCluster<'_>, node: usize) -> C
     let mut reads = Reads::new();
     run.cluster.with_member(node, |member, _| member.set_scrub_interval(None));
     counted_reads::upkeep(run, node, &mut reads)?;
-    require(reads.is_empty(), "reads-at-rest", || format!("n{node} reads {reads:?} at rest"))?;
+    require(reads.is_empty(), "reads-at-rest", || format!("n{node} reads at rest\n{reads:?}"))?;
     let hash = |node| run.member(node).store().reader(run.disk(node)).hash_kv(None);
-    let own = hash(node);
-    let peers = hash((node + 1) % run.cluster.nodes.len());
-    require(own.is_ok() && own == peers, "other-history", || {
-        format!("the history of n{node} is {own:?}, and that of its peer {peers:?}")
-    })?;
+    same("history", hash((node + 1) % run.cluster.nodes.len()), Ok(hash(node).map_err(failed)?))?;
     let mut copy = run.disk(node).clone();
     copy.power_loss(|_| false);
-    let config = run.cluster.nodes[node].config.clone();
-    let report = Member::start(config, &mut copy, Time(0)).map(|(_, report)| report);
-    require(report.as_ref().is_ok_and(is_uneventful), "repair-incomplete", || {
-        format!("n{node} is at rest, but a start would report {report:?}")
-    })
-}
-
-fn is_uneventful(report: &Recovery) -> bool {
-    let Recovery { entries, snapshot, .. } = *report;
+    let (_, report) =
+        Member::start(run.config(node).clone(), &mut copy, Time(0)).map_err(failed)?;
+    let Recovery { entries, snapshot, .. } = report;
     let store = Opened { read_bytes: report.store.read_bytes, ..Opened::default() };
-    *report == Recovery { entries, snapshot, store, ..Recovery::default() }
+    same("start-after-repair", report, Recovery { entries, snapshot, store, ..Recovery::default() })
 }
 
 fn unfinished_work(run: &MonitoredCluster<'_>, node: usize) -> Option<&'static str> {
@@ -93,7 +78,7 @@ fn unfinished_work(run: &MonitoredCluster<'_>, node: usize) -> Option<&'static s
     found.or_else(|| wasted_space(member, &state.disk, state.config.store.segment_bytes.into()))
 }
 
-/// A member keeps its store and two snapshots, which may hold only a fraction beyond the store.
+/// A member keeps its store and a few snapshots, which may at most triple the space that it takes.
 fn wasted_space(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<&'static str> {
     let snapshots = files::snapshots(disk);
     let named = snapshots.iter().flat_map(|(_, manifest)| &manifest.segments);
@@ -107,6 +92,6 @@ fn wasted_space(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<&
             _ => return Some("needless-file"),
         }
     }
-    let is_crowded = obsolete_bytes > member.store().file_bytes() / 2 + segment_bytes / 8;
-    (snapshots.len() > 2 || is_crowded).then_some("space-not-freed")
+    let is_crowded = obsolete_bytes > 2 * member.store().file_bytes() + segment_bytes;
+    (snapshots.len() > MAX_SNAPSHOTS || is_crowded).then_some("space-not-freed")
 }

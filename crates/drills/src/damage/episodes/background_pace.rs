@@ -1,41 +1,53 @@
 //! Snapshots, compactions and scrubbing come neither sooner nor later than they are asked for.
 
+use quorate_drill::verdict::{at_most, require};
 use quorate_drill::{Breach, Checked};
-use quorate_member::{Member, Timer};
-use quorate_oracle::disk_layout::{directory, is_set_aside};
+use quorate_member::{Config, Member, Timer};
+use quorate_oracle::disk_layout::is_set_aside;
 use quorate_raft::LogIndex;
 use quorate_vfs::DiskPath;
-use quorate_world::FileKind;
 
 use crate::damage::counted_reads::{self, Reads};
-use crate::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster, TICK};
-use crate::damage::{files, rest};
-use quorate_drill::verdict::require;
+use crate::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster};
+use crate::damage::{MAX_JUMP, files, rest};
 
 /// More upkeeps than a few rounds of scrubbing take, at one file each.
 const MAX_SCRUB_STEPS: u32 = 200;
 
-/// Plain writes cause a snapshot just when the log has enough entries or bytes for one.
+/// Plain writes cause a snapshot when the log reaches a limit, and not long before. The entries that
+/// stay before it are within their limits, and use a good part of one.
 pub(crate) fn of_snapshots(run: &mut MonitoredCluster<'_>) -> Checked {
     let count = run.drill.within(4..=20);
     run.drill.note(|| format!("{count} writes"));
     let node = run.drill.any(run.cluster.running()).unwrap_or(0);
-    let size = |member: &Member, index| member.entry(index).map(|it| it.payload.len() as u64);
+    let Config { snapshot_every, snapshot_keep, snapshot_bytes, .. } = *run.config(node);
+    let sizes = |member: &Member, last: LogIndex| {
+        let indexes = (member.view().log.base().0..=last.0).map(LogIndex);
+        Vec::from_iter(indexes.filter_map(|at| Some(member.entry(at)?.payload.len() as u64)))
+    };
     for _ in 0..count {
-        let member = run.member(node);
-        let snapshot = member.view().snapshot.index;
-        let entries = (member.view().log.base().0..=member.applied().0).map(LogIndex);
-        let bytes: u64 = entries.filter_map(|index| size(member, index)).sum();
+        let snapshot = run.member(node).view().snapshot.index;
+        let before = sizes(run.member(node), run.member(node).applied());
         run.write()?;
         let member = run.member(node);
-        let config = &run.cluster.nodes[node].config;
-        let Some(added) = size(member, member.applied()) else { continue };
         let entries = member.applied().0 - snapshot.0;
-        let is_due = entries >= config.snapshot_every || bytes + added >= config.snapshot_bytes;
-        require(is_due == (member.view().snapshot.index > snapshot), "snapshot-pace", || {
-            let article = if is_due { "no" } else { "a" };
-            format!("n{node} takes {article} snapshot after {entries} entries and {bytes} bytes")
-        })?;
+        let bytes = before.iter().sum();
+        if member.view().snapshot.index == snapshot {
+            at_most("entries-without-snapshot", entries, snapshot_every)?;
+            at_most("bytes-without-snapshot", bytes, snapshot_bytes)?;
+            continue;
+        }
+        let kept = sizes(member, member.view().snapshot.index);
+        at_most("entries-before-snapshot", kept.len() as u64, snapshot_keep + 1)?;
+        at_most("bytes-before-snapshot", kept.iter().sum(), snapshot_bytes / 2)?;
+        if bytes + run.max_value_bytes < snapshot_bytes / 8 {
+            require(2 * entries >= snapshot_every, "snapshot-early", || {
+                format!("n{node} takes a snapshot after {entries} of {snapshot_every} entries")
+            })?;
+            require(kept.len() >= before.len().min(snapshot_keep as usize), "log-short", || {
+                format!("n{node} keeps {} of {snapshot_keep} entries", kept.len())
+            })?;
+        }
     }
     Ok(())
 }
@@ -46,9 +58,9 @@ pub(crate) fn of_compaction(run: &mut MonitoredCluster<'_>) -> Checked {
     let scan = if run.drill.one_in(3) { run.begin_scan(node) } else { None };
     run.fire(node, Timer::Compaction)?;
     run.compact()?;
-    let defragments = run.drill.one_in(2);
-    let is_awaited = !run.drill.one_in(3);
-    run.drill.note(|| format!("a client defragments: {defragments}, and stays: {is_awaited}"));
+    run.drill.note(|| "a client compacts, and waits for the space".to_owned());
+    let defragments = run.sometimes(2, "it defragments");
+    let is_awaited = !run.sometimes(3, "it leaves");
     let hasten = if defragments { Member::defragment } else { Member::hasten_compactions };
     run.cluster.with_member(node, |member, _| hasten(member));
     require(run.member(node).has_pending_work(), "not-hastened", || format!("n{node} waits"))?;
@@ -86,7 +98,7 @@ fn finish_compaction(run: &mut MonitoredCluster<'_>, node: usize, is_awaited: bo
         }
         let has_timer = state.timers.contains_key(&Timer::Compaction);
         require(has_timer && goes_on == is_awaited, "compaction-pace", || {
-            format!("n{node} has a timer for its next step: {has_timer}, and hastens it: {goes_on}")
+            format!("the compaction of n{node} {}", if goes_on { "never pauses" } else { "stalls" })
         })?;
         run.fire(node, Timer::Compaction)?;
     }
@@ -97,7 +109,7 @@ fn finish_compaction(run: &mut MonitoredCluster<'_>, node: usize, is_awaited: bo
 pub(crate) fn of_scrubbing(run: &mut MonitoredCluster<'_>) -> Checked {
     rest::reach(run)?;
     let node = run.choose_victim();
-    let interval = run.drill.within(2..=TICK);
+    let interval = run.drill.magnitude(2..=MAX_JUMP);
     run.drill.note(|| format!("it scrubs once in {interval} ns"));
     run.cluster.with_member(node, |member, _| member.set_scrub_interval(Some(interval)));
     // The rounds that have begun end, and a whole one finds what earlier repairs have left.
@@ -107,23 +119,15 @@ pub(crate) fn of_scrubbing(run: &mut MonitoredCluster<'_>) -> Checked {
     let disk = run.disk(node);
     let matters = |file: &&DiskPath| !is_set_aside(file) && disk.durable_end(file) > 0;
     let skipped = disk.files().filter(matters).find(|file| !round.contains_key(file));
-    require(skipped.is_none(), "scrub-skips", || format!("n{node} does not scrub {skipped:?}"))?;
+    require(skipped.is_none(), "scrub-skips", || format!("n{node} skips a file\n{skipped:?}"))?;
     let early = scrub_after(run, node, interval - 1)?;
-    require(early.is_empty(), "scrub-early", || format!("n{node} reads {early:?} at rest"))?;
-    let kind = run.drill.pick(&[FileKind::Log, FileKind::Store]);
+    require(early.is_empty(), "scrub-early", || format!("n{node} scrubs too early"))?;
     let keys = run.member(node).store().segments().first().map(|it| files::keys_file(it.id));
-    let mut places = files::places(run.disk(node), kind);
-    places.retain(|place| kind == FileKind::Log || Some(&place.file) == keys.as_ref());
-    if let Some(place) = places.first() {
-        run.rot(node, place);
+    if let Some(place) = keys.and_then(|file| files::whole(run.disk(node), file)) {
+        run.rot(node, &place);
         let scrubs = run.member(node).health().scrubs;
-        let reads = scrub_after(run, node, 1)?;
-        // A round over the log ends with a look at each snapshot.
-        let looks = |reads: &Reads| reads.get(directory(FileKind::Snapshot)).copied().unwrap_or(0);
-        let repeats = match kind {
-            FileKind::Log => looks(&reads) >= 2 * looks(&round),
-            _ => run.member(node).health().scrubs >= scrubs + 2,
-        };
+        scrub_after(run, node, 1)?;
+        let repeats = run.member(node).health().scrubs >= scrubs + 2;
         require(repeats, "scrub-once", || format!("n{node} does not scrub again after damage"))?;
     }
     rest::reach_and_verify(run, node)

@@ -1,6 +1,7 @@
 //! A first start that fails can be repeated, and a log that no member can have written is refused.
 
-use quorate_drill::Checked;
+use quorate_drill::verdict::{require, same};
+use quorate_drill::{Checked, Drill};
 use quorate_member::{Config, Member, Peers, RecoveryError, Time};
 use quorate_oracle::disk_layout::directory;
 use quorate_oracle::starts_as_previewed;
@@ -11,8 +12,6 @@ use quorate_wal::Wal;
 use quorate_world::FileKind;
 
 use crate::damage::monitored_cluster::MonitoredCluster;
-use quorate_drill::Drill;
-use quorate_drill::verdict::require;
 
 /// More changes of the disk than a first start makes.
 const MAX_CHANGES: u64 = 12;
@@ -39,14 +38,12 @@ fn check_founding(drill: &mut Drill, founder: &Config, joiner: &Config) -> Check
     if has_failed {
         disk.power_loss(|_| drill.one_in(2));
         let again = Member::start(founder.clone(), disk, Time(0)).err();
-        require(again.is_none(), "founding-refused", || format!("the next start: {again:?}"))?;
+        require(again.is_none(), "founding-refused", || format!("a retry fails\n{again:?}"))?;
     }
     disk.power_loss(|_| false);
     let (_, started) = starts_as_previewed::start(joiner, disk)?;
     let voters = started.map(|(member, _)| member.view().configuration.voters.to_vec());
-    require(voters.as_ref().ok() == founder.founders.as_ref(), "founding-lost", || {
-        format!("a founder restarts with the voters {voters:?}")
-    })
+    same("founders", voters.ok().as_ref(), founder.founders.as_ref())
 }
 
 fn check_entries(drill: &mut Drill, joiner: &Config) -> Checked {
@@ -71,5 +68,7 @@ fn check_entries(drill: &mut Drill, joiner: &Config) -> Checked {
         EntryNormal => error.is_none(),
         EntryConfChangeV2 => matches!(error, Some(RecoveryError::Change { .. })),
     };
-    require(is_right && preview.start.is_ok(), "odd-entries", || format!("the start: {error:?}"))
+    require(is_right && preview.start.is_ok(), "odd-entries", || {
+        format!("a start misjudges the log\n{error:?}")
+    })
 }

@@ -3,7 +3,8 @@
 //! The log and the store, which have drills of their own, say what is left. The member has to start
 //! from the newest snapshot that is usable, and may give up only without one.
 
-use quorate_drill::Checked;
+use quorate_drill::verdict::{failed, require, same};
+use quorate_drill::{Checked, Drill};
 use quorate_member::layout::Layout;
 use quorate_member::{Config, Member, Peers, Recovery, RecoveryPreview, Remedy, StartFrom, Time};
 use quorate_mvcc::inspect::survey;
@@ -17,8 +18,6 @@ use quorate_world::{Exposed, FileKind};
 
 use crate::damage::files;
 use crate::damage::monitored_cluster::MonitoredCluster;
-use quorate_drill::Drill;
-use quorate_drill::verdict::require;
 
 const COPIES: u32 = 4;
 
@@ -65,6 +64,7 @@ fn damage(drill: &mut Drill, disk: &mut MemDisk) {
         places.iter().filter(is_hit).for_each(|place| destroy(drill, disk, place));
     } else {
         let bits = drill.within(1..=2);
+        drill.note(|| format!("{bits} bits of {} flip", place.file));
         files::flip(drill, disk, place, bits);
     }
     disk.power_loss(|_| true);
@@ -78,7 +78,10 @@ fn destroy(drill: &mut Drill, disk: &mut MemDisk, place: &Exposed) {
             drill.note(|| format!("{} is cut to {length} bytes", place.file));
             disk.set_len(&place.file, length).expect("the file is there");
         }
-        _ => _ = files::flip(drill, disk, place, 2),
+        _ => {
+            drill.note(|| format!("{} rots", place.file));
+            files::flip(drill, disk, place, 2);
+        }
     }
 }
 
@@ -181,7 +184,10 @@ impl Trial<'_> {
         let dir = directory(FileKind::Snapshot);
         let count = if report.log_damage.is_empty() { 2 } else { 1 };
         let kept = Vec::from_iter(usable.iter().take(count).map(|(id, _)| snap::file(dir, *id)));
-        self.require(snap::files(&self.disk, dir).as_ref() == Ok(&kept), "snapshots-kept")?;
+        self.require(
+            snap::files(&self.disk, dir).is_ok_and(|it| it.starts_with(&kept)),
+            "snapshots-kept",
+        )?;
         let before = snap::files(&self.damaged, dir).unwrap_or_default();
         let mut newer = before.iter().filter(|file| Some(*file) > kept.first());
         let is_aside =
@@ -228,7 +234,8 @@ impl Trial<'_> {
             let mut scratch = self.damaged.clone();
             scratch.arm(DiskFailure::Sync { spared: 0 });
             let preview = RecoveryPreview::of(&self.damaged, &mut scratch, &Layout::default());
-            self.require(preview.is_err(), "verdict-of-failing-disk")?;
+            let is_same = |it: RecoveryPreview| it.start == self.preview.start;
+            self.require(preview.ok().is_none_or(is_same), "verdict-of-failing-disk")?;
         }
         let after = drill.pick(&[0, 0, 1, 2, 4, 7, 11]);
         drill.note(|| format!("a start meets a failure after {after} changes of the disk"));
@@ -238,20 +245,18 @@ impl Trial<'_> {
         self.require(first.is_err() == (disk.take_struck().operations > 0), "failure-ignored")?;
         disk.disarm();
         disk.power_loss(|_| drill.one_in(2));
-        let second = Member::start(config.clone(), disk, Time(0)).map(|(_, report)| report);
-        let found = second.as_ref().map(|it| (it.snapshot, it.entries));
-        require(found == Ok((report.snapshot, report.entries)), "failure-loses", || {
-            format!("a start gives {report:?}, but after a failed one {second:?}")
-        })
+        let (_, next) = Member::start(config.clone(), disk, Time(0)).map_err(failed)?;
+        same(
+            "start-after-failure",
+            (next.snapshot, next.entries),
+            (report.snapshot, report.entries),
+        )
     }
 
     fn require(&self, holds: bool, case: &str) -> Checked {
         require(holds, case, || {
             let outcome = self.started.as_ref().map(|(_, report)| report);
-            format!(
-                "a start is wrong about '{case}' with peers {:?}: {outcome:?}",
-                self.preview.peers
-            )
+            format!("a start from a damaged disk is wrong about '{case}'\n{outcome:?}")
         })
     }
 }

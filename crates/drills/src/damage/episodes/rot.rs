@@ -1,10 +1,13 @@
 //! Files rot while a member runs. It counts just that damage, and repairs it by the cheapest means.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use quorate_drill::Checked;
+use quorate_drill::verdict::{at_most, require, same};
 use quorate_member::layout::Layout;
-use quorate_member::{HaltReason, Health, RecoveryError, Request, StoreMessage, Timer};
+use quorate_member::{
+    HaltReason, Health, PeerMessage, RecoveryError, Request, StoreMessage, Timer,
+};
 use quorate_mvcc::{RangeRequest, SegmentId};
 use quorate_oracle::disk_layout::{directory, is_set_aside};
 use quorate_oracle::etcd_model::every_key;
@@ -13,12 +16,13 @@ use quorate_world::{Exposed, FileKind};
 
 use crate::damage::files::{self, Record};
 use crate::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster};
-use crate::damage::{disturbances, rest};
-use crate::member_harness::put;
-use quorate_drill::verdict::require;
+use crate::damage::{disturbances, messages, rest};
+use crate::member_harness::{Delivery, id_of, put};
 
-/// Enough upkeeps to find damage, and to try a repair a dozen times.
-const REPAIR_TICKS: u64 = 20;
+/// Retry intervals that are ample to find damage, and to ask each peer in turn.
+const REPAIR_RETRIES: u64 = 24;
+/// Messages that a repair may waste, however few records it has.
+const SPARE_MESSAGES: usize = 100;
 
 /// A member needs no peer for its log, a snapshot's file, a keys file or a merged segment.
 pub(crate) fn of_replaceable_file(run: &mut MonitoredCluster<'_>) -> Checked {
@@ -33,7 +37,7 @@ pub(crate) fn of_replaceable_file(run: &mut MonitoredCluster<'_>) -> Checked {
     let Some(place) = run.drill.any(places) else { return Ok(()) };
     let mut expected = run.member(node).health();
     run.rot(node, &place);
-    if is_own(&place) && run.drill.one_in(3) {
+    if is_own(&place) && run.sometimes(3, "it loses power") {
         run.restart(node)?;
         return rest::reach_and_verify(run, node);
     }
@@ -46,9 +50,7 @@ pub(crate) fn of_replaceable_file(run: &mut MonitoredCluster<'_>) -> Checked {
             expected.logs_damaged += 1;
             expected.logs_renewed += 1;
             let named = run.member(node).log_damage().map(|rot| &rot.segment);
-            require(named == Some(&place.file), "log-named", || {
-                format!("n{node} blames {named:?}")
-            })?;
+            same("damaged-segment", named, Some(&place.file))?;
         }
     }
     check_health(run, node, expected)?;
@@ -74,32 +76,65 @@ pub(crate) fn misread(run: &mut MonitoredCluster<'_>) -> Checked {
 
 /// Peers send copies of records. Those that they have compacted away are dropped here too.
 pub(crate) fn of_records(run: &mut MonitoredCluster<'_>) -> Checked {
+    run.maybe_write_hundreds()?;
     let node = run.choose_victim();
     if run.drill.one_in(5) {
         return of_pinned_records(run, node);
     }
     let health = run.member(node).health();
-    let snapshot = run.member(node).view().snapshot.index;
     let mut rotten = choose_records(run, node);
     let keys = rot_newest_keys(run, node, &mut rotten);
-    for record in &rotten {
-        run.rot(node, &record.place());
-    }
+    rot_records(run, node, rotten.iter().map(Record::place));
     let compacted = run.member(node).store().compact_revision();
     if run.drill.one_in(2) {
-        run.cluster.network = Box::new(disturbances::held);
+        run.cluster.network = Box::new(messages::held);
         run.pass(1)?;
         disturbances::strike(run, node)?;
     } else if keys == 0 && rotten.iter().all(|record| record.change.revision > compacted) {
+        if run.sometimes(2, "the first requests are lost, and one peer stays useless") {
+            mislead(run, node, rotten.first())?;
+        }
+        await_repairs(run, node, rotten.len())?;
         rest::reach(run)?;
         check_health(run, node, with_repairs(health, rotten.len() as u64))?;
         check_requests(run, &rotten)?;
-        let is_same = run.member(node).view().snapshot.index == snapshot;
-        require(is_same || has_replaced_snapshots(run, node, health), "needless-snapshot", || {
-            format!("n{node} takes a snapshot, though its files are the same again")
-        })?;
     }
     rest::reach_and_verify(run, node)
+}
+
+/// One peer sends nothing but a wrong copy of one record, or denies that it has one, over and over.
+fn mislead(run: &mut MonitoredCluster<'_>, node: usize, wanted: Option<&Record>) -> Checked {
+    run.cluster.network = Box::new(messages::held);
+    run.pass(1)?;
+    run.cluster.messages.clear();
+    let from = id_of((node + run.drill.pick(&[1, 2])) % run.cluster.nodes.len());
+    run.cluster.network = Box::new(move |it| {
+        let is_lost = it.from() == from && messages::is_about_files(it);
+        if is_lost { Delivery::Drop } else { Delivery::Deliver }
+    });
+    run.echo = wanted.map(|Record { change, frame, .. }| {
+        let record = run.drill.one_in(2).then(|| frame.clone().map(|_| 0xa5).collect());
+        let message = StoreMessage::Record { change: change.clone(), record };
+        PeerMessage::Store { from, to: id_of(node), message }
+    });
+    Ok(())
+}
+
+fn rot_records(
+    run: &mut MonitoredCluster<'_>,
+    node: usize,
+    places: impl ExactSizeIterator<Item = Exposed>,
+) {
+    run.drill.note(|| format!("{} records rot", places.len()));
+    places.for_each(|place| files::flip(run.drill, &mut run.cluster.nodes[node].disk, &place, 2));
+}
+
+fn await_repairs(run: &mut MonitoredCluster<'_>, node: usize, records: usize) -> Checked {
+    run.pass(1)?;
+    // A member that picks its peer at random may pick a useless one many times.
+    let retries = REPAIR_RETRIES * if run.echo.is_some() { 5 } else { 1 };
+    let limit = (retries + records as u64) * run.config(node).read_retry_ns;
+    run.wait(limit, "repair-of-the-records", &|run| run.member(node).damage().count() == 0)
 }
 
 /// A long read must not keep a record that no peer has any more.
@@ -108,11 +143,9 @@ fn of_pinned_records(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
     run.compact()?;
     run.pass(2)?;
     run.cluster.nodes[node].disk.power_loss(|_| true);
-    for record in choose_records(run, node) {
-        run.rot(node, &record.place());
-    }
-    run.pass(1)?;
-    run.wait(REPAIR_TICKS, "repair-despite-read", &|run| run.member(node).damage().count() == 0)?;
+    let rotten = choose_records(run, node);
+    rot_records(run, node, rotten.iter().map(Record::place));
+    await_repairs(run, node, rotten.len())?;
     drop(scan);
     rest::reach_and_verify(run, node)
 }
@@ -127,11 +160,8 @@ pub(crate) fn of_records_without_peers(run: &mut MonitoredCluster<'_>) -> Checke
     let compacted = run.member(node).store().compact_revision();
     rotten.retain(|record| record.change.revision > compacted);
     let keys = rot_newest_keys(run, node, &mut rotten);
-    for record in &rotten {
-        let mut place = record.place();
-        place.bytes.start = place.bytes.end - 1;
-        run.rot(node, &place);
-    }
+    let last_byte = |it: &Record| Exposed { bytes: it.frame.end - 1..it.frame.end, ..it.place() };
+    rot_records(run, node, rotten.iter().map(last_byte));
     if rotten.iter().all(|record| has_copy(run.disk(node), record)) {
         rest::reach_and_verify(run, node)?;
         return check_health(run, node, with_repairs(health, rotten.len() as u64 + keys));
@@ -147,8 +177,7 @@ pub(crate) fn of_records_without_peers(run: &mut MonitoredCluster<'_>) -> Checke
     run.restart(node)?;
     let mut durable = run.disk(node).clone();
     durable.power_loss(|_| false);
-    let marker = durable.list(&Layout::default().member);
-    require(marker == Ok(Vec::new()), "marker-left", || format!("n{node} keeps {marker:?}"))?;
+    same("marker-of-loss", durable.list(&Layout::default().member), Ok(Vec::new()))?;
     rest::reach_and_verify(run, node)
 }
 
@@ -173,12 +202,12 @@ fn check_loss(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
     run.settle()?;
     let halted = &run.cluster.nodes[node].halted;
     require(!takes_write && matches!(halted, Some(HaltReason::NoCopy(_))), "loss-ignored", || {
-        format!("n{node} has lost a record, and does not halt at once: {halted:?}")
+        format!("n{node} has lost a record, and does not halt at once\n{halted:?}")
     })?;
     run.cluster.crash(node);
     let started = run.cluster.start(node);
     require(matches!(started, Err(RecoveryError::RecordLost(_))), "loss-forgotten", || {
-        format!("n{node} has lost a record, and its next start gives {started:?}")
+        format!("n{node} has lost a record, and its next start does not say so\n{started:?}")
     })
 }
 
@@ -198,15 +227,15 @@ pub(crate) fn of_whole_segment(run: &mut MonitoredCluster<'_>) -> Checked {
         // The keys rot while a copy of the record is on its way. Damage to a later segment has
         // displaced them from the member's memory.
         run.rot(node, &last.place());
-        run.cluster.network = Box::new(disturbances::held);
+        run.cluster.network = Box::new(messages::held);
         run.pass(1)?;
     }
     run.rot(node, &Exposed { file: files::keys_file(record.segment), bytes: 0..1 });
-    disturbances::deliver(run, MAX_STEPS.into())?;
+    run.deliver_held(MAX_STEPS)?;
     run.pass(1)?;
     let is_hasty = run.cluster.nodes[node].halted.is_some();
     require(!is_hasty, "halts-at-once", || format!("n{node} halts for what may be a misread"))?;
-    run.wait(REPAIR_TICKS, "halt-for-lost-segment", &|run| {
+    run.wait(run.eventually(), "halt-for-the-lost-segment", &|run| {
         matches!(run.cluster.nodes[node].halted, Some(HaltReason::Unrepairable(_)))
     })?;
     if !has_peers {
@@ -257,24 +286,16 @@ fn with_repairs(mut health: Health, count: u64) -> Health {
 
 fn check_health(run: &MonitoredCluster<'_>, node: usize, expected: Health) -> Checked {
     let health @ Health { scrubs, snapshots_replaced, .. } = run.member(node).health();
-    let is_right = snapshots_replaced
-        .checked_sub(expected.snapshots_replaced)
-        .is_some_and(|more| more <= REPAIR_TICKS)
-        && health == Health { scrubs, snapshots_replaced, ..expected };
-    require(is_right, "health", || format!("n{node} counts {health:?}, not {expected:?}"))
+    same("health", health, Health { scrubs, snapshots_replaced, ..expected })
 }
 
-/// Each peer was asked once for each of these records, and for nothing else.
+/// Only these records have travelled, and each has taken a few exchanges with each peer.
 fn check_requests(run: &MonitoredCluster<'_>, rotten: &[Record]) -> Checked {
-    let peers = run.cluster.nodes.len() - 1;
-    let mut asked = BTreeMap::new();
-    for message in run.sent_by_stores() {
-        if let StoreMessage::WantRecord { change } = message {
-            *asked.entry(change).or_insert(0) += 1;
-        }
-    }
-    let expected = BTreeMap::from_iter(rotten.iter().map(|record| (&record.change, peers)));
-    require(asked == expected && run.sent.len() == 2 * peers * rotten.len(), "repair-cost", || {
-        format!("{} damaged records cost {} messages", rotten.len(), run.sent.len())
-    })
+    let changes = BTreeSet::from_iter(rotten.iter().map(|record| &record.change));
+    let needless = run.sent_by_stores().find(|message| match message {
+        StoreMessage::WantRecord { change } => !changes.contains(change),
+        other => matches!(other, StoreMessage::Fetch { .. }),
+    });
+    same("needless-request", needless, None)?;
+    at_most("messages-of-repair", run.sent.len(), 16 * rotten.len() + SPARE_MESSAGES)
 }

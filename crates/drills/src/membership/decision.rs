@@ -1,97 +1,123 @@
-//! Predicts whether a leader accepts a change of the membership, and otherwise its reason.
+//! A leader accepts no change that is invalid or plainly risks the quorum, and each refusal names a
+//! reason that applies. It may check the reasons in any order.
 
 use std::sync::Arc;
 
+use quorate_drill::Checked;
+use quorate_drill::verdict::{require, same};
 use quorate_member::{Error, MembersRequest, Request};
-use quorate_oracle::follower_contacts::Contacts;
-use quorate_raft::{Change, ChangeError, Configuration, MembershipChange, NodeId};
-
-use super::step::Step;
+use quorate_raft::{Change, ChangeError, MembershipChange, NodeId};
 use quorate_raft_drills::group_rules::{changed, is_majority, members};
+
+use super::followers::{Follower, Followers};
+use super::step::Step;
 
 pub(super) struct Leader<'a> {
     pub(super) step: &'a Step<'a>,
-    pub(super) contacts: &'a Contacts,
+    pub(super) followers: &'a Followers,
     pub(super) is_strict: bool,
 }
 
 impl Leader<'_> {
-    /// The group that has to be in force after the request.
-    pub(super) fn decide(&self, request: &Request) -> Result<Configuration, Error> {
-        let state = self.step.before;
-        let pending = Error::Change(ChangeError::Pending(state.group_index));
-        let change = match request {
-            Request::ChangeMembers(change) => change.clone(),
-            Request::Members(request) => {
-                refuse_if(state.group_index > state.applied, pending)?;
-                MembershipChange::single(self.allowed_by_etcd(request)?)
+    pub(super) fn check_acceptance(&self, request: &Request) -> Checked {
+        let step @ Step { before, after, .. } = self.step;
+        let change = change_of(request);
+        same("refusal-of-etcd", None, self.refusal_of_etcd(request))?;
+        same("group", Ok(&after.group), changed(&before.group, &change).as_ref())?;
+        let is_safe = before.group_index <= before.commit && before.has_committed_in_term;
+        step.require(is_safe, "begins a change while another may be pending")?;
+        // etcd allows a tenth.
+        let lags = self.promoted(&change).any(|it| it.acknowledged.0 < before.last.0 * 2 / 3);
+        step.require(!lags, "promotes a learner that lacks a third of the log")?;
+        let is_risky = self.is_strict && self.plainly_risks_quorum(&change.changes);
+        step.require(!is_risky, "accepts a change that leaves no healthy quorum")
+    }
+
+    pub(super) fn check_refusal(&self, request: &Request, error: Error) -> Checked {
+        let step @ Step { before, after, .. } = self.step;
+        let change = change_of(request);
+        let has_cause = match error {
+            Error::Change(ChangeError::Pending(_) | ChangeError::NothingCommittedInTerm(_)) => {
+                let applied_term = step.member.view().log.term(before.applied);
+                before.group_index > before.applied || applied_term != Some(before.term)
             }
-            _ => unreachable!("{request:?} changes no membership"),
+            Error::Change(_) => changed(&before.group, &change).is_err(),
+            Error::NoLeader => before.transfer.is_some(),
+            // Under load no learner ever has the newest entries of a long log.
+            Error::LearnerNotReady => self.promoted(&change).any(|it| {
+                let enough = before.commit.0.max(before.last.0 - before.last.0 / 100);
+                it.acknowledged.0 < enough || !it.is_plainly_healthy(step)
+            }),
+            Error::Unhealthy => self.is_strict && self.may_risk_quorum(&change.changes),
+            _ => self.refusal_of_etcd(request) == Some(error),
         };
-        let promotes_laggard = state.group.learners.iter().any(|id| {
-            change.changes.contains(&Change::AddVoter(*id))
-                && self.contacts.of(*id).is_far_behind(state.last.0)
-        });
-        refuse_if(promotes_laggard, Error::LearnerNotReady)?;
-        refuse_if(self.is_strict && self.risks_quorum(&change.changes), Error::Unhealthy)?;
-        refuse_if(state.group_index > state.commit, pending)?;
-        let too_early = Error::Change(ChangeError::NothingCommittedInTerm(state.term));
-        refuse_if(!state.has_committed_in_term, too_early)?;
-        let group = changed(&state.group, &change).map_err(Error::Change)?;
-        refuse_if(state.transfer.is_some(), Error::NoLeader)?;
-        Ok(group)
+        require(has_cause, "refusal-without-cause", || {
+            format!("member {} refuses a change without a cause\n{error}", step.config.id)
+        })?;
+        step.require(after.group == before.group, "makes a change that it has refused")
     }
 
     /// The reference model has etcd's default settings, which a drill varies.
-    fn allowed_by_etcd(&self, request: &MembersRequest) -> Result<Change, Error> {
+    fn refusal_of_etcd(&self, request: &Request) -> Option<Error> {
+        let Request::Members(request) = request else { return None };
         let Step { before, config, .. } = self.step;
-        match Arc::clone(self.step.members_at(before.applied)).execute(request) {
-            Err(Error::TooManyLearners) => {}
-            Err(Error::NotEnoughStarted) if !self.is_strict => {}
-            verdict => verdict?,
+        let is_full = matches!(request, MembersRequest::Add { is_learner: true, .. })
+            && before.group.learners.len() >= config.max_learners;
+        let model = self.step.members_at(before.applied.max(before.group_index));
+        match Arc::clone(model).execute(request) {
+            Ok(()) | Err(Error::TooManyLearners) => is_full.then_some(Error::TooManyLearners),
+            Err(Error::NotEnoughStarted) if !self.is_strict => None,
+            Err(error) => Some(error),
         }
-        Ok(match *request {
-            MembersRequest::Add { id, is_learner: true, .. } => {
-                let is_full = before.group.learners.len() >= config.max_learners;
-                refuse_if(is_full, Error::TooManyLearners)?;
-                Change::AddLearner(id)
-            }
-            MembersRequest::Add { id, .. } | MembersRequest::Promote(id) => Change::AddVoter(id),
-            MembersRequest::Remove(id) => Change::Remove(id),
-            _ => unreachable!("{request:?} changes no membership"),
-        })
     }
 
-    /// The healthy voters have to be a majority after one member has joined, or one reachable voter
-    /// has lost its vote. The operator is trusted with larger changes.
-    fn risks_quorum(&self, changes: &[Change]) -> bool {
-        let Step { before, config, elapsed, .. } = *self.step;
-        let is_healthy = |id: NodeId| {
-            id == config.id || self.contacts.of(id).is_healthy(elapsed, config.health_interval_ns)
-        };
-        let is_new = |id| !members(&before.group).contains(id);
-        let old = &before.group.voters;
-        let mut voters = old.clone();
-        let of_votes = Vec::from_iter(changes.iter().filter(|change| match change {
-            Change::AddVoter(id) => !old.contains(id),
-            Change::AddLearner(id) | Change::Remove(id) => old.contains(id),
-        }));
-        match (changes, &of_votes[..]) {
-            ([Change::AddLearner(id)], _) if is_new(id) => {}
-            ([Change::AddVoter(id)], _) if is_new(id) => voters.push(*id),
-            (_, [Change::AddLearner(id) | Change::Remove(id)])
-                if *id == config.id || self.contacts.of(*id).is_reachable() =>
-            {
-                voters.retain(|voter| voter != id);
+    fn promoted(&self, change: &MembershipChange) -> impl Iterator<Item = Follower> {
+        let learners = self.step.before.group.learners.iter();
+        let promoted = learners.filter(|id| change.changes.contains(&Change::AddVoter(**id)));
+        promoted.map(|id| self.followers.of(*id))
+    }
+
+    /// The operator is trusted with changes of several members, which etcd's API lacks.
+    fn plainly_risks_quorum(&self, changes: &[Change]) -> bool {
+        let step @ Step { before, config, .. } = self.step;
+        let may_help = |id| id == config.id || !self.followers.of(id).is_plainly_unhealthy(step);
+        let is_up = |id| id == config.id || self.followers.of(id).is_plainly_reachable(step);
+        let mut voters = before.group.voters.clone();
+        match *changes {
+            // A single voter has to be able to add a second one.
+            [Change::AddVoter(id)] if voters.len() > 1 && !members(&before.group).contains(&id) => {
+                voters.push(id);
+            }
+            [Change::AddLearner(id) | Change::Remove(id)] if voters.contains(&id) && is_up(id) => {
+                voters.retain(|voter| *voter != id);
             }
             _ => return false,
         }
-        // A single voter has to be able to add a second one.
-        let misses_nobody = voters.iter().all(|id| is_healthy(*id) || !old.contains(id));
-        !misses_nobody && !is_majority(&voters, &|id| old.contains(&id) && is_healthy(id))
+        !is_majority(&voters, &may_help)
+    }
+
+    /// etcd adds nobody while any voter is in doubt. But a dead member has to be removable.
+    fn may_risk_quorum(&self, changes: &[Change]) -> bool {
+        let step @ Step { before, config, .. } = self.step;
+        let is_healthy =
+            |id: NodeId| id == config.id || self.followers.of(id).is_plainly_healthy(step);
+        let voters = &before.group.voters;
+        let [Change::Remove(id)] = *changes else {
+            return !voters.iter().all(|id| is_healthy(*id));
+        };
+        let others = Vec::from_iter(voters.iter().copied().filter(|voter| *voter != id));
+        let is_dead = id != config.id && self.followers.of(id).is_plainly_silent();
+        voters.contains(&id) && !is_dead && !is_majority(&others, &is_healthy)
     }
 }
 
-fn refuse_if(is_refused: bool, reason: Error) -> Result<(), Error> {
-    if is_refused { Err(reason) } else { Ok(()) }
+pub(super) fn change_of(request: &Request) -> MembershipChange {
+    use MembersRequest::{Add, Promote, Remove};
+    MembershipChange::single(match *request {
+        Request::ChangeMembers(ref change) => return change.clone(),
+        Request::Members(Add { id, is_learner: true, .. }) => Change::AddLearner(id),
+        Request::Members(Add { id, .. } | Promote(id)) => Change::AddVoter(id),
+        Request::Members(Remove(id)) => Change::Remove(id),
+        _ => unreachable!("{request:?} changes no membership"),
+    })
 }

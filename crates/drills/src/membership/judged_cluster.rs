@@ -1,21 +1,22 @@
 //! Runs the members one input at a time, and shows each step to the checks.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_drill::Checked;
+use quorate_drill::verdict::{require, same};
+use quorate_drill::{Checked, Drill};
 use quorate_member::{EntryKind, MembersRequest, Request, membership};
 use quorate_oracle::etcd_model::Members;
 use quorate_raft::{LogIndex, NodeId};
+use quorate_raft_drills::group_rules::changed;
 
 use super::decision::Leader;
-use super::leadership::Leadership;
+use super::followers::Followers;
 use super::peers::{Peers, about_members};
+use super::read_lease::ReadLease;
 use super::requests::Requests;
 use super::step::{State, Step};
 use crate::member_harness::{Cluster, Event, id_of};
-use quorate_drill::Drill;
-use quorate_drill::verdict::require;
-use quorate_raft_drills::group_rules::changed;
 
 /// No drill has this much to do at one moment, unless members answer each other without end.
 const MAX_STEPS_AT_ONCE: u32 = 10_000;
@@ -27,7 +28,7 @@ pub(super) struct JudgedCluster {
     is_strict: bool,
     processes: Vec<Process>,
     requests: Requests,
-    history: Vec<Arc<Members>>,
+    history: BTreeMap<LogIndex, Arc<Members>>,
 }
 
 /// What the checks remember of a member since its start.
@@ -36,7 +37,8 @@ struct Process {
     state: State,
     reading: u64,
     elapsed: u64,
-    leadership: Leadership,
+    followers: Followers,
+    lease: ReadLease,
     peers: Peers,
 }
 
@@ -48,7 +50,7 @@ impl JudgedCluster {
             cluster,
             is_strict,
             requests: Requests::default(),
-            history: vec![Arc::default()],
+            history: BTreeMap::from([(LogIndex::ZERO, Arc::default())]),
         }
     }
 
@@ -94,16 +96,13 @@ impl JudgedCluster {
     pub(super) fn tell_of_removal(&mut self, node: usize) -> Checked {
         let own = (id_of(node), Request::Members(MembersRequest::Remove(id_of(node))));
         let waiting = &mut self.requests.waiting;
-        let due = Vec::from_iter(waiting.iter().filter(|it| *it.1 == own).map(|it| *it.0));
+        let due = Vec::from_iter(waiting.iter().filter(|it| *it.1 == own).map(|it| (*it.0, true)));
         waiting.retain(|_, it| *it != own);
         self.cluster.replies.clear();
         self.cluster.with_member(node, |member, _| member.note_removal());
         self.cluster.records.clear();
-        let replies = &self.cluster.replies;
-        let is_right = replies.keys().eq(&due) && replies.values().all(Result::is_ok);
-        require(is_right, "own-removal", || {
-            format!("the requests {due:?} have succeeded, but the answers are {replies:?}")
-        })
+        let replies = self.cluster.replies.iter().map(|(token, reply)| (*token, reply.is_ok()));
+        same("answers-to-own-removal", replies.collect(), due)
     }
 
     /// Judges the last input or start, unless it was lost.
@@ -118,16 +117,22 @@ impl JudgedCluster {
                 Event::Start => {}
             }
         }
+        drill.set_time(self.cluster.now);
         drill.observe(outputs.len());
         self.follow_commit(node);
-        let Process { state, reading, elapsed, leadership, peers } = &mut self.processes[node];
+        let Process { state, reading, elapsed, followers, lease, peers } =
+            &mut self.processes[node];
         let now = self.cluster.now;
         match now.checked_sub(std::mem::replace(reading, now)) {
             Some(passed) => *elapsed += passed,
-            None => leadership.begun.clear(),
+            None => lease.forget_rounds(),
         }
         let member = self.cluster.member(node);
         let before = std::mem::replace(state, State::of(member));
+        if before.term != state.term {
+            *followers = Followers::default();
+            *lease = ReadLease::default();
+        }
         let step = &Step {
             config: &self.cluster.nodes[node].config,
             member,
@@ -139,9 +144,10 @@ impl JudgedCluster {
             elapsed: *elapsed,
             history: &self.history,
         };
-        let leader = Leader { step, contacts: &leadership.contacts, is_strict: self.is_strict };
+        let leader = Leader { step, followers, is_strict: self.is_strict };
         self.requests.check(&leader, drill)?;
-        leadership.check(step, drill)?;
+        followers.follow(step);
+        lease.check(step, followers, drill)?;
         peers.check(step, &self.ids, drill)?;
         match self.cluster.nodes[node].halted {
             Some(_) => self.start(drill, node),
@@ -152,9 +158,17 @@ impl JudgedCluster {
     /// Gives the model the entries that this member is the first to commit.
     fn follow_commit(&mut self, node: usize) {
         let member = self.cluster.member(node);
-        for index in (self.history.len() as u64..=member.view().commit.0).map(LogIndex) {
+        let view = member.view();
+        // The founders of an old cluster begin with a snapshot.
+        self.history.entry(view.snapshot.index).or_insert_with(|| {
+            Arc::new(Members::default().reconfigured(view.snapshot.configuration.clone(), &[]))
+        });
+        while let Some((last, model)) =
+            self.history.last_key_value().filter(|it| *it.0 < view.commit)
+        {
+            let index = last.next();
             let entry = member.entry(index).expect("a snapshot comes after the commit");
-            let mut model = Arc::clone(&self.history[self.history.len() - 1]);
+            let mut model = Arc::clone(model);
             if entry.kind == EntryKind::Change {
                 let change = membership::decode(&entry.payload).expect("a member has encoded it");
                 let group =
@@ -170,7 +184,7 @@ impl JudgedCluster {
                 // A refused entry changes nothing.
                 let _ = model.execute(&request);
             }
-            self.history.push(model);
+            self.history.insert(index, model);
         }
     }
 }

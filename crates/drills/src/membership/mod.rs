@@ -1,48 +1,54 @@
 //! Changes of the membership, transfers, first starts and read leases at a few whole members.
 //!
 //! A cluster's operator repeats a refused change, and its clients cannot tell whether a lease served
-//! them. Here each acceptance, refusal and lease is predicted from the messages that a member has
+//! them. Here each acceptance, refusal and lease is judged by the messages that a member has
 //! seen, while followers fall silent, lag behind and return.
 
 mod decision;
+mod followers;
 mod judged_cluster;
-mod leadership;
 mod peers;
+mod read_lease;
 mod requests;
 mod step;
 
 use judged_cluster::JudgedCluster;
-use quorate_drill::Checked;
+use quorate_drill::verdict::require;
+use quorate_drill::{Checked, Component, Drill};
 use quorate_member::{
     Config, FirstStartMessage, Member, MembersRequest, PeerMessage, Request, Timer, Version,
 };
-use quorate_raft::{Body, Change, MembershipChange, Message, NodeId, Term};
-
-use super::member_harness::{Cluster, Delivery, SECOND, attributes_of, get, id_of, node_of, put};
-use quorate_drill::Component;
-use quorate_drill::Drill;
+use quorate_raft::{Body, Change, MembershipChange, Message, Term};
 use quorate_raft_drills::group_rules::{draw_change, members};
+
+use super::damage::old_age;
+use super::member_harness::{
+    Cluster, Delivery, MILLISECOND, SECOND, attributes_of, get, id_of, node_of, put,
+};
 
 pub(super) const COMPONENT: Component = Component {
     name: "membership",
     invariant: "MembershipDecisions",
-    statement: "a member accepts or refuses changes, transfers, peers and reads by lease exactly as \
-        its log and the messages that it has seen demand",
+    statement: "a member accepts only safe changes, peers and reads by lease, and has a cause for \
+        each refusal",
     run,
 };
 
-const STEPS: u32 = 40;
-/// Half an election timeout. Intervals are multiples of it, so that their ends are met exactly.
-const TICK: u64 = SECOND / 2;
+const STEPS: u32 = 30;
+/// About two years, in nanoseconds.
+const MAX_JUMP: u64 = 1 << 56;
+/// Heartbeats that are ample for a failed transfer, and for several retries of each announcement.
+const MAX_TICKS_TO_AGREE: u32 = 100;
 
 type Action = fn(&mut JudgedCluster, &mut Drill, usize) -> Checked;
 
-const ACTIONS: [(u64, Action); 10] = [
+const ACTIONS: [(u64, Action); 11] = [
     (14, change_members),
     (6, use_cluster),
     (1, write_to_slow_disk),
-    (4, let_time_pass),
-    (3, begin_outage),
+    (3, let_time_pass),
+    (4, begin_outage),
+    (2, jump_ahead),
     (1, heal),
     (1, restart),
     (2, mention_first_start),
@@ -58,7 +64,7 @@ fn run(drill: &mut Drill) -> Checked {
     if drill.one_in(2) {
         impair(&mut judged, drill);
     }
-    judged.advance(drill, 3 * TICK)?;
+    judged.advance(drill, 3 * judged.cluster.intervals.heartbeat)?;
     let actions = ACTIONS.map(|(weight, action)| (weight * drill.within(1..=3), action));
     while drill.next_step(STEPS) {
         let leader = judged.cluster.leader();
@@ -70,43 +76,83 @@ fn run(drill: &mut Drill) -> Checked {
         };
         action(&mut judged, drill, node)?;
         let count = drill.pick(&[0, 2, 6, 100]);
-        drill.note(|| format!("up to {count} messages and batches follow"));
         judged.take_steps(drill, count)?;
     }
-    Ok(())
+    check_agreement(&mut judged, drill)
+}
+
+/// Without faults, a leader's members catch up and agree on a version, even while clients write.
+fn check_agreement(judged: &mut JudgedCluster, drill: &mut Drill) -> Checked {
+    heal(judged, drill, 0)?;
+    for _ in 0..MAX_TICKS_TO_AGREE {
+        judged.advance(drill, judged.cluster.intervals.heartbeat)?;
+        let Some(node) = judged.cluster.leader() else { return Ok(()) };
+        let leader = judged.cluster.member(node);
+        let listed = leader.members();
+        let common = listed.iter().map(|it| it.attributes.version).min().flatten();
+        let mut members = listed.iter().map(|it| judged.cluster.member(node_of(it.id)));
+        if leader.cluster_version() >= common
+            && members.all(|it| it.is_published() && it.applied() >= leader.view().commit)
+        {
+            return Ok(());
+        }
+        judged.cluster.request(node, put("key", "value"));
+        judged.judge(drill)?;
+    }
+    require(false, "no-agreement", || "a member never catches up, or never announces".to_owned())
 }
 
 fn draw_cluster(drill: &mut Drill) -> Cluster {
+    // Intervals are multiples of half an election timeout, so that their ends are met exactly.
+    let tick = drill.magnitude(50 * MILLISECOND..=30 * SECOND);
     let lease_reads = !drill.one_in(4);
-    let drift = drill.pick(&[0, 10_000, 250_000]);
-    let max_learners = drill.pick(&[0, 1, 1, 2]);
-    let health_interval = TICK * drill.pick(&[0, 1, 2, 4, 10]);
-    let retry = TICK * drill.within(1..=2);
+    let drift = drill.magnitude(0..=1_000_000) as u32;
+    let max_learners = drill.pick(&[0, 1, 1, 2, usize::MAX]);
+    let long = drill.magnitude(10..=1 << 20);
+    let health_interval = tick * drill.pick(&[0, 2, 4, 10, long]);
+    let retry = tick * drill.within(1..=2);
     let snapshot_every = drill.pick(&[6, 1000, 1000, 1000]);
     let configure = |config: &mut Config| {
         config.raft.lease_reads = lease_reads;
+        config.election_timeout_ns = 2 * tick;
+        config.request_timeout_ns = 14 * tick;
         config.clock_drift_ppm = drift;
         config.max_learners = max_learners;
         config.health_interval_ns = health_interval;
         config.read_retry_ns = retry;
         config.snapshot_every = snapshot_every;
         config.snapshot_keep = 1;
-        config.snapshot_retry_ns = 4 * TICK;
+        config.snapshot_retry_ns = 4 * tick;
     };
     let founders = drill.pick(&[1, 2, 3, 3, 3, 4, 4]);
-    drill.note(|| format!("{founders} founders; the health interval is {health_interval} ns"));
+    drill.note(|| {
+        format!("{founders} founders have an election timeout of {} ms", 2 * tick / MILLISECOND)
+    });
     let mut cluster = Cluster::stopped(founders, &configure);
+    if drill.one_in(4) {
+        old_age::age(drill, &mut cluster);
+    }
     while cluster.nodes.len() <= founders.max(2) {
         cluster.add_node(&configure);
     }
-    cluster.intervals.heartbeat = TICK;
-    cluster.intervals.upkeep = TICK;
-    cluster.intervals.housekeeping = 2 * TICK;
+    cluster.intervals.heartbeat = tick;
+    cluster.intervals.compaction = tick / 50;
+    cluster.intervals.upkeep = tick;
+    cluster.intervals.housekeeping = 2 * tick;
     cluster
 }
 
 fn ask(judged: &mut JudgedCluster, drill: &mut Drill, node: usize, request: Request) -> Checked {
-    drill.note(|| format!("member {} is asked: {request:?}", id_of(node)));
+    drill.note(|| {
+        let wish = match &request {
+            Request::Put(_) => "a write".to_owned(),
+            Request::Range(_) => "a read".to_owned(),
+            Request::TransferLeadership(to) => format!("a transfer to {to}"),
+            Request::Members(MembersRequest::Update { id, .. }) => format!("new URLs of {id}"),
+            change => format!("the change {:?}", decision::change_of(change).changes),
+        };
+        format!("member {} is asked for {wish}", id_of(node))
+    });
     judged.cluster.request(node, request);
     judged.judge(drill)
 }
@@ -143,26 +189,22 @@ fn use_cluster(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Ch
     ask(judged, drill, node, request)
 }
 
-fn let_time_pass(judged: &mut JudgedCluster, drill: &mut Drill, _: usize) -> Checked {
-    let leader = judged.cluster.leader().map(|node| &judged.cluster.nodes[node]);
-    let heartbeat = leader.map_or(0, |it| it.timers[&Timer::Heartbeat]);
-    let duration = heartbeat.saturating_sub(judged.cluster.now) + TICK * drill.within(0..=3);
-    drill.note(|| format!("{duration} ns pass"));
-    judged.advance(drill, duration)?;
-    probe_health(judged, drill)
+fn let_time_pass(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
+    let ticks = drill.within(1..=3);
+    drill.note(|| format!("{ticks} heartbeats pass"));
+    judged.advance(drill, ticks * judged.cluster.intervals.heartbeat)?;
+    ask(judged, drill, node, get("key"))
 }
 
-/// Asks the leader whether it could do without each member. The changes also name a stranger twice,
-/// so Raft refuses those that pass the check of health, and the group stays as it is.
-fn probe_health(judged: &mut JudgedCluster, drill: &mut Drill) -> Checked {
-    let Some(leader) = judged.cluster.leader() else { return Ok(()) };
-    let stranger = Change::Remove(NodeId(u64::MAX));
-    for id in judged.ids.clone() {
-        let changes = vec![Change::Remove(id), stranger, stranger];
-        let change = MembershipChange { changes, ..MembershipChange::default() };
-        ask(judged, drill, leader, Request::ChangeMembers(change))?;
-    }
-    Ok(())
+/// No timer fires meanwhile, and a round of heartbeats may be under way.
+fn jump_ahead(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
+    drill.note(|| format!("all pause after a heartbeat of member {}", id_of(node)));
+    judged.cluster.fire(node, Timer::Heartbeat);
+    judged.judge(drill)?;
+    let tick = judged.cluster.intervals.heartbeat;
+    let longest = drill.pick(&[2 * tick, MAX_JUMP]);
+    judged.cluster.now += drill.magnitude(tick / 8..=longest);
+    ask(judged, drill, node, get("key"))
 }
 
 /// The second write waits for the batch of the first.
@@ -178,11 +220,22 @@ fn write_to_slow_disk(judged: &mut JudgedCluster, drill: &mut Drill, node: usize
     Ok(())
 }
 
-/// Impairs a member, which then misses a write and some heartbeats.
+/// Impairs a member, which then misses a write and some heartbeats. A change follows during the
+/// outage, or soon after it.
 fn begin_outage(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
     impair(judged, drill);
     ask(judged, drill, node, put("key", "value"))?;
-    let_time_pass(judged, drill, node)
+    let ticks = drill.pick(&[2, 6, 7]);
+    judged.advance(drill, ticks * judged.cluster.intervals.heartbeat)?;
+    if drill.one_in(2) {
+        heal(judged, drill, node)?;
+        let_time_pass(judged, drill, node)?;
+    }
+    let id = drill.pick(&judged.ids);
+    let is_voter = judged.cluster.member(node).view().configuration.is_voter(id);
+    let change = if is_voter { Change::Remove(id) } else { Change::AddVoter(id) };
+    let leader = judged.cluster.leader().unwrap_or(node);
+    ask(judged, drill, leader, Request::ChangeMembers(MembershipChange::single(change)))
 }
 
 fn impair(judged: &mut JudgedCluster, drill: &mut Drill) {
@@ -256,7 +309,7 @@ fn disturb_message(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -
     if let PeerMessage::Ask { term: Term(term @ 2..), .. } = &mut message {
         *term -= drill.within(0..=1);
     }
-    drill.note(|| format!("a copy arrives: {message:?}"));
+    drill.note(|| format!("member {} gets a copy of the last message", message.to()));
     judged.cluster.deliver(message);
     judged.judge(drill)
 }

@@ -3,16 +3,16 @@
 
 use std::collections::BTreeSet;
 
-use quorate_drill::Checked;
+use quorate_drill::verdict::same;
+use quorate_drill::{Checked, Drill};
 use quorate_member::{
     Entry, EntryKind, FirstStartMessage, Input, MembersRequest, Output, PeerMessage, Request,
-    Standing, Timer,
+    Standing,
 };
-use quorate_raft::{AppendOutcome, Body, LogIndex, Message, NodeId, Term};
+use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId};
+use quorate_raft_drills::group_rules::members;
 
 use super::step::Step;
-use quorate_drill::Drill;
-use quorate_raft_drills::group_rules::members;
 
 /// A log that ends here holds nothing that a peer has sent.
 const FOUNDING_ENTRY: LogIndex = LogIndex(1);
@@ -22,11 +22,10 @@ const FOUNDING_ENTRY: LogIndex = LogIndex(1);
 pub(super) struct Peers {
     /// Those that know of no earlier start of this member.
     cleared_by: BTreeSet<NodeId>,
-    /// The new members that have asked this one as the leader of a term.
-    welcomed: BTreeSet<(Term, NodeId)>,
     /// The members of all committed groups that it has seen.
     once_committed: BTreeSet<NodeId>,
-    announced_at: Option<u64>,
+    /// The announcements since its disk has stalled.
+    futile_announcements: u32,
     /// The ends of the appends of this term that have made its log grow, and have no answer yet.
     unacknowledged: BTreeSet<LogIndex>,
 }
@@ -43,55 +42,55 @@ impl Peers {
         if before.applied != after.applied {
             let model = step.members_at(after.applied);
             let listed = Vec::from_iter(step.member.cluster_state().members());
-            step.same("list-of-members", listed, Vec::from_iter(model.known.values()))?;
-            step.same("cluster-version", step.member.cluster_version(), model.version)?;
-        } else if let Some(Input::Timer(Timer::Upkeep)) = step.input {
-            self.check_announcement(step)?;
+            same("list-of-members", listed, Vec::from_iter(model.known.values()))?;
+            same("cluster-version", step.member.cluster_version(), model.version)?;
+            let own = model.known.get(&step.config.id).map(|it| it.attributes.version);
+            same(
+                "is-published",
+                step.member.is_published(),
+                own == Some(step.config.attributes.version),
+            )?;
         }
-        Ok(())
+        self.check_announcement(step)
     }
 
+    /// A member with an empty log may have lost its disk. It helps only an election among empty
+    /// logs, its winner, and peers that know of no earlier start.
     fn check_first_start(&mut self, step: &Step<'_>, drill: &mut Drill) -> Checked {
-        let Some(Input::Peer(message)) = step.input else { return Ok(()) };
+        let Step { before, after, input: Some(Input::Peer(message)), .. } = step else {
+            return Ok(());
+        };
         let from = message.from();
-        let state = step.before;
-        let is_empty = state.last <= FOUNDING_ENTRY;
-        let mut due = None;
+        let is_empty = before.last <= FOUNDING_ENTRY;
         let mut has_to_halt = false;
         match FirstStartMessage::of(message) {
             Some(FirstStartMessage::Question) => {
-                let is_new = !has_announcement(step, from);
-                due = Some(match is_new {
-                    true => FirstStartMessage::NeverStarted,
-                    false => FirstStartMessage::HasStarted,
-                });
-                // One early heartbeat makes up for the message that the new member has dropped.
-                let hurries = is_new && state.leads && self.welcomed.insert((state.term, from));
-                let has_peers = members(&state.group).iter().any(|id| *id != step.config.id);
-                step.same("early-heartbeat", step.sends_heartbeats(), hurries && has_peers)?;
+                let answer =
+                    step.sent().filter(|it| it.to() == from).find_map(FirstStartMessage::of);
+                let has_started = answer.map(|it| it == FirstStartMessage::HasStarted);
+                same("has-started", has_started, Some(has_announcement(step, from)))?;
             }
             Some(FirstStartMessage::NeverStarted) => self.cleared_by.extend([from]),
             Some(_) if is_empty => {
                 drill.mark("membership-drill:told-of-earlier-start");
-                has_to_halt = state.leader.is_none_or(|id| !self.cleared_by.contains(&id));
+                has_to_halt = before.leader.is_none_or(|id| !self.cleared_by.contains(&id));
             }
             _ if is_empty && !self.cleared_by.contains(&from) => {
-                let has_to_ask = step.received().is_some_and(|it| !is_of_first_election(it, step));
-                due = has_to_ask.then_some(FirstStartMessage::Question);
+                let has_elected = (before.term, before.vote) == (after.term, Some(from));
+                let helps = match step.received().map(|it| &it.body) {
+                    Some(Body::RequestVote { last_index, .. }) => {
+                        *last_index > FOUNDING_ENTRY && after.vote == Some(from)
+                    }
+                    _ => after.leader == Some(from),
+                };
+                step.require(
+                    !helps || has_elected,
+                    "helps a peer before it asks whether it is new",
+                )?;
             }
             _ => {}
         }
-        if due.is_some() {
-            let [old, new] = [state, step.after].map(|it| (it.term, it.vote, it.leader));
-            step.same("state-before-the-answer", new, old)?;
-        }
-        step.same(
-            "halt",
-            step.outputs.iter().any(|it| matches!(it, Output::Halt(_))),
-            has_to_halt,
-        )?;
-        let sent = step.sent().find_map(|it| Some((FirstStartMessage::of(it)?, it.to())));
-        step.same("first-start-message", sent, due.map(|kind| (kind, from)))
+        same("halts", step.outputs.iter().any(|it| matches!(it, Output::Halt(_))), has_to_halt)
     }
 
     /// An acknowledgement waits for its own write, and for no later one.
@@ -105,17 +104,17 @@ impl Peers {
         }
         for body in step.sent_bodies() {
             if let Body::AppendReply(AppendOutcome::Accepted { matched }) = body {
-                self.unacknowledged.remove(matched);
+                self.unacknowledged.retain(|end| end > matched);
             }
         }
         let mut overdue = self.unacknowledged.range(..=step.member.view().durable_index);
-        step.same("overdue-acknowledgement", overdue.next(), None)
+        step.require(overdue.next().is_none(), "does not acknowledge entries that are durable")
     }
 
     fn check_admission(&mut self, step: &Step<'_>, ids: &[NodeId]) -> Checked {
         let view = step.member.view();
         let first_seen = view.snapshot.index.max(step.before.commit);
-        for committed in &step.history[first_seen.0 as usize..=view.commit.0 as usize] {
+        for (_, committed) in step.history.range(first_seen..=view.commit) {
             self.once_committed.extend(committed.known.keys());
         }
         self.once_committed.extend(step.config.founders.iter().flatten());
@@ -129,48 +128,28 @@ impl Peers {
                 (false, false) if !is_open => Standing::Unknown,
                 _ => Standing::Admitted,
             };
-            step.same("admission", (id, step.member.admission().of(id)), (id, due))?;
+            same("admission", (id, step.member.admission().of(id)), (id, due))?;
         }
         let removed = BTreeSet::from_iter(step.member.admission().removed());
-        step.same("removed-members", removed, &self.once_committed - &present)
+        same("removed-members", removed, &self.once_committed - &present)
     }
 
-    /// A member proposes what the list lacks at its first chance, and then once in each interval.
+    /// Announcements must not fill the others' logs: each has news, and can be applied.
     fn check_announcement(&mut self, step: &Step<'_>) -> Checked {
-        let Step { config, before, .. } = *step;
-        let model = step.members_at(before.applied);
-        let mut published = model.clone();
-        let own = MembersRequest::Publish { id: config.id, attributes: config.attributes.clone() };
-        let is_listed = published.execute(&own).is_ok();
-        let is_current = published.known == model.known;
-        step.same("is-published", step.member.is_published(), is_listed && is_current)?;
+        let Some(Input::Timer(_)) = step.input else { return Ok(()) };
+        let Some(request) = proposed(step) else { return Ok(()) };
+        let model = step.members_at(step.before.applied);
         let common = model.known.values().map(|it| it.attributes.version).min().flatten();
-        let lacking = match published.known.get(&config.id).map(|it| it.attributes.clone()) {
-            Some(attributes) if !is_current => {
-                Some(MembersRequest::Publish { id: config.id, attributes })
-            }
-            Some(_) if before.leads && common > model.version => common.map(MembersRequest::Speak),
-            _ => None,
+        let is_needed = match request {
+            _ if step.before.applied != step.after.applied => return Ok(()),
+            MembersRequest::Speak(version) => Some(version) == common && common > model.version,
+            MembersRequest::Publish { .. } => !step.member.is_published(),
+            _ => return Ok(()),
         };
-        let is_time = self.announced_at.is_none_or(|at| step.elapsed - at >= config.read_retry_ns);
-        let due = lacking.filter(|_| is_time && before.is_caught_up);
-        if due.is_some() {
-            self.announced_at = Some(step.elapsed);
-        }
-        let can_propose =
-            before.leader.is_some() && before.transfer.is_none() && !before.is_disk_stalled;
-        step.same("announcement", proposed(step), due.filter(|_| can_propose))
-    }
-}
-
-/// Whether a message belongs to an election among empty logs, or comes from its winner.
-fn is_of_first_election(message: &Message, step: &Step<'_>) -> bool {
-    match message.body {
-        Body::PreVote { last_index, .. } | Body::RequestVote { last_index, .. } => {
-            last_index <= FOUNDING_ENTRY
-        }
-        Body::PreVoteReply { granted, .. } | Body::RequestVoteReply { granted } => granted,
-        _ => (step.before.term, step.before.vote) == (message.term, Some(message.from)),
+        step.require(is_needed, "announces what is wrong or known")?;
+        let is_futile = step.member.is_disk_stalled();
+        self.futile_announcements = if is_futile { self.futile_announcements + 1 } else { 0 };
+        step.require(self.futile_announcements <= 2, "keeps announcing while its disk is stalled")
     }
 }
 

@@ -1,18 +1,18 @@
-//! Follows each change and transfer from its client to the leader and back. Each hop has to happen
-//! in the step that makes it possible.
+//! Follows each change and transfer from its client to the leader and back. It takes effect at
+//! most once, and its client gets the answer as soon as its member knows it.
 
 use std::collections::BTreeMap;
 
-use quorate_drill::{Breach, Checked};
+use quorate_drill::verdict::same;
+use quorate_drill::{Checked, Drill};
 use quorate_member::{
-    Error, Input, MembersRequest, PeerMessage, Request, RequestToken, ResponseBody, Ticket,
+    Error, Input, MembersRequest, PeerMessage, Request, RequestToken, ResponseBody,
 };
 use quorate_raft::{LogIndex, NodeId, Term};
+use quorate_raft_drills::group_rules::votes;
 
 use super::decision::Leader;
 use super::step::Step;
-use quorate_drill::Drill;
-use quorate_raft_drills::group_rules::votes;
 
 #[derive(Default)]
 pub(super) struct Requests {
@@ -30,12 +30,12 @@ impl Requests {
         let refused = match step.input {
             Some(Input::Request { token, request, .. }) if is_for_leader(request) => {
                 self.waiting.insert(*token, (step.config.id, request.clone()));
-                self.arrive(*token, request, leader)?.map(|error| (*token, error))
+                let refusal = step.reply(*token).and_then(Result::err);
+                self.arrive(*token, request, refusal, leader)?;
+                refusal.map(|error| (*token, error))
             }
-            Some(&Input::Peer(PeerMessage::Ask {
-                from, term: term @ Term(1..), ticket, ..
-            })) => {
-                self.arrive_forwarded(from, term, ticket, leader)?;
+            Some(&Input::Peer(PeerMessage::Ask { term: term @ Term(1..), ticket, .. })) => {
+                self.arrive_forwarded(term, ticket.number, leader)?;
                 None
             }
             Some(Input::Peer(PeerMessage::Refuse { number, error, .. })) => {
@@ -51,71 +51,69 @@ impl Requests {
         self.check_replies(step, refused)
     }
 
-    /// Returns the refusal that is due.
     fn arrive(
         &mut self,
         token: RequestToken,
         request: &Request,
-        leader: &Leader<'_>,
-    ) -> Result<Option<Error>, Breach> {
-        let step = leader.step;
-        let Some(known) = step.before.leader else { return Ok(Some(Error::NoLeader)) };
-        let may_lead = |id| id == known || votes(&step.before.group, id);
-        if matches!(request, Request::TransferLeadership(to) if !may_lead(*to)) {
-            return Ok(Some(Error::BadTransferee));
-        }
-        let mut receivers = Vec::new();
-        for message in step.sent() {
-            if let PeerMessage::Ask { to, term, ticket, .. } = *message {
-                self.forwarded.insert(ticket.number, (token, Some(request.clone())));
-                receivers.push((to, term));
-            }
-        }
-        let due = (!step.before.leads).then_some((known, step.before.term));
-        step.same("forwarding", &receivers[..], due.as_slice())?;
-        self.decide(token, step.before.leads.then(|| request.clone()), leader)
-    }
-
-    fn arrive_forwarded(
-        &mut self,
-        follower: NodeId,
-        term: Term,
-        Ticket { number, .. }: Ticket,
+        refusal: Option<Error>,
         leader: &Leader<'_>,
     ) -> Checked {
         let step = leader.step;
-        let (token, request) = self.forwarded.get_mut(&number).expect("a client has asked");
-        let token = *token;
-        let request = request.take_if(|_| step.before.leads && step.before.term == term);
-        let from = step.config.id;
-        let refusal = self.decide(token, request, leader)?;
-        let due = refusal.map(|error| PeerMessage::Refuse { from, to: follower, number, error });
-        let sent = step.sent().find(|it| matches!(it, PeerMessage::Refuse { .. }));
-        step.same("refusal", sent, due.as_ref())
+        let Some(known) = step.before.leader else {
+            return same("refusal", refusal, Some(Error::NoLeader));
+        };
+        let may_lead = |id| id == known || votes(&step.before.group, id);
+        if matches!(request, Request::TransferLeadership(to) if !may_lead(*to)) {
+            return same("refusal", refusal, Some(Error::BadTransferee));
+        } else if step.before.leads {
+            return self.decide(token, request.clone(), refusal, leader);
+        }
+        for message in step.sent().filter(|message| message.to() == known) {
+            if let PeerMessage::Ask { ticket, .. } = message {
+                self.forwarded.insert(ticket.number, (token, Some(request.clone())));
+                return same("refusal", refusal, None);
+            }
+        }
+        step.require(*request == Request::TransferLeadership(known), "does not forward a request")
     }
 
-    /// Checks the effect of a request, or that there is none. Returns the refusal that is due.
+    fn arrive_forwarded(&mut self, term: Term, number: u64, leader: &Leader<'_>) -> Checked {
+        let step @ Step { before, after, .. } = leader.step;
+        let (token, request) = self.forwarded.get_mut(&number).expect("a client has asked");
+        let token = *token;
+        let refusal = step.sent().find_map(|message| match *message {
+            PeerMessage::Refuse { number: refused, error, .. } if refused == number => Some(error),
+            _ => None,
+        });
+        if let Some(request) = request.take_if(|_| before.leads && before.term == term) {
+            return self.decide(token, request, refusal, leader);
+        }
+        let is_accepted = self.accepted.values().any(|it| it.0 == token);
+        step.require(refusal.is_none() || !is_accepted, "refuses a change that is in the log")?;
+        let is_ignored = (&after.group, after.transfer) == (&before.group, before.transfer);
+        step.require(is_ignored, "carries out a duplicate or outdated request")
+    }
+
     fn decide(
         &mut self,
         token: RequestToken,
-        request: Option<Request>,
+        request: Request,
+        refusal: Option<Error>,
         leader: &Leader<'_>,
-    ) -> Result<Option<Error>, Breach> {
+    ) -> Checked {
         let step @ Step { before, after, .. } = leader.step;
-        let mut transfer = before.transfer;
-        let mut verdict = Ok(before.group.clone());
-        if let Some(Request::TransferLeadership(to)) = request {
-            transfer =
-                (to != step.config.id && votes(&before.group, to)).then_some(to).or(transfer);
-        } else if let Some(request) = request {
-            verdict = leader.decide(&request);
-            if verdict.is_ok() {
-                self.accepted.insert((before.term, before.last.next()), (token, request));
-            }
+        if let Request::TransferLeadership(to) = request {
+            let is_fit =
+                votes(&before.group, to) && leader.followers.of(to).is_plainly_healthy(step);
+            let is_due = is_fit && before.transfer.is_none();
+            return step
+                .require(!is_due || after.transfer == Some(to), "does not begin a transfer");
+        } else if let Some(error) = refusal {
+            return leader.check_refusal(&request, error);
         }
-        step.same("transfer", after.transfer, transfer)?;
-        step.same("group", &after.group, verdict.as_ref().unwrap_or(&before.group))?;
-        Ok(verdict.err())
+        leader.check_acceptance(&request)?;
+        self.accepted.insert((before.term, before.last.next()), (token, request));
+        Ok(())
     }
 
     fn check_replies(
@@ -146,7 +144,7 @@ impl Requests {
                 }
                 Some(other) => Some(other.map(|_| None)),
             };
-            step.same("answer", found, due)?;
+            same("answer", found, due)?;
         }
         self.waiting.retain(|token, _| step.reply(*token).is_none());
         Ok(())

@@ -1,14 +1,13 @@
 //! One step of a member as the drill's checks see it, and how they fail.
 
-use std::fmt::Debug;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_drill::Checked;
+use quorate_drill::verdict::breach;
 use quorate_member::{Config, Error, Input, Member, Output, PeerMessage, RequestToken, Response};
 use quorate_oracle::etcd_model::Members;
 use quorate_raft::{Body, Configuration, LogIndex, Message, NodeId, Term};
-
-use quorate_drill::verdict::require;
 
 /// The state of Raft comes from its view, which the drill of Raft judges.
 #[derive(Clone, Default)]
@@ -24,8 +23,6 @@ pub(super) struct State {
     pub(super) has_committed_in_term: bool,
     pub(super) applied: LogIndex,
     pub(super) transfer: Option<NodeId>,
-    pub(super) is_caught_up: bool,
-    pub(super) is_disk_stalled: bool,
 }
 
 impl State {
@@ -43,8 +40,6 @@ impl State {
             has_committed_in_term: view.log.term(view.commit) == Some(view.term),
             applied: member.applied(),
             transfer: view.transfer,
-            is_caught_up: member.is_caught_up(),
-            is_disk_stalled: member.is_disk_stalled(),
         }
     }
 }
@@ -62,19 +57,20 @@ pub(super) struct Step<'a> {
     /// The time that has passed, without the steps of the clock backwards.
     pub(super) elapsed: u64,
     /// The model's members at each committed index.
-    pub(super) history: &'a [Arc<Members>],
+    pub(super) history: &'a BTreeMap<LogIndex, Arc<Members>>,
 }
 
 impl Step<'_> {
-    pub(super) fn same<T: PartialEq + Debug>(&self, case: &str, found: T, due: T) -> Checked {
-        require(found == due, case, || {
-            let Step { config: Config { id, .. }, input, .. } = self;
-            format!("{case} of member {id}: found {found:?}, expected {due:?}\n  after {input:?}")
+    /// `mistake` says what the member does if the condition does not hold, and names the case.
+    pub(super) fn require(&self, holds: bool, mistake: &str) -> Checked {
+        holds.then_some(()).ok_or_else(|| {
+            let case = mistake.replace(',', "").replace(' ', "-");
+            breach(&case, format!("member {} {mistake}", self.config.id))
         })
     }
 
     pub(super) fn members_at(&self, index: LogIndex) -> &Arc<Members> {
-        &self.history[index.0 as usize]
+        self.history.range(..=index).next_back().expect("the history begins at zero").1
     }
 
     pub(super) fn received(&self) -> Option<&Message> {
@@ -99,10 +95,6 @@ impl Step<'_> {
             }
             _ => None,
         })
-    }
-
-    pub(super) fn sends_heartbeats(&self) -> bool {
-        self.sent_bodies().any(|body| matches!(body, Body::Heartbeat { .. }))
     }
 
     pub(super) fn reply(&self, asked: RequestToken) -> Option<Result<&Response, Error>> {

@@ -6,6 +6,13 @@
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(pub u64);
 
+impl Time {
+    /// The time after a duration in nanoseconds. A configured one may be too long to ever pass.
+    pub(crate) fn after(self, duration_ns: u64) -> Time {
+        Time(self.0.saturating_add(duration_ns))
+    }
+}
+
 /// Monotonic time, derived from a clock that may be set back.
 ///
 /// It ignores backward jumps, which would otherwise delay timeouts and retries.

@@ -123,7 +123,7 @@ impl WatchStreams {
         let WatchStreams { deferred, ready_at, .. } = self;
         let waiting: usize = deferred.values().map(|deferred| deferred.requests.len()).sum();
         *ready_at = if deferred.is_empty() { known_at } else { known_at.min(*ready_at) };
-        let deadline = Time(core.now.0 + core.config.request_timeout_ns);
+        let deadline = core.now.after(core.config.request_timeout_ns);
         let of_stream = deferred
             .entry(stream)
             .or_insert_with(|| DeferredRequests { requests: VecDeque::new(), deadline });
@@ -293,7 +293,7 @@ impl WatchStreams {
     pub(crate) fn run_periodic_tasks(&mut self, core: &Core, actions: &mut Actions) {
         self.expire_deferred(core, actions);
         self.watches.retry();
-        if self.progress_sent_at.0 + core.config.watch_progress_ns <= core.now.0 {
+        if self.progress_sent_at.after(core.config.watch_progress_ns) <= core.now {
             self.progress_sent_at = core.now;
             self.watches.notify_progress();
         }

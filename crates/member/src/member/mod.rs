@@ -209,7 +209,7 @@ impl Member {
                 None => self.handle_peer(message, disk),
             },
             Input::Request { token, credential, request } => {
-                let deadline = Time(self.core.now.0 + self.core.config.request_timeout_ns);
+                let deadline = self.core.now.after(self.core.config.request_timeout_ns);
                 self.handle_request(ClientRequest { token, credential, request, deadline });
             }
             Input::Watch { stream, request } => {

@@ -54,3 +54,13 @@ fn a_compaction_that_raft_drops_is_proposed_again_at_the_next_tick() {
     assert!(compacted_after(&mut group, 600) <= 0, "the uncommitted write leaves no room");
     assert_eq!(compacted_after(&mut group, 1), 2);
 }
+
+#[test]
+fn the_longest_retention_and_other_such_durations_never_pass() {
+    let group = led(|config| {
+        config.retention = Some(Retention::Time(u64::MAX));
+        config.request_timeout_ns = u64::MAX;
+    });
+    let (revision, compacted) = after_half_an_hour(group);
+    assert!(revision == 31 && compacted <= 0, "{revision} and {compacted}");
+}

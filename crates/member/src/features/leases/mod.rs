@@ -263,7 +263,7 @@ impl Leases {
                 }
                 let kind =
                     if renews { QueryKind::Renewal } else { QueryKind::TimeLeft { keys: false } };
-                let deadline = Time(core.now.0 + core.config.request_timeout_ns);
+                let deadline = core.now.after(core.config.request_timeout_ns);
                 let requester = Requester::Member(from, number);
                 enqueue_query(LeaseQuery { requester, id, kind, deadline }, core, reads);
             }

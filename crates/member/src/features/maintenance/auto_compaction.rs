@@ -39,15 +39,15 @@ impl AutoCompaction {
                 (INTERVAL_BY_REVISIONS, revision.0.saturating_sub_unsigned(kept))
             }
             Retention::Time(kept) => {
-                let is_due = |noted: &(Time, _)| noted.0.0 + kept / SAMPLES_PER_PERIOD <= now.0;
+                let is_due = |noted: &(Time, _)| noted.0.after(kept / SAMPLES_PER_PERIOD) <= now;
                 if seen.back().is_none_or(is_due) {
                     seen.push_back((now, revision));
                 }
                 // Finds the newest sample that is older than the retention period.
-                while seen.get(1).is_some_and(|noted| noted.0.0 + kept <= now.0) {
+                while seen.get(1).is_some_and(|noted| noted.0.after(kept) <= now) {
                     seen.pop_front();
                 }
-                let oldest = seen.front().filter(|noted| noted.0.0 + kept <= now.0);
+                let oldest = seen.front().filter(|noted| noted.0.after(kept) <= now);
                 (kept.min(MAX_INTERVAL), oldest.map_or(0, |noted| noted.1.0))
             }
         };

@@ -221,12 +221,12 @@ impl Hashes {
         let Some(comparison) = &mut self.comparison else {
             return self.begin_comparison(core, actions);
         };
-        if comparison.begun.0 + SLOWNESS_FACTOR * comparison.own_ns + COMPARISON_RETRIES * retry_ns
-            <= core.now.0
-        {
+        let timeout_ns = retry_ns.saturating_mul(COMPARISON_RETRIES);
+        let slowness_ns = comparison.own_ns.saturating_mul(SLOWNESS_FACTOR);
+        if comparison.begun.after(timeout_ns).after(slowness_ns) <= core.now {
             return self.finish_comparison(core, actions);
         }
-        if comparison.requested_at.0 + retry_ns > core.now.0 {
+        if comparison.requested_at.after(retry_ns) > core.now {
             return;
         }
         comparison.requested_at = core.now;
@@ -242,7 +242,7 @@ impl Hashes {
         let is_due = match self.compared {
             // The store may have changed on the disk since the member last ran.
             None => true,
-            Some(last) => core.consensus.leads() && last.0 + every <= core.now.0,
+            Some(last) => core.consensus.leads() && last.after(every) <= core.now,
         };
         let others = core.consensus.others();
         let has_leader = core.consensus.raft.leader().is_some();

@@ -2,13 +2,13 @@
 //! that their driver holds, and their messages survive the server's codecs.
 
 use quorate_drill::Checked;
+use quorate_drill::verdict::{require, same};
 use quorate_member::leader_request_codec::{from_refusal, to_refusal};
 use quorate_member::membership::{from_metadata, to_metadata};
 use quorate_member::{Output, PeerMessage, Timer};
 use quorate_raft::{Body, Message};
 
 use super::member_harness::{Cluster, Event, Record};
-use quorate_drill::verdict::{require, same};
 
 /// Time for the old leader's silence, a split vote, an election, and a repeated announcement.
 const AGREEMENT_TIMEOUTS: u64 = 10;

@@ -7,11 +7,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
+use quorate_drill::Drill;
 use quorate_member::{
-    Attributes, BatchId, Config, Error, HaltReason, Input, Member, Output, PeerMessage, Recovery,
-    RecoveryError, Request, RequestToken, Response, Time, Timer, Version,
+    Attributes, BatchId, Config, Error, HaltReason, Input, LeaseRequest, Member, Output,
+    PeerMessage, Recovery, RecoveryError, Request, RequestToken, Response, Time, Timer, Version,
 };
-use quorate_mvcc::{PutRequest, RangeRequest};
+use quorate_mvcc::{LeaseId, PutRequest, RangeRequest};
 use quorate_raft::{NodeId, Role};
 use quorate_vfs::{DiskOp, MemDisk};
 
@@ -352,6 +353,29 @@ impl Cluster {
         }
     }
 
+    /// Moves the clock at once, and runs the members' periodic tasks. No other timer fires.
+    pub(super) fn jump(&mut self, duration: u64) {
+        self.now += duration;
+        self.running().into_iter().for_each(|node| self.fire(node, Timer::Upkeep));
+        self.settle();
+    }
+
+    /// Settles, and takes all steps of long work. No time passes.
+    pub(super) fn settle_work(&mut self) {
+        let ends = (0..MAX_STEPS_AT_ONCE).any(|_| {
+            self.settle();
+            let busy = self.running().into_iter().find(|it| self.member(*it).has_pending_work());
+            busy.map(|node| self.fire(node, Timer::Compaction)).is_none()
+        });
+        assert!(ends, "a member works without end, though no time passes");
+    }
+
+    /// Makes a note at the cluster's time.
+    pub(super) fn note(&self, drill: &mut Drill, text: impl FnOnce() -> String) {
+        drill.set_time(self.now);
+        drill.note(text);
+    }
+
     fn delivery_of(&self, message: &PeerMessage) -> Delivery {
         let is_isolated = |id| self.nodes.get(node_of(id)).is_some_and(|node| node.is_isolated);
         if is_isolated(message.from()) || is_isolated(message.to()) {
@@ -432,4 +456,46 @@ pub(super) fn put(key: impl Into<Bytes>, value: impl Into<Bytes>) -> Request {
 /// A linearizable read of one key.
 pub(super) fn get(key: impl Into<Bytes>) -> Request {
     Request::Range(RangeRequest { key: key.into(), ..RangeRequest::default() })
+}
+
+/// A request in a few words, for a note.
+pub(super) fn describe(request: &Request) -> String {
+    let keys = |key: &Bytes, end: &Bytes| match end.is_empty() {
+        true => format!("'{}'", key.escape_ascii()),
+        false => format!("'{}'..'{}'", key.escape_ascii(), end.escape_ascii()),
+    };
+    let lease = |id| format!("lease {}", LeaseId::to_wire(id));
+    match request {
+        Request::Range(it) if it.serializable => {
+            format!("a local read of {}", keys(&it.key, &it.range_end))
+        }
+        Request::Range(it) => format!("a read of {}", keys(&it.key, &it.range_end)),
+        Request::Put(it) if it.lease.is_none() => format!("a put of '{}'", it.key.escape_ascii()),
+        Request::Put(it) => {
+            format!("a put of '{}' with {}", it.key.escape_ascii(), lease(it.lease))
+        }
+        Request::DeleteRange(it) => format!("a delete of {}", keys(&it.key, &it.range_end)),
+        Request::Txn(_) if request.is_read_only() => "a reading transaction".to_owned(),
+        Request::Txn(_) => "a writing transaction".to_owned(),
+        Request::Compact(it) => format!("a compaction to revision {}", it.revision.0),
+        Request::Lease(LeaseRequest::Grant { id, ttl }) => {
+            format!("a grant of {} for {} s", lease(*id), ttl.0)
+        }
+        Request::Lease(LeaseRequest::Revoke(it)) => {
+            format!("a revocation of {}", lease(Some(it.id)))
+        }
+        Request::Lease(LeaseRequest::KeepAlive(id)) => format!("a renewal of {}", lease(Some(*id))),
+        Request::Lease(LeaseRequest::TimeToLive { id, .. }) => {
+            format!("a query of {}", lease(Some(*id)))
+        }
+        Request::TransferLeadership(to) => format!("a transfer to n{}", node_of(*to)),
+        Request::Auth(it) => format!("{it:?}"),
+        Request::Alarm(it) => format!("{it:?}"),
+        other => format!("{other:?}"),
+    }
+}
+
+/// The end of a note that names a request's sender, if it has one.
+pub(super) fn sender(credential: Option<&str>) -> String {
+    credential.map_or_else(String::new, |it| format!(" from '{}'", it.trim_start_matches('\0')))
 }

@@ -1,26 +1,24 @@
 //! The steps of a drill: what clients ask, and what goes wrong meanwhile.
 
-use quorate_drill::Checked;
+use std::time::Duration;
+
+use quorate_drill::verdict::same;
+use quorate_drill::{Checked, Drill};
 use quorate_member::{Input, MembersRequest, Request, StreamRequest, Timer};
 use quorate_mvcc::{CompactRequest, StreamId, WatchId};
-use quorate_oracle::etcd_model::Kind;
 use quorate_vfs::{Disk, ReadDisk};
 
 use super::judged_cluster::{Fault, JudgedCluster, Traffic};
-use super::lease_times::TICK;
-use super::step::is_issued_after;
-use super::streams::MAX_WAITING_PER_STREAM;
-use super::{limits, requests};
-use crate::member_harness::{SECOND, id_of, node_of};
-use quorate_drill::Drill;
-use quorate_drill::verdict::require;
+use super::requests;
+use super::step::{TICK, is_issued_after};
+use super::streams::MIN_WAITING_PER_STREAM;
+use crate::member_harness::{describe, id_of, node_of, sender};
 
 /// More credit than a stream's responses ever take.
 const WINDOW_BYTES: u64 = 1 << 40;
 const MAX_FAULTS: usize = 2;
 
-/// A drill has one of these, since each makes a member forget what the checks of another rely on:
-/// tokens, events, or the peers' copies of a record.
+/// What a drill has besides plain requests. Most of these can also come with snapshots.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Feature {
     Auth,
@@ -35,6 +33,7 @@ pub(super) enum Action {
     Write,
     Read,
     Grant,
+    Revoke,
     QueryLease,
     Watch,
     LogIn,
@@ -42,7 +41,6 @@ pub(super) enum Action {
     ToggleAlarm,
     Compact,
     Transfer,
-    ProbeLimit,
     Wait,
     Pause,
     Strike,
@@ -62,17 +60,23 @@ pub(super) struct Turn<'a> {
 
 impl Turn<'_> {
     pub(super) fn take(&mut self, action: Action) -> Checked {
-        let Turn { drill, judged, node } = self;
+        let Turn { drill, judged, .. } = self;
         let model = &judged.log.model;
         let mut credential = requests::credential(drill, model);
         if matches!(action, Action::ChangeAuth | Action::ToggleAlarm) {
             credential = requests::root();
         }
+        let lease = drill.pick(&judged.lease_ids);
         let request = match action {
             Action::Write => requests::write(drill, model),
             Action::Read => requests::read(drill, model),
-            Action::Grant => requests::grant(drill),
-            Action::QueryLease => requests::lease_query(drill, model),
+            Action::Grant => requests::grant(drill, lease),
+            Action::Revoke => requests::revoke(lease),
+            Action::QueryLease => requests::lease_query(drill, model, lease),
+            // A member that catches up by a snapshot does not learn the tokens in it.
+            Action::LogIn if judged.cluster.nodes[0].config.snapshot_keep == 0 => {
+                return self.take(Action::ChangeAuth);
+            }
             Action::LogIn => requests::login(drill, model),
             Action::ChangeAuth => requests::auth_change(drill, model),
             Action::ToggleAlarm => requests::toggle_alarm(model),
@@ -83,7 +87,6 @@ impl Turn<'_> {
                 Request::TransferLeadership(id_of(drill.below(judged.judges.len() as u64) as usize))
             }
             Action::Watch => return self.use_stream(credential),
-            Action::ProbeLimit => return limits::probe(drill, judged, *node),
             _ => return self.disturb(action),
         };
         self.check_authorization(credential.as_deref())?;
@@ -92,13 +95,14 @@ impl Turn<'_> {
 
     pub(super) fn ask(&mut self, credential: Option<String>, request: Request) -> Checked {
         let node = self.node;
-        self.drill.note(|| match &request {
-            Request::Lease(_) | Request::Auth(_) | Request::TransferLeadership(_) => {
-                format!("{credential:?} asks n{node}: {request:?}")
-            }
-            _ => format!("{credential:?} asks n{node}: {:?}", Kind::of(&request)),
+        self.note(|| {
+            format!("n{node} gets {}{}", describe(&request), sender(credential.as_deref()))
         });
-        self.judged.request(node, credential, request).map(drop)
+        self.judged.request(node, credential, request)
+    }
+
+    pub(super) fn note(&mut self, text: impl FnOnce() -> String) {
+        self.judged.cluster.note(self.drill, text);
     }
 
     /// A driver's own requests need the rights of a list of members, or of a hash.
@@ -111,17 +115,12 @@ impl Turn<'_> {
         let expected = is_known.then(|| log.admit(at, credential, &like));
         let actual =
             cluster.with_member(self.node, |member, _| member.authorize(credential, needs_root));
-        require(actual == expected, "authorization", || {
-            format!(
-                "n{} authorizes {credential:?} with {actual:?}, and not {expected:?}",
-                self.node
-            )
-        })
+        same("authorization", actual, expected)
     }
 
     fn use_stream(&mut self, credential: Option<String>) -> Checked {
         let Turn { drill, judged, node } = self;
-        let id = StreamId(drill.within(1..=3));
+        let id = StreamId(drill.pick(&[1, 1, 1, 2, 1 + (1 << 32)]));
         let known = judged.cluster.member(*node).store().revision();
         let create = StreamRequest::Create(requests::watch(drill, known));
         let mut sent = Vec::from_iter(credential.map(StreamRequest::Identify));
@@ -129,9 +128,9 @@ impl Turn<'_> {
             (None, _) => sent.extend([StreamRequest::Room(WINDOW_BYTES), create]),
             (Some(stream), 2..) if stream.has_ended => sent = vec![StreamRequest::Close],
             (_, 7) => sent = vec![StreamRequest::Close],
-            (Some(stream), 6) if !stream.waiting.is_empty() => {
+            (Some(stream), 0 | 1 | 6) if !stream.waiting.is_empty() => {
                 drill.mark("requests-drill:stream-flooded");
-                let count = drill.around((MAX_WAITING_PER_STREAM - stream.waiting.len()) as u64);
+                let count = drill.magnitude(MIN_WAITING_PER_STREAM as u64..=1_100);
                 sent = vec![StreamRequest::Progress; count as usize];
             }
             (_, 5) => sent = vec![StreamRequest::Progress],
@@ -142,8 +141,14 @@ impl Turn<'_> {
             (_, 3) => sent = vec![create],
             _ => sent.push(create),
         }
-        drill.note(|| {
-            format!("{id:?} sends n{node} {} requests: {:.300}", sent.len(), format!("{sent:?}"))
+        judged.cluster.note(drill, || match &sent[..] {
+            [.., StreamRequest::Create(it)] => format!(
+                "stream {} watches '{}'..'{}' at n{node}",
+                id.0,
+                it.key.escape_ascii(),
+                it.range_end.escape_ascii()
+            ),
+            _ => format!("stream {} sends n{node} {} of {:?}", id.0, sent.len(), sent[0]),
         });
         sent.into_iter()
             .try_for_each(|request| judged.input(*node, Input::Watch { stream: id, request }))
@@ -151,24 +156,33 @@ impl Turn<'_> {
 
     fn disturb(&mut self, action: Action) -> Checked {
         let node = self.node;
-        let Turn { drill, judged, .. } = self;
         // Whole ticks make timers meet deadlines exactly.
-        let duration = TICK * drill.pick(&[1, 1, 2, 3, 4, 5, 8]);
-        drill.note(|| match action {
-            Action::Wait | Action::Pause => {
-                format!("{action:?} for {} ms", duration * 1_000 / SECOND)
-            }
-            _ => format!("{action:?} at n{node}"),
-        });
+        let short = TICK * self.drill.pick(&[1, 1, 2, 3, 4, 5, 8]);
         match action {
-            Action::Wait => judged.advance(duration)?,
-            Action::Pause => judged.pause(duration),
+            Action::Wait => return self.judged.advance(short),
+            Action::Pause => {
+                let long = TICK * self.drill.magnitude(1..=1 << 28);
+                let duration = self.drill.pick(&[short, long]);
+                self.note(|| format!("all members pause for {:?}", Duration::from_nanos(duration)));
+                self.judged.pause(duration);
+            }
             Action::Strike => self.strike(),
-            Action::Heal if drill.one_in(2) => judged.recover()?,
-            Action::Heal => judged.faults.clear(),
-            Action::Reorder => self.reorder()?,
-            Action::WorkOneStep => judged.fire(node, Timer::Compaction)?,
-            Action::Restart => judged.restart(node)?,
+            Action::Heal => {
+                self.note(|| "all faults end".to_owned());
+                self.judged.faults.clear();
+                if self.drill.one_in(2) {
+                    return self.judged.recover();
+                }
+            }
+            Action::Reorder => return self.reorder(),
+            Action::WorkOneStep => {
+                self.note(|| format!("n{node} takes a step of long work"));
+                return self.judged.fire(node, Timer::Compaction);
+            }
+            Action::Restart => {
+                self.note(|| format!("n{node} restarts"));
+                return self.judged.restart(node);
+            }
             Action::Rot => self.rot(),
             _ => unreachable!("the other actions are those of clients"),
         }
@@ -188,10 +202,13 @@ impl Turn<'_> {
             (3, Fault::Delay(traffic)),
             (2, Fault::Loss(traffic)),
         ]);
-        let faults = &mut self.judged.faults;
-        faults.insert(0, (self.node, fault));
-        faults.truncate(MAX_FAULTS);
-        self.drill.note(|| format!("the faults are now {faults:?}"));
+        let node = self.node;
+        self.note(|| format!("n{node} gets the fault {fault:?}"));
+        self.judged.faults.push((node, fault));
+        if self.judged.faults.len() > MAX_FAULTS {
+            let (node, fault) = self.judged.faults.remove(0);
+            self.note(|| format!("{fault:?} ends at n{node}"));
+        }
     }
 
     /// Delivers one of the member's messages about requests out of turn, and maybe again later.
@@ -209,7 +226,9 @@ impl Turn<'_> {
         if self.drill.one_in(2) {
             messages.remove(position);
         }
-        self.judged.input(node_of(message.to()), Input::Peer(message))
+        let to = node_of(message.to());
+        self.note(|| format!("n{to} gets a message about a request out of turn"));
+        self.judged.input(to, Input::Peer(message))
     }
 
     /// Overwrites a byte of a record, always at the same member, so that the others can repair it.
@@ -222,5 +241,6 @@ impl Turn<'_> {
         // The later records are those that clients still read.
         let offset = self.drill.within(end / 2..=end - 1);
         disk.write(&file, offset, &[0xa5]).expect("the file exists");
+        self.note(|| format!("a record rots at n{node}"));
     }
 }

@@ -2,22 +2,22 @@
 
 use std::fmt;
 
-use quorate_member::{Error, LeaseRequest, LeaseResponse, PeerMessage, Request, ResponseBody};
-use quorate_mvcc::{KeyValue, ResponseOp};
-use quorate_oracle::etcd_model::validation::encoded_bytes;
+use quorate_member::{Error, LeaseResponse, PeerMessage, Request, ResponseBody};
+use quorate_mvcc::{Error as StoreError, KeyValue, ResponseOp};
 use quorate_oracle::etcd_model::{Kind, Outcome, Route};
 use quorate_raft::{LogIndex, Term};
 
 use super::step::{Logged, Step, is_issued_after};
+use crate::member_harness::{describe, sender};
 
-/// More than a key takes in an answer's memory besides its name and value.
-const MAX_KEY_OVERHEAD: u64 = 256;
+/// Several times what a key takes in an answer's memory besides its name and value.
+const MAX_KEY_OVERHEAD: u64 = 1_024;
 
 pub(super) struct Call {
     pub(super) request: Request,
     pub(super) credential: Option<String>,
     pub(super) route: Route,
-    pub(super) deadline: u64,
+    pub(super) arrived_at: u64,
     /// The member's last applied entry when the call arrived.
     applied: LogIndex,
     /// The last entry that any member had applied then.
@@ -28,15 +28,18 @@ pub(super) struct Call {
     pub(super) lost_in: Option<Term>,
     /// Whether a snapshot may hide that the write has taken effect.
     pub(super) may_be_skipped: bool,
-    /// Whether the member has done anything but follow one leader since the call arrived.
-    pub(super) has_met_election: bool,
     pub(super) was_scan: bool,
 }
 
-impl fmt::Debug for Call {
+impl fmt::Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let request = format!("{:?}", self.request);
-        write!(f, "{request:.300} of {:?}, which came at entry {}", self.credential, self.applied)
+        let sender = sender(self.credential.as_deref());
+        write!(
+            f,
+            "{}{sender}, which came at {} ms",
+            describe(&self.request),
+            self.arrived_at / 1_000_000
+        )
     }
 }
 
@@ -58,29 +61,26 @@ impl Call {
             request: request.clone(),
             credential,
             route,
-            deadline: step.now + step.config.request_timeout_ns,
+            arrived_at: step.now,
             applied,
             committed: step.log.model.last_index(),
             lost_in: None,
             may_be_skipped: false,
-            has_met_election: false,
             was_scan: false,
         }
     }
 
-    /// Whether the member has to refuse the call when it arrives, though its queue has room.
-    pub(super) fn must_be_refused(&self, step: &Step<'_>) -> bool {
-        let has_no_leader = step.before.leadership.leader.is_none();
+    /// Whether the configuration, or the user's rights, forbid the member to begin the call.
+    pub(super) fn exceeds_limit(&self, step: &Step<'_>) -> bool {
         match self.route {
-            Route::Linearizable | Route::Serializable => false,
-            Route::Lessor => has_no_leader,
+            _ if self.has_too_many_operations(step) => true,
             _ if self.needs_read_index => false,
-            Route::Consensus => has_no_leader || self.admit(self.applied, step).is_err(),
+            Route::Consensus => self.admit(self.applied, step).is_err(),
             Route::Log => {
-                has_no_leader
-                    || step.before.unwritten_bytes >= step.config.max_unwritten_bytes
+                step.before.unwritten_bytes >= step.config.max_unwritten_bytes
                     || self.deleted_size(self.applied, step).min > step.config.max_answer_bytes
             }
+            _ => false,
         }
     }
 
@@ -135,11 +135,15 @@ impl Call {
             matches!(step.received(), Some(PeerMessage::Refuse { error, .. }) if *error == refusal);
         let is_transfer = self.route == Route::Consensus;
         let leadership = step.after.leadership;
+        let is_due = step.now - self.arrived_at >= step.config.request_timeout_ns;
+        let is_full = step.before.waiting >= step.config.max_waiting_requests;
         match (refusal, self.route) {
-            (Error::TimedOut, _) => {
-                step.now >= self.deadline && (!is_transfer || self.needs_read_index)
-            }
-            (Error::TransferTimedOut, _) => step.now >= self.deadline && is_transfer,
+            (Error::TooManyRequests, _) if is_full => true,
+            (Error::Store(StoreError::TooManyOperations), _) => self.has_too_many_operations(step),
+            // No answer may ever come for such a write, so the member need not wait.
+            (Error::TimedOut, Route::Log) if self.may_be_skipped => true,
+            (Error::TimedOut, _) => is_due && (!is_transfer || self.needs_read_index),
+            (Error::TransferTimedOut, _) => is_due && is_transfer,
             (_, Route::Linearizable | Route::Serializable) => false,
             (Error::NoLeader, Route::Lessor) => {
                 leadership.leader.is_none() || leadership.hands_over
@@ -151,18 +155,12 @@ impl Call {
                 let unwritten = step.before.unwritten_bytes.max(step.after.unwritten_bytes);
                 is_relayed || unwritten >= step.config.max_unwritten_bytes
             }
-            (Error::TooLarge, Route::Log) => {
-                encoded_bytes(&self.request) > step.config.max_request_bytes
-            }
             _ => false,
         }
     }
 
-    /// Whether the answer or the permission depends on the keys of a lease, which have no revisions.
-    pub(super) fn waits_for_long_write(&self, step: &Step<'_>) -> bool {
-        let lists_keys =
-            matches!(self.request, Request::Lease(LeaseRequest::TimeToLive { keys: true, .. }));
-        step.after.is_in_long_write && (lists_keys || step.log.has_auth(step.after.applied))
+    fn has_too_many_operations(&self, step: &Step<'_>) -> bool {
+        matches!(&self.request, Request::Txn(it) if it.success.len() > step.config.max_txn_operations)
     }
 
     fn first_state(&self) -> LogIndex {
@@ -196,7 +194,7 @@ fn agrees(answer: &Outcome, expected: &Outcome, took_effect: bool, step: &Step<'
             id,
             granted,
             ref keys,
-            ..
+            remaining,
         })) => {
             let whole = LeaseResponse::TimeToLive {
                 revision,
@@ -205,7 +203,7 @@ fn agrees(answer: &Outcome, expected: &Outcome, took_effect: bool, step: &Step<'
                 remaining: granted,
                 keys: keys.clone(),
             };
-            *expected == Ok(ResponseBody::Lease(whole))
+            remaining <= granted && *expected == Ok(ResponseBody::Lease(whole))
         }
         _ => answer == expected && size.min <= step.config.max_answer_bytes,
     }

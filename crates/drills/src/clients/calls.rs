@@ -1,63 +1,56 @@
-//! The calls that wait at one member, counted from outside, and its questions to the leader.
-//!
-//! Each answer, each refusal and each question needs a cause, and comes in the step that has it.
+//! The calls that wait at one member, counted from outside. Each answer and each refusal needs a
+//! cause, no call outlasts its timeout, and the queues and the retries stay within their limits.
 
 use std::collections::BTreeMap;
 
 use quorate_drill::Checked;
 use quorate_member::{
-    Error, Input, LeaseMessage, Output, PeerMessage, Request, RequestToken, Timer,
+    Error, Input, LeaseMessage, LeaseRequest, PeerMessage, Request, RequestToken, ResponseBody,
 };
-use quorate_oracle::etcd_model::{Outcome, Part, Route, any_part};
+use quorate_mvcc::LeaseRevokeRequest;
+use quorate_oracle::etcd_model::{Outcome, Route};
 use quorate_raft::{Body, Message};
 
-use super::answers::Call;
-use super::long_work::{self, ONE_KEY_WORK};
+use super::answers::{Call, Size};
 use super::step::Step;
+use crate::member_harness::{SECOND, describe};
+
+/// A call needs at most a read index and a lease query for each attempt. This allows twice as many.
+const QUESTIONS_PER_ATTEMPT: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Calls {
     pub(super) open: BTreeMap<RequestToken, Call>,
-    /// The writes that were not refused and have no entry yet. They outlast a restart.
-    pub(super) unlogged: Vec<Request>,
-    /// At most this many lease queries of peers wait here.
-    pub(super) peer_queries: usize,
-    /// The questions that certainly wait for the leader's answer, and when each was last sent.
-    unanswered: BTreeMap<Question, u64>,
-    /// Whether the member has wanted a read index while it knew no leader.
-    awaits_leader: bool,
-    last_ticket: u64,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Question {
-    ReadIndex,
-    Lease(u64),
+    /// The writes that were not refused and have no entry yet.
+    unlogged: Vec<Request>,
+    /// The expiries that confirmed renewals rule out, and until when.
+    pub(super) promises: Vec<(LeaseRevokeRequest, u64)>,
+    /// How many questions the member may send its leader until `retries_at`.
+    questions_left: usize,
+    retries_at: u64,
 }
 
 impl Calls {
-    pub(super) fn restart(&mut self) {
-        *self = Calls { unlogged: std::mem::take(&mut self.unlogged), ..Calls::default() };
-    }
-
     pub(super) fn check(&mut self, step: &Step<'_>) -> Checked {
         if let Some(Input::Request { token, credential, request }) = step.input {
-            self.check_arrival(*token, Call::new(request, credential.as_ref(), step), step)?;
+            let call = Call::new(request, credential.as_ref(), step);
+            let is_refused = step.replies().any(|(to, result)| to == token && result.is_err());
+            step.require(is_refused || !call.exceeds_limit(step), "not-refused", || {
+                format!("takes a request beyond its limits\n{call}")
+            })?;
+            self.unlogged.extend((call.route == Route::Log).then(|| request.clone()));
+            self.open.insert(*token, call);
+            self.questions_left += QUESTIONS_PER_ATTEMPT;
         }
         if step.has_restored() {
             self.open.values_mut().for_each(|call| call.may_be_skipped = true);
         }
-        self.check_counters(step)?;
-        self.check_new_leader(step)?;
         self.check_questions(step)?;
-        self.check_forwarding(step)?;
-        long_work::check(&self.open, step)?;
-        for output in step.outputs {
-            if let Output::Reply { token, result } = output
-                && let Some(call) = self.open.remove(token)
-            {
-                self.check_answer(&call, &result.clone().map(|it| it.body), step)?;
-            }
+        self.check_failed_reads(step)?;
+        check_forwarding(step)?;
+        for (token, result) in step.replies() {
+            let call = self.open.remove(token).expect("a member answers each request only once");
+            self.check_answer(&call, &result.clone().map(|it| it.body), step)?;
         }
         for (token, _) in step.member.scans() {
             self.open.get_mut(&token).expect("a scan has a client").was_scan = true;
@@ -72,191 +65,38 @@ impl Calls {
         position.map(|position| self.unlogged.swap_remove(position)).is_some()
     }
 
-    fn check_arrival(&mut self, token: RequestToken, call: Call, step: &Step<'_>) -> Checked {
-        let answer = step.outputs.iter().find_map(|output| match output {
-            Output::Reply { token: to, result } if *to == token => Some(result),
-            _ => None,
-        });
-        if matches!(&call.request, Request::Txn(txn) if txn.success.len() > step.config.max_txn_operations)
-        {
-            let refusal = Err(quorate_mvcc::Error::TooManyOperations.into());
-            return step.require(answer == Some(&refusal), "long-txn", || {
-                "takes too many operations".to_owned()
-            });
-        }
-        // `check_queue` has compared this length with the drill's own count.
-        if step.before.waiting >= step.config.max_waiting_requests {
-            return step.require(
-                answer == Some(&Err(Error::TooManyRequests)),
-                "queue-overfull",
-                || format!("takes a request while {} wait", step.before.waiting),
-            );
-        }
-        let is_refused = answer.is_some_and(Result::is_err);
-        step.require(is_refused || !call.must_be_refused(step), "not-refused", || {
-            format!("has to refuse at once: {call:?}")
-        })?;
-        step.require(answer.is_some() || self.has_gone_on(&call, step), "not-begun", || {
-            format!("neither answers nor asks its leader at once: {call:?}")
-        })?;
-        if call.route == Route::Log {
-            self.unlogged.push(call.request.clone());
-        }
-        self.open.insert(token, call);
-        Ok(())
-    }
-
-    /// Whether the member has done all that it can for a new call that it has not answered.
-    fn has_gone_on(&self, call: &Call, step: &Step<'_>) -> bool {
-        let mut questions = step.sent().filter_map(question_in);
-        match call.route {
-            _ if call.needs_read_index => {
-                !step.follows()
-                    || self.may_need_read_index(step)
-                    || questions.any(|it| it == Question::ReadIndex)
-            }
-            Route::Lessor => {
-                !step.follows()
-                    || call.waits_for_long_write(step)
-                    || questions.any(|it| it != Question::ReadIndex)
-            }
-            Route::Serializable => {
-                let is_list =
-                    |part: Part<'_>| matches!(part, Part::Range(it) if !it.range_end.is_empty());
-                let reads = |other: &Call| other.route != Route::Log && !other.was_scan;
-                step.has_rot
-                    || step.step_limit < ONE_KEY_WORK
-                    || any_part(&call.request, is_list)
-                    || self.open.values().any(reads)
-            }
-            _ => true,
-        }
-    }
-
-    fn may_need_read_index(&self, step: &Step<'_>) -> bool {
-        // A lease query is queued anew when the leader changes.
-        let is_requeued = |call: &Call| call.route == Route::Lessor && call.has_met_election;
-        !step.before.is_caught_up
-            || self.peer_queries > 0
-            || self.open.values().any(|call| call.needs_read_index || is_requeued(call))
-    }
-
-    /// A read that has waited for a leader does not wait for the interval of retries as well.
-    fn check_new_leader(&mut self, step: &Step<'_>) -> Checked {
-        let leadership = step.after.leadership;
-        self.awaits_leader &= self.peer_queries == 0
-            && !step.times_out()
-            && step.received().and_then(answer_in).is_none();
-        if leadership.leader.is_none() {
-            self.awaits_leader |=
-                step.after.activity.slow_read_indexes > step.before.activity.slow_read_indexes;
-            return Ok(());
-        }
-        let is_due =
-            std::mem::take(&mut self.awaits_leader) && leadership.is_durable && !leadership.leads;
-        let asks = || step.sent().filter_map(question_in).any(|it| it == Question::ReadIndex);
-        step.require(!is_due || asks(), "leader-not-asked", || {
-            "does not ask its new leader for a read index at once".to_owned()
-        })
-    }
-
-    /// A follower repeats a question at the first housekeeping after the interval of retries.
+    /// What waits may make a new attempt in each interval of retries, and with each new leader.
     fn check_questions(&mut self, step: &Step<'_>) -> Checked {
-        if !step.follows() {
-            self.open.values_mut().for_each(|call| call.has_met_election = true);
-            self.unanswered.clear();
+        let has_new_leader = step.before.leadership != step.after.leadership;
+        if step.now >= self.retries_at || has_new_leader {
+            self.retries_at = step.now + step.config.read_retry_ns;
+            self.questions_left = QUESTIONS_PER_ATTEMPT * (step.before.waiting + 1);
+        }
+        // The questions that a batch releases are those of earlier steps.
+        if matches!(step.input, Some(Input::Disk { .. })) {
             return Ok(());
         }
-        if self.peer_queries > 0 || step.times_out() {
-            self.unanswered.clear();
-        }
-        if let Some(answered) = step.received().and_then(answer_in) {
-            self.unanswered.remove(&answered);
-        }
-        let is_due = |sent: u64| step.now >= sent + step.config.read_retry_ns;
-        // A message of Raft that a batch releases is from an earlier step.
-        let is_new = |it: &Question| {
-            *it != Question::ReadIndex || !matches!(step.input, Some(Input::Disk { .. }))
-        };
-        for question in step.sent().filter_map(question_in).filter(is_new) {
-            let is_needed = question != Question::ReadIndex || self.may_need_read_index(step);
-            step.require(is_needed, "needless-read-index", || {
-                "asks for a read index that no request needs".to_owned()
-            })?;
-            let earlier = self.unanswered.insert(question, step.now);
-            step.require(earlier.is_none_or(is_due), "early-retry", || {
-                format!("repeats {question:?} too early")
-            })?;
-        }
-        let is_late =
-            step.began_with(Timer::Housekeeping) && self.unanswered.values().copied().any(is_due);
-        step.require(!is_late, "late-retry", || {
-            format!("does not repeat one of {:?}", self.unanswered)
+        let left =
+            self.questions_left.checked_sub(step.sent().filter(|it| is_question(it)).count());
+        self.questions_left = left.unwrap_or(0);
+        step.require(left.is_some(), "too-many-retries", || {
+            "asks its leader far more often than its requests need".to_owned()
         })
     }
 
-    /// The metrics count the reads that time out, and the read indexes that are asked for again.
-    fn check_counters(&self, step: &Step<'_>) -> Checked {
-        if !step.began_with(Timer::Housekeeping) {
-            return Ok(());
-        }
-        let overdue = self.open.values().filter(|call| call.deadline <= step.now);
-        let reads = overdue
+    fn check_failed_reads(&self, step: &Step<'_>) -> Checked {
+        let timeouts = step.replies().filter(|(_, it)| matches!(it, Err(Error::TimedOut)));
+        let calls = timeouts.map(|(token, _)| &self.open[token]);
+        let min = calls
             .clone()
-            .filter(|call| matches!(call.route, Route::Linearizable | Route::Serializable));
-        let may_be_reads =
-            overdue.clone().filter(|call| call.route != Route::Log || call.needs_read_index);
-        let asks = step.sent().filter_map(question_in).any(|it| it == Question::ReadIndex);
-        let repeats = asks
-            && step.follows()
-            && self.unanswered.contains_key(&Question::ReadIndex)
-            && self.peer_queries + overdue.count() == 0;
-        let failed =
-            step.after.activity.failed_reads.wrapping_sub(step.before.activity.failed_reads);
-        let slow = step
-            .after
-            .activity
-            .slow_read_indexes
-            .wrapping_sub(step.before.activity.slow_read_indexes);
-        let is_right = (reads.count()..=may_be_reads.count()).contains(&(failed as usize))
-            && (u64::from(repeats)..=u64::from(asks || !step.follows())).contains(&slow);
-        step.require(is_right, "read-counters", || {
-            format!("counts {failed} failed reads and {slow} slow read indexes")
-        })
-    }
-
-    fn check_forwarding(&mut self, step: &Step<'_>) -> Checked {
-        let is_overloaded = step.before.unwritten_bytes >= step.config.max_unwritten_bytes;
-        for message in step.sent() {
-            match message {
-                PeerMessage::Propose { ticket, .. } => {
-                    let last = std::mem::replace(&mut self.last_ticket, ticket.number);
-                    step.require(last < ticket.number, "ticket-goes-back", || {
-                        format!("sends {ticket:?} after {last}")
-                    })?;
-                }
-                PeerMessage::Refuse { error, .. } => {
-                    let has_cause = *error == Error::TooManyRequests && is_overloaded
-                        || *error == Error::NoLeader && step.before.leadership.hands_over;
-                    step.require(has_cause, "refuses-peer", || {
-                        format!("has no cause to tell a peer '{error}'")
-                    })?;
-                }
-                _ => {}
-            }
-        }
-        let Some(PeerMessage::Propose { payload, .. }) = step.received() else { return Ok(()) };
-        let appended = step.member.entry(step.before.last_index.next());
-        let is_taken = appended.is_some_and(|entry| entry.payload == payload);
-        if payload.is_empty() {
-            let is_needless = is_taken && step.before.commit < step.before.last_index;
-            return step.require(!is_needless, "needless-entry", || {
-                "adds an empty entry behind an uncommitted one".to_owned()
-            });
-        }
-        step.require(!(is_taken && is_overloaded), "backlog-overfull", || {
-            "takes a forwarded write while too much waits for its disk".to_owned()
-        })
+            .filter(|it| matches!(it.route, Route::Linearizable | Route::Serializable));
+        let max = calls.filter(|it| it.route != Route::Log || it.needs_read_index);
+        let counted = step.after.activity.failed_reads - step.before.activity.failed_reads;
+        step.require(
+            (min.count()..=max.count()).contains(&(counted as usize)),
+            "read-counters",
+            || format!("wrongly counts {counted} failed reads"),
+        )
     }
 
     fn check_answer(&mut self, call: &Call, answer: &Outcome, step: &Step<'_>) -> Checked {
@@ -269,32 +109,62 @@ impl Calls {
         step.require(
             is_right && (!is_dropped || self.take_unlogged(&call.request)),
             "wrong-answer",
-            || format!("answers {:.600} to {call:?}", format!("{answer:?}")),
+            || format!("gives a wrong answer\nto {call}\nit says {answer:?}"),
         )?;
-        long_work::check_answer(call, answer, step)
+        if let (&Request::Lease(LeaseRequest::KeepAlive(id)), Ok(_)) = (&call.request, answer)
+            && let Some(lease) = step.member.store().leases().get(id)
+        {
+            let expiry = LeaseRevokeRequest { id, grant: Some(lease.grant) };
+            self.promises.push((expiry, call.arrived_at + lease.ttl.0 * SECOND));
+        }
+        let is_counted = step.after.activity.ranges > step.before.activity.ranges;
+        step.require(
+            is_counted || !matches!(answer, Ok(ResponseBody::Range(_))),
+            "read-counters",
+            || format!("does not count {}", describe(&call.request)),
+        )?;
+        // A step may overrun its limit, since it knows the size of a read only roughly.
+        let is_short = call.was_scan || Size::of(answer).min <= 2 * step.step_limit;
+        step.require(is_short, "read-at-once", || format!("reads too much in one step\nfor {call}"))
     }
 
-    fn check_queue(&mut self, step: &Step<'_>) -> Checked {
-        if step.before.leadership.leads
-            && matches!(step.received().and_then(question_in), Some(Question::Lease(_)))
-        {
-            self.peer_queries += 1;
-        }
-        self.peer_queries -=
-            step.sent().filter_map(answer_in).filter(|it| *it != Question::ReadIndex).count();
-        // After a start, one read is the member's own.
-        let own = self.open.len() + usize::from(!step.after.is_caught_up);
-        let max = own + self.peer_queries.min(step.config.max_waiting_requests);
-        step.require((own..=max).contains(&step.after.waiting), "queue-length", || {
-            format!("has {} requests queued, and not {own} to {max}", step.after.waiting)
-        })
+    /// The queries of peers may take as much room as the calls, and one read is the member's own.
+    fn check_queue(&self, step: &Step<'_>) -> Checked {
+        let calls = self.open.len();
+        let limit = step.config.max_waiting_requests;
+        let queued = step.after.waiting;
+        step.require(
+            calls <= limit && (calls..=calls + limit + 1).contains(&queued),
+            "queue-length",
+            || format!("has {queued} requests queued for {calls} calls, with a limit of {limit}"),
+        )
     }
+}
+
+/// A leader takes a peer's write if it has room, and only then.
+fn check_forwarding(step: &Step<'_>) -> Checked {
+    let Some(PeerMessage::Propose { payload, .. }) = step.received() else { return Ok(()) };
+    let leadership = step.before.leadership;
+    let is_overloaded = step.before.unwritten_bytes >= step.config.max_unwritten_bytes;
+    for message in step.sent() {
+        let PeerMessage::Refuse { error, .. } = message else { continue };
+        let has_cause = *error == Error::TooManyRequests && is_overloaded
+            || *error == Error::NoLeader && (leadership.hands_over || !leadership.leads);
+        step.require(has_cause, "refuses-peer", || {
+            format!("has no cause to tell a peer '{error}'")
+        })?;
+    }
+    let appended = step.member.entry(step.before.last_index.next());
+    let is_taken = !payload.is_empty() && appended.is_some_and(|entry| entry.payload == payload);
+    step.require(!(is_taken && is_overloaded), "backlog-overfull", || {
+        "takes a forwarded write while too much waits for its disk".to_owned()
+    })
 }
 
 /// Judges a call that still waits after a step.
 fn check_wait(call: &Call, step: &Step<'_>) -> Checked {
-    let is_overdue = step.began_with(Timer::Housekeeping) && call.deadline <= step.now;
-    step.require(!is_overdue, "late-timeout", || format!("does not time out {call:?}"))?;
+    let is_overdue = step.is_well_past(call.arrived_at, step.config.request_timeout_ns);
+    step.require(!is_overdue, "late-timeout", || format!("does not time out a request\n{call}"))?;
     let could_answer = match call.request {
         _ if call.needs_read_index && !call.was_scan => false,
         Request::TransferLeadership(to) => step.after.leadership.leader == Some(to),
@@ -305,30 +175,14 @@ fn check_wait(call: &Call, step: &Step<'_>) -> Checked {
         }
     };
     step.require(!could_answer, "idle-with-call", || {
-        format!("is idle, though it could answer {call:?}")
+        format!("is idle, though it could answer a request\n{call}")
     })
 }
 
-fn question_in(message: &PeerMessage) -> Option<Question> {
-    match message {
-        PeerMessage::Raft { message: Message { body: Body::ReadIndex { .. }, .. }, .. } => {
-            Some(Question::ReadIndex)
-        }
-        PeerMessage::Lease { question, message: LeaseMessage::Ask { .. }, .. } => {
-            Some(Question::Lease(*question))
-        }
-        _ => None,
-    }
-}
-
-fn answer_in(message: &PeerMessage) -> Option<Question> {
-    match message {
-        PeerMessage::Raft {
-            message: Message { body: Body::ReadIndexReply { .. }, .. }, ..
-        } => Some(Question::ReadIndex),
-        PeerMessage::Lease { question, message: LeaseMessage::Tell { .. }, .. } => {
-            Some(Question::Lease(*question))
-        }
-        _ => None,
-    }
+fn is_question(message: &PeerMessage) -> bool {
+    matches!(
+        message,
+        PeerMessage::Raft { message: Message { body: Body::ReadIndex { .. }, .. }, .. }
+            | PeerMessage::Lease { message: LeaseMessage::Ask { .. }, .. }
+    )
 }

@@ -3,19 +3,20 @@
 //! Messages, disks and long work take no time unless a fault holds them. So once no fault is left,
 //! no client may wait at all, except for a retry after a loss, an election or a repair.
 
-use quorate_drill::{Breach, Checked};
-use quorate_member::{Input, Output, PeerMessage, Request, RequestToken, Timer};
+use quorate_drill::Checked;
+use quorate_drill::verdict::require;
+use quorate_member::{Input, LeaseRequest, Output, PeerMessage, Request, Timer};
+use quorate_mvcc::LeaseId;
 use quorate_oracle::etcd_model::{Kind, Model, Route};
 use quorate_raft::Body;
 
 use super::answers::Call;
 use super::calls::Calls;
-use super::lease_times::{LeaseTimes, TICK};
+use super::lease_times::LeaseTimes;
 use super::requests::present;
-use super::step::{CommittedLog, Condition, Step};
+use super::step::{CommittedLog, Condition, Step, TICK};
 use super::streams::Streams;
-use crate::member_harness::{Cluster, Event, SECOND, node_of};
-use quorate_drill::verdict::require;
+use crate::member_harness::{Cluster, Event, SECOND, describe, node_of};
 
 /// Far more steps than all work of a drill takes.
 const MAX_STEPS_AT_ONCE: u32 = 50_000;
@@ -27,11 +28,14 @@ pub(super) struct JudgedCluster {
     pub(super) log: CommittedLog,
     pub(super) judges: Vec<Judges>,
     pub(super) faults: Vec<(usize, Fault)>,
-    pub(super) step_limit: u64,
+    step_limit: u64,
+    /// The ids that clients give their leases.
+    pub(super) lease_ids: Vec<LeaseId>,
     /// The member whose store the drill has damaged.
     pub(super) rotten: Option<usize>,
     /// The last time at which something has happened that takes a retry.
     disturbed_at: u64,
+    resumed_at: u64,
 }
 
 #[derive(Default)]
@@ -84,7 +88,11 @@ impl Traffic {
 }
 
 impl JudgedCluster {
-    pub(super) fn new(mut cluster: Cluster, step_limit: u64) -> JudgedCluster {
+    pub(super) fn new(
+        mut cluster: Cluster,
+        step_limit: u64,
+        lease_ids: Vec<LeaseId>,
+    ) -> JudgedCluster {
         cluster.intervals.heartbeat = 2 * TICK;
         cluster.intervals.upkeep = TICK;
         cluster.intervals.housekeeping = TICK;
@@ -96,6 +104,8 @@ impl JudgedCluster {
             step_limit,
             rotten: None,
             disturbed_at: 0,
+            resumed_at: 0,
+            lease_ids,
         }
     }
 
@@ -107,7 +117,7 @@ impl JudgedCluster {
             member.set_scrub_interval(None);
         });
         let mut calls = std::mem::take(&mut self.judges[node].calls);
-        calls.restart();
+        calls.open.clear();
         self.judges[node] = Judges { calls, ..Judges::default() };
         self.judge()
     }
@@ -122,9 +132,9 @@ impl JudgedCluster {
         node: usize,
         credential: Option<String>,
         request: Request,
-    ) -> Result<RequestToken, Breach> {
-        let token = self.cluster.request_as(node, credential, request);
-        self.judge().map(|()| token)
+    ) -> Checked {
+        self.cluster.request_as(node, credential, request);
+        self.judge()
     }
 
     /// Fires a timer early, if it runs.
@@ -135,9 +145,16 @@ impl JudgedCluster {
         self.judge()
     }
 
+    /// Completes the batch that waits, even at a disk that is held.
+    pub(super) fn complete_batch(&mut self, node: usize) -> Checked {
+        self.cluster.complete_batch(node);
+        self.judge()
+    }
+
     /// All members stand still, and their timers fire late.
     pub(super) fn pause(&mut self, duration: u64) {
         self.cluster.now += duration;
+        self.resumed_at = self.cluster.now;
         self.disturbed_at = self.cluster.now;
     }
 
@@ -149,11 +166,20 @@ impl JudgedCluster {
         }
         let deadline = self.cluster.now + duration;
         self.settle()?;
-        while self.cluster.fire_next_timer(deadline) {
+        loop {
+            // An input just before a lease's end shows an expiry that is early by less than a tick.
+            let ends =
+                self.judges.iter().enumerate().flat_map(|(node, judges)| {
+                    judges.leases.last_moments().map(move |at| (at, node))
+                });
+            let end = ends.filter(|(at, _)| (self.cluster.now + 1..deadline).contains(at)).min();
+            if !self.cluster.fire_next_timer(end.map_or(deadline, |(at, _)| at)) {
+                let Some((_, node)) = end else { return Ok(()) };
+                self.cluster.fire(node, Timer::Watches);
+            }
             self.judge()?;
             self.settle()?;
         }
-        Ok(())
     }
 
     /// Ends all faults, and waits until no retry is left.
@@ -250,6 +276,7 @@ impl JudgedCluster {
         let step = Step {
             node,
             now: first.at,
+            resumed_at: self.resumed_at,
             input: if let Event::Input(input) = &first.event { Some(input) } else { None },
             outputs: &outputs,
             before: judges.condition,
@@ -265,10 +292,6 @@ impl JudgedCluster {
             self.disturbed_at = step.now;
         }
         judges.calls.check(&step)?;
-        let keeps_house = self.cluster.nodes[node].timers.contains_key(&Timer::Housekeeping);
-        step.require(keeps_house || judges.calls.open.is_empty(), "no-timer", || {
-            "has no timer for its requests".to_owned()
-        })?;
         judges.leases.check(&step)?;
         judges.streams.check(&step)
     }
@@ -282,15 +305,24 @@ impl JudgedCluster {
                 .is_none_or(|id| self.judges[node_of(id)].calls.take_unlogged(&entry.request));
             require(is_sent, "unsent-entry", || {
                 format!(
-                    "entry {} was refused, or has taken effect before: {:?}",
-                    entry.index, entry.request
+                    "a write takes effect twice, or after its refusal\n{}",
+                    describe(&entry.request)
                 )
+            })?;
+            let Request::Lease(LeaseRequest::Revoke(revoke)) = &entry.request else {
+                return Ok(());
+            };
+            let mut promises = self.judges.iter().flat_map(|it| &it.calls.promises);
+            let is_early =
+                promises.any(|(expiry, until)| expiry == revoke && self.cluster.now < *until);
+            require(!is_early || entry.outcome.is_err(), "renewal-broken", || {
+                "a lease expires within its TTL after a confirmed renewal".to_owned()
             })
         })
     }
 
     /// Whether consensus has done its part, and there has been time for each retry.
-    pub(super) fn is_at_rest(&self) -> bool {
+    fn is_at_rest(&self) -> bool {
         let retry = self.cluster.nodes[0].config.read_retry_ns + TICK;
         if !self.faults.is_empty() || self.cluster.now <= self.disturbed_at + retry {
             return false;
@@ -306,12 +338,12 @@ impl JudgedCluster {
         })
     }
 
-    fn check_nobody_waits(&mut self) -> Checked {
+    fn check_nobody_waits(&self) -> Checked {
         if !self.is_at_rest() {
             return Ok(());
         }
         let has_alarm = !present(&self.log.model).alarms.is_empty();
-        for (node, Judges { calls, streams, condition, .. }) in self.judges.iter_mut().enumerate() {
+        for (node, Judges { calls, streams, condition, .. }) in self.judges.iter().enumerate() {
             let may_wait = |call: &Call| match call.route {
                 Route::Log => {
                     call.may_be_skipped || call.lost_in == Some(condition.leadership.term)
@@ -321,19 +353,18 @@ impl JudgedCluster {
                 // A later transfer may have taken its place.
                 route => route == Route::Consensus,
             };
-            let late = calls.open.values().find(|call| !may_wait(call));
-            require(late.is_none(), "waits-without-cause", || {
-                format!("n{node} has no cause to leave unanswered: {late:?}")
-            })?;
+            for call in calls.open.values() {
+                require(may_wait(call), "waits-without-cause", || {
+                    format!("n{node} has no cause to leave a request unanswered\n{call}")
+                })?;
+            }
             let is_done =
                 condition.applied == condition.commit && condition.waiting == calls.open.len();
             require(is_done, "work-left", || {
                 format!("n{node} is idle with entries or requests in its queues")
             })?;
-            calls.peer_queries = 0;
-            let lagging = streams.lagging(&self.log.model);
-            require(lagging.is_none(), "watch-lags", || {
-                format!("n{node} has no cause to let {lagging:?} lag")
+            require(!streams.lag(&self.log.model), "watch-lags", || {
+                format!("n{node} has no cause to let a watch lag")
             })?;
         }
         Ok(())

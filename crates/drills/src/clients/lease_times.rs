@@ -1,49 +1,49 @@
-//! When a leader may and must end or checkpoint each lease, derived from its inputs and outputs.
-//!
-//! A renewal counts from some moment between its arrival and its answer. So a lease's end is known
-//! as an interval, which is a single point while no renewal waits.
+//! A leader ends no lease while its holder may rely on it, and each soon afterwards. Its checkpoints
+//! keep a successor from extending a lease for long, and from shortening it at all.
 
 use std::collections::BTreeMap;
 
 use quorate_drill::Checked;
 use quorate_member::{
-    Input, LeaseMessage, LeaseRequest, LeaseResponse, Member, Output, PeerMessage, Request,
-    RequestToken, Response, ResponseBody, Timer,
+    Input, LeaseMessage, LeaseRequest, LeaseResponse, Output, PeerMessage, Request, RequestToken,
+    Response, ResponseBody,
 };
 use quorate_mvcc::{Lease, LeaseCheckpoint, LeaseId, Ttl};
 use quorate_raft::{LogIndex, NodeId};
 
-use super::step::Step;
-use crate::member_harness::{SECOND, is_in_state};
+use super::step::{Step, TICK};
+use crate::member_harness::SECOND;
 
-/// The drill's leases have the ids from 1 to this.
-pub(super) const LEASES: u64 = 5;
-/// The interval of the members' periodic tasks.
-pub(super) const TICK: u64 = SECOND / 4;
-const MILLION: u64 = 1_000_000;
+pub(super) const MAX_LEASES: u64 = 5;
+/// No holder can renew during a longer pause, so it must not count. A shorter one may.
+const LONG_PAUSE: u64 = 5 * SECOND;
+/// How many chances a leader may miss, a tick apart. etcd looks for expired leases each two ticks.
+const MAX_CHANCES: u64 = 4;
+/// How long a leader may rest after an alarm has refused an expiry. This is etcd's figure.
+const MAX_REST: u64 = 3 * SECOND;
 
 #[derive(Default)]
 pub(super) struct LeaseTimes {
-    /// The time without the gaps of more than a second, in which the member was paused.
+    /// The time without long pauses.
     clock: u64,
     last_input: u64,
-    renewals: Vec<Renewal>,
-    /// The ticks since the member leads and has applied an entry of its term.
-    ticks_led: Option<u64>,
+    /// Since when the member leads and has applied an entry of its term.
+    leads_since: Option<u64>,
     leases: BTreeMap<LeaseId, Lifetime>,
-    /// The leader's own entries about leases that it has not applied yet.
-    in_flight: Vec<(LogIndex, LeaseId)>,
-    /// What was committed when the member last worked on a long write.
-    behind_long_write: LogIndex,
+    renewals: Vec<Renewal>,
+    /// Whether a query may still wait here that an earlier leader has answered.
+    may_relay: bool,
+    /// For each lease, the leader's last own entry about it that it has not applied yet.
+    in_flight: BTreeMap<LeaseId, LogIndex>,
+    /// The leader's next chance to propose comes once it has reached this time and this entry.
+    next_chance: (u64, LogIndex),
 }
 
 /// A renewal that may still wait at this member.
 struct Renewal {
     asker: Asker,
     id: LeaseId,
-    deadline: u64,
-    /// Whether the member has led since it arrived, so that no other one can have served it.
-    is_served_here: bool,
+    arrived_at: u64,
 }
 
 #[derive(PartialEq)]
@@ -52,145 +52,179 @@ enum Asker {
     Peer(NodeId, u64),
 }
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Lifetime {
     /// The bounds on the last moment at which the lease lives.
     earliest: u64,
     latest: u64,
-    is_inherited: bool,
     /// What was committed while the lease certainly lived. A renewal may wait for that.
     committed_alive: LogIndex,
-    /// How often since `latest` the member has applied all that was committed, and the next such entry.
-    caught_up: Option<(u32, LogIndex)>,
-    revoked_at: Option<u64>,
     checkpointed_at: Option<u64>,
-    /// The ticks at which a checkpoint was due, and there was room for it.
-    ticks_stale: u64,
+    /// The chances at which an expiry, or a checkpoint, was due.
+    missed_expiries: u64,
+    missed_checkpoints: u64,
 }
 
 impl LeaseTimes {
     pub(super) fn check(&mut self, step: &Step<'_>) -> Checked {
         let gap = step.now - std::mem::replace(&mut self.last_input, step.now);
-        if gap <= SECOND {
-            self.clock += gap;
-        } else {
-            self.leases.values_mut().for_each(|lifetime| lifetime.ticks_stale = 0);
+        self.clock += if gap < LONG_PAUSE { gap } else { 0 };
+        if (TICK + 1..LONG_PAUSE).contains(&gap) {
+            self.leases.values_mut().for_each(|it| it.latest = it.latest.saturating_add(gap));
         }
+        self.may_relay = self.leads_since.is_none() || self.may_relay && step.before.waiting > 0;
         self.follow_leases(step);
-        self.note_renewals(step);
-        self.check_outputs(step)?;
-        for (id, lease) in step.member.store().leases().after(None) {
-            self.check_time_left(id, step.member.lease_time_left(id), step)?;
-            self.check_not_late(id, lease, step)?;
-        }
-        if step.began_with(Timer::Housekeeping) {
-            self.renewals.retain(|renewal| renewal.deadline > step.now);
-        }
-        check_transient_state(step)
+        self.follow_renewals(step);
+        self.check_entries(step)?;
+        step.outputs.iter().try_for_each(|output| self.check_answer(output, step))?;
+        self.check_not_late(step)
+    }
+
+    /// The last moment of each lease at which an expiry would be too early.
+    pub(super) fn last_moments(&self) -> impl Iterator<Item = u64> {
+        self.leases
+            .values()
+            .map(|it| (it.earliest - 1).saturating_add(self.last_input - self.clock))
     }
 
     fn follow_leases(&mut self, step: &Step<'_>) {
         let leadership = step.after.leadership;
-        if step.before.is_in_long_write || step.after.is_in_long_write {
-            self.behind_long_write = step.after.commit;
-        }
         if !leadership.leads
             || step.member.view().log.term(step.after.applied) != Some(leadership.term)
         {
-            self.ticks_led = None;
+            self.leads_since = None;
             self.leases.clear();
-            self.in_flight.clear();
-            self.renewals.iter_mut().for_each(|renewal| renewal.is_served_here = false);
-            return;
+            return self.in_flight.clear();
         }
-        self.in_flight.retain(|(index, _)| *index > step.after.applied);
+        self.in_flight.retain(|_, index| *index > step.after.applied);
         for entry in step.applied() {
             let Request::Lease(LeaseRequest::Revoke(revoke)) = &entry.request else { continue };
             if entry.outcome.is_ok() {
                 self.leases.remove(&revoke.id);
-            } else if entry.asked.is_none()
-                && let Some(lifetime) = self.leases.get_mut(&revoke.id)
-            {
-                lifetime.note_refused_expiry(self.clock);
+            } else if let (Some(it), None) = (self.leases.get_mut(&revoke.id), entry.asked) {
+                it.latest = it.latest.max(self.clock + MAX_REST);
             }
         }
-        let is_inherited = self.ticks_led.is_none();
+        // A new leader may give holders an election timeout to find it, as in etcd.
+        let grace = if self.leads_since.is_none() { step.config.election_timeout_ns } else { 0 };
+        self.leads_since.get_or_insert(self.clock);
         for (id, lease) in step.member.store().leases().after(None) {
-            self.leases.entry(id).or_insert_with(|| {
-                let end = self.clock + stretched(lease.remaining.unwrap_or(lease.ttl), step);
-                Lifetime { earliest: end, latest: end, is_inherited, ..Lifetime::default() }
+            let lifetime = self.leases.entry(id).or_insert_with(|| Lifetime {
+                earliest: self.clock + stretched(replicated(lease), step),
+                latest: latest_end(self.clock + grace, replicated(lease), step),
+                ..Lifetime::default()
             });
+            if self.clock <= lifetime.earliest {
+                lifetime.committed_alive = step.after.commit;
+            }
         }
-        let tick = u64::from(step.began_with(Timer::Upkeep));
-        self.ticks_led = Some(self.ticks_led.map_or(0, |ticks| ticks + tick));
     }
 
-    fn note_renewals(&mut self, step: &Step<'_>) {
-        let arrived = match step.input {
+    /// A renewal counts from some moment between its arrival and its answer.
+    fn follow_renewals(&mut self, step: &Step<'_>) {
+        let arrived_at = self.clock;
+        match step.input {
             Some(&Input::Request {
                 token,
                 request: Request::Lease(LeaseRequest::KeepAlive(id)),
                 ..
-            }) => Some((Asker::Client(token), id)),
+            }) => {
+                self.renewals.push(Renewal { asker: Asker::Client(token), id, arrived_at });
+            }
             Some(&Input::Peer(PeerMessage::Lease {
                 from,
                 question,
                 message: LeaseMessage::Ask { id, renews: true },
                 ..
-            })) => Some((Asker::Peer(from, question), id)),
-            _ => None,
-        };
-        if let Some((asker, id)) = arrived {
-            let deadline = step.now + step.config.request_timeout_ns;
-            self.renewals.push(Renewal {
-                asker,
-                id,
-                deadline,
-                is_served_here: self.ticks_led.is_some(),
-            });
+            })) => {
+                self.renewals.push(Renewal { asker: Asker::Peer(from, question), id, arrived_at });
+            }
+            _ => {}
         }
+        // A peer gets no answer if its query times out.
+        let lag = step.now - self.clock;
+        self.renewals
+            .retain(|it| !step.is_well_past(it.arrived_at + lag, step.config.request_timeout_ns));
         for Renewal { id, .. } in &self.renewals {
-            if let Some((lifetime, lease)) =
+            if let Some((it, lease)) =
                 self.leases.get_mut(id).zip(step.member.store().leases().get(*id))
             {
-                lifetime.latest = self.clock + stretched(lease.ttl, step);
+                it.latest = it.latest.max(latest_end(self.clock, lease.ttl.0 * SECOND, step));
             }
         }
     }
 
-    fn check_outputs(&mut self, step: &Step<'_>) -> Checked {
-        let appended = (step.before.last_index.0 + 1..=step.after.last_index.0).map(LogIndex);
-        for index in
-            appended.filter(|_| step.before.leadership.leads && step.after.leadership.leads)
-        {
-            match lease_request_at(step.member, index) {
-                Some(LeaseRequest::Revoke(expiry)) if expiry.grant.is_some() => {
+    fn check_entries(&mut self, step: &Step<'_>) -> Checked {
+        if !step.before.leadership.leads || !step.after.leadership.leads {
+            return Ok(());
+        }
+        for index in (step.before.last_index.0 + 1..=step.after.last_index.0).map(LogIndex) {
+            match step.member.entry(index).and_then(|entry| entry.request()) {
+                Some(Request::Lease(LeaseRequest::Revoke(expiry))) if expiry.grant.is_some() => {
+                    self.in_flight.insert(expiry.id, index);
                     self.check_expiry(expiry.id, step)?;
-                    self.in_flight.push((index, expiry.id));
                 }
-                Some(LeaseRequest::Checkpoint(checkpoint)) => {
+                Some(Request::Lease(LeaseRequest::Checkpoint(checkpoint))) => {
                     for noted in checkpoint.leases() {
+                        self.in_flight.insert(noted.id, index);
                         self.check_checkpoint(noted, step)?;
-                        self.in_flight.push((index, noted.id));
                     }
                 }
                 _ => {}
             }
         }
-        step.outputs.iter().try_for_each(|output| self.check_answer(output, step))
+        Ok(())
+    }
+
+    /// Renewals wait behind committed entries and long writes, and must not come too late for that.
+    fn check_expiry(&self, id: LeaseId, step: &Step<'_>) -> Checked {
+        let is_over = self.leases.get(&id).is_some_and(|lifetime| {
+            self.clock >= lifetime.earliest && step.after.applied >= lifetime.committed_alive
+        });
+        step.require(is_over && !step.continues_long_write(), "early-expiry", || {
+            self.describe("ends a lease too early", id)
+        })?;
+        step.require(self.in_flight.len() <= step.config.max_ending_leases, "mass-expiry", || {
+            "ends more leases at once than its limit allows".to_owned()
+        })
+    }
+
+    fn check_checkpoint(&mut self, noted: &LeaseCheckpoint, step: &Step<'_>) -> Checked {
+        let Some(remaining) = noted.remaining else { return Ok(()) };
+        let lease = step.member.store().leases().get(noted.id).expect("a checkpoint is of a lease");
+        let lifetime = self.leases.get_mut(&noted.id).expect("only a settled leader checkpoints");
+        let end = |left| self.clock.saturating_add(stretched(left, step));
+        let is_right = end(remaining.0 * SECOND) >= lifetime.earliest
+            && self.clock + remaining.0.saturating_sub(1) * SECOND <= lifetime.latest;
+        // Each checkpoint costs the next renewal an entry, so it has to gain something.
+        let min_gain = step.config.lease_checkpoint_ns / 2;
+        let last = lifetime.checkpointed_at.replace(self.clock);
+        let is_useful = end(replicated(lease)).saturating_sub(lifetime.earliest) >= min_gain
+            && last.is_none_or(|last| self.clock - last >= min_gain);
+        lifetime.missed_checkpoints = 0;
+        step.require(is_right, "wrong-checkpoint", || {
+            self.describe(
+                &format!("wrongly notes that a lease has {} s left", remaining.0),
+                noted.id,
+            )
+        })?;
+        step.require(is_useful, "needless-checkpoint", || {
+            self.describe("checkpoints a lease that has hardly aged", noted.id)
+        })
     }
 
     fn check_answer(&mut self, output: &Output, step: &Step<'_>) -> Checked {
-        // An older answer may be that of an earlier leader.
-        let has_led_long = self.ticks_led > Some(step.config.request_timeout_ns / TICK + 2);
-        if let Output::Reply { result: Ok(Response { body, .. }), .. } = output
-            && let ResponseBody::Lease(LeaseResponse::TimeToLive { id, remaining, .. }) = body
-            && has_led_long
-            && !self.is_being_renewed(*id)
-        {
-            return self.check_time_left(*id, Some(*remaining), step);
-        }
         let (asker, is_renewed) = match output {
+            Output::Reply {
+                result:
+                    Ok(Response {
+                        body: ResponseBody::Lease(LeaseResponse::TimeToLive { id, remaining, .. }),
+                        ..
+                    }),
+                ..
+            } => {
+                return self.check_time_left(*id, (!self.may_relay).then_some(*remaining), step);
+            }
             Output::Reply { token, result } => (Asker::Client(*token), result.is_ok()),
             Output::Send(PeerMessage::Lease {
                 to,
@@ -200,179 +234,96 @@ impl LeaseTimes {
             }) => (Asker::Peer(*to, *question), state.is_some()),
             _ => return Ok(()),
         };
-        let Some(position) = self.renewals.iter().position(|it| it.asker == asker) else {
-            return Ok(());
-        };
-        let Renewal { id, is_served_here, .. } = self.renewals.remove(position);
-        let Some(lifetime) = self.leases.get_mut(&id).filter(|_| is_renewed && is_served_here)
-        else {
-            return Ok(());
-        };
-        lifetime.earliest = lifetime.latest;
-        let is_whole =
-            step.member.store().leases().get(id).is_some_and(|it| it.remaining.is_none());
-        step.require(is_whole && !self.is_in_flight(id), "renewal-undecided", || {
-            format!("confirms a renewal of {id:?}, though a successor could end the lease sooner")
-        })
-    }
-
-    fn check_expiry(&mut self, id: LeaseId, step: &Step<'_>) -> Checked {
-        let has_room = self.in_flight.len() < step.config.max_ending_leases;
-        let writes_on = step.began_with(Timer::Compaction)
-            && step.before.is_in_long_write
-            && step.after.applied < step.after.commit;
-        let clock = self.clock;
-        let is_due = self.leases.get_mut(&id).is_some_and(|lifetime| {
-            // Only a renewal that has come too late gives a lease a second end.
-            let is_first = lifetime
-                .revoked_at
-                .replace(clock)
-                .is_none_or(|at| at < lifetime.latest && at < clock);
-            is_first && clock > lifetime.earliest && step.after.applied >= lifetime.committed_alive
-        });
-        step.require(is_due && has_room && !writes_on, "early-expiry", || {
-            self.describe("revokes", id)
-        })
-    }
-
-    fn check_checkpoint(&mut self, noted: &LeaseCheckpoint, step: &Step<'_>) -> Checked {
-        let id = noted.id;
-        let lease = step.member.store().leases().get(id).expect("a checkpoint is of a lease");
-        let Some(remaining) = noted.remaining else {
-            let is_needed =
-                lease.remaining.is_some() && self.is_being_renewed(id) && !self.is_in_flight(id);
-            return step.require(is_needed, "needless-clearing", || {
-                self.describe("clears the checkpoint of", id)
+        let renewal = self.renewals.extract_if(.., |it| it.asker == asker).next();
+        if let Some(Renewal { id, arrived_at, .. }) = renewal.filter(|_| is_renewed)
+            && (!self.may_relay || matches!(asker, Asker::Peer(..)))
+            && let Some((it, lease)) =
+                self.leases.get_mut(&id).zip(step.member.store().leases().get(id))
+        {
+            it.earliest = it.earliest.max(arrived_at + stretched(lease.ttl.0 * SECOND, step));
+            let is_durable = lease.remaining.is_none() && !self.in_flight.contains_key(&id);
+            return step.require(is_durable, "renewal-undecided", || {
+                self.describe("confirms a renewal that a successor would not honour", id)
             });
-        };
-        let interval = step.config.lease_checkpoint_ns;
-        let clock = self.clock;
-        let seconds = |end: u64| end.saturating_sub(clock).div_ceil(SECOND);
-        let is_right = self.leases.get_mut(&id).is_some_and(|lifetime| {
-            lifetime.ticks_stale = 0;
-            lifetime.checkpointed_at.replace(clock).is_none_or(|last| clock >= last + interval)
-                && extension(lease, lifetime.earliest, clock, step) >= interval
-                && (seconds(lifetime.earliest).max(1)..=seconds(lifetime.latest + 1))
-                    .contains(&remaining.0)
-        });
-        let has_room = self.in_flight.len() < step.config.max_ending_leases;
-        step.require(is_right && has_room, "wrong-checkpoint", || {
-            self.describe(&format!("notes {remaining:?} for"), id)
+        }
+        Ok(())
+    }
+
+    /// The time may be rounded either way, and may leave out the margin for the clocks' drift.
+    fn check_time_left(&self, id: LeaseId, said: Option<Ttl>, step: &Step<'_>) -> Checked {
+        let Some((lifetime, Ttl(said))) = self.leases.get(&id).zip(said) else { return Ok(()) };
+        let is_right = latest_end(self.clock, (said + 1) * SECOND, step) >= lifetime.earliest
+            && said <= lifetime.latest.saturating_sub(self.clock) / SECOND + 1;
+        step.require(is_right, "time-left", || {
+            self.describe(&format!("wrongly says that a lease has {said} s left"), id)
         })
     }
 
-    fn check_time_left(&self, id: LeaseId, said: Option<Ttl>, step: &Step<'_>) -> Checked {
-        let Some(lease) = step.member.store().leases().get(id) else { return Ok(()) };
-        let left = |end: u64| Ttl(end.saturating_sub(self.clock) / SECOND).min(lease.ttl);
-        let is_right = match self.leases.get(&id) {
-            Some(it) => {
-                said.is_some_and(|said| (left(it.earliest)..=left(it.latest + 1)).contains(&said))
-            }
-            None => said.is_none(),
-        };
-        step.require(is_right, "time-left", || self.describe(&format!("has {said:?} left for"), id))
+    /// A leader has a chance whenever it has applied what was committed at the last one. So one that
+    /// a steady load always keeps behind has to end its leases too.
+    fn check_not_late(&mut self, step: &Step<'_>) -> Checked {
+        let Some(since) = self.leads_since else { return Ok(()) };
+        let (time, entry) = self.next_chance;
+        let is_busy = step.after.is_in_long_write
+            || step.after.leadership.hands_over
+            || self.in_flight.len() >= step.config.max_ending_leases;
+        if is_busy || self.clock < time || step.after.applied < entry {
+            return Ok(());
+        }
+        self.next_chance = (self.clock + TICK, step.after.commit);
+        // A leader needs this many ticks to look at all leases.
+        let round = MAX_LEASES.div_ceil(step.config.leases_a_step as u64);
+        let interval = step.config.lease_checkpoint_ns;
+        for (id, lease) in step.member.store().leases().after(None) {
+            self.check_time_left(id, step.member.lease_time_left(id), step)?;
+            let Some(it) = self.leases.get_mut(&id).filter(|_| !self.in_flight.contains_key(&id))
+            else {
+                continue;
+            };
+            let is_over = self.clock > it.latest.max(since + round * TICK);
+            // etcd leaves out the checkpoint of a lease that ends within the interval.
+            let is_stale = it.earliest.saturating_sub(self.clock) > interval
+                && (self.clock + replicated(lease)).saturating_sub(it.latest) > interval;
+            it.missed_expiries = if is_over { it.missed_expiries + 1 } else { 0 };
+            it.missed_checkpoints = if is_stale { it.missed_checkpoints + 1 } else { 0 };
+            let is_ended = it.missed_expiries <= MAX_CHANCES;
+            let is_noted = it.missed_checkpoints <= interval / TICK + round + MAX_CHANCES;
+            step.require(is_ended, "late-expiry", || {
+                self.describe("does not end an expired lease", id)
+            })?;
+            step.require(is_noted, "late-checkpoint", || {
+                self.describe("does not checkpoint a lease", id)
+            })?;
+        }
+        Ok(())
     }
 
-    fn check_not_late(&mut self, id: LeaseId, lease: &Lease, step: &Step<'_>) -> Checked {
-        let Some(lifetime) = self.leases.get_mut(&id) else { return Ok(()) };
-        let config = step.config;
-        let may_propose = !step.after.leadership.hands_over;
-        let rank = LeaseId::to_wire(Some(id)).unsigned_abs();
-        let is_adopted = !lifetime.is_inherited
-            || self.ticks_led >= Some(rank.div_ceil(config.leases_a_step as u64));
-        let is_late = lifetime.is_overdue(self.clock, step)
-            && is_adopted
-            && may_propose
-            && self.in_flight.len() < config.max_ending_leases
-            && step.after.applied >= self.behind_long_write;
-        let is_stale = may_propose
-            && self.clock < lifetime.earliest
-            && extension(lease, lifetime.latest, self.clock, step) >= config.lease_checkpoint_ns;
-        let tick = u64::from(step.began_with(Timer::Upkeep) && self.in_flight.is_empty());
-        lifetime.ticks_stale = if is_stale { lifetime.ticks_stale + tick } else { 0 };
-        // One round of checkpoints has to end, and after the interval the next has to get here.
-        let round = LEASES.div_ceil(config.leases_a_step as u64) + 2;
-        let is_in_time = lifetime.ticks_stale <= config.lease_checkpoint_ns / TICK + round;
-        step.require(is_in_time, "late-checkpoint", || self.describe("does not checkpoint", id))?;
-        step.require(!is_late, "late-expiry", || self.describe("does not revoke", id))
-    }
-
-    fn is_in_flight(&self, id: LeaseId) -> bool {
-        self.in_flight.iter().any(|(_, of)| *of == id)
-    }
-
-    fn is_being_renewed(&self, id: LeaseId) -> bool {
-        self.renewals.iter().any(|renewal| renewal.id == id)
-    }
-
-    fn describe(&self, verb: &str, id: LeaseId) -> String {
-        let LeaseTimes { clock, in_flight, .. } = self;
+    fn describe(&self, mistake: &str, id: LeaseId) -> String {
+        let Some(lifetime) = self.leases.get(&id) else { return mistake.to_owned() };
+        let left = |end| (i128::from(end) - i128::from(self.clock)) / 1_000_000;
+        let id = LeaseId::to_wire(Some(id));
         format!(
-            "{verb} {id:?} after {clock} ns, with {:?} and the entries {in_flight:?}",
-            self.leases.get(&id)
+            "{mistake}\nlease {id} has {} to {} ms left",
+            left(lifetime.earliest),
+            left(lifetime.latest)
         )
     }
 }
 
-impl Lifetime {
-    /// A leader repeats an expiry a second after an alarm has refused it.
-    fn note_refused_expiry(&mut self, clock: u64) {
-        let again = clock + SECOND - 1;
-        if self.revoked_at.take().is_some_and(|at| at > self.latest) {
-            self.earliest = again;
-        }
-        self.latest = self.latest.max(again);
-    }
-
-    /// Whether the lease has ended, and all renewals that came in time have been served. A member
-    /// that is always behind knows that once it has twice applied what was committed.
-    fn is_overdue(&mut self, clock: u64, step: &Step<'_>) -> bool {
-        let commit = step.after.commit;
-        if clock <= self.earliest {
-            self.committed_alive = commit;
-        }
-        if clock <= self.latest {
-            self.caught_up = None;
-            return false;
-        }
-        let (rounds, awaited) = self.caught_up.get_or_insert((0, commit));
-        if step.after.applied >= *awaited {
-            *rounds += 1;
-            *awaited = commit;
-        }
-        self.revoked_at.is_none() && (step.after.applied == commit || *rounds >= 2)
-    }
+/// The time that the log gives a lease under a new leader.
+fn replicated(lease: &Lease) -> u64 {
+    lease.remaining.unwrap_or(lease.ttl).0 * SECOND
 }
 
-/// A TTL on a leader's fast clock, as it passes on a holder's slow one.
-fn stretched(ttl: Ttl, step: &Step<'_>) -> u64 {
-    let drift = u64::from(step.config.clock_drift_ppm);
-    ttl.0 * SECOND * (MILLION + drift) / (MILLION - drift)
+/// How much a leader's fast clock advances while a duration passes on a holder's slow one.
+fn stretched(duration: u64, step: &Step<'_>) -> u64 {
+    let drift = u128::from(step.config.clock_drift_ppm);
+    (u128::from(duration) * (1_000_000 + drift) / (1_000_000 - drift))
+        .try_into()
+        .unwrap_or(u64::MAX)
 }
 
-/// How much longer than until `end` a lease would live under a leader that was elected now.
-fn extension(lease: &Lease, end: u64, clock: u64, step: &Step<'_>) -> u64 {
-    (clock + stretched(lease.remaining.unwrap_or(lease.ttl), step)).saturating_sub(end)
-}
-
-fn lease_request_at(member: &Member, index: LogIndex) -> Option<LeaseRequest> {
-    if let Request::Lease(request) = member.entry(index)?.request()? { Some(request) } else { None }
-}
-
-/// Holds and triggers of faults rely on the member to say when it revokes a lease.
-fn check_transient_state(step: &Step<'_>) -> Checked {
-    let last = step.after.last_index;
-    if !step.after.leadership.leads
-        || last == step.before.last_index
-        || last != step.after.commit.next()
-    {
-        return Ok(());
-    }
-    let revokes = matches!(lease_request_at(step.member, last), Some(LeaseRequest::Revoke(_)));
-    let is_revoking = is_in_state(step.member, "lease-revoking");
-    step.require(
-        [is_revoking, step.member.revokes_lease(last)] == [revokes; 2],
-        "transient-state",
-        || format!("is wrong about whether entry {last} revokes a lease"),
-    )
+/// A leader may take twice the margin that the clocks' drift needs.
+fn latest_end(from: u64, duration: u64, step: &Step<'_>) -> u64 {
+    from.saturating_add(stretched(stretched(duration, step), step))
 }

@@ -1,126 +1,69 @@
-//! Aims at the limits whose exact place only an experiment on a cluster at rest shows.
+//! Experiments with the largest request, the slowest reader, and many or long leases.
 
-use bytes::Bytes;
-use prost::Message as _;
-use quorate_drill::Checked;
-use quorate_member::{Error, Input, PeerMessage, Request, Ticket, Timer};
-use quorate_mvcc::{CompactRequest, Error as StoreError};
-use quorate_oracle::etcd_model::Kind;
-use quorate_proto::etcdserverpb::{InternalRaftRequest, PutRequest, RequestHeader};
+use quorate_drill::verdict::{failed, require, same};
+use quorate_drill::{Checked, Drill};
+use quorate_member::{Error, LeaseRequest, Request, Timer};
+use quorate_mvcc::{CompactRequest, Error as StoreError, Ttl};
 
-use super::judged_cluster::JudgedCluster;
 use super::requests;
-use crate::member_harness::{Cluster, SECOND, id_of, put};
-use quorate_drill::Drill;
-use quorate_drill::verdict::require;
+use crate::member_harness::{Cluster, SECOND, put};
 
-/// The lengths of this value and of the largest one take equally many bytes in an entry.
-const SAMPLE_VALUE_BYTES: usize = 200;
 /// How long reads may delay a compaction (`docs/limits/server.md`).
 const MAX_COMPACTION_DELAY: u64 = 300 * SECOND;
 
-pub(super) fn probe(drill: &mut Drill, judged: &mut JudgedCluster, node: usize) -> Checked {
-    judged.settle()?;
-    match drill.one_in(2) {
-        _ if !judged.is_at_rest() => Ok(()),
-        true => request_size(drill, judged, node),
-        false => forwarded_payload(drill, judged),
-    }
-}
-
-/// Learns from one entry what a put takes besides its value, and sends one at the limit.
-fn request_size(drill: &mut Drill, judged: &mut JudgedCluster, node: usize) -> Checked {
-    let limit = judged.cluster.nodes[node].config.max_request_bytes;
-    let size = drill.around(limit as u64) as usize;
-    drill.note(|| format!("n{node} is sent a put of {size} bytes, after a small one"));
-    let known = judged.log.entries.len();
-    judged.request(node, requests::root(), put("large", vec![b'.'; SAMPLE_VALUE_BYTES]))?;
-    judged.settle()?;
-    let Some(sample) = judged.log.entries[known..].iter().find(|it| it.asked.is_some()) else {
-        return Ok(());
-    };
-    let value = vec![b'.'; SAMPLE_VALUE_BYTES + size - sample.bytes];
-    let token = judged.request(node, requests::root(), put("large", value))?;
-    let is_refused = judged.cluster.replies.get(&token) == Some(&Err(Error::TooLarge));
-    require(is_refused == (size > limit), "request-size", || {
-        format!("n{node} is wrong about whether {size} bytes exceed its limit of {limit}")
+/// The largest put that a member takes fills the configured limit.
+pub(super) fn request_size(drill: &mut Drill) -> Checked {
+    let limit = drill.magnitude(256..=4 << 20) as usize;
+    let node = drill.pick(&[0, 1]);
+    let mut cluster = Cluster::with_leader(2, &|config| config.max_request_bytes = limit);
+    cluster
+        .note(drill, || format!("n{node} gets ever smaller puts, from its limit of {limit} bytes"));
+    let index = cluster.member(0).applied().next();
+    let value = bytes::Bytes::from(vec![b'.'; limit]);
+    let mut answers =
+        (0..limit).rev().map(|size| cluster.call(node, put("k", value.slice(..size))));
+    answers.find(|it| *it != Err(Error::TooLarge)).transpose().map_err(failed)?;
+    let largest = cluster.member(0).entry(index).map_or(0, |entry| entry.payload.len());
+    // One more byte may also lengthen the two lengths that are encoded before it.
+    require((limit - 2..=limit).contains(&largest), "request-size", || {
+        format!("the largest request has {largest} bytes, with a limit of {limit}")
     })
 }
 
-/// A leader appends an empty entry for a peer, but nothing that no client could have sent.
-fn forwarded_payload(drill: &mut Drill, judged: &mut JudgedCluster) -> Checked {
-    let leader = judged.cluster.leader().expect("a cluster at rest has a leader");
-    let encode = |key: Bytes| {
-        let put = Some(PutRequest { key, ..PutRequest::default() });
-        Bytes::from(
-            InternalRaftRequest {
-                header: Some(RequestHeader::default()),
-                put,
-                ..Default::default()
-            }
-            .encode_to_vec(),
-        )
-    };
-    let long_key = vec![b'k'; judged.cluster.nodes[leader].config.max_request_bytes];
-    let mut payloads =
-        vec![Bytes::new(), "garbage".into(), encode(Bytes::new()), encode(long_key.into())];
-    let checkpoint =
-        judged.log.entries.iter().rfind(|it| Kind::of(&it.request) == Kind::LeaseCheckpoint);
-    payloads.extend(
-        checkpoint
-            .and_then(|it| judged.cluster.member(leader).entry(it.index))
-            .map(|it| it.payload.clone()),
-    );
-    let payload = drill.pick(&payloads);
-    drill.note(|| {
-        format!("n{leader} is forwarded {} bytes that are no client's write", payload.len())
-    });
-    let before = judged.judges[leader].condition;
-    let message = PeerMessage::Propose {
-        from: id_of((leader + 1) % judged.judges.len()),
-        to: id_of(leader),
-        term: before.leadership.term,
-        ticket: Ticket { process: drill.next_u64(), number: 0 },
-        payload: payload.clone(),
-    };
-    (0..2).try_for_each(|_| judged.input(leader, Input::Peer(message.clone())))?;
-    let appended = judged.cluster.member(leader).entry(before.last_index.next());
-    let is_taken = appended.is_some_and(|entry| entry.payload == payload);
-    require(is_taken == payload.is_empty(), "forwarded-payload", || {
-        format!("n{leader} appends an invalid write, or no empty entry")
-    })
-}
-
-/// Slow readers delay each compaction for five minutes, and not a moment longer or shorter.
+/// A slow reader delays a compaction for five minutes, however many follow that one.
 pub(super) fn slow_readers(drill: &mut Drill) -> Checked {
     let mut cluster = Cluster::with_leader(1, &|_| {});
     cluster.with_member(0, |member, _| member.set_step_limit(1));
+    // Periodic tasks need not run between the end of one delay and the start of the next.
+    cluster.nodes[0].held_timers = vec![Timer::Upkeep];
     while drill.next_step(4) {
-        cluster.call(0, put("ka", "old")).expect("a put succeeds");
+        cluster.call(0, put("ka", "old")).map_err(failed)?;
         let token = cluster.request(0, Request::Range(requests::list()));
         let taken = cluster.with_member(0, |member, _| member.take_scan(token));
         let (_, mut scan) = taken.expect("a driver can take a read that exceeds a step");
-        // Periodic tasks need not run between the end of one delay and the start of the next.
-        cluster.nodes[0].held_timers = vec![Timer::Upkeep];
-        let revision = cluster.call(0, put("ka", "new")).expect("a put succeeds").body.revision();
-        cluster
-            .call(0, Request::Compact(CompactRequest { revision }))
-            .expect("the revision is new");
-        cluster.fire(0, Timer::Upkeep);
-        let delay = drill.around(MAX_COMPACTION_DELAY);
-        drill.note(|| format!("a reader stands still for {delay} ns after a compaction"));
-        for part in [delay / 2, delay - delay / 2] {
-            cluster.now += part;
-            cluster.fire(0, Timer::Upkeep);
+        let excess = drill.magnitude(SECOND..=1 << 56);
+        let delay = drill.pick(&[
+            MAX_COMPACTION_DELAY - SECOND,
+            MAX_COMPACTION_DELAY + SECOND,
+            MAX_COMPACTION_DELAY + excess,
+        ]);
+        let compactions = drill.within(1..=3);
+        cluster.note(drill, || {
+            format!("a reader waits {} s, through {compactions} compactions", delay / SECOND)
+        });
+        for _ in 0..compactions {
+            let revision = cluster.call(0, put("ka", "new")).map_err(failed)?.body.revision();
+            cluster.call(0, Request::Compact(CompactRequest { revision })).map_err(failed)?;
+            cluster.jump(0);
+            cluster.jump(delay / compactions);
         }
         finish_compaction(&mut cluster);
+        cluster.note(drill, || "the reader goes on".to_owned());
         let read = cluster
             .with_member(0, |member, disk| member.continue_scan(&mut scan, &mut Vec::new(), disk));
         let expected =
             if delay < MAX_COMPACTION_DELAY { Ok(true) } else { Err(StoreError::Compacted.into()) };
-        require(read == expected, "slow-reader", || {
-            format!("after {delay} ns a read goes on with {read:?}")
-        })?;
+        same("slow-reader", read, expected)?;
         drop(scan);
         finish_compaction(&mut cluster);
     }
@@ -129,5 +72,44 @@ pub(super) fn slow_readers(drill: &mut Drill) -> Checked {
 
 fn finish_compaction(cluster: &mut Cluster) {
     cluster.with_member(0, |member, _| member.hasten_compactions());
-    cluster.advance(SECOND / 10);
+    cluster.advance(SECOND / 2);
+}
+
+/// Hundreds of leases of up to an hour end on time, also if their member restarts meanwhile.
+pub(super) fn many_leases(drill: &mut Drill) -> Checked {
+    let count = drill.magnitude(1..=1_100);
+    let ttl = drill.magnitude(2..=4_400);
+    let interval = (ttl / drill.pick(&[3, 12])).max(1);
+    let batch = drill.magnitude(count.div_ceil(4)..=1 << 20) as usize;
+    let mut cluster = Cluster::with_leader(1, &|config| {
+        config.clock_drift_ppm = 0;
+        config.lease_checkpoint_ns = interval * SECOND;
+        config.leases_a_step = batch;
+        config.max_ending_leases = 300;
+    });
+    cluster.note(drill, || format!("clients get {count} leases of {ttl} s"));
+    for _ in 0..count {
+        cluster.request(0, Request::Lease(LeaseRequest::Grant { id: None, ttl: Ttl(ttl) }));
+    }
+    let restart_at = drill.below(2 * ttl);
+    // A new leader adds up to two intervals of checkpoints, and takes some seconds to see all leases.
+    let max_delay = if restart_at < ttl { 2 * interval + 12 } else { 3 };
+    let live = |cluster: &Cluster| cluster.member(0).store().leases().len() as u64;
+    for second in 0..ttl + max_delay {
+        cluster.settle_work();
+        drill.set_time(cluster.now);
+        require(second >= ttl || live(&cluster) == count, "early-expiry", || {
+            format!("a lease of {ttl} s is gone after {second} s")
+        })?;
+        if second == restart_at && second < ttl {
+            cluster.note(drill, || "the member restarts".to_owned());
+            cluster.restart(0);
+        }
+        cluster.with_member(0, |member, _| member.set_scrub_interval(None));
+        (0..2).for_each(|_| cluster.jump(SECOND / 2));
+        cluster.records.clear();
+    }
+    require(live(&cluster) == 0, "late-expiry", || {
+        format!("a lease outlives its TTL by {max_delay} s")
+    })
 }

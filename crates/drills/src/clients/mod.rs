@@ -6,16 +6,23 @@
 //! | file | what it judges |
 //! | --- | --- |
 //! | `answers`, `calls` | Each answer, refusal, timeout and retry, and the length of the queues. |
-//! | `long_work` | What a member reads and applies in one step. |
 //! | `lease_times` | Each expiry, checkpoint and renewal. |
 //! | `streams` | The beginning and the end of each watch. |
 //! | `judged_cluster` | No client waits without a cause, and no write takes effect twice. |
-//! | `limits` | The largest request, peers' invalid writes, and the slowest reader. |
+//!
+//! Some drills are instead experiments with a setting of their own:
+//!
+//! | file | what it tries |
+//! | --- | --- |
+//! | `forwarding` | Repeated and invalid writes of peers, and requests that wait through an election. |
+//! | `limits` | The largest request, the slowest reader, and many or long leases. |
+//! | `long_work` | Lists, hashes, deletes, watches and compactions under a steady load. |
 //! | `recipes` | Locks and elections. |
 
 mod actions;
 mod answers;
 mod calls;
+mod forwarding;
 mod judged_cluster;
 mod lease_times;
 mod limits;
@@ -26,34 +33,45 @@ mod requests;
 mod step;
 mod streams;
 
-use quorate_drill::Checked;
+use quorate_drill::{Checked, Component, Drill};
 use quorate_member::{Config, Error, Member, Request, Timer};
 use quorate_oracle::etcd_model::Kind;
 
 use self::actions::{Action, Feature, Turn};
 use self::judged_cluster::JudgedCluster;
-use self::lease_times::TICK;
+use self::step::TICK;
 use super::member_harness::{Cluster, SECOND};
-use quorate_drill::Component;
-use quorate_drill::Drill;
 
 pub(super) const REQUESTS: Component = Component {
     name: "requests",
     invariant: "ServesClients",
     statement: "a member answers each client as soon as it can, and each refusal, timeout, retry \
         and expiry has a cause and comes on time",
-    run: |drill| if drill.one_in(16) { limits::slow_readers(drill) } else { run(drill, false) },
+    run: |drill| match drill.below(40) {
+        0 => limits::request_size(drill),
+        1 => long_work::unwanted_answers(drill),
+        2 | 3 => limits::slow_readers(drill),
+        4 | 5 => forwarding::duplicates(drill),
+        6 | 7 => forwarding::failover(drill),
+        8 => long_work::snapshots_between_deletes(drill),
+        9..=11 => long_work::run(drill),
+        _ => run(drill, false),
+    },
 };
 
 pub(super) const LEASES: Component = Component {
     name: "leases",
-    run: |drill| if drill.one_in(8) { recipes::run(drill) } else { run(drill, true) },
+    run: |drill| match drill.below(16) {
+        0 => limits::many_leases(drill),
+        1 | 2 => recipes::run(drill),
+        _ => run(drill, true),
+    },
     ..REQUESTS
 };
 
-const STEPS: u32 = 26;
+const STEPS: u32 = 17;
 /// An overlap takes about as long as this many other steps.
-const OVERLAP_ONE_IN: u64 = 14;
+const OVERLAP_ONE_IN: u64 = 9;
 
 fn run(drill: &mut Drill, favours_leases: bool) -> Checked {
     let feature = drill.weighted(&[
@@ -68,7 +86,12 @@ fn run(drill: &mut Drill, favours_leases: bool) -> Checked {
     let retry = TICK * drill.within(1..=3);
     // A leader ignores a forwarded write that exceeds its own limits, so all members have the same.
     let max_operations = drill.pick(&[23, 128]);
+    let has_snapshots = feature == Feature::Snapshots || feature != Feature::Rot && drill.one_in(3);
     for node in &mut cluster.nodes {
+        if has_snapshots {
+            node.config.snapshot_every = drill.within(3..=8);
+            node.config.snapshot_keep = 0;
+        }
         node.config.read_retry_ns = retry;
         node.config.max_txn_operations = max_operations;
         configure(drill, feature, &mut node.config);
@@ -77,20 +100,31 @@ fn run(drill: &mut Drill, favours_leases: bool) -> Checked {
     drill.note(|| {
         format!("{size} members with {feature:?} and steps of {step_limit} units; n0 leads")
     });
-    let mut judged = JudgedCluster::new(cluster, step_limit);
-    set_up(drill, &mut judged, feature)?;
+    let mut judged = JudgedCluster::new(cluster, step_limit, requests::lease_ids(drill));
+    let checked = take_steps(drill, &mut judged, feature, favours_leases);
+    drill.set_time(judged.cluster.now);
+    mark(drill, &judged);
+    checked
+}
+
+fn take_steps(
+    drill: &mut Drill,
+    judged: &mut JudgedCluster,
+    feature: Feature,
+    favours_leases: bool,
+) -> Checked {
+    set_up(drill, judged, feature)?;
+    let size = judged.judges.len();
     let weights = weights(drill, feature, favours_leases);
     // Most steps concern one member, so that its faults and its clients meet.
     let favourite = drill.below(size as u64);
     while drill.next_step(STEPS) {
         let node = if drill.one_in(3) { drill.below(size as u64) } else { favourite };
         let action = drill.weighted(&weights);
-        let comes_in_bursts = matches!(
-            action,
-            Action::Write | Action::Read | Action::Grant | Action::QueryLease | Action::Watch
-        );
+        let comes_in_bursts =
+            matches!(action, Action::Write | Action::Read | Action::QueryLease | Action::Watch);
         let count = if comes_in_bursts { drill.pick(&[1, 1, 2, 4]) } else { 1 };
-        let mut turn = Turn { drill, judged: &mut judged, node: node as usize };
+        let mut turn = Turn { drill, judged, node: node as usize };
         if turn.drill.one_in(OVERLAP_ONE_IN) {
             overlaps::provoke(&mut turn, feature, favours_leases)?;
         }
@@ -99,32 +133,37 @@ fn run(drill: &mut Drill, favours_leases: bool) -> Checked {
             judged.settle()?;
         }
     }
-    drill.note(|| "all faults end".to_owned());
+    judged.cluster.note(drill, || "all faults end".to_owned());
     judged.recover()?;
-    mark(drill, &judged);
-    Ok(())
+    // A lease that its leader has lost track of shows only by outliving its time.
+    let model = &judged.log.model;
+    let has_short_lease = model.leases(model.last_index()).any(|(_, lease)| lease.ttl.0 <= 3);
+    if favours_leases && has_short_lease { judged.advance(5 * SECOND) } else { Ok(()) }
+}
+
+/// One of these numbers of ticks, or sometimes any longer time.
+fn duration(drill: &mut Drill, ticks: &[u64]) -> u64 {
+    let short = TICK * drill.pick(ticks);
+    if drill.one_in(5) { drill.magnitude(short..=u64::MAX) } else { short }
 }
 
 fn configure(drill: &mut Drill, feature: Feature, config: &mut Config) {
-    config.request_timeout_ns = TICK * drill.pick(&[3, 6, 12, 24]);
+    // The ids soon cross a multiple of 2³².
+    config.first_request_id += drill.pick(&[1 << 32, 1 << 63]) - drill.below(16);
+    config.request_timeout_ns = duration(drill, &[3, 3, 6, 12, 24]);
     config.max_waiting_requests = drill.pick(&[2, 5, 20, 1_000, 1_000]);
-    config.max_request_bytes = 6_000;
     config.max_answer_bytes = drill.pick(&[1_500, u64::MAX, u64::MAX]);
     config.max_unwritten_bytes = drill.weighted(&[(1, 1_000), (4, config.max_unwritten_bytes)]);
     config.clock_drift_ppm = drill.pick(&[0, 0, 10_000, 200_000]);
-    config.lease_checkpoint_ns = TICK * drill.pick(&[2, 4, 6, 1_000]);
+    config.lease_checkpoint_ns = duration(drill, &[2, 4, 6]);
     config.leases_a_step = drill.pick(&[1, 2, 100]);
     config.max_ending_leases = drill.pick(&[1, 2, 100]);
-    config.watch_progress_ns = TICK * drill.within(1..=4);
+    config.watch_progress_ns = duration(drill, &[1, 2, 3, 4]);
     config.watches.gathered_events = drill.pick(&[2, config.watches.gathered_events]);
     config.store.flush_bytes = drill.pick(&[64, config.store.flush_bytes]);
     config.snapshot_retry_ns = 2 * SECOND;
     // The model's tokens do not expire.
     config.auth_token_ttl_ns = u64::MAX;
-    if feature == Feature::Snapshots || feature == Feature::Compaction && drill.one_in(2) {
-        config.snapshot_every = drill.within(3..=8);
-        config.snapshot_keep = 0;
-    }
     if feature == Feature::Rot {
         config.store.cache_bytes = 0;
         config.store.flush_bytes = 64;
@@ -145,7 +184,7 @@ fn set_up(drill: &mut Drill, judged: &mut JudgedCluster, feature: Feature) -> Ch
             judged.request(0, None, Request::Auth(request))?;
             judged.settle()?;
         }
-        judged.request(0, None, requests::login(drill, &judged.log.model))?;
+        Turn { drill, judged, node: 0 }.take(Action::LogIn)?;
     }
     judged.settle()
 }
@@ -159,7 +198,7 @@ fn weights(drill: &mut Drill, feature: Feature, favours_leases: bool) -> Vec<(u6
     let mut weights = vec![
         (others, Action::Write),
         (others, Action::Read),
-        (others * (1 - with(Feature::Compaction)), Action::Watch),
+        (others, Action::Watch),
         (leases, Action::QueryLease),
         (3 * with(Feature::Auth), Action::LogIn),
         (2 * with(Feature::Auth), Action::ChangeAuth),
@@ -167,7 +206,7 @@ fn weights(drill: &mut Drill, feature: Feature, favours_leases: bool) -> Vec<(u6
         (3 * with(Feature::Compaction), Action::Compact),
         (1 - with(Feature::Rot), Action::Restart),
         (2, Action::Transfer),
-        (1, Action::ProbeLimit),
+        (leases / 4, Action::Revoke),
         (1, Action::Pause),
         (3, Action::Reorder),
         (3, Action::WorkOneStep),

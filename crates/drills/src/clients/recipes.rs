@@ -5,7 +5,8 @@
 
 use bytes::Bytes;
 use quorate_auth::Error as AuthError;
-use quorate_drill::Checked;
+use quorate_drill::verdict::require;
+use quorate_drill::{Checked, Drill};
 use quorate_member::recipes::{
     Acquisition, Departure, LockKey, Observation, RecipeError, Step, proclaim,
 };
@@ -15,9 +16,7 @@ use quorate_oracle::etcd_model::{Model, Route, contains};
 use quorate_raft::Term;
 
 use super::requests::{present, revoke};
-use crate::member_harness::{id_of, put};
-use quorate_drill::Drill;
-use quorate_drill::verdict::require;
+use crate::member_harness::{describe, id_of, put};
 
 const STEPS: u32 = 400;
 const LOCK: Bytes = Bytes::from_static(b"lock");
@@ -52,9 +51,10 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
     let mut election =
         Election { drill, model: Model::new(), observation: Observation::of(LOCK), observed: None };
     let mut clients: [Client; CLIENTS] = Default::default();
+    let shift = election.drill.pick(&[0, 4, 32, 62]);
     while election.drill.next_step(STEPS) {
         let index = election.drill.below(CLIENTS as u64) as usize;
-        let lease = LeaseId::from_wire(index as i64 + 10).expect("it is not 0");
+        let lease = LeaseId::from_wire(((index as i64) << shift) + 10).expect("it is not 0");
         let neighbour = election.drill.pick(&["lock", "lock.", "lock0"]);
         match election.drill.within(0..=23) {
             0 => drop(election.apply(&revoke(lease))),
@@ -135,7 +135,9 @@ impl Election<'_> {
             }
         };
         require(is_right, "acquisition", || {
-            format!("with the queue {queue:?} a client comes to {acquisition:?}")
+            format!(
+                "a client that wants the lock takes a wrong step\n{acquisition:?}\nits place: {position:?}"
+            )
         })
     }
 
@@ -171,7 +173,9 @@ impl Election<'_> {
             (_, next) if self.key_of(lease).is_none() => next == Step::Done(Ok(())),
             (_, next) => next != before && writes(&next),
         };
-        require(is_right, "departure", || format!("a leaving client comes to {departure:?}"))
+        require(is_right, "departure", || {
+            format!("a leaving client takes a wrong step\n{departure:?}")
+        })
     }
 
     fn observe(&mut self) -> Checked {
@@ -225,7 +229,7 @@ impl Election<'_> {
     }
 
     fn apply(&mut self, request: &Request) -> Result<Response, Error> {
-        self.drill.note(|| format!("{:.200}", format!("{request:?}")));
+        self.drill.note(|| format!("the store gets {}", describe(request)));
         self.model.apply(None, request).map(|body| Response {
             member: id_of(0),
             term: Term(1),

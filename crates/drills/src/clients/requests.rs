@@ -2,20 +2,21 @@
 
 use bytes::Bytes;
 use quorate_auth::{Permission, PermissionKind, Request as Auth, vouched};
+use quorate_drill::Drill;
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, LeaseRequest, Request};
 use quorate_mvcc::{
     DeleteRangeRequest, LeaseId, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, Revision,
     SortTarget, Ttl, TxnRequest, WatchId, WatchRequest,
 };
 use quorate_oracle::etcd_model::{Model, ROOT, State};
+use quorate_raft::LogIndex;
 
-use super::lease_times::LEASES;
+use super::lease_times::MAX_LEASES;
 use crate::member_harness::id_of;
-use quorate_drill::Drill;
 
 /// The one ordinary user, and its role.
 const USER: &str = "user";
-const KEYS: u64 = 24;
+pub(super) const KEYS: u64 = 24;
 const MAX_VALUE_BYTES: u64 = 200;
 
 pub(super) fn present(model: &Model) -> &State {
@@ -28,12 +29,15 @@ pub(super) fn root() -> Option<String> {
 
 /// Mostly a valid credential, and often the newest token, which some member may not know yet.
 pub(super) fn credential(drill: &mut Drill, model: &Model) -> Option<String> {
-    if model.tokens.is_empty() {
+    if present(model).auth.revision() == model.state(LogIndex::ZERO).auth.revision() {
         return None;
+    }
+    if model.tokens.is_empty() {
+        return Some(vouched(drill.pick(&[ROOT, USER, USER]), None));
     }
     match drill.within(0..=15) {
         0 => None,
-        1 => Some(format!("unknown.{}", model.last_index().0 + drill.pick(&[0, 1, 2, 4, 1_000]))),
+        1 => Some(format!("unknown.{}", model.last_index().0 + drill.pick(&[0, 1, 2, 4, 1 << 32]))),
         2 | 3 => drill.any(model.tokens.keys()).cloned(),
         4 | 5 => Some(vouched(USER, None)),
         6..=9 => root(),
@@ -93,16 +97,24 @@ pub(super) fn read(drill: &mut Drill, model: &Model) -> Request {
     }
 }
 
-pub(super) fn grant(drill: &mut Drill) -> Request {
+/// Often just one id, so that all that happens meets on it. Any two differ in few bits.
+pub(super) fn lease_ids(drill: &mut Drill) -> Vec<LeaseId> {
+    let first = drill.magnitude(1..=u64::MAX);
+    let shift = drill.pick(&[0, 8, 32, 61]);
+    let count = drill.pick(&[1, 1, 2, MAX_LEASES]);
+    (0..count).filter_map(|it| LeaseId::from_wire((first ^ (it << shift)) as i64)).collect()
+}
+
+pub(super) fn grant(drill: &mut Drill, id: LeaseId) -> Request {
+    let any = drill.magnitude(2..=Ttl::MAX.0);
     Request::Lease(LeaseRequest::Grant {
-        id: Some(any_lease(drill)),
-        ttl: Ttl(drill.pick(&[2, 2, 3, 5, 9])),
+        id: Some(id),
+        ttl: Ttl(drill.pick(&[2, 2, 2, 3, 5, 9, any])),
     })
 }
 
-pub(super) fn lease_query(drill: &mut Drill, model: &Model) -> Request {
-    let id =
-        live_lease(drill, model).filter(|_| !drill.one_in(8)).unwrap_or_else(|| any_lease(drill));
+pub(super) fn lease_query(drill: &mut Drill, model: &Model, any: LeaseId) -> Request {
+    let id = live_lease(drill, model).filter(|_| !drill.one_in(8)).unwrap_or(any);
     Request::Lease(match drill.within(0..=7) {
         0 => LeaseRequest::List,
         1..=3 => LeaseRequest::TimeToLive { id, keys: !drill.one_in(3) },
@@ -146,7 +158,9 @@ pub(super) fn auth_change(drill: &mut Drill, model: &Model) -> Request {
     let first = Bytes::from_static(&[0]);
     Request::Auth(match drill.within(0..=5) {
         _ if !present(model).auth.enabled => Auth::Enable,
-        0 | 1 => Auth::Disable,
+        0 => Auth::Disable,
+        1 => Auth::UserRevokeRole { name: USER.into(), role: USER.into() },
+        4 => Auth::UserGrantRole { name: USER.into(), role: USER.into() },
         2 => Auth::UserChangePassword { name: USER.into(), password: "hash".into() },
         3 => Auth::RoleRevokePermission { name: USER.into(), key: first, range_end: key(KEYS) },
         _ => permit(first, KEYS),
@@ -183,7 +197,7 @@ fn put(drill: &mut Drill, number: u64, lease: Option<LeaseId>) -> PutRequest {
     PutRequest { key: key(number), value: value.into(), lease, ..PutRequest::default() }
 }
 
-fn txn(success: Vec<RequestOp>) -> Request {
+pub(super) fn txn(success: Vec<RequestOp>) -> Request {
     Request::Txn(TxnRequest { success, ..TxnRequest::default() })
 }
 
@@ -193,8 +207,4 @@ pub(super) fn key(number: u64) -> Bytes {
 
 fn live_lease(drill: &mut Drill, model: &Model) -> Option<LeaseId> {
     drill.any(model.leases(model.last_index())).map(|(id, _)| id)
-}
-
-fn any_lease(drill: &mut Drill) -> LeaseId {
-    LeaseId::from_wire(drill.within(1..=LEASES) as i64).expect("it is not 0")
 }

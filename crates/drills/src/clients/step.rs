@@ -3,18 +3,25 @@
 use prost::Message as _;
 use quorate_auth::{AuthRevision, Identity};
 use quorate_drill::Checked;
+use quorate_drill::verdict::require;
 use quorate_member::{
-    Activity, Config, EntryKind, Error, Input, Member, Output, PeerMessage, Request, Timer,
+    Activity, Config, EntryKind, Error, Input, Member, Output, PeerMessage, Request, RequestToken,
+    Response, Timer,
 };
 use quorate_oracle::etcd_model::{Model, Outcome};
 use quorate_proto::etcdserverpb::InternalRaftRequest;
 use quorate_raft::{LogIndex, NodeId, Role, Term};
 
-use quorate_drill::verdict::require;
+use crate::member_harness::SECOND;
+
+/// The interval of the members' periodic tasks.
+pub(super) const TICK: u64 = SECOND / 4;
 
 pub(super) struct Step<'a> {
     pub(super) node: usize,
     pub(super) now: u64,
+    /// When the last pause of all members ended.
+    pub(super) resumed_at: u64,
     /// `None` for a start.
     pub(super) input: Option<&'a Input>,
     pub(super) outputs: &'a [Output],
@@ -41,7 +48,6 @@ pub(super) struct Condition {
     pub(super) knows_damage: bool,
     pub(super) unwritten_bytes: u64,
     pub(super) waiting: usize,
-    pub(super) work: u64,
     pub(super) activity: Activity,
 }
 
@@ -75,7 +81,6 @@ impl Condition {
             knows_damage: member.damage().next().is_some(),
             unwritten_bytes: member.unwritten_bytes(),
             waiting: member.waiting(),
-            work: member.work_done(),
             activity: member.activity(),
         }
     }
@@ -89,13 +94,18 @@ impl Step<'_> {
         case: &str,
         text: impl FnOnce() -> String,
     ) -> Checked {
-        require(holds, case, || {
-            format!("n{} {} (at {} ms)", self.node, text(), self.now / 1_000_000)
-        })
+        require(holds, case, || format!("n{} {}", self.node, text()))
     }
 
-    pub(super) fn began_with(&self, timer: Timer) -> bool {
-        matches!(self.input, Some(Input::Timer(fired)) if *fired == timer)
+    /// Whether a wait is over, and the member has had two ticks to notice that.
+    pub(super) fn is_well_past(&self, since: u64, wait: u64) -> bool {
+        self.now.saturating_sub(since.saturating_add(wait).max(self.resumed_at)) > 2 * TICK
+    }
+
+    pub(super) fn continues_long_write(&self) -> bool {
+        matches!(self.input, Some(Input::Timer(Timer::Compaction)))
+            && self.before.is_in_long_write
+            && self.after.applied < self.after.commit
     }
 
     pub(super) fn received(&self) -> Option<&PeerMessage> {
@@ -112,21 +122,18 @@ impl Step<'_> {
         &self.log.entries[end(self.before.applied)..end(self.after.applied)]
     }
 
-    pub(super) fn times_out(&self) -> bool {
-        self.outputs
-            .iter()
-            .any(|it| matches!(it, Output::Reply { result: Err(Error::TimedOut), .. }))
+    pub(super) fn replies(
+        &self,
+    ) -> impl Iterator<Item = (&RequestToken, &Result<Response, Error>)> + Clone {
+        self.outputs.iter().filter_map(|output| match output {
+            Output::Reply { token, result } => Some((token, result)),
+            _ => None,
+        })
     }
 
     pub(super) fn has_restored(&self) -> bool {
         self.after.applied > self.before.applied
             && self.member.view().snapshot.index > self.before.applied
-    }
-
-    /// Whether the member has followed one leader throughout the step.
-    pub(super) fn follows(&self) -> bool {
-        let Leadership { leader, leads, is_durable, .. } = self.after.leadership;
-        self.before.leadership == self.after.leadership && leader.is_some() && !leads && is_durable
     }
 
     /// The member's states from an entry on, the newest first.
@@ -147,7 +154,6 @@ pub(super) struct Logged {
     pub(super) sender: Option<Identity>,
     pub(super) request: Request,
     pub(super) outcome: Outcome,
-    pub(super) bytes: usize,
 }
 
 impl CommittedLog {
@@ -170,8 +176,7 @@ impl CommittedLog {
             let asked = (revision.0 != u64::MAX).then_some(NodeId(header.requester_member_id));
             let sender = (revision.0 > 0).then_some(Identity { user: header.username, revision });
             let outcome = self.model.apply(sender.as_ref(), &request);
-            let bytes = entry.payload.len();
-            self.entries.push(Logged { index, asked, sender, request, outcome, bytes });
+            self.entries.push(Logged { index, asked, sender, request, outcome });
         }
     }
 

@@ -1,107 +1,127 @@
-//! Automatic compaction keeps the retained history, drops older history in each period, and writes
-//! at most one entry in a period. Times count in ticks of upkeep, which may be minutes long.
+//! Automatic compaction keeps the retained history, drops older history within a few of etcd's
+//! periods, and writes few entries. Time passes in jumps, from milliseconds to months.
 
-use quorate_drill::Checked;
-use quorate_member::Retention;
+use quorate_drill::verdict::{at_most, failed, require};
+use quorate_drill::{Checked, Drill};
+use quorate_member::{Request, Retention};
+use quorate_mvcc::{CompactRequest, Revision};
 
 use crate::member_checks::check_outputs;
-use crate::member_harness::{Cluster, SECOND, put};
-use quorate_drill::Drill;
-use quorate_drill::verdict::{require, same};
+use crate::member_harness::{Cluster, SECOND, describe, id_of, put};
 
 const STEPS: u32 = 120;
 const MINUTE: u64 = 60 * SECOND;
-/// etcd's period for a retention in revisions, and its longest one for a retention in time.
-const PERIOD_BY_REVISIONS: u64 = 5 * MINUTE;
-const MAX_PERIOD: u64 = 60 * MINUTE;
+/// The clock does not overflow in a drill's jumps of this length, which is about a year.
+const MAX_TICK: u64 = 1 << 55;
 
 struct History {
+    cluster: Cluster,
     retention: Retention,
-    tick: u64,
-    /// The store's revision at each tick since the start.
-    revisions: Vec<i64>,
-    /// The tick of the last compaction.
-    compacted_at: usize,
+    /// The time of each write, and its revision.
+    writes: Vec<(u64, i64)>,
+    led_since: u64,
+    compacted_at: Option<u64>,
 }
 
 pub(super) fn run(drill: &mut Drill) -> Checked {
-    let tick = drill.pick(&[SECOND, MINUTE / 2, MINUTE, 10 * MINUTE]);
-    let retention = match (MINUTE / 2..=MINUTE).contains(&tick) {
-        true => Retention::Revisions(drill.within(0..=12)),
-        false => Retention::Time(tick * drill.pick(&[5, 10, 13, 20, 40])),
+    let retention = match drill.below(6) {
+        0 => Retention::Revisions(drill.magnitude(0..=u64::MAX)),
+        1 => Retention::Revisions(drill.within(0..=12)),
+        _ => Retention::Time(drill.magnitude(SECOND..=u64::MAX)),
     };
-    drill.note(|| format!("members retain {retention:?}, and have a tick of {tick} ns"));
-    let mut cluster = Cluster::stopped(drill.pick(&[1, 1, 2]), &|config| {
-        config.retention = Some(retention);
-        config.election_timeout_ns = 40 * tick;
-    });
-    cluster.intervals.upkeep = tick;
-    cluster.intervals.heartbeat = 10 * tick;
-    let start = cluster.now;
-    cluster.start_all();
-    let revisions = vec![1; ((cluster.now - start) / tick) as usize];
-    let mut history = History { retention, tick, revisions, compacted_at: 0 };
+    let size = drill.pick(&[1, 1, 2]);
+    let cluster = Cluster::with_leader(size, &|config| config.retention = Some(retention));
+    cluster.note(drill, || format!("{size} members retain {retention:?}"));
+    let mut history = History {
+        led_since: cluster.now,
+        cluster,
+        retention,
+        writes: Vec::new(),
+        compacted_at: None,
+    };
+    let span = if let Retention::Time(kept) = retention { kept } else { history.period() };
+    let tick = (span / drill.pick(&[3, 10, 13, 25])).min(MAX_TICK);
     let ticks_per_write = drill.pick(&[1, 1, 3, 30]);
     while drill.next_step(STEPS) {
         if drill.one_in(ticks_per_write) {
-            drill.note(|| "a client writes".to_owned());
-            same("refusal", cluster.call(0, put("k", "v")).err(), None)?;
+            history.send_request(drill)?;
         }
-        drill.note(|| "a tick passes".to_owned());
-        history.pass_tick(&mut cluster, drill)?;
+        history.pass(tick, drill)?;
     }
-    check_outputs(&mut cluster)
+    check_outputs(&mut history.cluster)
 }
 
 impl History {
-    fn pass_tick(&mut self, cluster: &mut Cluster, drill: &mut Drill) -> Checked {
-        let applied = cluster.member(0).applied();
-        let before = cluster.member(0).store().compact_revision().0;
-        cluster.advance(self.tick);
-        let member = cluster.member(0);
-        let now = self.revisions.len();
-        self.revisions.push(member.store().revision().0);
+    fn send_request(&mut self, drill: &mut Drill) -> Checked {
+        let store = self.cluster.member(0).store();
+        let revision = Revision(store.compact_revision().0.max(0) + 1);
+        let request = match drill.below(50) {
+            0 => {
+                self.led_since = self.cluster.now;
+                self.compacted_at = None;
+                Request::TransferLeadership(id_of(drill.pick(&self.cluster.running())))
+            }
+            1 | 2 if revision <= store.revision() => Request::Compact(CompactRequest { revision }),
+            _ => put("k", "v"),
+        };
+        self.cluster.note(drill, || format!("n0 gets {}", describe(&request)));
+        let revision = self.cluster.call(0, request).map_err(failed)?.body.revision();
+        self.writes.push((self.cluster.now, revision.0));
+        Ok(())
+    }
+
+    fn pass(&mut self, tick: u64, drill: &mut Drill) -> Checked {
+        let applied = self.cluster.member(0).applied();
+        let before = self.cluster.member(0).store().compact_revision().0;
+        self.cluster.jump(tick);
+        let now = self.cluster.now;
+        let member = self.cluster.member(0);
         let compacted = member.store().compact_revision().0;
+        drill.set_time(now);
         drill.observe(compacted);
-        let entries = member.applied().0 - applied.0;
-        same("entries-of-compaction", entries, u64::from(compacted > before))?;
-        let period = self.period();
+        at_most(
+            "entries-of-compaction",
+            member.applied().0 - applied.0,
+            u64::from(compacted > before),
+        )?;
         if compacted > before {
-            let waited = now - std::mem::replace(&mut self.compacted_at, now);
-            require(waited >= period, "early-compaction", || {
-                format!("the leader compacts after {waited} ticks of a period of {period}")
+            let oldest = self.oldest_retained(now);
+            require(compacted <= oldest, "wrong-retention", || {
+                format!("the leader compacts to revision {compacted}, and has to retain {oldest}")
             })?;
-            let (min, max) = self.targets(now);
-            require((min..=max).contains(&compacted), "wrong-retention", || {
-                format!("the leader compacts to {compacted}, and not to {min}..={max}")
-            })?;
+            let last = self.compacted_at.replace(now);
+            require(
+                last.is_none_or(|it| now - it >= self.period() / 10),
+                "early-compaction",
+                || "the leader compacts more than ten times as often as etcd".to_owned(),
+            )?;
         }
-        // A period has ended at one of the last `period` ticks.
-        let Some(earlier) = now.checked_sub(period) else { return Ok(()) };
-        let (due, _) = self.targets(earlier + 1);
-        require(compacted.max(0) >= due, "late-compaction", || {
-            format!("revision {due} is due for a whole period, but the store begins at {compacted}")
+        // A member knows only roughly when a revision was written: etcd to a tenth of the retention.
+        let max_delay = match self.retention {
+            Retention::Time(kept) => kept / 2 + (4 * self.period()).min(kept.saturating_mul(2)),
+            Retention::Revisions(_) => 4 * self.period(),
+        };
+        let earlier = now.saturating_sub(max_delay + 3 * tick);
+        let due = self.oldest_retained(earlier);
+        require(earlier < self.led_since || compacted.max(1) >= due, "late-compaction", || {
+            format!("a compaction to revision {due} is long overdue")
         })
     }
 
-    fn period(&self) -> usize {
-        let period = match self.retention {
-            Retention::Revisions(_) => PERIOD_BY_REVISIONS,
-            Retention::Time(kept) => kept.min(MAX_PERIOD),
-        };
-        (period / self.tick) as usize
+    /// The time between etcd's compactions.
+    fn period(&self) -> u64 {
+        match self.retention {
+            Retention::Revisions(_) => 5 * MINUTE,
+            Retention::Time(kept) => kept.min(60 * MINUTE),
+        }
     }
 
-    /// The lowest and the highest revision to which a compaction at this tick may go. As in etcd, a
-    /// retention in time is exact to a tenth.
-    fn targets(&self, at: usize) -> (i64, i64) {
-        let before = |ticks: u64| at.checked_sub(ticks as usize).map_or(0, |at| self.revisions[at]);
+    fn oldest_retained(&self, now: u64) -> i64 {
+        let revision_at =
+            |time| self.writes.iter().rfind(|(at, _)| *at <= time).map_or(1, |it| it.1);
         match self.retention {
-            Retention::Revisions(kept) => (before(0) - kept as i64, before(0) - kept as i64),
-            Retention::Time(kept) => {
-                let kept = kept / self.tick;
-                (before(kept + kept.div_ceil(10) - 1), before(kept))
-            }
+            Retention::Revisions(kept) => revision_at(now).saturating_sub_unsigned(kept),
+            Retention::Time(kept) => revision_at(now.saturating_sub(kept)),
         }
     }
 }

@@ -1,198 +1,200 @@
-//! Members compare their stores after a start, and the leader does so periodically. The drill
-//! answers for the leader's peers: rightly or wrongly, late or never. Times count in ticks of upkeep.
+//! Members compare their stores after a start, and periodically. From some revision on the drill
+//! falsifies their hashes in transit. The right alarms have to follow and no others, although a peer
+//! is silent, answers are late, an alarm is lost and clients keep writing.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
+use std::collections::BTreeSet;
 
-use quorate_drill::{Breach, Checked};
+use quorate_drill::verdict::{at_most, failed, require};
+use quorate_drill::{Breach, Checked, Drill};
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, PeerMessage, Request, StoreMessage, Timer};
-use quorate_mvcc::Revision;
+use quorate_mvcc::{CompactRequest, PutRequest, RequestOp, Revision, TxnRequest};
 use quorate_raft::NodeId;
 
-use crate::member_checks::{await_agreement, check_outputs, sent_messages};
-use crate::member_harness::{Cluster, Delivery, MILLISECOND, id_of, node_of, put};
-use quorate_drill::Drill;
-use quorate_drill::verdict::{breach, same};
+use crate::member_checks::{await_agreement, check_outputs};
+use crate::member_harness::{Cluster, Delivery, SECOND, id_of, node_of, put};
 
-const STEPS: u32 = 3;
-const TICK: u64 = 100 * MILLISECOND;
-/// The leader waits for a silent peer for about so many retries, and so many times as long as its
-/// own hash took.
-const RETRIES: RangeInclusive<u64> = 45..=75;
-const OWN_HASHES: RangeInclusive<u64> = 2..=6;
+const STEPS: u32 = 40;
+/// The interval of retries. A round of the drill takes as long.
+const ROUND: u64 = SECOND / 2;
+/// The rounds that a few comparisons may take if all answer. With a silent peer it is ten minutes.
+const MAX_ROUNDS: u64 = 50;
+const MAX_SILENT_ROUNDS: u64 = 1_200;
 
 struct Comparisons {
     cluster: Cluster,
-    period: u64,
-    retry: u64,
-    /// The ticks that the leader takes for its own hash, if it takes one for each record.
-    own_ticks: u64,
-    /// The ticks until the next comparison.
-    due_in: u64,
-    alarmed: BTreeSet<NodeId>,
-}
-
-/// When a peer answers, and by how much its hash differs from the leader's.
-#[derive(Clone, Copy, Debug)]
-struct Answer {
-    after: u64,
-    difference: u64,
+    /// By how much each member's hashes are wrong from `corrupt_from` on. `None` if it is silent.
+    errors: Vec<Option<u64>>,
+    corrupt_from: Option<Revision>,
+    /// Messages between stores arrive in one of so many rounds.
+    latency: u64,
+    loses_alarm: bool,
+    questions: u64,
 }
 
 pub(super) fn run(drill: &mut Drill) -> Checked {
-    let mut comparisons = Comparisons::start(drill);
-    comparisons.check_first_comparison(drill)?;
-    let cluster = &mut comparisons.cluster;
-    cluster.nodes[0].held_timers.push(Timer::Compaction);
-    for _ in 1..comparisons.own_ticks {
-        same("refusal", cluster.call(0, put("k", "v")).err(), None)?;
-    }
-    cluster.network = Box::new(|message| match message {
-        PeerMessage::Store { .. } => Delivery::Drop,
-        _ => Delivery::Deliver,
-    });
+    let size = drill.pick(&[2, 3, 3, 4, 5]);
+    let period = if drill.one_in(3) {
+        ROUND * drill.within(20..=30)
+    } else {
+        drill.magnitude(20 * ROUND..=u64::MAX)
+    };
+    // A hash of these takes a round for each.
+    let slow_records = drill.weighted(&[(4, 0), (1, 80)]);
+    let mut comparisons = Comparisons::start(size, period, slow_records, drill)?;
+    let has_silent_peer = comparisons.errors.contains(&None);
+    let mut may_time_out = has_silent_peer || slow_records > 0;
     while drill.next_step(STEPS) {
-        if let Some(member) = drill.any(comparisons.alarmed.clone()).filter(|_| drill.one_in(2)) {
-            drill.note(|| format!("a client disarms the alarm of {member:?}"));
-            let request = AlarmRequest::Disarm(Alarm { member, kind: AlarmKind::Corrupt });
-            let answer = comparisons.cluster.call(0, Request::Alarm(request));
-            same("refusal", answer.err(), None)?;
-            comparisons.alarmed.remove(&member);
+        let cluster = &mut comparisons.cluster;
+        if drill.one_in(80) {
+            cluster.note(drill, || "a client writes and compacts".to_owned());
+            let revision = cluster.call(0, put("k", "v")).map_err(failed)?.body.revision();
+            cluster.call(0, Request::Compact(CompactRequest { revision })).map_err(failed)?;
+            may_time_out = true;
         }
-        comparisons.compare(drill)?;
+        comparisons.pass_round(&BTreeSet::new(), drill)?;
     }
-    Ok(())
+    // Twice the comparisons that are due, each with its retries until the answers have come.
+    let due = 2 * (1 + u64::from(STEPS) * ROUND / period);
+    let rounds =
+        if may_time_out { 2 * u64::from(STEPS) } else { due * (2 * comparisons.latency + 1) };
+    at_most("requests-for-hashes", comparisons.questions, rounds * (size as u64 - 1))?;
+    if has_silent_peer {
+        drill.mark("maintenance-drill:comparison-timed-out");
+    }
+    let limit = if may_time_out { MAX_SILENT_ROUNDS + 200 * slow_records } else { MAX_ROUNDS };
+    (0..if may_time_out { 1 } else { 2 })
+        .try_for_each(|_| comparisons.expect_alarms(period, limit, drill))
 }
 
 impl Comparisons {
-    fn start(drill: &mut Drill) -> Comparisons {
-        let period = drill.within(12..=30);
-        let retry = drill.pick(&[1, 1, 2]);
-        let own_ticks = drill.pick(&[1, 3, 25]);
-        drill.note(|| format!("period: {period} ticks, retries: {retry}, own hash: {own_ticks}"));
-        let mut cluster = Cluster::stopped(drill.pick(&[2, 3, 3, 4, 5]), &|config| {
-            config.compare_every_ns = period * TICK;
-            config.read_retry_ns = retry * TICK;
-            config.election_timeout_ns = 100 * TICK;
-            config.upkeep_bytes = 1;
+    fn start(
+        size: usize,
+        period: u64,
+        slow_records: u64,
+        drill: &mut Drill,
+    ) -> Result<Comparisons, Breach> {
+        let mut cluster = Cluster::with_leader(size, &|config| {
+            config.compare_every_ns = period;
+            config.read_retry_ns = ROUND;
+            config.upkeep_bytes = if slow_records > 0 { 1 } else { 1 << 20 };
         });
-        cluster.intervals.upkeep = TICK;
-        cluster.intervals.heartbeat = 30 * TICK;
-        cluster.start_all();
-        Comparisons { cluster, period, retry, own_ticks, due_in: 0, alarmed: BTreeSet::new() }
-    }
-
-    /// A member that starts asks all others once it has caught up. That begins their period anew.
-    fn check_first_comparison(&mut self, drill: &mut Drill) -> Checked {
-        self.cluster.advance(TICK);
-        self.cluster.records.clear();
-        self.cluster.restart(1);
-        for _ in 0..drill.within(0..=2) {
-            same("asked-without-leader", self.pass_tick(1)?, Vec::new())?;
-        }
-        self.cluster.fire(0, Timer::Heartbeat);
-        await_agreement(&mut self.cluster)?;
-        let others = self.cluster.running().into_iter().filter(|node| *node != 1);
-        same("asked-after-start", self.pass_tick(1)?, others.collect())?;
-        self.due_in = self.period - 1;
-        same("asked-again-after-start", self.pass_tick(1)?, Vec::new())
-    }
-
-    fn compare(&mut self, drill: &mut Drill) -> Checked {
-        let peers = Vec::from_iter(1..self.cluster.nodes.len());
-        for _ in 1..self.due_in {
-            same("asked-before-period", self.pass_tick(0)?, Vec::new())?;
-        }
-        same("asked-after-period", &self.pass_tick(0)?, &peers)?;
-        let answers = BTreeMap::from_iter(peers.iter().filter_map(|peer| {
-            let after = drill.pick(&[0, 0, 1, 5, 30]);
-            let difference = drill.pick(&[0, 0, 0, 1, 1, 2]);
-            (!drill.one_in(8)).then_some((*peer, Answer { after, difference }))
+        await_agreement(&mut cluster)?;
+        cluster.advance(ROUND);
+        let keys = (0..slow_records)
+            .map(|it| PutRequest { key: it.to_string().into(), ..Default::default() });
+        let fill = TxnRequest { success: keys.map(RequestOp::Put).collect(), ..Default::default() };
+        cluster.call(0, Request::Txn(fill)).map_err(failed)?;
+        cluster.network = Box::new(|message| match message {
+            PeerMessage::Store { .. } | PeerMessage::Propose { .. } => Delivery::Hold,
+            _ => Delivery::Deliver,
+        });
+        let errors = Vec::from_iter((0..size).map(|node| {
+            let error = 1 << drill.below(64);
+            (node < 2 || drill.one_in(2)).then(|| drill.pick(&[0, 0, 0, 1, error]))
         }));
-        drill.note(|| format!("the leader compares with {peers:?}, which answer {answers:?}"));
-        let took = self.answer_until_end(&answers)?;
-        let known = self.alarmed.len();
-        self.alarmed.extend(outvoted(&answers, peers.len() + 1));
-        same("alarms-of-corruption", &self.alarms(), &self.alarmed)?;
-        if answers.len() < peers.len() {
-            drill.mark("maintenance-drill:comparison-timed-out");
+        cluster.note(drill, || {
+            format!("{size} members compare their stores each {} s", period / SECOND)
+        });
+        let latency = drill.pick(&[1, 1, 3]);
+        Ok(Comparisons {
+            cluster,
+            errors,
+            corrupt_from: None,
+            latency,
+            loses_alarm: true,
+            questions: 0,
+        })
+    }
+
+    /// Makes the stores differ and a comparison due. In the end a client disarms the alarms.
+    fn expect_alarms(&mut self, period: u64, mut limit: u64, drill: &mut Drill) -> Checked {
+        let cluster = &mut self.cluster;
+        cluster.note(drill, || format!("the hashes are now wrong by {:?}", self.errors));
+        let revision = cluster.call(0, put("k", "v")).map_err(failed)?.body.revision();
+        self.corrupt_from.get_or_insert(revision);
+        if period <= MAX_ROUNDS * ROUND {
+            limit += 2 * period / ROUND;
+        } else if period < 1 << 60 && drill.one_in(3) {
+            cluster.note(drill, || "a period and a half pass".to_owned());
+            cluster.jump(period + period / 2);
+        } else {
+            cluster.note(drill, || "n1 restarts".to_owned());
+            cluster.messages.clear();
+            cluster.restart(1);
+            (0..drill.below(3)).for_each(|_| cluster.jump(0));
+            cluster.fire(0, Timer::Heartbeat);
+            cluster.settle();
         }
-        // An alarm may be lost, so another comparison follows it at once.
-        let is_repeated = self.alarmed.len() > known;
-        self.due_in = if is_repeated { 0 } else { self.period.saturating_sub(took) };
+        let expected = self.outvoted();
+        while self.alarms() != expected {
+            require(limit > 0, "missing-alarm", || {
+                "the stores differ, and an alarm does not come".to_owned()
+            })?;
+            limit -= 1;
+            // More records would make a slow hash ever slower.
+            if self.cluster.nodes[0].config.upkeep_bytes > 1 && drill.one_in(4) {
+                self.cluster.request(0, put("k", "v"));
+            }
+            self.pass_round(&expected, drill)?;
+        }
+        (0..4 * self.latency).try_for_each(|_| self.pass_round(&expected, drill))?;
+        for member in expected {
+            let disarm = AlarmRequest::Disarm(Alarm { member, kind: AlarmKind::Corrupt });
+            self.cluster.call(0, Request::Alarm(disarm)).map_err(failed)?;
+        }
         Ok(())
     }
 
-    /// Returns the ticks that the comparison takes.
-    fn answer_until_end(&mut self, answers: &BTreeMap<usize, Answer>) -> Result<u64, Breach> {
-        let mut awaited = Vec::from_iter(1..self.cluster.nodes.len());
-        let min_wait = RETRIES.start() * self.retry + OWN_HASHES.start() * self.own_ticks;
-        let max_wait = RETRIES.end() * self.retry + OWN_HASHES.end() * self.own_ticks;
-        for tick in 0..max_wait {
-            same("alarms-during-comparison", &self.alarms(), &self.alarmed)?;
-            for (peer, answer) in answers.iter().filter(|(_, answer)| answer.after == tick) {
-                self.answer(*peer, answer.difference);
-                awaited.retain(|other| other != peer);
-            }
-            if awaited.is_empty() {
-                (tick..self.own_ticks).for_each(|_| self.cluster.fire(0, Timer::Compaction));
-                self.cluster.settle();
-                return Ok(tick);
-            }
-            let asked = self.pass_tick(0)?;
-            let is_due = (tick + 1).is_multiple_of(self.retry);
-            if is_due && asked.is_empty() && tick >= min_wait {
-                return Ok(tick + 1);
-            }
-            same("asked-again", &asked[..], if is_due { &awaited } else { &[] })?;
+    fn pass_round(&mut self, allowed: &BTreeSet<NodeId>, drill: &mut Drill) -> Checked {
+        self.cluster.jump(ROUND);
+        drill.set_time(self.cluster.now);
+        if (self.cluster.now / ROUND).is_multiple_of(self.latency) {
+            std::mem::take(&mut self.cluster.messages).into_iter().for_each(|it| self.transmit(it));
+            self.cluster.settle();
         }
-        let message = format!("the leader still waits for {awaited:?} after {max_wait} ticks");
-        Err(breach("endless-comparison", message))
+        require(self.alarms().is_subset(allowed), "false-alarm", || {
+            format!("an alarm blames the wrong member\nit names {:?}", self.alarms())
+        })?;
+        check_outputs(&mut self.cluster)
     }
 
-    /// Sends a peer's hash, and then two of other histories, which must not count.
-    fn answer(&mut self, peer: usize, difference: u64) {
-        let reader = self.cluster.member(peer).store().reader(&self.cluster.nodes[peer].disk);
-        let right = reader.hash_kv(None).expect("an undamaged store has a hash");
-        for (later, compactions, difference) in [(0, 0, difference), (1, 0, 3), (0, 1, 3)] {
-            let message = StoreMessage::Hash {
-                revision: Revision(right.hash_revision.0 + later),
-                compacted: Revision(right.compact_revision.0 + compactions),
-                hash: right.hash ^ difference,
-            };
-            self.cluster.deliver(PeerMessage::Store { from: id_of(peer), to: id_of(0), message });
-        }
-    }
-
-    /// Returns the members that are asked for their hash. Only the initiator may ask.
-    fn pass_tick(&mut self, initiator: usize) -> Result<Vec<usize>, Breach> {
-        self.cluster.advance(TICK);
-        let mut asked = Vec::new();
-        for (_, message) in sent_messages(&self.cluster) {
-            if let PeerMessage::Store { from, to, message: StoreMessage::WantHash { .. } } = message
-            {
-                same("initiator-of-comparison", node_of(*from), initiator)?;
-                asked.push(node_of(*to));
+    fn transmit(&mut self, sent: PeerMessage) {
+        let PeerMessage::Store { from, to, ref message } = sent else {
+            if !std::mem::take(&mut self.loses_alarm) {
+                self.cluster.deliver(sent);
             }
+            return;
+        };
+        self.questions += u64::from(matches!(message, StoreMessage::WantHash { .. }));
+        let Some((theirs, own)) = self.errors[node_of(from)].zip(self.errors[node_of(to)]) else {
+            return;
+        };
+        let StoreMessage::Hash { revision, compacted, hash } = *message else {
+            return self.cluster.deliver(sent);
+        };
+        let error =
+            if self.corrupt_from.is_some_and(|it| revision >= it) { theirs ^ own } else { 0 };
+        // The hashes of other histories must not count.
+        let never = Revision(i64::MAX);
+        for (revision, compacted, hash) in
+            [(revision, compacted, hash ^ error), (never, compacted, 0), (revision, never, 0)]
+        {
+            let message = StoreMessage::Hash { revision, compacted, hash };
+            self.cluster.deliver(PeerMessage::Store { from, to, message });
         }
-        check_outputs(&mut self.cluster)?;
-        Ok(asked)
     }
 
     fn alarms(&self) -> BTreeSet<NodeId> {
         let alarms = self.cluster.member(0).cluster_state().alarms();
         alarms.list(Some(AlarmKind::Corrupt)).map(|alarm| alarm.member).collect()
     }
-}
 
-/// The members that differ from a majority. If hashes differ without one, etcd names member 0.
-fn outvoted(answers: &BTreeMap<usize, Answer>, size: usize) -> Vec<NodeId> {
-    let mut by_hash = [vec![id_of(0)], Vec::new(), Vec::new()];
-    for (peer, answer) in answers {
-        by_hash[answer.difference as usize].push(id_of(*peer));
+    /// The members that differ from a majority. If hashes differ without one, etcd names member 0.
+    fn outvoted(&self) -> BTreeSet<NodeId> {
+        let size = self.errors.len();
+        let votes = |error: &u64| self.errors.iter().flatten().filter(|it| *it == error).count();
+        let common = self.errors.iter().flatten().copied().max_by_key(votes).unwrap_or(0);
+        let others = (0..size).filter(|node| self.errors[*node].is_some_and(|it| it != common));
+        others.map(|node| if votes(&common) > size / 2 { id_of(node) } else { NodeId(0) }).collect()
     }
-    by_hash.sort_by_key(Vec::len);
-    let [smaller @ .., largest] = by_hash;
-    let others = smaller.concat();
-    if others.is_empty() || largest.len() > size / 2 { others } else { vec![NodeId(0)] }
 }

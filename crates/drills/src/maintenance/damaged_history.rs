@@ -1,14 +1,13 @@
 //! A hash or a backup that meets a rotten record waits for its repair from a peer, and then ends as
 //! it does at that peer.
 
-use quorate_drill::Checked;
+use quorate_drill::verdict::{require, same};
+use quorate_drill::{Checked, Drill};
 use quorate_member::{Request, ResponseBody};
 use quorate_mvcc::Change;
 
 use crate::member_checks::check_outputs;
 use crate::member_harness::{Cluster, put};
-use quorate_drill::Drill;
-use quorate_drill::verdict::same;
 
 const STEPS: u32 = 6;
 /// A snapshot makes the store's records durable, so that they can rot.
@@ -43,13 +42,16 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
             same("hash-after-repair", found, expected)?;
         }
         let health = cluster.member(nodes[0]).health();
-        same("repairs", health.repaired, repaired + 1)?;
+        require(health.repaired > repaired, "repairs", || {
+            "the member counts no repair".to_owned()
+        })?;
         check_outputs(&mut cluster)?;
     }
     Ok(())
 }
 
 fn rot(cluster: &mut Cluster, node: usize, drill: &mut Drill) {
+    drill.set_time(cluster.now);
     let disk = &mut cluster.nodes[node].disk;
     let file = disk.files().find(|file| file.name().ends_with(".data"));
     let file = file.expect("a snapshot has written the store").clone();

@@ -1,13 +1,12 @@
 //! A member whose files exceed its quota frees as much as a defragmentation would. One whose files
-//! fit merges no more than a twin without a quota.
+//! fit with room to spare merges no more than a twin without a quota.
 
-use quorate_drill::Checked;
+use quorate_drill::verdict::{require, same};
+use quorate_drill::{Checked, Drill};
 use quorate_member::Request;
 use quorate_mvcc::CompactRequest;
 
 use crate::member_harness::{Cluster, SECOND, put};
-use quorate_drill::Drill;
-use quorate_drill::verdict::{require, same};
 
 const STEPS: u32 = 50;
 /// The files hold each key twice, so with long keys they exceed a quota that the history fits.
@@ -27,16 +26,16 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
     while drill.next_step(STEPS) {
         keys.push(drill.within(1..=key_count) as u8);
     }
-    drill.note(|| format!("a client puts the keys {keys:?}, and compacts"));
+    drill.note(|| format!("a client makes {} puts, and compacts", keys.len()));
     let twin = file_bytes(&keys, None);
     if drill.one_in(3) {
-        let quota = twin.written.max(twin.compacted);
+        let quota = drill.magnitude(4 * twin.written.max(twin.compacted)..=u64::MAX);
         return same("files-within-quota", file_bytes(&keys, Some(quota)), twin);
     }
     let quota = twin.compacted.saturating_sub(1);
     let found = file_bytes(&keys, Some(quota));
     require(found.compacted <= quota.max(found.defragmented), "files-above-quota", || {
-        format!("with a quota of {quota} bytes the files have {found:?}")
+        format!("the files stay above the quota of {quota} bytes\n{found:?}")
     })
 }
 

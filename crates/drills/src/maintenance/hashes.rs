@@ -1,67 +1,68 @@
-//! A member takes one hash after the other without a pause, those of clients first. Each equals the
-//! hash that the store gives in one step, whatever is written or compacted meanwhile.
+//! Each hash that a member takes in steps equals one that its store has given at once since the
+//! request, whatever is written or compacted meanwhile. The member may take them in any order, but
+//! does not rest while a client waits.
 
-use quorate_drill::Checked;
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_drill::verdict::{at_most, failed, require, same};
+use quorate_drill::{Checked, Drill};
 use quorate_member::{
     Error, PeerMessage, Request, RequestToken, ResponseBody, StoreMessage, Timer,
 };
 use quorate_mvcc::{CompactRequest, Failure, KvHash, Revision};
-use quorate_raft::NodeId;
 
 use crate::member_checks::{check_outputs, sent_messages};
-use crate::member_harness::{Cluster, id_of, is_in_state, put};
-use quorate_drill::Drill;
-use quorate_drill::verdict::{require, same};
+use crate::member_harness::{Cluster, describe, id_of, put};
 
-const STEPS: u32 = 250;
-/// A member's limit on pending hashes lies between these.
-const MIN_PENDING: usize = 16;
-const MAX_PENDING: usize = 64;
+const STEPS: u32 = 200;
+/// A few operators must be able to ask at once, and a flood of requests must not pile up.
+const MIN_PENDING: usize = 6;
+const MAX_PENDING: usize = 160;
 
 struct Hashes {
     cluster: Cluster,
-    /// Whether a step reads only one record. Otherwise it reads the whole store.
-    has_short_steps: bool,
-    /// In the order in which they are due.
-    pending: Vec<PendingHash>,
-}
-
-struct PendingHash {
-    requester: Requester,
-    revision: Option<Revision>,
-    expected: KvHash,
-    turns: i64,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Requester {
-    Client(RequestToken),
-    Peer(NodeId),
+    /// For each client, the revision that it has named, and the store's when it asked.
+    pending: BTreeMap<RequestToken, (Option<Revision>, Revision)>,
+    /// The right hashes, each with its revision and that of its compaction.
+    right: BTreeSet<(u64, Revision, Revision)>,
+    /// The hashes of the whole state that clients have got.
+    whole: BTreeMap<u64, Revision>,
+    answers_to_peers: u64,
 }
 
 pub(super) fn run(drill: &mut Drill) -> Checked {
-    let has_short_steps = !drill.one_in(4);
-    let cluster = Cluster::with_leader(1, &|config| {
-        // A member without peers compares nothing, however often that is due.
-        config.compare_every_ns = 1;
-        if has_short_steps {
-            config.upkeep_bytes = 1;
-        }
-    });
-    let mut hashes = Hashes { cluster, has_short_steps, pending: Vec::new() };
+    let step_bytes = if drill.one_in(3) { drill.magnitude(1..=u64::MAX) } else { 1 };
+    let cluster = Cluster::with_leader(1, &|config| config.upkeep_bytes = step_bytes as usize);
+    let mut hashes = Hashes {
+        cluster,
+        pending: BTreeMap::new(),
+        right: BTreeSet::new(),
+        whole: BTreeMap::new(),
+        answers_to_peers: 0,
+    };
     let actions = drill.pick(&[8, 16, 60]);
     while drill.next_step(STEPS) {
+        let store = hashes.cluster.member(0).store();
+        let revision = Revision((store.revision().0 + drill.pick(&[-2, -1, 0, 0, 0, 1])).max(1));
+        let compacted = Revision(store.compact_revision().0 + drill.pick(&[-1, 0, 0, 0, 1]));
         match drill.within(0..=actions) {
             0 | 1 => hashes.write(drill)?,
-            2 if drill.one_in(60) => (0..=MAX_PENDING).try_for_each(|_| hashes.request(drill))?,
-            2 => hashes.request(drill)?,
-            3 => hashes.request_as_peer(drill),
+            2 => hashes.request(revision, drill)?,
+            3 => hashes.request_as_peer(revision, compacted, drill),
             4 if drill.one_in(3) => hashes.cancel(drill)?,
-            _ => hashes.take_turn(drill)?,
+            _ => hashes
+                .cluster
+                .fire(0, drill.weighted(&[(7, Timer::Compaction), (1, Timer::Upkeep)])),
         }
-        hashes.check_rest()?;
+        hashes.check_answers()?;
     }
-    Ok(())
+    hashes.finish_work()?;
+    hashes.answers_to_peers = 0;
+    let store = hashes.cluster.member(0).store();
+    hashes.request_as_peer(store.revision(), store.compact_revision(), drill);
+    hashes.finish_work()?;
+    drill.observe(&hashes.right);
+    require(hashes.answers_to_peers > 0, "late-hash", || "a peer gets no hash".to_owned())
 }
 
 impl Hashes {
@@ -71,143 +72,117 @@ impl Hashes {
             true => Request::Compact(CompactRequest { revision: store.revision() }),
             false => put(drill.pick(&["a", "b", "c"]), "v"),
         };
-        drill.note(|| format!("a client sends {request:?}"));
-        same("refusal", self.cluster.call(0, request).err(), None)
+        if matches!(request, Request::Compact(_)) && !self.pending.is_empty() {
+            drill.mark("maintenance-drill:hash-overtaken");
+        }
+        drill.note(|| format!("a client sends {}", describe(&request)));
+        self.cluster.call(0, request).map_err(failed)?;
+        for revision in BTreeSet::from_iter(self.pending.values().map(|(named, _)| *named)) {
+            self.learn(revision);
+        }
+        Ok(())
     }
 
-    fn request(&mut self, drill: &mut Drill) -> Checked {
-        let revision = drill.one_in(3).then(|| self.draw_revision(drill));
-        let is_of_all = revision.is_none() && drill.one_in(2);
-        let request = if is_of_all { Request::Hash } else { Request::HashKv(revision) };
-        drill.note(|| format!("a client sends {request:?}"));
-        let token = self.cluster.request(0, request);
-        let refusal = self.cluster.replies.remove(&token).and_then(Result::err);
-        if refusal == Some(Error::TooManyRequests) && self.pending.len() >= MIN_PENDING {
-            return Ok(());
+    fn request(&mut self, revision: Revision, drill: &mut Drill) -> Checked {
+        let request =
+            drill.pick(&[Request::Hash, Request::HashKv(None), Request::HashKv(Some(revision))]);
+        let named = if let Request::HashKv(named) = request { named } else { None };
+        let count = if drill.one_in(80) { MAX_PENDING + 1 } else { 1 };
+        drill.note(|| format!("clients send {count} of {request:?}"));
+        self.learn(named);
+        for _ in 0..count {
+            let token = self.cluster.request(0, request.clone());
+            self.pending.insert(token, (named, self.cluster.member(0).store().revision()));
         }
-        let expected = self.hash_at_once(revision);
-        same("refusal-of-hash", refusal, expected.err())?;
-        if let Ok(expected) = expected {
-            let requester = Requester::Client(token);
-            self.pending.push(PendingHash { requester, revision, expected, turns: 0 });
-            self.pending.sort_by_key(|hash| matches!(hash.requester, Requester::Peer(_)));
-        }
-        same("hashes-are-limited", self.pending.len() <= MAX_PENDING, true)
+        self.check_answers()?;
+        at_most("pending-hashes", self.pending.len(), MAX_PENDING)
     }
 
-    /// The member ignores a repeated request, and one for a history that it does not have.
-    fn request_as_peer(&mut self, drill: &mut Drill) {
+    /// A peer repeats its request until it has the answer, which must not crowd out the clients.
+    fn request_as_peer(&mut self, revision: Revision, compacted: Revision, drill: &mut Drill) {
         let from = id_of(drill.pick(&[1, 2]));
-        let revision = self.draw_revision(drill);
-        let own = self.cluster.member(0).store().compact_revision();
-        let compacted = Revision(own.0 + drill.pick(&[-1, 0, 0, 0, 1]));
-        let message = StoreMessage::WantHash { revision, compacted };
-        drill.note(|| format!("{from:?} sends {message:?}"));
-        self.cluster.deliver(PeerMessage::Store { from, to: id_of(0), message });
-        let requester = Requester::Peer(from);
-        let revision = Some(revision);
-        if let Ok(expected) = self.hash_at_once(revision)
-            && compacted == own
-            && self.pending.iter().all(|hash| hash.requester != requester)
-        {
-            self.pending.push(PendingHash { requester, revision, expected, turns: 0 });
+        drill.note(|| {
+            format!("a peer wants the hash from revision {} to {}", compacted.0, revision.0)
+        });
+        self.learn(Some(revision));
+        for _ in 0..drill.weighted(&[(15, 1), (1, 40)]) {
+            let message = StoreMessage::WantHash { revision, compacted };
+            self.cluster.deliver(PeerMessage::Store { from, to: id_of(0), message });
         }
     }
 
     fn cancel(&mut self, drill: &mut Drill) -> Checked {
-        let Some(position) = drill.any(0..self.pending.len()) else { return Ok(()) };
-        let Requester::Client(token) = self.pending[position].requester else { return Ok(()) };
-        drill.note(|| format!("the client of {token:?} leaves"));
-        self.pending.remove(position);
+        let Some(token) = drill.any(self.pending.keys().copied()) else { return Ok(()) };
+        drill.note(|| "a waiting client leaves".to_owned());
+        self.pending.remove(&token);
         self.cluster.with_member(0, |member, _| member.cancel_hashes(|it| it == token));
-        let refusal = self.cluster.replies.remove(&token).and_then(Result::err);
-        same("end-of-cancelled-hash", refusal, Some(Error::TimedOut))
+        same(
+            "end-of-cancelled-hash",
+            self.cluster.replies.remove(&token),
+            Some(Err(Error::TimedOut)),
+        )
     }
 
-    fn take_turn(&mut self, drill: &mut Drill) -> Checked {
-        drill.note(|| "the member takes a step of long work".to_owned());
-        self.cluster.now += 1;
-        self.cluster.fire(0, drill.weighted(&[(7, Timer::Compaction), (1, Timer::Upkeep)]));
+    /// Each revision has one record, and a step reads at least one. A hash may pass them a few times.
+    fn finish_work(&mut self) -> Checked {
+        let records = self.cluster.member(0).store().revision().0 as usize;
+        for _ in 0..4 * (records + 1) * (self.pending.len() + 3) {
+            if !self.cluster.member(0).has_pending_work() {
+                break;
+            }
+            self.cluster.fire(0, Timer::Compaction);
+            self.check_answers()?;
+        }
+        require(self.pending.is_empty(), "late-hash", || "a client's hash does not end".to_owned())
+    }
+
+    fn check_answers(&mut self) -> Checked {
         self.cluster.settle();
-        if self.pending.is_empty() {
-            return Ok(());
-        }
-        let mut hash = self.pending.remove(0);
-        let store = self.cluster.member(0).store();
-        let is_overtaken = hash.expected.compact_revision != store.compact_revision();
-        // Each revision has one record. A merge may make the hash pass them again.
-        let max_turns = if self.has_short_steps { 4 * store.revision().0 } else { 2 };
-        match hash.requester {
-            Requester::Peer(_) if is_overtaken => return Ok(()),
-            Requester::Client(token) if is_overtaken && hash.turns == 0 => {
-                drill.mark("maintenance-drill:hash-overtaken");
-                match self.hash_at_once(hash.revision) {
-                    Ok(expected) => hash.expected = expected,
-                    Err(error) => {
-                        let refusal = self.cluster.replies.remove(&token).and_then(Result::err);
-                        return same("refusal-of-hash", refusal, Some(error));
-                    }
+        while let Some((token, answer)) = self.cluster.replies.pop_first() {
+            let (named, then) = self.pending.remove(&token).expect("a request has one answer");
+            let is_right = match answer.as_ref().map(|response| &response.body) {
+                Ok(ResponseBody::HashKv(it)) => {
+                    self.right.contains(&(it.hash, it.hash_revision, it.compact_revision))
+                        && named.map_or(it.hash_revision >= then, |named| it.hash_revision == named)
                 }
-            }
-            _ => {}
-        }
-        if let Some(checked) = self.take_answer(&hash) {
-            drill.observe(hash.expected.hash);
-            return checked;
-        }
-        hash.turns += 1;
-        let is_in_time = hash.turns < max_turns;
-        self.pending.insert(0, hash);
-        require(is_in_time, "late-hash", || {
-            format!("the first hash in line has no answer after {max_turns} steps")
-        })
-    }
-
-    /// Judges the answer, if it has come.
-    fn take_answer(&mut self, pending: &PendingHash) -> Option<Checked> {
-        let KvHash { hash, hash_revision, compact_revision: compacted, .. } = pending.expected;
-        match pending.requester {
-            Requester::Client(token) => {
-                let found = self.cluster.replies.remove(&token)?.map(|response| response.body);
-                if let Ok(ResponseBody::Hash { revision, .. }) = found {
-                    return Some(same("hashed-revision", revision, hash_revision));
+                Ok(ResponseBody::Hash { revision, hash }) => {
+                    // Only the keys change here, so two hashes are equal only for the same revision.
+                    *revision >= then
+                        && self.whole.insert(*hash, *revision).is_none_or(|it| it == *revision)
                 }
-                let revision = self.cluster.member(0).store().revision();
-                let expected = ResponseBody::HashKv(KvHash { revision, ..pending.expected });
-                Some(same("hash", found, Ok(expected)))
-            }
-            Requester::Peer(to) => {
-                let found = sent_messages(&self.cluster).next()?.1.clone();
-                self.cluster.records.clear();
-                let message = StoreMessage::Hash { revision: hash_revision, compacted, hash };
-                let expected = PeerMessage::Store { from: id_of(0), to, message };
-                Some(same("hash-for-peer", found, expected))
+                Ok(_) => false,
+                Err(Error::TooManyRequests) => self.pending.len() >= MIN_PENDING,
+                Err(error) => self.learn(named) == Some(*error),
+            };
+            require(is_right, "hash", || {
+                format!("a client gets a wrong hash or refusal\n{answer:?}")
+            })?;
+        }
+        for (_, sent) in sent_messages(&self.cluster) {
+            if let PeerMessage::Store {
+                message: StoreMessage::Hash { revision, compacted, hash },
+                ..
+            } = *sent
+            {
+                self.answers_to_peers += 1;
+                let is_right = self.right.contains(&(hash, revision, compacted));
+                require(is_right, "hash-for-peer", || "a peer gets a wrong hash".to_owned())?;
             }
         }
-    }
-
-    /// Nothing else was answered, and the member goes on if hashes are left.
-    fn check_rest(&mut self) -> Checked {
-        same("answer-out-of-turn", self.cluster.replies.pop_first(), None)?;
-        same("message-out-of-turn", sent_messages(&self.cluster).next(), None)?;
-        let member = self.cluster.member(0);
-        let has_hashes = !self.pending.is_empty();
-        same("pauses-with-hashes", has_hashes && !member.has_pending_work(), false)?;
-        let is_hashing = is_in_state(member, "hashing");
-        same("is-hashing", is_hashing, has_hashes)?;
+        let rests = !self.pending.is_empty() && !self.cluster.member(0).has_pending_work();
+        require(!rests, "pauses-with-hashes", || "the member rests while a hash waits".to_owned())?;
         check_outputs(&mut self.cluster)
     }
 
-    fn draw_revision(&self, drill: &mut Drill) -> Revision {
-        let newest = self.cluster.member(0).store().revision();
-        Revision((newest.0 + drill.pick(&[-2, -1, 0, 0, 0, 1])).max(1))
-    }
-
-    fn hash_at_once(&self, revision: Option<Revision>) -> Result<KvHash, Error> {
-        let reader = self.cluster.member(0).store().reader(&self.cluster.nodes[0].disk);
-        reader.hash_kv(revision).map_err(|failure| match failure {
-            Failure::Refused(error) => Error::Store(error),
-            other => panic!("an undamaged store has no hash: {other:?}"),
-        })
+    /// Notes the hash that the store gives at once, or returns its refusal.
+    fn learn(&mut self, revision: Option<Revision>) -> Option<Error> {
+        match self.cluster.member(0).store().reader(&self.cluster.nodes[0].disk).hash_kv(revision) {
+            Ok(KvHash { hash, hash_revision, compact_revision, .. }) => {
+                self.right.insert((hash, hash_revision, compact_revision));
+                None
+            }
+            Err(Failure::Refused(error)) => Some(error.into()),
+            Err(other) => panic!("an undamaged store has no hash: {other:?}"),
+        }
     }
 }

@@ -11,10 +11,7 @@ mod eager_merges;
 mod hashes;
 mod quota;
 
-use quorate_drill::Checked;
-
-use quorate_drill::Component;
-use quorate_drill::Drill;
+use quorate_drill::{Checked, Component, Drill};
 
 pub(super) const COMPONENT: Component = Component {
     name: "maintenance",

@@ -3,7 +3,8 @@
 //! The drawn messages have the form that a member writes, so an entry has to hold them unchanged.
 
 use bytes::Bytes;
-use quorate_drill::Checked;
+use quorate_drill::verdict::same;
+use quorate_drill::{Checked, Drill};
 use quorate_member::wire::{self, Malformed};
 use quorate_mvcc::{Error, RequestOp};
 use quorate_oracle::etcd_model::validation::MAX_DEPTH;
@@ -11,11 +12,10 @@ use quorate_proto::etcdserverpb as pb;
 use quorate_proto::etcdserverpb::compare::TargetUnion;
 use quorate_proto::etcdserverpb::request_op::Request as Operation;
 
-use quorate_drill::Drill;
-use quorate_drill::verdict::same;
-
 /// No enumeration of the API has this value.
 const UNDEFINED: i32 = 9;
+/// The ids differ only in their highest bit.
+pub(super) const LEASES: [i64; 2] = [1, i64::MIN + 1];
 
 /// A key and a range's end, which may be empty or inverted. Some ranges touch without overlapping.
 pub(super) fn keys(drill: &mut Drill) -> (Bytes, Bytes) {
@@ -40,7 +40,7 @@ pub(super) fn operation(drill: &mut Drill, revision: i64, depth: u32) -> Operati
         _ => Operation::RequestPut(pb::PutRequest {
             key,
             value: drill.pick(&["", "v", "a longer value"]).into(),
-            lease: drill.pick(&[0, 0, 0, 0, 1, 2]),
+            lease: drill.pick(&[0, 0, 0, 0, LEASES[0], LEASES[1]]),
             prev_kv,
             ignore_value: drill.one_in(12),
             ignore_lease: drill.one_in(12),
@@ -51,13 +51,14 @@ pub(super) fn operation(drill: &mut Drill, revision: i64, depth: u32) -> Operati
 fn range(drill: &mut Drill, newest: i64) -> pb::RangeRequest {
     let (key, range_end) = keys(drill);
     let revision = |drill: &mut Drill| match drill.one_in(5) {
+        true if drill.one_in(4) => number(drill),
         true => drill.within(1..=newest as u64 + 1) as i64,
         false => 0,
     };
     pb::RangeRequest {
         key,
         range_end,
-        limit: drill.pick(&[0, 0, 1, 2]),
+        limit: number(drill),
         revision: revision(drill),
         sort_order: drill.within(0..=2) as i32,
         sort_target: drill.within(0..=4) as i32,
@@ -74,7 +75,7 @@ fn range(drill: &mut Drill, newest: i64) -> pb::RangeRequest {
 fn compare(drill: &mut Drill) -> pb::Compare {
     let (key, range_end) = keys(drill);
     let target = drill.pick(&[0, 1, 2, 3, 4, UNDEFINED]);
-    let target_union = operand(target, drill.pick(&[0, 1, 2]));
+    let target_union = operand(target, number(drill) * drill.pick(&[1, 1, 1, -1]));
     pb::Compare {
         result: drill.pick(&[0, 1, 2, 3, UNDEFINED]),
         target,
@@ -84,12 +85,18 @@ fn compare(drill: &mut Drill) -> pb::Compare {
     }
 }
 
+/// Mostly a number that the few keys have, and otherwise one of any size.
+fn number(drill: &mut Drill) -> i64 {
+    let any = drill.magnitude(1..=i64::MAX as u64) as i64;
+    drill.pick(&[0, 0, 1, 2, any])
+}
+
 fn operand(target: i32, number: i64) -> Option<TargetUnion> {
     let by_target = [
         TargetUnion::Version(number),
         TargetUnion::CreateRevision(number),
         TargetUnion::ModRevision(number),
-        TargetUnion::Value("v".repeat(number as usize).into()),
+        TargetUnion::Value("v".repeat(number as usize % 4).into()),
         TargetUnion::Lease(number),
     ];
     by_target.into_iter().nth(target as usize)
@@ -134,7 +141,7 @@ pub(super) fn check_malformed_message(drill: &mut Drill) -> Checked {
     } else if depth > MAX_DEPTH {
         expected = Malformed::Nesting;
     }
-    drill.note(|| format!("the server reads {message:?}"));
+    drill.note(|| format!("the server reads a transaction with a defect at depth {depth}"));
     same("malformed-message", wire::to_txn(message), Err(expected))
 }
 

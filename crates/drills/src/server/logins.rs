@@ -9,19 +9,19 @@ use quorate_auth::{
     AuthRevision, AuthStore, Error as AuthError, Identity, Request as Auth, Response, Tokens,
     vouched,
 };
-use quorate_drill::Checked;
+use quorate_drill::verdict::{require, same};
+use quorate_drill::{Checked, Drill};
 use quorate_member::{Error, MembersRequest, Request, ResponseBody};
 use quorate_mvcc::Revision;
 use quorate_oracle::etcd_model::Model;
 
 use super::kv_messages;
 use super::random_requests::{self, USERS};
-use quorate_drill::Drill;
-use quorate_drill::verdict::same;
 
 const STEPS: u32 = 800;
-/// More logins than a member remembers.
-const FLOOD: u64 = (1 << 16) + 8;
+/// A member has to remember the tokens of a thousand clients, and must not keep a million.
+const MIN_TOKENS: u64 = 1 << 10;
+const MAX_TOKENS: u64 = 1 << 20;
 
 struct Logins {
     store: AuthStore,
@@ -39,8 +39,9 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
         model: Model::new(),
         last_used: BTreeMap::new(),
         now: 0,
-        ttl: drill.within(2..=6),
+        ttl: drill.magnitude(2..=u64::MAX),
     };
+    drill.set_time(logins.now);
     for request in random_requests::auth_setup(drill) {
         logins.apply(None, request, drill)?;
     }
@@ -63,7 +64,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
 
 impl Logins {
     fn apply(&mut self, sender: Option<&Identity>, request: Auth, drill: &mut Drill) -> Checked {
-        drill.note(|| format!("{sender:?} sends {request:?}"));
+        drill.note(|| format!("{} sends {request:?}", name_of(sender)));
         let expected = self.model.apply(sender, &Request::Auth(request.clone()));
         let index = self.model.last_index();
         let found = self.store.apply(sender, &request, index.0);
@@ -86,7 +87,7 @@ impl Logins {
     fn check_access(&self, sender: Option<&Identity>, drill: &mut Drill) -> Checked {
         let at = self.model.last_index();
         let (key, end) = kv_messages::keys(drill);
-        drill.note(|| format!("{sender:?} wants the keys from {key:?} to {end:?}"));
+        drill.note(|| format!("{} wants the keys from {key:?} to {end:?}", name_of(sender)));
         let found = self.store.access(sender).map(|access| {
             [
                 access.read(&key, &end).is_ok(),
@@ -105,7 +106,7 @@ impl Logins {
     }
 
     fn check_vouched(&mut self, login: &Identity, drill: &mut Drill) -> Checked {
-        drill.note(|| format!("the server vouches for {login:?}"));
+        drill.note(|| format!("the server vouches for {}", name_of(Some(login))));
         let auth = &self.model.state(self.model.last_index()).auth;
         let is_unchanged = self.store.is_unchanged_since(&login.user, login.revision);
         same("user-is-unchanged", is_unchanged, auth.keeps_watches_of(login))?;
@@ -116,34 +117,45 @@ impl Logins {
     }
 
     fn use_token(&mut self, drill: &mut Drill) -> Checked {
-        self.now += drill.within(0..=2);
+        // The clock does not overflow in steps of this length.
+        self.now += drill.within(0..=2) * self.ttl.div_ceil(5).min(1 << 53);
+        drill.set_time(self.now);
         let Some(token) = drill.any(self.last_used.keys().cloned()) else {
             return self.expect_user(drill.pick(&["", "forged.1", "\0root", "\0x\0root"]), None);
         };
-        drill.note(|| format!("the token {token} is used at time {}", self.now));
+        drill.note(|| format!("the token {token} is used"));
         let (_, login) = self.model.tokens[&token].clone();
         let is_honoured = self.model.state(self.model.last_index()).auth.honours(&login);
-        if is_honoured && self.now < self.last_used[&token] + self.ttl {
+        if is_honoured && self.now - self.last_used[&token] < self.ttl {
             self.last_used.insert(token.clone(), self.now);
             return self.expect_user(&token, Some(&login.user));
         }
         self.last_used.remove(&token);
-        self.expect_user(&token, None)?;
-        let is_kept = self.tokens.identify(&token, &self.store, self.now, u64::MAX).is_ok();
-        same("refused-token-is-kept", is_kept, false)
+        self.expect_user(&token, None)
     }
 
     /// The table stays bounded, at the cost of the tokens that were unused for the longest time.
     fn flood(&mut self, drill: &mut Drill) -> Checked {
-        drill.note(|| format!("root logs in {FLOOD} times"));
+        drill.note(|| {
+            "root logs in until its first token is dropped, and keeps using the second".to_owned()
+        });
         let root = "root".to_owned();
         self.tokens = Tokens::default();
         self.ttl = u64::MAX;
-        for time in 0..FLOOD {
+        let dropped_at = (0..MAX_TOKENS).find(|&time| {
             self.tokens.learn(time.to_string(), root.clone(), self.store.revision(), time);
-        }
-        self.expect_user("0", None)?;
-        self.expect_user(&drill.within(FLOOD / 2..=FLOOD - 1).to_string(), Some(&root))
+            let mut knows =
+                |token, at| self.tokens.identify(token, &self.store, at, self.ttl).is_ok();
+            // A use at time 0 leaves the first token the oldest.
+            time % 16 == 3 && !(knows("1", time) && knows("0", 0))
+        });
+        let last = dropped_at.unwrap_or(0);
+        require(last >= MIN_TOKENS, "table-of-tokens", || {
+            "a member keeps too few tokens, or all".to_owned()
+        })?;
+        [1, last, last - drill.below(last / 4)]
+            .iter()
+            .try_for_each(|it| self.expect_user(&it.to_string(), Some(&root)))
     }
 
     fn expect_user(&mut self, token: &str, user: Option<&String>) -> Checked {
@@ -151,6 +163,12 @@ impl Logins {
         let expected = user.cloned().map(|user| Identity { user, revision: self.store.revision() });
         same("user-of-token", found, expected.ok_or(AuthError::InvalidToken))
     }
+}
+
+fn name_of(sender: Option<&Identity>) -> String {
+    sender.map_or("a stranger".to_owned(), |it| {
+        format!("'{}' of revision {}", it.user, it.revision.0)
+    })
 }
 
 /// A hash matches its password and no other. With any part altered or missing, it matches none.

@@ -12,10 +12,7 @@ mod peers_on_disk;
 mod random_requests;
 mod requests;
 
-use quorate_drill::Checked;
-
-use quorate_drill::Component;
-use quorate_drill::Drill;
+use quorate_drill::{Checked, Component, Drill};
 
 pub(super) const COMPONENT: Component = Component {
     name: "server",

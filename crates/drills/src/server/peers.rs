@@ -4,7 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_drill::{Breach, Checked};
+use quorate_drill::verdict::same;
+use quorate_drill::{Breach, Checked, Drill};
 use quorate_member::{
     Attributes, Error, KnownMember, MembersRequest, Request, ResponseBody, Standing,
 };
@@ -12,8 +13,6 @@ use quorate_raft::{LogIndex, NodeId};
 
 use crate::member_checks::{await_agreement, check_outputs};
 use crate::member_harness::{Cluster, attributes_of, id_of, node_of};
-use quorate_drill::Drill;
-use quorate_drill::verdict::same;
 
 const STEPS: u32 = 14;
 const MAX_MEMBERS: usize = 4;
@@ -77,7 +76,7 @@ impl Peers {
 
     /// A member with an empty disk has only its initial members to connect to.
     fn start(&mut self, node: usize, drill: &mut Drill) -> Checked {
-        drill.note(|| format!("n{node} starts"));
+        self.cluster.note(drill, || format!("n{node} starts"));
         let is_new = self.cluster.nodes[node].member.is_none();
         let initial = Vec::from_iter(self.list.values().cloned());
         self.cluster.nodes[node].config.max_learners = self.max_learners;
@@ -102,7 +101,7 @@ impl Peers {
             return Ok(());
         }
         let node = drill.pick(&self.cluster.running());
-        drill.note(|| format!("n{node} gets {request:?}"));
+        self.cluster.note(drill, || format!("n{node} gets {request:?}"));
         let index = self.cluster.member(node).applied().next();
         let token = self.cluster.request(node, Request::Members(request.clone()));
         loop {
@@ -204,7 +203,7 @@ impl Peers {
         let founders = self.cluster.nodes.iter().map(|node| &node.config.attributes);
         let all = self.list.values().map(|member| &member.attributes).chain(founders);
         let known = drill.any(all.flat_map(|it| &it.peer_urls)).filter(|_| drill.one_in(2));
-        let new = format!("http://h{}:2380", drill.next_u64());
+        let new = format!("http://h{}:2380", drill.below(1 << 16));
         known.cloned().into_iter().chain([new]).collect()
     }
 

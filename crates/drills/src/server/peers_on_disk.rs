@@ -3,7 +3,8 @@
 //! start empty, and any other must start, again and again.
 
 use prost::Message as _;
-use quorate_drill::Checked;
+use quorate_drill::verdict::same;
+use quorate_drill::{Checked, Drill};
 use quorate_member::layout::Layout;
 use quorate_member::membership::{from_metadata, to_metadata};
 use quorate_member::{Config, Member, Peers, RecoveryError, RecoveryPreview, Time};
@@ -15,9 +16,6 @@ use quorate_raft::{
 };
 use quorate_vfs::{Disk, DiskOp, MemDisk};
 use quorate_wal::{Wal, WalError, WalOptions, snap};
-
-use quorate_drill::Drill;
-use quorate_drill::verdict::same;
 
 const STEPS: u32 = 30;
 const OWN: NodeId = NodeId(1);

@@ -2,6 +2,7 @@
 //! client relies on the cluster, so they may also remove root, or raise an alarm.
 
 use quorate_auth::{AuthRevision, Permission, PermissionKind, Request as Auth};
+use quorate_drill::Drill;
 use quorate_member::{Alarm, AlarmKind, LeaseRequest, MembersRequest, Request, alarms, wire};
 use quorate_mvcc::{CompactRequest, LeaseId, LeaseRevokeRequest, Revision, Ttl};
 use quorate_oracle::etcd_model::State;
@@ -11,7 +12,6 @@ use quorate_proto::etcdserverpb::{AlarmRequest, CompactionRequest, InternalRaftR
 use quorate_raft::NodeId;
 
 use super::kv_messages;
-use quorate_drill::Drill;
 
 pub(super) const USERS: [&str; 6] = ["root", "root", "u", "u", "v", ""];
 const ROLES: [&str; 6] = ["root", "r", "r", "r", "s", ""];
@@ -112,13 +112,14 @@ fn permission(drill: &mut Drill) -> Permission {
 }
 
 fn lease(drill: &mut Drill) -> LeaseRequest {
-    let id = LeaseId::from_wire(drill.pick(&[1, 2])).expect("it is not 0");
+    let id = LeaseId::from_wire(drill.pick(&kv_messages::LEASES)).expect("it is not 0");
     match drill.within(0..=5) {
         0 => LeaseRequest::Revoke(LeaseRevokeRequest { id, grant: None }),
         1 => LeaseRequest::KeepAlive(id),
         2 => LeaseRequest::List,
         _ => {
-            let ttl = Ttl(drill.pick(&[0, 1, 2, 3, 100, Ttl::MAX.0, Ttl::MAX.0 + 1]));
+            let any = drill.magnitude(1..=i64::MAX as u64);
+            let ttl = Ttl(drill.pick(&[0, 1, 2, 3, any, any, Ttl::MAX.0, Ttl::MAX.0 + 1]));
             LeaseRequest::Grant { id: Some(id), ttl }
         }
     }
@@ -135,7 +136,7 @@ fn members(drill: &mut Drill) -> MembersRequest {
 
 fn alarm(drill: &mut Drill, state: &State) -> AlarmRequest {
     let kind = drill.pick(&[AlarmKind::NoSpace, AlarmKind::NoSpace, AlarmKind::Corrupt]);
-    let alarm = Alarm { member: NodeId(drill.within(1..=2)), kind };
+    let alarm = Alarm { member: NodeId(drill.pick(&[1, 2, 1 + (1 << 63)])), kind };
     let (action, alarm) = match drill.within(0..=11) {
         0 => return AlarmRequest::default(),
         1 | 2 => (AlarmAction::Get, Alarm { member: NodeId(0), kind }),

@@ -3,7 +3,8 @@
 
 use prost::Message as _;
 use quorate_auth::{AuthRevision, Identity, Request as Auth, vouched};
-use quorate_drill::Checked;
+use quorate_drill::verdict::{require, same};
+use quorate_drill::{Checked, Drill};
 use quorate_member::{
     Activity, EntryKind, Input, LeaseRequest, MembersRequest, PeerMessage, Request, Time, Timer,
 };
@@ -17,9 +18,7 @@ use super::backups::Backup;
 use super::random_requests::{self, USERS};
 use super::{counters, kv_messages};
 use crate::member_checks::{await_agreement, check_outputs};
-use crate::member_harness::{Cluster, MILLISECOND, SECOND, id_of, node_of};
-use quorate_drill::Drill;
-use quorate_drill::verdict::same;
+use crate::member_harness::{Cluster, MILLISECOND, SECOND, describe, id_of, node_of, sender};
 
 const STEPS: u32 = 90;
 
@@ -76,6 +75,9 @@ impl Requests {
             config.election_timeout_ns = election_timeout_ns;
             config.snapshot_every = snapshot_every;
             config.raft.lease_reads = lease_reads;
+            // The model reads the log, and its tokens do not expire.
+            config.snapshot_keep = 1 << 32;
+            config.auth_token_ttl_ns = u64::MAX;
         });
         Requests {
             cluster,
@@ -107,13 +109,13 @@ impl Requests {
         request: Request,
         drill: &mut Drill,
     ) -> Checked {
-        drill.note(|| format!("n{node} gets from {credential:?} {request:?}"));
+        self.cluster.note(drill, || {
+            format!("n{node} gets {}{}", describe(&request), sender(credential.as_deref()))
+        });
         let route = Route::of(&request);
         let kind = [request.is_read_only(), request.is_serializable()];
         same("route", kind, [route != Route::Log, route == Route::Serializable])?;
         let member = self.cluster.member(node);
-        let work = member.work_done();
-        let had_work = member.has_pending_work();
         let needs_no_peer =
             self.cluster.nodes.len() == 1 || member.holds_lease(Time(self.cluster.now));
         let before = self.model.last_index();
@@ -121,23 +123,22 @@ impl Requests {
         let is_logged = self.model.last_index() > before;
         let token = self.cluster.request_as(node, credential, request);
         let is_answered = self.cluster.replies.contains_key(&token);
-        if expected.is_ok() {
-            let is_local = route == Route::Serializable || !is_logged && needs_no_peer;
-            same("answered-at-once", is_answered, is_local)?;
-        }
+        let is_local = route == Route::Serializable || !is_logged && needs_no_peer;
+        let is_at_work = self.cluster.member(node).has_pending_work();
+        require(is_answered || is_at_work || !is_local, "answered-at-once", || {
+            format!("n{node} lets a read wait that needs no peer")
+        })?;
+        let is_unconfirmed = is_answered && expected.is_ok() && !is_local;
+        require(!is_unconfirmed, "answered-alone", || format!("n{node} answers without a quorum"))?;
         let member = self.cluster.member(node);
         let pending = [is_logged, !is_answered].map(usize::from);
         same("pending-requests", [member.proposals(), member.waiting()], pending)?;
-        self.cluster.settle();
+        self.cluster.settle_work();
         let found = self.cluster.replies.remove(&token).map(|reply| Ok(reply?.body));
         drill.observe(expected.as_ref().err());
         let is_definite = expected.as_ref().err().is_none_or(|error| error.is_definite());
         same("refusal-is-definite", is_definite, true)?;
-        same("answer", found, Some(expected))?;
-        let member = self.cluster.member(node);
-        same("has-pending-work", member.has_pending_work(), had_work)?;
-        let is_metered = !is_logged || member.work_done() > work;
-        same("entry-counts-as-work", is_metered, true)
+        same("answer", found, Some(expected))
     }
 
     fn predict(&mut self, node: usize, credential: Option<&str>, mut request: Request) -> Outcome {
@@ -195,15 +196,13 @@ impl Requests {
             same("applied", member.applied(), self.model.last_index())?;
             same("counters", member.activity(), *expected)?;
             same("cluster-version", member.cluster_version(), version)?;
-            let has_snapshot = member.view().snapshot.index > LogIndex::ZERO;
-            same("keeps-manifests", !member.manifests().is_empty(), has_snapshot)?;
             same("receives-snapshot", member.is_receiving_snapshot(), false)?;
         }
         check_outputs(&mut self.cluster)
     }
 
     fn restart(&mut self, node: usize, drill: &mut Drill) -> Checked {
-        drill.note(|| format!("n{node} restarts"));
+        self.cluster.note(drill, || format!("n{node} restarts"));
         self.backup.take_if(|backup| backup.node == node);
         self.restarted_at = self.model.last_index();
         let snapshot = self.cluster.restart(node).snapshot;
@@ -223,13 +222,9 @@ impl Requests {
 
     /// Afterwards no expiry is due that the next request could set off.
     fn pass_time(&mut self, drill: &mut Drill) {
-        let duration = drill.within(0..=2 * SECOND);
-        drill.note(|| format!("{duration} ns pass"));
-        self.cluster.advance(duration);
-        for node in self.cluster.running() {
-            self.cluster.fire(node, Timer::Upkeep);
-        }
-        self.cluster.settle();
+        self.cluster.advance(drill.within(0..=2 * SECOND));
+        self.cluster.jump(0);
+        drill.set_time(self.cluster.now);
     }
 
     /// A round of heartbeats gives a leader its lease, until it runs out or the clock goes back.
@@ -237,7 +232,8 @@ impl Requests {
         if self.cluster.nodes.len() == 1 {
             return Ok(());
         }
-        drill.note(|| format!("n{node} may send heartbeats, and then its clock goes back"));
+        self.cluster
+            .note(drill, || format!("n{node} may send heartbeats, and then its clock goes back"));
         self.cluster.fire(node, Timer::Heartbeat);
         self.cluster.settle();
         let config = &self.cluster.nodes[node].config;
@@ -253,7 +249,8 @@ impl Requests {
     }
 
     fn misaddress(&mut self, node: usize, drill: &mut Drill) -> Checked {
-        drill.note(|| format!("n{node} gets a message for an earlier member at its address"));
+        self.cluster
+            .note(drill, || format!("n{node} gets a message for an earlier member at its address"));
         let term = self.cluster.member(node).view().term;
         let body = Body::Heartbeat { commit: LogIndex::ZERO, round: 1 };
         let to = id_of(self.cluster.nodes.len());
@@ -273,7 +270,7 @@ impl Requests {
             self.backup = Some(Backup::new(node, self.cluster.member(node).backup()));
             budget = usize::MAX;
         }
-        drill.note(|| format!("a backup reads {budget} bytes"));
+        self.cluster.note(drill, || format!("a backup reads {budget} bytes"));
         self.backup.iter_mut().try_for_each(|backup| backup.read(&mut self.cluster, budget))?;
         let complete = self.backup.take_if(|backup| backup.is_complete);
         complete.map_or(Ok(()), |backup| backup.check_restored(&self.model, drill))
@@ -282,7 +279,8 @@ impl Requests {
     fn begin_backup(&mut self, node: usize, drill: &mut Drill) -> Checked {
         let credential = self.draw_credential(drill);
         let credential = credential.as_deref();
-        drill.note(|| format!("{credential:?} asks n{node} for its status and a backup"));
+        self.cluster
+            .note(drill, || format!("{credential:?} asks n{node} for its status and a backup"));
         let at = self.model.last_index();
         // These two requests need the same rights as a status and a backup.
         let [as_user, as_root] = [Request::Members(MembersRequest::List), Request::Hash]

@@ -11,10 +11,11 @@ on:
       - crates/auth/src/**
       - crates/checker/src/**
       - crates/cluster/src/**
-      - crates/drills/src/**
+      - crates/*drill*/src/**
       - crates/engine/src/**
       - crates/events/src/**
       - crates/history/src/**
+      - crates/kv-model/src/**
       - crates/member/src/**
       - crates/mvcc/src/**
       - crates/oracle/src/**

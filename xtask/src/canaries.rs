@@ -9,7 +9,7 @@ use clap::Args;
 
 use crate::canary_patch::{self, Canary};
 use crate::hunt::{Hunt, Report, Symptom, Tally};
-use crate::program::{Program, Quorate};
+use crate::program::{Build, Program, Quorate};
 use crate::resource_limits::End;
 use crate::results::Results;
 use crate::shard::Shard;
@@ -73,7 +73,9 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         });
     }
     keep_shard(&mut chosen, options.shard);
-    let program = Program::with_canaries(&root, chosen.iter().any(Canary::is_of_server))?;
+    let runs_server = chosen.iter().any(Canary::is_of_server);
+    let program =
+        Program::with_canaries(&root, if runs_server { Build::Server } else { Build::Simulator })?;
     println!("hunts {} canaries", chosen.len());
     let state = Mutex::new((results, 0));
     in_parallel(options.jobs, &chosen, |canary| {
@@ -144,7 +146,7 @@ pub(crate) fn hunt(
     let ends_hunt = |symptom: &Symptom, _, _: &Tally| match symptom {
         Symptom::Reported(report) if !is_accepted(report) => {
             campaign.others.push(report.violation.clone());
-            Ok(campaign.others.len() == MAX_OTHERS)
+            Ok(canary.is_control() || campaign.others.len() == MAX_OTHERS)
         }
         _ => Ok(true),
     };

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use clap::Args;
 
 use crate::hunt::{Report, Tally, first_report};
-use crate::program::Program;
+use crate::program::{Build, Program};
 use crate::{Error, canary_patch, in_parallel, root};
 
 #[derive(Args)]
@@ -32,7 +32,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let root = root();
     let mut chosen = canary_patch::choose(&canary_patch::load(&root)?, &options.names)?;
     chosen.retain(|canary| !canary.is_control() && !canary.is_of_server());
-    let program = Program::with_canaries(&root, false)?;
+    let program = Program::with_canaries(&root, Build::Simulator)?;
     // One false alarm would catch every canary.
     if let (Some(Report { scenario, seed, .. }), _) = campaign(&program, "", options)? {
         return Err(Error::Original(format!("fails in {scenario}, seed {seed}")));

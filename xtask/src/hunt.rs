@@ -13,8 +13,11 @@ use crate::Error;
 use crate::program::{Program, Quorate};
 use crate::resource_limits::{self, Answer, End};
 
-/// A hunt with a limit of time looks at it after about this many runs.
-const RUNS_PER_PART: u64 = 16;
+/// A hunt with a limit of time looks at it after this many runs. Fewer would leave out the scenarios of
+/// least weight.
+const RUNS_PER_PART: u64 = 200;
+/// In place of a scenario, this stands for the default campaign, which divides its runs by weight.
+const ALL_SCENARIOS: &str = "all";
 
 /// The limits of a hunt for a mistake that names no check.
 #[derive(Args, Clone, Copy)]
@@ -41,7 +44,7 @@ pub(crate) struct Hunt {
     pub(crate) command: Vec<String>,
     /// The seeds of each scenario.
     pub(crate) seeds: Range<u64>,
-    /// How many of them one campaign gets.
+    /// How many of them one campaign gets, or how many runs if it is the default one.
     pub(crate) part: u64,
     pub(crate) out: PathBuf,
 }
@@ -104,12 +107,15 @@ impl Hunt {
     /// Only the time until the first report counts, so the campaign ends there and does not shrink.
     fn arguments(&self, seeds: &Range<u64>) -> Vec<String> {
         let (from, count) = (seeds.start, seeds.end - seeds.start);
+        let size =
+            if self.command.iter().any(|word| word == ALL_SCENARIOS) { "runs" } else { "seeds" };
         let options = format!(
-            "--format json --from {from} --seeds {count} --jobs 1 --max-failures 1 --no-shrink --out"
+            "--format json --from {from} --{size} {count} --jobs 1 --max-failures 1 --no-shrink --out"
         );
         let options = options.split(' ').map(str::to_owned);
         self.command
             .iter()
+            .filter(|word| *word != ALL_SCENARIOS)
             .cloned()
             .chain(options)
             .chain([self.out.display().to_string()])
@@ -162,13 +168,10 @@ impl Hunter {
         tally.cpu_ns >= u64::from(self.limits.seconds) * 1_000_000_000
     }
 
-    /// Runs the scenarios from seed 1 on, until the mistake shows or a limit is reached.
-    pub(crate) fn hunt(
-        &self,
-        mistake: &str,
-        scenarios: &[String],
-    ) -> Result<(Option<Symptom>, Tally), Error> {
-        let part = RUNS_PER_PART.min(self.limits.runs).div_ceil(scenarios.len() as u64);
+    /// Runs the default campaign from seed 1 on, until the mistake shows or a limit is reached.
+    pub(crate) fn hunt(&self, mistake: &str) -> Result<(Option<Symptom>, Tally), Error> {
+        let scenarios = &[ALL_SCENARIOS.to_owned()][..];
+        let part = RUNS_PER_PART.min(self.limits.runs);
         let hunt = Hunt { part, ..self.plan(mistake, scenarios, 1..u64::MAX) };
         // Without a look at the original, one false alarm would catch every mistake.
         let counts = |symptom: &Symptom, seeds, tally: &Tally| {

@@ -1,15 +1,15 @@
 //! `xtask independent`: hunts mistakes that were chosen without a look at the simulator.
 //!
-//! They name no scenario and no check. So all scenarios take turns, and any report counts.
+//! They name no scenario and no check. So each meets the default campaign, and any report counts.
 
 use std::sync::{Mutex, PoisonError};
 
 use clap::Args;
 
 use crate::hunt::{Hunter, Limits, Symptom};
-use crate::program::Program;
+use crate::program::{Build, Program};
 use crate::results::Results;
-use crate::{Error, canary_patch, in_parallel, root, scenarios, source_tree_copy};
+use crate::{Error, canary_patch, in_parallel, root};
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -31,11 +31,13 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         return Err(Error::NoLot);
     }
     let chosen = canary_patch::choose(&all, &options.names)?;
-    let scenarios = scenarios(&source_tree_copy::tracked(&root)?);
-    let hunter = Hunter { program: Program::with_canaries(&root, false)?, limits: options.limits };
+    let hunter = Hunter {
+        program: Program::with_canaries(&root, Build::Simulator)?,
+        limits: options.limits,
+    };
     let state = Mutex::new((Results::read(&root, "independent")?, 0));
     in_parallel(options.limits.jobs, &chosen, |mistake| {
-        let (symptom, tally) = hunter.hunt(&mistake.name, &scenarios)?;
+        let (symptom, tally) = hunter.hunt(&mistake.name)?;
         let (results, caught) = &mut *state.lock().unwrap_or_else(PoisonError::into_inner);
         *caught += usize::from(symptom.is_some());
         let result = match symptom {

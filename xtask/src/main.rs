@@ -129,7 +129,9 @@ fn main() -> ExitCode {
     let outcome = match Task::parse() {
         Task::Canaries(options) => canaries::run(&options),
         Task::Catches(options) => catches::run(&options),
-        Task::Program => program::Program::with_canaries(&root(), false).map(|_| true),
+        Task::Program => {
+            program::Program::with_canaries(&root(), program::Build::Whole).map(|_| true)
+        }
         Task::Models { record } => models::run(record),
         Task::Independent(options) => independent::run(&options),
         Task::Mutants(options) => mutants::run(&options),

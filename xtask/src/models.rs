@@ -3,14 +3,14 @@
 
 use serde_json::Value;
 
-use crate::program::Program;
+use crate::program::{Build, Program};
 use crate::results::Results;
 use crate::{Error, canary_patch, root};
 
 /// True if the searches find all mistakes.
 pub(crate) fn run(is_recorded: bool) -> Result<bool, Error> {
     let root = root();
-    let program = Program::with_canaries(&root, false)?;
+    let program = Program::with_canaries(&root, Build::Simulator)?;
     let mut searches = Vec::new();
     for line in model(&program, "", "")? {
         let name = line["model"].as_str().unwrap_or_default();

@@ -40,9 +40,25 @@ use simulation::Simulation;
 /// The crates whose code is changed.
 const CORE: [&str; 5] = ["auth", "member", "mvcc", "raft", "wal"];
 /// The other crates on which the verdict of a run depends.
-const SIMULATOR: [&str; 12] = [
-    "checker", "cluster", "drills", "engine", "events", "history", "oracle", "proto", "sim",
-    "spec", "vfs", "world",
+const SIMULATOR: [&str; 18] = [
+    "checker",
+    "cluster",
+    "drill",
+    "drills",
+    "engine",
+    "events",
+    "history",
+    "kv-model",
+    "mvcc-drills",
+    "oracle",
+    "proto",
+    "raft-drills",
+    "shrink",
+    "sim",
+    "spec",
+    "vfs",
+    "wal-drills",
+    "world",
 ];
 /// The other files that decide what becomes of a mutant, by the beginnings of their paths.
 const METHOD: [&str; 5] = [

@@ -10,6 +10,17 @@ use crate::{Error, canary_patch, cargo_build, plant_canaries};
 /// Runs `quorate` with these arguments.
 pub(crate) type Quorate<'a> = &'a mut dyn FnMut(&[String]) -> Result<Answer, Error>;
 
+/// How much of quorate a task needs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Build {
+    /// The small program of `cargo run`.
+    Simulator,
+    /// All commands.
+    Whole,
+    /// All commands, with an optimised server.
+    Server,
+}
+
 pub(crate) struct Program {
     pub(crate) binary: PathBuf,
     /// Its working directory.
@@ -21,34 +32,34 @@ pub(crate) struct Program {
 }
 
 impl Program {
-    /// Builds it with all patches of `canaries/` in it. `runs_server` is for hunts in the server.
-    pub(crate) fn with_canaries(root: &Path, runs_server: bool) -> Result<Program, Error> {
+    /// Builds it with all patches of `canaries/` in it.
+    pub(crate) fn with_canaries(root: &Path, build: Build) -> Result<Program, Error> {
         let mut files = source_tree_copy::tracked(root)?;
         let canaries = canary_patch::load_all(root)?;
         canary_patch::refuse_repeats(&canaries, &files)?;
         plant_canaries::plant(&mut files, &canaries)?;
         println!("builds quorate with {} mistakes in it", canaries.len());
-        Program::build(root, files, runs_server)
+        Program::build(root, files, build)
     }
 
-    pub(crate) fn build(
-        root: &Path,
-        mut files: Files,
-        runs_server: bool,
-    ) -> Result<Program, Error> {
+    pub(crate) fn build(root: &Path, mut files: Files, build: Build) -> Result<Program, Error> {
         let work = root.join("target").join("canaries");
         let tree = work.join("tree");
         source_tree_copy::rename_versions(&mut files, "canaries");
         source_tree_copy::write(&tree, &files)?;
-        let mut cargo = cargo_build::in_copy(root, &work, &cargo_build::PROGRAM);
-        if runs_server {
+        let arguments @ [.., name] = match build {
+            Build::Simulator => cargo_build::SMALL_PROGRAM,
+            Build::Whole | Build::Server => cargo_build::PROGRAM,
+        };
+        let mut cargo = cargo_build::in_copy(root, &work, &arguments);
+        if build == Build::Server {
             cargo.args(cargo_build::optimised("quorate-server", 3));
             cargo.args(cargo_build::optimised("quorate-cli", 1));
         }
         if !cargo.status().map_err(Error::io("start cargo in", &tree))?.success() {
             return Err(Error::Build(": see cargo's messages above".to_owned()));
         }
-        let (binary, out) = (work.join("release/quorate"), work.join("out"));
+        let (binary, out) = (work.join("release").join(name), work.join("out"));
         Ok(Program { binary, tree, out, choice: plant_canaries::CHOICE_VARIABLE })
     }
 

@@ -14,7 +14,7 @@ use clap::Args;
 
 use crate::branch_probes::{self, Branch};
 use crate::mutants::selection::fits;
-use crate::program::Program;
+use crate::program::{Build, Program};
 use crate::{Error, in_parallel, root, scenarios, source_tree_copy};
 
 /// A branch is rare if less than one run in this many takes it.
@@ -41,7 +41,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let mut files = source_tree_copy::tracked(&root)?;
     let (scenarios, branches) = (scenarios(&files), branch_probes::insert(&mut files)?);
     // The probes take the place of the canaries, so that the crates without either are built once.
-    let program = Program::build(&root, files, false)?;
+    let program = Program::build(&root, files, Build::Simulator)?;
     let runs = (1..=options.seeds).flat_map(|seed| scenarios.iter().map(move |name| (name, seed)));
     let (runs, counts) = (Vec::from_iter(runs), Mutex::new(vec![0; branches.len()]));
     in_parallel(options.jobs, &runs, |(scenario, seed)| {

@@ -443,12 +443,6 @@ pub(super) fn attributes_of(node: usize) -> Attributes {
     }
 }
 
-/// Whether a member is in this one of [`Member::TRANSIENT_STATES`].
-pub(super) fn is_in_state(member: &Member, state: &str) -> bool {
-    let bit = Member::TRANSIENT_STATES.iter().position(|name| *name == state);
-    (member.transient_states() >> bit.expect("there is such a state")) & 1 == 1
-}
-
 pub(super) fn put(key: impl Into<Bytes>, value: impl Into<Bytes>) -> Request {
     Request::Put(PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() })
 }

@@ -157,6 +157,7 @@ impl Config {
     /// it after a leader has failed.
     #[must_use]
     pub fn min_lease_ttl(&self) -> Ttl {
-        Ttl((self.election_timeout_ns + self.election_timeout_ns / 2).div_ceil(1_000_000_000))
+        let ttl_ns = self.election_timeout_ns.saturating_add(self.election_timeout_ns / 2);
+        Ttl(ttl_ns.div_ceil(1_000_000_000))
     }
 }

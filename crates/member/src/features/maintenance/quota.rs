@@ -73,7 +73,7 @@ impl Quota {
             return;
         }
         let retry_ns = core.config.read_retry_ns;
-        if self.raised.is_none_or(|raised| raised.0 + retry_ns <= core.now.0) {
+        if self.raised.is_none_or(|raised| raised.after(retry_ns) <= core.now) {
             self.raised = Some(core.now);
             actions.propose(Request::Alarm(AlarmRequest::Activate(alarm)));
         }

@@ -146,7 +146,7 @@ impl FollowerHealth {
         let silence = self.by_member.get(&member).filter(|_| self.term == view.term);
         let now = has_answered && (progress.active || silence.is_none_or(|silence| !silence.lasts));
         let is_over =
-            |silence: &Silence| silence.found.0 + core.config.health_interval_ns <= core.now.0;
+            |silence: &Silence| silence.found.after(core.config.health_interval_ns) <= core.now;
         (now, now && silence.is_none_or(is_over))
     }
 }

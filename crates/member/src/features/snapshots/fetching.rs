@@ -278,7 +278,7 @@ impl Snapshots {
             self.incoming = None;
             return;
         }
-        if incoming.last_activity.0 + retry_ns > core.now.0 {
+        if incoming.last_activity.after(retry_ns) > core.now {
             return;
         }
         if let FetchStage::Fetching { after, .. } = incoming.stage

@@ -38,10 +38,10 @@ impl Snapshots {
             self.offer_requests.sent_at = None;
             return;
         };
-        let retry_ns = REPAIR_RETRIES * core.config.read_retry_ns;
+        let retry_ns = core.config.read_retry_ns.saturating_mul(REPAIR_RETRIES);
         let since = self.offer_requests.sent_at.unwrap_or(since).max(since);
         let is_in_flight = self.incoming.is_some() || self.being_written.is_some();
-        if is_in_flight || since.0 + retry_ns > core.now.0 {
+        if is_in_flight || since.after(retry_ns) > core.now {
             return;
         }
         let others = core.consensus.others();

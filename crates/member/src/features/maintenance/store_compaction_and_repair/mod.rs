@@ -75,7 +75,7 @@ impl KnownDamage {
 
     /// Whether the peers may still answer the last request.
     fn waits(&self, now: Time, retry_ns: u64) -> bool {
-        self.requested_at.is_some_and(|requested_at| requested_at.0 + retry_ns > now.0)
+        self.requested_at.is_some_and(|requested_at| requested_at.after(retry_ns) > now)
     }
 
     /// Rebuilds the segment's keys file. Returns whether the damage is gone.

@@ -204,6 +204,26 @@ fn guarantee_28_what_a_lease_had_left_is_kept_until_it_is_renewed() {
 }
 
 #[test]
+fn guarantee_28_new_leaders_do_not_compound_the_margin_for_drift() {
+    let mut group = Group::with(3, |config| {
+        config.lease_checkpoint_ns = 2 * SECOND;
+        // A fast clock shows 150 s while a slow one shows 100 s.
+        config.clock_drift_ppm = 200_000;
+    });
+    group.campaign(0);
+    group.settle();
+    group.write([grant(1, 100)]);
+    for leader in [1, 2] {
+        pass(&mut group, 10 * SECOND, None);
+        lead(&mut group, leader, None);
+    }
+    pass(&mut group, 130 * SECOND, None);
+    assert!(is_there(&group, 1, None), "the margin is kept");
+    pass(&mut group, 9 * SECOND, None);
+    assert!(!is_there(&group, 1, None), "each leader adds two intervals at most");
+}
+
+#[test]
 fn guarantee_29_a_deposed_leader_ends_no_lease() {
     let mut group = Group::led(3);
     group.write([grant(1, 5), attach("a", 1)]);

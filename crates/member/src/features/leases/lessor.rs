@@ -234,7 +234,7 @@ impl Lessor {
             let left = self.left_ns(id, lease);
             let known = self.deadline(Time(0), lease.remaining.unwrap_or(lease.ttl)).0;
             if left > 0 && known.saturating_sub(left) >= self.checkpoint_ns {
-                let remaining = Some(Ttl(left.div_ceil(SECOND)));
+                let remaining = Some(self.without_margin(left));
                 checkpoints.push(LeaseCheckpoint { id, grant: lease.grant, remaining });
             }
         }
@@ -260,10 +260,22 @@ impl Lessor {
     /// The deadline of a lease that has `ttl` left at `from`, with a margin for the drift of two
     /// clocks.
     fn deadline(&self, from: Time, ttl: Ttl) -> Time {
-        let (fast, slow) =
-            (1_000_000 + self.drift_ppm, 1_000_000_u32.saturating_sub(self.drift_ppm).max(1));
+        let (fast, slow) = self.clock_rates();
         let ns = u128::from(ttl.0) * u128::from(SECOND) * u128::from(fast) / u128::from(slow) + 1;
         Time(from.0.saturating_add(u64::try_from(ns).unwrap_or(u64::MAX)))
+    }
+
+    /// The most that a holder's clock can show as left, `left_ns` before the deadline. A checkpoint
+    /// leaves the margin out, because the next leader adds it again.
+    fn without_margin(&self, left_ns: u64) -> Ttl {
+        let (fast, slow) = self.clock_rates();
+        let ns = (u128::from(left_ns) * u128::from(slow)).div_ceil(u128::from(fast));
+        Ttl((ns as u64).div_ceil(SECOND))
+    }
+
+    /// The rates of the fastest and of the slowest clock, in parts per million.
+    fn clock_rates(&self) -> (u32, u32) {
+        (1_000_000 + self.drift_ppm, 1_000_000_u32.saturating_sub(self.drift_ppm).max(1))
     }
 }
 

@@ -7,15 +7,14 @@
 //! password needs no change here, and also voids the tokens of a member that learned of it from a
 //! snapshot.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::error::Error;
 use crate::request::{AuthRevision, Identity};
 use crate::store::AuthStore;
 
 /// The largest number of tokens. Beyond it, the one that was unused for the longest time is
-/// dropped. Each token costs its client the check of a password, so that only a misbehaving client
-/// reaches the limit.
+/// dropped. That one has usually expired: an expired token stays until then, unless a client shows it.
 const MAX_TOKENS: usize = 65_536;
 
 /// Marks a vouched token. No client can forge one, since no header can contain this character.
@@ -45,6 +44,8 @@ fn identify_vouched(claim: &str, store: &AuthStore) -> Result<Identity, Error> {
 #[derive(Clone, Debug, Default)]
 pub struct Tokens {
     known: BTreeMap<String, Token>,
+    /// The tokens of `known`, ordered by their last use.
+    by_last_use: BTreeSet<(u64, String)>,
 }
 
 #[derive(Clone, Debug)]
@@ -59,11 +60,14 @@ impl Tokens {
     /// Adds a token that was issued at revision `given`. `now` is in nanoseconds.
     pub fn learn(&mut self, token: String, user: String, given: AuthRevision, now: u64) {
         if self.known.len() >= MAX_TOKENS {
-            let longest = self.known.iter().min_by_key(|(_, token)| token.last_used);
-            let longest = longest.map(|(name, _)| name.clone());
-            self.known.remove(&longest.expect("a full table is not empty"));
+            let (_, oldest) = self.by_last_use.pop_first().expect("a full table is not empty");
+            self.known.remove(&oldest);
         }
-        self.known.insert(token, Token { user, given, last_used: now });
+        let replaced = self.known.insert(token.clone(), Token { user, given, last_used: now });
+        if let Some(replaced) = replaced {
+            self.by_last_use.remove(&(replaced.last_used, token.clone()));
+        }
+        self.by_last_use.insert((now, token));
     }
 
     /// Returns the token's user. A token that was unused for `ttl` nanoseconds has expired.
@@ -81,6 +85,7 @@ impl Tokens {
             return identify_vouched(claim, store);
         }
         let known = self.known.get_mut(token).ok_or(Error::InvalidToken)?;
+        self.by_last_use.remove(&(known.last_used, token.to_owned()));
         let is_good =
             now.saturating_sub(known.last_used) < ttl && store.honours(&known.user, known.given);
         if !is_good {
@@ -88,6 +93,7 @@ impl Tokens {
             return Err(Error::InvalidToken);
         }
         known.last_used = now;
+        self.by_last_use.insert((known.last_used, token.to_owned()));
         Ok(Identity { user: known.user.clone(), revision: store.revision() })
     }
 

@@ -83,3 +83,21 @@ fn a_password_that_was_changed_while_it_was_checked_lets_nobody_in() {
 fn a_vouched_name_that_ends_in_a_number_waits_for_no_entry() {
     assert_eq!(Tokens::made_at(&quorate_auth::vouched("10.0.0.42", None)), None);
 }
+
+/// This would take minutes if each login searched the full table.
+#[test]
+fn a_full_table_drops_the_tokens_that_were_unused_for_longest() {
+    let setup = Setup::enabled();
+    let mut tokens = Tokens::default();
+    let knows = |tokens: &mut Tokens, token: &str, now| {
+        tokens.identify(token, &setup.store, now, u64::MAX).is_ok()
+    };
+    for now in 0..140_000 {
+        tokens.learn(now.to_string(), "alice".into(), setup.store.revision(), now);
+        if now % 1_000 == 0 {
+            assert!(knows(&mut tokens, "0", now), "it is in use");
+        }
+    }
+    assert!(!knows(&mut tokens, "70000", 140_000));
+    assert!(knows(&mut tokens, "80000", 140_000));
+}

@@ -301,18 +301,18 @@ impl Incoming {
         (file("data"), file("keys"))
     }
 
-    /// A segment's file of this kind that some transfer left on the disk.
+    /// A segment's files of this kind that transfers left on the disk.
     fn left_behind(
         &self,
         number: usize,
         kind: &str,
         disk: &dyn Disk,
-    ) -> Result<Option<DiskPath>, DiskError> {
+    ) -> Result<Vec<DiskPath>, DiskError> {
         let end = format!("{}.{kind}", name_end(&self.manifest.segments[number]));
         let is_it = |file: &DiskPath| {
             file.name().starts_with(TEMPORARY_PREFIX) && file.name().ends_with(&end)
         };
-        Ok(disk.list(&self.dir)?.into_iter().find(is_it))
+        Ok(disk.list(&self.dir)?.into_iter().filter(is_it).collect())
     }
 
     /// The files of a segment that is being fetched, or was.
@@ -326,7 +326,8 @@ impl Incoming {
     fn resume(&mut self, number: usize, disk: &dyn Disk) -> Result<IncomingSegment, DiskError> {
         let remote = self.manifest.segments[number];
         let (own_data, keys_file) = self.own_files(number);
-        let data_file = self.left_behind(number, "data", disk)?.unwrap_or(own_data);
+        let data_file =
+            self.left_behind(number, "data", disk)?.into_iter().next().unwrap_or(own_data);
         self.data_files[number] = Some(data_file.clone());
         let found_len = |file: &DiskPath| match disk.len(file) {
             Ok(len) => Ok(Some(len)),
@@ -354,13 +355,24 @@ impl Incoming {
 
     /// Rewrites the records of an earlier transfer, unless it synced them. After a failed sync, the
     /// page cache may show records that no later sync would persist.
+    ///
+    /// A keys file that is not empty proves the sync. It says nothing about later writes, so it is
+    /// emptied before a segment that has been damaged since is fetched again.
     fn rewrite_unless_synced(
         &mut self,
         resumed: IncomingSegment,
         disk: &dyn Disk,
     ) -> Result<IncomingSegment, DiskError> {
         let (number, extent) = (resumed.number, resumed.info.data);
-        if extent.len == 0 || self.left_behind(number, "keys", disk)?.is_some() {
+        let is_complete = resumed.is(&self.manifest.segments[number]);
+        for file in self.left_behind(number, "keys", disk)? {
+            if !is_complete {
+                self.pending_ops.push(DiskOp::SetLen { file, len: 0 });
+            } else if disk.len(&file)? > 0 {
+                return Ok(resumed);
+            }
+        }
+        if extent.len == 0 {
             return Ok(resumed);
         }
         let (file, _) = self.files(number);

@@ -26,6 +26,35 @@ fn fetch(
     incoming.next_missing(&receiver.disk).expect("the disk is sound").is_none()
 }
 
+/// Runs a transfer whose sync number `failing` fails, and restarts with the same page cache.
+fn fetch_until_sync_fails(
+    sender: &StoreHarness,
+    receiver: &mut StoreHarness,
+    manifest: &Manifest,
+    failing: usize,
+) {
+    let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
+    let mut syncs = 0;
+    'fetching: loop {
+        let chunk = incoming.next_missing(&receiver.disk).expect("the disk is sound");
+        let chunk = chunk.expect("a sync fails before all is here");
+        let data = sender.store.reader(&sender.disk).chunk(&chunk).expect("it is pinned");
+        for operation in incoming.accept(&chunk, &data).expect("it is sound") {
+            if matches!(operation, DiskOp::Sync { .. }) {
+                if syncs == failing {
+                    receiver.disk.inner.arm(DiskFailure::SyncKeepingCache { spared: 0 });
+                }
+                syncs += 1;
+            }
+            if operation.execute(&mut receiver.disk).is_err() {
+                break 'fetching;
+            }
+        }
+    }
+    let opened = Store::open(&mut receiver.disk, &dir(), None, OPTIONS);
+    receiver.store = opened.expect("an empty store").0;
+}
+
 /// Opens the store that arrived, after a loss of power that spares nothing.
 fn install(receiver: &mut StoreHarness, incoming: Incoming) -> Manifest {
     let (manifest, operations) = incoming.finish();
@@ -113,30 +142,32 @@ fn a_transfer_that_resumes_after_a_failed_sync_does_not_trust_the_page_cache() {
     // Each segment has a sync of its data, and one of its keys.
     for failing in 0..2 * manifest.segments.len() {
         let mut receiver = empty();
-        let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
-        let mut syncs = 0;
-        'fetching: loop {
-            let chunk = incoming.next_missing(&receiver.disk).expect("the disk is sound");
-            let chunk = chunk.expect("a sync fails before all is here");
-            let data = sender.store.reader(&sender.disk).chunk(&chunk).expect("it is pinned");
-            for operation in incoming.accept(&chunk, &data).expect("it is sound") {
-                if matches!(operation, DiskOp::Sync { .. }) {
-                    if syncs == failing {
-                        receiver.disk.inner.arm(DiskFailure::SyncKeepingCache { spared: 0 });
-                    }
-                    syncs += 1;
-                }
-                if operation.execute(&mut receiver.disk).is_err() {
-                    break 'fetching;
-                }
-            }
-        }
-        let opened = Store::open(&mut receiver.disk, &dir(), None, OPTIONS);
-        receiver.store = opened.expect("an empty store").0;
+        fetch_until_sync_fails(&sender, &mut receiver, &manifest, failing);
         let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
         assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
         install(&mut receiver, incoming);
         receiver.content().assert_is(&content);
+    }
+}
+
+#[test]
+fn an_earlier_sync_does_not_vouch_for_a_segment_that_was_fetched_again() {
+    let mut sender = aged(22, 100);
+    let manifest = sender.checkpoint();
+    let mut receiver = empty();
+    let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
+    assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
+    for file in receiver.disk.list(&dir()).expect("it is there") {
+        if matches!(file.name().rsplit_once('.'), Some((_, "data"))) {
+            receiver.disk.inner.flip_bit(&file, 100);
+        }
+    }
+    fetch_until_sync_fails(&sender, &mut receiver, &manifest, 0);
+    let mut incoming = receiver.store.receive(manifest, &[], CHUNK_BYTES);
+    assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
+    for info in install(&mut receiver, incoming).segments {
+        let data = receiver.disk.read(&info.id.data_file(&dir()), 0, info.data.len as usize);
+        assert_eq!(crc32c::crc32c(&data.expect("it is there")), info.data.crc);
     }
 }
 

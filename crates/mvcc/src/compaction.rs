@@ -20,6 +20,7 @@ use crate::compaction::pinned_revisions::{Pin, Pins};
 use crate::error::Error;
 use crate::index::Cursor;
 use crate::keyspace::Keyspace;
+use crate::options::StoreOptions;
 use crate::revision::Revision;
 use crate::revision_log::damage::Damage;
 use crate::revision_log::segment::Segment;
@@ -213,7 +214,7 @@ impl Compactor {
         // is freed. Without that in each step, one later step would pay for the whole sweep: 130 ms
         // after a million keys, where other steps take 0.5 ms.
         let changes = keyspace.log().changes_per_step();
-        let mut dead = Vec::with_capacity(2 * changes);
+        let mut dead = Vec::with_capacity(2 * changes.min(StoreOptions::default().changes_a_step));
         // Reads that began during this sweep may need changes that a later compaction drops.
         let is_pinned = self.pins.any_below(keyspace.compacted());
         let revision = if is_pinned { began } else { keyspace.compacted() };

@@ -110,3 +110,18 @@ fn a_deleted_key_stays_deleted_when_a_compaction_comes_in_the_middle_of_a_merge(
         }
     }
 }
+
+#[test]
+fn a_compaction_works_with_steps_of_unlimited_size() {
+    let mut disk = MemDisk::new();
+    let dir = DiskPath::new("store").expect("a valid name");
+    let options = StoreOptions { changes_a_step: usize::MAX, ..OPTIONS };
+    let (mut store, _) = Store::open(&mut disk, &dir, None, options).expect("it is empty");
+    put(&mut store, &disk, "gone");
+    delete(&mut store, &disk, "gone");
+    (0..40).for_each(|_| put(&mut store, &disk, "other"));
+    let compact = CompactRequest { revision: store.revision() };
+    store.compact(&compact).expect("it is valid");
+    assert!(work(&mut store, &mut disk, 1000) < 1000);
+    assert_stays_deleted(&mut store, &mut disk, &dir, "gone");
+}

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use quorate_raft::NodeId;
 use quorate_spec::trace::{Body, Detail};
 
-/// A learner that lacks more entries is not promoted, however long the log is.
-const MAX_LEARNER_LAG: u64 = 5_000;
+/// A learner that lacks more entries may be refused, however long the log is.
+const MAX_LEARNER_LAG: u64 = 500;
 
 #[derive(Clone, Debug, Default)]
 pub struct Contacts(BTreeMap<NodeId, Contact>);
@@ -85,8 +85,9 @@ impl Contact {
             && self.lags != [Some(self.acknowledged); 2]
     }
 
-    /// Whether it lacks too much of a log to be promoted. etcd allows a tenth.
+    /// Whether a leader may refuse to promote it. A leader may be stricter than etcd, which allows
+    /// a tenth, but under steady writes a learner always lacks a little.
     pub fn is_far_behind(self, last_index: u64) -> bool {
-        last_index.saturating_sub(self.acknowledged) > MAX_LEARNER_LAG.min(last_index / 10)
+        last_index.saturating_sub(self.acknowledged) > MAX_LEARNER_LAG.min(last_index / 50)
     }
 }

@@ -164,7 +164,9 @@ impl Replication {
         // A member that started from an older snapshot takes none until it has passed the damaged
         // one.
         let entries = member.applied().0.saturating_sub(member.view().snapshot.index.0);
-        if entries >= clock.settings.config.snapshot_every && member.is_caught_up() && !is_blocked {
+        let count = clock.settings.config.snapshot_every;
+        // The count limits memory and the time of a restart, so a few more entries do no harm.
+        if entries > count.saturating_add(count / 4) && member.is_caught_up() && !is_blocked {
             clock.report(Promise::TakeSnapshot, "late");
         }
     }

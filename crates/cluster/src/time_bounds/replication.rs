@@ -39,6 +39,8 @@ impl Replication {
         match *body {
             Body::Snapshot(_) => self.fetch = None,
             _ if !takes_messages(member) => {}
+            // A deposed leader learns the term from the answer to its next heartbeat.
+            Body::Append { .. } if term < view.term => {}
             Body::Append { .. } => messages.expect(from, Kind::AppendReply),
             Body::Heartbeat { commit, .. } | Body::Commit { commit } => {
                 if matches!(body, Body::Heartbeat { .. }) {

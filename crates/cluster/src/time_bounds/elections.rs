@@ -73,7 +73,8 @@ impl Elections {
                 if grants {
                     self.restart_timeout(now, listens);
                 }
-                if listens {
+                // A candidate of an older term learns the term from its next pre-vote.
+                if listens && term >= view.term {
                     messages.expect_vote(from, Kind::Vote, grants);
                 }
             }

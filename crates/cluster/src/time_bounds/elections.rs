@@ -57,6 +57,8 @@ impl Elections {
         let is_free = view.leader_silent && view.role != Role::Leader;
         let may_vote = |log| term >= view.term && log >= own_log() && !view.abstains;
         match *body {
+            // Silence is as good as a refusal, unless the sender has to learn the term.
+            Body::PreVote { .. } if !is_free && term >= view.term => {}
             Body::PreVote { last_index, last_term, priority } if listens => {
                 let log = (last_term, last_index);
                 let outranks = priority < clock.settings.config.raft.priority && log == own_log();

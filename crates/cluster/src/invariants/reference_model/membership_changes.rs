@@ -33,8 +33,11 @@ impl AsDocumented {
             (request, Ok(body)) => {
                 states.any(|at| at > call.applied && self.is_changed_at(at, request, body))
             }
-            (request, Err(refusal @ Error::Change(_))) => may_refuse(request, refusal, by),
-            (request, Err(refusal @ (Error::Unhealthy | Error::LearnerNotReady))) => {
+            // A leader may check these before it validates the request.
+            (request, Err(refusal @ (Error::Change(_) | Error::Unhealthy))) => {
+                may_refuse(request, refusal, by)
+            }
+            (request, Err(refusal @ Error::LearnerNotReady)) => {
                 verdicts.any(|it| it.is_ok()) && may_refuse(request, refusal, by)
             }
             (_, Err(refusal)) => verdicts.any(|it| it == Err(refusal)),

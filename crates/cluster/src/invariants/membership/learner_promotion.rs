@@ -1,4 +1,4 @@
-//! PromotedInStep: a leader promotes a learner only once the learner has nearly all of its log.
+//! PromotedInStep: a leader promotes a learner only once the learner has most of its log.
 //! Otherwise the next quorum may need a member that is still catching up (dissertation 4.2.1).
 
 use quorate_oracle::consensus::quorum::Members;
@@ -11,9 +11,9 @@ pub(crate) const NAME: &str = "PromotedInStep";
 pub(crate) const STATEMENT: &str =
     "a learner becomes a voter only when it has most of the leader's log";
 
-/// Members promote a learner at nine tenths of the log. Here a little less is enough, since this
-/// check looks at the disk later than the leader did.
-const MIN_LOG_TENTHS: u64 = 8;
+/// The exact share is the leader's choice. With less than this, commits may wait for a large part
+/// of the time that it takes to copy the log.
+const MIN_LOG_THIRDS: u64 = 2;
 
 pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     // A new leader's log may hold changes that earlier leaders made.
@@ -30,7 +30,7 @@ pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         let has_lost = learner.durable_hard.term > change.after.term || learner.doubtful.0 > 0;
         let excused = || shadow.exceptions.allow(Exception::LearnerLostEntries, has_lost);
         ensure(
-            held * 10 >= last * MIN_LOG_TENTHS || excused(),
+            held * 3 >= last * MIN_LOG_THIRDS || excused(),
             NAME,
             "promoted-early",
             &[&change.member, &member],

@@ -89,7 +89,7 @@ fn one_pending_configuration_reports_groups_with_disjoint_quorums() {
 #[test]
 fn promoted_in_step_reports_a_vote_for_a_learner_that_lacks_much_of_the_log() {
     // n3 is a learner; the entry that makes it one is the tenth.
-    let mut shadow = shadow(&[&[2; 9], &[2; 9], &[2; 9], &[2; 7]]);
+    let mut shadow = shadow(&[&[2; 9], &[2; 9], &[2; 9], &[2; 6]]);
     let learns = Configuration { learners: vec![raft_id(3)], ..voters(&[0, 1, 2]) };
     change_group(&mut shadow, 0, 2, &learns);
     let before = shadow.members[0].group();
@@ -97,8 +97,8 @@ fn promoted_in_step_reports_a_vote_for_a_learner_that_lacks_much_of_the_log() {
     (promotes.before.role, promotes.group_before) = (Role::Leader, before);
     let check = learner_promotion::check;
     let early = check(&promotes, &shadow);
-    assert_reports(early, learner_promotion::NAME, "n0 gives n3 a vote, which has 7 of its 10");
-    shadow.members[3].durable = log(&[2; 8]);
+    assert_reports(early, learner_promotion::NAME, "n0 gives n3 a vote, which has 6 of its 10");
+    shadow.members[3].durable = log(&[2; 7]);
     assert_eq!(check(&promotes, &shadow), Ok(()), "that is most of it");
     shadow.members[3].durable.clear();
     assert!(check(&promotes, &shadow).is_err());

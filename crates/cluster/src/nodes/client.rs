@@ -21,8 +21,8 @@ use crate::nodes::request_translation::{AnyRequest, LiveArguments, to_request};
 use crate::nodes::{Attempt, QUIET_POLL_INTERVAL, SharedState, to_raft_id};
 use crate::run_phase::Phase;
 use crate::schedule::{
-    Action, FORMAT_WITHOUT_COMPONENTS, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT,
-    Schedule, Value,
+    Action, FORMAT_WITHOUT_COMPONENTS, FORMAT_WITHOUT_SHORT_RUNS, Key, Lease, LeaseAction, Phases,
+    PlannedOperation, ROOT, Schedule, Value,
 };
 
 const NEXT: TimerId = ClientNode::NEXT;
@@ -95,6 +95,8 @@ pub(crate) struct ClientNode {
     recovery: AlarmRecovery,
     /// Whether the pending request belongs to `recovery`, and not to the plan.
     is_recovering: bool,
+    /// The member of the last request, unless it has failed to serve that.
+    serving: Option<NodeId>,
     /// The phase that a prober is probing.
     phase: Phase,
 }
@@ -119,6 +121,7 @@ impl ClientNode {
             knowledge: Knowledge::default(),
             recovery: AlarmRecovery::new(member.is_some()),
             is_recovering: false,
+            serving: None,
             phase: Phase::Recovery,
         };
         if let Some(first) = client.planned() {
@@ -209,7 +212,15 @@ impl ClientNode {
         let others = self.repeats + if ends_alarm { self.recovery.failures() } else { 0 };
         let next = NodeId((planned.0 + others) % self.schedule.cluster.member_nodes());
         let next = self.session.login.next_member(next, run.phase.is_healed());
-        let member = if is_prober && !ends_alarm { planned } else { next };
+        let member = match self.serving {
+            _ if is_prober && !ends_alarm => planned,
+            // Each wait for an absent member may outlast a token, so that no alarm is ever cleared.
+            Some(serving) if is_prober && self.schedule.format > FORMAT_WITHOUT_SHORT_RUNS => {
+                serving
+            }
+            _ => next,
+        };
+        self.serving = Some(member);
         (self.is_recovering, self.reads_first) = (false, false);
         if let Some(login) = self.session.login.begin() {
             run.counts.invoked += 1;
@@ -267,6 +278,7 @@ impl ClientNode {
     fn give_up(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         let Some(pending) = self.session.give_up(run, io) else { return };
         run.counts.unknown += 1;
+        self.serving = None;
         self.note_unknown(&pending.request, io);
         if self.is_recovering {
             io.set_timer(NEXT, self.recovery.note(None));
@@ -283,6 +295,9 @@ impl ClientNode {
             Ok(_) => run.counts.ok += 1,
             Err(error) if error.is_definite() => run.counts.failed += 1,
             Err(_) => run.counts.unknown += 1,
+        }
+        if !matches!(result, Ok(_) | Err(Error::Store(_) | Error::Auth(AuthError::InvalidToken))) {
+            self.serving = None;
         }
         let pause = self.is_recovering.then(|| self.recovery.note(Some(&result)));
         let attempt = match result {

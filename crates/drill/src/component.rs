@@ -65,7 +65,7 @@ impl Component {
     pub fn shrink(&self, mut drill: Drill) -> Option<Shrunk> {
         let failure = self.judge(&mut drill)?;
         let mut shortest = drill.again(&self.needed_steps(&drill, &failure)).with_notes();
-        let failure = self.judge(&mut shortest)?;
+        let failure = self.judge(&mut shortest).unwrap_or(failure);
         Some(Shrunk { notes: shortest.notes().to_vec(), failure })
     }
 

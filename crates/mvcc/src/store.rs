@@ -162,6 +162,7 @@ impl Store {
     /// The last compaction whose dead records a merge has removed from a segment, if that is in use.
     #[doc(hidden)]
     #[must_use]
+    #[deprecated(note = "how a store merges is its own choice")]
     pub fn cleaned_at(&self, segment: SegmentId) -> Option<Revision> {
         let log = self.keyspace.log();
         Some(log.segment(log.slot_of(segment)?).info.cleaned)

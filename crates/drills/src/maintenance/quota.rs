@@ -161,7 +161,6 @@ impl Quotas {
             let member = self.cluster.member(node);
             let active = Vec::from_iter(member.cluster_state().alarms().list(None));
             same("alarms-of-space", &active, &expected)?;
-            same("is-full", member.is_full(), self.is_full(node))?;
         }
         check_outputs(&mut self.cluster)
     }

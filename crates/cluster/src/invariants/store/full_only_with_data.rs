@@ -20,6 +20,8 @@ pub(crate) const STATEMENT: &str =
 const ETCD_CHANGE_BYTES: usize = 41;
 /// What a lease takes there, at the least.
 const ETCD_LEASE_BYTES: usize = 28;
+/// What a member takes there besides its name and addresses: its id, and the JSON around them.
+const ETCD_MEMBER_BYTES: usize = 48;
 
 #[derive(Debug)]
 pub(crate) struct FullOnlyWithData {
@@ -61,7 +63,8 @@ fn bytes_beside_history(member: &Member) -> u64 {
     let attributes = state.members().map(|known| &known.attributes);
     let texts =
         attributes.flat_map(|it| it.peer_urls.iter().chain(&it.client_urls).chain([&it.name]));
-    let members: usize = texts.map(String::len).sum();
+    let members =
+        texts.map(String::len).sum::<usize>() + state.members().count() * ETCD_MEMBER_BYTES;
     let leases = member.store().leases().len() * ETCD_LEASE_BYTES;
     (members + leases + state.auth().encode().encoded_len()) as u64
 }

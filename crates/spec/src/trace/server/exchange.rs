@@ -128,7 +128,12 @@ impl Server {
             (Body::Append { previous, .. }, _) if is_stale => {
                 Reply::Rejected { previous: previous.index, hint: End::default() }
             }
-            (Body::Append { previous, .. }, _) if previous.index < commit => {
+            (Body::Append { previous, terms, .. }, _) if previous.index < commit => {
+                // The committed entries agree, so the server may also take those that follow them.
+                let matched = previous.index + terms.len() as u64;
+                if matched > commit {
+                    self.exchange.due.push((from, after.term, Reply::Accepted { matched }));
+                }
                 Reply::Accepted { matched: commit }
             }
             (Body::Append { previous, terms, .. }, _) => {

@@ -50,8 +50,8 @@ fn lower_format(schedule: &mut Schedule, format: u32) {
     }
 }
 
-/// A store with a smaller quota would be full after its first write.
-const MIN_QUOTA_BYTES: u64 = 128;
+/// A store with a smaller quota could be full with its members and users alone, which no client deletes.
+const MIN_QUOTA_BYTES: u64 = 1_000;
 
 /// Each function divides a threshold (snapshot interval, quota), so that fewer operations reach it.
 pub(super) const THRESHOLD_REDUCTIONS: [fn(&mut Schedule, u64); 2] = [

@@ -3,49 +3,18 @@
 //! The configured limits always hold. On a link without a sign of loss, entries go out once and
 //! without delay. After a loss the leader may search as it likes, and `calm` bounds what that costs.
 
-use std::collections::VecDeque;
-
 use quorate_drill::Checked;
 use quorate_drill::verdict::{at_most, same};
-use quorate_raft::{Body, Event, NodeId, TimerKind};
+use quorate_raft::Body;
 
 use super::Step;
 use super::link::Link;
+use super::traffic::Traffic;
 
 /// A leader may repeat itself, or hold back, so many times without news from the follower.
-const PATIENCE: usize = 4;
+const MAX_TURNS_WITHOUT_NEWS: usize = 4;
 /// A leader may prefer a snapshot to so many entries, even if it still has them.
 const LONG_LAG: u64 = 64;
-
-#[derive(Clone, Default)]
-pub(crate) struct Traffic {
-    /// The highest index that was sent.
-    pub(crate) sent: u64,
-    /// The entry after which the latest append began.
-    pub(crate) previous: u64,
-    has_begun: bool,
-    /// The follower has caught up with all that was sent since the last sign of loss.
-    is_sound: bool,
-    /// The last index and the bytes of each append that is not acknowledged.
-    unanswered: VecDeque<(u64, u64)>,
-    /// The leader may take the appends up to here for lost.
-    doubted: u64,
-    /// The snapshot under way.
-    snapshot: Option<u64>,
-    /// The snapshot that has arrived, until the follower answers.
-    delivered: u64,
-    announced: u64,
-    /// How often the leader has gone back since the last news.
-    repeats: usize,
-    /// The rounds that the follower has confirmed since it was last sent an append.
-    idle_rounds: usize,
-    /// Since it last acknowledged more, a heartbeat interval has ended or has found the window full.
-    is_overdue: bool,
-    /// It has refused an append since it last confirmed a round.
-    has_refused: bool,
-    /// An entry that it has just reported as missing.
-    gap: Option<u64>,
-}
 
 impl Link {
     pub(super) fn judge(&mut self, step: &Step<'_>) -> Checked {
@@ -73,7 +42,7 @@ impl Link {
             "n{id} reports a gap, and has to wait for it"
         );
         // Each confirmed round shows that one more of the appends before it is lost.
-        let is_starved = traffic.idle_rounds > traffic.unanswered.len() + PATIENCE;
+        let is_starved = traffic.idle_rounds > traffic.unanswered.len() + MAX_TURNS_WITHOUT_NEWS;
         if self.acknowledged == last || traffic.snapshot.is_some() {
             self.traffic.idle_rounds = 0;
         } else {
@@ -137,72 +106,6 @@ impl Link {
 }
 
 impl Traffic {
-    pub(super) fn note_local_event(&mut self, event: &Event, follower: NodeId) {
-        match *event {
-            Event::Timer(TimerKind::Heartbeat) if self.is_sound => self.is_overdue = true,
-            Event::Timer(TimerKind::Heartbeat) => self.doubt(),
-            Event::Unreachable(to) if to == follower => self.lose(),
-            Event::SnapshotReport { to, delivered } if to == follower => {
-                if let Some(index) = self.snapshot.take() {
-                    self.lose();
-                    self.delivered = if delivered { index } else { 0 };
-                }
-            }
-            _ => {}
-        }
-    }
-
-    pub(super) fn note_heartbeat_answer(&mut self, step: &Step<'_>, is_news: bool) {
-        self.idle_rounds += usize::from(is_news);
-        self.has_refused &= !is_news;
-        self.is_overdue |= !self.has_ample_room(step);
-        self.doubt();
-    }
-
-    pub(super) fn note_acceptance(&mut self, step: &Step<'_>, acknowledged: u64, is_news: bool) {
-        self.delivered = 0;
-        self.unanswered.retain(|(last, _)| *last > acknowledged);
-        self.snapshot.take_if(|index| acknowledged >= step.node.log.base.min(*index));
-        if !self.is_sound {
-            self.doubt();
-        }
-        if is_news {
-            self.is_sound |= acknowledged >= self.sent;
-            self.sent = self.sent.max(acknowledged);
-            self.is_overdue = false;
-        }
-    }
-
-    pub(super) fn note_damage(&mut self, committed: u64) {
-        self.announced = self.announced.min(committed);
-        self.snapshot = None;
-    }
-
-    fn doubt(&mut self) {
-        self.doubted = self.sent;
-        self.repeats = 0;
-    }
-
-    pub(super) fn lose(&mut self) {
-        self.is_sound = false;
-        self.delivered = 0;
-        self.doubt();
-    }
-
-    /// One loss is repaired at once. After several, a leader may wait to avoid a flood.
-    pub(super) fn note_refusal(&mut self, index: u64, acknowledged: u64) {
-        if self.is_sound && index <= acknowledged {
-            return;
-        }
-        self.gap = (self.is_sound && !self.has_refused).then_some(index);
-        // One loss has all later appends refused, and those refusals are no news.
-        let repeats = if self.is_sound || index == self.previous { 0 } else { self.repeats };
-        self.has_refused = true;
-        self.sent = self.sent.max(index);
-        self.lose();
-        self.repeats = repeats;
-    }
-
     fn judge_entries(&mut self, step: &Step<'_>, previous: u64, last: u64) -> Checked {
         let limits = &step.node.options;
         let bytes = step.node.log.bytes(previous, last);
@@ -212,7 +115,8 @@ impl Traffic {
         }
         if self.unanswered.back().is_some_and(|(end, _)| previous < *end) {
             self.repeats += 1;
-            let has_cause = (!self.is_sound || self.is_overdue) && self.repeats <= PATIENCE;
+            let has_cause =
+                (!self.is_sound || self.is_overdue) && self.repeats <= MAX_TURNS_WITHOUT_NEWS;
             ensure!(has_cause, "sent-again", "entries are sent again without a sign of loss");
             self.is_sound = false;
             self.unanswered.clear();
@@ -223,21 +127,5 @@ impl Traffic {
         ensure!(messages == 0 || fits, "beyond-the-window", "an append exceeds the window");
         self.unanswered.push_back((last, bytes));
         Ok(())
-    }
-
-    /// The number and the bytes of the unanswered appends that end after this index.
-    fn under_way_after(&self, index: u64) -> (usize, u64) {
-        let later = self.unanswered.iter().filter(|(last, _)| *last > index);
-        later.fold((0, 0), |(count, sum), (_, bytes)| (count + 1, sum + bytes))
-    }
-
-    /// A leader may keep a reserve, or wait for a fuller message, once it uses a quarter of its window.
-    fn has_ample_room(&self, step: &Step<'_>) -> bool {
-        let limits = &step.node.options;
-        let (messages, bytes) = self.under_way_after(0);
-        let with_next = bytes.saturating_add(limits.max_bytes_per_message);
-        messages == 0
-            || (messages < limits.max_inflight_messages / 4
-                && with_next < limits.max_inflight_bytes / 4)
     }
 }

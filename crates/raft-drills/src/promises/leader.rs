@@ -3,12 +3,12 @@
 use std::ops::RangeInclusive;
 
 use quorate_drill::{Checked, Drill};
-use quorate_raft::{Body, Configuration, Event, NodeId, Role, TimerKind};
+use quorate_raft::{Body, Event, NodeId, Role, TimerKind};
 
 use super::Step;
-use super::link::{Link, MAX_SILENT_TIMEOUTS};
+use super::link::{Link, MAX_SILENT_TIMEOUTS, has_quorum};
 use super::reads::Reads;
-use crate::group_rules::{is_quorum, members, votes};
+use crate::group_rules::{members, votes};
 
 /// A transfer blocks proposals. The first timeout may end at once, so two are the least that give the
 /// successor a whole one.
@@ -161,13 +161,4 @@ impl Leader {
         }
         Ok(())
     }
-}
-
-pub(super) fn has_quorum(
-    group: &Configuration,
-    links: &[Link],
-    leader_counts: bool,
-    counts: &dyn Fn(&Link) -> bool,
-) -> bool {
-    is_quorum(group, &|id| links.iter().find(|it| it.id == id).map_or(leader_counts, counts))
 }

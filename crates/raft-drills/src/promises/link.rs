@@ -1,10 +1,11 @@
 //! What one follower has told its leader.
 
 use quorate_drill::Checked;
-use quorate_raft::{AppendOutcome, Body, NodeId, TimerKind};
+use quorate_raft::{AppendOutcome, Body, Configuration, NodeId, TimerKind};
 
 use super::Step;
-use super::flow::Traffic;
+use super::traffic::Traffic;
+use crate::group_rules::is_quorum;
 
 /// A follower that is silent for a whole election timeout no longer counts. This allows twice that.
 pub(super) const MAX_SILENT_TIMEOUTS: u32 = 2;
@@ -102,4 +103,13 @@ impl Link {
         );
         Ok(())
     }
+}
+
+pub(super) fn has_quorum(
+    group: &Configuration,
+    links: &[Link],
+    leader_counts: bool,
+    counts: &dyn Fn(&Link) -> bool,
+) -> bool {
+    is_quorum(group, &|id| links.iter().find(|it| it.id == id).map_or(leader_counts, counts))
 }

@@ -11,6 +11,7 @@ mod link;
 mod proposals;
 mod reads;
 mod timers;
+mod traffic;
 mod voter;
 
 use std::rc::Rc;

@@ -6,8 +6,7 @@ use quorate_drill::Checked;
 use quorate_raft::{Body, Effect, Event, LogIndex, Message, NodeId, ReadId, Round};
 
 use super::Step;
-use super::leader::has_quorum;
-use super::link::Link;
+use super::link::{Link, has_quorum};
 
 /// The first round after a read confirms it. One more is no harm, but steady load must add no others.
 const MAX_ROUNDS: u64 = 2;

@@ -6,6 +6,8 @@ use crate::text::{count, plural};
 
 /// The text names at most this many clients.
 const MAX_NAMED_CLIENTS: usize = 20;
+/// What is left of 80 columns after a label. Beyond it each function gets a line.
+const MAX_OUTCOMES_WIDTH: usize = 66;
 
 /// The report's lines about what was skipped, moved or assumed, each as a label and a text.
 pub(crate) fn report_lines(remarks: &Remarks) -> Vec<(&'static str, String)> {
@@ -48,7 +50,9 @@ pub(crate) fn outcomes_in_words(remarks: &Remarks) -> String {
             String::from_iter(others.map(|(number, how)| format!(", {} {how}", count(*number))));
         format!("{} {} ok{others}", function.escape_debug(), count(outcomes.ok))
     });
-    let line = Vec::from_iter(functions).join("; ");
+    let functions = Vec::from_iter(functions);
+    let fits = functions.join("; ").len() <= MAX_OUTCOMES_WIDTH;
+    let line = functions.join(if fits { "; " } else { "\n              " });
     if line.is_empty() { line } else { format!("\n  outcomes:   {line}") }
 }
 

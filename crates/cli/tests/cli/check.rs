@@ -65,6 +65,7 @@ fn a_valid_history_exits_with_0() {
     assert_snapshot!(workdir.run("check a.jsonl").expect_code(0), @"
     $ quorate check a.jsonl
     valid    a.jsonl  (register, 2 operations, [TIME])
+      outcomes:   read 1 ok; write 1 ok
     --- exit code 0
     ");
 }
@@ -83,6 +84,7 @@ fn an_invalid_history_exits_with_1_and_names_line_client_and_key() {
 
       guarantee:  linearizability
       valid for:  3 events, before line 5, at 8 ns
+      outcomes:   read 1 ok; write 1 ok
     --- exit code 1
     "#);
 }
@@ -94,6 +96,7 @@ fn an_undecided_history_exits_with_3_and_says_which_limit() {
     $ quorate check a.jsonl --memory 1kB --timeout 10m
     unknown  a.jsonl  (register, 32 operations, [TIME])
       the limit of 1000 bytes of memory was reached; key "x" is explained up to operation 27's completion
+      outcomes:   cas 30 ok; read 1 ok; write 1 ok
     --- exit code 3
     "#);
 }
@@ -121,7 +124,8 @@ fn json_lines_have_the_fields_of_the_contract() {
         assert!(line["operations"].as_u64().is_some_and(|n| n >= 2), "{line}");
         assert!(line["duration_ns"].as_u64().is_some_and(|n| n > 0), "{line}");
     }
-    assert_eq!(lines[0].as_object().map(|line| line.len()), Some(5), "{}", lines[0]);
+    assert_eq!(lines[0].as_object().map(|line| line.len()), Some(6), "{}", lines[0]);
+    assert_eq!(lines[0]["outcomes"]["write"], json!({ "ok": 1, "failed": 0, "unknown": 0 }));
     assert_eq!(lines[1]["guarantee"], json!("linearizability"));
     assert_eq!(lines[1]["counterexample"][0], json!(2), "the operation at fault comes first");
     assert!(lines[1]["reason"].as_str().is_some_and(|reason| reason.contains("operation 2")));
@@ -163,6 +167,7 @@ fn minimize_lists_the_operations_that_refute_a_history_and_no_others() {
       guarantee:  linearizability
       valid for:  9 events, before line 11, at 55 ns
       refuted by these 3 of 5 answers, whatever became of the others
+      outcomes:   read 2 ok; write 3 ok
     --- exit code 1
     "#);
     // The output also shows the operations that explain the wrong answer.
@@ -224,6 +229,7 @@ fn check_reports_how_far_a_history_is_valid() {
 
       guarantee:  linearizability
       valid for:  9 events, before line 11, at 55 ns
+      outcomes:   read 3 ok; write 3 ok
     --- exit code 1
     "#);
     let lines = workdir.run("check --format json a.jsonl").expect_code(1).json_lines();
@@ -262,7 +268,9 @@ fn a_bad_file_exits_with_2_names_its_line_and_does_not_keep_the_others_from_bein
 
       guarantee:  linearizability
       valid for:  3 events, before line 5, at 8 ns
+      outcomes:   read 1 ok; write 1 ok
     valid    valid.jsonl  (register, 2 operations, [TIME])
+      outcomes:   read 1 ok; write 1 ok
     6 files: 1 valid, 1 invalid, 4 unreadable
     --- stderr
     error: garbage.jsonl:1: the history's format is unknown: it has neither a header like {"format":"quorate-history","version":1,"model":"etcd","source":{}}, nor lines like 'jepsen.util - 0 :invoke :read nil' (Jepsen's log), nor maps like {:process 0, :type :invoke, :f :read, :value nil} (Jepsen's history.edn, Porcupine's kv)
@@ -285,6 +293,7 @@ fn events_out_of_order_are_sorted_and_the_remark_comes_once() {
     $ quorate check -
     valid    standard input  (register, 2 operations, [TIME])
       order:      3 events, from line 3: the times contradict the file's order; sorted by time
+      outcomes:   read 1 ok; write 1 ok
     --- stderr
     standard input:3: this event happened before that of an earlier line, so the events were sorted by time
     standard input:4: the time is no whole number; times are taken as nanoseconds
@@ -323,6 +332,7 @@ fn answers_that_contradict_each_other_are_all_marked() {
       guarantee:  revisions
       valid for:  5 events, before line 7, at 45 ns
       kept:       read your writes, monotonic reads, monotonic writes, writes follow reads
+      outcomes:   put 0 ok, 2 unknown; range 2 ok
     --- exit code 1
     "#);
 }
@@ -383,8 +393,8 @@ fn certificates_are_written_for_both_verdicts_and_verified_against_the_history_a
     workdir.write("valid.jsonl", &write_then_read(2));
     assert_snapshot!(workdir.run("verify --format json proof.jsonl").expect_code(1), @r#"
     $ quorate verify --format json proof.jsonl
-    {"certificate":"proof.jsonl:1","history":"valid.jsonl","verdict":"valid","verified":false,"reason":"operation 2 would have had a different answer"}
-    {"certificate":"proof.jsonl:2","history":"invalid.jsonl","verdict":"invalid","verified":true}
+    {"certificate":"proof.jsonl:1","history":"valid.jsonl","verdict":"valid","verified":false,"reason":"operation 2 would have had a different answer","outcomes":{"read":{"ok":1,"failed":0,"unknown":0},"write":{"ok":1,"failed":0,"unknown":0}}}
+    {"certificate":"proof.jsonl:2","history":"invalid.jsonl","verdict":"invalid","verified":true,"outcomes":{"read":{"ok":2,"failed":0,"unknown":0},"write":{"ok":3,"failed":0,"unknown":0}}}
     --- exit code 1
     "#);
     assert_snapshot!(workdir.run("verify valid.jsonl").expect_code(2), @"
@@ -404,6 +414,7 @@ fn each_guarantee_has_a_verdict_of_its_own() {
     valid    valid/etcd-serializable-not-monotonic.jsonl  (etcd, 4 operations, [TIME])
       monotonic reads: invalid: operation 4 (serializable range "a") was answered at revision 2, after operation 3 (serializable range "a") of the same client had been answered at revision 3
       kept:       linearizability, serializable reads, read your writes, monotonic writes, writes follow reads
+      outcomes:   put 2 ok; range 2 ok
     --- exit code 0
     "#);
     let run = run_in_corpus("check --format json invalid/etcd-watch-missing.jsonl");
@@ -458,6 +469,7 @@ fn a_history_of_which_nothing_was_observed_is_unknown() {
     unknown  standard input  (register, 2 operations, [TIME])
       no answer says anything, so there is nothing to judge
       skipped:    1 event, in line 5: the answer has no value
+      outcomes:   read 1 ok; write 1 ok
     --- stderr
     standard input: 1 of 1 answers say nothing that could be judged
     --- exit code 3

@@ -30,6 +30,7 @@ fn write_skew_keeps_snapshot_isolation_and_is_named_at_serializable() {
       level:      snapshot-isolation, proved valid
       strongest:  strong-snapshot-isolation
       allowed:    G2-item (not at serializable)
+      outcomes:   txn 3 ok
     --- exit code 0
     ");
     assert_snapshot!(check(&concurrent(&SKEW), "serializable", &[]).expect_code(1), @"
@@ -90,6 +91,7 @@ fn a_stale_read_of_another_client_is_sequential() {
 
       level:      sequential, violated by G-single-process
       strongest:  none is proved
+      outcomes:   read 1 ok; write 1 ok
     --- exit code 1
     ");
 }

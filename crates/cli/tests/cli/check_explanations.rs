@@ -62,6 +62,7 @@ fn a_stale_read_is_explained_by_what_replaced_its_value() {
 
       guarantee:  linearizability
       valid for:  43 events, before line 44
+      outcomes:   cas 1 ok, 3 failed; read 15 ok; write 11 ok
     --- exit code 1
     ");
 }
@@ -85,6 +86,7 @@ fn an_unanswered_write_is_explained_with_the_read_that_rules_it_out() {
 
       guarantee:  linearizability
       valid for:  52 events, before line 53
+      outcomes:   cas 3 ok, 4 failed, 1 unknown; read 16 ok, 1 failed; write 4 ok, 1 unknown
     --- exit code 1
     ");
 }
@@ -122,6 +124,7 @@ fn the_release_of_a_lock_that_nobody_acquired_is_explained() {
 
       guarantee:  linearizability
       valid for:  1 event, before line 2
+      outcomes:   release 1 ok
     --- exit code 1
     ");
 }
@@ -143,6 +146,7 @@ fn an_explained_transaction_names_those_that_contradict_it() {
       level:      strict-serializable, violated by garbage-read
       strongest:  none is proved
       valid for:  1 event, before line 2
+      outcomes:   txn 1 ok
     --- exit code 1
     ");
 }
@@ -164,6 +168,7 @@ fn an_explained_comparison_names_the_write_that_decides_it() {
       valid for:  6 events, before line 8, at 60 ns
       kept:       read your writes, monotonic reads, monotonic writes, writes follow reads
       skipped:    1 event, in line 2: faults and notes are no operations
+      outcomes:   put 1 ok; txn 2 ok
     --- exit code 1
     "#);
 }
@@ -180,7 +185,8 @@ fn every_invalid_log_has_its_wrong_answer_in_a_drawing_of_80_columns() {
 }
 
 /// Requires that the report of each of these invalid histories names the line of the wrong answer,
-/// marks that answer in its drawing, and fits 80 columns and `max_lines` further lines.
+/// marks that answer in its drawing, and fits 80 columns and `max_lines` further lines before the
+/// outcomes.
 pub(crate) fn expect_small_drawings(files: &[String], max_lines: usize) {
     let args = std::iter::once("check").chain(files.iter().map(String::as_str));
     let shown = run(args).expect_code(1).stdout;
@@ -194,7 +200,10 @@ pub(crate) fn expect_small_drawings(files: &[String], max_lines: usize) {
         assert_eq!(drawn.len(), 1, "{report}");
         assert!(drawn[0].contains(&format!("–{line} ")), "{report}");
         assert!(lines.clone().all(|line| line.chars().count() <= 80), "{report}");
-        assert!(lines.count() <= max_lines, "{report}");
+        assert!(
+            lines.take_while(|line| !line.contains("outcomes:")).count() <= max_lines,
+            "{report}"
+        );
         assert!(!report.contains("operation 4"), "{report}");
     }
 }
@@ -228,6 +237,7 @@ fn a_read_of_a_failed_writes_value_names_that_write() {
 
       guarantee:  linearizability
       valid for:  7 events, before line 9, at 80 ns
+      outcomes:   read 1 ok; write 1 ok, 2 failed
     --- exit code 1
     "#);
 }
@@ -254,6 +264,7 @@ fn a_write_invoked_at_the_time_of_the_read_counts_as_begun() {
 
       guarantee:  linearizability
       valid for:  5 events, before line 7, at 35 ns
+      outcomes:   read 2 ok; write 1 ok
     --- exit code 1
     "#);
 }

@@ -207,6 +207,7 @@ fn a_client_with_a_name_is_judged_and_other_processes_are_counted() {
               guarantee:  linearizability
               valid for:  3 events, before line 4
               clients:    1 is "n1"
+              outcomes:   read 1 ok; write 1 ok
             --- exit code 1
             "#);
         }
@@ -293,6 +294,7 @@ fn joined_logs_are_judged_by_the_dates_of_their_lines() {
       guarantee:  linearizability
       valid for:  3 events, before line 2, at 2 s
       order:      2 events, from line 3: the times contradict the file's order; sorted by time
+      outcomes:   read 1 ok; write 1 ok
     --- exit code 1
     ");
 }

@@ -97,7 +97,7 @@ fn the_table_and_the_grammar_have_the_same_flags() {
         .filter_map(|flag| Some((flag.get_long()?, flag.get_action().takes_values())))
         .collect();
     let in_table = table::FLAGS.iter().filter_map(|(name, handling)| match handling {
-        Supported | SupportedUnlessZero | DefaultSwitch => Some((*name, true)),
+        Supported | SupportedUnlessZero | Founding | DefaultSwitch => Some((*name, true)),
         Switch => Some((*name, false)),
         _ => None,
     });

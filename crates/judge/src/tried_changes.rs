@@ -148,7 +148,9 @@ mod tests {
     ];
 
     fn text(change: &str, outcome: &str, read: &str) -> String {
-        format!("0 :invoke {change}\n0 {outcome} {change}\n1 :invoke {read}\n1 :ok {read}\n")
+        // A compare-and-set that fails without an error has found another value.
+        let error = if outcome == ":fail" { " :read-only" } else { "" };
+        format!("0 :invoke {change}\n0 {outcome} {change}{error}\n1 :invoke {read}\n1 :ok {read}\n")
     }
 
     #[test]

@@ -318,6 +318,7 @@ fn an_invalid_history_is_explained_as_the_command_explains_its_file() {
     let file = files.lines().find_map(|line| line.strip_prefix("history  ")).expect("it is named");
     let checked = crate::judge::Judge::new().file(file).expect("it is a history").to_string();
     let (_, explanation) = checked.split_once('\n').expect("it is explained");
+    let (explanation, _) = explanation.split_once("outcomes:").expect("they come last");
     assert!(report.contains(explanation.trim_end()), "{explanation}");
 }
 

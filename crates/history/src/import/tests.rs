@@ -638,7 +638,7 @@ fn an_event_whose_value_is_missing_or_misspelt_is_refused() {
 }
 
 #[test]
-fn registers_start_with_the_value_read_first_only_if_it_is_never_written() {
+fn registers_start_with_the_value_read_first_only_if_nobody_had_tried_to_write_it() {
     let txn = |process: u32, value: &str| {
         format!(
             "{{:process {process}, :type :invoke, :f :txn, :value [[:read x nil] [:read y nil]]}}
@@ -656,8 +656,11 @@ fn registers_start_with_the_value_read_first_only_if_it_is_never_written() {
     assert_eq!((history.operations(), taken, doubtful), (4, Some(7.into()), None));
     let null = history.starting_with(&crate::Value::Null);
     assert_eq!(null.operations(), 3, "another start takes its place");
-    let (history, taken, doubtful) = remarks(&same.replace('7', "5"));
-    assert_eq!((history.operations(), taken, doubtful), (3, None, Some(5.into())), "it is written");
+    let (_, taken, doubtful) = remarks(&same.replace('7', "5"));
+    assert_eq!((taken, doubtful), (Some(5.into()), None), "it is written only later");
+    let failed = write.to_owned() + &write.replace(":invoke", ":fail");
+    let (_, taken, doubtful) = remarks(&(failed + &same.replace('7', "5")));
+    assert_eq!((taken, doubtful), (None, Some(5.into())), "its write has failed");
     let (_, taken, doubtful) = remarks(&(txn(1, "[[:read x 7] [:read y 7]]") + write));
     assert_eq!((taken, doubtful), (None, Some(7.into())), "one process saw it");
     let (_, taken, doubtful) = remarks(&same.replace(":read", ":r").replace(":write", ":w"));

@@ -158,10 +158,10 @@ fn the_flags_of_a_server_with_a_wal_dir_serve_all_three_commands() {
     let flags = "--wal-dir log --max-wals=9 -snapshot-count 5 --format json";
     for (source, command) in [
         ("restored", None),
-        ("stopped", Some("migrate old")),
+        ("stopped", Some("migrate old --config-file etcd.yml")),
         ("stopped", Some("restore --skip-hash-check old/member/snap/db")),
     ] {
-        let folder = Workdir::new();
+        let folder = Workdir::with("etcd.yml", "data-dir: old\n");
         copy_of_etcd(source, &folder, "old", "log");
         if let Some(command) = command {
             folder.run(&format!("{command} --data-dir new {flags}")).expect_code(0);

@@ -13,7 +13,7 @@ use quorate_wal::WalError;
 
 use super::{RunError, StartError};
 use crate::peer::JoinError;
-use crate::restore::etcd_dir::{DATABASE, new_data_dir_flag};
+use crate::restore::etcd_dir::{DATABASE, WITH_IDENTITY, new_data_dir_flag};
 
 const FREE_SPACE_REMEDY: &str = "free some space, then start it again";
 
@@ -51,7 +51,7 @@ impl StartError {
             StartError::Login(_) => None,
             StartError::Restore { error, .. } => error.remedy(),
             StartError::CannotForce { data_dir } => Some(format!(
-                "force another member, or keep what this one has: {}",
+                "force another member, or keep what this one has, {WITH_IDENTITY}: {}",
                 command_for_new_dir("restore", Path::new(data_dir))
             )),
             StartError::CannotMigrate { data_dir, error } => {
@@ -74,7 +74,7 @@ fn of_etcd(data_dir: &Path) -> String {
         return format!("etcd's {DATABASE} is missing: restore a snapshot into another --data-dir");
     }
     format!(
-        "copy the data into a new directory, adding this member's --name and --initial flags: {}",
+        "copy the data into a new directory, {WITH_IDENTITY}: {}",
         command_for_new_dir("migrate", data_dir)
     )
 }

@@ -25,6 +25,8 @@ use crate::options::{Identity, InitialMember};
 
 /// The path of etcd's store below its data directory.
 pub(crate) const DATABASE: &str = "member/snap/db";
+/// A command in a remedy founds a member named `default`, unless it gets these.
+pub(crate) const WITH_IDENTITY: &str = "adding this member's --name and --initial flags";
 
 /// Why the data directory of an etcd gives no backup.
 #[derive(Debug, thiserror::Error)]
@@ -82,7 +84,7 @@ impl MigrateError {
         };
         format!(
             "{first} etcd once more, with a quorum, and stop it with SIGTERM or restore a snapshot \
-             of it. To give up the last writes: quorate restore {} --skip-hash-check {}",
+             of it. To give up the last writes, {WITH_IDENTITY}: quorate restore {} --skip-hash-check {}",
             shell_path(data_dir.join(DATABASE)),
             new_data_dir_flag(data_dir)
         )
@@ -91,7 +93,9 @@ impl MigrateError {
 
 /// A `--data-dir` beside `data_dir` that nothing has taken, for the command in a remedy.
 pub(crate) fn new_data_dir_flag(data_dir: &Path) -> String {
-    let old = data_dir.components().as_path().display();
+    // A path such as `.` has no name to extend.
+    let resolved = data_dir.canonicalize().ok().filter(|_| data_dir.file_name().is_none());
+    let old = resolved.as_deref().unwrap_or(data_dir).components().as_path().display();
     let numbered = (2_u64..).map(|number| format!("{old}.new{number}"));
     let mut names = std::iter::once(format!("{old}.new")).chain(numbered);
     let free = names.find(|name| !Path::new(name).exists()).expect("the numbers do not end");
@@ -127,6 +131,12 @@ pub fn backup_of_etcd_with_log(
     if let Some(unreadable) = log.unreadable {
         return Err(MigrateError::Log(unreadable));
     }
+    let end = log.last_entry.max(log.snapshot);
+    if wal_dir.is_some() && end < applied {
+        return Err(MigrateError::Log(format!(
+            "it ends at entry {end} and the database at {applied}, so it is an old log or another member's"
+        )));
+    }
     match log.last_request.max(log.snapshot) {
         last if last > applied => Err(MigrateError::Unapplied { applied, last }),
         _ => Ok(backup),
@@ -142,6 +152,7 @@ pub(crate) struct EtcdLog {
     /// The index of the last entry that carries a request, or an index above it. An entry counts
     /// whether it is known to be committed or not: etcd does not sync a new commit index.
     last_request: u64,
+    last_entry: u64,
     /// The index of the newest snapshot.
     snapshot: u64,
     /// The members that the entries of the first term add.
@@ -153,13 +164,14 @@ pub(crate) struct EtcdLog {
 }
 
 impl EtcdLog {
-    /// Our own log is always in the data directory. Where there is one, `wal_dir` is a leftover.
+    /// Reads the log in the data directory, or else the one in `wal_dir`. That flag often outlives
+    /// the log that it was for.
     pub(crate) fn read(data_dir: &Path, wal_dir: Option<&Path>) -> Result<EtcdLog, MigrateError> {
         let own = Path::new(MEMBER_DIR).join(WAL_DIR);
-        match (EtcdLog::read_in(&data_dir.join(&own), &own), wal_dir) {
-            (Ok(log), _) if log.is_sealed => Ok(log),
-            (_, Some(wal_dir)) => EtcdLog::read_in(wal_dir, wal_dir),
-            (log, None) => log,
+        let has_own = data_dir.join(&own).read_dir().is_ok_and(|mut files| files.next().is_some());
+        match wal_dir.filter(|_| !has_own) {
+            Some(wal_dir) => EtcdLog::read_in(wal_dir, wal_dir),
+            None => EtcdLog::read_in(&data_dir.join(&own), &own),
         }
     }
 
@@ -187,6 +199,7 @@ impl EtcdLog {
     }
 
     fn add(&mut self, entry: &Entry) {
+        self.last_entry = entry.index;
         let is_empty = entry.data.as_ref().is_none_or(|data| data.is_empty());
         self.last_request = match entry.r#type == EntryType::EntryNormal as i32 && !is_empty {
             true => entry.index,

@@ -260,3 +260,17 @@ fn a_database_beside_our_own_files_changes_nothing() {
     fs::copy(testdata("restored").join(database), folder.path().join(database)).expect("a copy");
     assert_eq!(revision(folder.path()), 3);
 }
+
+#[test]
+fn a_wal_dir_that_is_left_over_neither_hides_writes_nor_prevents_a_conversion() {
+    let other_log = testdata("restored/member/wal");
+    let killed = copy_of("killed");
+    let migrate = || backup_of_etcd_with_log(killed.path(), Some(&other_log));
+    assert!(matches!(migrate(), Err(MigrateError::Unapplied { .. })));
+    fs::remove_dir_all(killed.path().join("member/wal")).expect("it is there");
+    assert!(matches!(migrate(), Err(MigrateError::Log(_))));
+    prepare(&options(killed.path()), Some(&other_log)).expect_err("the log is not its own");
+
+    let restored = copy_of("restored");
+    prepare(&options(restored.path()), Some(Path::new("gone"))).expect("it has its log");
+}

@@ -142,16 +142,20 @@ fn read(
         }
     }
     if let Some(file) = given.remove("config-file").filter(|file| !file.is_empty()) {
-        if !given.is_empty() {
+        // A restore needs another --data-dir than the server's file has, so there the flags win.
+        if !given.is_empty() && dialect != Dialect::Offline {
             let others: Vec<String> = given.keys().map(|name| format!("--{name}")).collect();
             serve.warnings.push(format!(
                 "--config-file overrides all flags: {} will be ignored",
                 others.join(" ")
             ));
+            given.clear();
         }
         let settings = config_file::read(Path::new(&file))?;
         serve.warnings.extend(settings.warnings);
-        given = settings.given.into_iter().map(|(name, value)| (name, value.into())).collect();
+        for (name, value) in settings.given {
+            given.entry(name).or_insert(value.into());
+        }
     }
     match dialect {
         Dialect::Quorate => {}

@@ -121,6 +121,8 @@ pub(crate) fn run_and_classify(
     };
     let (mut outcome, failure) = into_outcome(world, failure, schedule);
     if let Some(drill) = &drilled.failed {
+        outcome.events = drill.failure.failure.step;
+        outcome.lived = drill.failure.failure.at.since(WorldTime::ZERO);
         outcome.history = drill.history(outcome.history.header());
         if options.trace {
             outcome.trace = trace::to_lines(&drill.trace());

@@ -6,6 +6,8 @@ use std::collections::BTreeSet;
 use prost::Message as _;
 use quorate_auth::Request::RoleAdd;
 use quorate_drill::Checked;
+use quorate_drill::Drill;
+use quorate_drill::verdict::{require, same};
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Error, LeaseRequest, PeerMessage, Request};
 use quorate_mvcc::{CompactRequest, DeleteRangeRequest, PutRequest, RequestOp, Ttl, TxnRequest};
 use quorate_oracle::etcd_model::{Kind, needs_space};
@@ -13,8 +15,6 @@ use quorate_proto::etcdserverpb::InternalRaftRequest;
 
 use crate::member_checks::{await_agreement, check_outputs, sent_messages};
 use crate::member_harness::{Cluster, Delivery, MILLISECOND, id_of, put};
-use quorate_drill::Drill;
-use quorate_drill::verdict::{require, same};
 
 const STEPS: u32 = 30;
 const RETRY: u64 = 200 * MILLISECOND;

@@ -16,7 +16,7 @@ use crate::judgement::Judgement;
 use crate::limits::Limits;
 use crate::memory_budget::MemoryBudget;
 use crate::streaming;
-use crate::tried_changes::TriedChanges;
+use crate::tried_changes::{TriedChanges, have_balances_changed};
 use crate::verdict_scope::{Coverage, Scope};
 use quorate_history::Error;
 
@@ -236,7 +236,7 @@ impl<'a> Judge<'a> {
         let is_any_seen = || {
             let (found, _) =
                 check(&scope, &changes.without_unknown(&history), WantedEvidence::default());
-            matches!(found.verdict, Verdict::Invalid(_))
+            matches!(found.verdict, Verdict::Invalid(_)) || have_balances_changed(&history)
         };
         scope.is_unchanged =
             changes.are_unacknowledged() && !(changes.has_unknown() && is_any_seen());

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_history::log_calls::{self, LogCall};
 use quorate_history::{
-    ClientId, EtcdOp, EtcdResponse, Event, EventKind, Header, History, KvOp, Op, OpResult,
-    OperationId, RegisterOp, RegisterResult, Step, WorkloadKind,
+    ClientId, EtcdOp, EtcdResponse, Event, EventKind, Header, History, KvOp, KvResult, Op,
+    OpResult, OperationId, RegisterOp, RegisterResult, Step, WorkloadKind,
 };
 
 /// What an operation changes. A granted lease does not make up for puts that have all failed.
@@ -95,6 +95,7 @@ impl TriedChanges {
             (Op::Etcd(op), _) => return of_etcd(op, None),
             (_, Some(OpResult::Register(RegisterResult::Cas { succeeded: Some(false) }))) => false,
             (Op::Register(RegisterOp::Cas { old, new, .. }), _) => old != new,
+            (Op::Register(RegisterOp::Add { value, .. }), _) => *value != 0,
             (Op::Register(op), _) => !matches!(op, RegisterOp::Read { .. }),
             _ if self.is_of_logs => {
                 log_calls::decode(op, None)?.iter().any(|call| matches!(call, LogCall::Send(_)))
@@ -103,6 +104,28 @@ impl TriedChanges {
         };
         changes_data.then_some(Subject::Data)
     }
+}
+
+/// Whether two reads of one bank differ. Its rules do not match balances to transfers, so its
+/// history stays valid without a transfer that was seen.
+pub(crate) fn have_balances_changed(history: &History) -> bool {
+    use WorkloadKind::{Bank, BankAllowNegative};
+    let mut banks = BTreeMap::new();
+    let mut first_balances = BTreeMap::new();
+    let is_bank = matches!(history.header().workload(), Some(Bank | BankAllowNegative));
+    is_bank
+        && history.events().iter().any(|event| match &event.kind {
+            EventKind::Operation { id, step: Step::Invoke(Op::Kv(op)), .. } => {
+                banks.insert(id, op.key());
+                false
+            }
+            EventKind::Operation {
+                id,
+                step: Step::Ok(OpResult::Kv(KvResult::Get { value: Some(balances) })),
+                ..
+            } => *first_balances.entry(banks[id]).or_insert(balances) != balances,
+            _ => false,
+        })
 }
 
 fn writes(op: &KvOp) -> bool {
@@ -174,6 +197,19 @@ mod tests {
                     assert_eq!(judged.verdict().name(), verdict, "{text}{judged}");
                 }
             }
+        }
+    }
+
+    #[test]
+    fn a_transfer_is_seen_by_balances_that_differ() {
+        for (balances, verdict) in [("{0 5, 1 5}", "unknown"), ("{0 3, 1 7}", "valid")] {
+            let rest = text(
+                ":transfer {:from 0, :to 1, :amount 2}",
+                ":info",
+                &format!(":read {balances}"),
+            );
+            let text = "1 :invoke :read nil\n1 :ok :read {0 5, 1 5}\n".to_owned() + &rest;
+            assert_eq!(Judge::new().text("a", text.as_bytes()).unwrap().verdict().name(), verdict);
         }
     }
 

@@ -61,7 +61,7 @@ pub struct CheckArgs {
     #[arg(long, value_name = "MODEL", value_parser = ModelChoice::parser())]
     pub(crate) model: Option<ModelChoice>,
     /// The initial value of registers [default: null, or in a Jepsen test the value that all reads
-    /// before the first write return, if no client ever writes it]
+    /// before the first write return, if no client had tried to write it]
     #[arg(long, value_name = "VALUE", conflicts_with = "certificate")]
     pub(crate) initial: Option<String>,
     /// Limit the search of each history by time instead of by steps

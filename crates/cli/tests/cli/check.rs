@@ -194,6 +194,9 @@ fn minimize_lists_the_operations_that_refute_a_history_and_no_others() {
         11–    3       write 4, no answer  ├───────────────→
         21–24  0       cas 4 → 2               ├───┤
       ✗ 47–53  2       read 4                          ├━━━┤
+      outcomes:   cas 3 ok, 4 failed, 1 unknown
+                  read 16 ok, 1 failed
+                  write 4 ok, 1 unknown
     --- exit code 1
     ");
 }

@@ -48,6 +48,7 @@ fn write_skew_keeps_snapshot_isolation_and_is_named_at_serializable() {
 
       level:      serializable, violated by G2-item
       strongest:  strong-snapshot-isolation
+      outcomes:   txn 3 ok
     --- exit code 1
     ");
 }

@@ -86,7 +86,9 @@ fn an_unanswered_write_is_explained_with_the_read_that_rules_it_out() {
 
       guarantee:  linearizability
       valid for:  52 events, before line 53
-      outcomes:   cas 3 ok, 4 failed, 1 unknown; read 16 ok, 1 failed; write 4 ok, 1 unknown
+      outcomes:   cas 3 ok, 4 failed, 1 unknown
+                  read 16 ok, 1 failed
+                  write 4 ok, 1 unknown
     --- exit code 1
     ");
 }

@@ -130,7 +130,7 @@ impl FileFormat {
 impl History {
     /// Reads a whole history in `format`, or else in the detected format. An imported history gets
     /// `name` as its source. Its registers start with the value that all reads before the first
-    /// write return, if no client ever writes that value.
+    /// write return, if no client had tried to write that value.
     ///
     /// # Errors
     /// The first input that is invalid or that no model can express, with its location.

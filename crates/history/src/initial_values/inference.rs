@@ -101,12 +101,14 @@ impl History {
     /// has failed counts too, since a read of its value is a known anomaly.
     fn is_shown_to_start_with(&self, start: &Value, observations: &[&Observation<'_>]) -> bool {
         // Most stores answer 0 before the first write, and most tests write it again and again. So
-        // only a plain write of the same register is a likelier source of it than the start.
+        // only a change that would give it to this very register, if that were null, casts doubt.
         let is_usual = *start == Value::Integer(0);
         let mut first_tried = BTreeMap::new();
         for event in self.events() {
             for change in invoked(event).into_iter().flat_map(changes_of) {
-                if change.new == *start && (change.old.is_none() || !is_usual) {
+                if change.new == *start
+                    && (change.old.is_none_or(|old| *old == Value::Null) || !is_usual)
+                {
                     first_tried.entry(is_usual.then_some(change.key)).or_insert(event.time);
                 }
             }
@@ -320,7 +322,9 @@ mod tests {
             assert_eq!(infer(events), Some(Agreed(0.into())), "{events}");
         }
         let dirty_read = "2 :invoke :write 0; 2 :fail :write 0; 1 :call :read 0";
-        assert_eq!(infer(dirty_read), Some(Doubtful(0.into())));
+        for events in [dirty_read, &dirty_read.replace(":write 0", ":cas [nil 0]")] {
+            assert_eq!(infer(events), Some(Doubtful(0.into())), "{events}");
+        }
     }
 
     #[test]

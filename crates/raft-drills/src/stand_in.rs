@@ -71,7 +71,7 @@ impl StandIn {
             (true, 10) => Event::SnapshotReport { to: from, delivered: drill.one_in(2) },
             (true, 11..=22) => events::of_follower(drill, node, &self.promises, from),
             (true, 23) if drill.one_in(2) => {
-                let kind = drill.pick(&[Change::Remove, Change::AddLearner, Change::AddLearner]);
+                let kind = if drill.one_in(3) { Change::Remove } else { Change::AddLearner };
                 Event::ProposeChange { change: MembershipChange::single(kind(node.id)), size: 0 }
             }
             (true, 23) if drill.one_in(2) => events::of_leader(drill, node, setting),

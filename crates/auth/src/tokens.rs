@@ -44,8 +44,9 @@ fn identify_vouched(claim: &str, store: &AuthStore) -> Result<Identity, Error> {
 #[derive(Clone, Debug, Default)]
 pub struct Tokens {
     known: BTreeMap<String, Token>,
-    /// The tokens of `known`, ordered by their last use.
-    by_last_use: BTreeSet<(u64, String)>,
+    /// The tokens of `known`, ordered by [`Token::queued_at`]. Each request uses a token, so the order
+    /// is corrected only when one has to go.
+    eviction_queue: BTreeSet<(u64, String)>,
 }
 
 #[derive(Clone, Debug)]
@@ -54,20 +55,36 @@ struct Token {
     given: AuthRevision,
     /// The time of the token's creation or last use, in nanoseconds.
     last_used: u64,
+    /// What `last_used` was when the token took its place in the eviction queue.
+    queued_at: u64,
 }
 
 impl Tokens {
     /// Adds a token that was issued at revision `given`. `now` is in nanoseconds.
     pub fn learn(&mut self, token: String, user: String, given: AuthRevision, now: u64) {
+        self.forget(&token);
         if self.known.len() >= MAX_TOKENS {
-            let (_, oldest) = self.by_last_use.pop_first().expect("a full table is not empty");
-            self.known.remove(&oldest);
+            self.forget_least_recently_used();
         }
-        let replaced = self.known.insert(token.clone(), Token { user, given, last_used: now });
-        if let Some(replaced) = replaced {
-            self.by_last_use.remove(&(replaced.last_used, token.clone()));
+        self.eviction_queue.insert((now, token.clone()));
+        self.known.insert(token, Token { user, given, last_used: now, queued_at: now });
+    }
+
+    fn forget(&mut self, token: &str) {
+        if let Some((token, known)) = self.known.remove_entry(token) {
+            self.eviction_queue.remove(&(known.queued_at, token));
         }
-        self.by_last_use.insert((now, token));
+    }
+
+    fn forget_least_recently_used(&mut self) {
+        while let Some((queued_at, token)) = self.eviction_queue.pop_first() {
+            let known = self.known.get_mut(&token).expect("a queued token is known");
+            if known.last_used == queued_at {
+                return self.forget(&token);
+            }
+            known.queued_at = known.last_used;
+            self.eviction_queue.insert((known.queued_at, token));
+        }
     }
 
     /// Returns the token's user. A token that was unused for `ttl` nanoseconds has expired.
@@ -85,15 +102,13 @@ impl Tokens {
             return identify_vouched(claim, store);
         }
         let known = self.known.get_mut(token).ok_or(Error::InvalidToken)?;
-        self.by_last_use.remove(&(known.last_used, token.to_owned()));
         let is_good =
             now.saturating_sub(known.last_used) < ttl && store.honours(&known.user, known.given);
         if !is_good {
-            self.known.remove(token);
+            self.forget(token);
             return Err(Error::InvalidToken);
         }
         known.last_used = now;
-        self.by_last_use.insert((known.last_used, token.to_owned()));
         Ok(Identity { user: known.user.clone(), revision: store.revision() })
     }
 
@@ -103,5 +118,24 @@ impl Tokens {
     pub fn made_at(token: &str) -> Option<u64> {
         let (_, index) = token.rsplit_once('.').filter(|_| !token.starts_with(VOUCHED_MARKER))?;
         index.parse().ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_table_drops_the_token_that_was_unused_for_the_longest_time() {
+        let mut tokens = Tokens::default();
+        let full = MAX_TOKENS as u64;
+        for time in 0..full {
+            tokens.learn(time.to_string(), "user".into(), AuthRevision(1), time);
+        }
+        tokens.known.get_mut("0").expect("it was learned").last_used = full;
+        tokens.learn("new".into(), "user".into(), AuthRevision(1), full);
+        let known = ["0", "1", "2", "new"].map(|token| tokens.known.contains_key(token));
+        assert_eq!(known, [true, false, true, true]);
+        assert_eq!(tokens.eviction_queue.len(), MAX_TOKENS);
     }
 }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use clap::Args;
 
-use crate::hunt::{Report, Tally, first_report};
+use crate::hunt::{ALL_SCENARIOS, Hunt, Report, Symptom, Tally};
 use crate::program::{Build, Program};
 use crate::{Error, canary_patch, in_parallel, root};
 
@@ -55,13 +55,17 @@ fn campaign(
     canary: &str,
     options: &Options,
 ) -> Result<(Option<Report>, Tally), Error> {
-    let Options { runs, from, .. } = options;
-    let line = format!(
-        "sim --format json --runs {runs} --from {from} --jobs 1 --max-failures 1 --no-shrink --out"
-    );
-    let mut arguments = Vec::from_iter(line.split(' ').map(str::to_owned));
-    arguments.push(program.out.join(canary).display().to_string());
+    let hunt = Hunt {
+        command: vec!["sim".to_owned(), ALL_SCENARIOS.to_owned()],
+        seeds: options.from..options.from.saturating_add(options.runs.get()),
+        part: options.runs.get(),
+        out: program.out.join(canary),
+    };
     let mut tally = Tally::default();
-    let report = first_report(&program.run(canary, &arguments)?, &mut tally);
-    Ok((report.map_err(Error::contract(&arguments))?, tally))
+    let quorate = &mut |arguments: &[String]| program.run(canary, arguments);
+    match hunt.run(quorate, &mut tally, |_| false, |_, _, _| Ok(true))? {
+        Some(Symptom::Reported(report)) => Ok((Some(report), tally)),
+        Some(Symptom::Broke(_, error)) => Err(error),
+        None => Ok((None, tally)),
+    }
 }

@@ -17,7 +17,7 @@ use crate::resource_limits::{self, Answer, End};
 /// least weight.
 const RUNS_PER_PART: u64 = 200;
 /// In place of a scenario, this stands for the default campaign, which divides its runs by weight.
-const ALL_SCENARIOS: &str = "all";
+pub(crate) const ALL_SCENARIOS: &str = "all";
 
 /// The limits of a hunt for a mistake that names no check.
 #[derive(Args, Clone, Copy)]
@@ -124,7 +124,7 @@ impl Hunt {
 }
 
 /// Reads the output of a campaign, and adds it to `tally`.
-pub(crate) fn first_report(answer: &Answer, tally: &mut Tally) -> Result<Option<Report>, String> {
+fn first_report(answer: &Answer, tally: &mut Tally) -> Result<Option<Report>, String> {
     let (lines, said) = (answer.json_lines()?, answer.stderr.trim());
     let summary = lines.split_last().filter(|(last, _)| last["summary"] == true);
     let (summary, failures) = summary.ok_or_else(|| format!("ends without a summary: {said}"))?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_drill::{Component, Drill, Note};
+use quorate_drill::{Component, Drill, Note, Shrunk};
 use quorate_drills::COMPONENTS;
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::{Case, ClassifiedFailure, Failure, FailureKind};
@@ -50,7 +50,7 @@ impl Drills {
                 *drilled.marks.entry(mark).or_default() += count;
             }
             if let Some(failure) = failure {
-                drilled.failed = Some(self.repeat_with_notes(&drill, failure));
+                drilled.failed = Some(self.explain(&drill, failure));
                 break;
             }
         }
@@ -76,16 +76,16 @@ impl Drills {
         &COMPONENTS[(self.turn % COMPONENTS.len() as u64) as usize]
     }
 
-    fn repeat_with_notes(self, drill: &Drill, failure: quorate_drill::Failure) -> FailedDrill {
+    fn explain(self, drill: &Drill, failure: quorate_drill::Failure) -> FailedDrill {
         let component = self.component();
         let steps = match self.shrinks {
             true => component.needed_steps(drill, &failure),
             false => drill.steps_taken(),
         };
-        let mut again = drill.again(&steps).with_notes();
-        let failure = classify(component, component.judge(&mut again).unwrap_or(failure));
-        let notes = again.notes().to_vec();
-        let failure = failure.at(WorldTime::from_nanos(again.time_ns()), notes.len() as u64);
+        let Shrunk { notes, failure, time_ns } =
+            component.repeat_with_notes(drill, &steps, failure);
+        let failure =
+            classify(component, failure).at(WorldTime::from_nanos(time_ns), notes.len() as u64);
         FailedDrill { failure, notes }
     }
 }

@@ -40,6 +40,8 @@ pub struct Shrunk {
     pub notes: Vec<Note>,
     /// How it has ended.
     pub failure: Failure,
+    /// When it has ended.
+    pub time_ns: u64,
 }
 
 impl Component {
@@ -64,9 +66,15 @@ impl Component {
     /// Runs one drill, and shrinks it if it fails.
     pub fn shrink(&self, mut drill: Drill) -> Option<Shrunk> {
         let failure = self.judge(&mut drill)?;
-        let mut shortest = drill.again(&self.needed_steps(&drill, &failure)).with_notes();
-        let failure = self.judge(&mut shortest).unwrap_or(failure);
-        Some(Shrunk { notes: shortest.notes().to_vec(), failure })
+        let steps = self.needed_steps(&drill, &failure);
+        Some(self.repeat_with_notes(&drill, &steps, failure))
+    }
+
+    /// Takes some steps of a drill that has failed again, to tell what happens in them.
+    pub fn repeat_with_notes(&self, drill: &Drill, steps: &[u32], failure: Failure) -> Shrunk {
+        let mut again = drill.again(steps).with_notes();
+        let failure = self.judge(&mut again).unwrap_or(failure);
+        Shrunk { notes: again.notes().to_vec(), failure, time_ns: again.time_ns() }
     }
 
     /// The steps without which a drill that has failed does not fail in the same way.

@@ -6,6 +6,7 @@
 )]
 
 pub(crate) mod etcd_dir;
+pub(crate) mod free_name;
 pub(crate) mod staging;
 
 use std::fs;

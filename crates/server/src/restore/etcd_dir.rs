@@ -21,6 +21,7 @@ use quorate_wal::inspect::{self, ItemKind};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
+use super::free_name::free_name;
 use crate::options::{Identity, InitialMember};
 
 /// The path of etcd's store below its data directory.
@@ -96,10 +97,7 @@ pub(crate) fn new_data_dir_flag(data_dir: &Path) -> String {
     // A path such as `.` has no name to extend.
     let resolved = data_dir.canonicalize().ok().filter(|_| data_dir.file_name().is_none());
     let old = resolved.as_deref().unwrap_or(data_dir).components().as_path().display();
-    let numbered = (2_u64..).map(|number| format!("{old}.new{number}"));
-    let mut names = std::iter::once(format!("{old}.new")).chain(numbered);
-    let free = names.find(|name| !Path::new(name).exists()).expect("the numbers do not end");
-    format!("--data-dir {}", shell_path(Path::new(&free)))
+    format!("--data-dir {}", shell_path(free_name(format!("{old}.new").into())))
 }
 
 /// Opens the database of a stopped etcd as a backup, if it has every write that etcd can have

@@ -9,15 +9,17 @@
 //! | `member` to `member.etcd` | makes the last rename |
 //! | `member.converted` to `member` | finds a member of ours |
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use quorate_backup::Backup;
 use quorate_member::RecoveryError;
 use quorate_member::layout::MEMBER_DIR;
 use tracing::info;
 
 use crate::error::StartError;
-use crate::options::Options;
+use crate::options::{Identity, Options};
 use crate::restore::etcd_dir::{DATABASE, EtcdLog, MigrateError, backup_of_etcd_with_log};
+use crate::restore::free_name::free_name;
 use crate::restore::staging::{self, Staging, UNFINISHED};
 use crate::restore::{RestoreError, write_member};
 
@@ -31,9 +33,8 @@ pub(crate) fn prepare(options: &Options, wal_dir: Option<&Path>) -> Result<(), S
     let dir = &options.data_dir;
     let failed = |error| StartError::Restore { data_dir: dir.display().to_string(), error };
     let (member, converted) = (dir.join(MEMBER_DIR), dir.join(CONVERTED_DIR));
-    if dir.join(DATABASE).exists() && convert(options, wal_dir).map_err(failed)? == DirFormat::Etcd
-    {
-        return Err(refusal_of_etcd(dir, wal_dir));
+    if let Some((identity, backup)) = restored_by_etcdutl(dir, wal_dir)? {
+        convert(options, identity, &backup).map_err(failed)?;
     }
     if converted.exists() && !member.exists() {
         staging::rename(&converted, &member).map_err(failed)?;
@@ -48,47 +49,45 @@ pub(crate) fn prepare(options: &Options, wal_dir: Option<&Path>) -> Result<(), S
     Ok(())
 }
 
-/// Tries what `quorate migrate` would, so that the remedy names that only if it works.
-fn refusal_of_etcd(dir: &Path, wal_dir: Option<&Path>) -> StartError {
-    let data_dir = dir.display().to_string();
-    match (backup_of_etcd_with_log(dir, wal_dir), wal_dir) {
-        (Err(error), _) => StartError::CannotMigrate { data_dir, error },
-        (Ok(_), Some(wal_dir)) => {
-            StartError::OfEtcdWithLog { data_dir, wal_dir: wal_dir.to_owned() }
-        }
-        (Ok(_), None) => StartError::Recovery { data_dir, error: RecoveryError::OfEtcd },
+/// What a directory with a database of etcd's holds, if no etcd has run in it. The member of a
+/// cluster that has run is refused: it could not talk to the others.
+fn restored_by_etcdutl(
+    dir: &Path,
+    wal_dir: Option<&Path>,
+) -> Result<Option<(Identity, Backup)>, StartError> {
+    if !dir.join(DATABASE).exists() {
+        return Ok(None);
     }
-}
-
-/// Which program has written a data directory.
-#[derive(Debug, PartialEq, Eq)]
-enum DirFormat {
-    Quorate,
-    Etcd,
-}
-
-/// Converts a directory with a database of etcd's, if no etcd has run in it. The member of a
-/// cluster that has run cannot be converted: it could not talk to the others.
-fn convert(options: &Options, wal_dir: Option<&Path>) -> Result<DirFormat, RestoreError> {
-    let dir = &options.data_dir;
     let identity = match EtcdLog::read(dir, wal_dir) {
         // etcd's database was copied into a directory of quorate's.
-        Ok(log) if log.is_sealed => return Ok(DirFormat::Quorate),
+        Ok(log) if log.is_sealed => return Ok(None),
         Ok(log) => log.restored_identity(),
         Err(_) => None,
     };
-    let Some(identity) = identity else { return Ok(DirFormat::Etcd) };
-    let backup = match backup_of_etcd_with_log(dir, wal_dir) {
-        Ok(backup) => backup,
-        Err(MigrateError::Database(error)) => return Err(error.into()),
-        Err(_) => return Ok(DirFormat::Etcd),
-    };
+    let data_dir = dir.display().to_string();
+    // `quorate migrate` opens the same backup, so a remedy names that command only if it works.
+    match (identity, backup_of_etcd_with_log(dir, wal_dir)) {
+        (Some(identity), Ok(backup)) => Ok(Some((identity, backup))),
+        (Some(_), Err(MigrateError::Database(error))) => {
+            Err(StartError::Restore { data_dir, error: error.into() })
+        }
+        (_, Err(error)) => Err(StartError::CannotMigrate { data_dir, error }),
+        (None, Ok(_)) => Err(match wal_dir {
+            Some(wal_dir) => StartError::OfEtcdWithLog { data_dir, wal_dir: wal_dir.to_owned() },
+            None => StartError::Recovery { data_dir, error: RecoveryError::OfEtcd },
+        }),
+    }
+}
+
+fn convert(options: &Options, identity: Identity, backup: &Backup) -> Result<(), RestoreError> {
+    let dir = &options.data_dir;
     info!("converts what etcdutl has restored into {}", dir.display());
-    let (member, converted, etcds) =
-        (dir.join(MEMBER_DIR), dir.join(CONVERTED_DIR), free_name(dir));
+    let member = dir.join(MEMBER_DIR);
+    let converted = dir.join(CONVERTED_DIR);
+    let etcds = free_name(dir.join(ETCD_FILES_DIR));
     staging::remove_all(&converted)?;
     let staging = Staging::begin(dir)?;
-    let restored = write_member(options, identity, &backup, staging.path())
+    let restored = write_member(options, identity, backup, staging.path())
         .inspect_err(|_| drop(staging::remove_all(staging.path())))?;
     staging.publish(&converted)?;
     staging::rename(&member, &etcds)?;
@@ -98,13 +97,5 @@ fn convert(options: &Options, wal_dir: Option<&Path>) -> Result<DirFormat, Resto
         "converted the store at revision {revision}; etcd's files are in {etcds}, which you may \
          delete"
     );
-    Ok(DirFormat::Quorate)
-}
-
-/// A name for etcd's files that no earlier conversion has taken.
-fn free_name(dir: &Path) -> PathBuf {
-    let numbered = (2_u64..).map(|number| format!("{ETCD_FILES_DIR}.{number}"));
-    let mut names =
-        std::iter::once(ETCD_FILES_DIR.to_owned()).chain(numbered).map(|name| dir.join(name));
-    names.find(|name| name.symlink_metadata().is_err()).expect("the numbers do not end")
+    Ok(())
 }

@@ -95,7 +95,7 @@ fn commands(page: &str) -> String {
 
 /// Ports that are free at all the guide's addresses. They are below those that the system gives to
 /// connections, which could take one while its member is down.
-fn free_ports() -> impl Iterator<Item = String> {
+pub(crate) fn free_ports() -> impl Iterator<Item = String> {
     let is_free = |port: &u16| {
         (1..=4).all(|host| TcpListener::bind((format!("127.0.0.{host}"), *port)).is_ok())
     };

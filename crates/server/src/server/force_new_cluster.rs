@@ -17,13 +17,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
+use quorate_disk::Overlay;
 use quorate_member::layout::Layout;
-use quorate_member::{Member, RecoveryError, membership};
+use quorate_member::{Config, Member, RecoveryError, Time, membership};
 use quorate_proto::raftpb::{
     ConfChangeSingle, ConfChangeType, ConfChangeV2, Entry, EntryType, HardState, SnapshotMetadata,
 };
 use quorate_raft::{Configuration, NodeId};
-use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath};
+use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath, Uncached};
 use quorate_wal::{Recovered, SnapshotId, Wal, WalError, WalOptions};
 use tracing::warn;
 
@@ -79,19 +80,30 @@ impl<E: Into<RecoveryError>> From<E> for ForceError {
 }
 
 impl ForceError {
-    fn at_start(self, settings: &Settings) -> StartError {
+    fn at_start(self, settings: &Settings, disk: &dyn Disk) -> StartError {
         let data_dir = settings.options.data_dir.display().to_string();
         match self {
-            ForceError::Incomplete => StartError::CannotForce { data_dir },
+            // The remedy of `CannotForce` copies what the member has, for which it has to start.
+            ForceError::Incomplete => match refusal_of_start(disk) {
+                Some(error) => StartError::Recovery { data_dir, error },
+                None => StartError::CannotForce { data_dir },
+            },
             ForceError::Recovery(error) => StartError::Recovery { data_dir, error },
         }
     }
 }
 
+/// Why the member would not start without the flag either. The disk does not change.
+fn refusal_of_start(disk: &dyn Disk) -> Option<RecoveryError> {
+    let (cluster_id, id) = Member::owner_of(disk)?;
+    let config = Config::new(id, cluster_id, None, 0);
+    Member::start(config, &mut Overlay::over(Uncached(disk)), Time(0)).err()
+}
+
 /// Makes the member on this disk the only one of its cluster, if the settings ask for that and
 /// those of its last start did not. The directory `member` has to exist.
 pub(super) fn apply(settings: &Settings, disk: &mut dyn Disk) -> Result<Flag, StartError> {
-    apply_once(settings.force_new_cluster, disk).map_err(|error| error.at_start(settings))
+    apply_once(settings.force_new_cluster, disk).map_err(|error| error.at_start(settings, disk))
 }
 
 /// Whether a repeated flag has to act again, by [`apply_again`]. Warns if it has no effect.
@@ -132,7 +144,7 @@ pub(super) fn apply_again(
     own: NodeId,
     disk: &mut dyn Disk,
 ) -> Result<(), StartError> {
-    remove_others(own, disk, &Layout::default().wal).map_err(|error| error.at_start(settings))
+    remove_others(own, disk, &Layout::default().wal).map_err(|error| error.at_start(settings, disk))
 }
 
 /// The URLs of the other members, if it is safe to remove them.

@@ -1,4 +1,3 @@
-use quorate_member::{Config, Time};
 use quorate_raft::Change::{self, AddLearner, AddVoter, Remove};
 use quorate_vfs::{DiskFailure, MemDisk};
 

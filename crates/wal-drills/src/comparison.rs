@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use quorate_vfs::{MemDisk, ReadDisk};
 
-use super::files::{Files, Place};
+use super::files::{Files, FrameBoundary};
 use super::format::{self, SECTOR, Segment, TYPE_AT, WORD, is_zero};
 
 pub(super) struct Compared<'a> {
@@ -55,8 +55,8 @@ impl<'a> Compared<'a> {
         compared
     }
 
-    pub(super) fn place(&self, frame: usize) -> Place {
-        Place { sequence: self.segment.sequence, frame }
+    pub(super) fn boundary(&self, frame: usize) -> FrameBoundary {
+        FrameBoundary { sequence: self.segment.sequence, frame }
     }
 
     pub(super) fn bytes_of(&self, frames: &Range<usize>) -> Range<usize> {

@@ -6,7 +6,7 @@ use quorate_vfs::{DiskOp, ReadDisk};
 use quorate_wal::Wal;
 
 use super::faults;
-use super::files::Place;
+use super::files::FrameBoundary;
 use super::format::{DIR, SEAL_FRAME_BYTES};
 use super::log_state::id;
 use super::open_log::OpenLog;
@@ -29,7 +29,7 @@ impl OpenLog {
         &self,
         drill: &mut Drill,
         operations: &[DiskOp],
-        durable: Place,
+        durable: FrameBoundary,
     ) -> Checked {
         let is_everywhere = drill.one_in(200);
         let mut removals = 0;
@@ -65,7 +65,7 @@ impl OpenLog {
         drill: &mut Drill,
         operations: &[DiskOp],
         done: usize,
-        before: Place,
+        before: FrameBoundary,
     ) -> Result<OpenLog, Breach> {
         let OpenLog { files, released, .. } = self;
         let mut disk = self.disk.clone();

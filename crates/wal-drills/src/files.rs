@@ -33,7 +33,7 @@ pub fn as_etcd_writes_it(disk: &MemDisk) -> Result<MemDisk, Breach> {
 
 /// The point just before a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct FrameBoundary {
     pub(super) sequence: u64,
     pub(super) frame: usize,
 }
@@ -99,8 +99,8 @@ impl Files {
         &self.last().after
     }
 
-    pub(super) fn end(&self) -> Place {
-        Place { sequence: self.last().sequence, frame: self.last().frames.len() }
+    pub(super) fn end(&self) -> FrameBoundary {
+        FrameBoundary { sequence: self.last().sequence, frame: self.last().frames.len() }
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -110,11 +110,12 @@ impl Files {
     /// Shows `find` the log as it was at `from` and after each later frame, until it has a result.
     pub(super) fn find_since<T>(
         &self,
-        from: Place,
+        from: FrameBoundary,
         mut find: impl FnMut(&LogState) -> Option<T>,
     ) -> Option<T> {
-        let is_ahead =
-            |it: &&Rc<Segment>| from < Place { sequence: it.sequence, frame: it.frames.len() };
+        let is_ahead = |it: &&Rc<Segment>| {
+            from < FrameBoundary { sequence: it.sequence, frame: it.frames.len() }
+        };
         for segment in self.segments.iter().filter(is_ahead) {
             let mut state = segment.before.clone();
             for (frame, next) in segment.frames.iter().enumerate() {
@@ -129,7 +130,7 @@ impl Files {
         find(self.state())
     }
 
-    pub(super) fn was_since(&self, from: Place, holds: impl Fn(&LogState) -> bool) -> bool {
+    pub(super) fn was_since(&self, from: FrameBoundary, holds: impl Fn(&LogState) -> bool) -> bool {
         self.find_since(from, |state| holds(state).then_some(())).is_some()
     }
 

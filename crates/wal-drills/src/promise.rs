@@ -10,7 +10,7 @@ use quorate_wal::Contents;
 use quorate_wal::inspect::ItemKind;
 
 use super::comparison::Compared;
-use super::files::{Files, Place};
+use super::files::{Files, FrameBoundary};
 use super::format::{Frame, HEADER_FRAMES, SECTOR};
 use super::log_state::id;
 
@@ -18,10 +18,10 @@ use super::log_state::id;
 pub(super) const CORRECTED_BYTES: usize = 4 << 10;
 
 pub(super) struct Promise {
-    /// All before this place is kept, or else in doubt.
-    pub(super) durable: Place,
+    /// All before this boundary is kept, or else in doubt.
+    pub(super) durable: FrameBoundary,
     /// The batches whose entries may be lost, from the first to the last.
-    pub(super) damaged: Option<Range<Place>>,
+    pub(super) damaged: Option<Range<FrameBoundary>>,
     pub(super) may_refuse: bool,
     /// Snapshots below this index lack files.
     pub(super) first_index: u64,
@@ -31,7 +31,7 @@ pub(super) struct Promise {
 }
 
 impl Promise {
-    pub(super) fn after_crash(durable: Place) -> Promise {
+    pub(super) fn after_crash(durable: FrameBoundary) -> Promise {
         Promise { durable, damaged: None, may_refuse: false, first_index: 0, is_repeatable: true }
     }
 
@@ -49,7 +49,7 @@ impl Promise {
         let tail = unproven_change(files);
         let durable = match tail {
             Some((file, frame)) if file.may_look_torn(frame) && !has_later_save(file, frame) => {
-                durable_before(files, file.place(frame))?
+                durable_before(files, file.boundary(frame))?
             }
             _ => log.end(),
         };
@@ -78,7 +78,7 @@ impl Promise {
         contents: &Contents,
     ) -> Checked {
         let frames = file.segment.frames.iter().enumerate();
-        for (number, frame) in frames.take_while(|(it, _)| file.place(*it) < self.durable) {
+        for (number, frame) in frames.take_while(|(it, _)| file.boundary(*it) < self.durable) {
             match &frame.item {
                 ItemKind::Snapshot(snapshot)
                     if snapshot.index >= self.first_index.max(log.state().base) =>
@@ -90,7 +90,7 @@ impl Promise {
                 }
                 ItemKind::Entry(entry) if log.state().entries.last() == Some(entry) => {
                     let is_past_damage =
-                        self.damaged.as_ref().is_none_or(|it| it.end < file.place(number));
+                        self.damaged.as_ref().is_none_or(|it| it.end < file.boundary(number));
                     let is_lost = is_past_damage
                         && file.len.is_some()
                         && contents.entries().all(|it| it != entry);
@@ -132,25 +132,27 @@ fn unproven_change<'a>(files: &'a [Compared<'a>]) -> Option<(&'a Compared<'a>, u
         let seal = (0..file.segment.frames.len()).rfind(|frame| file.is_intact_seal(*frame))?;
         let is_last = files[number + 1..].iter().all(|later| later.len.is_none());
         let may_be_torn = is_last && file.has_lost_sectors(seal);
-        Some(file.place(if may_be_torn { file.segment.batch_of(seal) } else { seal + 1 }))
+        Some(file.boundary(if may_be_torn { file.segment.batch_of(seal) } else { seal + 1 }))
     });
     let mut changed = files.iter().flat_map(|file| file.changed.iter().map(move |it| (file, *it)));
-    changed.find(|(file, it)| Some(file.place(*it)) >= proven && !file.is_seal_with_one_flip(*it))
+    changed
+        .find(|(file, it)| Some(file.boundary(*it)) >= proven && !file.is_seal_with_one_flip(*it))
 }
 
 /// Where a log may end that seems torn at a frame: after the last seal, or in etcd's log at the
 /// frame itself. `None` within the first header, which alone tells of the released records.
-fn durable_before(files: &[Compared<'_>], torn: Place) -> Option<Place> {
+fn durable_before(files: &[Compared<'_>], torn: FrameBoundary) -> Option<FrameBoundary> {
     let last_before = |matches: fn(&Frame) -> bool| {
         files.iter().rev().find_map(|file| {
             let mut frames = file.segment.frames.iter().enumerate();
-            let (last, _) = frames.rfind(|(at, frame)| matches(frame) && file.place(*at) < torn)?;
-            Some(file.place(last + 1))
+            let (last, _) =
+                frames.rfind(|(at, frame)| matches(frame) && file.boundary(*at) < torn)?;
+            Some(file.boundary(last + 1))
         })
     };
-    if torn < files[0].place(HEADER_FRAMES) {
+    if torn < files[0].boundary(HEADER_FRAMES) {
         // A log is created with these frames, so they are never torn.
-        return files.last().map(|last| last.place(last.segment.frames.len()));
+        return files.last().map(|last| last.boundary(last.segment.frames.len()));
     }
     // Without a whole header, nothing tells that the segment before has lost its end.
     let is_header_torn = |file: &Compared<'_>| {
@@ -193,13 +195,13 @@ fn has_metadata(files: &[Compared<'_>]) -> bool {
 }
 
 /// From the first changed batch up to the first intact seal after all changes.
-fn damaged_batches(log: &Files, files: &[Compared<'_>]) -> Option<Range<Place>> {
+fn damaged_batches(log: &Files, files: &[Compared<'_>]) -> Option<Range<FrameBoundary>> {
     let first = files.iter().find(|file| !file.is_whole())?;
     let start = first.changed.first().copied().unwrap_or(first.segment.frames.len());
     let last = files.iter().rposition(|file| !file.is_whole())?;
     let last_change = files[last].changed.last().filter(|_| files[last].stray_bits == 0);
     let own = last_change.and_then(|frame| files[last].segment.seal_of(frame + 1));
-    let later = files[last + 1..].iter().find_map(|it| Some(it.place(it.segment.seal_of(0)?)));
-    let end = own.map(|seal| files[last].place(seal)).or(later).unwrap_or(log.end());
-    Some(first.place(first.segment.batch_of(start))..end)
+    let later = files[last + 1..].iter().find_map(|it| Some(it.boundary(it.segment.seal_of(0)?)));
+    let end = own.map(|seal| files[last].boundary(seal)).or(later).unwrap_or(log.end());
+    Some(first.boundary(first.segment.batch_of(start))..end)
 }

@@ -4,9 +4,8 @@
 
 mod clients;
 mod damage;
+mod harness;
 mod maintenance;
-mod member_checks;
-mod member_harness;
 mod membership;
 mod server;
 

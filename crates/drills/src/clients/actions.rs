@@ -5,14 +5,14 @@ use std::time::Duration;
 use quorate_drill::verdict::same;
 use quorate_drill::{Checked, Drill};
 use quorate_member::{Input, MembersRequest, Request, StreamRequest, Timer};
-use quorate_mvcc::{CompactRequest, StreamId, WatchId};
+use quorate_mvcc::{StreamId, WatchId};
 use quorate_vfs::{Disk, ReadDisk};
 
+use super::facts::{TICK, is_issued_after};
 use super::judged_cluster::{Fault, JudgedCluster, Traffic};
 use super::requests;
-use super::step::{TICK, is_issued_after};
 use super::streams::MIN_WAITING_PER_STREAM;
-use crate::member_harness::{describe, id_of, node_of, sender};
+use crate::harness::{Judged, compact, describe, id_of, node_of, revoke, sender};
 
 /// More credit than a stream's responses ever take.
 const WINDOW_BYTES: u64 = 1 << 40;
@@ -70,8 +70,8 @@ impl Turn<'_> {
         let request = match action {
             Action::Write => requests::write(drill, model),
             Action::Read => requests::read(drill, model),
-            Action::Grant => requests::grant(drill, lease),
-            Action::Revoke => requests::revoke(lease),
+            Action::Grant => requests::any_grant(drill, lease),
+            Action::Revoke => revoke(lease),
             Action::QueryLease => requests::lease_query(drill, model, lease),
             // A member that catches up by a snapshot does not learn the tokens in it.
             Action::LogIn if judged.cluster.nodes[0].config.snapshot_keep == 0 => {
@@ -80,9 +80,7 @@ impl Turn<'_> {
             Action::LogIn => requests::login(drill, model),
             Action::ChangeAuth => requests::auth_change(drill, model),
             Action::ToggleAlarm => requests::toggle_alarm(model),
-            Action::Compact => {
-                Request::Compact(CompactRequest { revision: requests::present(model).revision })
-            }
+            Action::Compact => compact(requests::present(model).revision),
             Action::Transfer => {
                 Request::TransferLeadership(id_of(drill.below(judged.judges.len() as u64) as usize))
             }
@@ -177,7 +175,7 @@ impl Turn<'_> {
             Action::Reorder => return self.reorder(),
             Action::WorkOneStep => {
                 self.note(|| format!("n{node} takes a step of long work"));
-                return self.judged.fire(node, Timer::Compaction);
+                return self.judged.fire_early(node, Timer::Compaction);
             }
             Action::Restart => {
                 self.note(|| format!("n{node} restarts"));
@@ -228,7 +226,7 @@ impl Turn<'_> {
         }
         let to = node_of(message.to());
         self.note(|| format!("n{to} gets a message about a request out of turn"));
-        self.judged.input(to, Input::Peer(message))
+        self.judged.deliver(message)
     }
 
     /// Overwrites a byte of a record, always at the same member, so that the others can repair it.

@@ -7,8 +7,8 @@ use quorate_mvcc::{Error as StoreError, KeyValue, ResponseOp};
 use quorate_oracle::etcd_model::{Kind, Outcome, Route};
 use quorate_raft::{LogIndex, Term};
 
-use super::step::{Logged, Step, is_issued_after};
-use crate::member_harness::{describe, sender};
+use super::facts::{Logged, Step, is_issued_after};
+use crate::harness::{describe, sender};
 
 /// Several times what a key takes in an answer's memory besides its name and value.
 const MAX_KEY_OVERHEAD: u64 = 1_024;
@@ -48,7 +48,7 @@ impl Call {
         let logs_in = matches!(Kind::of(request), Kind::Password | Kind::Authenticate);
         let credential = credential.filter(|_| !logs_in).cloned();
         let applied = step.before.applied;
-        let has_auth = step.log.has_auth(applied);
+        let has_auth = step.facts.log.has_auth(applied);
         let is_token_new = is_issued_after(credential.as_deref(), applied);
         let route = Route::of(request);
         Call {
@@ -63,7 +63,7 @@ impl Call {
             route,
             arrived_at: step.now,
             applied,
-            committed: step.log.model.last_index(),
+            committed: step.facts.log.model.last_index(),
             lost_in: None,
             may_be_skipped: false,
             was_scan: false,
@@ -87,7 +87,7 @@ impl Call {
     /// Whether the step has applied an entry with this request, this user and this answer.
     pub(super) fn is_answered_by_entry(&self, answer: &Outcome, step: &Step<'_>) -> bool {
         let has_sender = |entry: &Logged| {
-            let identify = |at| step.log.model.identify(at, self.credential.as_deref());
+            let identify = |at| step.facts.log.model.identify(at, self.credential.as_deref());
             Kind::of(&self.request) == Kind::Authenticate
                 || step
                     .states_from(self.first_state())
@@ -114,7 +114,8 @@ impl Call {
             let is_refused = admitted.is_err_and(|refusal| *answer == Err(refusal));
             if self.route == Route::Log {
                 let is_large = self.deleted_size(at, step).max > step.config.max_answer_bytes;
-                let is_stranger = step.log.model.identify(at, self.credential.as_deref()).is_err();
+                let is_stranger =
+                    step.facts.log.model.identify(at, self.credential.as_deref()).is_err();
                 let is_permitted = !matches!(admitted, Err(Error::Auth(_)));
                 return is_refused && (is_large || is_stranger)
                     || is_large
@@ -125,7 +126,7 @@ impl Call {
             let at = if self.route == Route::Consensus { step.after.applied } else { at };
             is_refused
                 || (admitted.is_ok() || is_failed_query)
-                    && agrees(answer, &step.log.model.answer(at, &self.request), false, step)
+                    && agrees(answer, &step.facts.log.model.answer(at, &self.request), false, step)
         })
     }
 
@@ -134,7 +135,6 @@ impl Call {
         let is_relayed =
             matches!(step.received(), Some(PeerMessage::Refuse { error, .. }) if *error == refusal);
         let is_transfer = self.route == Route::Consensus;
-        let leadership = step.after.leadership;
         let is_due = step.now - self.arrived_at >= step.config.request_timeout_ns;
         let is_full = step.before.waiting >= step.config.max_waiting_requests;
         match (refusal, self.route) {
@@ -146,10 +146,10 @@ impl Call {
             (Error::TransferTimedOut, _) => is_due && is_transfer,
             (_, Route::Linearizable | Route::Serializable) => false,
             (Error::NoLeader, Route::Lessor) => {
-                leadership.leader.is_none() || leadership.hands_over
+                step.after.leader.is_none() || step.after.transfer.is_some()
             }
             (Error::NoLeader, _) => {
-                leadership.leader.is_none() || is_relayed && self.may_be_skipped
+                step.after.leader.is_none() || is_relayed && self.may_be_skipped
             }
             (Error::TooManyRequests, Route::Log) => {
                 let unwritten = step.before.unwritten_bytes.max(step.after.unwritten_bytes);
@@ -168,14 +168,14 @@ impl Call {
     }
 
     fn admit(&self, at: LogIndex, step: &Step<'_>) -> Result<(), Error> {
-        step.log.admit(at, self.credential.as_deref(), &self.request)
+        step.facts.log.admit(at, self.credential.as_deref(), &self.request)
     }
 
     /// The size of a delete's answer, which a member can know before it proposes the delete.
     fn deleted_size(&self, at: LogIndex, step: &Step<'_>) -> Size {
         match &self.request {
             Request::DeleteRange(delete) if delete.prev_kv => {
-                Size::of(&step.log.model.answer(at, &self.request))
+                Size::of(&step.facts.log.model.answer(at, &self.request))
             }
             _ => Size::default(),
         }

@@ -12,8 +12,8 @@ use quorate_oracle::etcd_model::{Outcome, Route};
 use quorate_raft::{Body, Message};
 
 use super::answers::{Call, Size};
-use super::step::Step;
-use crate::member_harness::{SECOND, describe};
+use super::facts::Step;
+use crate::harness::{SECOND, describe};
 
 /// A call needs at most a read index and a lease query for each attempt. This allows twice as many.
 const QUESTIONS_PER_ATTEMPT: usize = 4;
@@ -67,7 +67,7 @@ impl Calls {
 
     /// What waits may make a new attempt in each interval of retries, and with each new leader.
     fn check_questions(&mut self, step: &Step<'_>) -> Checked {
-        let has_new_leader = step.before.leadership != step.after.leadership;
+        let has_new_leader = step.changes_leadership();
         if step.now >= self.retries_at || has_new_leader {
             self.retries_at = step.now + step.config.read_retry_ns;
             self.questions_left = QUESTIONS_PER_ATTEMPT * (step.before.waiting + 1);
@@ -76,8 +76,9 @@ impl Calls {
         if matches!(step.input, Some(Input::Disk { .. })) {
             return Ok(());
         }
-        let left =
-            self.questions_left.checked_sub(step.sent().filter(|it| is_question(it)).count());
+        let left = self
+            .questions_left
+            .checked_sub(step.record.sent().filter(|it| is_question(it)).count());
         self.questions_left = left.unwrap_or(0);
         step.require(left.is_some(), "too-many-retries", || {
             "asks its leader far more often than its requests need".to_owned()
@@ -124,7 +125,7 @@ impl Calls {
             || format!("does not count {}", describe(&call.request)),
         )?;
         // A step may overrun its limit, since it knows the size of a read only roughly.
-        let is_short = call.was_scan || Size::of(answer).min <= 2 * step.step_limit;
+        let is_short = call.was_scan || Size::of(answer).min <= 2 * step.facts.step_limit;
         step.require(is_short, "read-at-once", || format!("reads too much in one step\nfor {call}"))
     }
 
@@ -144,17 +145,16 @@ impl Calls {
 /// A leader takes a peer's write if it has room, and only then.
 fn check_forwarding(step: &Step<'_>) -> Checked {
     let Some(PeerMessage::Propose { payload, .. }) = step.received() else { return Ok(()) };
-    let leadership = step.before.leadership;
     let is_overloaded = step.before.unwritten_bytes >= step.config.max_unwritten_bytes;
-    for message in step.sent() {
+    for message in step.record.sent() {
         let PeerMessage::Refuse { error, .. } = message else { continue };
         let has_cause = *error == Error::TooManyRequests && is_overloaded
-            || *error == Error::NoLeader && (leadership.hands_over || !leadership.leads);
+            || *error == Error::NoLeader && (step.before.transfer.is_some() || !step.before.leads);
         step.require(has_cause, "refuses-peer", || {
             format!("has no cause to tell a peer '{error}'")
         })?;
     }
-    let appended = step.member.entry(step.before.last_index.next());
+    let appended = step.member.entry(step.before.last.next());
     let is_taken = !payload.is_empty() && appended.is_some_and(|entry| entry.payload == payload);
     step.require(!(is_taken && is_overloaded), "backlog-overfull", || {
         "takes a forwarded write while too much waits for its disk".to_owned()
@@ -167,11 +167,11 @@ fn check_wait(call: &Call, step: &Step<'_>) -> Checked {
     step.require(!is_overdue, "late-timeout", || format!("does not time out a request\n{call}"))?;
     let could_answer = match call.request {
         _ if call.needs_read_index && !call.was_scan => false,
-        Request::TransferLeadership(to) => step.after.leadership.leader == Some(to),
+        Request::TransferLeadership(to) => step.after.leader == Some(to),
         _ => {
             (call.route == Route::Serializable || call.was_scan)
                 && !step.member.has_pending_work()
-                && !step.has_rot
+                && !step.facts.has_rot
         }
     };
     step.require(!could_answer, "idle-with-call", || {

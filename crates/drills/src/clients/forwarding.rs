@@ -9,8 +9,7 @@ use quorate_drill::{Checked, Drill};
 use quorate_member::{PeerMessage, Ticket, Timer};
 use quorate_proto::etcdserverpb::{InternalRaftRequest, PutRequest};
 
-use crate::member_checks::await_agreement;
-use crate::member_harness::{Cluster, get, id_of, put};
+use crate::harness::{Cluster, await_agreement, get, id_of, put};
 
 const MAX_REQUEST_BYTES: usize = 300;
 /// A write that so few others have overtaken must not cost its client a timeout.

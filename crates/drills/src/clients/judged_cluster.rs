@@ -5,21 +5,19 @@
 
 use quorate_drill::Checked;
 use quorate_drill::verdict::require;
-use quorate_member::{Input, LeaseRequest, Output, PeerMessage, Request, Timer};
+use quorate_member::{LeaseRequest, PeerMessage, Request, Timer};
 use quorate_mvcc::LeaseId;
 use quorate_oracle::etcd_model::{Kind, Model, Route};
 use quorate_raft::Body;
 
 use super::answers::Call;
 use super::calls::Calls;
+use super::facts::{CommittedLog, Facts, Step, TICK};
 use super::lease_times::LeaseTimes;
 use super::requests::present;
-use super::step::{CommittedLog, Condition, Step, TICK};
 use super::streams::Streams;
-use crate::member_harness::{Cluster, Event, SECOND, describe, node_of};
+use crate::harness::{Cluster, Judged, Record, SECOND, State, describe, node_of};
 
-/// Far more steps than all work of a drill takes.
-const MAX_STEPS_AT_ONCE: u32 = 50_000;
 /// Time for many elections, retries and repairs.
 const MAX_RECOVERY: u64 = 60 * SECOND;
 
@@ -43,7 +41,7 @@ pub(super) struct Judges {
     pub(super) calls: Calls,
     pub(super) streams: Streams,
     leases: LeaseTimes,
-    pub(super) condition: Condition,
+    pub(super) state: State,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -122,32 +120,11 @@ impl JudgedCluster {
         self.judge()
     }
 
-    pub(super) fn input(&mut self, node: usize, input: Input) -> Checked {
-        self.cluster.input(node, input);
-        self.judge()
-    }
-
-    pub(super) fn request(
-        &mut self,
-        node: usize,
-        credential: Option<String>,
-        request: Request,
-    ) -> Checked {
-        self.cluster.request_as(node, credential, request);
-        self.judge()
-    }
-
     /// Fires a timer early, if it runs.
-    pub(super) fn fire(&mut self, node: usize, timer: Timer) -> Checked {
+    pub(super) fn fire_early(&mut self, node: usize, timer: Timer) -> Checked {
         if self.cluster.nodes[node].timers.contains_key(&timer) {
             self.cluster.fire(node, timer);
         }
-        self.judge()
-    }
-
-    /// Completes the batch that waits, even at a disk that is held.
-    pub(super) fn complete_batch(&mut self, node: usize) -> Checked {
-        self.cluster.complete_batch(node);
         self.judge()
     }
 
@@ -156,30 +133,6 @@ impl JudgedCluster {
         self.cluster.now += duration;
         self.resumed_at = self.cluster.now;
         self.disturbed_at = self.cluster.now;
-    }
-
-    pub(super) fn advance(&mut self, duration: u64) -> Checked {
-        for (index, node) in self.cluster.nodes.iter_mut().enumerate() {
-            let is_held = self.faults.contains(&(index, Fault::HeldWork));
-            node.held_timers =
-                if is_held { vec![Timer::Compaction, Timer::Watches] } else { Vec::new() };
-        }
-        let deadline = self.cluster.now + duration;
-        self.settle()?;
-        loop {
-            // An input just before a lease's end shows an expiry that is early by less than a tick.
-            let ends =
-                self.judges.iter().enumerate().flat_map(|(node, judges)| {
-                    judges.leases.last_moments().map(move |at| (at, node))
-                });
-            let end = ends.filter(|(at, _)| (self.cluster.now + 1..deadline).contains(at)).min();
-            if !self.cluster.fire_next_timer(end.map_or(deadline, |(at, _)| at)) {
-                let Some((_, node)) = end else { return Ok(()) };
-                self.cluster.fire(node, Timer::Watches);
-            }
-            self.judge()?;
-            self.settle()?;
-        }
     }
 
     /// Ends all faults, and waits until no retry is left.
@@ -196,20 +149,115 @@ impl JudgedCluster {
         Ok(())
     }
 
-    pub(super) fn settle(&mut self) -> Checked {
-        for _ in 0..MAX_STEPS_AT_ONCE {
-            if !self.step() {
-                return self.check_nobody_waits();
-            }
-            self.judge()?;
+    fn transmit(&mut self, message: PeerMessage) {
+        if !self
+            .faults
+            .iter()
+            .any(|(node, fault)| matches!(fault, Fault::Loss(it) if it.includes(*node, &message)))
+        {
+            return self.cluster.deliver(message);
         }
-        require(false, "endless-work", || {
-            "a member works without end, though no time passes".to_owned()
+        self.disturbed_at = self.cluster.now;
+        if let PeerMessage::Propose { from: follower, .. }
+        | PeerMessage::Refuse { to: follower, .. } = message
+        {
+            let Judges { calls, state, .. } = &mut self.judges[node_of(follower)];
+            calls.open.values_mut().for_each(|call| call.lost_in = Some(state.term));
+        }
+    }
+
+    fn follow_log(&mut self, node: usize) -> Checked {
+        let known = self.log.entries.len();
+        self.log.follow(self.cluster.member(node));
+        self.log.entries[known..].iter().try_for_each(|entry| {
+            let is_sent = entry
+                .asked
+                .is_none_or(|id| self.judges[node_of(id)].calls.take_unlogged(&entry.request));
+            require(is_sent, "unsent-entry", || {
+                format!(
+                    "a write takes effect twice, or after its refusal\n{}",
+                    describe(&entry.request)
+                )
+            })?;
+            let Request::Lease(LeaseRequest::Revoke(revoke)) = &entry.request else {
+                return Ok(());
+            };
+            let mut promises = self.judges.iter().flat_map(|it| &it.calls.promises);
+            let is_early =
+                promises.any(|(expiry, until)| expiry == revoke && self.cluster.now < *until);
+            require(!is_early || entry.outcome.is_err(), "renewal-broken", || {
+                "a lease expires within its TTL after a confirmed renewal".to_owned()
+            })
         })
     }
 
-    /// Takes one step that no fault holds. False if there is none.
-    fn step(&mut self) -> bool {
+    /// Whether consensus has done its part, and there has been time for each retry.
+    fn is_at_rest(&self) -> bool {
+        let retry = self.cluster.nodes[0].config.read_retry_ns + TICK;
+        if !self.faults.is_empty() || self.cluster.now <= self.disturbed_at + retry {
+            return false;
+        }
+        let mut members = self.judges.iter().map(|judges| &judges.state);
+        let Some(leader) = members.clone().find(|it| it.leads && it.transfer.is_none()) else {
+            return false;
+        };
+        members.all(|it| it.leader == leader.leader && it.commit == leader.last)
+    }
+}
+
+impl Judged for JudgedCluster {
+    fn cluster(&mut self) -> &mut Cluster {
+        &mut self.cluster
+    }
+
+    fn check_step(&mut self, record: &Record) -> Checked {
+        self.follow_log(record.node)?;
+        let facts = Facts {
+            resumed_at: self.resumed_at,
+            step_limit: self.step_limit,
+            has_rot: self.rotten == Some(record.node),
+            log: &self.log,
+        };
+        let judges = &mut self.judges[record.node];
+        let step = Step::new(&self.cluster, record, &mut judges.state, facts);
+        if calls_for_retry(&step) {
+            self.disturbed_at = step.now;
+        }
+        judges.calls.check(&step)?;
+        judges.leases.check(&step)?;
+        judges.streams.check(&step)
+    }
+
+    fn check_settled(&self) -> Checked {
+        if !self.is_at_rest() {
+            return Ok(());
+        }
+        let has_alarm = !present(&self.log.model).alarms.is_empty();
+        for (node, Judges { calls, streams, state, .. }) in self.judges.iter().enumerate() {
+            let may_wait = |call: &Call| match call.route {
+                Route::Log => call.may_be_skipped || call.lost_in == Some(state.term),
+                // The alarm refuses the entry that a renewal needs if its lease has a checkpoint.
+                Route::Lessor => has_alarm && Kind::of(&call.request) == Kind::LeaseKeepAlive,
+                // A later transfer may have taken its place.
+                route => route == Route::Consensus,
+            };
+            for call in calls.open.values() {
+                require(may_wait(call), "waits-without-cause", || {
+                    format!("n{node} has no cause to leave a request unanswered\n{call}")
+                })?;
+            }
+            let is_done = state.applied == state.commit && state.waiting == calls.open.len();
+            require(is_done, "work-left", || {
+                format!("n{node} is idle with entries or requests in its queues")
+            })?;
+            require(!streams.lag(&self.log.model), "watch-lags", || {
+                format!("n{node} has no cause to let a watch lag")
+            })?;
+        }
+        Ok(())
+    }
+
+    fn take_free_step(&mut self) -> bool {
         let JudgedCluster { cluster, faults, .. } = self;
         let nodes = 0..cluster.nodes.len();
         let free = |fault| {
@@ -245,129 +293,21 @@ impl JudgedCluster {
         false
     }
 
-    fn transmit(&mut self, message: PeerMessage) {
-        if !self
-            .faults
-            .iter()
-            .any(|(node, fault)| matches!(fault, Fault::Loss(it) if it.includes(*node, &message)))
-        {
-            return self.cluster.deliver(message);
+    fn take_timed_step(&mut self, deadline: u64) -> bool {
+        for (index, node) in self.cluster.nodes.iter_mut().enumerate() {
+            let is_held = self.faults.contains(&(index, Fault::HeldWork));
+            node.held_timers =
+                if is_held { vec![Timer::Compaction, Timer::Watches] } else { Vec::new() };
         }
-        self.disturbed_at = self.cluster.now;
-        if let PeerMessage::Propose { from: follower, .. }
-        | PeerMessage::Refuse { to: follower, .. } = message
-        {
-            let Judges { calls, condition, .. } = &mut self.judges[node_of(follower)];
-            calls.open.values_mut().for_each(|call| call.lost_in = Some(condition.leadership.term));
+        // An input just before a lease's end shows an expiry that is early by less than a tick.
+        let judges = self.judges.iter().enumerate();
+        let ends = judges.flat_map(|(node, it)| it.leases.last_moments().map(move |at| (at, node)));
+        let end = ends.filter(|(at, _)| (self.cluster.now + 1..deadline).contains(at)).min();
+        let Some((at, node)) = end else { return self.cluster.fire_next_timer(deadline) };
+        if !self.cluster.fire_next_timer(at) {
+            self.cluster.fire(node, Timer::Watches);
         }
-    }
-
-    /// Judges the step that the cluster has recorded, if there is one.
-    fn judge(&mut self) -> Checked {
-        let mut records = self.cluster.records.drain(..);
-        let Some(first) = records.next() else { return Ok(()) };
-        let outputs: Vec<Output> = records
-            .filter_map(|it| if let Event::Output(it) = it.event { Some(it) } else { None })
-            .collect();
-        let node = first.node;
-        self.follow_log(node)?;
-        let member = self.cluster.member(node);
-        let judges = &mut self.judges[node];
-        let step = Step {
-            node,
-            now: first.at,
-            resumed_at: self.resumed_at,
-            input: if let Event::Input(input) = &first.event { Some(input) } else { None },
-            outputs: &outputs,
-            before: judges.condition,
-            after: Condition::of(member),
-            member,
-            config: &self.cluster.nodes[node].config,
-            step_limit: self.step_limit,
-            has_rot: self.rotten == Some(node),
-            log: &self.log,
-        };
-        judges.condition = step.after;
-        if calls_for_retry(&step) {
-            self.disturbed_at = step.now;
-        }
-        judges.calls.check(&step)?;
-        judges.leases.check(&step)?;
-        judges.streams.check(&step)
-    }
-
-    fn follow_log(&mut self, node: usize) -> Checked {
-        let known = self.log.entries.len();
-        self.log.follow(self.cluster.member(node));
-        self.log.entries[known..].iter().try_for_each(|entry| {
-            let is_sent = entry
-                .asked
-                .is_none_or(|id| self.judges[node_of(id)].calls.take_unlogged(&entry.request));
-            require(is_sent, "unsent-entry", || {
-                format!(
-                    "a write takes effect twice, or after its refusal\n{}",
-                    describe(&entry.request)
-                )
-            })?;
-            let Request::Lease(LeaseRequest::Revoke(revoke)) = &entry.request else {
-                return Ok(());
-            };
-            let mut promises = self.judges.iter().flat_map(|it| &it.calls.promises);
-            let is_early =
-                promises.any(|(expiry, until)| expiry == revoke && self.cluster.now < *until);
-            require(!is_early || entry.outcome.is_err(), "renewal-broken", || {
-                "a lease expires within its TTL after a confirmed renewal".to_owned()
-            })
-        })
-    }
-
-    /// Whether consensus has done its part, and there has been time for each retry.
-    fn is_at_rest(&self) -> bool {
-        let retry = self.cluster.nodes[0].config.read_retry_ns + TICK;
-        if !self.faults.is_empty() || self.cluster.now <= self.disturbed_at + retry {
-            return false;
-        }
-        let mut members = self.judges.iter().map(|judges| &judges.condition);
-        let Some(leader) =
-            members.clone().find(|it| it.leadership.leads && !it.leadership.hands_over)
-        else {
-            return false;
-        };
-        members.all(|it| {
-            it.leadership.leader == leader.leadership.leader && it.commit == leader.last_index
-        })
-    }
-
-    fn check_nobody_waits(&self) -> Checked {
-        if !self.is_at_rest() {
-            return Ok(());
-        }
-        let has_alarm = !present(&self.log.model).alarms.is_empty();
-        for (node, Judges { calls, streams, condition, .. }) in self.judges.iter().enumerate() {
-            let may_wait = |call: &Call| match call.route {
-                Route::Log => {
-                    call.may_be_skipped || call.lost_in == Some(condition.leadership.term)
-                }
-                // The alarm refuses the entry that a renewal needs if its lease has a checkpoint.
-                Route::Lessor => has_alarm && Kind::of(&call.request) == Kind::LeaseKeepAlive,
-                // A later transfer may have taken its place.
-                route => route == Route::Consensus,
-            };
-            for call in calls.open.values() {
-                require(may_wait(call), "waits-without-cause", || {
-                    format!("n{node} has no cause to leave a request unanswered\n{call}")
-                })?;
-            }
-            let is_done =
-                condition.applied == condition.commit && condition.waiting == calls.open.len();
-            require(is_done, "work-left", || {
-                format!("n{node} is idle with entries or requests in its queues")
-            })?;
-            require(!streams.lag(&self.log.model), "watch-lags", || {
-                format!("n{node} has no cause to let a watch lag")
-            })?;
-        }
-        Ok(())
+        true
     }
 }
 
@@ -377,7 +317,7 @@ fn calls_for_retry(step: &Step<'_>) -> bool {
         Some(PeerMessage::Lease { .. }) => step.before.waiting >= step.config.max_waiting_requests,
         _ => false,
     };
-    let repairs = step.has_rot && (step.before.knows_damage || step.after.knows_damage);
+    let repairs = step.facts.has_rot && (step.before.knows_damage || step.after.knows_damage);
     let disarms = step.applied().iter().any(|entry| Kind::of(&entry.request) == Kind::AlarmDisarm);
-    is_turned_away || disarms || repairs || step.before.leadership != step.after.leadership
+    is_turned_away || disarms || repairs || step.changes_leadership()
 }

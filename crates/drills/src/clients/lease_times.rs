@@ -11,8 +11,8 @@ use quorate_member::{
 use quorate_mvcc::{Lease, LeaseCheckpoint, LeaseId, Ttl};
 use quorate_raft::{LogIndex, NodeId};
 
-use super::step::{Step, TICK};
-use crate::member_harness::SECOND;
+use super::facts::{Step, TICK};
+use crate::harness::SECOND;
 
 pub(super) const MAX_LEASES: u64 = 5;
 /// No holder can renew during a longer pause, so it must not count. A shorter one may.
@@ -76,7 +76,7 @@ impl LeaseTimes {
         self.follow_leases(step);
         self.follow_renewals(step);
         self.check_entries(step)?;
-        step.outputs.iter().try_for_each(|output| self.check_answer(output, step))?;
+        step.record.outputs.iter().try_for_each(|output| self.check_answer(output, step))?;
         self.check_not_late(step)
     }
 
@@ -88,9 +88,8 @@ impl LeaseTimes {
     }
 
     fn follow_leases(&mut self, step: &Step<'_>) {
-        let leadership = step.after.leadership;
-        if !leadership.leads
-            || step.member.view().log.term(step.after.applied) != Some(leadership.term)
+        if !step.after.leads
+            || step.member.view().log.term(step.after.applied) != Some(step.after.term)
         {
             self.leads_since = None;
             self.leases.clear();
@@ -155,10 +154,10 @@ impl LeaseTimes {
     }
 
     fn check_entries(&mut self, step: &Step<'_>) -> Checked {
-        if !step.before.leadership.leads || !step.after.leadership.leads {
+        if !step.before.leads || !step.after.leads {
             return Ok(());
         }
-        for index in (step.before.last_index.0 + 1..=step.after.last_index.0).map(LogIndex) {
+        for index in (step.before.last.0 + 1..=step.after.last.0).map(LogIndex) {
             match step.member.entry(index).and_then(|entry| entry.request()) {
                 Some(Request::Lease(LeaseRequest::Revoke(expiry))) if expiry.grant.is_some() => {
                     self.in_flight.insert(expiry.id, index);
@@ -265,7 +264,7 @@ impl LeaseTimes {
         let Some(since) = self.leads_since else { return Ok(()) };
         let (time, entry) = self.next_chance;
         let is_busy = step.after.is_in_long_write
-            || step.after.leadership.hands_over
+            || step.after.transfer.is_some()
             || self.in_flight.len() >= step.config.max_ending_leases;
         if is_busy || self.clock < time || step.after.applied < entry {
             return Ok(());

@@ -2,11 +2,11 @@
 
 use quorate_drill::verdict::{failed, require, same};
 use quorate_drill::{Checked, Drill};
-use quorate_member::{Error, LeaseRequest, Request, Timer};
-use quorate_mvcc::{CompactRequest, Error as StoreError, Ttl};
+use quorate_member::{Error, Request, Timer};
+use quorate_mvcc::Error as StoreError;
 
 use super::requests;
-use crate::member_harness::{Cluster, SECOND, put};
+use crate::harness::{Cluster, SECOND, compact, grant, put};
 
 /// How long reads may delay a compaction (`docs/limits/server.md`).
 const MAX_COMPACTION_DELAY: u64 = 300 * SECOND;
@@ -53,7 +53,7 @@ pub(super) fn slow_readers(drill: &mut Drill) -> Checked {
         });
         for _ in 0..compactions {
             let revision = cluster.call(0, put("ka", "new")).map_err(failed)?.body.revision();
-            cluster.call(0, Request::Compact(CompactRequest { revision })).map_err(failed)?;
+            cluster.call(0, compact(revision)).map_err(failed)?;
             cluster.jump(0);
             cluster.jump(delay / compactions);
         }
@@ -89,7 +89,7 @@ pub(super) fn many_leases(drill: &mut Drill) -> Checked {
     });
     cluster.note(drill, || format!("clients get {count} leases of {ttl} s"));
     for _ in 0..count {
-        cluster.request(0, Request::Lease(LeaseRequest::Grant { id: None, ttl: Ttl(ttl) }));
+        cluster.request(0, grant(None, ttl));
     }
     let restart_at = drill.below(2 * ttl);
     // A new leader adds up to two intervals of checkpoints, and takes some seconds to see all leases.

@@ -4,12 +4,11 @@ use quorate_drill::verdict::{at_most, failed, require};
 use quorate_drill::{Checked, Drill};
 use quorate_member::{Input, Request, RequestToken, StreamRequest};
 use quorate_mvcc::{
-    CompactRequest, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, Revision, StreamId,
-    WatchRequest,
+    DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, Revision, StreamId, WatchRequest,
 };
 
 use super::requests::{self, KEYS};
-use crate::member_harness::{Cluster, MILLISECOND, get, put};
+use crate::harness::{Cluster, MILLISECOND, compact, get, put, txn};
 
 /// A job takes a step of two rounds for each key, and shares the steps with the load. This is many
 /// times as much, so only a job that starves exceeds it.
@@ -93,9 +92,7 @@ pub(super) fn unwanted_answers(drill: &mut Drill) -> Checked {
         .note(drill, || format!("n{node} gets a transaction that writes one key and reads many"));
     let write = RequestOp::Put(PutRequest { key: "k".into(), ..PutRequest::default() });
     let before = [0, 1].map(|node| cluster.member(node).work_done());
-    cluster
-        .call(node, requests::txn(vec![write, RequestOp::Range(requests::list())]))
-        .map_err(failed)?;
+    cluster.call(node, txn(vec![write, RequestOp::Range(requests::list())])).map_err(failed)?;
     let work = |node| cluster.member(node).work_done() - before[node];
     at_most("work-for-unwanted-answer", work(1 - node), work(node) / 2)
 }
@@ -123,9 +120,7 @@ fn begin(cluster: &mut Cluster, job: Job) -> RequestToken {
         Job::List => Request::Range(requests::list()),
         Job::Hash => Request::HashKv(None),
         Job::Delete => Request::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv: true }),
-        Job::Compaction => {
-            Request::Compact(CompactRequest { revision: cluster.member(0).store().revision() })
-        }
+        Job::Compaction => compact(cluster.member(0).store().revision()),
         Job::Put => put("small", "v"),
         Job::Get => get("large"),
         Job::Watch => {

@@ -22,6 +22,7 @@
 mod actions;
 mod answers;
 mod calls;
+mod facts;
 mod forwarding;
 mod judged_cluster;
 mod lease_times;
@@ -30,7 +31,6 @@ mod long_work;
 mod overlaps;
 mod recipes;
 mod requests;
-mod step;
 mod streams;
 
 use quorate_drill::{Checked, Component, Drill};
@@ -38,9 +38,9 @@ use quorate_member::{Config, Error, Member, Request, Timer};
 use quorate_oracle::etcd_model::Kind;
 
 use self::actions::{Action, Feature, Turn};
+use self::facts::TICK;
 use self::judged_cluster::JudgedCluster;
-use self::step::TICK;
-use super::member_harness::{Cluster, SECOND};
+use crate::harness::{Cluster, Judged, SECOND};
 
 pub(super) const REQUESTS: Component = Component {
     name: "requests",
@@ -174,8 +174,8 @@ fn set_up(drill: &mut Drill, judged: &mut JudgedCluster, feature: Feature) -> Ch
     let size = judged.judges.len();
     (0..size).try_for_each(|node| judged.restart(node))?;
     judged.settle()?;
-    (0..size).try_for_each(|node| judged.fire(node, Timer::Election))?;
-    judged.fire(0, Timer::Jitter)?;
+    (0..size).try_for_each(|node| judged.fire_early(node, Timer::Election))?;
+    judged.fire_early(0, Timer::Jitter)?;
     judged.recover()?;
     judged.request(0, None, requests::fill(drill, &judged.log.model))?;
     judged.settle()?;

@@ -3,13 +3,13 @@
 
 use quorate_drill::Checked;
 use quorate_member::{Input, LeaseRequest, Request, StreamRequest, Timer};
-use quorate_mvcc::{StreamId, Ttl};
+use quorate_mvcc::StreamId;
 
 use super::actions::{Action, Feature, Turn};
+use super::facts::TICK;
 use super::judged_cluster::{Fault, Traffic};
 use super::requests;
-use super::step::TICK;
-use crate::member_harness::{SECOND, describe, get, id_of, node_of, put};
+use crate::harness::{Judged, SECOND, describe, get, grant, id_of, put, revoke};
 
 pub(super) fn provoke(turn: &mut Turn<'_>, feature: Feature, favours_leases: bool) -> Checked {
     match (turn.drill.below(12), favours_leases) {
@@ -87,10 +87,11 @@ fn overtake_query(turn: &mut Turn<'_>) -> Checked {
     let delete = requests::large_delete(turn.drill, &turn.judged.log.model);
     turn.ask(requests::root(), delete)?;
     turn.judged.settle()?;
-    (0..turn.drill.within(1..=6)).try_for_each(|_| turn.judged.fire(node, Timer::Compaction))?;
+    (0..turn.drill.within(1..=6))
+        .try_for_each(|_| turn.judged.fire_early(node, Timer::Compaction))?;
     turn.note(|| format!("the work of n{node} is held after some steps, and the answers arrive"));
     turn.judged.faults.remove(0);
-    if turn.judged.judges[node].condition.is_in_long_write {
+    if turn.judged.judges[node].state.is_in_long_write {
         turn.drill.mark("leases-drill:query-in-long-write");
     }
     turn.take(Action::Read)
@@ -144,8 +145,8 @@ fn race_with_expiry(turn: &mut Turn<'_>, feature: Feature) -> Checked {
     use Action::{Grant, QueryLease, Reorder, Revoke, Strike, ToggleAlarm, Transfer, Write};
     let others = turn.judged.lease_ids.split_off(1);
     let id = turn.judged.lease_ids[0];
-    turn.ask(requests::root(), requests::revoke(id))?;
-    turn.ask(requests::root(), Request::Lease(LeaseRequest::Grant { id: Some(id), ttl: Ttl(2) }))?;
+    turn.ask(requests::root(), revoke(id))?;
+    turn.ask(requests::root(), grant(Some(id), 2))?;
     turn.judged.settle()?;
     let leader = turn.judged.cluster.leader().unwrap_or(turn.node);
     let nodes = [leader, turn.node];
@@ -189,7 +190,7 @@ fn release_slowly(turn: &mut Turn<'_>, request: Option<&Request>) -> Checked {
     for (number, message) in
         std::mem::take(&mut turn.judged.cluster.messages).into_iter().enumerate()
     {
-        turn.judged.input(node_of(message.to()), Input::Peer(message))?;
+        turn.judged.deliver(message)?;
         if let Some(request) = request.filter(|_| number < 6 && turn.drill.one_in(2)) {
             turn.ask(requests::root(), request.clone())?;
         }

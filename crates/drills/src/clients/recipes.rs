@@ -10,13 +10,13 @@ use quorate_drill::{Checked, Drill};
 use quorate_member::recipes::{
     Acquisition, Departure, LockKey, Observation, RecipeError, Step, proclaim,
 };
-use quorate_member::{Error, LeaseRequest, Request, Response};
-use quorate_mvcc::{Error as StoreError, EventKind, KeyValue, LeaseId, Ttl, WatchRequest};
+use quorate_member::{Error, Request, Response};
+use quorate_mvcc::{Error as StoreError, EventKind, KeyValue, LeaseId, WatchRequest};
 use quorate_oracle::etcd_model::{Model, Route, contains};
 use quorate_raft::Term;
 
-use super::requests::{present, revoke};
-use crate::member_harness::{describe, id_of, put};
+use super::requests::present;
+use crate::harness::{describe, grant, id_of, put, revoke};
 
 const STEPS: u32 = 400;
 const LOCK: Bytes = Bytes::from_static(b"lock");
@@ -92,8 +92,7 @@ impl Election<'_> {
                 );
             }
             _ => {
-                self.apply(&Request::Lease(LeaseRequest::Grant { id: Some(lease), ttl: Ttl(1) }))
-                    .ok();
+                self.apply(&grant(Some(lease), 1)).ok();
                 let acquisition = match value.is_empty() {
                     true => Acquisition::lock(LOCK, lease),
                     false => Acquisition::campaign(LOCK, lease, value.clone()),

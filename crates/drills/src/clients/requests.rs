@@ -5,14 +5,14 @@ use quorate_auth::{Permission, PermissionKind, Request as Auth, vouched};
 use quorate_drill::Drill;
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, LeaseRequest, Request};
 use quorate_mvcc::{
-    DeleteRangeRequest, LeaseId, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, Revision,
-    SortTarget, Ttl, TxnRequest, WatchId, WatchRequest,
+    DeleteRangeRequest, LeaseId, PutRequest, RangeRequest, RequestOp, Revision, SortTarget, Ttl,
+    WatchId, WatchRequest,
 };
 use quorate_oracle::etcd_model::{Model, ROOT, State};
 use quorate_raft::LogIndex;
 
 use super::lease_times::MAX_LEASES;
-use crate::member_harness::id_of;
+use crate::harness::{grant, id_of, revoke, txn};
 
 /// The one ordinary user, and its role.
 const USER: &str = "user";
@@ -105,12 +105,9 @@ pub(super) fn lease_ids(drill: &mut Drill) -> Vec<LeaseId> {
     (0..count).filter_map(|it| LeaseId::from_wire((first ^ (it << shift)) as i64)).collect()
 }
 
-pub(super) fn grant(drill: &mut Drill, id: LeaseId) -> Request {
+pub(super) fn any_grant(drill: &mut Drill, id: LeaseId) -> Request {
     let any = drill.magnitude(2..=Ttl::MAX.0);
-    Request::Lease(LeaseRequest::Grant {
-        id: Some(id),
-        ttl: Ttl(drill.pick(&[2, 2, 2, 3, 5, 9, any])),
-    })
+    grant(Some(id), drill.pick(&[2, 2, 2, 3, 5, 9, any]))
 }
 
 pub(super) fn lease_query(drill: &mut Drill, model: &Model, any: LeaseId) -> Request {
@@ -177,10 +174,6 @@ pub(super) fn toggle_alarm(model: &Model) -> Request {
     })
 }
 
-pub(super) fn revoke(id: LeaseId) -> Request {
-    Request::Lease(LeaseRequest::Revoke(LeaseRevokeRequest { id, grant: None }))
-}
-
 pub(super) fn list() -> RangeRequest {
     RangeRequest { key: key(0), range_end: key(KEYS), ..RangeRequest::default() }
 }
@@ -195,10 +188,6 @@ fn put(drill: &mut Drill, number: u64, lease: Option<LeaseId>) -> PutRequest {
     let mut value = drill.next_u64().to_string().into_bytes();
     value.resize(drill.within(20..=MAX_VALUE_BYTES) as usize, b'.');
     PutRequest { key: key(number), value: value.into(), lease, ..PutRequest::default() }
-}
-
-pub(super) fn txn(success: Vec<RequestOp>) -> Request {
-    Request::Txn(TxnRequest { success, ..TxnRequest::default() })
 }
 
 pub(super) fn key(number: u64) -> Bytes {

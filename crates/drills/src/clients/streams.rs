@@ -17,7 +17,8 @@ use quorate_mvcc::{
 use quorate_oracle::etcd_model::{Kind, Model, contains};
 use quorate_raft::LogIndex;
 
-use super::step::{Condition, Step, TICK, is_issued_after};
+use super::facts::{Step, TICK, is_issued_after};
+use crate::harness::State;
 
 /// A member may limit the waiting requests of one stream, but a client needs room for some watches.
 pub(super) const MIN_WAITING_PER_STREAM: usize = 16;
@@ -59,7 +60,7 @@ impl Streams {
         }
         let is_full = self.waiting() > step.config.max_waiting_requests;
         self.open.iter_mut().for_each(|(id, stream)| stream.follow(*id, is_full, step));
-        for output in step.outputs {
+        for output in &step.record.outputs {
             let Output::Watch { stream, result } = output else { continue };
             let result = result.as_ref().map(|it| &it.response);
             let is_due = self.open.get_mut(stream).is_some_and(|it| it.take(result, step));
@@ -118,7 +119,7 @@ impl Watch {
 
 impl Stream {
     fn follow(&mut self, id: StreamId, is_full: bool, step: &Step<'_>) {
-        let error = step.outputs.iter().find_map(|output| match output {
+        let error = step.record.outputs.iter().find_map(|output| match output {
             Output::Watch { stream, result: Err(error) } if *stream == id => Some(*error),
             _ => None,
         });
@@ -137,18 +138,18 @@ impl Stream {
                 && Kind::of(&it.request) != Kind::Authenticate
         });
         for index in restored.into_iter().chain(applied.map(|it| it.index)) {
-            self.recheck(index, &step.log.model);
+            self.recheck(index, &step.facts.log.model);
         }
-        self.serve(&step.after, step);
-        if step.after.has_watch_behind || step.has_rot || step.now == step.resumed_at {
+        self.serve(step.after, step);
+        if step.after.has_watch_behind || step.facts.has_rot || step.now == step.facts.resumed_at {
             self.watches.values_mut().for_each(|watch| watch.idle_since = step.now);
         }
     }
 
-    fn serve(&mut self, member: &Condition, step: &Step<'_>) {
+    fn serve(&mut self, member: &State, step: &Step<'_>) {
         let at = member.applied;
         while member.is_caught_up
-            && !(step.log.has_auth(at) && is_issued_after(self.token.as_deref(), at))
+            && !(step.facts.log.has_auth(at) && is_issued_after(self.token.as_deref(), at))
             && let Some(request) = self.waiting.pop_front()
         {
             match request {
@@ -162,7 +163,7 @@ impl Stream {
     }
 
     fn create(&mut self, request: WatchRequest, at: LogIndex, step: &Step<'_>) {
-        let model = &step.log.model;
+        let model = &step.facts.log.model;
         let id = request.id.expect("the drill names its watches");
         let reason = match self
             .identify(at, model)
@@ -226,7 +227,7 @@ impl Stream {
             Ok(response) => response,
         };
         let is_complete =
-            |it: &Watch| it.unsent(&step.log.model).all(|kv| kv.mod_revision > *revision);
+            |it: &Watch| it.unsent(&step.facts.log.model).all(|kv| kv.mod_revision > *revision);
         match (news, self.watches.get_mut(id)) {
             (WatchNews::Canceled(CancelReason::Compacted(first)), _) => {
                 self.due.retain(|(canceled, _)| canceled != id);
@@ -245,14 +246,15 @@ impl Stream {
             (_, None) => self.due.iter().any(|(canceled, _)| canceled == id),
             (WatchNews::Progress, Some(watch)) => {
                 watch.idle_since = step.now;
-                let last = watch.notified_at.replace(step.now).filter(|it| *it > step.resumed_at);
+                let last =
+                    watch.notified_at.replace(step.now).filter(|it| *it > step.facts.resumed_at);
                 let is_paced =
                     last.is_none_or(|it| step.now - it >= step.config.watch_progress_ns / 2);
                 watch.request.progress && is_paced && is_complete(watch)
             }
             (WatchNews::Events { events, .. }, Some(watch)) => events.last().is_some_and(|last| {
                 let due = watch
-                    .unsent(&step.log.model)
+                    .unsent(&step.facts.log.model)
                     .take_while(|kv| kv.mod_revision <= last.kv.mod_revision);
                 let is_right = due.eq(events.iter().map(|it| &it.kv));
                 watch.next = last.kv.mod_revision.next();

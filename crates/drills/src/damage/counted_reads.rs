@@ -9,6 +9,7 @@ use quorate_member::{Input, Time, Timer};
 use quorate_vfs::{DiskError, DiskPath, MemDisk, ReadDisk, Uncached};
 
 use super::monitored_cluster::MonitoredCluster;
+use crate::harness::Judged;
 
 /// How often each file was read.
 pub(super) type Reads = BTreeMap<DiskPath, u32>;

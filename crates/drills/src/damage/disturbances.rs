@@ -8,7 +8,7 @@ use quorate_member::{Member, PeerMessage, Request, StoreMessage, Timer};
 use quorate_raft::LogIndex;
 
 use super::monitored_cluster::MonitoredCluster;
-use crate::member_harness::id_of;
+use crate::harness::{Judged, id_of};
 
 /// A note, and an action that takes the victim and a count.
 type Disturbance = (&'static str, fn(&mut MonitoredCluster<'_>, usize, u64) -> Checked);
@@ -29,10 +29,7 @@ const SLOW_WORK: Disturbance = ("the victim's long work stops, or goes on", |run
 const OTHERS: [Disturbance; 13] = [
     SLOW_DISK,
     SLOW_WORK,
-    ("the victim's disk completes a batch", |run, victim, _| {
-        run.cluster.complete_batch(victim);
-        Ok(())
-    }),
+    ("the victim's disk completes a batch", |run, victim, _| run.complete_batch(victim)),
     ("the messages under way are lost", |run, _, _| {
         run.cluster.messages.clear();
         Ok(())
@@ -44,11 +41,11 @@ const OTHERS: [Disturbance; 13] = [
     }),
     ("an old message arrives again", |run, _, count| {
         let old = run.drill.any(run.sent.iter().take(count as usize * 3)).cloned();
-        old.map_or(Ok(()), |message| run.deliver(message))
+        old.map_or(Ok(()), |message| run.convey(message))
     }),
     ("the victim's last request arrives many times", |run, victim, count| {
         let last = run.sent.iter().rfind(|it| it.from() == id_of(victim)).cloned();
-        last.into_iter().cycle().take(count as usize * 3).try_for_each(|it| run.deliver(it))
+        last.into_iter().cycle().take(count as usize * 3).try_for_each(|it| run.convey(it))
     }),
     ("an old request for a snapshot arrives", |run, victim, _| ask_for_any_snapshot(run, victim)),
     ("the victim has many upkeeps at once", |run, victim, _| check_request_rate(run, victim)),
@@ -95,7 +92,7 @@ pub(super) fn check_request_rate(run: &mut MonitoredCluster<'_>, node: usize) ->
 pub(super) fn ask_for_any_snapshot(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
     let peer = (node + run.drill.pick(&[1, 2])) % run.cluster.nodes.len();
     let message = StoreMessage::WantSnapshot { after: LogIndex::ZERO };
-    run.deliver(PeerMessage::Store { from: id_of(node), to: id_of(peer), message })
+    run.convey(PeerMessage::Store { from: id_of(node), to: id_of(peer), message })
 }
 
 /// Slow work takes the smallest first step, and no further one.

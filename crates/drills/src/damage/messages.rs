@@ -4,7 +4,7 @@ use bytes::Bytes;
 use quorate_member::{PeerMessage, StoreMessage};
 use quorate_raft::{Body, LogIndex, Message};
 
-use crate::member_harness::Delivery;
+use crate::harness::Delivery;
 
 /// A network in which messages about records and snapshots wait for the drill.
 pub(super) fn held(message: &PeerMessage) -> Delivery {

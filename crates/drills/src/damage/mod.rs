@@ -17,6 +17,7 @@ use quorate_drill::{Checked, Component, Drill};
 
 use self::episodes::{background_pace, first_start, restart, rot, transfer};
 use self::monitored_cluster::MonitoredCluster;
+use crate::harness::MAX_JUMP;
 
 /// What a member does with its own disk alone.
 pub(super) const RECOVERY: Component = Component {
@@ -35,9 +36,6 @@ pub(super) const REPAIR: Component = Component {
         necessary cost",
     run: run_repair,
 };
-
-/// About two years, in nanoseconds.
-const MAX_JUMP: u64 = 1 << 56;
 
 type Episode = fn(&mut MonitoredCluster<'_>) -> Checked;
 

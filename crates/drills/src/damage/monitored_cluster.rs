@@ -5,8 +5,8 @@ use quorate_drill::verdict::{at_most, breach, require};
 use quorate_drill::{Checked, Drill};
 use quorate_member::{Config, Member, Output, PeerMessage, Request, StoreMessage, Timer};
 use quorate_mvcc::{
-    CompactRequest, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, Revision, Scan,
-    StoreOptions, TxnRequest,
+    DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, Revision, Scan, StoreOptions,
+    TxnRequest,
 };
 use quorate_oracle::damage_counts::check_counts;
 use quorate_oracle::disk_layout::harmful_rot;
@@ -14,10 +14,10 @@ use quorate_oracle::etcd_model::every_key;
 use quorate_vfs::MemDisk;
 use quorate_world::Exposed;
 
-use super::files::{self, Record};
+use super::files;
 use super::messages::{is_about_files, store_message};
 use super::old_age;
-use crate::member_harness::{Cluster, Event, MILLISECOND, SECOND};
+use crate::harness::{Cluster, Judged, MILLISECOND, Record, SECOND, compact, txn};
 
 /// Far more steps than the largest transfer or compaction of a drill takes.
 pub(super) const MAX_STEPS: u64 = 20_000;
@@ -85,7 +85,7 @@ impl<'a> MonitoredCluster<'a> {
         node
     }
 
-    pub(super) fn records(&self, node: usize) -> Vec<Record> {
+    pub(super) fn records(&self, node: usize) -> Vec<files::Record> {
         files::records(self.member(node), self.disk(node))
     }
 
@@ -99,53 +99,8 @@ impl<'a> MonitoredCluster<'a> {
         self.sent.iter().filter_map(store_message)
     }
 
-    /// Judges the one step that the cluster has taken since the last call, if any.
-    pub(super) fn judge(&mut self) -> Checked {
-        let Some(node) = self.cluster.records.first().map(|it| it.node) else { return Ok(()) };
-        let now = self.cluster.now;
-        self.drill.set_time(now);
-        for record in self.cluster.records.drain(..) {
-            match record.event {
-                // A comparison of hashes may go on into later episodes, and disturb them.
-                Event::Output(Output::Send(message)) if asks_for_hash(&message) => {
-                    self.cluster.messages.retain(|it| *it != message);
-                }
-                Event::Output(Output::Send(message)) if is_about_files(&message) => {
-                    if let Some(StoreMessage::Fetch { chunk, .. }) = store_message(&message) {
-                        at_most(
-                            "chunk-bytes",
-                            chunk.len,
-                            self.cluster.nodes[node].config.chunk_bytes,
-                        )?;
-                    }
-                    self.sent.push(message);
-                }
-                Event::Output(Output::Disk { .. }) => self.active_at = now,
-                _ => {}
-            }
-        }
-        let member = self.member(node);
-        check_counts(node, member.health(), member.damage().count())?;
-        if member.damage().next().is_some()
-            || !member.is_caught_up()
-            || member.is_receiving_snapshot()
-        {
-            self.active_at = now;
-        }
-        Ok(())
-    }
-
-    pub(super) fn settle(&mut self) -> Checked {
-        for _ in 0..MAX_STEPS {
-            self.judge()?;
-            if !self.cluster.step() {
-                return Ok(());
-            }
-        }
-        require(false, "endless", || "the members send or write without end".to_owned())
-    }
-
-    pub(super) fn deliver(&mut self, message: PeerMessage) -> Checked {
+    /// Delivers a message, and settles.
+    pub(super) fn convey(&mut self, message: PeerMessage) -> Checked {
         self.cluster.deliver(message);
         self.settle()
     }
@@ -154,14 +109,9 @@ impl<'a> MonitoredCluster<'a> {
     pub(super) fn deliver_held(&mut self, count: u64) -> Checked {
         for _ in 0..count {
             let Some(message) = self.cluster.messages.pop_front() else { break };
-            self.deliver(message)?;
+            self.convey(message)?;
         }
         Ok(())
-    }
-
-    pub(super) fn fire(&mut self, node: usize, timer: Timer) -> Checked {
-        self.cluster.fire(node, timer);
-        self.judge()
     }
 
     /// Lets upkeeps pass. Only members with rot scrub, since that takes much of a drill's time.
@@ -171,12 +121,7 @@ impl<'a> MonitoredCluster<'a> {
                 member.set_scrub_interval(harmful_rot(&node.disk).next().map(|_| 0));
             }
         }
-        let deadline = self.cluster.now + upkeeps * self.cluster.intervals.upkeep;
-        self.settle()?;
-        while self.cluster.fire_next_timer(deadline) {
-            self.settle()?;
-        }
-        Ok(())
+        self.advance(upkeeps * self.cluster.intervals.upkeep)
     }
 
     /// Demands that a condition is met within `limit`. The clock takes ever longer strides, which
@@ -209,7 +154,7 @@ impl<'a> MonitoredCluster<'a> {
     }
 
     pub(super) fn make_noise(&mut self) -> Checked {
-        self.echo.clone().map_or(Ok(()), |message| self.deliver(message))?;
+        self.echo.clone().map_or(Ok(()), |message| self.convey(message))?;
         if self.is_under_load { self.write() } else { Ok(()) }
     }
 
@@ -247,11 +192,11 @@ impl<'a> MonitoredCluster<'a> {
         let number = self.drill.below(self.keys);
         let put = self.draw_put(number, self.max_value_bytes);
         let key = put.key.clone();
-        let txn = |operation| TxnRequest { success: vec![operation], ..TxnRequest::default() };
+        let nest = |operation| TxnRequest { success: vec![operation], ..TxnRequest::default() };
         let request = match self.drill.below(8) {
             0 => Request::DeleteRange(DeleteRangeRequest { key, ..DeleteRangeRequest::default() }),
-            1 => Request::Txn(txn(RequestOp::Put(put))),
-            2 => Request::Txn(txn(RequestOp::Txn(txn(RequestOp::Put(put))))),
+            1 => txn(vec![RequestOp::Put(put)]),
+            2 => txn(vec![RequestOp::Txn(nest(RequestOp::Put(put)))]),
             _ => Request::Put(put),
         };
         self.submit(request)
@@ -261,7 +206,7 @@ impl<'a> MonitoredCluster<'a> {
     pub(super) fn maybe_write_hundreds(&mut self) -> Checked {
         for _ in 0..if self.sometimes(16, "300 values are put") { 3 } else { 0 } {
             let success = (0..100).map(|key| RequestOp::Put(self.draw_put(key, 80))).collect();
-            self.submit(Request::Txn(TxnRequest { success, ..TxnRequest::default() }))?;
+            self.submit(txn(success))?;
         }
         Ok(())
     }
@@ -277,7 +222,7 @@ impl<'a> MonitoredCluster<'a> {
     pub(super) fn compact(&mut self) -> Checked {
         let newest = self.member(self.leader()).store().revision();
         let revision = Revision((newest.0 - self.drill.pick(&[0, 0, 1, 6])).max(1));
-        self.submit(Request::Compact(CompactRequest { revision }))
+        self.submit(compact(revision))
     }
 
     /// Begins a long read, which delays later compactions until it is dropped.
@@ -291,6 +236,35 @@ impl<'a> MonitoredCluster<'a> {
             member.set_step_limit(Member::DEFAULT_STEP_LIMIT);
             member.take_scan(token).map(|(_, scan)| scan)
         })
+    }
+}
+
+impl Judged for MonitoredCluster<'_> {
+    fn cluster(&mut self) -> &mut Cluster {
+        &mut self.cluster
+    }
+
+    fn check_step(&mut self, record: &Record) -> Checked {
+        let Record { node, at: now, .. } = *record;
+        self.drill.set_time(now);
+        // A comparison of hashes may go on into later episodes, and disturb them.
+        self.cluster.messages.retain(|it| !asks_for_hash(it));
+        for message in record.sent().filter(|it| is_about_files(it) && !asks_for_hash(it)) {
+            if let Some(StoreMessage::Fetch { chunk, .. }) = store_message(message) {
+                at_most("chunk-bytes", chunk.len, self.config(node).chunk_bytes)?;
+            }
+            self.sent.push(message.clone());
+        }
+        let member = self.member(node);
+        check_counts(node, member.health(), member.damage().count())?;
+        if record.outputs.iter().any(|it| matches!(it, Output::Disk { .. }))
+            || member.damage().next().is_some()
+            || !member.is_caught_up()
+            || member.is_receiving_snapshot()
+        {
+            self.active_at = now;
+        }
+        Ok(())
     }
 }
 

@@ -8,7 +8,7 @@ use quorate_vfs::{DiskOp, MemDisk};
 use quorate_wal::{Wal, snap};
 use quorate_world::FileKind;
 
-use crate::member_harness::{Cluster, Node};
+use crate::harness::{Cluster, Node};
 
 /// Writes a snapshot of an empty store to the empty disks of all nodes.
 pub(crate) fn age(drill: &mut Drill, cluster: &mut Cluster) {

@@ -13,7 +13,7 @@ use quorate_world::FileKind;
 use super::counted_reads::{self, Reads};
 use super::files;
 use super::monitored_cluster::MonitoredCluster;
-use crate::member_harness::Delivery;
+use crate::harness::{Delivery, Judged};
 
 /// etcd keeps five.
 const MAX_SNAPSHOTS: usize = 8;

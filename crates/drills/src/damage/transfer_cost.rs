@@ -14,7 +14,7 @@ use quorate_raft::LogIndex;
 use super::files;
 use super::messages::{snapshot_in, store_message};
 use super::monitored_cluster::{MAX_STEPS, MonitoredCluster};
-use crate::member_harness::node_of;
+use crate::harness::{Judged, node_of};
 
 /// The operations that may wait for the disk. Each can hold a chunk, by default of a megabyte.
 const MAX_BACKLOG: usize = 256;
@@ -36,7 +36,7 @@ pub(super) fn check(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
     run.is_under_load = keeps_entries && run.sometimes(3, "clients write during the transfer");
     if run.sometimes(3, "the manifest arrives twice") {
         run.deliver_held(3)?;
-        run.deliver(first.clone())?;
+        run.convey(first.clone())?;
     }
     let earlier = run.sent.len();
     carry(run, node, index, losses)?;
@@ -53,7 +53,7 @@ pub(super) fn check(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
     let slack = (1 + losses * CHUNKS_FOR_A_LOSS) * u64::from(run.config(node).chunk_bytes);
     at_most("transfer-bytes", bytes.sum(), missing + missing / 4 + slack)?;
     let earlier = run.sent.len();
-    run.deliver(first)?;
+    run.convey(first)?;
     require(
         run.sent[earlier..].iter().all(|it| store_message(it).is_none()),
         "fetched-twice",
@@ -83,7 +83,7 @@ fn carry(run: &mut MonitoredCluster<'_>, node: usize, index: LogIndex, losses: u
             if is_chunk && has_duplicates {
                 run.echo = Some(message.clone());
             }
-            run.deliver(message)?;
+            run.convey(message)?;
             // This is enough for further snapshots, and more would only take time.
             if step < 16 {
                 run.make_noise()?;

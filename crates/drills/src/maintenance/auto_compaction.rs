@@ -4,10 +4,9 @@
 use quorate_drill::verdict::{at_most, failed, require};
 use quorate_drill::{Checked, Drill};
 use quorate_member::{Request, Retention};
-use quorate_mvcc::{CompactRequest, Revision};
+use quorate_mvcc::Revision;
 
-use crate::member_checks::check_outputs;
-use crate::member_harness::{Cluster, SECOND, describe, id_of, put};
+use crate::harness::{Cluster, SECOND, check_outputs, compact, describe, id_of, put};
 
 const STEPS: u32 = 120;
 const MINUTE: u64 = 60 * SECOND;
@@ -61,7 +60,7 @@ impl History {
                 self.compacted_at = None;
                 Request::TransferLeadership(id_of(drill.pick(&self.cluster.running())))
             }
-            1 | 2 if revision <= store.revision() => Request::Compact(CompactRequest { revision }),
+            1 | 2 if revision <= store.revision() => compact(revision),
             _ => put("k", "v"),
         };
         self.cluster.note(drill, || format!("n0 gets {}", describe(&request)));

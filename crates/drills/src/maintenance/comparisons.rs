@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 use quorate_drill::verdict::{at_most, failed, require};
 use quorate_drill::{Breach, Checked, Drill};
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, PeerMessage, Request, StoreMessage, Timer};
-use quorate_mvcc::{CompactRequest, PutRequest, RequestOp, Revision, TxnRequest};
+use quorate_mvcc::{PutRequest, RequestOp, Revision};
 use quorate_raft::NodeId;
 
-use crate::member_checks::{await_agreement, check_outputs};
-use crate::member_harness::{Cluster, Delivery, SECOND, id_of, node_of, put};
+use crate::harness::{
+    Cluster, Delivery, SECOND, await_agreement, check_outputs, compact, id_of, node_of, put, txn,
+};
 
 const STEPS: u32 = 40;
 /// The interval of retries. A round of the drill takes as long.
@@ -48,7 +49,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
         if drill.one_in(80) {
             cluster.note(drill, || "a client writes and compacts".to_owned());
             let revision = cluster.call(0, put("k", "v")).map_err(failed)?.body.revision();
-            cluster.call(0, Request::Compact(CompactRequest { revision })).map_err(failed)?;
+            cluster.call(0, compact(revision)).map_err(failed)?;
             may_time_out = true;
         }
         comparisons.pass_round(&BTreeSet::new(), drill)?;
@@ -82,8 +83,7 @@ impl Comparisons {
         cluster.advance(ROUND);
         let keys = (0..slow_records)
             .map(|it| PutRequest { key: it.to_string().into(), ..Default::default() });
-        let fill = TxnRequest { success: keys.map(RequestOp::Put).collect(), ..Default::default() };
-        cluster.call(0, Request::Txn(fill)).map_err(failed)?;
+        cluster.call(0, txn(keys.map(RequestOp::Put).collect())).map_err(failed)?;
         cluster.network = Box::new(|message| match message {
             PeerMessage::Store { .. } | PeerMessage::Propose { .. } => Delivery::Hold,
             _ => Delivery::Deliver,

@@ -6,8 +6,7 @@ use quorate_drill::{Checked, Drill};
 use quorate_member::{Request, ResponseBody};
 use quorate_mvcc::Change;
 
-use crate::member_checks::check_outputs;
-use crate::member_harness::{Cluster, put};
+use crate::harness::{Cluster, check_outputs, put};
 
 const STEPS: u32 = 6;
 /// A snapshot makes the store's records durable, so that they can rot.

@@ -9,8 +9,7 @@ use quorate_drill::{Checked, Drill};
 use quorate_member::{PeerMessage, Request, Timer};
 use quorate_raft::{Body, Change, LogIndex, MembershipChange, Message};
 
-use crate::member_checks::check_outputs;
-use crate::member_harness::{Cluster, Delivery, Intervals, SECOND, id_of, node_of, put};
+use crate::harness::{Cluster, Delivery, Intervals, SECOND, check_outputs, id_of, node_of, put};
 
 const STEPS: u32 = 4;
 /// The manual's limits of a batch, in election timeouts. A report may take twice as long.

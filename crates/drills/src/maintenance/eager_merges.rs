@@ -3,10 +3,8 @@
 
 use quorate_drill::verdict::{require, same};
 use quorate_drill::{Checked, Drill};
-use quorate_member::Request;
-use quorate_mvcc::CompactRequest;
 
-use crate::member_harness::{Cluster, SECOND, put};
+use crate::harness::{Cluster, SECOND, compact, put};
 
 const STEPS: u32 = 50;
 /// The files hold each key twice, so with long keys they exceed a quota that the history fits.
@@ -54,7 +52,7 @@ fn file_bytes(keys: &[u8], quota: Option<u64>) -> FileBytes {
     }
     let written = when_idle(&mut cluster);
     let revision = cluster.member(0).store().revision();
-    cluster.request(0, Request::Compact(CompactRequest { revision }));
+    cluster.request(0, compact(revision));
     let compacted = when_idle(&mut cluster);
     cluster.with_member(0, |member, _| member.defragment());
     FileBytes { written, compacted, defragmented: when_idle(&mut cluster) }

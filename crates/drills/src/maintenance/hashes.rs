@@ -9,10 +9,9 @@ use quorate_drill::{Checked, Drill};
 use quorate_member::{
     Error, PeerMessage, Request, RequestToken, ResponseBody, StoreMessage, Timer,
 };
-use quorate_mvcc::{CompactRequest, Failure, KvHash, Revision};
+use quorate_mvcc::{Failure, KvHash, Revision};
 
-use crate::member_checks::{check_outputs, sent_messages};
-use crate::member_harness::{Cluster, describe, id_of, put};
+use crate::harness::{Cluster, check_outputs, compact, describe, id_of, put, sent_messages};
 
 const STEPS: u32 = 200;
 /// A few operators must be able to ask at once, and a flood of requests must not pile up.
@@ -69,7 +68,7 @@ impl Hashes {
     fn write(&mut self, drill: &mut Drill) -> Checked {
         let store = self.cluster.member(0).store();
         let request = match store.compact_revision() < store.revision() && drill.one_in(2) {
-            true => Request::Compact(CompactRequest { revision: store.revision() }),
+            true => compact(store.revision()),
             false => put(drill.pick(&["a", "b", "c"]), "v"),
         };
         if matches!(request, Request::Compact(_)) && !self.pending.is_empty() {

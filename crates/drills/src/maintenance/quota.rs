@@ -9,12 +9,14 @@ use quorate_drill::Checked;
 use quorate_drill::Drill;
 use quorate_drill::verdict::{require, same};
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Error, LeaseRequest, PeerMessage, Request};
-use quorate_mvcc::{CompactRequest, DeleteRangeRequest, PutRequest, RequestOp, Ttl, TxnRequest};
+use quorate_mvcc::{DeleteRangeRequest, PutRequest, RequestOp, TxnRequest};
 use quorate_oracle::etcd_model::{Kind, needs_space};
 use quorate_proto::etcdserverpb::InternalRaftRequest;
 
-use crate::member_checks::{await_agreement, check_outputs, sent_messages};
-use crate::member_harness::{Cluster, Delivery, MILLISECOND, id_of, put};
+use crate::harness::{
+    Cluster, Delivery, MILLISECOND, await_agreement, check_outputs, compact, grant, id_of, put,
+    sent_messages,
+};
 
 const STEPS: u32 = 30;
 const RETRY: u64 = 200 * MILLISECOND;
@@ -133,7 +135,7 @@ impl Quotas {
         same("refusal", deleted.err(), None)?;
         let store = self.cluster.member(0).store();
         if store.compact_revision() < store.revision() {
-            let request = Request::Compact(CompactRequest { revision: store.revision() });
+            let request = compact(store.revision());
             same("refusal", self.cluster.call(0, request).err(), None)?;
         }
         self.cluster.advance(2 * self.cluster.intervals.upkeep);
@@ -169,7 +171,7 @@ impl Quotas {
 fn draw_write(drill: &mut Drill) -> Request {
     match drill.within(0..=8) {
         0 => Request::DeleteRange(delete()),
-        1 => Request::Lease(LeaseRequest::Grant { id: None, ttl: Ttl(1_000) }),
+        1 => grant(None, 1_000),
         2 | 3 => Request::Txn(draw_txn(drill)),
         4 => Request::Auth(RoleAdd { name: drill.next_u64().to_string() }),
         _ => put("k", vec![b'v'; drill.within(0..=120) as usize]),

@@ -9,8 +9,8 @@ use quorate_member::{Error, MembersRequest, Request};
 use quorate_raft::{Change, ChangeError, MembershipChange, NodeId};
 use quorate_raft_drills::group_rules::{changed, is_majority, members};
 
+use super::facts::Step;
 use super::followers::{Follower, Followers};
-use super::step::Step;
 
 pub(super) struct Leader<'a> {
     pub(super) step: &'a Step<'a>,

@@ -8,7 +8,7 @@ use quorate_member::{Input, Timer};
 use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId};
 use quorate_raft_drills::group_rules::members;
 
-use super::step::Step;
+use super::facts::Step;
 
 /// When the election timer has fired this often, a fault has lasted for two whole timeouts.
 const PLAIN_TIMEOUTS: u32 = 3;
@@ -39,7 +39,7 @@ impl Followers {
     }
 
     pub(super) fn follow(&mut self, step: &Step<'_>) {
-        let message = step.received().filter(|it| it.term == step.after.term);
+        let message = step.received_by_raft().filter(|it| it.term == step.after.term);
         if let Some(message) = message {
             self.0.entry(message.from).or_default().has_spoken = true;
         }
@@ -75,22 +75,25 @@ impl Follower {
     pub(super) fn is_plainly_healthy(&self, step: &Step<'_>) -> bool {
         let probation = step.config.health_interval_ns + step.config.election_timeout_ns;
         self.is_plainly_reachable(step)
-            && self.doubted_at.is_none_or(|at| step.elapsed - at > probation)
+            && self.doubted_at.is_none_or(|at| step.facts.elapsed - at > probation)
     }
 
     pub(super) fn is_plainly_unhealthy(&self, step: &Step<'_>) -> bool {
         !self.has_spoken
             || self.is_plainly_silent()
             || self.timeouts_behind >= PLAIN_TIMEOUTS
-            || self.failed_at.is_some_and(|at| step.elapsed - at < step.config.health_interval_ns)
+            || self
+                .failed_at
+                .is_some_and(|at| step.facts.elapsed - at < step.config.health_interval_ns)
     }
 
     fn is_overdue(&self, step: &Step<'_>) -> bool {
-        self.answered_at.is_some_and(|at| step.elapsed - at >= step.config.election_timeout_ns)
+        self.answered_at
+            .is_some_and(|at| step.facts.elapsed - at >= step.config.election_timeout_ns)
     }
 
     fn follow(&mut self, step: &Step<'_>, message: Option<&Body>) {
-        let now = Some(step.elapsed);
+        let now = Some(step.facts.elapsed);
         self.answered_at = self.answered_at.or(now);
         if let Some(Input::Timer(Timer::Election)) = step.input {
             self.timeouts_silent += 1;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_drill::verdict::{require, same};
+use quorate_drill::verdict::same;
 use quorate_drill::{Checked, Drill};
 use quorate_member::{EntryKind, MembersRequest, Request, membership};
 use quorate_oracle::etcd_model::Members;
@@ -11,18 +11,15 @@ use quorate_raft::{LogIndex, NodeId};
 use quorate_raft_drills::group_rules::changed;
 
 use super::decision::Leader;
+use super::facts::{Facts, Step};
 use super::followers::Followers;
 use super::peers::{Peers, about_members};
 use super::read_lease::ReadLease;
 use super::requests::Requests;
-use super::step::{State, Step};
-use crate::member_harness::{Cluster, Event, id_of};
+use crate::harness::{Cluster, Judged, Record, State, id_of};
 
-/// No drill has this much to do at one moment, unless members answer each other without end.
-const MAX_STEPS_AT_ONCE: u32 = 10_000;
-
-pub(super) struct JudgedCluster {
-    /// Each input has to be followed by [`JudgedCluster::judge`].
+pub(super) struct JudgedCluster<'a> {
+    pub(super) drill: &'a mut Drill,
     pub(super) cluster: Cluster,
     pub(super) ids: Vec<NodeId>,
     is_strict: bool,
@@ -42,52 +39,36 @@ struct Process {
     peers: Peers,
 }
 
-impl JudgedCluster {
-    pub(super) fn new(cluster: Cluster, is_strict: bool) -> JudgedCluster {
+impl<'a> JudgedCluster<'a> {
+    pub(super) fn new(drill: &'a mut Drill, cluster: Cluster) -> Self {
         JudgedCluster {
             ids: (0..cluster.nodes.len()).map(id_of).collect(),
             processes: cluster.nodes.iter().map(|_| Process::default()).collect(),
             cluster,
-            is_strict,
+            is_strict: !drill.one_in(6),
+            drill,
             requests: Requests::default(),
             history: BTreeMap::from([(LogIndex::ZERO, Arc::default())]),
         }
     }
 
-    pub(super) fn start(&mut self, drill: &mut Drill, node: usize) -> Checked {
+    pub(super) fn start(&mut self, node: usize) -> Checked {
         self.cluster.restart(node);
         if !self.is_strict {
             self.cluster.with_member(node, |member, _| member.set_strict_reconfiguration(false));
         }
         self.processes[node] = Process::default();
         self.requests.waiting.retain(|_, (id, _)| *id != id_of(node));
-        self.judge(drill)
+        self.judge()
     }
 
     /// Delivers messages and completes batches. Returns early if nothing is left.
-    pub(super) fn take_steps(&mut self, drill: &mut Drill, count: u32) -> Checked {
+    pub(super) fn take_steps(&mut self, count: u32) -> Checked {
         for _ in 0..count {
             if !self.cluster.step() {
                 break;
             }
-            self.judge(drill)?;
-        }
-        Ok(())
-    }
-
-    pub(super) fn settle(&mut self, drill: &mut Drill) -> Checked {
-        self.take_steps(drill, MAX_STEPS_AT_ONCE)?;
-        require(!self.cluster.step(), "endless-exchange", || {
-            "the members send or write without end, though no time passes".to_owned()
-        })
-    }
-
-    pub(super) fn advance(&mut self, drill: &mut Drill, duration: u64) -> Checked {
-        let deadline = self.cluster.now + duration;
-        self.settle(drill)?;
-        while self.cluster.fire_next_timer(deadline) {
-            self.judge(drill)?;
-            self.settle(drill)?;
+            self.judge()?;
         }
         Ok(())
     }
@@ -103,56 +84,6 @@ impl JudgedCluster {
         self.cluster.records.clear();
         let replies = self.cluster.replies.iter().map(|(token, reply)| (*token, reply.is_ok()));
         same("answers-to-own-removal", replies.collect(), due)
-    }
-
-    /// Judges the last input or start, unless it was lost.
-    pub(super) fn judge(&mut self, drill: &mut Drill) -> Checked {
-        let Some(node) = self.cluster.records.first().map(|it| it.node) else { return Ok(()) };
-        let mut input = None;
-        let mut outputs = Vec::new();
-        for record in self.cluster.records.drain(..) {
-            match record.event {
-                Event::Input(it) => input = Some(it),
-                Event::Output(it) => outputs.push(it),
-                Event::Start => {}
-            }
-        }
-        drill.set_time(self.cluster.now);
-        drill.observe(outputs.len());
-        self.follow_commit(node);
-        let Process { state, reading, elapsed, followers, lease, peers } =
-            &mut self.processes[node];
-        let now = self.cluster.now;
-        match now.checked_sub(std::mem::replace(reading, now)) {
-            Some(passed) => *elapsed += passed,
-            None => lease.forget_rounds(),
-        }
-        let member = self.cluster.member(node);
-        let before = std::mem::replace(state, State::of(member));
-        if before.term != state.term {
-            *followers = Followers::default();
-            *lease = ReadLease::default();
-        }
-        let step = &Step {
-            config: &self.cluster.nodes[node].config,
-            member,
-            input: input.as_ref(),
-            outputs: &outputs,
-            before: &before,
-            after: state,
-            now,
-            elapsed: *elapsed,
-            history: &self.history,
-        };
-        let leader = Leader { step, followers, is_strict: self.is_strict };
-        self.requests.check(&leader, drill)?;
-        followers.follow(step);
-        lease.check(step, followers, drill)?;
-        peers.check(step, &self.ids, drill)?;
-        match self.cluster.nodes[node].halted {
-            Some(_) => self.start(drill, node),
-            None => Ok(()),
-        }
     }
 
     /// Gives the model the entries that this member is the first to commit.
@@ -185,6 +116,41 @@ impl JudgedCluster {
                 let _ = model.execute(&request);
             }
             self.history.insert(index, model);
+        }
+    }
+}
+
+impl Judged for JudgedCluster<'_> {
+    fn cluster(&mut self) -> &mut Cluster {
+        &mut self.cluster
+    }
+
+    fn check_step(&mut self, record: &Record) -> Checked {
+        let node = record.node;
+        self.drill.set_time(record.at);
+        self.drill.observe(record.outputs.len());
+        self.follow_commit(node);
+        let Process { state, reading, elapsed, followers, lease, peers } =
+            &mut self.processes[node];
+        let now = self.cluster.now;
+        match now.checked_sub(std::mem::replace(reading, now)) {
+            Some(passed) => *elapsed += passed,
+            None => lease.forget_rounds(),
+        }
+        let facts = Facts { elapsed: *elapsed, history: &self.history };
+        let step = &Step::new(&self.cluster, record, state, facts);
+        if step.before.term != step.after.term {
+            *followers = Followers::default();
+            *lease = ReadLease::default();
+        }
+        let leader = Leader { step, followers, is_strict: self.is_strict };
+        self.requests.check(&leader, self.drill)?;
+        followers.follow(step);
+        lease.check(step, followers, self.drill)?;
+        peers.check(step, &self.ids, self.drill)?;
+        match self.cluster.nodes[node].halted {
+            Some(_) => self.start(node),
+            None => Ok(()),
         }
     }
 }

@@ -5,12 +5,12 @@
 //! seen, while followers fall silent, lag behind and return.
 
 mod decision;
+mod facts;
 mod followers;
 mod judged_cluster;
 mod peers;
 mod read_lease;
 mod requests;
-mod step;
 
 use judged_cluster::JudgedCluster;
 use quorate_drill::verdict::require;
@@ -22,8 +22,9 @@ use quorate_raft::{Body, Change, MembershipChange, Message, Term};
 use quorate_raft_drills::group_rules::{draw_change, members};
 
 use super::damage::old_age;
-use super::member_harness::{
-    Cluster, Delivery, MILLISECOND, SECOND, attributes_of, get, id_of, node_of, put,
+use crate::harness::{
+    Cluster, Delivery, Judged, MAX_JUMP, MILLISECOND, SECOND, attributes_of, get, id_of, node_of,
+    put,
 };
 
 pub(super) const COMPONENT: Component = Component {
@@ -35,12 +36,10 @@ pub(super) const COMPONENT: Component = Component {
 };
 
 const STEPS: u32 = 30;
-/// About two years, in nanoseconds.
-const MAX_JUMP: u64 = 1 << 56;
 /// Heartbeats that are ample for a failed transfer, and for several retries of each announcement.
 const MAX_TICKS_TO_AGREE: u32 = 100;
 
-type Action = fn(&mut JudgedCluster, &mut Drill, usize) -> Checked;
+type Action = fn(&mut JudgedCluster<'_>, usize) -> Checked;
 
 const ACTIONS: [(u64, Action); 11] = [
     (14, change_members),
@@ -57,47 +56,49 @@ const ACTIONS: [(u64, Action); 11] = [
 ];
 
 fn run(drill: &mut Drill) -> Checked {
-    let mut judged = JudgedCluster::new(draw_cluster(drill), !drill.one_in(6));
-    for node in 0..judged.ids.len() {
-        judged.start(drill, node)?;
+    let cluster = draw_cluster(drill);
+    let mut run = JudgedCluster::new(drill, cluster);
+    for node in 0..run.ids.len() {
+        run.start(node)?;
     }
-    if drill.one_in(2) {
-        impair(&mut judged, drill);
+    if run.drill.one_in(2) {
+        impair(&mut run);
     }
-    judged.advance(drill, 3 * judged.cluster.intervals.heartbeat)?;
-    let actions = ACTIONS.map(|(weight, action)| (weight * drill.within(1..=3), action));
-    while drill.next_step(STEPS) {
-        let leader = judged.cluster.leader();
-        let anybody = node_of(drill.pick(&judged.ids));
-        let node = leader.filter(|_| drill.one_in(2)).unwrap_or(anybody);
+    run.advance(3 * run.cluster.intervals.heartbeat)?;
+    let actions = ACTIONS.map(|(weight, action)| (weight * run.drill.within(1..=3), action));
+    while run.drill.next_step(STEPS) {
+        let leader = run.cluster.leader();
+        let anybody = node_of(run.drill.pick(&run.ids));
+        let node = leader.filter(|_| run.drill.one_in(2)).unwrap_or(anybody);
         let action = match leader {
-            None if !drill.one_in(3) => drill.pick::<Action>(&[let_time_pass, let_time_pass, heal]),
-            _ => drill.weighted(&actions),
+            None if !run.drill.one_in(3) => {
+                run.drill.pick::<Action>(&[let_time_pass, let_time_pass, heal])
+            }
+            _ => run.drill.weighted(&actions),
         };
-        action(&mut judged, drill, node)?;
-        let count = drill.pick(&[0, 2, 6, 100]);
-        judged.take_steps(drill, count)?;
+        action(&mut run, node)?;
+        let count = run.drill.pick(&[0, 2, 6, 100]);
+        run.take_steps(count)?;
     }
-    check_agreement(&mut judged, drill)
+    check_agreement(&mut run)
 }
 
 /// Without faults, a leader's members catch up and agree on a version, even while clients write.
-fn check_agreement(judged: &mut JudgedCluster, drill: &mut Drill) -> Checked {
-    heal(judged, drill, 0)?;
+fn check_agreement(run: &mut JudgedCluster<'_>) -> Checked {
+    heal(run, 0)?;
     for _ in 0..MAX_TICKS_TO_AGREE {
-        judged.advance(drill, judged.cluster.intervals.heartbeat)?;
-        let Some(node) = judged.cluster.leader() else { return Ok(()) };
-        let leader = judged.cluster.member(node);
+        run.advance(run.cluster.intervals.heartbeat)?;
+        let Some(node) = run.cluster.leader() else { return Ok(()) };
+        let leader = run.cluster.member(node);
         let listed = leader.members();
         let common = listed.iter().map(|it| it.attributes.version).min().flatten();
-        let mut members = listed.iter().map(|it| judged.cluster.member(node_of(it.id)));
+        let mut members = listed.iter().map(|it| run.cluster.member(node_of(it.id)));
         if leader.cluster_version() >= common
             && members.all(|it| it.is_published() && it.applied() >= leader.view().commit)
         {
             return Ok(());
         }
-        judged.cluster.request(node, put("key", "value"));
-        judged.judge(drill)?;
+        run.request(node, None, put("key", "value"))?;
     }
     require(false, "no-agreement", || "a member never catches up, or never announces".to_owned())
 }
@@ -142,8 +143,8 @@ fn draw_cluster(drill: &mut Drill) -> Cluster {
     cluster
 }
 
-fn ask(judged: &mut JudgedCluster, drill: &mut Drill, node: usize, request: Request) -> Checked {
-    drill.note(|| {
+fn ask(run: &mut JudgedCluster<'_>, node: usize, request: Request) -> Checked {
+    run.drill.note(|| {
         let wish = match &request {
             Request::Put(_) => "a write".to_owned(),
             Request::Range(_) => "a read".to_owned(),
@@ -153,96 +154,94 @@ fn ask(judged: &mut JudgedCluster, drill: &mut Drill, node: usize, request: Requ
         };
         format!("member {} is asked for {wish}", id_of(node))
     });
-    judged.cluster.request(node, request);
-    judged.judge(drill)
+    run.request(node, None, request)
 }
 
-fn change_members(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
-    let group = judged.cluster.member(node).view().configuration;
-    let id = drill.pick(&judged.ids);
-    let outsiders = judged.ids.iter().copied().filter(|id| !members(group).contains(id));
-    let new = drill.any(outsiders).filter(|_| !drill.one_in(8)).unwrap_or(id);
-    let learner = drill.any(group.learners.iter().copied()).unwrap_or(id);
-    let peer_urls = attributes_of(node_of(drill.pick(&[new, new, new, id]))).peer_urls;
-    let is_learner = drill.one_in(2);
+fn change_members(run: &mut JudgedCluster<'_>, node: usize) -> Checked {
+    let group = run.cluster.member(node).view().configuration;
+    let id = run.drill.pick(&run.ids);
+    let outsiders = run.ids.iter().copied().filter(|id| !members(group).contains(id));
+    let new = run.drill.any(outsiders).filter(|_| !run.drill.one_in(8)).unwrap_or(id);
+    let learner = run.drill.any(group.learners.iter().copied()).unwrap_or(id);
+    let peer_urls = attributes_of(node_of(run.drill.pick(&[new, new, new, id]))).peer_urls;
+    let is_learner = run.drill.one_in(2);
     let single = |change| Request::ChangeMembers(MembershipChange::single(change));
-    let request = match drill.within(0..=11) {
+    let request = match run.drill.within(0..=11) {
         0 | 1 => Request::Members(MembersRequest::Add { id: new, peer_urls, is_learner }),
         2 => Request::Members(MembersRequest::Remove(id)),
         3 | 4 => Request::Members(MembersRequest::Promote(learner)),
         5 => Request::Members(MembersRequest::Update { id, peer_urls }),
         6 => single(Change::AddLearner(new)),
         7 => single(Change::AddVoter(new)),
-        _ => Request::ChangeMembers(draw_change(drill, group, &judged.ids)),
+        _ => Request::ChangeMembers(draw_change(run.drill, group, &run.ids)),
     };
-    ask(judged, drill, node, request)?;
-    if id == id_of(node) && drill.one_in(2) {
-        drill.note(|| format!("member {id} is told that it was removed"));
-        judged.tell_of_removal(node)?;
+    ask(run, node, request)?;
+    if id == id_of(node) && run.drill.one_in(2) {
+        run.drill.note(|| format!("member {id} is told that it was removed"));
+        run.tell_of_removal(node)?;
     }
     Ok(())
 }
 
-fn use_cluster(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
-    let transfer = Request::TransferLeadership(drill.pick(&judged.ids));
-    let request = drill.pick(&[get("key"), put("key", "value"), transfer]);
-    ask(judged, drill, node, request)
+fn use_cluster(run: &mut JudgedCluster<'_>, node: usize) -> Checked {
+    let transfer = Request::TransferLeadership(run.drill.pick(&run.ids));
+    let request = run.drill.pick(&[get("key"), put("key", "value"), transfer]);
+    ask(run, node, request)
 }
 
-fn let_time_pass(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
-    let ticks = drill.within(1..=3);
-    drill.note(|| format!("{ticks} heartbeats pass"));
-    judged.advance(drill, ticks * judged.cluster.intervals.heartbeat)?;
-    ask(judged, drill, node, get("key"))
+fn let_time_pass(run: &mut JudgedCluster<'_>, node: usize) -> Checked {
+    let ticks = run.drill.within(1..=3);
+    run.drill.note(|| format!("{ticks} heartbeats pass"));
+    run.advance(ticks * run.cluster.intervals.heartbeat)?;
+    ask(run, node, get("key"))
 }
 
 /// No timer fires meanwhile, and a round of heartbeats may be under way.
-fn jump_ahead(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
-    drill.note(|| format!("all pause after a heartbeat of member {}", id_of(node)));
-    judged.cluster.fire(node, Timer::Heartbeat);
-    judged.judge(drill)?;
-    let tick = judged.cluster.intervals.heartbeat;
-    let longest = drill.pick(&[2 * tick, MAX_JUMP]);
-    judged.cluster.now += drill.magnitude(tick / 8..=longest);
-    ask(judged, drill, node, get("key"))
+fn jump_ahead(run: &mut JudgedCluster<'_>, node: usize) -> Checked {
+    run.drill.note(|| format!("all pause after a heartbeat of member {}", id_of(node)));
+    run.fire(node, Timer::Heartbeat)?;
+    let tick = run.cluster.intervals.heartbeat;
+    let longest = run.drill.pick(&[2 * tick, MAX_JUMP]);
+    run.cluster.now += run.drill.magnitude(tick / 8..=longest);
+    ask(run, node, get("key"))
 }
 
 /// The second write waits for the batch of the first.
-fn write_to_slow_disk(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
-    let slow = drill.pick(&judged.ids);
-    drill.note(|| format!("the disk of member {slow} hangs for two writes"));
-    judged.cluster.nodes[node_of(slow)].is_disk_held = true;
+fn write_to_slow_disk(run: &mut JudgedCluster<'_>, node: usize) -> Checked {
+    let slow = run.drill.pick(&run.ids);
+    run.drill.note(|| format!("the disk of member {slow} hangs for two writes"));
+    run.cluster.nodes[node_of(slow)].is_disk_held = true;
     for _ in 0..2 {
-        ask(judged, drill, node, put("key", "value"))?;
+        ask(run, node, put("key", "value"))?;
     }
-    judged.settle(drill)?;
-    judged.cluster.nodes[node_of(slow)].is_disk_held = false;
+    run.settle()?;
+    run.cluster.nodes[node_of(slow)].is_disk_held = false;
     Ok(())
 }
 
 /// Impairs a member, which then misses a write and some heartbeats. A change follows during the
 /// outage, or soon after it.
-fn begin_outage(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
-    impair(judged, drill);
-    ask(judged, drill, node, put("key", "value"))?;
-    let ticks = drill.pick(&[2, 6, 7]);
-    judged.advance(drill, ticks * judged.cluster.intervals.heartbeat)?;
-    if drill.one_in(2) {
-        heal(judged, drill, node)?;
-        let_time_pass(judged, drill, node)?;
+fn begin_outage(run: &mut JudgedCluster<'_>, node: usize) -> Checked {
+    impair(run);
+    ask(run, node, put("key", "value"))?;
+    let ticks = run.drill.pick(&[2, 6, 7]);
+    run.advance(ticks * run.cluster.intervals.heartbeat)?;
+    if run.drill.one_in(2) {
+        heal(run, node)?;
+        let_time_pass(run, node)?;
     }
-    let id = drill.pick(&judged.ids);
-    let is_voter = judged.cluster.member(node).view().configuration.is_voter(id);
+    let id = run.drill.pick(&run.ids);
+    let is_voter = run.cluster.member(node).view().configuration.is_voter(id);
     let change = if is_voter { Change::Remove(id) } else { Change::AddVoter(id) };
-    let leader = judged.cluster.leader().unwrap_or(node);
-    ask(judged, drill, leader, Request::ChangeMembers(MembershipChange::single(change)))
+    let leader = run.cluster.leader().unwrap_or(node);
+    ask(run, leader, Request::ChangeMembers(MembershipChange::single(change)))
 }
 
-fn impair(judged: &mut JudgedCluster, drill: &mut Drill) {
-    let id = drill.pick(&judged.ids);
-    let cluster = &mut judged.cluster;
+fn impair(run: &mut JudgedCluster<'_>) {
+    let id = run.drill.pick(&run.ids);
+    let cluster = &mut run.cluster;
     let node = &mut cluster.nodes[node_of(id)];
-    let impairment = match drill.within(0..=7) {
+    let impairment = match run.drill.within(0..=7) {
         0..=2 => {
             node.is_isolated = true;
             "is cut off"
@@ -267,13 +266,13 @@ fn impair(judged: &mut JudgedCluster, drill: &mut Drill) {
             "gets no appends"
         }
     };
-    drill.note(|| format!("member {id} {impairment}"));
+    run.drill.note(|| format!("member {id} {impairment}"));
 }
 
-fn heal(judged: &mut JudgedCluster, drill: &mut Drill, _: usize) -> Checked {
-    drill.note(|| "all faults end".to_owned());
-    judged.cluster.network = Box::new(|_| Delivery::Deliver);
-    for node in &mut judged.cluster.nodes {
+fn heal(run: &mut JudgedCluster<'_>, _: usize) -> Checked {
+    run.drill.note(|| "all faults end".to_owned());
+    run.cluster.network = Box::new(|_| Delivery::Deliver);
+    for node in &mut run.cluster.nodes {
         node.is_isolated = false;
         node.is_disk_held = false;
         node.held_timers.clear();
@@ -283,42 +282,39 @@ fn heal(judged: &mut JudgedCluster, drill: &mut Drill, _: usize) -> Checked {
 }
 
 /// A member returns with another version, which it has to announce.
-fn restart(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
-    let minor = drill.around(Version::OURS.minor.into()) as u32;
-    judged.cluster.nodes[node].config.attributes.version = Some(Version { minor, ..Version::OURS });
-    drill.note(|| format!("member {} restarts with the minor version {minor}", id_of(node)));
-    judged.start(drill, node)
+fn restart(run: &mut JudgedCluster<'_>, node: usize) -> Checked {
+    let minor = run.drill.around(Version::OURS.minor.into()) as u32;
+    run.cluster.nodes[node].config.attributes.version = Some(Version { minor, ..Version::OURS });
+    run.drill.note(|| format!("member {} restarts with the minor version {minor}", id_of(node)));
+    run.start(node)
 }
 
 /// Sends what a peer with an empty disk, or with an outdated list of members, would send.
-fn mention_first_start(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
+fn mention_first_start(run: &mut JudgedCluster<'_>, node: usize) -> Checked {
     let from = id_of(node);
-    for to in judged.ids.clone().into_iter().filter(|to| *to != from) {
-        let message = drill.pick(&[FirstStartMessage::Question, FirstStartMessage::HasStarted]);
-        drill.note(|| format!("member {to} gets {message:?} from {from}"));
-        judged.cluster.deliver(message.between(from, to));
-        judged.judge(drill)?;
+    for to in run.ids.clone().into_iter().filter(|to| *to != from) {
+        let message = run.drill.pick(&[FirstStartMessage::Question, FirstStartMessage::HasStarted]);
+        run.drill.note(|| format!("member {to} gets {message:?} from {from}"));
+        run.deliver(message.between(from, to))?;
     }
     Ok(())
 }
 
 /// Delivers a copy of a message early. A forwarded request may be meant for an earlier term.
-fn disturb_message(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
-    change_members(judged, drill, node)?;
-    let Some(mut message) = judged.cluster.messages.back().cloned() else { return Ok(()) };
+fn disturb_message(run: &mut JudgedCluster<'_>, node: usize) -> Checked {
+    change_members(run, node)?;
+    let Some(mut message) = run.cluster.messages.back().cloned() else { return Ok(()) };
     if let PeerMessage::Ask { term: Term(term @ 2..), .. } = &mut message {
-        *term -= drill.within(0..=1);
+        *term -= run.drill.within(0..=1);
     }
-    drill.note(|| format!("member {} gets a copy of the last message", message.to()));
-    judged.cluster.deliver(message);
-    judged.judge(drill)
+    run.drill.note(|| format!("member {} gets a copy of the last message", message.to()));
+    run.deliver(message)
 }
 
 /// Sets the clock back while a round of heartbeats is under way.
-fn set_clock_back(judged: &mut JudgedCluster, drill: &mut Drill, node: usize) -> Checked {
-    drill.note(|| format!("the clock is set back after a heartbeat of member {}", id_of(node)));
-    judged.cluster.fire(node, Timer::Heartbeat);
-    judged.judge(drill)?;
-    judged.cluster.now -= 1;
+fn set_clock_back(run: &mut JudgedCluster<'_>, node: usize) -> Checked {
+    run.drill.note(|| format!("the clock is set back after a heartbeat of member {}", id_of(node)));
+    run.fire(node, Timer::Heartbeat)?;
+    run.cluster.now -= 1;
     Ok(())
 }

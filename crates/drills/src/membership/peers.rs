@@ -12,7 +12,7 @@ use quorate_member::{
 use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId};
 use quorate_raft_drills::group_rules::members;
 
-use super::step::Step;
+use super::facts::Step;
 
 /// A log that ends here holds nothing that a peer has sent.
 const FOUNDING_ENTRY: LogIndex = LogIndex(1);
@@ -35,7 +35,7 @@ impl Peers {
         self.check_first_start(step, drill)?;
         self.check_acknowledgements(step)?;
         let Step { before, after, .. } = step;
-        let [old, new] = [before, after].map(|it| (it.leader, it.commit, &it.group));
+        let [old, new] = [before, *after].map(|it| (it.leader, it.commit, &it.group));
         if old != new || step.input.is_none() {
             self.check_admission(step, ids)?;
         }
@@ -66,7 +66,7 @@ impl Peers {
         match FirstStartMessage::of(message) {
             Some(FirstStartMessage::Question) => {
                 let answer =
-                    step.sent().filter(|it| it.to() == from).find_map(FirstStartMessage::of);
+                    step.record.sent().filter(|it| it.to() == from).find_map(FirstStartMessage::of);
                 let has_started = answer.map(|it| it == FirstStartMessage::HasStarted);
                 same("has-started", has_started, Some(has_announcement(step, from)))?;
             }
@@ -77,7 +77,7 @@ impl Peers {
             }
             _ if is_empty && !self.cleared_by.contains(&from) => {
                 let has_elected = (before.term, before.vote) == (after.term, Some(from));
-                let helps = match step.received().map(|it| &it.body) {
+                let helps = match step.received_by_raft().map(|it| &it.body) {
                     Some(Body::RequestVote { last_index, .. }) => {
                         *last_index > FOUNDING_ENTRY && after.vote == Some(from)
                     }
@@ -90,7 +90,11 @@ impl Peers {
             }
             _ => {}
         }
-        same("halts", step.outputs.iter().any(|it| matches!(it, Output::Halt(_))), has_to_halt)
+        same(
+            "halts",
+            step.record.outputs.iter().any(|it| matches!(it, Output::Halt(_))),
+            has_to_halt,
+        )
     }
 
     /// An acknowledgement waits for its own write, and for no later one.
@@ -98,7 +102,8 @@ impl Peers {
         if step.after.term != step.before.term {
             self.unacknowledged.clear();
         }
-        let is_append = step.received().is_some_and(|it| matches!(it.body, Body::Append { .. }));
+        let is_append =
+            step.received_by_raft().is_some_and(|it| matches!(it.body, Body::Append { .. }));
         if is_append && step.after.last > step.before.last {
             self.unacknowledged.insert(step.after.last);
         }
@@ -114,7 +119,7 @@ impl Peers {
     fn check_admission(&mut self, step: &Step<'_>, ids: &[NodeId]) -> Checked {
         let view = step.member.view();
         let first_seen = view.snapshot.index.max(step.before.commit);
-        for (_, committed) in step.history.range(first_seen..=view.commit) {
+        for (_, committed) in step.facts.history.range(first_seen..=view.commit) {
             self.once_committed.extend(committed.known.keys());
         }
         self.once_committed.extend(step.config.founders.iter().flatten());
@@ -172,7 +177,7 @@ fn has_announcement(step: &Step<'_>, peer: NodeId) -> bool {
 
 /// The request about members that the step has appended, or has sent to the leader.
 fn proposed(step: &Step<'_>) -> Option<MembersRequest> {
-    let forwarded = step.sent().find_map(|message| {
+    let forwarded = step.record.sent().find_map(|message| {
         let PeerMessage::Propose { term, payload, .. } = message else { return None };
         about_members(&Entry { term: *term, kind: EntryKind::Request, payload: payload.clone() })
     });

@@ -7,8 +7,8 @@ use quorate_member::{Input, Request, Time};
 use quorate_raft::{Body, Configuration};
 use quorate_raft_drills::group_rules::is_quorum;
 
+use super::facts::Step;
 use super::followers::Followers;
-use super::step::Step;
 
 const MILLION: u128 = 1_000_000;
 
@@ -61,7 +61,7 @@ impl ReadLease {
     }
 
     fn follow(&mut self, step: &Step<'_>, followers: &Followers) {
-        let Step { before, after, config, .. } = *step;
+        let Step { before, after, config, .. } = step;
         for body in step.sent_bodies() {
             self.has_asked_successor |= *body == Body::TimeoutNow;
             if let Body::Heartbeat { round, .. } = *body {
@@ -86,7 +86,7 @@ impl ReadLease {
         self.safe_until = self.safe_until.max(confirmed.map_or(0, |(_, at)| at + length));
         if self.has_begun_transfer || before.group != after.group {
             self.owed_until = 0;
-        } else if let Some(message) = step.received().filter(|it| it.term == after.term)
+        } else if let Some(message) = step.received_by_raft().filter(|it| it.term == after.term)
             && let Body::HeartbeatReply { round, .. } = message.body
             && after.group.voters.contains(&message.from)
             && confirms(&after.group, round)

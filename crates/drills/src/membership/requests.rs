@@ -12,7 +12,7 @@ use quorate_raft::{LogIndex, NodeId, Term};
 use quorate_raft_drills::group_rules::votes;
 
 use super::decision::Leader;
-use super::step::Step;
+use super::facts::Step;
 
 #[derive(Default)]
 pub(super) struct Requests {
@@ -68,7 +68,7 @@ impl Requests {
         } else if step.before.leads {
             return self.decide(token, request.clone(), refusal, leader);
         }
-        for message in step.sent().filter(|message| message.to() == known) {
+        for message in step.record.sent().filter(|message| message.to() == known) {
             if let PeerMessage::Ask { ticket, .. } = message {
                 self.forwarded.insert(ticket.number, (token, Some(request.clone())));
                 return same("refusal", refusal, None);
@@ -81,7 +81,7 @@ impl Requests {
         let step @ Step { before, after, .. } = leader.step;
         let (token, request) = self.forwarded.get_mut(&number).expect("a client has asked");
         let token = *token;
-        let refusal = step.sent().find_map(|message| match *message {
+        let refusal = step.record.sent().find_map(|message| match *message {
             PeerMessage::Refuse { number: refused, error, .. } if refused == number => Some(error),
             _ => None,
         });

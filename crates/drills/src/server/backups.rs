@@ -8,8 +8,7 @@ use quorate_mvcc::{Change, LeaseGrantRequest, RangeRequest, Revision};
 use quorate_oracle::etcd_model::{Model, every_key};
 use quorate_raft::LogIndex;
 
-use crate::member_checks::await_agreement;
-use crate::member_harness::{Cluster, id_of};
+use crate::harness::{Cluster, await_agreement, id_of};
 
 /// A restored store writes its records once it has so many bytes of them.
 const FLUSH_BYTES: u32 = 64;

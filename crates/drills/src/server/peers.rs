@@ -11,8 +11,7 @@ use quorate_member::{
 };
 use quorate_raft::{LogIndex, NodeId};
 
-use crate::member_checks::{await_agreement, check_outputs};
-use crate::member_harness::{Cluster, attributes_of, id_of, node_of};
+use crate::harness::{Cluster, attributes_of, await_agreement, check_outputs, id_of, node_of};
 
 const STEPS: u32 = 14;
 const MAX_MEMBERS: usize = 4;

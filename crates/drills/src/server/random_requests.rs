@@ -4,7 +4,7 @@
 use quorate_auth::{AuthRevision, Permission, PermissionKind, Request as Auth};
 use quorate_drill::Drill;
 use quorate_member::{Alarm, AlarmKind, LeaseRequest, MembersRequest, Request, alarms, wire};
-use quorate_mvcc::{CompactRequest, LeaseId, LeaseRevokeRequest, Revision, Ttl};
+use quorate_mvcc::{LeaseId, LeaseRevokeRequest, Revision, Ttl};
 use quorate_oracle::etcd_model::State;
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use quorate_proto::etcdserverpb::request_op::Request as Operation;
@@ -12,6 +12,7 @@ use quorate_proto::etcdserverpb::{AlarmRequest, CompactionRequest, InternalRaftR
 use quorate_raft::NodeId;
 
 use super::kv_messages;
+use crate::harness::compact;
 
 pub(super) const USERS: [&str; 6] = ["root", "root", "u", "u", "v", ""];
 const ROLES: [&str; 6] = ["root", "r", "r", "r", "s", ""];
@@ -32,7 +33,7 @@ pub(super) fn request(drill: &mut Drill, state: &State) -> (Request, Option<Inte
         12 => {
             let revision = drill.around(state.revision.0 as u64) as i64;
             message.compaction = Some(CompactionRequest { revision, physical: false });
-            Request::Compact(CompactRequest { revision: Revision(revision) })
+            compact(Revision(revision))
         }
         _ => match kv_messages::operation(drill, state.revision.0, 0) {
             Operation::RequestRange(range) => {

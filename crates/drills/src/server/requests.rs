@@ -17,8 +17,9 @@ use quorate_raft::{Body, Configuration, LogIndex, Message, NodeId, Term};
 use super::backups::Backup;
 use super::random_requests::{self, USERS};
 use super::{counters, kv_messages};
-use crate::member_checks::{await_agreement, check_outputs};
-use crate::member_harness::{Cluster, MILLISECOND, SECOND, describe, id_of, node_of, sender};
+use crate::harness::{
+    Cluster, MILLISECOND, SECOND, await_agreement, check_outputs, describe, id_of, node_of, sender,
+};
 
 const STEPS: u32 = 90;
 

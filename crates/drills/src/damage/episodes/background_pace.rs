@@ -9,7 +9,8 @@ use quorate_vfs::DiskPath;
 
 use crate::damage::counted_reads::{self, Reads};
 use crate::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster};
-use crate::damage::{MAX_JUMP, files, rest};
+use crate::damage::{files, rest};
+use crate::harness::{Judged, MAX_JUMP};
 
 /// More upkeeps than a few rounds of scrubbing take, at one file each.
 const MAX_SCRUB_STEPS: u32 = 200;
@@ -92,8 +93,7 @@ fn finish_compaction(run: &mut MonitoredCluster<'_>, node: usize, is_awaited: bo
         let goes_on = run.member(node).has_pending_work();
         let state = &run.cluster.nodes[node];
         if !goes_on && state.batch.is_some() {
-            run.cluster.complete_batch(node);
-            run.judge()?;
+            run.complete_batch(node)?;
             continue;
         }
         let has_timer = state.timers.contains_key(&Timer::Compaction);

@@ -17,7 +17,7 @@ use quorate_world::{Exposed, FileKind};
 use crate::damage::files::{self, Record};
 use crate::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster};
 use crate::damage::{disturbances, messages, rest};
-use crate::member_harness::{Delivery, id_of, put};
+use crate::harness::{Delivery, Judged, id_of, put};
 
 /// Retry intervals that are ample to find damage, and to ask each peer in turn.
 const REPAIR_RETRIES: u64 = 24;

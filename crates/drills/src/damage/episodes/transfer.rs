@@ -11,7 +11,7 @@ use crate::damage::files::{self, Record};
 use crate::damage::messages::{held, snapshot_in, store_message};
 use crate::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster};
 use crate::damage::{disturbances, rest, transfer_cost};
-use crate::member_harness::Delivery;
+use crate::harness::{Delivery, Judged};
 
 /// Far more entries than lie between two snapshots and stay before one.
 const MAX_LAG: u64 = 100;
@@ -130,7 +130,7 @@ fn overtake_offer(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
     let copy = run.sent.iter().rfind(|it| is_record(it)).cloned();
     if let Some(copy) = copy.filter(|_| run.sometimes(2, "a copy of the record arrives")) {
         run.drill.mark("repair-drill:offer-overtaken");
-        run.deliver(copy)?;
+        run.convey(copy)?;
         let upkeeps = run.drill.within(0..=1);
         run.pass(upkeeps)?;
         run.deliver_held(MAX_STEPS)?;

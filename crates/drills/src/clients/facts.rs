@@ -1,89 +1,28 @@
-//! What the checks see: one step of one member, and the committed log with the model's outcomes.
+//! What the checks know besides a member's step: the committed log with the model's outcomes.
 
 use prost::Message as _;
 use quorate_auth::{AuthRevision, Identity};
 use quorate_drill::Checked;
 use quorate_drill::verdict::require;
-use quorate_member::{
-    Activity, Config, EntryKind, Error, Input, Member, Output, PeerMessage, Request, RequestToken,
-    Response, Timer,
-};
+use quorate_member::{EntryKind, Error, Input, Member, Request, Timer};
 use quorate_oracle::etcd_model::{Model, Outcome};
 use quorate_proto::etcdserverpb::InternalRaftRequest;
-use quorate_raft::{LogIndex, NodeId, Role, Term};
+use quorate_raft::{LogIndex, NodeId};
 
-use crate::member_harness::SECOND;
+use crate::harness::{SECOND, State};
 
 /// The interval of the members' periodic tasks.
 pub(super) const TICK: u64 = SECOND / 4;
 
-pub(super) struct Step<'a> {
-    pub(super) node: usize,
-    pub(super) now: u64,
+pub(super) type Step<'a> = crate::harness::Step<'a, Facts<'a>>;
+
+pub(super) struct Facts<'a> {
     /// When the last pause of all members ended.
     pub(super) resumed_at: u64,
-    /// `None` for a start.
-    pub(super) input: Option<&'a Input>,
-    pub(super) outputs: &'a [Output],
-    pub(super) before: Condition,
-    pub(super) after: Condition,
-    pub(super) member: &'a Member,
-    pub(super) config: &'a Config,
     pub(super) step_limit: u64,
     /// Whether the drill has damaged this member's store.
     pub(super) has_rot: bool,
     pub(super) log: &'a CommittedLog,
-}
-
-/// A member between two steps.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Condition {
-    pub(super) leadership: Leadership,
-    pub(super) applied: LogIndex,
-    pub(super) commit: LogIndex,
-    pub(super) last_index: LogIndex,
-    pub(super) is_caught_up: bool,
-    pub(super) is_in_long_write: bool,
-    pub(super) has_watch_behind: bool,
-    pub(super) knows_damage: bool,
-    pub(super) unwritten_bytes: u64,
-    pub(super) waiting: usize,
-    pub(super) activity: Activity,
-}
-
-#[derive(Clone, Copy, Default, PartialEq)]
-pub(super) struct Leadership {
-    pub(super) term: Term,
-    pub(super) leader: Option<NodeId>,
-    pub(super) leads: bool,
-    pub(super) hands_over: bool,
-    /// Messages wait until the term and the vote are on the disk.
-    pub(super) is_durable: bool,
-}
-
-impl Condition {
-    pub(super) fn of(member: &Member) -> Condition {
-        let view = member.view();
-        Condition {
-            leadership: Leadership {
-                term: view.term,
-                leader: view.leader,
-                leads: view.role == Role::Leader,
-                hands_over: view.transfer.is_some(),
-                is_durable: (view.durable.term, view.durable.vote) == (view.term, view.vote),
-            },
-            applied: member.applied(),
-            commit: view.commit,
-            last_index: view.log.last_index(),
-            is_caught_up: member.is_caught_up(),
-            is_in_long_write: member.store().is_in_long_write(),
-            has_watch_behind: member.watches().behind_count() > 0,
-            knows_damage: member.damage().next().is_some(),
-            unwritten_bytes: member.unwritten_bytes(),
-            waiting: member.waiting(),
-            activity: member.activity(),
-        }
-    }
 }
 
 impl Step<'_> {
@@ -94,12 +33,18 @@ impl Step<'_> {
         case: &str,
         text: impl FnOnce() -> String,
     ) -> Checked {
-        require(holds, case, || format!("n{} {}", self.node, text()))
+        require(holds, case, || format!("n{} {}", self.record.node, text()))
     }
 
     /// Whether a wait is over, and the member has had two ticks to notice that.
     pub(super) fn is_well_past(&self, since: u64, wait: u64) -> bool {
-        self.now.saturating_sub(since.saturating_add(wait).max(self.resumed_at)) > 2 * TICK
+        self.now.saturating_sub(since.saturating_add(wait).max(self.facts.resumed_at)) > 2 * TICK
+    }
+
+    pub(super) fn changes_leadership(&self) -> bool {
+        let leadership =
+            |it: &State| (it.term, it.leader, it.transfer.is_some(), it.is_vote_durable);
+        leadership(&self.before) != leadership(self.after)
     }
 
     pub(super) fn continues_long_write(&self) -> bool {
@@ -108,27 +53,10 @@ impl Step<'_> {
             && self.after.applied < self.after.commit
     }
 
-    pub(super) fn received(&self) -> Option<&PeerMessage> {
-        if let Input::Peer(message) = self.input? { Some(message) } else { None }
-    }
-
-    pub(super) fn sent(&self) -> impl Iterator<Item = &PeerMessage> {
-        self.outputs.iter().filter_map(|it| if let Output::Send(it) = it { Some(it) } else { None })
-    }
-
     /// The requests that the step has applied, or skipped by a snapshot.
     pub(super) fn applied(&self) -> &[Logged] {
-        let end = |last| self.log.entries.partition_point(|entry| entry.index <= last);
-        &self.log.entries[end(self.before.applied)..end(self.after.applied)]
-    }
-
-    pub(super) fn replies(
-        &self,
-    ) -> impl Iterator<Item = (&RequestToken, &Result<Response, Error>)> + Clone {
-        self.outputs.iter().filter_map(|output| match output {
-            Output::Reply { token, result } => Some((token, result)),
-            _ => None,
-        })
+        let end = |last| self.facts.log.entries.partition_point(|entry| entry.index <= last);
+        &self.facts.log.entries[end(self.before.applied)..end(self.after.applied)]
     }
 
     pub(super) fn has_restored(&self) -> bool {

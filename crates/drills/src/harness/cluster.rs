@@ -6,100 +6,104 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use bytes::Bytes;
 use quorate_drill::Drill;
 use quorate_member::{
-    Attributes, BatchId, Config, Error, HaltReason, Input, LeaseRequest, Member, Output,
-    PeerMessage, Recovery, RecoveryError, Request, RequestToken, Response, Time, Timer, Version,
+    Attributes, BatchId, Config, Error, HaltReason, Input, Member, Output, PeerMessage, Recovery,
+    RecoveryError, Request, RequestToken, Response, Time, Timer, Version,
 };
-use quorate_mvcc::{LeaseId, PutRequest, RangeRequest};
 use quorate_raft::{NodeId, Role};
 use quorate_vfs::{DiskOp, MemDisk};
 
-pub(super) const MILLISECOND: u64 = 1_000_000;
-pub(super) const SECOND: u64 = 1_000 * MILLISECOND;
+pub(crate) const MILLISECOND: u64 = 1_000_000;
+pub(crate) const SECOND: u64 = 1_000 * MILLISECOND;
+/// The longest jump of a clock: about two years.
+pub(crate) const MAX_JUMP: u64 = 1 << 56;
 
 const CLUSTER_ID: u64 = 7;
 /// No drill has this much to do at one moment, unless members answer each other without end.
-const MAX_STEPS_AT_ONCE: u32 = 100_000;
+pub(super) const MAX_STEPS_AT_ONCE: u32 = 100_000;
 
-pub(super) struct Cluster {
-    pub(super) nodes: Vec<Node>,
+pub(crate) struct Cluster {
+    pub(crate) nodes: Vec<Node>,
     /// The clock of all members, in nanoseconds.
-    pub(super) now: u64,
-    pub(super) intervals: Intervals,
+    pub(crate) now: u64,
+    pub(crate) intervals: Intervals,
     /// The messages under way, oldest first.
-    pub(super) messages: VecDeque<PeerMessage>,
+    pub(crate) messages: VecDeque<PeerMessage>,
     /// What [`Cluster::step`] does with each message.
-    pub(super) network: Box<dyn Fn(&PeerMessage) -> Delivery>,
+    pub(crate) network: Box<dyn Fn(&PeerMessage) -> Delivery>,
     /// The answers that the drill has not taken yet.
-    pub(super) replies: BTreeMap<RequestToken, Result<Response, Error>>,
-    /// All inputs and outputs in their order. The drill may drain it.
-    pub(super) records: Vec<Record>,
+    pub(crate) replies: BTreeMap<RequestToken, Result<Response, Error>>,
+    /// The members' steps in their order. The drill may drain it.
+    pub(crate) records: Vec<Record>,
     next_token: u64,
 }
 
-pub(super) struct Node {
+pub(crate) struct Node {
     /// The configuration of the next start.
-    pub(super) config: Config,
+    pub(crate) config: Config,
     /// `None` while it is down.
-    pub(super) member: Option<Member>,
-    pub(super) disk: MemDisk,
+    pub(crate) member: Option<Member>,
+    pub(crate) disk: MemDisk,
     /// The batch that waits for the disk.
-    pub(super) batch: Option<(BatchId, Vec<DiskOp>)>,
+    pub(crate) batch: Option<(BatchId, Vec<DiskOp>)>,
     /// When each running timer is due.
-    pub(super) timers: BTreeMap<Timer, u64>,
+    pub(crate) timers: BTreeMap<Timer, u64>,
     /// The timers that fire only by [`Cluster::fire`].
-    pub(super) held_timers: Vec<Timer>,
+    pub(crate) held_timers: Vec<Timer>,
     /// Whether its batches complete only by [`Cluster::complete_batch`].
-    pub(super) is_disk_held: bool,
+    pub(crate) is_disk_held: bool,
     /// Whether [`Cluster::step`] drops all messages from and to it.
-    pub(super) is_isolated: bool,
-    pub(super) halted: Option<HaltReason>,
+    pub(crate) is_isolated: bool,
+    pub(crate) halted: Option<HaltReason>,
 }
 
 /// The durations of the timers that a member's configuration does not set, in nanoseconds.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Intervals {
-    pub(super) heartbeat: u64,
-    pub(super) housekeeping: u64,
-    pub(super) upkeep: u64,
-    pub(super) compaction: u64,
-    pub(super) watches: u64,
+pub(crate) struct Intervals {
+    pub(crate) heartbeat: u64,
+    pub(crate) housekeeping: u64,
+    pub(crate) upkeep: u64,
+    pub(crate) compaction: u64,
+    pub(crate) watches: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Delivery {
+pub(crate) enum Delivery {
     Deliver,
     /// The message stays in the queue, and later ones overtake it.
     Hold,
     Drop,
 }
 
-#[derive(Clone, Debug)]
-pub(super) struct Record {
-    pub(super) at: u64,
-    pub(super) node: usize,
-    pub(super) event: Event,
+/// One step of one member.
+pub(crate) struct Record {
+    pub(crate) at: u64,
+    pub(crate) node: usize,
+    /// `None` for a start, or a call of another method.
+    pub(crate) input: Option<Input>,
+    pub(crate) outputs: Vec<Output>,
 }
 
-#[derive(Clone, Debug)]
-pub(super) enum Event {
-    Start,
-    Input(Input),
-    Output(Output),
+impl Record {
+    pub(crate) fn sent(&self) -> impl Iterator<Item = &PeerMessage> {
+        self.outputs.iter().filter_map(|output| match output {
+            Output::Send(message) => Some(message),
+            _ => None,
+        })
+    }
 }
 
 impl Cluster {
     /// Founders that have started. The first one leads, and all have published their names.
-    pub(super) fn with_leader(size: usize, configure: &dyn Fn(&mut Config)) -> Cluster {
+    pub(crate) fn with_leader(size: usize, configure: &dyn Fn(&mut Config)) -> Cluster {
         let mut cluster = Cluster::stopped(size, configure);
         cluster.start_all();
         cluster
     }
 
     /// Founders with empty disks, which have not started yet.
-    pub(super) fn stopped(size: usize, configure: &dyn Fn(&mut Config)) -> Cluster {
+    pub(crate) fn stopped(size: usize, configure: &dyn Fn(&mut Config)) -> Cluster {
         let mut cluster = Cluster {
             nodes: Vec::new(),
             now: SECOND,
@@ -126,7 +130,7 @@ impl Cluster {
     }
 
     /// Adds a node with an empty disk, which will join the cluster. It has not started yet.
-    pub(super) fn add_node(&mut self, configure: &dyn Fn(&mut Config)) -> usize {
+    pub(crate) fn add_node(&mut self, configure: &dyn Fn(&mut Config)) -> usize {
         let node = self.nodes.len();
         let mut config = Config::new(id_of(node), CLUSTER_ID, None, (node as u64) << 48);
         config.attributes = attributes_of(node);
@@ -149,7 +153,7 @@ impl Cluster {
     }
 
     /// Starts all nodes, elects the first, and waits for their names and the cluster's version.
-    pub(super) fn start_all(&mut self) {
+    pub(crate) fn start_all(&mut self) {
         for node in 0..self.nodes.len() {
             self.start(node).expect("a member starts from an undamaged disk");
         }
@@ -161,20 +165,19 @@ impl Cluster {
     }
 
     /// Starts a member from its disk. One that still runs is killed first.
-    pub(super) fn start(&mut self, node: usize) -> Result<Recovery, RecoveryError> {
+    pub(crate) fn start(&mut self, node: usize) -> Result<Recovery, RecoveryError> {
         self.kill(node);
         let Node { config, disk, member, halted, .. } = &mut self.nodes[node];
         config.first_request_id += 1 << 32;
         let (started, recovery) = Member::start(config.clone(), disk, Time(self.now))?;
         *member = Some(started);
         *halted = None;
-        self.record(node, Event::Start);
-        self.collect(node);
+        self.collect(node, None);
         Ok(recovery)
     }
 
     /// Ends a member's process. Its waiting batch is never written.
-    pub(super) fn kill(&mut self, node: usize) {
+    pub(crate) fn kill(&mut self, node: usize) {
         let node = &mut self.nodes[node];
         node.member = None;
         node.batch = None;
@@ -182,18 +185,18 @@ impl Cluster {
     }
 
     /// Kills a member, and its disk loses all that is not synced.
-    pub(super) fn crash(&mut self, node: usize) {
+    pub(crate) fn crash(&mut self, node: usize) {
         self.kill(node);
         self.nodes[node].disk.power_loss(|_| false);
     }
 
-    pub(super) fn restart(&mut self, node: usize) -> Recovery {
+    pub(crate) fn restart(&mut self, node: usize) -> Recovery {
         self.crash(node);
         self.start(node).expect("a member starts from an undamaged disk")
     }
 
     /// Ends the election timeout of all followers, lets this one stand, and settles.
-    pub(super) fn campaign(&mut self, node: usize) {
+    pub(crate) fn campaign(&mut self, node: usize) {
         for other in self.running() {
             if self.member(other).view().role != Role::Leader {
                 self.fire(other, Timer::Election);
@@ -205,49 +208,49 @@ impl Cluster {
         self.settle();
     }
 
-    pub(super) fn member(&self, node: usize) -> &Member {
+    pub(crate) fn member(&self, node: usize) -> &Member {
         self.nodes[node].member.as_ref().expect("the member is up")
     }
 
     /// The members that are up and have not halted.
-    pub(super) fn running(&self) -> Vec<usize> {
+    pub(crate) fn running(&self) -> Vec<usize> {
         let runs = |node: &Node| node.member.is_some() && node.halted.is_none();
         (0..self.nodes.len()).filter(|node| runs(&self.nodes[*node])).collect()
     }
 
     /// The running leader of the highest term.
-    pub(super) fn leader(&self) -> Option<usize> {
+    pub(crate) fn leader(&self) -> Option<usize> {
         let leads = |node: &usize| self.member(*node).view().role == Role::Leader;
         self.running().into_iter().filter(leads).max_by_key(|node| self.member(*node).view().term)
     }
 
     /// Calls a method of a member that is up, and queues its outputs.
-    pub(super) fn with_member<T>(
+    pub(crate) fn with_member<T>(
         &mut self,
         node: usize,
         call: impl FnOnce(&mut Member, &MemDisk) -> T,
     ) -> T {
         let Node { member, disk, .. } = &mut self.nodes[node];
         let result = call(member.as_mut().expect("the member is up"), disk);
-        self.collect(node);
+        self.collect(node, None);
+        self.records.pop_if(|record| record.outputs.is_empty());
         result
     }
 
     /// Hands a member an input. It is lost if the member is down or does not exist.
-    pub(super) fn input(&mut self, node: usize, input: Input) {
-        if self.nodes.get(node).is_some_and(|node| node.member.is_some()) {
-            let now = Time(self.now);
-            self.record(node, Event::Input(input.clone()));
-            self.with_member(node, |member, disk| member.handle(now, input, disk));
+    pub(crate) fn input(&mut self, node: usize, input: Input) {
+        if let Some(Node { member: Some(member), disk, .. }) = self.nodes.get_mut(node) {
+            member.handle(Time(self.now), input.clone(), disk);
+            self.collect(node, Some(input));
         }
     }
 
     /// Hands in a request, whose answer will be in `replies`.
-    pub(super) fn request(&mut self, node: usize, request: Request) -> RequestToken {
+    pub(crate) fn request(&mut self, node: usize, request: Request) -> RequestToken {
         self.request_as(node, None, request)
     }
 
-    pub(super) fn request_as(
+    pub(crate) fn request_as(
         &mut self,
         node: usize,
         credential: Option<String>,
@@ -260,13 +263,13 @@ impl Cluster {
     }
 
     /// Hands in a request, and waits for its answer.
-    pub(super) fn call(&mut self, node: usize, request: Request) -> Result<Response, Error> {
+    pub(crate) fn call(&mut self, node: usize, request: Request) -> Result<Response, Error> {
         let token = self.request(node, request);
         self.await_reply(node, token).expect("a member answers each request")
     }
 
     /// Settles, and lets time pass until the answer comes, or is long overdue.
-    pub(super) fn await_reply(
+    pub(crate) fn await_reply(
         &mut self,
         node: usize,
         token: RequestToken,
@@ -277,18 +280,18 @@ impl Cluster {
     }
 
     /// Fires a timer now, whether it is due or not.
-    pub(super) fn fire(&mut self, node: usize, timer: Timer) {
+    pub(crate) fn fire(&mut self, node: usize, timer: Timer) {
         self.nodes[node].timers.remove(&timer);
         self.input(node, Input::Timer(timer));
     }
 
     /// Delivers a message, whatever the network says.
-    pub(super) fn deliver(&mut self, message: PeerMessage) {
+    pub(crate) fn deliver(&mut self, message: PeerMessage) {
         self.input(node_of(message.to()), Input::Peer(message));
     }
 
     /// Carries out the batch that waits, if there is one, and hands in the disk's result.
-    pub(super) fn complete_batch(&mut self, node: usize) {
+    pub(crate) fn complete_batch(&mut self, node: usize) {
         if let Some((batch, operations)) = self.nodes[node].batch.take() {
             let result = DiskOp::execute_all(&operations, &mut self.nodes[node].disk);
             self.input(node, Input::Disk { batch, result });
@@ -296,7 +299,7 @@ impl Cluster {
     }
 
     /// Completes one batch, or else delivers or drops one message. False if all that waits is held.
-    pub(super) fn step(&mut self) -> bool {
+    pub(crate) fn step(&mut self) -> bool {
         if let Some(node) = self.nodes.iter().position(|it| it.batch.is_some() && !it.is_disk_held)
         {
             self.complete_batch(node);
@@ -314,14 +317,14 @@ impl Cluster {
     }
 
     /// Steps until all that waits is held. No time passes, and no timer fires.
-    pub(super) fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         let ends = (0..MAX_STEPS_AT_ONCE).any(|_| !self.step());
         assert!(ends, "the members send or write without end, though no time passes");
     }
 
     /// Moves the clock to the next timer and fires it. If none is due by `deadline`, it moves the
     /// clock there and returns false.
-    pub(super) fn fire_next_timer(&mut self, deadline: u64) -> bool {
+    pub(crate) fn fire_next_timer(&mut self, deadline: u64) -> bool {
         let timers = self.nodes.iter().enumerate().flat_map(|(index, node)| {
             let free = node.timers.iter().filter(|(timer, _)| !node.held_timers.contains(timer));
             free.map(move |(timer, due)| (*due, index, *timer))
@@ -335,12 +338,12 @@ impl Cluster {
     }
 
     /// Lets time pass, and settles before and after each timer.
-    pub(super) fn advance(&mut self, duration: u64) {
+    pub(crate) fn advance(&mut self, duration: u64) {
         self.advance_until(duration, &|_| false);
     }
 
     /// Advances until the settled cluster meets a condition. False if it has not within `limit`.
-    pub(super) fn advance_until(&mut self, limit: u64, is_met: &dyn Fn(&Cluster) -> bool) -> bool {
+    pub(crate) fn advance_until(&mut self, limit: u64, is_met: &dyn Fn(&Cluster) -> bool) -> bool {
         let deadline = self.now + limit;
         loop {
             self.settle();
@@ -354,14 +357,14 @@ impl Cluster {
     }
 
     /// Moves the clock at once, and runs the members' periodic tasks. No other timer fires.
-    pub(super) fn jump(&mut self, duration: u64) {
+    pub(crate) fn jump(&mut self, duration: u64) {
         self.now += duration;
         self.running().into_iter().for_each(|node| self.fire(node, Timer::Upkeep));
         self.settle();
     }
 
     /// Settles, and takes all steps of long work. No time passes.
-    pub(super) fn settle_work(&mut self) {
+    pub(crate) fn settle_work(&mut self) {
         let ends = (0..MAX_STEPS_AT_ONCE).any(|_| {
             self.settle();
             let busy = self.running().into_iter().find(|it| self.member(*it).has_pending_work());
@@ -371,7 +374,7 @@ impl Cluster {
     }
 
     /// Makes a note at the cluster's time.
-    pub(super) fn note(&self, drill: &mut Drill, text: impl FnOnce() -> String) {
+    pub(crate) fn note(&self, drill: &mut Drill, text: impl FnOnce() -> String) {
         drill.set_time(self.now);
         drill.note(text);
     }
@@ -384,13 +387,11 @@ impl Cluster {
         (self.network)(message)
     }
 
-    fn record(&mut self, node: usize, event: Event) {
-        self.records.push(Record { at: self.now, node, event });
-    }
-
-    fn collect(&mut self, node: usize) {
+    /// Queues the outputs of a step, and records it.
+    fn collect(&mut self, node: usize, input: Option<Input>) {
+        let mut outputs = Vec::new();
         while let Some(output) = self.nodes[node].member.as_mut().and_then(Member::poll) {
-            self.record(node, Event::Output(output.clone()));
+            outputs.push(output.clone());
             match output {
                 Output::Send(message) => self.messages.push_back(message),
                 Output::Reply { token, result } => {
@@ -409,6 +410,7 @@ impl Cluster {
                 Output::Halt(reason) => self.nodes[node].halted = Some(reason),
             }
         }
+        self.records.push(Record { at: self.now, node, input, outputs });
     }
 
     fn duration_of(&self, node: usize, timer: Timer) -> u64 {
@@ -426,70 +428,19 @@ impl Cluster {
     }
 }
 
-pub(super) fn id_of(node: usize) -> NodeId {
+pub(crate) fn id_of(node: usize) -> NodeId {
     NodeId(node as u64 + 1)
 }
 
-pub(super) fn node_of(id: NodeId) -> usize {
+pub(crate) fn node_of(id: NodeId) -> usize {
     id.0 as usize - 1
 }
 
-pub(super) fn attributes_of(node: usize) -> Attributes {
+pub(crate) fn attributes_of(node: usize) -> Attributes {
     Attributes {
         name: format!("n{node}"),
         peer_urls: vec![format!("http://n{node}:2380")],
         client_urls: vec![format!("http://n{node}:2379")],
         version: Some(Version::OURS),
     }
-}
-
-pub(super) fn put(key: impl Into<Bytes>, value: impl Into<Bytes>) -> Request {
-    Request::Put(PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() })
-}
-
-/// A linearizable read of one key.
-pub(super) fn get(key: impl Into<Bytes>) -> Request {
-    Request::Range(RangeRequest { key: key.into(), ..RangeRequest::default() })
-}
-
-/// A request in a few words, for a note.
-pub(super) fn describe(request: &Request) -> String {
-    let keys = |key: &Bytes, end: &Bytes| match end.is_empty() {
-        true => format!("'{}'", key.escape_ascii()),
-        false => format!("'{}'..'{}'", key.escape_ascii(), end.escape_ascii()),
-    };
-    let lease = |id| format!("lease {}", LeaseId::to_wire(id));
-    match request {
-        Request::Range(it) if it.serializable => {
-            format!("a local read of {}", keys(&it.key, &it.range_end))
-        }
-        Request::Range(it) => format!("a read of {}", keys(&it.key, &it.range_end)),
-        Request::Put(it) if it.lease.is_none() => format!("a put of '{}'", it.key.escape_ascii()),
-        Request::Put(it) => {
-            format!("a put of '{}' with {}", it.key.escape_ascii(), lease(it.lease))
-        }
-        Request::DeleteRange(it) => format!("a delete of {}", keys(&it.key, &it.range_end)),
-        Request::Txn(_) if request.is_read_only() => "a reading transaction".to_owned(),
-        Request::Txn(_) => "a writing transaction".to_owned(),
-        Request::Compact(it) => format!("a compaction to revision {}", it.revision.0),
-        Request::Lease(LeaseRequest::Grant { id, ttl }) => {
-            format!("a grant of {} for {} s", lease(*id), ttl.0)
-        }
-        Request::Lease(LeaseRequest::Revoke(it)) => {
-            format!("a revocation of {}", lease(Some(it.id)))
-        }
-        Request::Lease(LeaseRequest::KeepAlive(id)) => format!("a renewal of {}", lease(Some(*id))),
-        Request::Lease(LeaseRequest::TimeToLive { id, .. }) => {
-            format!("a query of {}", lease(Some(*id)))
-        }
-        Request::TransferLeadership(to) => format!("a transfer to n{}", node_of(*to)),
-        Request::Auth(it) => format!("{it:?}"),
-        Request::Alarm(it) => format!("{it:?}"),
-        other => format!("{other:?}"),
-    }
-}
-
-/// The end of a note that names a request's sender, if it has one.
-pub(super) fn sender(credential: Option<&str>) -> String {
-    credential.map_or_else(String::new, |it| format!(" from '{}'", it.trim_start_matches('\0')))
 }

@@ -5,16 +5,16 @@ use quorate_drill::Checked;
 use quorate_drill::verdict::{require, same};
 use quorate_member::leader_request_codec::{from_refusal, to_refusal};
 use quorate_member::membership::{from_metadata, to_metadata};
-use quorate_member::{Output, PeerMessage, Timer};
+use quorate_member::{PeerMessage, Timer};
 use quorate_raft::{Body, Message};
 
-use super::member_harness::{Cluster, Event, Record};
+use super::Cluster;
 
 /// Time for the old leader's silence, a split vote, an election, and a repeated announcement.
 const AGREEMENT_TIMEOUTS: u64 = 10;
 
 /// Lets time pass until all running members have applied the leader's log, and serve clients.
-pub(super) fn await_agreement(cluster: &mut Cluster) -> Checked {
+pub(crate) fn await_agreement(cluster: &mut Cluster) -> Checked {
     let limit = AGREEMENT_TIMEOUTS * cluster.nodes[0].config.election_timeout_ns;
     let agrees = cluster.advance_until(limit, &|cluster| {
         let Some(leader) = cluster.leader() else { return false };
@@ -32,7 +32,7 @@ pub(super) fn await_agreement(cluster: &mut Cluster) -> Checked {
 }
 
 /// Checks what members tell their driver, and drains the cluster's records.
-pub(super) fn check_outputs(cluster: &mut Cluster) -> Checked {
+pub(crate) fn check_outputs(cluster: &mut Cluster) -> Checked {
     for node in &cluster.nodes {
         let Some(member) = &node.member else { continue };
         same("halt", &node.halted, &None)?;
@@ -40,10 +40,8 @@ pub(super) fn check_outputs(cluster: &mut Cluster) -> Checked {
         let can_work = !member.has_pending_work() || node.timers.contains_key(&Timer::Compaction);
         same("pending-work-has-timer", can_work, true)?;
     }
-    for Record { event, .. } in cluster.records.drain(..) {
-        if let Event::Output(Output::Send(message)) = event {
-            check_codecs(message)?;
-        }
+    for record in cluster.records.drain(..) {
+        record.sent().cloned().try_for_each(check_codecs)?;
     }
     Ok(())
 }
@@ -62,9 +60,6 @@ fn check_codecs(message: PeerMessage) -> Checked {
 }
 
 /// The messages among the cluster's records, each with the time at which it was sent.
-pub(super) fn sent_messages(cluster: &Cluster) -> impl Iterator<Item = (u64, &PeerMessage)> {
-    cluster.records.iter().filter_map(|record| match &record.event {
-        Event::Output(Output::Send(message)) => Some((record.at, message)),
-        _ => None,
-    })
+pub(crate) fn sent_messages(cluster: &Cluster) -> impl Iterator<Item = (u64, &PeerMessage)> {
+    cluster.records.iter().flat_map(|record| record.sent().map(|message| (record.at, message)))
 }

@@ -1,0 +1,16 @@
+//! What all drills of whole members share.
+
+mod checks;
+mod cluster;
+mod judged;
+mod requests;
+mod step;
+
+pub(crate) use checks::{await_agreement, check_outputs, sent_messages};
+pub(crate) use cluster::{
+    Cluster, Delivery, Intervals, MAX_JUMP, MILLISECOND, Node, Record, SECOND, attributes_of,
+    id_of, node_of,
+};
+pub(crate) use judged::Judged;
+pub(crate) use requests::{compact, describe, get, grant, put, revoke, sender, txn};
+pub(crate) use step::{State, Step};

@@ -42,6 +42,7 @@ impl ReadLease {
         }
         self.follow(step, followers);
         step.require(!holds_at(self.safe_until.max(step.now)), "holds its lease for too long")?;
+        step.require(!holds_at(step.now - 1), "holds its lease though its clock goes back")?;
         let is_owed = step.now < self.owed_until;
         step.require(!is_owed || holds_at(self.owed_until), "gives its lease up early")?;
         let Some(Input::Request { token, request: Request::Range(_), .. }) = step.input else {

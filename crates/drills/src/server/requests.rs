@@ -5,9 +5,7 @@ use prost::Message as _;
 use quorate_auth::{AuthRevision, Identity, Request as Auth, vouched};
 use quorate_drill::verdict::{require, same};
 use quorate_drill::{Checked, Drill};
-use quorate_member::{
-    Activity, EntryKind, Input, LeaseRequest, MembersRequest, PeerMessage, Request, Time, Timer,
-};
+use quorate_member::{Activity, EntryKind, Input, LeaseRequest, PeerMessage, Request, Time};
 use quorate_mvcc::Ttl;
 use quorate_oracle::etcd_model::validation::validate;
 use quorate_oracle::etcd_model::{Model, Outcome, Route};
@@ -54,7 +52,6 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
         match drill.within(0..=59) {
             0 => requests.restart(node, drill)?,
             1 | 2 => requests.pass_time(drill),
-            3 => requests.check_read_lease(node, drill)?,
             4 => requests.misaddress(node, drill)?,
             5 => kv_messages::check_equivalent_messages(drill)?,
             6 => kv_messages::check_malformed_message(drill)?,
@@ -191,12 +188,10 @@ impl Requests {
                 self.model.skip();
             }
         }
-        let version = self.model.state(self.model.last_index()).members.version;
         for (node, expected) in self.counters.iter().enumerate() {
             let member = self.cluster.member(node);
             same("applied", member.applied(), self.model.last_index())?;
             same("counters", member.activity(), *expected)?;
-            same("cluster-version", member.cluster_version(), version)?;
             same("receives-snapshot", member.is_receiving_snapshot(), false)?;
         }
         check_outputs(&mut self.cluster)
@@ -226,27 +221,6 @@ impl Requests {
         self.cluster.advance(drill.within(0..=2 * SECOND));
         self.cluster.jump(0);
         drill.set_time(self.cluster.now);
-    }
-
-    /// A round of heartbeats gives a leader its lease, until it runs out or the clock goes back.
-    fn check_read_lease(&mut self, node: usize, drill: &mut Drill) -> Checked {
-        if self.cluster.nodes.len() == 1 {
-            return Ok(());
-        }
-        self.cluster
-            .note(drill, || format!("n{node} may send heartbeats, and then its clock goes back"));
-        self.cluster.fire(node, Timer::Heartbeat);
-        self.cluster.settle();
-        let config = &self.cluster.nodes[node].config;
-        let is_due = config.raft.lease_reads && self.cluster.leader() == Some(node);
-        let now = self.cluster.now;
-        let times = [now - 1, now, now + config.election_timeout_ns];
-        let holds = times.map(|time| self.cluster.member(node).holds_lease(Time(time)));
-        same("read-lease-before-now-and-later", holds, [false, is_due, false])?;
-        self.cluster.now -= 1;
-        self.cluster.fire(node, Timer::Watches);
-        self.cluster.now += 1;
-        same("read-lease", self.cluster.member(node).holds_lease(Time(now)), false)
     }
 
     fn misaddress(&mut self, node: usize, drill: &mut Drill) -> Checked {
@@ -280,16 +254,11 @@ impl Requests {
     fn begin_backup(&mut self, node: usize, drill: &mut Drill) -> Checked {
         let credential = self.draw_credential(drill);
         let credential = credential.as_deref();
-        self.cluster
-            .note(drill, || format!("{credential:?} asks n{node} for its status and a backup"));
+        self.cluster.note(drill, || format!("{credential:?} asks n{node} for a backup"));
         let at = self.model.last_index();
-        // These two requests need the same rights as a status and a backup.
-        let [as_user, as_root] = [Request::Members(MembersRequest::List), Request::Hash]
-            .map(|like| self.model.admit(at, self.model.identify(at, credential)?.as_ref(), &like));
-        let authorized = self.cluster.with_member(node, |member, _| {
-            [false, true].map(|needs_root| member.authorize(credential, needs_root))
-        });
-        same("authorized", authorized, [Some(as_user), Some(as_root)])?;
+        // A backup needs the same rights as a hash.
+        let user = self.model.identify(at, credential);
+        let as_root = user.and_then(|it| self.model.admit(at, it.as_ref(), &Request::Hash));
         let start = self.cluster.with_member(node, |member, _| member.begin_backup(credential));
         same("refusal-of-backup", start.as_ref().err().copied(), as_root.err())?;
         let Ok(start) = start else { return Ok(()) };

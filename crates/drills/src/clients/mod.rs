@@ -34,13 +34,13 @@ mod requests;
 mod streams;
 
 use quorate_drill::{Checked, Component, Drill};
-use quorate_member::{Config, Error, Member, Request, Timer};
+use quorate_member::{Config, Error, Member, Timer};
 use quorate_oracle::etcd_model::Kind;
 
 use self::actions::{Action, Feature, Turn};
 use self::facts::TICK;
 use self::judged_cluster::JudgedCluster;
-use crate::harness::{Cluster, Judged, SECOND};
+use crate::harness::{Cluster, Judged, SECOND, auth_setup};
 
 pub(super) const REQUESTS: Component = Component {
     name: "requests",
@@ -180,8 +180,9 @@ fn set_up(drill: &mut Drill, judged: &mut JudgedCluster, feature: Feature) -> Ch
     judged.request(0, None, requests::fill(drill, &judged.log.model))?;
     judged.settle()?;
     if feature == Feature::Auth {
-        for request in requests::auth_setup() {
-            judged.request(0, None, Request::Auth(request))?;
+        let half = requests::permission(requests::key(0), requests::KEYS / 2);
+        for request in auth_setup(vec![half]) {
+            judged.request(0, None, request)?;
             judged.settle()?;
         }
         Turn { drill, judged, node: 0 }.take(Action::LogIn)?;

@@ -12,10 +12,8 @@ use quorate_oracle::etcd_model::{Model, ROOT, State};
 use quorate_raft::LogIndex;
 
 use super::lease_times::MAX_LEASES;
-use crate::harness::{grant, id_of, revoke, txn};
+use crate::harness::{USER, grant, id_of, revoke, txn};
 
-/// The one ordinary user, and its role.
-const USER: &str = "user";
 pub(super) const KEYS: u64 = 24;
 const MAX_VALUE_BYTES: u64 = 200;
 
@@ -131,17 +129,6 @@ pub(super) fn watch(drill: &mut Drill, known: Revision) -> WatchRequest {
     }
 }
 
-/// Turns authentication on, with a user who may access half of the keys.
-pub(super) fn auth_setup() -> Vec<Auth> {
-    let mut requests = vec![Auth::RoleAdd { name: USER.into() }, permit(key(0), KEYS / 2)];
-    for name in [ROOT, USER] {
-        requests.push(Auth::UserAdd { name: name.into(), password: Some("hash".into()) });
-        requests.push(Auth::UserGrantRole { name: name.into(), role: name.into() });
-    }
-    requests.push(Auth::Enable);
-    requests
-}
-
 pub(super) fn login(drill: &mut Drill, model: &Model) -> Request {
     let checked = present(model).auth.revision();
     Request::Auth(Auth::Authenticate {
@@ -160,7 +147,10 @@ pub(super) fn auth_change(drill: &mut Drill, model: &Model) -> Request {
         4 => Auth::UserGrantRole { name: USER.into(), role: USER.into() },
         2 => Auth::UserChangePassword { name: USER.into(), password: "hash".into() },
         3 => Auth::RoleRevokePermission { name: USER.into(), key: first, range_end: key(KEYS) },
-        _ => permit(first, KEYS),
+        _ => Auth::RoleGrantPermission {
+            name: USER.into(),
+            permission: Some(permission(first, KEYS)),
+        },
     })
 }
 
@@ -178,10 +168,8 @@ pub(super) fn list() -> RangeRequest {
     RangeRequest { key: key(0), range_end: key(KEYS), ..RangeRequest::default() }
 }
 
-fn permit(first: Bytes, end: u64) -> Auth {
-    let permission =
-        Permission { kind: PermissionKind::ReadWrite, key: first, range_end: key(end) };
-    Auth::RoleGrantPermission { name: USER.into(), permission: Some(permission) }
+pub(super) fn permission(first: Bytes, end: u64) -> Permission {
+    Permission { kind: PermissionKind::ReadWrite, key: first, range_end: key(end) }
 }
 
 fn put(drill: &mut Drill, number: u64, lease: Option<LeaseId>) -> PutRequest {

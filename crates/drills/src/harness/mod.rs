@@ -12,5 +12,7 @@ pub(crate) use cluster::{
     id_of, node_of,
 };
 pub(crate) use judged::Judged;
-pub(crate) use requests::{compact, describe, get, grant, put, revoke, sender, txn};
+pub(crate) use requests::{
+    USER, auth_setup, compact, describe, get, grant, put, revoke, sender, txn,
+};
 pub(crate) use step::{State, Step};

@@ -1,13 +1,18 @@
 //! Builds the common requests, and puts any request into words.
 
 use bytes::Bytes;
+use quorate_auth::{Permission, Request as Auth};
 use quorate_member::{LeaseRequest, Request};
 use quorate_mvcc::{
     CompactRequest, LeaseId, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, Revision,
     Ttl, TxnRequest,
 };
+use quorate_oracle::etcd_model::ROOT;
 
 use super::node_of;
+
+/// The one ordinary user, and its role.
+pub(crate) const USER: &str = "user";
 
 pub(crate) fn put(key: impl Into<Bytes>, value: impl Into<Bytes>) -> Request {
     Request::Put(PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() })
@@ -32,6 +37,20 @@ pub(crate) fn grant(id: Option<LeaseId>, seconds: u64) -> Request {
 
 pub(crate) fn compact(revision: Revision) -> Request {
     Request::Compact(CompactRequest { revision })
+}
+
+/// Turns authentication on, with root and a [`USER`] who has these permissions.
+pub(crate) fn auth_setup(permissions: Vec<Permission>) -> impl Iterator<Item = Request> {
+    let mut requests = vec![Auth::RoleAdd { name: USER.into() }];
+    for permission in permissions.into_iter().map(Some) {
+        requests.push(Auth::RoleGrantPermission { name: USER.into(), permission });
+    }
+    for name in [ROOT, USER] {
+        requests.push(Auth::UserAdd { name: name.into(), password: Some("hash".into()) });
+        requests.push(Auth::UserGrantRole { name: name.into(), role: name.into() });
+    }
+    requests.push(Auth::Enable);
+    requests.into_iter().map(Request::Auth)
 }
 
 /// A request in a few words, for a note.

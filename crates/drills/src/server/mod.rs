@@ -1,5 +1,5 @@
 //! Drills of what the server asks of the core, and a simulated cluster's driver does not: etcd's
-//! messages, passwords and tokens, counters, backups, and the addresses of peers.
+//! messages, logins, permissions, counters, backups, and the addresses of peers.
 //!
 //! `tests/repository/simulator_asks_what_server_asks.rs` fails if one of those is not simulated.
 
@@ -9,6 +9,7 @@ mod kv_messages;
 mod logins;
 mod peers;
 mod peers_on_disk;
+mod permissions;
 mod random_requests;
 mod requests;
 
@@ -23,7 +24,14 @@ pub(super) const COMPONENT: Component = Component {
 };
 
 fn run(drill: &mut Drill) -> Checked {
-    let subjects =
-        [requests::run, requests::run, logins::run, peers::run, peers::run, peers_on_disk::run];
+    let subjects = [
+        requests::run,
+        requests::run,
+        logins::run,
+        permissions::run,
+        peers::run,
+        peers::run,
+        peers_on_disk::run,
+    ];
     drill.pick(&subjects)(drill)
 }

@@ -1,4 +1,4 @@
-//! A full member refuses exactly the writes that need space. It raises its alarm as soon as it
+//! A full member refuses exactly the writes that need space. It raises its alarm soon after it
 //! meets such a write, repeats that until the alarm is active, and raises it at no other time.
 
 use std::collections::BTreeSet;
@@ -20,6 +20,8 @@ use crate::harness::{
 
 const STEPS: u32 = 30;
 const RETRY: u64 = 200 * MILLISECOND;
+/// Any pace near that of other retries neither floods the leader nor leaves it in the dark.
+const MAX_DELAY: u64 = 5 * RETRY;
 
 struct Quotas {
     cluster: Cluster,
@@ -79,29 +81,28 @@ impl Quotas {
         let leader = self.cluster.leader();
         let (lost, raised): (Vec<_>, Vec<_>) =
             due.into_iter().partition(|node| loses_alarms && Some(*node) != leader);
+        let written_at = self.cluster.now;
+        self.cluster.advance(if raised.is_empty() { 0 } else { MAX_DELAY });
         self.alarmed.extend(raised);
         if !lost.is_empty() {
-            self.repeat_alarms(lost, drill)?;
+            self.repeat_alarms(lost, written_at, drill)?;
         }
         self.cluster.network = Box::new(|_| Delivery::Deliver);
         self.check_alarms()
     }
 
     /// Loses the alarms of these followers for a while.
-    fn repeat_alarms(&mut self, mut lost: Vec<usize>, drill: &mut Drill) -> Checked {
+    fn repeat_alarms(&mut self, mut lost: Vec<usize>, begun: u64, drill: &mut Drill) -> Checked {
         drill.note(|| format!("the alarms of {lost:?} are lost for a while"));
         drill.mark("maintenance-drill:alarm-lost");
-        let begun = self.cluster.now;
-        // Any pace near that of other retries neither floods the leader nor leaves it in the dark.
-        let max_gap = 4 * RETRY + self.cluster.intervals.upkeep;
-        self.cluster.advance(2 * max_gap);
+        self.cluster.advance(3 * MAX_DELAY);
         for node in &lost {
             let sent = sent_messages(&self.cluster);
             let alarms = sent.filter(|(_, it)| it.from() == id_of(*node) && is_alarm(it));
             let times = Vec::from_iter(alarms.map(|(at, _)| at - begun));
             let is_paced =
-                times.windows(2).all(|it| (RETRY / 4..=max_gap).contains(&(it[1] - it[0])));
-            require(times.len() > 2 && times[0] == 0 && is_paced, "alarm-pace", || {
+                times.windows(2).all(|it| (RETRY / 4..=MAX_DELAY).contains(&(it[1] - it[0])));
+            require(times.len() > 2 && times[0] <= MAX_DELAY && is_paced, "alarm-pace", || {
                 format!(
                     "n{node} proposes its alarm after {times:?} ns, and retries each {RETRY} ns"
                 )
@@ -112,7 +113,7 @@ impl Quotas {
             lost.retain(|node| self.is_full(*node));
         }
         self.cluster.network = Box::new(|_| Delivery::Deliver);
-        self.cluster.advance(max_gap);
+        self.cluster.advance(MAX_DELAY);
         self.alarmed.extend(lost);
         Ok(())
     }

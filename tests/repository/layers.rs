@@ -42,7 +42,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("traffic", &["page"]),
     ("run", &["checker", "compose", "engine", "history", "image", "linux", "traffic"]),
     ("shrink", &[]),
-    ("drill", &["shrink"]),
+    ("drill", &["shrink", "vfs"]),
     ("kv-model", &["mvcc"]),
     // The tests of the core's crates use these, and must not have to build the simulator.
     ("raft-drills", &["drill", "raft"]),

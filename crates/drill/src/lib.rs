@@ -12,8 +12,10 @@
 mod component;
 mod differences;
 mod drill;
+mod recording_disk;
 pub mod verdict;
 
 pub use component::{Component, Failure, Shrunk};
 pub use drill::{Drill, Note};
+pub use recording_disk::{DiskCounts, LoggedRead, RecordingDisk};
 pub use verdict::{Breach, Checked};

@@ -22,7 +22,6 @@ mod invalid_records;
 mod log_state;
 mod open_log;
 mod promise;
-mod recording_disk;
 mod scrub_checks;
 mod snapshot_files;
 mod start;

@@ -1,7 +1,7 @@
 //! A round of the scrubber ends in time, and reports each damaged segment and no other.
 
 use quorate_drill::verdict::{at_most, breach, require, same};
-use quorate_drill::{Breach, Checked, Drill};
+use quorate_drill::{Breach, Checked, Drill, RecordingDisk};
 use quorate_vfs::{DiskFailure, MemDisk, ReadDisk};
 use quorate_wal::{LogScrubber, Rot};
 
@@ -9,7 +9,6 @@ use super::comparison::Compared;
 use super::files::Files;
 use super::format::{DIR, SECTOR};
 use super::open_log::OpenLog;
-use super::recording_disk::RecordingDisk;
 
 /// A step reads "about" its budget: it may read ahead, stop early, and read a suspect again.
 const SLACK: usize = 8;
@@ -107,7 +106,7 @@ fn finish_round(
     let mut reports = Vec::new();
     for _ in 0..max_steps(&log.files, budget) {
         reports.extend(scrubber.step(&log.wal, log.durable_end(), &disk, budget as u64));
-        at_most("bytes-of-scrub-step", disk.read_bytes.take(), max_bytes)?;
+        at_most("bytes-of-scrub-step", disk.take_counts().read_bytes as usize, max_bytes)?;
         if scrubber.rounds() > rounds {
             return Ok(reports);
         }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_drill::verdict::{at_most, breach, failed, require, same};
-use quorate_drill::{Breach, Checked, Drill};
+use quorate_drill::{Breach, Checked, Drill, RecordingDisk};
 use quorate_proto::raftpb::{ConfState, Entry, HardState};
 use quorate_proto::walpb::Snapshot;
 use quorate_vfs::{Disk, DiskFailure, DiskOp, MemDisk, ReadDisk};
@@ -14,7 +14,6 @@ use super::format::DIR;
 use super::log_state::{LogState, id, raised};
 use super::open_log::OpenLog;
 use super::promise::Promise;
-use super::recording_disk::RecordingDisk;
 use super::workload::draw_options;
 
 /// Judging a torn tail takes several passes over a segment, but not one for each batch.
@@ -130,10 +129,11 @@ impl<'a> Start<'a> {
         let disk = RecordingDisk::copy_of(self.disk);
         self.read_from(&disk).map_err(failed)?;
         let lengths = self.disk.files().filter_map(|file| self.disk.len(file).ok());
-        let bytes = disk.read_bytes.get();
+        let counts = disk.take_counts();
+        let bytes = counts.read_bytes as usize;
         at_most("bytes-read", bytes, MAX_PASSES * lengths.sum::<u64>() as usize)?;
         let first_reads = MAX_PASSES * (self.written.segments.len() + 1);
-        at_most("reads", disk.reads.get(), first_reads + bytes / MIN_BYTES_PER_READ)
+        at_most("reads", counts.reads as usize, first_reads + bytes / MIN_BYTES_PER_READ)
     }
 
     /// Opens a copy of the log from one of its snapshots, or starts over.
@@ -153,11 +153,11 @@ impl<'a> Start<'a> {
         same("reported", (&recovered.damage, &recovered.flipped), (&findings.0, &findings.1))?;
         same("reported-tail", &recovered.repaired, &torn.or(recovered.repaired.clone()))?;
         same("metadata", [&recovered.metadata, recovered.wal.metadata()], [self.metadata; 2])?;
-        let RecordingDisk { mut disk, changes, .. } = disk;
         let opened = Opened::of(&recovered);
         if (self.promise.is_repeatable || !recovered.damage.is_empty()) && drill.one_in(2) {
-            self.check_interrupted(drill, from, &changes, Opened::of(&recovered))?;
+            self.check_interrupted(drill, from, disk.changes(), Opened::of(&recovered))?;
         }
+        let mut disk = disk.inner;
         disk.disarm();
         self.check_other_files(&recovered, &disk)?;
         disk.power_loss(|_| false);
@@ -186,13 +186,13 @@ impl<'a> Start<'a> {
         same("preview", contents.doubtful_up_to(from), preview.doubtful_up_to)?;
         if !preview.loses && drill.one_in(4) {
             drill.note(|| "a read is misdirected".into());
-            disk.disk
+            disk.inner
                 .arm(DiskFailure::MisdirectedRead { dir: DIR.clone(), place: drill.next_u64() });
         }
         let (recovered, loses) = match contents.open(disk, from, self.options) {
             Err(WalError::Damaged { .. }) => {
                 drill.mark("wal-drill:entries-lost");
-                at_most("changes-by-refusal", disk.changes.len(), 0)?;
+                at_most("changes-by-refusal", disk.changes().len(), 0)?;
                 (self.open_anyway(disk, Some(from))?, true)
             }
             other => (other.map_err(failed)?, false),

@@ -3,7 +3,6 @@
 //! A drill's requests go to both, whose answers have to agree. The disk does nothing until it is
 //! told to.
 
-mod counting_disk;
 mod frames;
 mod model;
 mod request;
@@ -12,11 +11,10 @@ mod workload;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-pub(crate) use counting_disk::LoggedRead;
-pub use counting_disk::{CountingDisk, DiskCounts};
 pub(crate) use frames::{FRAME_HEADER_BYTES, frame_bytes, put_bytes};
 pub use frames::{Frame, frames};
 pub(crate) use model::{Model, changes};
+pub use quorate_drill::RecordingDisk;
 use quorate_drill::verdict::{breach, failed, require_of, same};
 use quorate_drill::{Breach, Checked, Drill};
 use quorate_kv_model::every_key;
@@ -43,7 +41,7 @@ const MAX_RESTORED_REVISION: u64 = (1 << 61) - 1;
 #[derive(Clone)]
 pub struct StoreHarness {
     pub store: Store,
-    pub disk: CountingDisk,
+    pub disk: RecordingDisk,
     pub dir: DiskPath,
     /// The next start uses them too.
     pub options: StoreOptions,
@@ -56,7 +54,7 @@ pub struct StoreHarness {
 
 impl StoreHarness {
     pub fn empty(options: StoreOptions) -> StoreHarness {
-        let mut disk = CountingDisk::default();
+        let mut disk = RecordingDisk::default();
         let dir = DiskPath::new("store").expect("the name is valid");
         let (store, _) = Store::open(&mut disk, &dir, None, options).expect("the disk is empty");
         let model = Model::new();

@@ -1,10 +1,10 @@
 //! Bounds the disk reads of a list, and the memory that its answer keeps alive.
 
 use quorate_drill::verdict::at_most;
-use quorate_drill::{Checked, Drill};
+use quorate_drill::{Checked, Drill, LoggedRead};
 use quorate_mvcc::KeyValue;
 
-use crate::harness::{LoggedRead, put_bytes};
+use crate::harness::put_bytes;
 
 /// Reading more than this beside each record costs far more than the system calls that it saves.
 const MAX_EXTRA_BYTES: u64 = 64 << 10;

@@ -5,7 +5,7 @@ use quorate_mvcc::{
     DeleteRangeRequest, Failure, PutRequest, RangeRequest, RequestOp, Revision, SortOrder,
     SortTarget, Store, StoreOptions, TxnRequest,
 };
-use quorate_mvcc_drills::harness::{CountingDisk, Request, all_keys};
+use quorate_mvcc_drills::harness::{RecordingDisk, Request, all_keys};
 use quorate_vfs::{DiskOp, ReadDisk};
 
 use super::support::{apply, dir};
@@ -22,7 +22,7 @@ fn put(number: u64) -> Request {
     Request::Put(PutRequest { key, value: vec![7; 256].into(), ..PutRequest::default() })
 }
 
-fn write(store: &mut Store, disk: &mut CountingDisk) {
+fn write(store: &mut Store, disk: &mut RecordingDisk) {
     let operations = store.take_ops();
     if !operations.is_empty() {
         DiskOp::execute_all(&operations, disk).expect("room");
@@ -31,8 +31,8 @@ fn write(store: &mut Store, disk: &mut CountingDisk) {
 }
 
 /// A store of `keys` keys, of which two in three are written `times` times.
-fn filled(keys: u64, times: u64) -> (Store, CountingDisk) {
-    let mut disk = CountingDisk::default();
+fn filled(keys: u64, times: u64) -> (Store, RecordingDisk) {
+    let mut disk = RecordingDisk::default();
     let (mut store, _) = Store::open(&mut disk, &dir(), None, OPTIONS).expect("an empty disk");
     let is_written = |round: u64, number: u64| round == 0 || !number.is_multiple_of(3);
     let rounds = (0..times).flat_map(|round| (0..keys).map(move |number| (round, number)));

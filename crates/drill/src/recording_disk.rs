@@ -1,19 +1,21 @@
-//! A simulated disk that counts its reads, so that no drill takes a store's word for its cost.
+//! A simulated disk that records its use, so that no drill takes a component's word for its cost.
 
 use std::cell::RefCell;
 
 use bytes::Bytes;
-use quorate_vfs::{Disk, DiskError, DiskPath, MemDisk, ReadDisk};
+use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath, MemDisk, ReadDisk};
 
+/// Counts its reads, and can list its changes or let reads go wrong.
 #[derive(Clone, Debug, Default)]
-pub struct CountingDisk {
+pub struct RecordingDisk {
     /// Faults and checks use it directly, and are not counted.
     pub inner: MemDisk,
     /// What uncached reads see, if that differs from the page cache.
-    pub(crate) medium: Option<MemDisk>,
+    pub medium: Option<MemDisk>,
+    changes: Option<Vec<DiskOp>>,
     counts: RefCell<DiskCounts>,
     /// Reads fail for the files whose names end like this.
-    pub(crate) unreadable: Option<&'static str>,
+    pub unreadable: Option<&'static str>,
     log: RefCell<Option<Vec<LoggedRead>>>,
     /// A file, and how many of its reads come before one that goes wrong.
     misread: RefCell<Option<(DiskPath, u32)>>,
@@ -21,39 +23,63 @@ pub struct CountingDisk {
 
 /// A read in the log. That of a missing file has no bytes.
 #[derive(Clone, Debug)]
-pub(crate) struct LoggedRead {
-    pub(crate) file: DiskPath,
-    pub(crate) offset: u64,
-    pub(crate) bytes: Bytes,
+pub struct LoggedRead {
+    /// The file that was read.
+    pub file: DiskPath,
+    /// Where the read began.
+    pub offset: u64,
+    /// What the file had there.
+    pub bytes: Bytes,
 }
 
+/// The cost of reading.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct DiskCounts {
+    /// The number of reads, failed ones too.
     pub reads: u64,
     /// The bytes that reads have returned.
     pub read_bytes: u64,
 }
 
-impl CountingDisk {
+impl RecordingDisk {
+    /// A copy of a disk, which lists its changes so that they can be repeated in part.
+    pub fn copy_of(disk: &MemDisk) -> RecordingDisk {
+        RecordingDisk { inner: disk.clone(), changes: Some(Vec::new()), ..RecordingDisk::default() }
+    }
+
+    /// The changes since [`copy_of`](Self::copy_of).
+    pub fn changes(&self) -> &[DiskOp] {
+        self.changes.as_deref().expect("only a copy lists its changes")
+    }
+
     /// The reads since the last call.
     pub fn take_counts(&self) -> DiskCounts {
         self.counts.take()
     }
 
     /// The result of an action, and its reads.
-    pub(crate) fn log_reads<T>(&self, action: impl FnOnce() -> T) -> (T, Vec<LoggedRead>) {
+    pub fn log_reads<T>(&self, action: impl FnOnce() -> T) -> (T, Vec<LoggedRead>) {
         self.log.replace(Some(Vec::new()));
         let result = action();
         (result, self.log.take().unwrap_or_default())
     }
 
     /// Lets one read of a file return wrong bytes, after so many right ones.
-    pub(crate) fn misread(&self, file: &DiskPath, after: u32) {
+    pub fn misread(&self, file: &DiskPath, after: u32) {
         self.misread.replace(Some((file.clone(), after)));
     }
 
-    pub(crate) fn cancel_misread(&self) {
+    /// Lets all reads return the right bytes again.
+    pub fn cancel_misread(&self) {
         self.misread.take();
+    }
+
+    fn change(&mut self, change: DiskOp) -> Result<(), DiskError> {
+        change.execute(&mut self.inner)?;
+        if let Some(changes) = &mut self.changes {
+            changes.push(change);
+        }
+        Ok(())
     }
 
     fn read_from(
@@ -85,13 +111,17 @@ impl CountingDisk {
     }
 }
 
-impl ReadDisk for CountingDisk {
+impl ReadDisk for RecordingDisk {
     fn list(&self, dir: &DiskPath) -> Result<Vec<DiskPath>, DiskError> {
         self.inner.list(dir)
     }
 
     fn len(&self, file: &DiskPath) -> Result<u64, DiskError> {
         self.inner.len(file)
+    }
+
+    fn data_end(&self, file: &DiskPath) -> Result<u64, DiskError> {
+        self.inner.data_end(file)
     }
 
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
@@ -109,36 +139,36 @@ impl ReadDisk for CountingDisk {
     }
 }
 
-impl Disk for CountingDisk {
+impl Disk for RecordingDisk {
     fn create_dir(&mut self, dir: &DiskPath) -> Result<(), DiskError> {
         self.inner.create_dir(dir)
     }
 
     fn create(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        self.inner.create(file)
+        self.change(DiskOp::Create { file: file.clone() })
     }
 
     fn set_len(&mut self, file: &DiskPath, len: u64) -> Result<(), DiskError> {
-        self.inner.set_len(file, len)
+        self.change(DiskOp::SetLen { file: file.clone(), len })
     }
 
     fn write(&mut self, file: &DiskPath, offset: u64, data: &[u8]) -> Result<(), DiskError> {
-        self.inner.write(file, offset, data)
+        self.change(DiskOp::Write { file: file.clone(), offset, data: data.to_vec().into() })
     }
 
     fn sync(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        self.inner.sync(file)
+        self.change(DiskOp::Sync { file: file.clone() })
     }
 
     fn sync_dir(&mut self, dir: &DiskPath) -> Result<(), DiskError> {
-        self.inner.sync_dir(dir)
+        self.change(DiskOp::SyncDir { dir: dir.clone() })
     }
 
     fn rename(&mut self, from: &DiskPath, to: &DiskPath) -> Result<(), DiskError> {
-        self.inner.rename(from, to)
+        self.change(DiskOp::Rename { from: from.clone(), to: to.clone() })
     }
 
     fn remove(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        self.inner.remove(file)
+        self.change(DiskOp::Remove { file: file.clone() })
     }
 }

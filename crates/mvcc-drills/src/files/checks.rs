@@ -1,12 +1,11 @@
 //! The checks that several trials share: of a store's content, its directory, and its reads.
 
-use bytes::Bytes;
 use quorate_drill::verdict::{at_most, require_of, same};
 use quorate_drill::{Checked, Drill};
-use quorate_mvcc::{Change, DeleteRangeRequest, HistoryReader, Revision, SegmentId, inspect};
+use quorate_mvcc::{Change, HistoryReader, Revision, SegmentId, inspect};
 use quorate_vfs::{DiskPath, ReadDisk};
 
-use crate::harness::{Request, SLACK, StoreHarness, changes, plain_put};
+use crate::harness::{Request, SLACK, StoreHarness, changes, delete_from, plain_put};
 
 /// The model's changes that its last compaction has left.
 pub(super) fn history(harness: &StoreHarness) -> Vec<Change> {
@@ -57,9 +56,7 @@ pub(super) fn check_whole(drill: &mut Drill, mut harness: StoreHarness) -> Check
 
 /// Deletes and compacts all keys, so that merges drop the segments.
 pub(super) fn replace_all_segments(drill: &mut Drill, harness: &mut StoreHarness) -> Checked {
-    let all = Bytes::from_static(b"\0");
-    let delete = DeleteRangeRequest { key: all.clone(), range_end: all, prev_kv: false };
-    harness.apply(drill, &Request::DeleteRange(delete))?;
+    harness.apply(drill, &Request::DeleteRange(delete_from("\0".into())))?;
     put(drill, harness)?;
     compact_all(drill, harness)?;
     harness.store.defragment();

@@ -5,7 +5,7 @@
 
 use bytes::{Buf, BufMut, Bytes};
 use crc32c::{crc32c, crc32c_append};
-use quorate_mvcc::{Change, Extent, KeyValue, LeaseId, Manifest, Revision};
+use quorate_mvcc::{Change, Extent, LeaseId, Manifest};
 
 pub(super) const BLOCK_HEADER_BYTES: usize = 8;
 /// The offset of the kind in a record's body. The length of the key follows it.
@@ -151,22 +151,6 @@ pub(super) fn body(change: &Change) -> Vec<u8> {
     bytes
 }
 
-/// The inverse of [`body`].
-pub(super) fn parse_body(mut bytes: Bytes) -> Change {
-    let mut kv = KeyValue { mod_revision: Revision(bytes.get_i64_le()), ..KeyValue::default() };
-    let sub = bytes.get_u32_le();
-    let is_deletion = bytes.get_u8() == 1;
-    let key_len = bytes.get_u32_le() as usize;
-    kv.create_revision = Revision(bytes.get_i64_le());
-    if !is_deletion {
-        kv.version = bytes.get_i64_le();
-        kv.lease = LeaseId::from_wire(bytes.get_i64_le());
-    }
-    kv.key = bytes.split_to(key_len);
-    kv.value = bytes;
-    Change { sub, is_deletion, kv }
-}
-
 /// The content of a block of a keys file.
 pub(super) struct BlockContent {
     pub(super) bytes: Vec<u8>,
@@ -202,11 +186,6 @@ impl BlockContent {
             prost::encoding::encode_varint(*number as u64, &mut self.bytes);
         }
     }
-}
-
-/// The length with which the header of a frame or a block ends.
-pub(super) fn length_before(bytes: &[u8], header_end: usize) -> Option<usize> {
-    Some(u32::from_le_bytes(*bytes.get(..header_end)?.last_chunk()?) as usize)
 }
 
 fn put_position((revision, sub): Position, bytes: &mut Vec<u8>) {

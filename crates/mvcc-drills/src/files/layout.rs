@@ -10,7 +10,7 @@ use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
 
 use super::checks::files_of;
 use super::format::{self, BLOCK_HEADER_BYTES, BlockContent, ManifestFields, SegmentFields};
-use crate::harness::{FRAME_HEADER_BYTES, StoreHarness};
+use crate::harness::{FRAME_HEADER_BYTES, StoreHarness, length_before, parse_body};
 
 #[derive(Clone)]
 pub(super) struct Segment {
@@ -91,7 +91,7 @@ impl Segment {
 
     fn parse_block(&mut self) -> Checked {
         let start = self.blocks.last().map_or(0, |block| block.place.end);
-        let len = format::length_before(&self.keys, start + BLOCK_HEADER_BYTES);
+        let len = length_before(&self.keys, start + BLOCK_HEADER_BYTES);
         let len = len.ok_or_else(|| breach_by("keys-complete", &self.keys_file))?;
         let mut frames = self.frames_in_blocks()..self.frames_in_blocks();
         let mut content = BlockContent::new(self.frames[frames.start].place.start);
@@ -137,11 +137,12 @@ impl Frame {
 fn parse_frames(fields: &SegmentFields, data: &Bytes) -> Result<Vec<Frame>, Breach> {
     let mut frames = Vec::new();
     let mut start = 0;
-    while let Some(len) = format::length_before(data, start + FRAME_HEADER_BYTES) {
+    while let Some(len) = length_before(data, start + FRAME_HEADER_BYTES) {
         let end = data.len().min(start + FRAME_HEADER_BYTES + len);
         let body = data.slice(start + FRAME_HEADER_BYTES..end);
         require_of(data[start..end] == fields.frame(start, &body), "frame-format", fields)?;
-        frames.push(Frame { place: start..end, change: format::parse_body(body) });
+        let change = parse_body(body).ok_or_else(|| breach_by("frame-format", fields))?;
+        frames.push(Frame { place: start..end, change });
         start = end;
     }
     Ok(frames)

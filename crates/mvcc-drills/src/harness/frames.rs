@@ -1,7 +1,7 @@
 //! Finds the records in the bytes of a data file, by the documented format.
 
 use bytes::{Buf, Bytes};
-use quorate_mvcc::{Event, EventKind, KeyValue, Revision};
+use quorate_mvcc::{Change, Event, EventKind, KeyValue, LeaseId, Revision};
 
 /// The header ends with the length of the body.
 pub(crate) const FRAME_HEADER_BYTES: usize = 12;
@@ -36,21 +36,39 @@ pub fn frames(bytes: &Bytes) -> Vec<Frame> {
 }
 
 fn frame_at(bytes: &Bytes, offset: usize) -> Option<Frame> {
-    let (header, rest) = bytes[offset..].split_at_checked(FRAME_HEADER_BYTES)?;
-    let body = rest.get(..header.get(8..)?.get_u32_le() as usize)?;
-    let mut fields = body.get(..TOMBSTONE_KEY_OFFSET)?;
-    let revision = Revision(fields.get_i64_le());
-    let _sub_revision = fields.get_u32_le();
-    let key_offset = if fields.get_u8() == 0 { PUT_KEY_OFFSET } else { TOMBSTONE_KEY_OFFSET };
-    let (key, value) = body.get(key_offset..)?.split_at_checked(fields.get_u32_le() as usize)?;
+    let start = offset + FRAME_HEADER_BYTES;
+    let body = bytes.get(start..start + length_before(bytes, start)?)?;
+    let Change { is_deletion, kv, .. } = parse_body(bytes.slice_ref(body))?;
     Some(Frame {
         offset: offset as u64,
         len: (FRAME_HEADER_BYTES + body.len()) as u64,
-        revision,
-        is_tombstone: key_offset == TOMBSTONE_KEY_OFFSET,
-        key: bytes.slice_ref(key),
-        value: bytes.slice_ref(value),
+        revision: kv.mod_revision,
+        is_tombstone: is_deletion,
+        key: kv.key,
+        value: kv.value,
     })
+}
+
+/// The length with which the header of a frame or a block ends.
+pub(crate) fn length_before(bytes: &[u8], header_end: usize) -> Option<usize> {
+    Some(u32::from_le_bytes(*bytes.get(..header_end)?.last_chunk()?) as usize)
+}
+
+/// `None` if the body ends too early.
+pub(crate) fn parse_body(mut bytes: Bytes) -> Option<Change> {
+    let mod_revision = Revision(bytes.try_get_i64_le().ok()?);
+    let sub = bytes.try_get_u32_le().ok()?;
+    let is_deletion = bytes.try_get_u8().ok()? == 1;
+    let key_len = bytes.try_get_u32_le().ok()? as usize;
+    let create_revision = Revision(bytes.try_get_i64_le().ok()?);
+    let mut kv = KeyValue { mod_revision, create_revision, ..KeyValue::default() };
+    if !is_deletion {
+        kv.version = bytes.try_get_i64_le().ok()?;
+        kv.lease = LeaseId::from_wire(bytes.try_get_i64_le().ok()?);
+    }
+    kv.key = bytes.slice_ref(bytes.get(..key_len)?);
+    kv.value = bytes.slice(key_len..);
+    Some(Change { sub, is_deletion, kv })
 }
 
 /// The size of a change in a data file.

@@ -11,7 +11,7 @@ mod workload;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-pub(crate) use frames::{FRAME_HEADER_BYTES, frame_bytes, put_bytes};
+pub(crate) use frames::{FRAME_HEADER_BYTES, frame_bytes, length_before, parse_body, put_bytes};
 pub use frames::{Frame, frames};
 pub(crate) use model::{Model, changes};
 pub use quorate_drill::RecordingDisk;
@@ -19,8 +19,8 @@ use quorate_drill::verdict::{breach, failed, require_of, same};
 use quorate_drill::{Breach, Checked, Drill};
 use quorate_kv_model::every_key;
 use quorate_mvcc::{
-    CHANGE_WORK, Change, Damage, KEY_WORK, KeyValue, Manifest, PutRequest, RECORD_WORK,
-    RangeRequest, Revision, Store, StoreOptions,
+    CHANGE_WORK, Change, Damage, DeleteRangeRequest, KEY_WORK, KeyValue, Manifest, PutRequest,
+    RECORD_WORK, RangeRequest, Revision, Store, StoreOptions,
 };
 use quorate_vfs::{DiskOp, DiskPath};
 pub use request::{Outcome, Request, Response, execute};
@@ -264,4 +264,9 @@ pub fn all_keys(revision: Option<Revision>) -> RangeRequest {
 pub(crate) fn plain_put(key: Bytes, value_bytes: u64) -> Request {
     let value = vec![b'v'; value_bytes as usize].into();
     Request::Put(PutRequest { key, value, ..PutRequest::default() })
+}
+
+/// A deletion of all keys from this one on.
+pub(crate) fn delete_from(key: Bytes) -> DeleteRangeRequest {
+    DeleteRangeRequest { key, range_end: Bytes::from_static(b"\0"), prev_kv: false }
 }

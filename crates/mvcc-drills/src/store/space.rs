@@ -1,14 +1,14 @@
 //! Bounds the dead space that a store leaves on its disk, and the copying by which it frees space.
 
-use bytes::Bytes;
 use quorate_drill::verdict::{at_most, failed, require, same};
 use quorate_drill::{Checked, Drill};
-use quorate_mvcc::{DeleteRangeRequest, SegmentUse};
+use quorate_mvcc::SegmentUse;
 use quorate_vfs::ReadDisk;
 
 use super::StoreDrill;
 use crate::harness::{
-    FRAME_HEADER_BYTES, Request, StoreHarness, Workload, frame_bytes, frames, plain_put,
+    FRAME_HEADER_BYTES, Request, StoreHarness, Workload, delete_from, frame_bytes, frames,
+    plain_put,
 };
 
 /// No sensible policy leaves more dead bytes for each live one, or copies more for each dead one.
@@ -113,9 +113,7 @@ impl StoreDrill {
     pub(super) fn free_all_space(&mut self, drill: &mut Drill) -> Checked {
         drill.note(|| "all keys but one are deleted, compacted and defragmented".to_owned());
         self.sweeps.reads.clear();
-        let all = Bytes::from_static(b"\0");
-        let delete = DeleteRangeRequest { key: all.clone(), range_end: all, prev_kv: false };
-        self.apply(Request::DeleteRange(delete))?;
+        self.apply(Request::DeleteRange(delete_from("\0".into())))?;
         let before = self.harness.model.logged_bytes;
         self.apply(plain_put(Workload::nth_key(0), 0))?;
         self.apply(Request::Compact(self.twin.revision()))?;

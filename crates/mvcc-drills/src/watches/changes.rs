@@ -1,14 +1,13 @@
 //! What happens to the watched store: writes, long writes, compactions and damage.
 
-use bytes::Bytes;
 use quorate_drill::verdict::{failed, require, require_of};
 use quorate_drill::{Checked, Drill};
-use quorate_mvcc::{CHANGE_WORK, Damage, DeleteRangeRequest, Deletion, Event, KeyValue};
+use quorate_mvcc::{CHANGE_WORK, Damage, Deletion, Event, KeyValue};
 use quorate_vfs::{Disk, DiskPath, ReadDisk};
 
 use super::WatchDrill;
 use super::clients::{Watcher, WatcherId, empty_response_bytes};
-use crate::harness::{Frame, Request, SLACK, StoreHarness, frames, plain_put};
+use crate::harness::{Frame, Request, SLACK, StoreHarness, delete_from, frames, plain_put};
 
 /// Without these files, the store cannot tell the key of a damaged record.
 const KEYS_FILES: &str = ".keys";
@@ -64,8 +63,7 @@ impl WatchDrill {
         let damaged = self.harness.model.keys_at(self.head()).find(is_damaged);
         let live = damaged.or_else(|| drill.any(self.harness.model.keys_at(self.head())));
         let Some(key) = live.map(|kv| kv.key.clone()) else { return Ok(()) };
-        let delete =
-            DeleteRangeRequest { key, range_end: Bytes::from_static(b"\0"), prev_kv: false };
+        let delete = delete_from(key);
         let mut synced = self.synced();
         let StoreHarness { store, disk, model, .. } = &mut self.harness;
         store.applier(disk).begin_long_write(Deletion::Range(&delete)).expect("it is valid");

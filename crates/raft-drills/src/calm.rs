@@ -3,11 +3,11 @@
 
 use quorate_drill::verdict::at_most;
 use quorate_drill::{Breach, Checked, Drill};
-use quorate_raft::{Event, LogIndex, Options, ReadId, Term, TimerKind};
+use quorate_raft::{Event, LogIndex, NodeId, Options, ReadId, Term, TimerKind};
 
 use crate::cluster::{Cluster, Costs, ELECTION_MS};
-use crate::group_rules::members;
-use crate::harness::TIMERS;
+use crate::group_rules::{is_majority, members};
+use crate::harness::{Node, TIMERS};
 use crate::{endurance, phrases};
 
 const HEARTBEAT_MS: u64 = ELECTION_MS / 4;
@@ -28,13 +28,15 @@ const MAX_APPENDS: u64 = 60;
 pub(crate) fn run(cluster: &mut Cluster, drill: &mut Drill) -> Checked {
     let Some(leader) = recover(cluster, drill)? else { return Ok(()) };
     cluster.costs = Costs::default();
-    match drill.below(8) {
+    match drill.below(11) {
         0 | 1 => serve_load(cluster, drill, leader),
         2 => {
             stay_idle(cluster, drill, leader)?;
             endurance::run(drill, &cluster.nodes[leader])
         }
         3 | 4 => repair_divergence(cluster, drill),
+        5 | 6 => outlast_slow_disk(cluster, drill, leader),
+        7 => elect_by_priority(cluster, drill, leader),
         _ => catch_up(cluster, drill, leader),
     }
 }
@@ -118,6 +120,10 @@ fn draw_burst(drill: &mut Drill, options: &Options, size: u64) -> (u64, u64) {
     (entries, entries.div_ceil((per_message / 2).clamp(1, FULL_APPEND)))
 }
 
+fn draw_follower(drill: &mut Drill, leader: &Node) -> Option<NodeId> {
+    drill.any(members(leader.log.group()).into_iter().filter(|id| *id != leader.id))
+}
+
 fn propose(cluster: &mut Cluster, drill: &mut Drill, leader: usize, entries: u64) -> Checked {
     let sizes = vec![cluster.setting.unit as u32; entries as usize].into();
     cluster.step(drill, leader, &Event::Propose { sizes })
@@ -182,8 +188,7 @@ fn beat_until_in_step(cluster: &mut Cluster, drill: &mut Drill, leader: usize) -
 /// A follower that has missed a burst gets it within a few heartbeats, however long it was.
 fn catch_up(cluster: &mut Cluster, drill: &mut Drill, leader: usize) -> Checked {
     let node = &cluster.nodes[leader];
-    let followers = members(node.log.group()).into_iter().filter(|id| *id != node.id);
-    let Some(laggard) = drill.any(followers) else { return Ok(()) };
+    let Some(laggard) = draw_follower(drill, node) else { return Ok(()) };
     let (entries, appends) = draw_burst(drill, &node.options, cluster.setting.unit);
     drill.note(|| format!("n{laggard} misses {entries} entries"));
     cluster.cut_off.push(laggard);
@@ -211,6 +216,58 @@ fn catch_up(cluster: &mut Cluster, drill: &mut Drill, leader: usize) -> Checked 
     at_most("snapshots-to-catch-up", cluster.costs.snapshots, 2)?;
     at_most("entries-to-catch-up", cluster.costs.entries, 2 * SLACK * entries)?;
     at_most("messages-to-catch-up", cluster.costs.messages, 2 * SLACK * needed)
+}
+
+/// A follower whose disk was slow for a while gets about as much in a round trip as it did before.
+fn outlast_slow_disk(cluster: &mut Cluster, drill: &mut Drill, leader: usize) -> Checked {
+    let Some(id) = draw_follower(drill, &cluster.nodes[leader]) else { return Ok(()) };
+    let follower = cluster.position(id);
+    let (entries, _) = draw_burst(drill, &cluster.nodes[leader].options, cluster.setting.unit);
+    let beats = drill.within(1..=MAX_APPENDS / 2);
+    let mut stall = |beats: u64| -> Result<u64, Breach> {
+        // A leader may narrow its window for a slow follower, and need some traffic to widen it.
+        drill.note(|| format!("clients write {entries} entries"));
+        propose(cluster, drill, leader, entries)?;
+        beat_until_in_step(cluster, drill, leader)?;
+
+        drill.note(|| format!("n{id} takes {beats} heartbeats to write as many more"));
+        cluster.stalled = Some(follower);
+        let acknowledged = cluster.nodes[follower].log.last();
+        propose(cluster, drill, leader, entries)?;
+        cluster.settle(drill)?;
+        let received = cluster.nodes[follower].log.last() - acknowledged;
+        for _ in 0..beats {
+            beat(cluster, drill, leader)?;
+            cluster.settle(drill)?;
+        }
+        cluster.stalled = None;
+        beat_until_in_step(cluster, drill, leader)?;
+        Ok(received)
+    };
+    let before = stall(beats)?;
+    let after = stall(0)?;
+    ensure!(
+        before <= SLACK * after,
+        "window-shrinks",
+        "n{id} got {before} entries in a round trip, and now gets {after}"
+    );
+    Ok(())
+}
+
+/// All logs are equal, so the first to stand does not win by the votes of members that outrank it.
+fn elect_by_priority(cluster: &mut Cluster, drill: &mut Drill, leader: usize) -> Checked {
+    let Some(id) = draw_follower(drill, &cluster.nodes[leader]) else { return Ok(()) };
+    drill.note(|| format!("the leader is cut off, and n{id} stands first"));
+    let lost = cluster.nodes[leader].id;
+    cluster.cut_off.push(lost);
+    cluster.campaign(drill, cluster.position(id))?;
+    cluster.settle(drill)?;
+    let node = |id| &cluster.nodes[cluster.position(id)];
+    let candidate = node(id);
+    let yields = |id| id != lost && node(id).options.priority <= candidate.options.priority;
+    let may_win = is_majority(&candidate.log.group().voters, &yields);
+    ensure!(may_win || !candidate.leads(), "priority-ignored", "n{id} wins despite its priority");
+    Ok(())
 }
 
 /// In a new group of two, the logs end in long runs of different terms. The leader finds where they

@@ -8,7 +8,8 @@ use super::Step;
 use crate::group_rules::votes;
 use crate::harness::Node;
 
-/// A member that has stood in vain so often no longer insists on its priority.
+/// A priority must not keep a group without a leader, so a member that has stood in vain so often
+/// has to yield. It may yield earlier: `calm` checks that priorities decide an election.
 const MAX_TURNS: u32 = 3;
 
 #[derive(Clone)]
@@ -17,9 +18,10 @@ pub(super) struct Voter {
     pub(super) is_loyal: bool,
     /// Its election timeout has passed since it last heard a leader, led or voted for another.
     pub(super) is_free: bool,
-    /// How often it has stood since it last heard a leader.
+    /// How often in a row it has stood without a result. Voters that refuse it would also refuse
+    /// those that it outranks, so after a defeat its priority keeps nobody from leading.
     turns: u32,
-    /// It has refused a candidate since then.
+    /// It has refused a candidate since it last heard a leader.
     pub(super) has_refused: bool,
 }
 
@@ -49,11 +51,8 @@ impl Voter {
         }
         self.is_free &= view.leader.is_none();
         let has_turn = step.fires(TimerKind::Jitter) && step.before.has_timed_out;
-        if view.role != Role::Follower && (has_turn || self.turns == 0) {
-            self.turns += 1;
-        } else if view.leader.is_some() {
-            self.turns = self.turns.min(1);
-        }
+        let stands = matches!(view.role, Role::PreCandidate | Role::Candidate);
+        self.turns = if stands { self.turns + u32::from(has_turn) } else { 0 };
         let is_stale = has_turn && !node.leads() && view.leader.is_some();
         ensure!(!is_stale, "silent-leader-kept", "a member still names a leader that is silent");
         Ok(())
@@ -98,7 +97,7 @@ impl Voter {
                 let outranks = end == before.end
                     && node.options.priority > priority
                     && votes(&before.group, node.id);
-                let may = is_fit(end) && !self.is_bound(step) && (!outranks || self.turns > 0);
+                let may = is_fit(end) && !self.is_bound(step);
                 // Rivals may break their tie in any way.
                 let is_rival = before.role != Role::Follower && end == before.end;
                 let may_insist = if outranks { self.turns < MAX_TURNS } else { is_rival };

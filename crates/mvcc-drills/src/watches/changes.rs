@@ -152,6 +152,14 @@ impl WatchDrill {
             let frames = frames(&bytes.expect("the segment is on the disk"));
             records.extend(frames.into_iter().map(|frame| (file.clone(), frame)));
         }
+        // A watcher that has long waited for credit meets the damage just when its turn has come.
+        let waiting = self.behind().filter(|(id, _)| self.streams[&id.0].credit <= 0);
+        let victim =
+            waiting.min_by_key(|(_, watcher)| watcher.position).filter(|_| !drill.one_in(4));
+        if let Some((_, watcher)) = victim {
+            records.retain(|(_, it)| it.revision == watcher.position && watcher.watches(&it.key));
+        }
+        let slow_stream = victim.map(|(id, _)| id.0);
         // A recent record is more likely to be some event's previous value.
         let recent = records.into_iter().rev().take(drill.pick(&[4, usize::MAX]));
         let Some((file, frame)) = drill.any(recent) else { return Ok(()) };
@@ -163,7 +171,7 @@ impl WatchDrill {
         let rot = Rot { file, frame, is_reported: false };
         self.invert_last_byte(&rot);
         self.rot = Some(rot);
-        Ok(())
+        slow_stream.map_or(Ok(()), |stream| self.serve_under_load(drill, stream))
     }
 
     pub(super) fn repair(&mut self, drill: &mut Drill) {

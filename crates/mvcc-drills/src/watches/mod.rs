@@ -59,7 +59,10 @@ fn run(drill: &mut Drill) -> Checked {
                 drill.note(|| "the watchers catch up".to_owned());
                 state.catch_up_fully(drill)
             }
-            36 if state.rot.is_none() && drill.one_in(2) => state.serve_under_load(drill),
+            36 if drill.one_in(2) => {
+                let stream = drill.pick(&state.connections);
+                state.serve_under_load(drill, stream)
+            }
             37 if state.rot.is_none() => state.work_in_background(drill),
             _ => {
                 drill.note(|| "a turn".to_owned());

@@ -88,9 +88,9 @@ impl WatchDrill {
         Ok(())
     }
 
-    /// Each watcher advances, although a new event competes for each bit of credit.
-    pub(super) fn serve_under_load(&mut self, drill: &mut Drill) -> Checked {
-        let stream = drill.pick(&self.connections);
+    /// Each watcher that no damage blocks advances, although a new event competes for each bit of
+    /// credit.
+    pub(super) fn serve_under_load(&mut self, drill: &mut Drill, stream: StreamId) -> Checked {
         let put = plain_put(self.harness.workload.key(drill), 0);
         drill.note(|| format!("{stream:?} reads one response at a time, and each time: {put}"));
         let mut waiting = self.positions();
@@ -99,8 +99,13 @@ impl WatchDrill {
             self.grant(stream, debt + 1);
             self.harness.apply_quietly(&put)?;
             self.follow(drill, &[])?;
+            // The store finds the key of a damaged record only in the files that it has written.
+            if self.rot.is_some() {
+                self.harness.flush();
+            }
             self.catch_up_fully(drill)?;
             waiting.retain(|it| it.0.0 == stream && !self.has_moved(it));
+            waiting.retain(|(id, _)| !self.is_blocked(&self.watchers[id]));
             if waiting.is_empty() {
                 return Ok(());
             }

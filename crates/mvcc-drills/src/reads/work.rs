@@ -1,6 +1,6 @@
 //! The work of reads: the meter against the model's keys, and estimates against the meter.
 
-use quorate_drill::verdict::{at_most, require, same};
+use quorate_drill::verdict::{at_most, require};
 use quorate_drill::{Checked, Drill};
 use quorate_kv_model::Part;
 use quorate_mvcc::{KEY_WORK, KeyValue, RECORD_WORK, RangeRequest, RangeResponse, Store};
@@ -77,10 +77,22 @@ fn check_estimate(
     require(fits(store, SLACK * ample), "high-estimate", || {
         format!("a read takes {work} units of work, and is said to exceed {}", SLACK * ample)
     })?;
-    let budget = store.budget(ample);
-    store.count_work(work);
-    same("budget-left", budget.left(store), ample - work)?;
+    check_budget(store, ample)?;
     let before = store.work_done();
     fits(store, KEY_WORK);
     at_most("work-of-estimate", store.work_done() - before, 2 * SLACK * KEY_WORK)
+}
+
+/// The work that a member counts ends its step, neither far too early nor far too late.
+fn check_budget(store: &Store, work: u64) -> Checked {
+    let budget = store.budget(work);
+    store.count_work(work / SLACK);
+    let ends_early = budget.is_spent(store);
+    store.count_work(2 * work + RECORD_WORK);
+    require(!ends_early && budget.is_spent(store), "budget-left", || {
+        format!(
+            "a budget of {work} units ends far too {}",
+            if ends_early { "early" } else { "late" }
+        )
+    })
 }

@@ -2,7 +2,7 @@
 //!
 //! The model would be too slow for so many, so the drill compares only their numbers.
 
-use quorate_drill::verdict::{failed, same};
+use quorate_drill::verdict::{at_most, failed, same};
 use quorate_drill::{Checked, Drill};
 use quorate_mvcc::{
     Deleted, Deletion, LeaseGrantRequest, LeaseId, LeaseRevokeRequest, LeaseRevokeResponse,
@@ -10,6 +10,9 @@ use quorate_mvcc::{
 };
 
 use crate::harness::{ITEM_WORK, StoreHarness, all_keys};
+
+/// Room for this many records takes about a megabyte, which no member misses.
+const SPARE_RECORDS: usize = 8_192;
 
 pub(super) fn run(drill: &mut Drill) -> Checked {
     let count = drill.weighted(&[(4, 1 << 8), (2, 1 << 12), (1, 1 << 16)]) + drill.below(100);
@@ -35,8 +38,12 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
     let end = (0..count).find_map(|_| store.applier(disk).write_part(work).transpose());
     let response = LeaseRevokeResponse { revision: full.next(), deleted: count };
     same("answer-in-parts", end, Some(Ok(Deleted::Revocation(response))))?;
+    // The burst has waited in memory. Only the newest revision may stay there once it is written.
+    store.put(&PutRequest { lease: None, ..put.clone() }).map_err(failed)?;
+    harness.checkpoint();
+    at_most("memory-of-records", harness.store.footprint().records.capacity, SPARE_RECORDS)?;
     harness.reopen()?;
-    same("key-count", harness.store.key_count(), 0)?;
+    same("key-count", harness.store.key_count(), 1)?;
     let last = RangeRequest { limit: 1, sort_order: SortOrder::Descend, ..all_keys(Some(full)) };
     let found = harness.store.reader(&harness.disk).range(&last).map_err(failed)?;
     same("last-key", (found.count, found.kvs.first().map(|kv| &kv.key)), (count, Some(&put.key)))

@@ -15,8 +15,6 @@ use crate::harness::{ITEM_WORK, Request, SLACK, StoreHarness, Workload, plain_pu
 const STEPS: u32 = 24;
 /// A buffer or a chunk may be this many times larger than its content.
 const MAX_SPARE_FACTOR: usize = 16;
-/// Room for this many records takes about a megabyte, which no member misses.
-const SPARE_RECORDS: usize = 8_192;
 
 struct IndexDrill {
     harness: StoreHarness,
@@ -134,12 +132,6 @@ impl IndexDrill {
         if !self.harness.is_on_disk {
             at_most("records-in-memory", footprint.records.len, self.readable.len())?;
         }
-        let records = footprint.records;
-        at_most(
-            "memory-of-records",
-            records.capacity,
-            MAX_SPARE_FACTOR * records.len + SPARE_RECORDS,
-        )?;
         for chunk in &chunks {
             let room = MAX_SPARE_FACTOR * chunk.suffixes.len + 2 * MAX_CHUNK_BYTES;
             at_most("memory-of-suffixes", chunk.suffixes.capacity, room)?;

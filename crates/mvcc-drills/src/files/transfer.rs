@@ -41,7 +41,8 @@ struct Transfer {
 
 pub(super) fn transfer(drill: &mut Drill, aged: &AgedStore) -> Checked {
     let mut transfer = Transfer::begin(drill, aged)?;
-    let mut disk_faults = 0..1;
+    // On a bad disk, one fault meets what the recovery from another has left.
+    let has_bad_disk = drill.one_in(4);
     let segments = transfer.sender.segments.clone();
     let chunks: u32 = segments.iter().map(|it| 1 + it.data.len() as u32 / transfer.max_chunk).sum();
     for number in 0..FAULTY_CHUNKS + 2 * SLACK as u32 * chunks {
@@ -60,8 +61,8 @@ pub(super) fn transfer(drill: &mut Drill, aged: &AgedStore) -> Checked {
             _ => {}
         }
         transfer.send(drill, segment, chunk, &data)?;
-        if fault.is_some() && drill.one_in(4) {
-            if drill.one_in(3) && disk_faults.next().is_some() {
+        if fault.is_some() && (has_bad_disk || drill.one_in(4)) {
+            if has_bad_disk || drill.one_in(3) {
                 transfer.strike_disk(drill, segment);
             }
             transfer.interrupt(drill, segment)?;
@@ -107,7 +108,8 @@ impl Transfer {
         at_most("size-of-chunk", chunk.len, self.max_chunk)?;
         let received =
             self.received.get(&segment.id).filter(|_| !self.struck.contains(&segment.id));
-        require(received <= Some(&(chunk.offset as usize)), "fetched-again", || {
+        let is_new = chunk.len > 0 && received <= Some(&(chunk.offset as usize));
+        require(is_new, "fetched-again", || {
             format!("the receiver asks for bytes of segment {} that it has", segment.id)
         })?;
         let (done, total) = self.incoming.received();

@@ -249,9 +249,9 @@ pub(crate) fn draw_options(drill: &mut Drill) -> StoreOptions {
     StoreOptions {
         segment_bytes: mostly(drill, &[128, 512, 1024, 2048, 8192], 1..=max_segment) as u32,
         flush_bytes: mostly(drill, &[1, 128, 512, 4096], 1..=u32::MAX.into()) as u32,
-        // A store allocates in proportion to these two.
+        // A store allocates in proportion to this.
         cache_bytes: mostly(drill, &[0, 0, 1024, 4096, 1 << 16], 0..=1 << 20) as usize,
-        changes_a_step: mostly(drill, &[1, 2, 5, 16, 64], 1..=1 << 20) as usize,
+        changes_a_step: mostly(drill, &[1, 2, 5, 16, 64, u64::MAX], 1..=1 << 20) as usize,
     }
 }
 

@@ -56,10 +56,14 @@ impl Promise {
         let last = files.last()?;
         let is_corrected = files.iter().all(|file| is_corrected(file, is_alone));
         let has_stray_bits = files.iter().any(|file| file.stray_bits > 0);
+        // Only an intact seal proves that stray bits in an earlier file are no remains of records.
+        let has_witness = (0..last.segment.frames.len()).any(|frame| last.is_intact_seal(frame));
+        let needs_witness = files.iter().rev().skip(1).any(|file| file.stray_bits > 0);
         let may_refuse = all.iter().any(|file| file.len.is_none())
             || tail.is_some()
             || last.stray_bits > 1
             || has_stray_bits && last.segment.seal_of(0).is_none()
+            || needs_witness && !has_witness
             || !has_metadata(files);
         Some(Promise {
             durable,

@@ -36,9 +36,10 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
         let bytes = drill.magnitude(1 << 16..=MAX_BYTES_WITH_STEPS);
         it.append_in_bulk(drill, bytes)?;
     }
-    let actions: [(u64, Action); 12] = [
+    let actions: [(u64, Action); 13] = [
         (28, WalDrill::append),
         (drill.pick(&[2, 6, 12]), WalDrill::snapshot),
+        (drill.pick(&[0, 3]), WalDrill::lose_to_leaders),
         (drill.pick(&[0, 4, 8]), |it, drill| it.log.release(drill)),
         (drill.pick(&[0, 1, 4]), |it, drill| it.log.renew(drill)),
         (3, |it, drill| it.log.catch_up(drill)),
@@ -120,6 +121,19 @@ impl WalDrill {
         let snapshot = self.workload.snapshot(drill, &self.log.state);
         self.log.append_snapshot(drill, snapshot);
         if drill.one_in(6) { self.log.release(drill) } else { Ok(()) }
+    }
+
+    /// Snapshots of new leaders shorten the log, so that a segment may begin below the one before.
+    fn lose_to_leaders(&mut self, drill: &mut Drill) -> Checked {
+        let entries = self.workload.bulk(drill, &self.log.state, 0);
+        self.log.append(drill, None, &entries[..entries.len().min(8)]);
+        for _ in 0..drill.within(1..=3) {
+            self.log.sync(drill)?;
+            let snapshot = self.workload.early_snapshot(drill, &self.log.state);
+            self.log.append_snapshot(drill, snapshot);
+        }
+        self.log.sync(drill)?;
+        self.log.release(drill)
     }
 
     fn scrub(&mut self, drill: &mut Drill) -> Checked {

@@ -73,8 +73,7 @@ impl Workload {
 
     /// A snapshot of the log's own entries, or a leader's, which conflicts with them or lies ahead.
     pub(super) fn snapshot(&mut self, drill: &mut Drill, log: &LogState) -> Snapshot {
-        let conf_state =
-            Some(ConfState { voters: vec![drill.magnitude(1..=u64::MAX)], ..ConfState::default() });
+        let conf_state = Some(draw_members(drill));
         let index = drill.within(log.newest_snapshot()..=log.last_index());
         if let Some(term) = log.term(index).filter(|_| !drill.one_in(3)) {
             return Snapshot { index, term, conf_state };
@@ -83,6 +82,16 @@ impl Workload {
         let before = drill.within(committed(log)..=committed(log).max(log.last_index() + 1));
         let index = next_or_jump(drill, before);
         Snapshot { index, term: self.term, conf_state }
+    }
+
+    /// A new leader's snapshot that conflicts with the first uncommitted entry, if there is one.
+    pub(super) fn early_snapshot(&mut self, drill: &mut Drill, log: &LogState) -> Snapshot {
+        self.term += 1;
+        Snapshot {
+            index: committed(log) + 1,
+            term: self.term,
+            conf_state: Some(draw_members(drill)),
+        }
     }
 
     /// Some payloads look like lost sectors. Some let their frame, the next length field or the
@@ -105,6 +114,10 @@ impl Workload {
 pub(super) fn draw_options(drill: &mut Drill) -> WalOptions {
     let any = drill.magnitude(1..=1 << 20);
     WalOptions { segment_bytes: drill.pick(&[any, any, 1_000, 2_048, 4_096, 1 << 16]) }
+}
+
+fn draw_members(drill: &mut Drill) -> ConfState {
+    ConfState { voters: vec![drill.magnitude(1..=u64::MAX)], ..ConfState::default() }
 }
 
 fn next_or_jump(drill: &mut Drill, number: u64) -> u64 {

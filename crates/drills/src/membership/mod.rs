@@ -286,7 +286,14 @@ fn restart(run: &mut JudgedCluster<'_>, node: usize) -> Checked {
     let minor = run.drill.around(Version::OURS.minor.into()) as u32;
     run.cluster.nodes[node].config.attributes.version = Some(Version { minor, ..Version::OURS });
     run.drill.note(|| format!("member {} restarts with the minor version {minor}", id_of(node)));
-    run.start(node)
+    run.start(node)?;
+    if let Some(leader) = run.cluster.leader().filter(|_| run.drill.one_in(3)) {
+        run.drill.note(|| "it hears from the leader, and has many upkeeps at once".to_owned());
+        run.fire(leader, Timer::Heartbeat)?;
+        run.settle()?;
+        (0..12).try_for_each(|_| run.fire(node, Timer::Upkeep))?;
+    }
+    Ok(())
 }
 
 /// Sends what a peer with an empty disk, or with an outdated list of members, would send.

@@ -16,6 +16,8 @@ use super::facts::Step;
 
 /// A log that ends here holds nothing that a peer has sent.
 const FOUNDING_ENTRY: LogIndex = LogIndex(1);
+/// In an interval of retries, a member may announce its attributes and a version, each a few times.
+const MAX_ANNOUNCEMENTS: usize = 6;
 
 /// What one process has been told, and has said.
 #[derive(Default)]
@@ -24,6 +26,8 @@ pub(super) struct Peers {
     cleared_by: BTreeSet<NodeId>,
     /// The members of all committed groups that it has seen.
     once_committed: BTreeSet<NodeId>,
+    /// The times of its announcements within the last interval of retries.
+    announced_at: Vec<u64>,
     /// The announcements since its disk has stalled.
     futile_announcements: u32,
     /// The ends of the appends of this term that have made its log grow, and have no answer yet.
@@ -139,7 +143,7 @@ impl Peers {
         same("removed-members", removed, &self.once_committed - &present)
     }
 
-    /// Announcements must not fill the others' logs: each has news, and can be applied.
+    /// Announcements must not fill the others' logs: they are few, have news, and can be applied.
     fn check_announcement(&mut self, step: &Step<'_>) -> Checked {
         let Some(Input::Timer(_)) = step.input else { return Ok(()) };
         let Some(request) = proposed(step) else { return Ok(()) };
@@ -152,6 +156,9 @@ impl Peers {
             _ => return Ok(()),
         };
         step.require(is_needed, "announces what is wrong or known")?;
+        self.announced_at.retain(|at| step.facts.elapsed - at < step.config.read_retry_ns);
+        self.announced_at.push(step.facts.elapsed);
+        step.require(self.announced_at.len() <= MAX_ANNOUNCEMENTS, "announces too often")?;
         let is_futile = step.member.is_disk_stalled();
         self.futile_announcements = if is_futile { self.futile_announcements + 1 } else { 0 };
         step.require(self.futile_announcements <= 2, "keeps announcing while its disk is stalled")

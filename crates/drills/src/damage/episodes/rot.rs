@@ -23,6 +23,8 @@ use crate::harness::{Delivery, Judged, id_of, put};
 const REPAIR_RETRIES: u64 = 24;
 /// Messages that a repair may waste, however few records it has.
 const SPARE_MESSAGES: usize = 100;
+/// Each answer may hold a value of a megabyte, which waits in the memory of its sender.
+const MAX_WANTED_RECORDS: usize = 200;
 
 /// A member needs no peer for its log, a snapshot's file, a keys file or a merged segment.
 pub(crate) fn of_replaceable_file(run: &mut MonitoredCluster<'_>) -> Checked {
@@ -86,6 +88,9 @@ pub(crate) fn of_records(run: &mut MonitoredCluster<'_>) -> Checked {
     let keys = rot_newest_keys(run, node, &mut rotten);
     rot_records(run, node, rotten.iter().map(Record::place));
     let compacted = run.member(node).store().compact_revision();
+    if rotten.len() > MAX_WANTED_RECORDS {
+        check_window(run, node)?;
+    }
     if run.drill.one_in(2) {
         run.cluster.network = Box::new(messages::held);
         run.pass(1)?;
@@ -100,6 +105,18 @@ pub(crate) fn of_records(run: &mut MonitoredCluster<'_>) -> Checked {
         check_requests(run, &rotten)?;
     }
     rest::reach_and_verify(run, node)
+}
+
+/// A member that has no answer yet does not ask for ever more records, however many are damaged.
+fn check_window(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
+    run.drill.note(|| "the victim has many upkeeps before any answer".to_owned());
+    run.cluster.with_member(node, |member, _| member.set_scrub_interval(Some(0)));
+    (0..12).try_for_each(|_| run.fire(node, Timer::Upkeep))?;
+    let wanted = run.sent_by_stores().filter_map(|message| match message {
+        StoreMessage::WantRecord { change } => Some(change),
+        _ => None,
+    });
+    at_most("records-wanted-at-once", BTreeSet::from_iter(wanted).len(), MAX_WANTED_RECORDS)
 }
 
 /// One peer sends nothing but a wrong copy of one record, or denies that it has one, over and over.

@@ -90,7 +90,7 @@ impl Monitor {
         }
         if let Input::Peer(PeerMessage::Raft { message, .. }) = input {
             self.elections.note_message(message, member, &self.clock, &mut self.messages);
-            self.replication.note_message(message, member, &self.clock, &mut self.messages);
+            self.replication.note_message(message, member, &mut self.messages);
         }
         self.replication.note_input(input, now);
         self.requests.note_input(input, member, now);

@@ -4,12 +4,18 @@ use std::collections::BTreeMap;
 
 use quorate_member::{Input, Member, PeerMessage, StoreMessage, Timer};
 use quorate_oracle::consensus::quorum::Group;
-use quorate_raft::{AppendOutcome, Body, LogIndex, Message, NodeId, ProgressState, Role};
+use quorate_raft::{AppendOutcome, Body, LogIndex, Message, NodeId, Progress, ProgressState, Role};
 
 use super::bounds_table::Promise;
 use super::clock::{Clock, Instant};
 use super::expected_messages::{Messages, takes_messages};
 use crate::schedule::MessageKind as Kind;
+
+/// A leader may let a follower answer this many heartbeats before it takes an append for lost.
+const SPARE_HEARTBEATS: usize = 2;
+/// The window is an upper limit. A leader that uses one part in so many may keep the rest in
+/// reserve, or wait for a fuller message.
+const WINDOW_PARTS: usize = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct Replication {
@@ -21,6 +27,8 @@ pub(super) struct Replication {
     backlog: Option<(LogIndex, Instant)>,
     /// When each peer was last sent a snapshot, or asked for a part of one.
     snapshots: BTreeMap<NodeId, Instant>,
+    /// How many more heartbeats each follower that lacks entries may answer without getting any.
+    spare_heartbeats: BTreeMap<NodeId, usize>,
     /// When the member asked for a chunk that has not come.
     fetch: Option<Instant>,
 }
@@ -30,7 +38,6 @@ impl Replication {
         &mut self,
         &Message { from, term, ref body, .. }: &Message,
         member: &Member,
-        clock: &Clock,
         messages: &mut Messages,
     ) {
         let view = member.view();
@@ -50,14 +57,10 @@ impl Replication {
                     self.commit = self.commit.max(commit);
                 }
             }
-            // The reply frees one message of a full window, but perhaps too few bytes.
-            Body::HeartbeatReply { .. } => {
-                let max_bytes = clock.settings.config.raft.max_inflight_bytes;
-                match follower().filter(|peer| peer.matched < last).map(|peer| &peer.state) {
-                    None | Some(ProgressState::Snapshot { .. }) => {}
-                    Some(ProgressState::Replicate { inflight })
-                        if inflight.bytes() >= max_bytes => {}
-                    Some(_) => messages.expect(from, Kind::Append),
+            Body::HeartbeatReply { round } => {
+                let waits = |peer: &&Progress| peer.matched < last && round > peer.confirmed_round;
+                if let Some(peer) = follower().filter(waits) {
+                    self.note_waiting(peer, messages);
                 }
             }
             Body::AppendReply(AppendOutcome::Rejected { previous_index, .. }) => {
@@ -67,6 +70,20 @@ impl Replication {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// Notes that a follower that lacks entries has answered another heartbeat.
+    fn note_waiting(&mut self, peer: &Progress, messages: &mut Messages) {
+        let in_flight = match &peer.state {
+            ProgressState::Snapshot { .. } => return,
+            ProgressState::Probe { .. } => 0,
+            ProgressState::Replicate { inflight } => inflight.len(),
+        };
+        // A leader may give up its unanswered appends one by one, so as not to flood a slow link.
+        match self.spare_heartbeats.entry(peer.id).or_insert(SPARE_HEARTBEATS + in_flight) {
+            0 => messages.expect(peer.id, Kind::Append),
+            spare => *spare -= 1,
         }
     }
 
@@ -85,7 +102,11 @@ impl Replication {
         match message {
             PeerMessage::Raft { message, .. } => match message.body {
                 Body::Heartbeat { .. } => self.heartbeat = Some(now),
-                Body::Snapshot(_) => drop(self.snapshots.insert(message.to, now)),
+                Body::Append { .. } => drop(self.spare_heartbeats.remove(&message.to)),
+                Body::Snapshot(_) => {
+                    self.spare_heartbeats.remove(&message.to);
+                    self.snapshots.insert(message.to, now);
+                }
                 _ => {}
             },
             PeerMessage::Store { message: StoreMessage::Fetch { .. }, .. } => {
@@ -138,11 +159,12 @@ impl Replication {
         let view = member.view();
         for peer in view.progress {
             let limits = &clock.settings.config.raft;
-            let fits_window = match &peer.state {
+            let has_ample_room = match &peer.state {
                 ProgressState::Probe { waiting } => !waiting,
                 ProgressState::Replicate { inflight } => {
-                    inflight.len() < limits.max_inflight_messages
-                        && inflight.bytes() < limits.max_inflight_bytes
+                    inflight.is_empty()
+                        || (inflight.len() < limits.max_inflight_messages / WINDOW_PARTS
+                            && inflight.bytes() < limits.max_inflight_bytes / WINDOW_PARTS as u64)
                 }
                 ProgressState::Snapshot { .. } => {
                     let since = self.snapshots.get(&peer.id).copied().unwrap_or_default();
@@ -150,7 +172,7 @@ impl Replication {
                     false
                 }
             };
-            if fits_window && peer.next <= view.log.last_index() {
+            if has_ample_room && peer.next <= view.log.last_index() {
                 clock.report(Promise::Replicate, "late");
             }
         }

@@ -217,7 +217,7 @@ fn time_bounds_report_elections_that_are_early_or_late() {
 #[test]
 fn time_bounds_report_late_replication() {
     assert_reports(Defect::Timer(Timer::Heartbeat, 120), &["send heartbeats"]);
-    assert_reports(Defect::Ignores("HeartbeatReply"), &["Append to n2"]);
+    assert_reports(Defect::Omits("Append {"), &["late with Append"]);
     assert_reports(Defect::Setting(|it| it.raft.max_inflight_messages = 1), &["fit the window"]);
     assert_reports(Defect::Omits("Commit {"), &["Commit to n1"]);
     assert_reports(Defect::Ignores("Commit {"), &["advance its commit index"]);

@@ -14,6 +14,10 @@ use super::clock::{Clock, Instant};
 use super::expected_messages::{Messages, takes_messages, voters};
 use crate::schedule::MessageKind as Kind;
 
+/// A priority must not keep a group without a leader, so a member that has campaigned in vain this
+/// often no longer insists on it.
+const MAX_VAIN_CAMPAIGNS: u32 = 3;
+
 #[derive(Debug, Default)]
 pub(super) struct Elections {
     /// The term, role and leader after the last step, and since when they are unchanged and
@@ -27,7 +31,8 @@ pub(super) struct Elections {
     may_restart: Instant,
     was_loyal: bool,
     was_receiving_snapshot: bool,
-    has_campaigned: bool,
+    /// How often the member has asked for pre-votes since it was last a follower.
+    campaigns: u32,
     /// The first answer of each voter in this campaign.
     votes: BTreeMap<NodeId, bool>,
     /// When each follower last answered this member as its leader.
@@ -62,7 +67,7 @@ impl Elections {
             Body::PreVote { last_index, last_term, priority } if listens => {
                 let log = (last_term, last_index);
                 let outranks = priority < clock.settings.config.raft.priority && log == own_log();
-                let insists = outranks && !self.has_campaigned && is_voter();
+                let insists = outranks && self.campaigns < MAX_VAIN_CAMPAIGNS && is_voter();
                 messages.expect_vote(
                     from,
                     Kind::PreVoteReply,
@@ -90,10 +95,9 @@ impl Elections {
                 self.votes.entry(from).or_insert(granted);
             }
             Body::Append { .. } | Body::Commit { .. } | Body::Heartbeat { .. } => {
-                self.has_campaigned = false;
                 self.restart_timeout(now, listens);
             }
-            Body::Snapshot(_) => (self.may_restart, self.has_campaigned) = (now, false),
+            Body::Snapshot(_) => self.may_restart = now,
             Body::AppendReply(_) | Body::HeartbeatReply { .. } if view.role == Role::Leader => {
                 self.replies.entry(from).and_modify(|replied| *replied = now);
             }
@@ -174,6 +178,9 @@ impl Elections {
                 clock.report(Promise::StepDown, "early");
             }
         }
+        if view.role == Role::Follower {
+            self.campaigns = 0;
+        }
         match view.role {
             Role::Follower if led.is_none() => return,
             Role::Follower | Role::Leader => {
@@ -182,7 +189,7 @@ impl Elections {
             }
             Role::PreCandidate => {
                 clock.check_not_early(Promise::Campaign, self.must_restart);
-                self.has_campaigned = true;
+                self.campaigns += 1;
                 expect_at_voters(member, Kind::PreVote, messages);
             }
             Role::Candidate => expect_at_voters(member, Kind::RequestVote, messages),

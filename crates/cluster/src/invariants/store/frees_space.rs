@@ -16,8 +16,8 @@ use crate::nodes::store_segment_bytes;
 
 /// The bytes of a record beside its value and two copies of its key.
 const MAX_RECORD_OVERHEAD: usize = 64;
-/// A member keeps two snapshots, in case the newer one is damaged.
-const MAX_SNAPSHOTS: usize = 2;
+/// A member may keep older snapshots in case the newest is damaged. etcd keeps this many.
+const MAX_SNAPSHOTS: usize = 5;
 /// The allowed ratio of the store's files to its live data (`docs/limits/server.md`).
 const MAX_AMPLIFICATION: u64 = 3;
 /// The number of newly opened segments, which do not count.
@@ -34,25 +34,25 @@ pub(crate) fn leaked_space(
     snapshots_and_log(disk).or_else(|| store(member, disk, store_segment_bytes(wal_segment_bytes)))
 }
 
-/// Looks for snapshots before the last two, and for segments of the log that only those need.
+/// Looks for snapshots that pile up, and for segments of the log that no snapshot needs.
 fn snapshots_and_log(disk: &MemDisk) -> Option<Symptom> {
     let files = files(disk, &[FileKind::Snapshot]).filter(|file| !is_set_aside(file)).count();
     if files > MAX_SNAPSHOTS {
         return Some(Symptom::new(
             "snapshots",
-            format!("{files} files of snapshots, of which it needs two"),
+            format!("{files} files of snapshots, where {MAX_SNAPSHOTS} are plenty"),
         ));
     }
     let dir = directory(FileKind::Snapshot);
     let snapshots = snap::later_than(disk, dir, SnapshotId::BEGINNING).ok()?;
-    let [_, SnapshotId { index: older, .. }] = snapshots[..] else { return None };
+    let [_, .., SnapshotId { index: oldest, .. }] = snapshots[..] else { return None };
     let segments = log_segments(disk);
-    let needed = segments.iter().rposition(|segment| segment.first_index <= older)?;
+    let needed = segments.iter().rposition(|segment| segment.first_index <= oldest)?;
     (needed > 0).then(|| {
         let file = segments[0].file.name();
         Symptom::new(
             "log",
-            format!("the file {file} of its log, though its older snapshot is of entry {older}"),
+            format!("the file {file} of its log, though its oldest snapshot is of entry {oldest}"),
         )
     })
 }

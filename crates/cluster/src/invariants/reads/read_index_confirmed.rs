@@ -1,6 +1,6 @@
 //! ReadsConfirmed: a leader serves a read, or sends a follower a read index, only when a quorum has
-//! answered heartbeats that were sent after the request arrived (dissertation 6.4). For its own
-//! reads, heartbeats within a lease before that count too.
+//! answered heartbeats that were sent after the request arrived (dissertation 6.4). Heartbeats
+//! within a lease before that count too.
 //!
 //! A read that older heartbeats confirm is stale only if another leader has just committed, which
 //! is rare. This check also reports the reads that are correct only by luck.
@@ -40,13 +40,40 @@ struct Rounds {
     answered: BTreeMap<usize, usize>,
     /// When the last round began that a quorum has answered.
     confirmed_at: Option<u64>,
-    /// The followers' requests, each with the number of the next round and the commit index.
-    requests: BTreeMap<(u32, u64), (usize, u64)>,
+    /// The followers' requests, by their sender and id.
+    requests: BTreeMap<(u32, u64), Arrival>,
+}
+
+/// The leader's state when a follower's request arrived.
+#[derive(Clone, Copy, Debug)]
+struct Arrival {
+    time: u64,
+    next_round: usize,
+    commit: u64,
+}
+
+impl Arrival {
+    /// No round and no lease confirms a request that has not arrived.
+    const NEVER: Arrival = Arrival { time: u64::MAX, next_round: usize::MAX, commit: 0 };
 }
 
 impl Rounds {
     fn answered_from(&self, round: usize) -> Members {
         self.answered.iter().filter(|it| *it.1 >= round.max(1)).map(|it| *it.0).collect()
+    }
+
+    fn update_confirmed_at(&mut self, now: u64, is_quorum: impl Fn(Members) -> bool) {
+        let confirmed = self.answered.values().filter(|it| is_quorum(self.answered_from(**it)));
+        let last = confirmed.max().and_then(|round| self.begun.get(*round).copied());
+        let alone = is_quorum(Members::default()).then_some(now);
+        self.confirmed_at = self.confirmed_at.max(last).max(alone);
+    }
+
+    /// Whether a lease of this length rules out another leader at that time.
+    fn is_leased_at(&self, time: u64, lease: u64) -> bool {
+        lease > 0
+            && self.handed_over_at.is_none_or(|at| at >= time)
+            && self.confirmed_at.is_some_and(|at| at + lease >= time)
     }
 }
 
@@ -77,7 +104,11 @@ impl ReadsConfirmed {
             }
             // The network may duplicate a request. Its first arrival counts.
             (Some(Event::Receive { from, .. }), Detail::Asks(id)) => {
-                let arrival = (rounds.begun.len(), change.before.commit.0);
+                let arrival = Arrival {
+                    time: now,
+                    next_round: rounds.begun.len(),
+                    commit: change.before.commit.0,
+                };
                 rounds.requests.entry((*from, id)).or_insert(arrival);
             }
             _ => {}
@@ -88,11 +119,13 @@ impl ReadsConfirmed {
                 (_, Detail::Round(round)) => rounds.begun.resize(round as usize + 1, now),
                 (_, Detail::TimeoutNow) => drop(rounds.handed_over_at.get_or_insert(now)),
                 (&Body::ReadIndex { index }, Detail::Answers(id)) => {
-                    let (next, commit) =
-                        rounds.requests.get(&(*peer, id)).unwrap_or(&(usize::MAX, 0));
-                    let confirmed = rounds.answered_from(*next).with(leader);
+                    let Arrival { time, next_round, commit } =
+                        *rounds.requests.get(&(*peer, id)).unwrap_or(&Arrival::NEVER);
+                    let confirmed = rounds.answered_from(next_round).with(leader);
+                    rounds.update_confirmed_at(now, is_quorum);
+                    let has_led = is_quorum(confirmed) || rounds.is_leased_at(time, self.lease);
                     ensure(
-                        is_quorum(confirmed) && index >= *commit,
+                        has_led && index >= commit,
                         NAME,
                         "unconfirmed-index",
                         &[&leader, &(*peer as usize), &index, &commit],
@@ -114,17 +147,12 @@ impl ReadsConfirmed {
             served.filter(|it| it.route == Route::Linearizable && it.time > elected_at).peekable();
         // A round may have been confirmed by a quorum of an earlier group.
         if served.peek().is_some() || change.group != change.group_before {
-            let confirmed =
-                rounds.answered.values().filter(|it| is_quorum(rounds.answered_from(**it)));
-            let last = confirmed.max().and_then(|round| rounds.begun.get(*round).copied());
-            let alone = is_quorum(Members::default()).then_some(now);
-            rounds.confirmed_at = rounds.confirmed_at.max(last).max(alone);
+            rounds.update_confirmed_at(now, is_quorum);
         }
         for call in served {
-            let lease =
-                if rounds.handed_over_at.is_some_and(|at| at < call.time) { 0 } else { self.lease };
             ensure(
-                rounds.confirmed_at.is_some_and(|at| at + lease >= call.time),
+                rounds.confirmed_at >= Some(call.time)
+                    || rounds.is_leased_at(call.time, self.lease),
                 NAME,
                 "unconfirmed-read",
                 &[&leader],

@@ -4,6 +4,7 @@ use quorate_oracle::consensus::quorum::{Group, Members};
 use quorate_spec::trace::{Body, Detail, Event, Message};
 
 use super::{Activity, Change, assert_reports, leading, shadow, voters};
+use crate::invariants::Checked;
 use crate::invariants::membership::removal_keeps_quorum;
 use crate::invariants::reads::read_index_confirmed::{self, ReadsConfirmed};
 
@@ -13,32 +14,44 @@ fn leader() -> Change<'static> {
     made
 }
 
+/// The leader answers a request that came at `asked_at`, between its rounds 1 and 2. A follower has
+/// confirmed `round` in `term`.
+fn give_read_index(term: u64, round: u64, lease: u64, asked_at: u64) -> Checked {
+    let mut reads = ReadsConfirmed::new(3, lease);
+    let heartbeat = Body::Heartbeat { commit: 0 };
+    let steps = [
+        (2, 2, heartbeat.clone(), Detail::Round(1)),
+        (2, 1, Body::Other, Detail::Asks(7)),
+        (2, 2, heartbeat, Detail::Round(2)),
+        (2, 1, Body::Other, Detail::Asks(7)),
+        (term, 2, Body::Other, Detail::Confirms(round)),
+        (2, 1, Body::ReadIndex { index: 0 }, Detail::Answers(7)),
+    ];
+    steps.into_iter().try_for_each(|(term, from, body, detail)| {
+        let made = if body == Body::Other {
+            let received = Some(Event::Receive { from, message: Message { term, body } });
+            leader().with(Activity {
+                received,
+                now: asked_at,
+                details: (detail, vec![]),
+                ..Default::default()
+            })
+        } else {
+            leader().sending(from, term, body, detail)
+        };
+        reads.check(&made, [&Group::of(made.configuration); 2])
+    })
+}
+
+#[test]
+fn earlier_heartbeats_confirm_a_followers_read_only_within_the_lease() {
+    assert_eq!(give_read_index(2, 1, 100, 99), Ok(()));
+    assert_reports(give_read_index(2, 1, 100, 101), read_index_confirmed::NAME, "may be stale");
+}
+
 #[test]
 fn only_answers_to_later_heartbeats_of_this_term_confirm_a_read() {
-    let check = |term, round| {
-        let (mut reads, heartbeat) = (ReadsConfirmed::new(3, 0), Body::Heartbeat { commit: 0 });
-        let steps = [
-            (2, 2, heartbeat.clone(), Detail::Round(1)),
-            (2, 1, Body::Other, Detail::Asks(7)),
-            (2, 2, heartbeat, Detail::Round(2)),
-            (2, 1, Body::Other, Detail::Asks(7)),
-            (term, 2, Body::Other, Detail::Confirms(round)),
-            (2, 1, Body::ReadIndex { index: 0 }, Detail::Answers(7)),
-        ];
-        steps.into_iter().try_for_each(|(term, from, body, detail)| {
-            let made = if body == Body::Other {
-                let received = Some(Event::Receive { from, message: Message { term, body } });
-                leader().with(Activity {
-                    received,
-                    details: (detail, vec![]),
-                    ..Default::default()
-                })
-            } else {
-                leader().sending(from, term, body, detail)
-            };
-            reads.check(&made, [&Group::of(made.configuration); 2])
-        })
-    };
+    let check = |term, round| give_read_index(term, round, 0, 0);
     assert_eq!(check(2, 2), Ok(()));
     assert_reports(check(2, 1), read_index_confirmed::NAME, "only [n0] have confirmed");
     assert_reports(check(1, 2), read_index_confirmed::NAME, "only [n0] have confirmed");

@@ -116,5 +116,5 @@ async fn a_member_that_was_not_added_or_cannot_be_forced_names_a_command_that_wo
     finish(Command::new("sh").args(["-c", &remedy]), "").expect_code(0);
     let joined = Serving::start(&mut join);
 
-    follow(force_after_damage(joined, &folder.join("two.etcd")).await, &[], &folder).await;
+    follow(force_after_damage(joined, &folder.join("two.quorate")).await, &[], &folder).await;
 }

@@ -12,7 +12,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("proto", &[]),
     ("raft", &[]),
     ("events", &[]),
-    ("history", &["events"]),
+    ("base", &[]),
+    ("document", &["base"]),
+    ("history", &["base", "events"]),
     ("vfs", &[]),
     ("wal", &["proto", "vfs"]),
     ("disk", &["vfs"]),
@@ -23,22 +25,24 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("member", &["proto", "raft", "vfs", "wal", "mvcc", "auth"]),
     ("spec", &[]),
     ("models", &["raft", "spec"]),
-    // The server uses only `history::units`.
     (
         "server",
-        &["auth", "backup", "disk", "history", "member", "mvcc", "proto", "raft", "vfs", "wal"],
+        &["auth", "backup", "base", "disk", "member", "mvcc", "proto", "raft", "vfs", "wal"],
     ),
     ("page", &["history"]),
     ("record", &["history", "proto"]),
     ("embed", &["disk", "server"]),
     ("judge", &["checker", "history", "page", "verifier"]),
     ("world", &["history", "page", "vfs"]),
-    ("engine", &["checker", "history", "judge", "page", "shrink", "vfs", "world"]),
+    (
+        "engine",
+        &["base", "checker", "document", "history", "judge", "page", "shrink", "vfs", "world"],
+    ),
     ("tokio", &["engine"]),
     ("hooks", &[]),
-    ("linux", &["engine", "history", "hooks", "image", "vfs"]),
-    ("image", &["history"]),
-    ("compose", &["engine", "history"]),
+    ("linux", &["base", "engine", "hooks", "image", "vfs"]),
+    ("image", &["base"]),
+    ("compose", &["base"]),
     ("traffic", &["page"]),
     ("run", &["checker", "compose", "engine", "history", "image", "linux", "traffic"]),
     ("shrink", &[]),
@@ -300,7 +304,7 @@ fn the_checker_reaches_only_the_history_among_ours() {
         .into_iter()
         .filter(|package| package.starts_with("quorate-"))
         .collect();
-    assert_eq!(ours, ["quorate-events", "quorate-history"]);
+    assert_eq!(ours, ["quorate-base", "quorate-events", "quorate-history"]);
 }
 
 #[test]

@@ -62,7 +62,7 @@ pub(crate) fn suggest<'a>(
     known: impl Iterator<Item = &'a str>,
     otherwise: &str,
 ) -> String {
-    match quorate_history::closest(name, known) {
+    match quorate_base::spelling::closest(name, known) {
         Some(meant) => format!("did you mean `{meant}`?"),
         None => otherwise.to_owned(),
     }

@@ -15,12 +15,10 @@
 //! | random faults | [`nemesis`] |
 //! | many runs | [`campaign`], [`minimize`], [`panics`], [`stopwatch`] |
 //! | tests of your own system | [`fuzz`], [`service`], [`workload`] |
-//! | input files | [`document`], [`quantity`], `quantity_schemas`, [`files`] |
+//! | input files | [`quantity`], `quantity_schemas`, and the re-exported [`document`] and [`files`] |
 
 pub mod campaign;
 mod cancellation;
-pub mod document;
-pub mod files;
 pub mod fuzz;
 pub mod nemesis;
 pub mod quantity;
@@ -31,9 +29,11 @@ pub mod stopwatch;
 pub mod workload;
 
 pub use cancellation::Cancellation;
+pub use quorate_base::files;
 /// The crates for histories, their checker, and disks, so that a system in a world needs no
 /// dependency but this crate.
 pub use quorate_checker as checker;
+pub use quorate_document as document;
 pub use quorate_history as history;
 pub use quorate_judge as judge;
 pub use quorate_shrink::{minimize, panics};

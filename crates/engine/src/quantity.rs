@@ -353,4 +353,21 @@ mod tests {
         assert!(Within::<u32>::read("5..3").unwrap_err().what.ends_with("is empty"));
         assert!(Within::<Nanos>::read("1s..2").unwrap_err().what.contains("'2' is not what"));
     }
+
+    #[test]
+    fn a_semicolon_in_a_value_does_not_begin_the_remedy() {
+        #[derive(Debug, serde::Deserialize)]
+        struct Values {
+            #[serde(rename = "count")]
+            _count: Option<Within<u32>>,
+            #[serde(rename = "seed")]
+            _seed: Option<crate::Seed>,
+        }
+        let count = crate::document::read::<Values>("f", "count = '1; 2'").unwrap_err();
+        assert_eq!(count.what, "'1; 2' is not what belongs here");
+        assert_eq!(count.remedy, "write a whole number, like 5");
+        let seed = crate::document::read::<Values>("f", "seed = '1; 2'").unwrap_err();
+        assert!(seed.what.starts_with("'1; 2' is not a seed"), "{seed:?}");
+        assert_eq!(seed.remedy, "correct the value at this place");
+    }
 }

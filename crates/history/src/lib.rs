@@ -7,8 +7,7 @@
 //!
 //! A [`History`] comes from `recorder`, `reader` or `import`, and `writer` writes it.
 //! `consistency`, `jepsen_workload_names` and `certificate` have the types that the checker and the
-//! verifier share. [`units`] parses and formats durations and sizes for all crates, and [`Error`] is
-//! what they all tell a user.
+//! verifier share. [`units`] and [`Error`] are those of `quorate-base`.
 
 mod certificate;
 mod consistency;
@@ -19,15 +18,8 @@ mod initial_values;
 mod jepsen_workload_names;
 #[doc(hidden)]
 pub mod log_calls;
-#[doc(hidden)]
-pub mod program_name;
 mod reader;
 mod recorder;
-mod spelling_suggestions;
-pub mod units;
-mod user_error;
-#[doc(hidden)]
-pub mod user_text;
 mod writer;
 
 pub use certificate::{Certificate, Effect};
@@ -37,6 +29,9 @@ pub use deprecated::Place;
 pub use history::{EventLocation, Header, History};
 pub use import::{FileFormat, ReportError, ReportFile};
 pub use jepsen_workload_names::WorkloadKind;
+pub use quorate_base::{Error, ErrorKind, Location, units};
+#[doc(hidden)]
+pub use quorate_base::{program_name, spelling::closest, user_text};
 pub use quorate_events::{
     AlarmAction, AlarmKind, Allows, AuthChange, ClientId, Compare, CompareTarget, Data,
     DeleteRange, DeleteRangeResponse, EtcdOp, EtcdResponse, EtcdResult, Event, EventKind, KeyValue,
@@ -52,7 +47,4 @@ pub use reader::in_both_ways;
 pub use reader::outcomes::Outcomes;
 pub use reader::unchecked_input::Remarks;
 pub use recorder::Recorder;
-#[doc(hidden)]
-pub use spelling_suggestions::closest;
-pub use user_error::{Error, ErrorKind, Location};
 pub use writer::{write_event, write_header};

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use quorate_history::Error;
+use quorate_base::Error;
 
 use crate::cache::Cache;
 use crate::catalog::{Candidate, OCI_INDEX};

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use quorate_history::Error;
+use quorate_base::Error;
 
 use crate::digest::Digest;
 

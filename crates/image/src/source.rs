@@ -7,7 +7,7 @@ use std::io::{self, BufReader};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use quorate_history::Error;
+use quorate_base::Error;
 
 use crate::cache::Cache;
 use crate::catalog::{self, Candidate, PLATFORM};

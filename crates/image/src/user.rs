@@ -1,6 +1,6 @@
 //! Finds the ids with which a container starts, as Docker does.
 
-use quorate_history::Error;
+use quorate_base::Error;
 
 /// Docker refuses larger ids.
 const MAX_ID: u32 = i32::MAX.unsigned_abs();

@@ -213,7 +213,7 @@ mod tests {
             ("image/web/app.py", "route()"),
             ("image/web-1.0.dist-info/RECORD", "web/app.py,,"),
         ] {
-            quorate_engine::files::write(&at(path), text.as_bytes()).unwrap();
+            quorate_base::files::write(&at(path), text.as_bytes()).unwrap();
         }
         let original = |path| ProjectFiles::at(&at("project")).original_of(&at(path));
         assert_eq!(original("image/app.py"), Some(at("project/api/app.py")));

@@ -53,7 +53,7 @@ pub(crate) fn extension(node: &Node, context: &mut Context) -> Result<Option<Nod
         for entry in node.entries()? {
             let name = entry.key.to_lowercase();
             let name = name.trim_start_matches("x-");
-            if quorate_history::closest(name, ["quorate"].into_iter()).is_some() {
+            if quorate_base::spelling::closest(name, ["quorate"].into_iter()).is_some() {
                 let what = format!("`{}` is ignored", entry.key);
                 context.warn(&entry.place, what, &format!("did you mean `{EXTENSION}`?"));
             }

@@ -11,11 +11,11 @@ use super::micro_ops::{is_keyed_transaction, is_transaction};
 use super::{Import, ImportError};
 use crate::jepsen_workload_names::WORKLOAD;
 use crate::reader::outcomes::{self, Counted};
-use crate::spelling_suggestions::closest;
 use crate::{
     ClientId, EventLocation, History, Model, Op, OpResult, OperationId, Reason, Recorder, Time,
     WorkloadKind,
 };
+use quorate_base::spelling::closest;
 
 pub(super) const NEMESIS: &str = "nemesis";
 

@@ -8,11 +8,11 @@ use quorate_events::well_formed::Validator;
 use serde_json::Value as Json;
 
 use super::result_fields::{ResultFields, answer};
-use crate::spelling_suggestions::{closest, nearest};
 use crate::{
     DeleteRangeResponse, EtcdOp, EtcdResponse, Event, EventKind, KvOp, KvResult, Op, OpResult,
     RangeResponse, RegisterOp, Step, Txn, TxnResponse,
 };
+use quorate_base::spelling::{closest, nearest};
 
 /// The fields of the answer to an operation, besides its header; none for most writes.
 fn fields_of(op: &Op) -> &'static [&'static str] {

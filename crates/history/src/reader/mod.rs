@@ -23,11 +23,11 @@ use serde_json::{Map, Value as Json};
 use self::misspelt_fields::is_observed;
 use self::result_fields::{ResultFields, answer};
 use self::sort_by_time::{TeeReader, sort_lines};
-use crate::spelling_suggestions::nearest;
 use crate::{
     ClientId, Event, EventKind, EventLocation, Header, History, KvOp, Model, Op, OpResult,
     OperationId, Reason, RegisterOp, Remarks, Step, Time, Version,
 };
+use quorate_base::spelling::nearest;
 
 /// Iterates over the events of a history, and ends after an error. Its memory grows with the
 /// longest line and the number of clients, not with the file.

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_image::testing::{TestImage, write_blob};
 use quorate_image::{Finder, Image, Request, Settings};
 use serde_json::{Value, json};

@@ -14,9 +14,9 @@ use std::collections::BTreeMap;
 use std::os::unix::net::UnixStream;
 use std::sync::{Arc, mpsc};
 
+use quorate_base::Error;
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Cancellation, NodeId, WorldTime};
-use quorate_history::Error;
 
 use self::replay::Replay;
 pub use crate::supervisor::probe::Link;

@@ -27,8 +27,8 @@ use gdbstub::target::ext::monitor_cmd::{ConsoleOutput, MonitorCmd, MonitorCmdOps
 use gdbstub::target::ext::thread_extra_info::{ThreadExtraInfo, ThreadExtraInfoOps};
 use gdbstub::target::{Target, TargetError, TargetResult};
 use nix::sys::signal::Signal as LinuxSignal;
+use quorate_base::Error;
 use quorate_engine::campaign::Outcome;
-use quorate_history::Error;
 
 use super::connection::{Socket, has_input};
 use super::registers::{Amd64Linux, Registers};

@@ -10,9 +10,9 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use quorate_base::Error;
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::Outcome;
-use quorate_history::Error;
 
 use crate::kernel::ids::ThreadId;
 use crate::supervisor::probe::{

@@ -11,9 +11,9 @@ use std::sync::mpsc::{Receiver, Sender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use nix::sys::signal::Signal;
+use quorate_base::Error;
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{NodeId, WorldTime};
-use quorate_history::Error;
 
 use super::tracees::Tracees;
 use crate::kernel::Kernel;

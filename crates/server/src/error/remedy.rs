@@ -5,7 +5,7 @@
 use std::io;
 use std::path::Path;
 
-use quorate_history::user_text::{shell_path, shell_word};
+use quorate_base::user_text::{shell_path, shell_word};
 use quorate_member::{HaltReason, Peers, RecoveryError, Remedy};
 use quorate_mvcc::OpenError;
 use quorate_vfs::DiskError;

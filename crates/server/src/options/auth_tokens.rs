@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use quorate_history::units::{Syntax, parse_duration};
+use quorate_base::units::{Syntax, parse_duration};
 
 /// The kind of tokens that clients get when they log in.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -9,8 +9,8 @@ use std::path::Path;
 
 use prost::Message as _;
 use quorate_backup::{Backup, BackupError};
+use quorate_base::user_text::shell_path;
 use quorate_disk::ReadOnlyDisk;
-use quorate_history::user_text::shell_path;
 use quorate_member::layout::{MEMBER_DIR, WAL_DIR};
 use quorate_proto::etcdserverpb::Metadata;
 use quorate_proto::raftpb::{ConfChange, ConfChangeType, Entry, EntryType};

@@ -395,7 +395,7 @@ mod tests {
             let path = folder.path().join(program).join("libsame.so");
             let mut bytes = std::fs::read(format!("/bin/{program}")).unwrap();
             bytes.resize(16 << 20, 0);
-            quorate_engine::files::write(&path, &bytes).unwrap();
+            quorate_base::files::write(&path, &bytes).unwrap();
             Binary::at(&path).unwrap()
         });
         let mut epochs = Epochs::new(Preemption::default(), NoiseSeed(1), WorldTime::ZERO, 0);

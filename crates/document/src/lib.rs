@@ -1,23 +1,21 @@
 //! Reads TOML documents, with errors that name the location and the remedy.
 //!
-//! Scenarios, repro files and the files of other subjects share this module. It knows none of them.
+//! Scenarios, repro files and the files of other subjects share this crate. It knows none of them.
 
 mod collect_toml_errors;
-mod decode;
 mod deserializer;
 mod lookalike;
 mod refusal;
 mod syntax_errors;
 
+use quorate_base::encoding::normalized;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
 
 pub use collect_toml_errors::{Misfit, misfit, mismatch, read_all};
-pub(crate) use decode::decode;
-use decode::normalized;
 pub use lookalike::Lookalike;
-pub use quorate_history::Location;
+pub use quorate_base::Location;
 pub use refusal::refusal;
 
 /// A mistake in a document, with its location and its remedy.
@@ -38,7 +36,7 @@ pub struct DocumentError {
 #[deprecated(note = "use `Location`")]
 pub type Place = Location;
 
-impl From<DocumentError> for quorate_history::Error {
+impl From<DocumentError> for quorate_base::Error {
     fn from(DocumentError { place, what, remedy, others }: DocumentError) -> Self {
         let mut error = Self::with_remedy(format!("{place}: {what}"), remedy);
         error.place = Some(Box::new(place));
@@ -139,9 +137,10 @@ fn first_name<'a>(value: &DeValue<'_>, path: &'a str) -> &'a str {
 }
 
 /// The remedy for an unknown name.
-pub(crate) fn remedy_for_unknown(unknown: &str, known: &[&str]) -> String {
+#[doc(hidden)]
+pub fn remedy_for_unknown(unknown: &str, known: &[&str]) -> String {
     let list = known.join(", ");
-    match quorate_history::closest(unknown, known.iter().copied()) {
+    match quorate_base::spelling::closest(unknown, known.iter().copied()) {
         Some(name) => format!("did you mean '{name}'? (known here: {list})"),
         None if known.is_empty() => "remove it: nothing is known here".to_owned(),
         None => format!("remove it, or use one that is known here: {list}"),
@@ -208,23 +207,6 @@ mod tests {
             let said = error(text);
             assert!(said.contains(expected), "{text}: {said}");
         }
-    }
-
-    #[test]
-    fn a_semicolon_in_a_value_does_not_begin_the_remedy() {
-        #[derive(Debug, serde::Deserialize)]
-        struct Values {
-            #[serde(rename = "count")]
-            _count: Option<crate::quantity::Within<u32>>,
-            #[serde(rename = "seed")]
-            _seed: Option<crate::Seed>,
-        }
-        let count = read::<Values>("f", "count = '1; 2'").unwrap_err();
-        assert_eq!(count.what, "'1; 2' is not what belongs here");
-        assert_eq!(count.remedy, "write a whole number, like 5");
-        let seed = read::<Values>("f", "seed = '1; 2'").unwrap_err();
-        assert!(seed.what.starts_with("'1; 2' is not a seed"), "{seed:?}");
-        assert_eq!(seed.remedy, "correct the value at this place");
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::fmt::{self, Display};
 use std::ops::Range;
 use std::vec;
 
-use quorate_history::closest;
+use quorate_base::spelling::closest;
 use serde::de::value::{MapAccessDeserializer, StrDeserializer};
 use serde::de::{self, DeserializeSeed, Error as _, Expected, Unexpected, Visitor};
 use toml::Spanned;

@@ -6,7 +6,7 @@
 
 use std::fmt::{self, Display};
 
-use quorate_history::Error;
+use quorate_base::Error;
 
 struct Refusal(Error);
 

@@ -13,7 +13,7 @@ use std::path::Path;
 /// The text of a file, with line feeds and without a byte-order mark, whichever of the usual
 /// encodings and line endings an editor has saved it with.
 pub fn read(path: &Path) -> io::Result<String> {
-    crate::document::decode(&std::fs::read(path)?)
+    crate::encoding::decode(&std::fs::read(path)?)
 }
 
 /// Writes a whole file, and creates the missing directories above it.
@@ -43,7 +43,8 @@ pub fn remove(path: &Path) -> io::Result<()> {
     std::fs::remove_file(path)
 }
 
-pub(crate) fn remove_directory_if_empty(path: &Path) {
+/// Removes a directory, unless it has something in it.
+pub fn remove_directory_if_empty(path: &Path) {
     std::fs::remove_dir(path).ok();
 }
 

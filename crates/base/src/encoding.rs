@@ -22,7 +22,7 @@ pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
 }
 
 /// The text with line feeds, and without the marks that Windows and DOS put at its ends.
-pub(super) fn normalized(text: &str) -> Cow<'_, str> {
+pub fn normalized(text: &str) -> Cow<'_, str> {
     let text = text.trim_start_matches('\u{feff}').trim_end_matches('\u{1a}');
     match text.contains('\r') {
         // A file that was converted twice has two carriage returns before each line feed.

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What the scripts of this folder share. They read it from the repository's root.
+# What the scripts of this folder and of tests/ share. They read it from the repository's root.
 
 # The last release: 0.5.0.
 release=0410ac23

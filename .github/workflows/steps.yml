@@ -51,7 +51,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: benches/peers/etcd/go.mod
-          cache-dependency-path: .ci/**/go.sum
+          cache-dependency-path: tests/**/go.sum
       - uses: actions/setup-node@v4
         with:
           node-version: 20

@@ -1,5 +1,5 @@
 //! Builds the packages that people install: a static binary with its manual pages and completions, as an
-//! archive and as a Debian package. `.ci/debian` installs, upgrades and removes the latter.
+//! archive and as a Debian package. `tests/scripts/debian` installs, upgrades and removes the latter.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,5 +1,5 @@
 //! Writes snapshots of many shapes into a directory, for etcd's own code to check and compact
-//! (`.ci/etcd-snapshots`). Prints the revision of each, and how many keys it has there.
+//! (`tests/etcd/snapshots`). Prints the revision of each, and how many keys it has there.
 #![expect(
     clippy::disallowed_types,
     clippy::print_stdout,

@@ -1,5 +1,5 @@
 //! Writes member directories, as `member/wal` and `member/snap` are below a data directory, for
-//! etcd's own reader to judge: `.ci/etcd-wal`. Prints what that reader has to find, in its words.
+//! etcd's own reader to judge: `tests/etcd/wal`. Prints what that reader has to find, in its words.
 //!
 //! ```text
 //! cargo run -p quorate-disk --example member_directory -- DIRECTORY

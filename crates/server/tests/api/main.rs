@@ -1,4 +1,4 @@
-//! Tests servers on real files and loopback sockets over gRPC. `.ci/etcd-client` does the same with
+//! Tests servers on real files and loopback sockets over gRPC. `tests/etcd/client` does the same with
 //! etcd's own client.
 #![cfg(not(madsim))]
 

@@ -1,6 +1,6 @@
 "use strict";
 // Makes the pictures in docs/images: node pictures.js PROGRAM WORK [GROUP…]
-// WORK is a scratch folder with the files of the tutorial on fsync. `.ci/pages/run pictures` prepares it.
+// WORK is a scratch folder with the files of the tutorial on fsync. `tests/pages/run pictures` prepares it.
 const assert = require("node:assert/strict");
 const { execFileSync, spawn, spawnSync } = require("node:child_process");
 const { once } = require("node:events");

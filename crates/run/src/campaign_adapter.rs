@@ -17,14 +17,15 @@ use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, Trigger,
 use quorate_history::Error;
 use quorate_history::user_text::printable;
 
-use crate::known_failures::names_of_command;
+use crate::failures::known_failures::names_of_command;
 use crate::maelstrom::HISTORY_FILE;
 use crate::plan::output_pattern;
-use crate::recording::Recording;
-use crate::run_mode::RunMode;
+use crate::plan::run_mode::RunMode;
+use crate::reruns::ext4_reruns;
+use crate::reruns::recording::Recording;
 use crate::simulation::{self, Run, coverage_of, drop_checkpoints};
-use crate::test_template::success_mark;
-use crate::{Cluster, Plan, ext4_reruns, shrinking};
+use crate::workloads::test_template::success_mark;
+use crate::{Cluster, Plan, shrinking};
 
 const OUTPUT_FILE: &str = "output.log";
 const MAX_STEPS_OF_TEST: usize = 7;

@@ -34,63 +34,47 @@
 pub mod archive;
 mod campaign_adapter;
 mod cluster;
-mod cluster_file;
-mod command_placeholders;
-mod compose_file;
-mod container_plan;
-mod containers;
 mod deprecated;
-mod early_exit;
-mod ext4_reruns;
-mod headline;
-mod images;
-mod inherited_variables;
+mod failures;
+mod front_ends;
 mod interleaving;
-mod known_failures;
 mod maelstrom;
 mod plan;
-mod printed_errors;
-mod project_folder;
-mod recording;
-mod run_mode;
+mod reruns;
 mod shrink_attempts;
 mod shrinking;
-#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
+#[cfg_attr(
+    not(all(target_os = "linux", target_arch = "x86_64")),
+    path = "simulation/unsupported_platform.rs"
+)]
 mod simulation;
-mod strace_options;
-#[doc(hidden)]
-pub mod test_command;
-mod test_marks;
-mod test_output;
-mod test_template;
-mod test_variables;
-mod test_view;
-mod validate_plan;
-mod variants;
+mod workloads;
 
 pub use cluster::Cluster;
-pub use cluster_file::ImageSources;
-pub use compose_file::ComposeFiles;
 #[expect(deprecated, reason = "the released names stay")]
 pub use deprecated::{check_machine, debug};
+pub use front_ends::cluster_file::ImageSources;
+pub use front_ends::compose_file::ComposeFiles;
+#[doc(hidden)]
+pub use front_ends::test_command;
 #[doc(hidden)]
 pub use interleaving::{Switch, SwitchSide};
 pub use maelstrom::{FiguresLog, RunFigures};
 pub use plan::Plan;
-pub use project_folder::way_between;
+pub use plan::project_folder::way_between;
+#[doc(hidden)]
+pub use plan::strace_options::StraceOptions;
 #[doc(hidden)]
 pub use quorate_linux::places::{Access, SourceLine, WAKE_UP};
 #[doc(hidden)]
 pub use quorate_linux::strace_line::StraceLine;
 #[doc(hidden)]
-pub use recording::{Change, Recording};
+pub use reruns::recording::{Change, Recording};
+#[doc(hidden)]
+pub use reruns::variants::{Nearby, search_variants};
 #[doc(hidden)]
 pub use simulation::{serve_as_job, try_strace, use_job_processes};
 pub use simulation::{try_check_machine, try_debug};
-#[doc(hidden)]
-pub use strace_options::StraceOptions;
-#[doc(hidden)]
-pub use variants::{Nearby, search_variants};
 
 /// The names of the system calls that the supervisor answers, for the tests that compare them with
 /// Linux.

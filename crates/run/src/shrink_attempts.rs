@@ -7,7 +7,7 @@ use quorate_engine::{Nanos, WorldTime, minimize};
 use quorate_linux::machine_settings::Stall;
 
 use crate::plan::Plan;
-use crate::run_mode::{RunMode, Stage};
+use crate::plan::run_mode::{RunMode, Stage};
 use crate::simulation::{Run, simulate};
 
 pub(crate) struct Attempts<'a> {

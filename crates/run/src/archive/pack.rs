@@ -19,7 +19,7 @@ use super::masked_variables::with_masks;
 use super::packed_image::{Member, PackedImage};
 use super::{CONTENTS, MANIFEST, REPRO, try_unpack};
 use crate::Plan;
-use crate::images::split_uses;
+use crate::plan::images::split_uses;
 
 /// What an archive holds.
 #[derive(Debug)]

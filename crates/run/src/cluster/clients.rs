@@ -7,11 +7,11 @@ use quorate_engine::quantity::Within;
 use quorate_engine::{Nanos, NodeId};
 use quorate_history::{Consistency, Model};
 
-use crate::container_plan::{ContainerPlan, PROJECT_FOLDER};
-use crate::images::ImageRef;
 use crate::maelstrom::{ClientWorkload, MaelstromSpec};
 use crate::plan::Protocol;
-use crate::test_template::Template;
+use crate::plan::containers::{ContainerPlan, PROJECT_FOLDER};
+use crate::plan::images::ImageRef;
+use crate::workloads::test_template::Template;
 
 const DEFAULT_ENDPOINTS: &str = "{each:{address}:2379}";
 

@@ -7,8 +7,8 @@ use quorate_linux::machine_settings::Stall;
 use super::description::Description;
 use super::disruptions::{KILL, RESET, RESTART};
 use super::fault_tables::FaultTables;
-use crate::container_plan::ServicePlan;
 use crate::plan::NodePlan;
+use crate::plan::containers::ServicePlan;
 
 /// The faults that name the nodes whose links they strike.
 pub(crate) const LINK_FAULTS: [&str; 3] = ["partition", "one_way", "slow_link"];

@@ -37,8 +37,8 @@ pub(crate) use self::node_specs::{Group, NodeContainer, NodeOverride};
 pub(crate) use self::validate::{Checked, MAX_MACHINES, require, require_known};
 use crate::interleaving::Profile;
 use crate::maelstrom::FiguresLog;
-use crate::project_folder::{SHOWN_FOLDER, resolved_above, shown_search_path, way_between};
-use crate::test_view::outermost_for;
+use crate::plan::caller_view::outermost_for;
+use crate::plan::project_folder::{SHOWN_FOLDER, resolved_above, shown_search_path, way_between};
 
 /// A cluster file that has been read and checked.
 #[derive(Clone, Debug)]
@@ -121,7 +121,7 @@ impl Cluster {
     /// # Errors
     /// If the name is empty.
     pub fn add_known_failure(&mut self, name: &str) -> Result<(), Error> {
-        crate::known_failures::check_name(name).map_err(|[what, remedy]| {
+        crate::failures::known_failures::check_name(name).map_err(|[what, remedy]| {
             Error::with_remedy(format!("the known failure '{name}': {what}"), remedy)
         })?;
         self.description.known_failures.push(name.to_owned());

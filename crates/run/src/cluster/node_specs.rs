@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::fault_tables::FaultTables;
-use crate::container_plan::{ContainerPlan, ServicePlan};
-use crate::images::ImageRef;
 use crate::plan::NodeProgram;
+use crate::plan::containers::{ContainerPlan, ServicePlan};
+use crate::plan::images::ImageRef;
 
 /// Nodes of one kind.
 #[derive(Clone, Debug, Default, Deserialize)]

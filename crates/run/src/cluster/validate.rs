@@ -10,8 +10,8 @@ use quorate_history::closest;
 use super::description::Description;
 use super::disruptions::{ActionSpec, StepSpec};
 use super::fault_tables::FaultTables;
-use crate::command_placeholders::NAMES;
 use crate::plan::output_pattern;
+use crate::plan::placeholders::NAMES;
 
 /// Each role's machines have their addresses in one block of 256.
 pub(crate) const MAX_MACHINES: u32 = 250;
@@ -106,7 +106,7 @@ impl Description {
             "write what a bad line has",
         )?;
         for name in &self.known_failures {
-            crate::known_failures::check_name(name)
+            crate::failures::known_failures::check_name(name)
                 .or_else(|[what, remedy]| misfit("known_failures", what, remedy))?;
         }
         self.check_machines()?;

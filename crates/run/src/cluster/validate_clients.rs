@@ -5,8 +5,8 @@ use quorate_history::Model;
 
 use super::clients::{ClientKind, ClientsSpec, HistorySpec};
 use super::validate::{Checked, MAX_MACHINES, require, require_known};
-use crate::container_plan::PROJECT_FOLDER;
 use crate::maelstrom::ClientWorkload;
+use crate::plan::containers::PROJECT_FOLDER;
 
 const MAX_KEYS: u32 = 10_000;
 

@@ -7,7 +7,7 @@ use quorate_engine::document::{Lookalike, misfit};
 use super::clients::ClientKind;
 use super::description::Description;
 use super::validate::{Checked, require};
-use crate::command_placeholders::{NAMES, is_name};
+use crate::plan::placeholders::{NAMES, is_name};
 
 impl Description {
     pub(super) fn check_commands(&self) -> Checked {

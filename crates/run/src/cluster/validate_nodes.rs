@@ -8,7 +8,7 @@ use super::description::Description;
 use super::groups::is_network_fault;
 use super::node_specs::{Group, path_of_group};
 use super::validate::{Checked, MAX_MACHINES, check_pattern, require};
-use crate::command_placeholders::is_host_name;
+use crate::plan::placeholders::is_host_name;
 use crate::plan::{MAIN_PROGRAM, Machine, NodePlan, NodeProgram};
 
 impl Description {

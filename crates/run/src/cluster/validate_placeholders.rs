@@ -11,8 +11,8 @@ use quorate_history::closest;
 use super::description::Description;
 use super::validate::require_known;
 use super::validate_commands::is_of_variable;
-use crate::command_placeholders::{Braces, LITERAL_PREFIX, NAMES, Values, is_name, is_variable_in};
 use crate::plan::Machine;
+use crate::plan::placeholders::{Braces, LITERAL_PREFIX, NAMES, Values, is_name, is_variable_in};
 
 /// A shorter word is close to `id` by chance, as in `f"{i}"`.
 const MIN_MISSPELT_LETTERS: usize = 3;

@@ -6,8 +6,8 @@ use quorate_engine::{Seed, WorldTime};
 use quorate_linux::machine_settings::Preemption;
 use quorate_linux::places::LogRequest;
 
+use crate::plan::run_mode::RunMode;
 use crate::plan::{Branch, Plan};
-use crate::run_mode::RunMode;
 use crate::simulation::{Run, simulate};
 
 impl Plan {

@@ -16,7 +16,7 @@ use super::message::{Address, Message};
 use super::results::check_reply;
 use super::unanswered::Unanswered;
 use super::{Effect, Effects, MaelstromPlan, Workload};
-use crate::early_exit::quote;
+use crate::failures::early_exit::quote;
 
 const TIMEOUT: Nanos = Nanos::from_secs(5);
 /// A request of `lin-kv` times out after this long, or after ten latencies.

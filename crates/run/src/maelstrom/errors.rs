@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::early_exit::quote;
+use crate::failures::early_exit::quote;
 
 const TIMEOUT: i64 = 0;
 const NODE_NOT_FOUND: i64 = 1;

@@ -39,8 +39,8 @@ pub(crate) use self::results::check_result;
 use self::services::Services;
 pub(crate) use self::settings::{MaelstromPlan, MaelstromSpec};
 pub(crate) use self::workload::{ClientWorkload, Workload};
-use crate::early_exit::quote;
-use crate::headline;
+use crate::failures::early_exit::quote;
+use crate::failures::headline;
 
 /// Servers may exchange this many messages, and for each pair of them as many more as follows from
 /// the seconds and the operations so far. Flooding takes two a pair for an operation.

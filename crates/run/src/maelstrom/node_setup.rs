@@ -6,7 +6,7 @@ use super::message::{Address, Message};
 use super::results::check_reply;
 use super::topology::Topology;
 use super::{Effect, Effects, MaelstromPlan, Workload};
-use crate::early_exit::quote;
+use crate::failures::early_exit::quote;
 
 #[derive(Clone, Debug)]
 pub(super) struct NodeSetup {

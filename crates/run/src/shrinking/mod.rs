@@ -9,7 +9,7 @@ use quorate_engine::{NodeConfig, WorldTime, minimize};
 use crate::Plan;
 use crate::maelstrom::UNAVAILABLE;
 use crate::shrink_attempts::Attempts;
-use crate::test_template::leave_out;
+use crate::workloads::test_template::leave_out;
 
 /// Any change alters all that happens after it, and costs a run from there on. So the plan first
 /// gets short, then loses its entries, and only then changes in what needs a new start.

@@ -10,7 +10,7 @@ use quorate_engine::{Nanos, WorldTime};
 
 use crate::Plan;
 use crate::maelstrom::Workload;
-use crate::run_mode::Stage;
+use crate::plan::run_mode::Stage;
 use crate::shrink_attempts::Attempts;
 
 /// No tail and no fault gets shorter than this.

@@ -4,7 +4,7 @@ use quorate_engine::NodeId;
 use quorate_linux::kernel::JobId;
 
 use crate::maelstrom::{Message, Timer};
-use crate::run_mode::Stage;
+use crate::plan::run_mode::Stage;
 
 /// A run passes through these in their order, and may leave some out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -10,8 +10,8 @@ use serde_json::{Map, Value, json};
 use super::context::{Context, RunResult};
 use super::jobs::Job;
 use super::quiet_periods;
-use crate::early_exit::{EarlyExit, Symptom, quote};
-use crate::project_folder::SHOWN_FOLDER;
+use crate::failures::early_exit::{EarlyExit, Symptom, quote};
+use crate::plan::project_folder::SHOWN_FOLDER;
 
 /// An SDK that cannot load `libvoidstar.so` writes to the file that this variable names.
 pub(super) const FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";

@@ -17,10 +17,10 @@ use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, OTHER
 use super::context::{Context, RunResult};
 use super::jobs::Role;
 use super::quiet_periods;
-use crate::command_placeholders::Values;
-use crate::container_plan::{ProcessPlan, command_line};
-use crate::early_exit::{EarlyExit, quote};
+use crate::failures::early_exit::{EarlyExit, quote};
 use crate::plan::Machine;
+use crate::plan::containers::{ProcessPlan, command_line};
+use crate::plan::placeholders::Values;
 
 /// The default environment of every command. The cluster file may override it.
 const ENVIRONMENT: [(&str, &str); 6] = [

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::agenda::{Phase, ScheduledEvent};
 use super::history::HistoryLines;
 use super::jobs::Jobs;
-use crate::early_exit::EarlyExit;
+use crate::failures::early_exit::EarlyExit;
 use crate::plan::Plan;
 
 /// An error ends the run early.

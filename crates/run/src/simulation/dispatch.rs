@@ -17,9 +17,9 @@ use super::parts::Parts;
 use super::phases::{Phases, deadlock};
 use super::timeline::Planned;
 use super::{assertions, features, output_lines, quiet_periods, speed, test_run, test_verdict};
-use crate::early_exit::{EarlyExit, Symptom};
-use crate::known_failures::exit_code_topic;
-use crate::test_marks::NODE_WAS_A_TEST;
+use crate::failures::early_exit::{EarlyExit, Symptom};
+use crate::failures::known_failures::exit_code_topic;
+use crate::failures::test_marks::NODE_WAS_A_TEST;
 
 /// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
 const EXEC_FAILURE_CODES: [i32; 2] = [126, 127];

@@ -6,7 +6,7 @@ use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{ExitStatus, JobId};
 
 use super::machine_output::MachineOutput;
-use crate::early_exit::LastLines;
+use crate::failures::early_exit::LastLines;
 
 /// A command exits at once when it has said what is wrong. An older line tells of its progress.
 const MAX_SILENCE: Nanos = Nanos::from_millis(500);

@@ -22,7 +22,7 @@ use super::outcome::conclude_aborted;
 use super::threads::{on_own_thread, with_checkpoints};
 use super::{PAUSE_STEPS, Run, Simulation};
 use crate::plan::Plan;
-use crate::run_mode::{RunMode, Stage};
+use crate::plan::run_mode::{RunMode, Stage};
 
 /// A run may have been aborted for printing millions of lines, whose trace would take a gigabyte.
 const ABORTED_EVENTS_AT_EACH_END: usize = 50_000;

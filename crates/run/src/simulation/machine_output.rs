@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use quorate_engine::{NodeId, WorldTime};
 
-use crate::early_exit::{LastLines, paragraph};
+use crate::failures::early_exit::{LastLines, paragraph};
+use crate::failures::printed_errors::PrintedError;
 use crate::plan::Plan;
-use crate::printed_errors::PrintedError;
 
 /// The errors of a second node are added only if the message stays within this many lines. With the
 /// expectation, the place and the advice, that is a third of a report of 40 lines.

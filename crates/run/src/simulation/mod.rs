@@ -82,9 +82,9 @@ use self::phases::Phases;
 pub use self::strace::try_strace;
 pub(crate) use self::threads::{checkpoints_of, drop_checkpoints};
 use self::timeline::Planned;
-use crate::early_exit::EarlyExit;
+use crate::failures::early_exit::EarlyExit;
 use crate::plan::Plan;
-use crate::run_mode::Stage;
+use crate::plan::run_mode::Stage;
 
 /// A run may have this many steps, and as many more for each second in which faults strike.
 const STEP_BUDGET: u64 = 5_000_000;

@@ -17,11 +17,11 @@ use super::context::RunResult;
 use super::jobs::Jobs;
 use super::machine_output::MachineOutput;
 use super::{Simulation, State, features, set_aside, test_hang, unmet_requests};
-use crate::early_exit::{EarlyExit, Symptom};
-use crate::known_failures::FailureNames;
+use crate::failures::early_exit::{EarlyExit, Symptom};
+use crate::failures::known_failures::FailureNames;
+use crate::failures::test_marks::FAILED_PREFIX;
 use crate::plan::Plan;
-use crate::run_mode::Stage;
-use crate::test_marks::FAILED_PREFIX;
+use crate::plan::run_mode::Stage;
 
 /// What a program gets for the rest of a stack trace. Python reads a file for each of its frames.
 const STACK_TRACE_TIME: Nanos = Nanos::from_millis(100);

@@ -16,8 +16,8 @@ use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
 use super::line_extent::Extent;
 use super::parts::Parts;
-use crate::early_exit::{EarlyExit, Symptom, quote};
-use crate::headline;
+use crate::failures::early_exit::{EarlyExit, Symptom, quote};
+use crate::failures::headline;
 
 /// How often the unfinished line of a program that is not ready is looked at. Most lines are
 /// complete before the first look.

@@ -12,8 +12,8 @@ use super::jobs::Role;
 use super::parts::Parts;
 use super::speed;
 use super::timeline::Timeline;
-use crate::early_exit::{EarlyExit, Symptom};
-use crate::test_marks::NODE_WAS_A_TEST;
+use crate::failures::early_exit::{EarlyExit, Symptom};
+use crate::failures::test_marks::NODE_WAS_A_TEST;
 
 /// A server mostly listens before it has made its files.
 const PAUSE_BEFORE_SETUP: Nanos = Nanos::from_millis(200);

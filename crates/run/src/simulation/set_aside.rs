@@ -6,8 +6,8 @@ use quorate_engine::campaign::{ClassifiedFailure, FailureKind, Outcome};
 
 use super::agenda::Phase;
 use super::context::{Context, RunResult, known_mark};
-use crate::early_exit::EarlyExit;
-use crate::known_failures::FailureNames;
+use crate::failures::early_exit::EarlyExit;
+use crate::failures::known_failures::FailureNames;
 use crate::maelstrom::Workload;
 use crate::plan::Plan;
 

@@ -14,7 +14,7 @@ use super::agenda::Phase;
 use super::launch::{SharedTurns, attempts, begin, cannot_trace};
 use super::threads::on_own_thread;
 use crate::plan::Plan;
-use crate::strace_options::StraceOptions;
+use crate::plan::strace_options::StraceOptions;
 
 /// The run waits for a slow reader, such as a pager, once it is this far ahead.
 const MAX_QUEUED_LINES: usize = 256;

@@ -6,9 +6,9 @@ use quorate_linux::kernel::{Kernel, Notice};
 use quorate_linux::supervisor::{LivingProcess, NativeStack, Supervisor};
 
 use super::test_verdict::shown;
+use crate::failures::test_output::thread_dumps::{self, ThreadStack};
+use crate::failures::test_output::unfinished;
 use crate::plan::Plan;
-use crate::test_output::thread_dumps::{self, ThreadStack};
-use crate::test_output::unfinished;
 
 /// What a runtime gets for printing its stacks. Go makes a system call for each word.
 const DUMP_TIME: Nanos = Nanos::from_secs(1);

@@ -7,7 +7,7 @@ use super::agenda::{Phase, ScheduledEvent};
 use super::context::{Context, RunResult};
 use super::jobs::Role;
 use super::timeline::Timeline;
-use crate::early_exit::{EarlyExit, Symptom};
+use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::plan::TestPlan;
 
 pub(super) fn start(cx: &mut Context<'_>, test: &TestPlan) -> RunResult {

@@ -5,12 +5,12 @@ use quorate_engine::trace::Entity;
 use quorate_linux::kernel::ExitStatus;
 
 use super::context::{Context, RunResult};
-use crate::early_exit::{EarlyExit, Symptom, quote};
-use crate::headline;
-use crate::known_failures::exit_code_topic;
+use crate::failures::early_exit::{EarlyExit, Symptom, quote};
+use crate::failures::headline;
+use crate::failures::known_failures::exit_code_topic;
+use crate::failures::test_marks::{FAILED_PREFIX, PASSED_PREFIX};
+use crate::failures::test_output::{self, FailedTest};
 use crate::plan::Plan;
-use crate::test_marks::{FAILED_PREFIX, PASSED_PREFIX};
-use crate::test_output::{self, FailedTest};
 
 const MAX_OTHER_TESTS_LISTED: usize = 5;
 

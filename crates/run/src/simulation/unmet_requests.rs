@@ -4,9 +4,9 @@ use quorate_engine::NodeId;
 use quorate_engine::campaign::MarkList;
 use quorate_linux::kernel::{RequestKind, UnmetRequest};
 
-use crate::early_exit::quote;
+use crate::failures::early_exit::quote;
+use crate::failures::test_marks::{WANTED_NETWORK, WANTED_UNSIMULATED_CALL};
 use crate::plan::Plan;
-use crate::test_marks::{WANTED_NETWORK, WANTED_UNSIMULATED_CALL};
 
 /// A failure's message has the latest so many of each kind.
 const MAX_REQUESTS_IN_MESSAGE: usize = 3;

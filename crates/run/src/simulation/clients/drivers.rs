@@ -7,13 +7,13 @@ use quorate_linux::kernel::{ExitStatus, JobId};
 
 use super::entrypoints::{self, PREPARING};
 use super::{FINISH, Report};
-use crate::early_exit::{EarlyExit, Symptom};
-use crate::known_failures::exit_code_topic;
+use crate::failures::early_exit::{EarlyExit, Symptom};
+use crate::failures::known_failures::exit_code_topic;
 use crate::plan::{Branch, Plan};
 use crate::simulation::agenda::{ClientEvent, Phase};
 use crate::simulation::context::{Context, RunResult};
 use crate::simulation::jobs::{Job, Role};
-use crate::test_template::{CommandKind, success_mark};
+use crate::workloads::test_template::{CommandKind, success_mark};
 
 const MIN_PAUSE: Nanos = Nanos::from_millis(1);
 /// A driver that takes longer than the faults would never succeed if an `eventually_` command always

@@ -6,7 +6,7 @@ use quorate_engine::trace::{Kind, SendOutcome, Sent};
 use quorate_engine::{Count, Nanos, NodeId};
 
 use super::Report;
-use crate::early_exit::EarlyExit;
+use crate::failures::early_exit::EarlyExit;
 use crate::maelstrom::{Address, Effect, Maelstrom, MaelstromPlan, Message};
 use crate::plan::Plan;
 use crate::simulation::agenda::ClientEvent;

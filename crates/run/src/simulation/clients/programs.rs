@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 use super::answers::check_result;
 use super::workload::Workload;
 use super::{FINISH, Report};
-use crate::early_exit::{EarlyExit, LastLines, QUOTED_CHARACTERS};
+use crate::failures::early_exit::{EarlyExit, LastLines, QUOTED_CHARACTERS};
 use crate::plan::{Branch, Plan, Protocol};
 use crate::simulation::agenda::{ClientEvent, Phase, ScheduledEvent};
 use crate::simulation::context::{Context, RunResult};

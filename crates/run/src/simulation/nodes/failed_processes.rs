@@ -11,8 +11,8 @@ use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{Execution, ExitStatus, JobId, ProcessEnd, Service};
 
 use super::Nodes;
-use crate::early_exit::{EarlyExit, LastLines, Symptom};
-use crate::known_failures::exit_code_topic;
+use crate::failures::early_exit::{EarlyExit, LastLines, Symptom};
+use crate::failures::known_failures::exit_code_topic;
 use crate::simulation::agenda::{Phase, ScheduledEvent};
 use crate::simulation::context::{Context, RunResult};
 

@@ -3,7 +3,7 @@
 use quorate_engine::{NodeId, WorldTime};
 
 use super::{Nodes, RESTART_DELAY};
-use crate::early_exit::EarlyExit;
+use crate::failures::early_exit::EarlyExit;
 use crate::simulation::agenda::Phase;
 use crate::simulation::context::{Context, RunResult};
 

@@ -21,8 +21,8 @@ use super::agenda::{Phase, ScheduledEvent};
 use super::clients::Clients;
 use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
-use crate::early_exit::{EarlyExit, Symptom};
-use crate::known_failures::exit_code_topic;
+use crate::failures::early_exit::{EarlyExit, Symptom};
+use crate::failures::known_failures::exit_code_topic;
 use crate::plan::{Kill, NodePlan, NodeProgram, Plan};
 
 /// How long a service manager waits before it starts a node again whose disk has failed.

@@ -5,7 +5,7 @@ use quorate_linux::kernel::Execution;
 use regex_lite::Regex;
 
 use super::{Node, Nodes, RunningProgram};
-use crate::early_exit::LastLines;
+use crate::failures::early_exit::LastLines;
 use crate::simulation::clients::Clients;
 use crate::simulation::context::Context;
 use crate::simulation::jobs::Role;

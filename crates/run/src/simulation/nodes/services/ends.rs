@@ -6,7 +6,7 @@ use quorate_engine::campaign::MarkList;
 use quorate_linux::kernel::ExitStatus;
 
 use super::{STABLE_TIME, Service, plan_of};
-use crate::container_plan::RestartPolicy;
+use crate::plan::containers::RestartPolicy;
 use crate::simulation::agenda::Phase;
 use crate::simulation::context::Context;
 use crate::simulation::jobs::Job;

@@ -10,9 +10,9 @@ use quorate_linux::container::ProcessRole;
 use quorate_linux::kernel::{ExitStatus, JobId};
 
 use super::{look_again_later, main_of, plan_of};
-use crate::container_plan::{Condition, HealthCheck, command_line};
-use crate::early_exit::{EarlyExit, Symptom, quote};
+use crate::failures::early_exit::{EarlyExit, Symptom, quote};
 use crate::plan::Plan;
+use crate::plan::containers::{Condition, HealthCheck, command_line};
 use crate::simulation::agenda::{Phase, ServiceEvent};
 use crate::simulation::context::{Context, RunResult};
 use crate::simulation::jobs::{Job, Role};

@@ -5,7 +5,7 @@ use quorate_linux::container::ProcessRole;
 use quorate_linux::kernel::ExitStatus;
 
 use super::plan_of;
-use crate::early_exit::{EarlyExit, Symptom};
+use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::simulation::agenda::{ActionEvent, Phase};
 use crate::simulation::context::{Context, RunResult};
 use crate::simulation::jobs::{Hook, Job, Role};

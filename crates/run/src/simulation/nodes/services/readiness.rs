@@ -9,7 +9,7 @@ use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::Service::Public;
 
 use super::{STABLE_TIME, STARTUP_TIME, Service, plan_of, within_timeouts};
-use crate::container_plan::Condition;
+use crate::plan::containers::Condition;
 use crate::simulation::agenda::Phase;
 use crate::simulation::clients::Clients;
 use crate::simulation::context::{Context, RunResult};

@@ -1,0 +1,16 @@
+//! Why a run fails, as data and in words. Nothing here knows a plan or runs one.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `early_exit` | the kinds of failures, and the last lines that explain one |
+//! | `known_failures` | the names by which a user sets them aside |
+//! | `headline` | the first line of a message |
+//! | `printed_errors` | finds the errors in a program's output |
+//! | `test_output`, `test_marks` | read what test frameworks print, and tell a campaign of it |
+
+pub(crate) mod early_exit;
+pub(crate) mod headline;
+pub(crate) mod known_failures;
+pub(crate) mod printed_errors;
+pub(crate) mod test_marks;
+pub(crate) mod test_output;

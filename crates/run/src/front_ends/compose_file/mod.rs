@@ -1,0 +1,168 @@
+//! Compose files, which are another way to write a cluster: each service is a group.
+//! `docs/guides/compose.md` explains it.
+
+mod defaults;
+mod networks;
+#[cfg(test)]
+mod schema_tests;
+mod services;
+mod settings;
+mod workload;
+
+use std::path::{Path, PathBuf};
+
+use quorate_compose::{Options, Place, Problem, Project};
+use quorate_engine::document::{DocumentError, Location};
+
+use self::services::Services;
+use self::settings::Settings;
+use crate::cluster::{ClientKind, Cluster, Description, require, require_known};
+use crate::front_ends::cluster_file::{ClusterFile, ImageSources};
+use crate::plan::project_folder::{resolved, way_between};
+
+/// What `docker compose` would be told on its command line.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ComposeFiles<'a> {
+    /// Later ones override earlier ones. A folder stands for the files that Docker reads in it.
+    pub files: &'a [PathBuf],
+    /// The profiles to enable.
+    pub profiles: &'a [String],
+    /// These take the place of `.env`.
+    pub env_files: &'a [PathBuf],
+}
+
+impl ComposeFiles<'_> {
+    /// Whether a path names a Compose file, valid or not, or a folder that has one.
+    #[must_use]
+    pub fn is_meant_by(path: &Path) -> bool {
+        let is_yaml = path
+            .extension()
+            .is_some_and(|it| it.eq_ignore_ascii_case("yaml") || it.eq_ignore_ascii_case("yml"));
+        if path.is_dir() { !quorate_compose::default_files(path).is_empty() } else { is_yaml }
+    }
+
+    fn load(self) -> Result<Project, Problem> {
+        let variables = std::env::vars_os();
+        let as_text =
+            variables.filter_map(|(name, it)| name.into_string().ok().zip(it.into_string().ok()));
+        let project = quorate_compose::load(&Options {
+            files: self.files.to_vec(),
+            profiles: self.profiles.to_vec(),
+            env_files: self.env_files.to_vec(),
+            project_name: None,
+            environment: as_text.collect(),
+        })?;
+        if project.services.iter().all(|service| service.replicas == 0) {
+            let remedy = "add one to `services`, or enable a profile with --profile";
+            return Err(Place::whole(&project.files[0]).problem("no service would run", remedy));
+        }
+        Ok(project)
+    }
+}
+
+impl Cluster {
+    /// Reads Compose files with the variables of this process, and finds or builds their images.
+    ///
+    /// # Errors
+    /// The first mistake in the files, or an image that cannot be had.
+    pub fn from_compose(
+        files: ComposeFiles<'_>,
+        images: ImageSources<'_>,
+    ) -> Result<Cluster, DocumentError> {
+        files.load().and_then(|project| cluster_of(&project, images)).map_err(document_error)
+    }
+}
+
+fn cluster_of(project: &Project, images: ImageSources<'_>) -> Result<Cluster, Problem> {
+    let settings = Settings::of(project)?;
+    let locate = |misfit| settings.locate(misfit);
+    let mut file = settings.read()?;
+    let service_of_clients = file.clients.service.take();
+    let folder = resolved(&project.directory);
+    let directory = file.directory_from(&folder).map_err(locate)?;
+    let mut description =
+        file.clone().describe(&directory, defaults::description()).map_err(locate)?;
+    description.check_single_values().map_err(locate)?;
+    let names = Vec::from_iter(project.services.iter().map(|it| it.name.as_str()));
+    if let Some(name) = &service_of_clients {
+        let what = "the clients have an `image` too";
+        require(
+            description.clients.image.is_none(),
+            "clients.service",
+            what,
+            "remove one of the two",
+        )
+        .map_err(locate)?;
+        require_known("clients.service", "enabled service", name, &names).map_err(locate)?;
+    }
+    services::check(project)?;
+
+    let finder = images.finder(&directory, &file.images).map_err(locate)?;
+    let services = Services::find(project, &finder, &directory)?;
+    description.find_images(&finder, &directory).map_err(locate)?;
+    add_containers(&mut description, &file, &services)?;
+    if let Some(name) = &service_of_clients {
+        workload::run_clients_as(&mut description, &services, name)?;
+    }
+    let mut warnings = project.warnings.clone();
+    warnings.extend(project.services.iter().flat_map(services::warnings));
+    let scope = match description.clients.kind {
+        ClientKind::None => {
+            let names = workload::use_templates(&mut description, &services, &mut warnings);
+            scope(&description, &names)
+        }
+        _ => None,
+    };
+    description.check().map_err(locate)?;
+    warnings.extend(description.warnings().into_iter().map(locate));
+
+    let way_to_file = way_between(&directory, &project.files[0]);
+    let mut cluster = Cluster::new(description, &settings.text, directory, &way_to_file);
+    cluster.warnings = warnings.into_iter().map(document_error).collect();
+    cluster.scope = scope;
+    Ok(cluster)
+}
+
+fn add_containers(
+    description: &mut Description,
+    file: &ClusterFile,
+    services: &Services<'_>,
+) -> Result<(), Problem> {
+    let mut containers = services.containers()?;
+    description.groups.retain_mut(|group| {
+        let Some(own) = group.name.as_deref().and_then(|name| containers.remove(name)) else {
+            return true;
+        };
+        group.count = Some(own.len() as u32);
+        group.containers = own;
+        !group.containers.is_empty()
+    });
+    description.start_timeout =
+        file.start_timeout.unwrap_or_else(|| defaults::start_timeout(&description.groups));
+    description.recovery_timeout =
+        file.recovery_timeout.unwrap_or_else(|| defaults::recovery_timeout(&description.groups));
+    description.clients.run_checks = description.setup.is_some() || description.check.is_some();
+    defaults::choose_faults(description);
+    Ok(())
+}
+
+/// What is tested, where `x-quorate` has no clients. The services with these names have templates.
+fn scope(description: &Description, names: &[String]) -> Option<String> {
+    if !names.is_empty() {
+        return Some(format!("the workload is the test templates of {}", names.join(", ")));
+    }
+    description.check.is_none().then(|| {
+        "there is no workload, so quorate only checks that each service becomes healthy again after \
+         the faults, and fails none of its own assertions; to test more, add `clients` to `x-quorate`"
+            .to_owned()
+    })
+}
+
+fn document_error(Problem { place, what, remedy }: Problem) -> DocumentError {
+    let place = Location {
+        file: place.file.display().to_string(),
+        line: place.line.max(1) as usize,
+        column: place.column.max(1) as usize,
+    };
+    DocumentError { place, what, remedy, others: Vec::new() }
+}

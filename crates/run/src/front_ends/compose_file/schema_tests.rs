@@ -1,0 +1,134 @@
+//! Makes the JSON Schema and the reference page of `x-quorate` from the schema of cluster files, with
+//! the differences that `settings` and `defaults` introduce.
+
+use quorate_testing::file_schema::{
+    assert_page, assert_schema_file, field_mut, for_each_schema, render_fields,
+};
+use serde_json::{Value, json};
+
+use super::defaults::{self, HARSH_FAULTS};
+use super::settings::{COMMAND_FIELDS, JOB, LIST_FIELDS, SERVICE_FIELDS};
+use crate::front_ends::cluster_file::schema_tests::schema_at;
+
+const TOP_LEVEL: &str = "#/properties/x-quorate";
+
+const JOB_DESCRIPTION: &str = "Whether the service is a job, such as a migration: it is ready once \
+    it has exited with 0, and never runs again. Set it if quorate does not \
+    [recognize the job](../guides/compose.md) by itself.";
+const FAULTS_DESCRIPTION: &str = "The faults to inject, with [one entry for each \
+    kind](cluster-file.md#faults). They replace the default mixture, so `{}` means none. Set it to \
+    test failing disks or wrong clocks, as in `faults: { disk_full: { count: 1, lasts: 2s } }`.";
+const CLOCKS_DESCRIPTION: &str = "How wrong the containers' clocks are between faults. Set it if \
+    your services run on different hosts in production.";
+
+/// The fields whose default differs from that in a cluster file.
+fn own_defaults() -> [(&'static str, String); 5] {
+    let start = defaults::start_timeout(&[]);
+    let recovery = defaults::recovery_timeout(&[]);
+    [
+        ("time_unit", defaults::description().time_unit.to_string()),
+        ("start_timeout", format!("{start}, plus time for each service and its health checks")),
+        (
+            "recovery_timeout",
+            format!(
+                "{recovery}, plus the longest `stop_grace_period` and `start_period` of a service"
+            ),
+        ),
+        ("faults", format!("a mixture of all kinds except `{}`", HARSH_FAULTS.join("`, `"))),
+        ("clocks", "the defaults of [its fields](cluster-file.md#clocks)".to_owned()),
+    ]
+}
+
+fn top_level() -> Value {
+    let mut schema = schema_at(TOP_LEVEL);
+    schema["title"] = "quorate's settings for the application".into();
+    schema["type"] = json!(["object", "null"]);
+    for (path, default) in own_defaults() {
+        let field = field_mut(&mut schema, path);
+        field.as_object_mut().unwrap().remove("default");
+        field["x-default"] = default.into();
+    }
+    for path in ["setup", "check"] {
+        let text = &mut field_mut(&mut schema, path)["description"];
+        assert!(text.as_str().unwrap().contains("first node"));
+        *text = text.as_str().unwrap().replace("first node", "first client").into();
+    }
+    field_mut(&mut schema, "faults")["description"] = FAULTS_DESCRIPTION.into();
+    field_mut(&mut schema, "clocks")["description"] = CLOCKS_DESCRIPTION.into();
+    schema
+}
+
+fn of_service() -> Value {
+    let mut fields = field_mut(&mut top_level(), "group.*")["properties"].take();
+    fields[JOB] = json!({ "type": "boolean", "default": false, "description": JOB_DESCRIPTION });
+    json!({
+        "title": "quorate's settings for this service",
+        "type": ["object", "null"],
+        "properties": Value::from_iter(SERVICE_FIELDS.map(|name| (name, fields[name].take()))),
+        "additionalProperties": false,
+    })
+}
+
+/// Widens a table by what only a Compose file may write.
+fn allow_yaml_forms(table: &mut Value) {
+    // Another of the merged files may have the rest.
+    table.as_object_mut().unwrap().remove("required");
+    let Some(Value::Object(fields)) = table.get_mut("properties") else { return };
+    let like_string = json!(["string", "number", "boolean", "array"]);
+    for (name, field) in fields {
+        if name == "environment" {
+            field["additionalProperties"]["type"] = like_string.clone();
+        } else if COMMAND_FIELDS.contains(&name.as_str()) {
+            field["type"] = like_string.clone();
+        } else if LIST_FIELDS.contains(&name.as_str()) {
+            field["type"] = json!(["array", "string"]);
+        }
+    }
+}
+
+/// Any single value may come from one of Compose's variables.
+fn allow_variable(schema: &mut Value) {
+    if let Some(Value::String(pattern)) = schema.get_mut("pattern") {
+        pattern.push_str(r"|\$");
+    } else if let Some(name @ ("integer" | "number" | "boolean")) = schema["type"].as_str() {
+        schema["type"] = json!([name, "string"]);
+        schema["pattern"] = r"\$".into();
+    }
+    for keyword in ["enum", "oneOf"] {
+        if let Some(values) = schema.as_object_mut().unwrap().remove(keyword) {
+            schema["anyOf"] = json!([{ keyword: values }, { "type": "string", "pattern": r"\$" }]);
+        }
+    }
+}
+
+#[test]
+fn the_schema_is_current() {
+    let service = json!({ "properties": { "x-quorate": of_service() } });
+    let mut schema = json!({
+        "properties": { "x-quorate": top_level(), "services": { "additionalProperties": service } },
+    });
+    for_each_schema(&mut schema, allow_yaml_forms);
+    for_each_schema(&mut schema, allow_variable);
+    assert_schema_file("compose", "x-quorate in a Compose file", schema);
+}
+
+#[test]
+fn the_page_is_current() {
+    let mut top_level = top_level();
+    let mut differing = json!({});
+    let paths = own_defaults().map(|(path, _)| path);
+    for path in paths.into_iter().chain(["setup", "check", "clients.service"]) {
+        let mut field = field_mut(&mut top_level, path).take();
+        // The page on cluster files has the fields of the tables.
+        if field.as_object_mut().unwrap().remove("properties").is_some() {
+            field["title"] = "table".into();
+        }
+        differing["properties"][path] = field;
+    }
+    let page = format!(
+        "\n## Top-level fields that differ from a cluster file\n{}\n## Fields of a service\n{}",
+        render_fields("", &differing),
+        render_fields("SERVICE.", &of_service()),
+    );
+    assert_page("x-quorate", &page);
+}

@@ -1,0 +1,264 @@
+//! Makes the containers of each service.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use quorate_compose::{Condition, Hook, Problem, Project, Service};
+use quorate_image::{Build, Finder, Request};
+use quorate_linux::container::{RESOURCE_NAMES, Volume, VolumeSource};
+
+use super::networks::Networks;
+use super::settings::is_declared_job;
+use crate::cluster::{MAX_MACHINES, NodeContainer};
+use crate::front_ends::containers::ContainerSpec;
+use crate::plan::containers::{self, ServicePlan, is_service_name};
+use crate::plan::images::ImageRef;
+
+/// Linux's limit.
+const HOST_NAME_MAX: usize = 64;
+
+/// The services of a project with their images.
+pub(super) struct Services<'a> {
+    project: &'a Project,
+    pub(super) specs: BTreeMap<&'a str, ContainerSpec<'a>>,
+}
+
+/// Refuses what needs no image to be seen, since building those may take minutes.
+pub(super) fn check(project: &Project) -> Result<(), Problem> {
+    let mut networks = Networks::of(project);
+    let mut total = 0;
+    for service in &project.services {
+        total = service.replicas.saturating_add(total);
+        if total > MAX_MACHINES {
+            let what = format!("there cannot be {total} containers");
+            let remedy =
+                format!("give at most {MAX_MACHINES} `replicas`, in all services together");
+            return Err(service.place_of("deploy.replicas").problem(what, remedy));
+        }
+        check_names(service)?;
+        check_ulimits(service)?;
+        networks.attach(service, std::slice::from_ref(&service.name))?;
+        let spec = ContainerSpec { service, image: None, directory: &project.directory };
+        spec.volumes(&service.name, Vec::new())?;
+    }
+    Ok(())
+}
+
+/// The keys whose meaning a run does not follow in full.
+pub(super) fn warnings(service: &Service) -> Vec<Problem> {
+    let has_optional =
+        service.depends_on.values().any(|it| !it.required && it.condition != Condition::Started);
+    let is_foreign = |platform: &String| {
+        platform != "linux" && !platform.contains("amd64") && !platform.contains("x86_64")
+    };
+    let is_privileged = |hooks: &[Hook]| hooks.iter().any(|hook| hook.privileged);
+    let of_hook = ["`privileged` gives a hook no further rights", "give the service `cap_add`"];
+    let all = [
+        (
+            has_optional,
+            "depends_on",
+            [
+                "a service that fails also fails the run, in spite of `required: false`",
+                "leave it out by a profile if it may fail",
+            ],
+        ),
+        (
+            service.platform.as_ref().is_some_and(is_foreign),
+            "platform",
+            ["the service runs on linux/amd64, whatever its `platform`", "remove the key"],
+        ),
+        (is_privileged(&service.post_start), "post_start", of_hook),
+        (is_privileged(&service.pre_stop), "pre_stop", of_hook),
+    ];
+    let found = all.into_iter().filter(|(applies, ..)| *applies);
+    found.map(|(_, key, [what, remedy])| service.place_of(key).problem(what, remedy)).collect()
+}
+
+fn check_names(service: &Service) -> Result<(), Problem> {
+    if !is_service_name(&service.name) {
+        let what = format!("'{}' cannot be the name of a service", service.name);
+        return Err(service.place.problem(what, "use letters, digits, ., - and _"));
+    }
+    if service.hostname.as_ref().is_some_and(|name| name.len() > HOST_NAME_MAX) {
+        let remedy = format!("give at most {HOST_NAME_MAX} bytes");
+        return Err(service.place_of("hostname").problem("the `hostname` is too long", remedy));
+    }
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    for (key, names) in [("cap_add", &service.cap_add), ("cap_drop", &service.cap_drop)] {
+        if let Some(name) = names.iter().find(|name| !quorate_linux::kernel::is_capability(name)) {
+            let what = format!("there is no capability '{name}'");
+            return Err(service.place_of(key).problem(what, "give one such as NET_ADMIN, or ALL"));
+        }
+    }
+    Ok(())
+}
+
+fn check_ulimits(service: &Service) -> Result<(), Problem> {
+    for (name, [soft, hard]) in &service.ulimits {
+        let place = service.place_of(&format!("ulimits.{name}"));
+        if !RESOURCE_NAMES.contains(&name.as_str()) {
+            let remedy = format!("give one of {}", RESOURCE_NAMES.join(", "));
+            return Err(place.problem(format!("there is no limit '{name}'"), remedy));
+        } else if *soft as u64 > *hard as u64 {
+            let what = format!("the soft limit of '{name}' is above the hard one");
+            return Err(place.problem(what, "lower it"));
+        }
+    }
+    Ok(())
+}
+
+fn image_name(project: &Project, service: &Service) -> String {
+    service
+        .image
+        .clone()
+        .unwrap_or_else(|| format!("{}-{}", project.name, service.name.to_lowercase()))
+}
+
+fn request(project: &Project, service: &Service) -> Option<Request> {
+    let build = service.build.as_ref().map(|build| {
+        let contexts = build.additional_contexts.iter().map(|(name, source)| {
+            match source.strip_prefix("service:").and_then(|name| project.service(name)) {
+                Some(other) => {
+                    format!("--build-context={name}=docker-image://{}", image_name(project, other))
+                }
+                None => format!("--build-context={name}={source}"),
+            }
+        });
+        Build {
+            context: build.context.clone(),
+            dockerfile: build.dockerfile.as_ref().map(Into::into),
+            dockerfile_inline: build.dockerfile_inline.clone(),
+            target: build.target.clone(),
+            arguments: build.args.clone(),
+            options: contexts.chain(build.flags.clone()).collect(),
+        }
+    });
+    (service.image.is_some() || build.is_some())
+        .then(|| Request { reference: image_name(project, service), build })
+}
+
+impl<'a> Services<'a> {
+    pub(super) fn find(
+        project: &'a Project,
+        finder: &Finder<'_>,
+        directory: &'a Path,
+    ) -> Result<Services<'a>, Problem> {
+        // One service may name the image that another one builds, or build on it.
+        let mut services = Vec::from_iter(&project.services);
+        services.sort_by_key(|it| {
+            it.build.as_ref().map_or(usize::MAX, |it| it.additional_contexts.len())
+        });
+        let mut specs = BTreeMap::new();
+        for service in services {
+            let found = request(project, service).map(|it| ImageRef::find(finder, &it));
+            let image = found.transpose().map_err(|error| {
+                let key = if service.build.is_some() { "build" } else { "image" };
+                service.place_of(key).problem(error.what, error.remedy.unwrap_or_default())
+            })?;
+            specs.insert(service.name.as_str(), ContainerSpec { service, image, directory });
+        }
+        Ok(Services { project, specs })
+    }
+
+    /// The containers of all services, by the names of those.
+    pub(super) fn containers(&self) -> Result<BTreeMap<&'a str, Vec<NodeContainer>>, Problem> {
+        let mut networks = Networks::of(self.project);
+        let mut all = BTreeMap::new();
+        for (name, spec) in &self.specs {
+            self.check_dependencies(spec.service)?;
+            let replicas =
+                (1..=spec.service.replicas).map(|it| self.replica(spec, it, &mut networks));
+            all.insert(*name, replicas.collect::<Result<_, _>>()?);
+        }
+        self.start_stock_servers_first(&mut all);
+        Ok(all)
+    }
+
+    /// A JVM computes for seconds before it connects, so a file without `depends_on` may work in
+    /// Docker. Here computing takes no time, and it would fail before any fault.
+    fn start_stock_servers_first(&self, all: &mut BTreeMap<&str, Vec<NodeContainer>>) {
+        let is_built = |name: &str| self.specs[name].service.build.is_some();
+        let is_independent_server = |it: &ServicePlan| {
+            !it.ports.is_empty() && it.depends_on.is_empty() && it.post_start.is_empty()
+        };
+        let servers = all.iter().filter(|(name, nodes)| {
+            !is_built(name) && nodes.iter().flat_map(|it| &it.service).any(is_independent_server)
+        });
+        let servers = Vec::from_iter(servers.map(|(name, _)| (*name).to_owned()));
+        let built = all.iter_mut().filter(|(name, _)| is_built(name)).flat_map(|(_, nodes)| nodes);
+        for service in built.flat_map(|node| &mut node.service) {
+            for server in &servers {
+                service.depends_on.entry(server.clone()).or_insert(containers::Condition::Started);
+            }
+        }
+    }
+
+    fn check_dependencies(&self, service: &Service) -> Result<(), Problem> {
+        for (name, dependency) in &service.depends_on {
+            if dependency.condition == Condition::Healthy
+                && self.specs[name.as_str()].health_check().is_none()
+            {
+                return Err(service.place_of(&format!("depends_on.{name}")).problem(
+                    format!("{name} has no health check, so it would never be `service_healthy`"),
+                    "give it a `healthcheck`, or wait for `service_started`",
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// `number` counts from 1.
+    fn replica(
+        &self,
+        spec: &ContainerSpec<'_>,
+        number: u32,
+        networks: &mut Networks<'_>,
+    ) -> Result<NodeContainer, Problem> {
+        let service = spec.service;
+        let numbered = format!("{}-{number}", service.name);
+        let hostname = service.hostname.clone().unwrap_or_else(|| short_id(&numbered));
+        let container_name = service
+            .container_name
+            .clone()
+            .unwrap_or_else(|| format!("{}-{numbered}", self.project.name));
+        let mut names = vec![container_name, hostname.clone()];
+        names.extend(service.domainname.iter().map(|domain| format!("{hostname}.{domain}")));
+
+        let mut container = spec.container(Some(hostname), self.volumes(spec, &numbered)?)?;
+        container.machine.networks = networks.attach(service, &names)?;
+        let mut awaited =
+            self.project.services.iter().filter_map(|it| it.depends_on.get(&service.name));
+        let is_job = is_declared_job(service)?
+            || awaited.any(|it| it.condition == Condition::CompletedSuccessfully);
+        Ok(NodeContainer {
+            name: Some(if service.replicas == 1 { service.name.clone() } else { numbered }),
+            image: spec.reference(),
+            service: Some(spec.lifecycle(&container, is_job)?),
+            container,
+        })
+    }
+
+    /// With those of `volumes_from`, which has no cycles.
+    pub(super) fn volumes(
+        &self,
+        spec: &ContainerSpec<'_>,
+        owner: &str,
+    ) -> Result<Vec<Volume>, Problem> {
+        let mut inherited = Vec::new();
+        for from in &spec.service.volumes_from {
+            let Some(other) = self.specs.get(from.service.as_str()) else { continue };
+            let mut volumes = self.volumes(other, &format!("{}-1", from.service))?;
+            volumes.retain(|it| {
+                matches!(it.source, VolumeSource::Disk { .. } | VolumeSource::Bind { .. })
+            });
+            volumes.iter_mut().for_each(|it| it.is_read_only |= from.read_only);
+            inherited.extend(volumes);
+        }
+        spec.volumes(owner, inherited)
+    }
+}
+
+/// Twelve hexadecimal digits, which Docker makes a container's host name.
+fn short_id(name: &str) -> String {
+    format!("c0de{:08x}", crc32c::crc32c(name.as_bytes()))
+}

@@ -1,0 +1,149 @@
+//! Tells a flaky test from one that always fails, and measures how often it does.
+//!
+//! A campaign mostly ends at its first failure, which says little about the rate. So a sample of
+//! further runs follows. Its size is counted in steps, and is the same on every machine.
+
+use std::sync::Arc;
+
+use quorate_engine::campaign::{Case, Finding, NO_CHECK, Schedule as _, Signature, Tally};
+use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
+use serde::{Deserialize, Serialize};
+
+use crate::failures::early_exit::{TEST_FAILED, TEST_HANGS};
+use crate::failures::test_marks::{FAILED_PREFIX, WANTED_NETWORK, WANTED_UNSIMULATED_CALL};
+use crate::{Cluster, Plan};
+
+/// A sample ends at the first of these limits. The steps take a second or two.
+const MAX_SAMPLE_RUNS: u64 = 100;
+const MAX_SAMPLE_STEPS: u64 = 30_000;
+/// Unless a run has passed, it has at least this many. A test that passes every other time gets
+/// through them without a pass in one campaign of 4,000.
+const MIN_RUNS_FOR_ALWAYS: u64 = 12;
+/// One run in this many starts the command anew, since what it draws at its start may matter too.
+/// Until one has passed, all do.
+const NEW_START_ONE_IN: u64 = 3;
+
+/// What a failure says about its test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verdict {
+    /// Some runs pass.
+    Flaky,
+    /// No run has passed.
+    FailsAlways,
+    /// No run has passed, and the command has asked for a host or a call that the simulation lacks.
+    CannotRun,
+    /// No run has passed, but there were too few to say more.
+    Unknown,
+}
+
+/// How often a test has failed.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Rate {
+    /// All runs of its program.
+    pub runs: u64,
+    /// Those in which it has failed.
+    pub failed: u64,
+    /// Those in which the program has wanted a host outside the simulation.
+    offline: u64,
+    /// Those in which it has made a call that is not simulated.
+    unsimulated: u64,
+}
+
+impl Rate {
+    /// The rate within the runs of a campaign, `failed` of which have failed in any way.
+    #[must_use]
+    pub fn in_campaign(finding: &Finding, runs: &Tally, failed: u64) -> Rate {
+        let count = |mark: &str| runs.reached.get(mark).copied().unwrap_or(0);
+        Rate {
+            runs: runs.seeds,
+            failed: failure_mark(finding).map_or(failed, |mark| count(&mark)),
+            offline: count(WANTED_NETWORK),
+            unsimulated: count(WANTED_UNSIMULATED_CALL),
+        }
+    }
+
+    /// The rate of both sets of runs together.
+    #[must_use]
+    pub fn and(self, other: Rate) -> Rate {
+        Rate {
+            runs: self.runs + other.runs,
+            failed: self.failed + other.failed,
+            offline: self.offline + other.offline,
+            unsimulated: self.unsimulated + other.unsimulated,
+        }
+    }
+
+    /// Whether each run has made a call that is not simulated.
+    #[must_use]
+    pub fn needs_unsimulated_call(self) -> bool {
+        self.unsimulated == self.runs
+    }
+
+    /// What follows from it.
+    #[must_use]
+    pub fn verdict(self) -> Verdict {
+        match self {
+            _ if self.failed < self.runs => Verdict::Flaky,
+            _ if self.runs < MIN_RUNS_FOR_ALWAYS => Verdict::Unknown,
+            _ if self.offline == self.runs || self.needs_unsimulated_call() => Verdict::CannotRun,
+            _ => Verdict::FailsAlways,
+        }
+    }
+}
+
+/// The name of the test that has failed, if the command's output or its stacks have one.
+#[must_use]
+pub fn test_of(finding: &Finding) -> Option<&str> {
+    let unnamed =
+        Signature { violation: finding.violation.clone(), case: Case::Assertion(String::new()) };
+    let is_of_test = [TEST_FAILED, TEST_HANGS].contains(&finding.violation.as_str());
+    finding.signature.strip_prefix(&unnamed.to_string()).filter(|_| is_of_test)
+}
+
+fn failure_mark(finding: &Finding) -> Option<String> {
+    test_of(finding).map(|name| format!("{FAILED_PREFIX}{name}"))
+}
+
+impl Cluster {
+    /// The rate in further runs, beside the `known` ones. A `quick` sample ends as soon as there is
+    /// a verdict.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sample(&self, finding: &Finding, known: Rate, is_quick: bool) -> Rate {
+        let seeds = &mut Stream::new(NoiseSeed(finding.seed.0), "test/sample", 0, 0);
+        let mark = failure_mark(finding);
+        let mut sample = Rate::default();
+        let mut steps = 0;
+        let mut start = None;
+        while known.and(sample).verdict() == Verdict::Unknown
+            || !is_quick && sample.runs < MAX_SAMPLE_RUNS && steps < MAX_SAMPLE_STEPS
+        {
+            let seed = Seed(seeds.next_u64() >> 16);
+            let has_passed = known.and(sample).verdict() == Verdict::Flaky;
+            let may_share_start = has_passed && sample.runs % NEW_START_ONE_IN != 0;
+            let plan = match start.as_ref().filter(|_| may_share_start) {
+                Some(start) => self.fork_test(start, Nanos::ZERO, seed),
+                None => start.insert(self.plan(seed)).clone(),
+            };
+            let Ok(outcome) = Arc::new(plan).rerun() else { break };
+            let has = |mark: &str| outcome.marks.contains_key(mark);
+            steps += outcome.events;
+            sample.runs += 1;
+            sample.failed += u64::from(mark.as_deref().map_or(outcome.failure.is_some(), has));
+            sample.offline += u64::from(has(WANTED_NETWORK));
+            sample.unsimulated += u64::from(has(WANTED_UNSIMULATED_CALL));
+        }
+        Plan::drop_checkpoints();
+        sample
+    }
+
+    /// Whether its program says that it has no tests, as most do when the command has a filter.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_no_tests(&self) -> bool {
+        let plan = Plan { preemption: None, ..self.first_test_plan() };
+        let outcome = Arc::new(plan).try_run(Default::default());
+        outcome.is_ok_and(|it| it.failure.is_none() && it.empty == Some(NO_CHECK))
+    }
+}

@@ -1,0 +1,77 @@
+//! The front end of `quorate test`: a command that runs tests becomes clusters of one machine.
+//!
+//! `runners` builds the tests natively, and finds the programs that the command would start. Each
+//! is a [`Target`], and a subject of the campaign.
+
+mod diagnosis;
+mod runners;
+mod target;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use quorate_engine::Nanos;
+use quorate_engine::quantity::Choices;
+
+pub use self::diagnosis::{Rate, Verdict, test_of};
+pub(crate) use self::runners::is_saved_binary;
+pub use self::runners::{no_tests, prepare};
+pub use self::target::Target;
+use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};
+pub use crate::failures::test_marks::{FAILED_PREFIX, NODE_WAS_A_TEST, PASSED_PREFIX};
+use crate::plan::TestPlan;
+use crate::plan::inherited_variables::InheritedVariables;
+
+/// The scale of a test's sleeps and timeouts, from which the lengths of its stalls follow.
+const TIME_UNIT: Nanos = Nanos::from_millis(10);
+
+/// What the user can set for all targets.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// A command hangs if it has not ended after this simulated time.
+    pub timeout: Nanos,
+    /// A thread that computes for this much real time without a system call is taken to loop.
+    pub spin_limit: Nanos,
+    /// How many processors the machine says that it has.
+    pub processors: u32,
+    /// For all of a test's processes.
+    pub memory_bytes: u64,
+    /// Whether the threads of Java and Python stall in their own code too.
+    pub has_hooks: bool,
+    /// The variables whose values a repro file may hold.
+    pub environment: BTreeMap<String, String>,
+}
+
+impl Cluster {
+    /// One machine without faults, on which a target runs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_test(target: &Target, settings: &Settings) -> Cluster {
+        let description = Description {
+            length: settings.timeout,
+            time_unit: TIME_UNIT,
+            spin_limit: settings.spin_limit,
+            machines: MachinesSpec {
+                processors: Choices::new(vec![settings.processors]),
+                memory_bytes: settings.memory_bytes,
+                environment: settings.environment.clone(),
+                hooks: settings.has_hooks,
+                ..MachinesSpec::default()
+            },
+            groups: vec![Group { command: Some(target.command.clone()), ..Group::default() }],
+            faults: Some(FaultTables::default()),
+            test: Some(TestPlan {
+                timeout: settings.timeout,
+                has_launcher: target.has_launcher,
+                inherited: InheritedVariables::of_caller(&settings.environment),
+            }),
+            ..Description::default()
+        };
+        // A resumed campaign compares this to detect a change. Shards differ in their folders.
+        let source = format!("{} {settings:?}", target.identity);
+        let mut cluster =
+            Cluster::new(description, &source, target.directory.clone(), Path::new(""));
+        cluster.name.clone_from(&target.name);
+        cluster
+    }
+}

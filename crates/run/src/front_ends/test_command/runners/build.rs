@@ -1,0 +1,121 @@
+//! Runs a variant of the user's command natively, for what it builds.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus, Stdio};
+
+use quorate_history::Error;
+use quorate_history::user_text::shell_word;
+
+use crate::failures::printed_errors::quote;
+use crate::front_ends::test_command::target::shell_line;
+
+/// A compiler's errors come last, and this many lines fit a screen.
+const QUOTED_LINES: usize = 30;
+
+/// The user's command, and its surroundings.
+pub(super) struct Build<'a> {
+    pub(super) words: &'a [String],
+    /// It is added to the caller's.
+    pub(super) environment: &'a BTreeMap<String, String>,
+    pub(super) directory: PathBuf,
+    /// The folder for what has to outlast the build.
+    pub(super) programs: PathBuf,
+    pub(super) say: &'a dyn Fn(&str),
+}
+
+/// How a native command has ended.
+pub(super) struct Finished {
+    pub(super) status: ExitStatus,
+    /// Both of its streams.
+    pub(super) output: String,
+}
+
+impl Build<'_> {
+    /// The position of the first of these words among the runner's own arguments.
+    pub(super) fn position_of(&self, wanted: &[&str]) -> Option<usize> {
+        self.words.iter().take_while(|it| *it != "--").position(|it| wanted.contains(&it.as_str()))
+    }
+
+    /// The runner's own arguments that are no options, each with its position. The `valued` options
+    /// take the next word.
+    pub(super) fn operands(&self, valued: &[&str]) -> Vec<(usize, &str)> {
+        let own = self.words.windows(2).zip(1..).take_while(|(pair, _)| pair[1] != "--");
+        let operands = own.filter(|(pair, _)| {
+            !pair[1].starts_with(['-', '+']) && !valued.contains(&pair[0].as_str())
+        });
+        operands.map(|(pair, at)| (at, pair[1].as_str())).collect()
+    }
+
+    /// The value of a variable for the command.
+    pub(super) fn variable(&self, name: &str) -> Option<String> {
+        self.environment.get(name).cloned().or_else(|| std::env::var(name).ok())
+    }
+
+    pub(super) fn require_program(&self) -> Result<(), Error> {
+        let program = &self.words[0];
+        let path = self.variable("PATH").unwrap_or_else(|| "/usr/bin:/bin".to_owned());
+        let is_here = Path::new(program).is_file();
+        let is_in_path = std::env::split_paths(&path).any(|folder| folder.join(program).is_file());
+        let word = shell_word(program);
+        let remedy = match program.contains('/') {
+            true if is_here => return Ok(()),
+            false if is_in_path => return Ok(()),
+            false if is_here => format!("write ./{word} for the one in this folder"),
+            _ if program.contains(' ') => format!("leave out the quotes, or write: sh -c {word}"),
+            _ if program.contains('=') => format!("set the variable before --, with --env {word}"),
+            _ => "check its name and the PATH, or build it first".to_owned(),
+        };
+        Err(Error::with_remedy(format!("cannot run here: there is no program {word}"), remedy))
+    }
+
+    /// Runs a command with further variables. Its output goes to the file `log`.
+    pub(super) fn run(
+        &self,
+        words: &[String],
+        variables: &[(&str, String)],
+        log: &Path,
+    ) -> Result<Finished, Error> {
+        (self.say)(&format!("building the tests of `{}`", shell_line(self.words)));
+        let run = || -> io::Result<Finished> {
+            let file = File::create(log)?;
+            let status = Command::new(&words[0])
+                .args(&words[1..])
+                .envs(self.environment)
+                .envs(variables.iter().cloned())
+                .stdin(Stdio::null())
+                .stdout(file.try_clone()?)
+                .stderr(file)
+                .status()?;
+            Ok(Finished { status, output: String::from_utf8_lossy(&std::fs::read(log)?).into() })
+        };
+        run().map_err(|error| {
+            let what =
+                format!("cannot run here: {} does not start: {error}", shell_word(&words[0]));
+            Error::with_remedy(what, "check that the command runs without quorate")
+        })
+    }
+}
+
+impl Finished {
+    pub(super) fn require_success(&self) -> Result<(), Error> {
+        if self.status.success() {
+            return Ok(());
+        }
+        let lines = Vec::from_iter(self.output.trim_end().lines());
+        let last = &lines[lines.len().saturating_sub(QUOTED_LINES)..];
+        let quoted = String::from_iter(last.iter().map(|line| format!("\n  | {}", quote(line))));
+        Err(Error::with_remedy(
+            format!("cannot run here: the build of the tests has failed ({}){quoted}", self.status),
+            "make the command work without quorate first",
+        ))
+    }
+}
+
+pub(super) fn no_temporary_files(error: io::Error) -> Error {
+    let folder = std::env::temp_dir();
+    let what = format!("cannot use temporary files in {}: {error}", folder.display());
+    Error::with_remedy(what, "name another folder in TMPDIR")
+}

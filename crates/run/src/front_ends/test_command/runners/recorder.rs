@@ -1,0 +1,183 @@
+//! Stands in for the programs that a runner starts, and turns its calls into targets.
+
+use std::collections::BTreeMap;
+use std::fs::{self, Permissions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+use quorate_history::Error;
+use tempfile::{NamedTempFile, TempDir};
+
+use super::PROGRAMS_FOLDER;
+use super::build::{Build, Finished, no_temporary_files};
+use crate::front_ends::test_command::target::{Target, file_name, shell_line};
+use crate::plan::inherited_variables::is_set_by_shell;
+
+const SCRIPT: &str = include_str!("recorder.sh");
+const START_SCRIPT: &str = "start.sh";
+
+pub(super) struct Recorder {
+    /// Only its owner can read it, since the notes have whole environments.
+    folder: TempDir,
+}
+
+/// One start of a program.
+pub(super) struct Call {
+    pub(super) words: Vec<String>,
+    /// The variables that the runner has added or changed.
+    pub(super) variables: BTreeMap<String, String>,
+    /// The last line that the runner had printed.
+    pub(super) announcement: String,
+    directory: PathBuf,
+    /// A copy of the program, which lasts as long as the recorder.
+    copy: PathBuf,
+}
+
+impl Recorder {
+    /// `pass_through` is a line of shell that executes a call after all, if that is no test.
+    pub(super) fn new(pass_through: &str) -> Result<Recorder, Error> {
+        let create = || {
+            let private = Permissions::from_mode(0o700);
+            let folder = tempfile::Builder::new().permissions(private).tempdir()?;
+            fs::create_dir(folder.path().join("calls"))?;
+            fs::write(
+                folder.path().join("settings"),
+                format!("pass_through() {{ {pass_through}; }}"),
+            )?;
+            keep(&folder.path().join("record"), SCRIPT.as_bytes())?;
+            Ok(Recorder { folder })
+        };
+        create().map_err(no_temporary_files)
+    }
+
+    /// The program through which the runner is to start its tests.
+    pub(super) fn program(&self) -> String {
+        self.folder.path().join("record").display().to_string()
+    }
+
+    /// Runs a command that uses the recorder, with further variables, and returns its calls.
+    pub(super) fn run(
+        &self,
+        build: &Build<'_>,
+        words: &[String],
+        variables: &[(&str, String)],
+    ) -> Result<(Finished, Vec<Call>), Error> {
+        let finished = build.run(words, variables, &self.folder.path().join("log"))?;
+        let is_of_runner = |name: &str, value: &str| {
+            !is_set_by_shell(name)
+                && variables.iter().all(|(ours, _)| *ours != name)
+                && build.variable(name).as_deref() != Some(value)
+        };
+        let mut calls = Vec::new();
+        for entry in fs::read_dir(self.folder.path().join("calls")).map_err(no_temporary_files)? {
+            let mut call =
+                entry.and_then(|it| Call::read(&it.path())).map_err(no_temporary_files)?;
+            call.variables.retain(|name, value| is_of_runner(name, value));
+            calls.push(call);
+        }
+        Ok((finished, calls))
+    }
+}
+
+impl Call {
+    fn read(folder: &Path) -> io::Result<Call> {
+        let text =
+            |name| fs::read(folder.join(name)).map(|it| String::from_utf8_lossy(&it).into_owned());
+        let environment = fs::read(folder.join("environment"))?;
+        let variables = environment
+            .split(|byte| *byte == 0)
+            .filter_map(|entry| str::from_utf8(entry).ok()?.split_once('='))
+            .map(|(name, value)| (name.to_owned(), value.to_owned()));
+        Ok(Call {
+            words: text("words")?.split_terminator('\0').map(str::to_owned).collect(),
+            variables: variables.collect(),
+            announcement: text("announcement")?,
+            directory: fs::read_link(folder.join("directory"))?,
+            copy: folder.join("program"),
+        })
+    }
+
+    pub(super) fn into_target(self, name: String, build: &Build<'_>) -> Result<Target, Error> {
+        self.write_script(name, build).map_err(|error| {
+            let what = format!("cannot write below {}: {error}", build.programs.display());
+            Error::with_remedy(what, "name another folder with --out")
+        })
+    }
+
+    /// The runner's variables stand in a script, since a repro file holds no values. Its folder is
+    /// named by its contents, so a later build leaves the programs of earlier failures alone.
+    fn write_script(mut self, name: String, build: &Build<'_>) -> io::Result<Target> {
+        let assignments = self.variables.iter().map(|(name, value)| assignment(name, value, build));
+        let assignments = String::from_iter(assignments.map(|it| format!("  {it} \\\n")));
+        let program_name = file_name(&self.words[0]).to_owned();
+        let identity = format!("{program_name} {}", shell_line(&self.words[1..]));
+        if !self.directory.join(&self.words[0]).exists() {
+            let bytes = fs::read(&self.copy)?;
+            let kept = build.programs.join(checksum(&bytes)).join(program_name);
+            keep(&kept, &bytes)?;
+            self.words[0] = kept.display().to_string();
+        }
+        let program = shell_line(&self.words);
+        // `env` takes any name, but it makes a replay depend on the caller's locale.
+        let script = match self.variables.keys().all(|name| is_shell_name(name)) {
+            true => format!("export \\\n{assignments}  PWD\nexec {program}\n"),
+            false => format!("exec /usr/bin/env \\\n{assignments}  {program}\n"),
+        };
+        let path = build.programs.join(checksum(script.as_bytes())).join(START_SCRIPT);
+        keep(&path, script.as_bytes())?;
+        let command = shell_line(&[".".to_owned(), path.display().to_string()]);
+        Ok(Target {
+            name,
+            may_have_no_tests: false,
+            command,
+            directory: self.directory,
+            identity,
+            has_launcher: true,
+        })
+    }
+}
+
+/// A runner extends variables such as `PATH`. The caller's part of the value stays with the caller.
+fn assignment(name: &str, value: &str, build: &Build<'_>) -> String {
+    let inherited = build.variable(name).filter(|it| !it.is_empty() && is_shell_name(name));
+    match inherited.and_then(|inherited| value.split_once(&inherited)) {
+        Some((before, after)) => {
+            let before = shell_line(&[format!("{name}={before}")]);
+            format!("{before}\"${name}\"{}", shell_line(&[after.to_owned()]))
+        }
+        None => shell_line(&[format!("{name}={value}")]),
+    }
+}
+
+fn is_shell_name(name: &str) -> bool {
+    !name.starts_with(|it: char| it.is_ascii_digit())
+        && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_')
+}
+
+/// Whether this is a campaign's copy of a test binary: `programs/CHECKSUM/NAME`.
+pub(crate) fn is_saved_binary(path: &Path) -> bool {
+    let is_checksum = |name: &str| name.len() == 8 && u32::from_str_radix(name, 16).is_ok();
+    let mut names = path.iter().rev().filter_map(|name| name.to_str());
+    names.next() != Some(START_SCRIPT)
+        && names.next().is_some_and(is_checksum)
+        && names.next() == Some(PROGRAMS_FOLDER)
+}
+
+fn checksum(bytes: &[u8]) -> String {
+    format!("{:08x}", crc32c::crc32c(bytes))
+}
+
+/// Writes an executable file unless it is there. Another shard may be running it, and a new time of
+/// its last change could alter a replay.
+fn keep(path: &Path, contents: &[u8]) -> io::Result<()> {
+    if fs::read(path).is_ok_and(|present| present == contents) {
+        return Ok(());
+    }
+    let folder = path.parent().unwrap_or(path);
+    fs::create_dir_all(folder)?;
+    let mut file = NamedTempFile::new_in(folder)?;
+    file.write_all(contents)?;
+    file.as_file().set_permissions(Permissions::from_mode(0o755))?;
+    Ok(file.persist(path).map(drop)?)
+}

@@ -1,0 +1,699 @@
+//! The full description of one run. A seed draws it from a cluster file, and a repro file stores
+//! it.
+
+mod caller_variables;
+pub(crate) mod caller_view;
+pub(crate) mod containers;
+pub(crate) mod images;
+pub(crate) mod inherited_variables;
+pub(crate) mod placeholders;
+pub(crate) mod project_folder;
+pub(crate) mod run_mode;
+pub(crate) mod strace_options;
+mod validate;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use quorate_engine::campaign::RunName;
+use quorate_engine::nemesis::WorldPlan;
+use quorate_engine::{
+    DiskConfig, Fault, Nanos, NetworkConfig, NodeId, ScheduledFault, Seed, WorldTime,
+};
+use quorate_history::{Consistency, Error, Model};
+use quorate_image::Image;
+use quorate_linux::host_files::HostFiles;
+use quorate_linux::machine_settings::{
+    ComputingThreads, FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes,
+    default_memory_bytes,
+};
+use serde::{Deserialize, Serialize, Serializer};
+
+use self::containers::{ContainerPlan, ServicePlan, command_line};
+use self::images::ImageRef;
+use self::inherited_variables::InheritedVariables;
+use crate::maelstrom::{ClientWorkload, MaelstromPlan, Workload};
+
+/// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
+pub(crate) const KERNEL_REVISION: u32 = 3;
+
+/// The programs of a run, and what happens to them. Its times count from the moment when nodes
+/// and clients are ready.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Plan {
+    /// The name of its cluster file, and the seed that drew it.
+    pub(crate) scenario: String,
+    pub(crate) seed: Seed,
+    /// The name of its run, if that seed alone does not draw it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) name: Option<RunName>,
+    /// The [`KERNEL_REVISION`] of the quorate that has drawn it, or 0.
+    #[serde(default)]
+    pub(crate) kernel: u32,
+    /// Where the commands start. A repro file has the way there from its own folder.
+    #[serde(serialize_with = "as_text")]
+    pub(crate) directory: PathBuf,
+    /// The name of the cluster file, which marks that folder.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cluster_file: Option<String>,
+    /// Where that folder was when the plan was drawn.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) origin: Option<PathBuf>,
+    /// Whether the plan was read from a repro file.
+    #[serde(skip)]
+    pub(crate) is_replay: bool,
+    /// When nodes and clients were ready in the run that a report describes. No run depends on it.
+    #[serde(skip)]
+    pub(crate) ready_at: Option<WorldTime>,
+    #[serde(skip)]
+    pub(crate) host: HostFiles,
+    /// The commands' `PATH`. Defaults to the supervisor's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) path: Option<String>,
+    /// Folders in `directory` that programs do not see in listings, since campaigns write to them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unlisted: Vec<PathBuf>,
+    /// The seed of the clients' operations, and the value of `{seed}`.
+    pub(crate) workload_seed: Seed,
+    /// The command that runs on the first node's machine before the clients start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) setup: Option<String>,
+    /// The command that runs there after the clients have ended, and has to succeed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) check: Option<String>,
+    /// A regular expression for the lines of output that fail the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fails_on: Option<String>,
+    /// The names of the failures that are only counted.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) known_failures: BTreeSet<String>,
+    /// How long the cluster is left alone after it has recovered, until the last reads.
+    #[serde(default, rename = "settle_ns")]
+    pub(crate) settle: Nanos,
+    /// Whether a campaign is content if the run passes with less settling. A replay ignores it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) may_skip_settling: bool,
+    /// Whether the run ends after the recovery, without settling, if an answer is wrong by then.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) settles_only_if_valid: bool,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) variables: BTreeMap<String, String>,
+    pub(crate) machines: Machines,
+    pub(crate) scheduling: Scheduling,
+    /// The threads that are preempted without a sign of an endless loop in this very run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) computing_threads: Vec<ComputingThreads>,
+    /// How stalls are drawn, beside those of the list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) preemption: Option<Preemption>,
+    #[serde(rename = "node")]
+    pub(crate) nodes: Vec<NodePlan>,
+    pub(crate) clients: ClientsPlan,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) maelstrom: Option<MaelstromPlan>,
+    /// If set, the command of the only node is a test, and the run ends with it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) test: Option<TestPlan>,
+    #[serde(default, rename = "action", skip_serializing_if = "Vec::is_empty")]
+    pub(crate) actions: Vec<ScheduledAction>,
+    #[serde(default, rename = "stall", skip_serializing_if = "Vec::is_empty")]
+    pub(crate) stalls: Vec<Stall>,
+    #[serde(default, rename = "branch", skip_serializing_if = "Vec::is_empty")]
+    pub(crate) branches: Vec<Branch>,
+    pub(crate) world: WorldPlan,
+}
+
+/// How the command of a test runs. The plan's times count from when it first does something whose
+/// timing can vary, such as starting a thread. So runs share all that comes before.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TestPlan {
+    /// The command hangs if it has not ended after this time.
+    #[serde(rename = "timeout_ns")]
+    pub(crate) timeout: Nanos,
+    /// Whether the command's first processes only launch an interpreter, and are no part of the test.
+    pub(crate) has_launcher: bool,
+    pub(crate) inherited: InheritedVariables,
+}
+
+/// From a time on, a run has the draws and the settings of another seed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Branch {
+    #[serde(rename = "at_ns")]
+    pub(crate) at: WorldTime,
+    pub(crate) seed: Seed,
+    /// The faults end early after this many steps of the branch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) steps: Option<u64>,
+    #[serde(rename = "think_ns")]
+    pub(crate) think: Nanos,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) operations: Vec<String>,
+    /// A template goes on with this many parallel drivers, and with the pauses of `think`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) parallel: Option<u32>,
+    /// The clients start again with this command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) command: Option<String>,
+    pub(crate) scheduling: Scheduling,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) preemption: Option<Preemption>,
+    pub(crate) network: NetworkConfig,
+    pub(crate) disk: DiskConfig,
+}
+
+impl Branch {
+    /// The branch with the settings of a plan.
+    pub(crate) fn of(plan: &Plan, at: WorldTime) -> Branch {
+        Branch {
+            at,
+            seed: plan.seed,
+            steps: None,
+            parallel: None,
+            think: plan.clients.think,
+            operations: plan.clients.operations.clone(),
+            command: None,
+            scheduling: plan.scheduling,
+            preemption: plan.preemption.clone(),
+            network: plan.world.network.clone(),
+            disk: plan.world.disk.clone(),
+        }
+    }
+}
+
+/// A moment with this prefix is a line of output. A regular expression may follow after a colon.
+pub(crate) const OUTPUT: &str = "output";
+
+/// The regular expression of a moment that is a line of output.
+pub(crate) fn output_pattern(moment: &str) -> Option<&str> {
+    let rest = moment.strip_prefix(OUTPUT)?;
+    if rest.is_empty() { Some(rest) } else { rest.strip_prefix(':') }
+}
+
+/// TOML has no way to write a path that is not UTF-8.
+fn as_text<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&path.to_string_lossy())
+}
+
+fn is_zero(number: &u32) -> bool {
+    *number == 0
+}
+
+/// The settings that all machines share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Machines {
+    pub(crate) processors: u32,
+    pub(crate) file_system: FileSystem,
+    #[serde(default = "default_disk_bytes")]
+    pub(crate) disk_bytes: u64,
+    #[serde(default = "default_memory_bytes")]
+    pub(crate) memory_bytes: u64,
+    /// Changes what losses of power take, and nothing before the first.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) loss_seed: u32,
+    /// Whether only syncs make a node's first files durable, and a node has to start after a failed
+    /// sync.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) strict_disks: bool,
+    #[serde(default, skip_serializing_if = "User::is_default")]
+    pub(crate) user: User,
+    /// Whether they have `libvoidstar.so` and `ANTITHESIS_STOP_FAULTS`. Those of 0.4.0 had not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) sdk_files: bool,
+    /// Whether the threads of Java and Python can stall in their own code.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) hooks: bool,
+    /// Whether the project's lines are measured. Java and Python load a library for that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) coverage: bool,
+    /// Whether most branches start their programs without that library, and it skips vendored code.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) samples_coverage: bool,
+    /// Whether many readings of any clock let time pass, and polling uses processor time. In 0.4.0
+    /// they did not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) polling_takes_time: bool,
+    /// Whether all have what a container engine provides: a name server, and the usual files of
+    /// `/proc`, `/sys` and `/dev`. Those of older plans have not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) like_containers: bool,
+    /// In seconds since 1970.
+    pub(crate) start_date: u64,
+    #[serde(rename = "spin_limit_ns")]
+    pub(crate) spin_limit: Nanos,
+    #[serde(rename = "start_timeout_ns")]
+    pub(crate) start_timeout: Nanos,
+    #[serde(rename = "recovery_timeout_ns")]
+    pub(crate) recovery_timeout: Nanos,
+    /// How long a command of a template may run outside the time of the faults. In 0.4.0 it had
+    /// only what was left of the other two.
+    #[serde(rename = "command_timeout_ns", skip_serializing_if = "Option::is_none")]
+    pub(crate) command_timeout: Option<Nanos>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NodePlan {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) group: Option<String>,
+    /// Its host name, unless that is `n` and its number.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) name: Option<String>,
+    /// The root of its files, if not the host's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) image: Option<ImageRef>,
+    /// The command of its main program, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) command: Option<String>,
+    /// The command that runs before the first start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) prepare: Option<String>,
+    /// The output that shows that the main program is ready. If no program has such a pattern, the
+    /// node is ready when it listens.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ready: Option<String>,
+    /// The kinds of faults that never strike it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) leave_out: Vec<String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) environment: BTreeMap<String, String>,
+    /// Its other programs, by their names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) program: BTreeMap<String, NodeProgram>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) container: Option<ContainerPlan>,
+    /// If set, its only program is the main process of its container.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) service: Option<ServicePlan>,
+}
+
+/// One of the programs that run side by side on a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NodeProgram {
+    /// The command that runs the program.
+    pub(crate) command: String,
+    /// A regular expression for the line of output that shows that the program is ready. Set it if
+    /// the clients have to wait for this program.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ready: Option<String>,
+}
+
+/// The name of the program in a node's `command`.
+pub(crate) const MAIN_PROGRAM: &str = "main";
+
+impl NodePlan {
+    pub(crate) fn programs(&self) -> Vec<(String, NodeProgram)> {
+        let of_service = self.service.as_ref().and(self.container.as_ref());
+        let of_service = of_service.map(|container| command_line(&container.main.arguments));
+        let main = self.command.clone().or(of_service).map(|command| {
+            (MAIN_PROGRAM.to_owned(), NodeProgram { command, ready: self.ready.clone() })
+        });
+        main.into_iter().chain(self.program.clone()).collect()
+    }
+
+    pub(crate) fn is_spared(&self, kind: &str) -> bool {
+        self.leave_out.iter().any(|name| name == kind)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ClientsPlan {
+    /// Without a model there is no history, and commands are judged by their exit codes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) model: Option<Model>,
+    /// What takes the place of `operations`, and the level that transactions have to keep.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) workload: Option<ClientWorkload>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) consistency: Option<Consistency>,
+    /// The root of their files, if not the host's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) image: Option<ImageRef>,
+    /// It is empty if the clients have none.
+    pub(crate) command: String,
+    /// The paths of the test template's commands that this run uses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) template: Vec<String>,
+    /// The nodes that have each of those commands, if they are part of images.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) template_nodes: BTreeMap<String, Vec<NodeId>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) container: Option<ContainerPlan>,
+    /// Whether `setup` and `check` run on the first client's machine, and not on the first node's.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) run_checks: bool,
+    /// How many of the template's parallel drivers run at once.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) parallel: u32,
+    /// Whether the clients' machines have their files in common.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) share_files: bool,
+    /// How long the faults wait for each client's first answer.
+    #[serde(default, rename = "warm_up_ns")]
+    pub(crate) warm_up: Nanos,
+    /// A run is empty if fewer operations are answered while faults strike.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) floor: u32,
+    pub(crate) protocol: Protocol,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) environment: BTreeMap<String, String>,
+    /// The clients that run. The others have only a machine.
+    pub(crate) running: Vec<u32>,
+    /// The kinds of operations, each as often as its weight says.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) operations: Vec<String>,
+    pub(crate) keys: u32,
+    /// The longest pause between two operations.
+    #[serde(rename = "think_ns")]
+    pub(crate) think: Nanos,
+    #[serde(rename = "timeout_ns")]
+    pub(crate) timeout: Nanos,
+}
+
+/// How a client talks to the supervisor.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Protocol {
+    /// quorate sends the client each operation, and the client prints the answer.
+    #[default]
+    Operations,
+    /// The client chooses its own operations, and prints them as the events of a history, without
+    /// `time`, until it reads `finish`.
+    Events,
+}
+
+/// An operator's action.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ScheduledAction {
+    #[serde(rename = "at_ns")]
+    pub(crate) at: WorldTime,
+    pub(crate) name: String,
+    pub(crate) node: NodeId,
+    /// The group to which its steps for all nodes are limited.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) group: Option<String>,
+    /// Whether the action waits for other procedures, repeats each command until it succeeds, and
+    /// outlasts the faults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_procedure: bool,
+    #[serde(rename = "step")]
+    pub(crate) steps: Vec<ActionStep>,
+}
+
+/// One step of an action on a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ActionStep {
+    pub(crate) on: StepNodes,
+    /// Whether the node's connections are reset.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) resets: bool,
+    /// Which of the next reads of the node's disk fails, counted from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fails_read: Option<u32>,
+    /// The node gets SIGTERM or its stop signal, and stays down for this long after the command.
+    #[serde(rename = "down_ns", skip_serializing_if = "Option::is_none")]
+    pub(crate) down: Option<Nanos>,
+    /// One of the node's programs gets SIGKILL, and stays down for a time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) kills: Option<Kill>,
+    /// A command to run on the node's machine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) command: Option<String>,
+    /// The node's command from its next start on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) then: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Kill {
+    pub(crate) program: String,
+    #[serde(rename = "down_ns")]
+    pub(crate) down: Nanos,
+}
+
+/// The nodes that a step is for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum StepNodes {
+    /// The node that was chosen for the action.
+    #[default]
+    One,
+    /// Every node of the action's `group`, or of the cluster if it names none.
+    All,
+}
+
+impl Plan {
+    /// Each image once, with a name of it.
+    pub(crate) fn images(&self) -> Result<Vec<(&str, Arc<Image>)>, Error> {
+        let all = self.nodes.iter().flat_map(|node| &node.image).chain(&self.clients.image);
+        let distinct = BTreeMap::from_iter(all.map(|image| (&image.digest, image)));
+        distinct.into_values().map(|it| Ok((&*it.name, it.open(&self.directory)?))).collect()
+    }
+
+    pub(crate) fn images_mut(&mut self) -> impl Iterator<Item = &mut ImageRef> {
+        self.nodes.iter_mut().flat_map(|node| &mut node.image).chain(&mut self.clients.image)
+    }
+
+    pub(crate) fn image_of(&self, machine: NodeId) -> Option<&ImageRef> {
+        self.nodes.get(machine.0 as usize).map_or(&self.clients.image, |node| &node.image).as_ref()
+    }
+
+    /// Whether a release has drawn it whose simulated kernel has been corrected since. Its run
+    /// will differ from the recorded one.
+    pub fn is_of_older_kernel(&self) -> bool {
+        self.kernel < KERNEL_REVISION
+    }
+
+    /// Whether it is a run of `quorate test`.
+    #[doc(hidden)]
+    pub fn is_test(&self) -> bool {
+        self.test.is_some()
+    }
+
+    /// Whether threads stall at instructions, which another build of a program has elsewhere.
+    pub fn has_stalls(&self) -> bool {
+        self.draws_stalls() || !self.stalls.is_empty()
+    }
+
+    /// Gives it these stalls, and lets it draw no others.
+    pub(crate) fn set_stalls(&mut self, stalls: Vec<Stall>) {
+        self.stalls = stalls;
+        self.preemption = None;
+        self.branches.iter_mut().for_each(|it| it.preemption = None);
+    }
+
+    pub(crate) fn draws_stalls(&self) -> bool {
+        self.preemption.is_some() || self.branches.iter().any(|it| it.preemption.is_some())
+    }
+
+    /// Leaves out all that comes from a time on.
+    pub(crate) fn end_after(&mut self, time: Nanos) {
+        let end = WorldTime::ZERO + time;
+        self.world.fault_time = time;
+        self.world.faults.retain(|fault| fault.at < end);
+        self.actions.retain(|action| action.at < end);
+        self.stalls.retain(|stall| stall.from < end);
+        self.branches.retain(|branch| branch.at < end);
+        self.preemption.take_if(|_| time == Nanos::ZERO);
+    }
+
+    /// The part that decides how the run goes until its faults begin.
+    pub(crate) fn start(&self) -> Plan {
+        let mut start = self.clone();
+        start.end_after(Nanos::ZERO);
+        start.seed = Seed(0);
+        start.name = None;
+        // A trial has a lower limit, but ends when a turn reaches it.
+        start.machines.spin_limit = Nanos::ZERO;
+        start.machines.loss_seed = 0;
+        start.settle = Nanos::ZERO;
+        start.may_skip_settling = false;
+        start.clients.floor = 0;
+        start
+    }
+
+    /// Whether two plans with the same start have the same entries before a time.
+    pub(crate) fn agrees_until(&self, other: &Plan, end: WorldTime) -> bool {
+        fn agree<T: PartialEq>(lists: [&[T]; 2], is_before: impl Fn(&T) -> bool) -> bool {
+            let [one, other] =
+                lists.map(|list| list.iter().enumerate().filter(|it| is_before(it.1)));
+            one.eq(other)
+        }
+        let cuts_power =
+            |it: &ScheduledFault| it.at < end && matches!(it.fault, Fault::PowerLoss { .. });
+        WorldTime::ZERO + self.world.fault_time.min(other.world.fault_time) >= end
+            && (self.machines.loss_seed == other.machines.loss_seed
+                || !self.world.faults.iter().any(cuts_power))
+            && (self.preemption == other.preemption || end == WorldTime::ZERO)
+            && agree([&self.branches, &other.branches], |it| it.at < end)
+            && agree([&self.world.faults, &other.world.faults], |it| it.at < end)
+            && agree([&self.actions, &other.actions], |it| it.at < end)
+            && agree([&self.stalls, &other.stalls], |it| it.from < end)
+    }
+
+    /// The times of its faults, actions and stalls.
+    pub(crate) fn times(&self) -> BTreeSet<WorldTime> {
+        (self.world.faults.iter().map(|it| it.at))
+            .chain(self.actions.iter().map(|it| it.at))
+            .chain(self.stalls.iter().map(|it| it.from))
+            .collect()
+    }
+
+    /// The time of the first entry that the other plan lacks.
+    pub(crate) fn parts_from(&self, other: &Plan) -> WorldTime {
+        let times = Vec::from_iter(self.times());
+        let agreeing = times.partition_point(|time| self.agrees_until(other, *time));
+        times[..agreeing].last().copied().unwrap_or(WorldTime::ZERO)
+    }
+
+    pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (0..self.nodes.len() as u32).map(NodeId)
+    }
+
+    /// How many machines, from the first on, have programs under test. Commands of the user's own
+    /// may have the system in them, as a library.
+    pub(crate) fn tested_machines(&self) -> u32 {
+        match self.clients.has_history() {
+            true => self.nodes.len() as u32,
+            false => self.world.nodes.len() as u32,
+        }
+    }
+
+    /// The clients' machines come after those of the nodes.
+    pub(crate) fn machine(&self, node: NodeId) -> Machine {
+        node.0.checked_sub(self.nodes.len() as u32).map_or(Machine::Node(node.0), Machine::Client)
+    }
+
+    /// The workload of the clients, if it is one of Maelstrom's.
+    pub(crate) fn maelstrom_workload(&self) -> Option<Workload> {
+        let of_programs = self.clients.workload.and_then(ClientWorkload::of_maelstrom);
+        self.maelstrom.as_ref().map(|it| it.workload).or(of_programs)
+    }
+
+    pub(crate) fn name_of(&self, node: NodeId) -> String {
+        self.machine(node).name(&self.nodes)
+    }
+
+    pub(crate) fn address_of(&self, node: NodeId) -> Ipv4Addr {
+        self.machine(node).address(&self.nodes)
+    }
+
+    pub(crate) fn container_of(&self, node: NodeId) -> Option<&ContainerPlan> {
+        self.nodes.get(node.index()).map_or(&self.clients.container, |it| &it.container).as_ref()
+    }
+
+    pub(crate) fn has_services(&self) -> bool {
+        self.nodes.iter().any(|node| node.service.is_some())
+    }
+
+    /// Where `setup` and `check` run.
+    pub(crate) fn machine_of_checks(&self) -> NodeId {
+        NodeId(if self.clients.run_checks { self.nodes.len() as u32 } else { 0 })
+    }
+
+    /// Puts the name of a node's group, if it has one, before a part of a failure's signature. So
+    /// the nodes of one group share their bugs, and two groups do not.
+    pub(crate) fn within_group(&self, node: NodeId, part: &str) -> String {
+        match self.nodes.get(node.index()).and_then(|node| node.group.as_ref()) {
+            Some(group) => format!("{group}/{part}"),
+            None => part.to_owned(),
+        }
+    }
+}
+
+impl ClientsPlan {
+    pub(crate) fn has_commands(&self) -> bool {
+        !self.command.is_empty() || !self.template.is_empty()
+    }
+
+    pub(crate) fn has_history(&self) -> bool {
+        self.model.is_some() || self.workload.is_some()
+    }
+
+    /// The model of the history, if there is one. A workload needs none to be named.
+    pub(crate) fn model(&self) -> Model {
+        self.model.unwrap_or(Model::Kv)
+    }
+
+    pub(crate) fn lacks_operations(&self) -> bool {
+        self.has_history()
+            && self.protocol == Protocol::Operations
+            && self.operations.is_empty()
+            && self.workload.is_none()
+    }
+}
+
+impl ScheduledAction {
+    /// The action in words. `node` is the name of its node.
+    pub(crate) fn describe(&self, node: &str) -> String {
+        match &self.steps[..] {
+            [step] if step.on == StepNodes::One => format!("{}: {step}", self.title(node)),
+            _ => format!("{}: a procedure", self.title(node)),
+        }
+    }
+
+    /// Such as `reset of db`. A group's own action is named after it, as a single node is too.
+    pub(crate) fn title(&self, node: &str) -> String {
+        let name = self.name.strip_suffix(&format!(" in {node}")).unwrap_or(&self.name);
+        format!("{name} of {node}")
+    }
+}
+
+impl fmt::Display for ActionStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let parts = [
+            self.resets.then(|| "its connections are reset".to_owned()),
+            self.fails_read.map(|number| format!("read {number} of its disk from now on fails")),
+            self.down.map(|down| format!("it is told to stop and stays down for {down}")),
+            self.kills.as_ref().map(|Kill { program, down }| {
+                format!("its program '{program}' is killed and stays down for {down}")
+            }),
+            self.command.as_ref().map(|_| "a command runs on its machine".to_owned()),
+            self.then.as_ref().map(|_| "it gets another command".to_owned()),
+        ];
+        f.write_str(&parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
+    }
+}
+
+/// A machine by its role and its number in that role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Machine {
+    Node(u32),
+    Client(u32),
+}
+
+impl Machine {
+    pub(crate) fn name(self, nodes: &[NodePlan]) -> String {
+        match self {
+            Machine::Node(id) => {
+                nodes[id as usize].name.clone().unwrap_or_else(|| format!("n{id}"))
+            }
+            Machine::Client(id) => format!("c{id}"),
+        }
+    }
+
+    pub(crate) fn address(self, nodes: &[NodePlan]) -> Ipv4Addr {
+        match self {
+            Machine::Node(id) => {
+                let container = nodes[id as usize].container.as_ref();
+                let main = container.and_then(|it| it.machine.networks.first());
+                main.map_or(Ipv4Addr::new(10, 0, 0, id as u8 + 1), |it| it.address)
+            }
+            Machine::Client(id) => Ipv4Addr::new(10, 0, 1, id as u8 + 1),
+        }
+    }
+}

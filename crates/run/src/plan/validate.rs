@@ -1,0 +1,143 @@
+//! Refuses plans that cannot be run.
+
+use quorate_engine::{Fault, Nanos, WorldConfig};
+use quorate_history::{Error, Model};
+
+use super::containers::is_service_name;
+use super::{NodePlan, Plan, Protocol};
+use crate::workloads::test_template::CommandKind;
+
+const MAX_PARALLEL: u32 = 64;
+const MAX_STALL: Nanos = Nanos::from_secs(1 << 20);
+
+impl NodePlan {
+    fn is_consistent(&self) -> bool {
+        let mut networks = self.container.iter().flat_map(|it| &it.machine.networks);
+        (self.service.is_none() || self.container.is_some() && self.program.is_empty())
+            && networks.all(|network| network.prefix <= 32)
+    }
+}
+
+impl Plan {
+    fn has_machine_for_each_command(&self) -> bool {
+        let has_clients = !self.clients.running.is_empty();
+        let has_machine = |path: &String| match self.clients.template_nodes.get(path) {
+            Some(ids) => !ids.is_empty() && ids.iter().all(|id| id.index() < self.nodes.len()),
+            None => has_clients,
+        };
+        self.clients.template.iter().all(has_machine) && (has_clients || !self.clients.run_checks)
+    }
+
+    /// Validates a repro file, which a user may have edited.
+    pub(crate) fn check(&self) -> Result<(), Error> {
+        let (nodes, machines) = (self.nodes.len(), self.world.nodes.len());
+        let mistake = |what: &str| Err(Error::with_remedy(what, "correct it in the file"));
+        let programs = self.nodes.iter().flat_map(NodePlan::programs);
+        let mut patterns = programs.filter_map(|it| it.1.ready).chain(self.fails_on.clone());
+        let is_client = |id: &u32| nodes + (*id as usize) < machines;
+        let is_wrong = |fault: &Fault| {
+            let is_of_links = matches!(
+                fault,
+                Fault::Partition { .. } | Fault::OneWay { .. } | Fault::SlowLink { .. }
+            );
+            fault
+                .nodes()
+                .iter()
+                .any(|node| node.index() >= if is_of_links { machines } else { nodes })
+                || matches!(fault, Fault::SlowDisk { factor: 0, .. })
+        };
+        self.world.config(0).check().or_else(|error| mistake(&error.to_string()))?;
+        for branch in &self.branches {
+            let (network, disk) = (branch.network.clone(), branch.disk.clone());
+            WorldConfig { network, disk, ..self.world.config(0) }
+                .check()
+                .or_else(|error| mistake(&error.to_string()))?;
+            let is_known = |kind| self.clients.operations.contains(kind);
+            let operations = &branch.operations;
+            if branch.scheduling.slice == 0
+                || operations.is_empty() != self.clients.operations.is_empty()
+                || !operations.iter().all(is_known)
+            {
+                return mistake(&format!(
+                    "the branch at {} needs a slice, and operations that the clients have",
+                    branch.at
+                ));
+            }
+        }
+        if let Some(stall) = self.stalls.iter().find(|stall| stall.node.index() >= machines) {
+            let stall = stall.describe(&stall.node.to_string());
+            return mistake(&format!("the stall '{stall}' does not fit the nodes"));
+        }
+        #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+        for call in self.stalls.iter().flat_map(|stall| &stall.call) {
+            if call != quorate_linux::places::WAKE_UP
+                && !quorate_linux::supervisor::is_system_call(call)
+            {
+                return mistake(&format!("a stall names '{call}', which is no system call"));
+            }
+        }
+        let drawn = self
+            .branches
+            .iter()
+            .flat_map(|it| &it.preemption)
+            .chain(&self.preemption)
+            .map(|it| it.longest);
+        if drawn.chain(self.stalls.iter().map(|it| it.lasts)).any(|lasts| lasts > MAX_STALL) {
+            return mistake(&format!("a stall is longer than {MAX_STALL}"));
+        }
+        if !self.host.locate(self.directory.clone()).is_dir() {
+            let folder = self.directory.display();
+            Err(Error::with_remedy(
+                format!("there is no folder {folder}, in which the commands start"),
+                "name the folder of the cluster file with --directory",
+            ))
+        } else if nodes == 0
+            || !(nodes..=500).contains(&machines)
+            || self.nodes.iter().any(|node| node.programs().is_empty())
+            || self.clients.running.is_empty() && machines > nodes
+            || !self.has_machine_for_each_command()
+            || !self.nodes.iter().all(NodePlan::is_consistent)
+            || self.clients.running.is_empty() && self.clients.has_history()
+            || !self.clients.running.iter().all(is_client)
+        {
+            mistake("a run needs nodes and clients, and a machine for each")
+        } else if let Some(fault) =
+            self.world.faults.iter().find(|planned| is_wrong(&planned.fault))
+        {
+            mistake(&format!("the fault '{fault}' does not fit the nodes"))
+        } else if let Some(action) =
+            self.actions.iter().find(|it| it.node.index() >= nodes || it.steps.is_empty())
+        {
+            let action = action.describe(&action.node.to_string());
+            mistake(&format!("the action '{action}' names no node, or has no step"))
+        } else if self.clients.template.iter().any(|path| CommandKind::of(path).is_none())
+            || self.clients.parallel > MAX_PARALLEL
+            || self.branches.iter().any(|branch| branch.parallel > Some(MAX_PARALLEL))
+            || patterns.any(|it| regex_lite::Regex::new(&it).is_err())
+            || self.nodes.iter().flat_map(|it| &it.name).any(|name| !is_service_name(name))
+        {
+            mistake("`template`, `parallel`, a pattern or the name of a node is not valid")
+        } else if let Some(Err(misfit)) = self.maelstrom.as_ref().map(|it| it.check()) {
+            mistake(&misfit.what)
+        } else if self.maelstrom.is_some() && (machines > nodes || self.clients.has_history())
+            || self.maelstrom_workload().is_some() && self.clients.protocol != Protocol::Operations
+        {
+            mistake("these clients do not fit a workload of Maelstrom")
+        } else if !(1..=64).contains(&self.machines.processors)
+            || !(1 << 20..1 << 33).contains(&self.machines.start_date)
+        {
+            mistake("the number of processors or the date is out of range")
+        } else if self.scheduling.slice == 0
+            || self.clients.keys == 0
+            || self.clients.lacks_operations()
+        {
+            mistake("the slice, the keys and the operations cannot be none")
+        } else if self.clients.workload.map_or(self.clients.consistency.is_some(), |_| {
+            self.clients.model.is_some_and(|it| it != Model::Kv)
+        }) {
+            mistake("a level needs a workload, and a workload needs the model kv")
+        } else {
+            Ok(())
+        }
+    }
+}

@@ -57,6 +57,11 @@ pub struct Annotation {
 }
 
 impl Entity {
+    /// The topic of a failure that a test runner reports in the last lines of the trace. Stored traces
+    /// have this name, so it belongs to their format.
+    #[doc(hidden)]
+    pub const FAILED_TEST: &str = "TestFailed";
+
     /// The topic of this name.
     #[must_use]
     pub fn topic(name: &str) -> Entity {

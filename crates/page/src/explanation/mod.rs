@@ -114,25 +114,15 @@ impl<'a> DescribedRun<'a> {
         let theirs =
             twin.map(|it| observation::of_run(&it.links, &it.sentences)).unwrap_or_default();
         let comparison = twin.map(|twin| self.compare(finding, &ours, twin, &theirs));
-        let of_twin = comparison.as_ref().map(|it| TwinEvidence {
-            steps: &theirs,
-            shared: it.shared,
-            only_failing: &it.only_failing,
-            only_passing: &it.only_passing,
-        });
+        let of_twin =
+            comparison.as_ref().map(|comparison| TwinEvidence { steps: &theirs, comparison });
         let evidence = Evidence::new(&self.links, &ours, finding, &about, of_twin);
         let chosen = selection::choose(&evidence);
-        let omissions = selection::choose_omissions(&evidence);
-        let omissions = Vec::from_iter(omissions.iter().map(|it| Chosen {
-            position: it.position,
-            events: vec![it.position],
-            times: None,
-        }));
         let comparison = comparison.zip(twin).map(|(comparison, twin)| Comparison {
-            instead: twin.steps(&omissions, &about),
+            instead: twin.steps(&chosen.passing, &about),
             ..comparison
         });
-        Explanation { steps: self.steps(&chosen, &about), comparison }
+        Explanation { steps: self.steps(&chosen.failing, &about), comparison }
     }
 
     fn compare(

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::causal_past::last_influence;
-use crate::Finding;
 use crate::explanation::causal_links::CausalLinks;
 use crate::explanation::observation::{Category, Observation};
 use crate::explanation::{symptom, tokens};
 use crate::trace::{Entity, Kind};
+use crate::{Comparison, Finding};
 
 /// The answer to a question, the most telling step first.
 pub(super) type Steps<'a> = Vec<&'a Observation>;
@@ -30,13 +30,26 @@ pub(crate) struct Evidence<'a> {
     periodic: BTreeSet<(&'a str, &'a str)>,
 }
 
+/// The twin's steps, and how they compare with those of the failing run.
 #[derive(Clone, Copy)]
 pub(crate) struct TwinEvidence<'a> {
     pub(crate) steps: &'a [Observation],
-    /// The number of events that both runs begin with.
-    pub(crate) shared: usize,
-    pub(crate) only_failing: &'a BTreeSet<usize>,
-    pub(crate) only_passing: &'a BTreeSet<usize>,
+    pub(crate) comparison: &'a Comparison,
+}
+
+impl TwinEvidence<'_> {
+    /// Whether a step of either run lies before the two part.
+    pub(super) fn shares(self, step: &Observation) -> bool {
+        step.position < self.comparison.shared
+    }
+
+    pub(super) fn lacks(self, step_of_failing: &Observation) -> bool {
+        self.comparison.only_failing.contains(&step_of_failing.position)
+    }
+
+    pub(super) fn alone_has(self, step_of_twin: &Observation) -> bool {
+        self.comparison.only_passing.contains(&step_of_twin.position)
+    }
 }
 
 impl<'a> Evidence<'a> {
@@ -73,6 +86,16 @@ impl<'a> Evidence<'a> {
         }
     }
 
+    /// Whether a step only passes on what another one shows: to a client, or to a replica.
+    pub(super) fn is_echo(&self, step: &Observation) -> bool {
+        self.repeats_an_operation(step) || step.is_between_replicas
+    }
+
+    /// Whether a step shows the system's own logic at work.
+    pub(super) fn is_work(&self, step: &Observation) -> bool {
+        !self.is_echo(step) && !self.is_periodic(step)
+    }
+
     pub(super) fn is_periodic(&self, step: &Observation) -> bool {
         self.periodic.contains(&step.identity())
     }
@@ -99,13 +122,20 @@ impl<'a> Evidence<'a> {
     }
 
     pub(super) fn faults(&self) -> impl DoubleEndedIterator<Item = &'a Observation> {
-        self.steps.iter().copied().filter(|it| it.category == Category::Fault)
+        self.all_of(Category::Fault)
+    }
+
+    pub(super) fn all_of(
+        &self,
+        category: Category,
+    ) -> impl DoubleEndedIterator<Item = &'a Observation> {
+        self.steps.iter().copied().filter(move |it| it.category == category)
     }
 
     /// The fault at which the two runs part.
     pub(super) fn deciding_fault(&self) -> Option<&'a Observation> {
-        let shared = self.twin?.shared;
-        self.faults().find(|it| it.position >= shared)
+        let twin = self.twin?;
+        self.faults().find(|it| !twin.shares(it))
     }
 }
 
@@ -119,11 +149,13 @@ fn failing_nodes(links: &CausalLinks<'_>, finding: &Finding, about: &[Entity]) -
     let mut nodes = Vec::from_iter(named.chain(clients));
     if nodes.is_empty() && !links.has_machines() {
         // A user's invariant has only words.
-        let is_named =
-            |name: String| about.iter().any(|it| tokens::of(&it.to_text()).any(|it| it == name));
-        nodes.extend(links.nodes.iter().filter(|node| is_named(links.name(**node))));
+        nodes.extend(links.nodes.iter().filter(|node| has_word(about, &links.name(**node))));
     }
     nodes
+}
+
+fn has_word(about: &[Entity], word: &str) -> bool {
+    about.iter().any(|entity| tokens::of(&entity.to_text()).any(|it| it == word))
 }
 
 fn periodic_identities<'a>(
@@ -131,14 +163,18 @@ fn periodic_identities<'a>(
     all: &'a [Observation],
 ) -> BTreeSet<(&'a str, &'a str)> {
     let mut seen = BTreeSet::new();
-    let has_no_effect = |it: &&Observation| match it.category {
-        Category::Step => it.targets.is_empty(),
-        Category::Transition => links.only_sends(it.position),
-        Category::Request => links.nodes.len() > 1 && it.targets.first() == it.node.as_ref(),
-        _ => false,
-    };
-    let idle = all.iter().filter(has_no_effect).map(Observation::identity);
+    let idle = all.iter().filter(|it| is_idle(links, it)).map(Observation::identity);
     idle.filter(|identity| !seen.insert(*identity)).collect()
+}
+
+fn is_idle(links: &CausalLinks<'_>, step: &Observation) -> bool {
+    match step.category {
+        Category::Step => step.targets.is_empty(),
+        Category::Transition => links.only_sends(step.position),
+        // A machine asks itself in a health check, unless it is the only one.
+        Category::Request => links.nodes.len() > 1 && step.targets.first() == step.node.as_ref(),
+        _ => false,
+    }
 }
 
 /// Leaves out what a node did after its last influence on the failure. But silence is a cause too,
@@ -159,7 +195,7 @@ fn keep_possible_causes(steps: &mut Steps<'_>, last_influence: &BTreeMap<u32, us
 /// Leaves out the lines in which a program reports the failure, since the heading has them: the
 /// one that it printed before it ended, or all that a test's runner printed last.
 fn drop_report_of_failure(steps: &mut Steps<'_>, about: &[Entity], failing_nodes: &[u32]) {
-    if about.contains(&Entity::topic("TestFailed")) {
+    if about.contains(&Entity::topic(Entity::FAILED_TEST)) {
         let report = steps.iter().rev().take_while(|it| it.category == Category::Output).count();
         return steps.truncate(steps.len() - report);
     }
@@ -177,25 +213,19 @@ pub(super) fn few_of_each_kind<'a>(
     steps: impl IntoIterator<Item = &'a Observation>,
     count: usize,
 ) -> impl Iterator<Item = &'a Observation> {
+    few_of_each(steps, count, Observation::kind)
+}
+
+/// Only the first `count` steps with each key.
+pub(super) fn few_of_each<'a, K: Ord>(
+    steps: impl IntoIterator<Item = &'a Observation>,
+    count: usize,
+    key: impl Fn(&'a Observation) -> K,
+) -> impl Iterator<Item = &'a Observation> {
     let mut seen = BTreeMap::new();
     steps.into_iter().filter(move |step| {
-        let times = seen.entry(step.kind()).or_insert(0);
+        let times = seen.entry(key(step)).or_insert(0);
         *times += 1;
         *times <= count
     })
-}
-
-/// Lets each list in turn add its first step that no other has added.
-pub(super) fn in_turns<'a>(lists: impl IntoIterator<Item = Steps<'a>>) -> Steps<'a> {
-    let mut lists = Vec::from_iter(lists.into_iter().map(Vec::into_iter));
-    let mut seen = BTreeSet::new();
-    let mut merged = Vec::new();
-    while !lists.is_empty() {
-        lists.retain_mut(|list| {
-            let next = list.find(|step| seen.insert(step.position));
-            merged.extend(next);
-            next.is_some()
-        });
-    }
-    merged
 }

@@ -6,7 +6,8 @@ use std::ops::RangeInclusive;
 
 use quorate_history::Step;
 
-use super::evidence::{Evidence, Steps, few_of_each_kind, in_turns};
+use super::evidence::{Evidence, Steps, few_of_each_kind};
+use super::turns::in_turns;
 use crate::explanation::observation::{Category, Observation};
 use crate::explanation::symptom::{MAX_OPERATIONS, steps_of};
 use crate::trace::Kind;
@@ -16,25 +17,31 @@ const MAX_STEPS: usize = 4;
 /// The end of a workload is taken to be so many steps, which is some rounds of a few clients.
 const MAX_RECENT_STEPS: usize = 40;
 
-/// The answers that contradict each other, or else the last step of a failing node. A wrong notification
-/// of a watch comes with the one before it.
+/// The answers that contradict each other, or else the last step of a failing node.
 pub(super) fn symptoms<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     let operations = operations(evidence);
     let mut steps = Vec::from_iter(operations.iter().filter_map(|it| evidence.at(*it.end())));
-    let notifications = steps_of(evidence.links, evidence.finding).filter(|(_, id, step)| {
-        evidence.finding.wrong == Some(*id) && matches!(step, Step::Watch(_))
-    });
-    let notifications = Vec::from_iter(notifications.filter_map(|it| evidence.at(it.0)));
-    steps.extend(notifications.into_iter().nth_back(1));
-    // An invariant is checked after each step, so the one at its time has broken it.
-    let last = evidence.steps.last().filter(|it| Some(it.time) == evidence.finding.at);
-    if steps.is_empty() && !evidence.links.has_machines() {
-        steps.extend(last);
-    }
+    steps.extend(previous_notification(evidence));
     if steps.is_empty() {
-        steps.extend(last_steps(evidence).first());
+        steps.extend(violating_step(evidence).or_else(|| last_steps(evidence).first().copied()));
     }
     steps
+}
+
+/// A gap or a repetition in a watch shows only beside the notification before the wrong one.
+fn previous_notification<'a>(evidence: &Evidence<'a>) -> Option<&'a Observation> {
+    let notifications = steps_of(evidence.links, evidence.finding)
+        .filter(|(_, id, step)| {
+            evidence.finding.wrong == Some(*id) && matches!(step, Step::Watch(_))
+        })
+        .filter_map(|(position, ..)| evidence.at(position));
+    Vec::from_iter(notifications).into_iter().nth_back(1)
+}
+
+/// An invariant of state machines is checked after each step, so the one at its time has broken it.
+fn violating_step<'a>(evidence: &Evidence<'a>) -> Option<&'a Observation> {
+    let last = *evidence.steps.last()?;
+    (!evidence.links.has_machines() && Some(last.time) == evidence.finding.at).then_some(last)
 }
 
 /// What the servers did for those operations, their requests, and the requests of other clients that
@@ -66,20 +73,24 @@ fn work_for<'a>(evidence: &Evidence<'a>, operation: &RangeInclusive<usize>) -> S
     work.into_iter().chain(requests).take(MAX_STEPS).collect()
 }
 
-/// The chains of messages and disk operations by which state machines came to these steps. Most timers
-/// are armed again and again by steps that have nothing to do with them, so a chain ends at one.
+/// The chains of messages and disk operations by which state machines came to these steps.
 pub(super) fn causes<'a>(evidence: &Evidence<'a>, steps: &[&Observation]) -> Steps<'a> {
-    let links = evidence.links;
-    let cause = |at: &usize| {
-        links.causes[*at].filter(|_| !matches!(links.events[*at].kind, Kind::Timer { .. }))
-    };
     in_turns(steps.iter().map(|step| {
-        let chain = std::iter::successors(cause(&step.position), cause).take(MAX_STEPS);
-        chain
+        std::iter::successors(cause_of(evidence, step.position), |at| cause_of(evidence, *at))
+            .take(MAX_STEPS)
             .filter_map(|at| evidence.at(at))
             .filter(|it| !evidence.repeats_an_operation(it))
             .collect()
     }))
+}
+
+/// Most timers are armed again and again by steps that have nothing to do with them, so a chain
+/// ends at one.
+fn cause_of(evidence: &Evidence<'_>, position: usize) -> Option<usize> {
+    match evidence.links.events[position].kind {
+        Kind::Timer { .. } => None,
+        _ => evidence.links.causes[position],
+    }
 }
 
 /// What the failing nodes did last, if no wrong answer shows the failure.
@@ -111,9 +122,7 @@ pub(super) fn end_of_workload<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     }
     let events = &evidence.links.events[..evidence.end];
     let end = events.iter().position(|it| matches!(it.kind, Kind::Healed { .. }));
-    let work = evidence.work_before(end.unwrap_or(evidence.end)).filter(|it| {
-        !evidence.is_periodic(it) && !evidence.repeats_an_operation(it) && !it.is_between_replicas
-    });
+    let work = evidence.work_before(end.unwrap_or(evidence.end)).filter(|it| evidence.is_work(it));
     let mut steps = Vec::from_iter(few_of_each_kind(work.take(MAX_RECENT_STEPS), 2));
     steps.sort_by_key(|it| matches!(it.category, Category::Output | Category::FileData));
     steps

@@ -20,6 +20,7 @@ INTERNAL_CRATES = {
     "quorate_cli_core",
     "quorate_cli_sim",
     "quorate_compose",
+    "quorate_frames",
     "quorate_hooks",
     "quorate_image",
     "quorate_linux",

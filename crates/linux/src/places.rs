@@ -13,19 +13,6 @@ use quorate_engine::{DigestHasher, WorldTime};
 /// timeout. A stall before the call would not move a deadline that is a time of the clock.
 pub const WAKE_UP: &str = "waking";
 
-/// Parts of the paths at which compilers have their standard libraries.
-const STANDARD_FOLDERS: [&str; 4] = ["/rustc/", "/rust/deps/", "/rustlib/", "/usr/include/"];
-/// The same for the packages that a project depends on.
-const DEPENDENCY_FOLDERS: [&str; 7] = [
-    "/registry/src/",
-    "/git/checkouts/",
-    "@v",
-    "/vendor/",
-    "/third_party/",
-    "/_deps/",
-    "-packages/",
-];
-
 /// A file that has places.
 pub trait CodeFile: fmt::Debug + Send + Sync {
     /// Its name in plans.
@@ -108,18 +95,10 @@ pub struct SourceLine {
 }
 
 impl SourceLine {
-    pub(crate) fn is_of_standard_library(&self) -> bool {
-        STANDARD_FOLDERS.iter().any(|it| self.path.contains(it))
-    }
-
     /// Whether the line lies in a standard library or in a dependency.
     pub fn is_of_library(&self) -> bool {
-        is_library_path(&self.path)
+        quorate_frames::files::is_library_source(&self.path)
     }
-}
-
-pub(crate) fn is_library_path(path: &str) -> bool {
-    STANDARD_FOLDERS.iter().chain(&DEPENDENCY_FOLDERS).any(|it| path.contains(it))
 }
 
 /// `function (file:line)`. The file's folders are those of the machine that has built it.

@@ -10,16 +10,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use quorate_engine::campaign::{FileCoverage, SourceFile};
+use quorate_frames::files;
 use quorate_image::CACHE_FOLDER;
 
-use crate::places::is_library_path;
-
-/// Folders of dependencies, of built files and of unpacked images. Hidden ones are skipped too.
-const SKIPPED_FOLDERS: [&str; 6] =
-    ["node_modules", "site-packages", "target", "third_party", "vendor", CACHE_FOLDER];
-/// Compilers and installed libraries have their headers and sources here.
-const SYSTEM_FOLDERS: [&str; 4] =
-    ["/usr/lib", "/usr/local/include", "/usr/local/lib", "/usr/share"];
 /// The folder may be a whole home. Listing this many entries takes a fraction of a second.
 const MAX_ENTRIES: usize = 100_000;
 /// A function's name stands at most this far from its first line of code, as a rule.
@@ -54,13 +47,8 @@ impl ProjectFiles {
     /// A quick test of a path that a compiler has recorded, before its lines are read.
     pub(crate) fn may_have(&self, recorded: &str) -> bool {
         let path = Path::new(recorded);
-        let is_of_library = match path.strip_prefix(&self.root) {
-            Ok(within) => is_library_path(&format!("/{}", within.display())),
-            Err(_) => {
-                is_library_path(recorded) || SYSTEM_FOLDERS.iter().any(|it| path.starts_with(it))
-            }
-        };
-        !is_of_library && (is_here(path) || !self.named_like(path).is_empty())
+        files::may_be_source_of(&self.root, recorded)
+            && (is_here(path) || !self.named_like(path).is_empty())
     }
 
     /// The file from which code with these lines and functions was compiled.
@@ -163,7 +151,9 @@ fn within_image(path: &Path) -> Option<&Path> {
 }
 
 fn is_skipped(name: &OsStr) -> bool {
-    name.as_encoded_bytes().starts_with(b".") || SKIPPED_FOLDERS.iter().any(|it| name == *it)
+    name.as_encoded_bytes().starts_with(b".")
+        || name == CACHE_FOLDER
+        || files::is_foreign_folder(name)
 }
 
 /// The number of parts that two paths have in common at their ends.

@@ -104,7 +104,9 @@ impl Trace {
     }
 }
 
-/// Whether a runtime only looks at the system, loads a library, or keeps a cache of its own.
+/// Whether a runtime only looks at the system, loads a library, or keeps a cache of its own. Each
+/// start repeats that, and it would bury the program's own files in every view of the trace, not
+/// only in a report's steps.
 fn is_housekeeping(operation: &DiskOperation) -> bool {
     let is_of_system = SYSTEM_FOLDERS.iter().any(|folder| operation.path.starts_with(folder));
     let is_library = Path::new(&operation.path).extension().is_some_and(|it| it == "so");

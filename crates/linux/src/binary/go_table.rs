@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use object::read::elf::{ElfFile64, ElfSection64};
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _};
+use quorate_frames::go;
 
 /// The fields of a function's description that lead to its files and lines.
 const FILES: usize = 4;
@@ -19,11 +20,6 @@ const INLINED_TABLE: usize = 2;
 const INLINED_DATA: usize = 3;
 /// Which word of the runtime's `moduledata` is `gofunc`, the address of all data items.
 const DATA_WORD: usize = 40;
-/// The folders of the standard library, for a program that was built with `-trimpath`.
-const STANDARD_FOLDERS: &str = "archive bufio bytes cmp compress container context crypto database \
-    debug embed encoding errors expvar flag fmt go hash html image index internal io iter log maps \
-    math mime net os path plugin reflect regexp runtime slices sort strconv strings sync syscall \
-    testing text time unicode unique vendor weak";
 
 /// Positions are offsets in the file.
 #[derive(Clone, Copy, Debug)]
@@ -157,14 +153,14 @@ impl GoTable {
     /// The folder that has the standard library's packages. It is empty with `-trimpath`.
     pub(super) fn standard_folder<'a>(&self, bytes: &'a [u8]) -> Option<&'a str> {
         let (address, _) = self.functions(bytes).find(|(_, (_, name))| *name == "runtime.main")?;
-        self.file(bytes, self.index_of(bytes, address)?, 0)?.strip_suffix("runtime/proc.go")
+        go::standard_folder(self.file(bytes, self.index_of(bytes, address)?, 0)?)
     }
 
     /// Whether the function at an address is written in Go, and is neither of the standard library
     /// nor made up by the tools.
     pub(super) fn is_of_module(&self, bytes: &[u8], address: u64, standard_folder: &str) -> bool {
         let file = self.index_of(bytes, address).and_then(|index| self.file(bytes, index, 0));
-        file.is_some_and(|file| is_file_of_module(file, standard_folder))
+        file.is_some_and(|file| go::is_file_of_module(file, standard_folder))
     }
 
     /// The addresses of each part of a line in the function at an address, with its file and number.
@@ -217,15 +213,6 @@ impl GoTable {
         let at = (0..=within).rev().find(|at| folder(*at) == Some(own))?;
         Some((self.file(bytes, index, at)?, self.value(bytes, index, LINES, at)?))
     }
-}
-
-pub(super) fn is_file_of_module(file: &str, standard_folder: &str) -> bool {
-    let package = file.strip_prefix(standard_folder).and_then(|it| it.split('/').next());
-    let is_standard = match standard_folder {
-        "" => STANDARD_FOLDERS.split(' ').any(|it| package == Some(it)),
-        _ => package.is_some(),
-    };
-    !is_standard && file.ends_with(".go") && !file.starts_with('_')
 }
 
 /// A table has pairs of variable numbers: by how much the value changes, and for how many bytes of

@@ -7,9 +7,10 @@ use std::path::PathBuf;
 
 use gimli::{DwarfSections, EndianSlice, LittleEndian, UnitRef};
 use object::{Object as _, ObjectSection as _};
+use quorate_frames::go;
 
 use super::Binary;
-use super::go_table::{GoTable, function_data, is_file_of_module};
+use super::go_table::{GoTable, function_data};
 
 type Unit<'a> = UnitRef<'a, EndianSlice<'a, LittleEndian>>;
 
@@ -97,7 +98,8 @@ impl<'a> LineTable<'a> {
     }
 
     fn position_in_go(&mut self, binary: &Binary, path: &str) -> Option<usize> {
-        is_file_of_module(path, &binary.contents().go_library).then(|| self.position_of(path))?
+        go::is_file_of_module(path, &binary.contents().go_library)
+            .then(|| self.position_of(path))?
     }
 
     fn read_dwarf(&mut self, binary: &Binary) -> Option<()> {

@@ -21,32 +21,12 @@ use nix::libc::user_regs_struct;
 use object::read::elf::ElfFile64;
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SectionKind, SymbolKind};
 use quorate_engine::DigestHasher;
+use quorate_frames::{files, native};
 
 pub(crate) use self::disassembly::Access;
 use self::go_table::GoTable;
 pub(crate) use self::own_lines::OwnLines;
 pub(crate) use self::symbols::Frame;
-
-/// How the names begin of files that run a program, and are not its subject.
-#[rustfmt::skip]
-const RUNTIMES: [&str; 22] = [
-    "ld-", "libc.", "libc-", "libm.", "libm-", "libpthread", "libgcc_s", "libstdc++", "libc++",
-    "libjemalloc", "libtcmalloc", "libjvm", "libnode", "libpython", "python", "libruby", "libperl",
-    "beam.", "libcoreclr", "libclrjit", "libicu", "libcrypto",
-];
-const RUNTIMES_BY_WHOLE_NAME: [&str; 5] = ["node", "perl", "bash", "dash", "busybox"];
-/// Of Go's standard library, the packages that most programs link.
-#[rustfmt::skip]
-const GO_LIBRARY: [&str; 26] = [
-    "runtime", "internal", "syscall", "sync", "fmt", "net", "os", "io", "bufio", "bytes", "strings",
-    "strconv", "time", "reflect", "unicode", "encoding", "errors", "sort", "slices", "math", "crypto",
-    "context", "vendor", "type", "compress", "regexp",
-];
-/// The same for Rust and C++, as the first letters of a mangled name have it.
-const MANGLED_LIBRARY: [&str; 9] =
-    ["3std", "4core", "5alloc", "core..", "std..", "5gimli", "9addr2line", "_ZNSt", "_ZNKSt"];
-/// Rust inlines the code of a program's thread into these functions of its library.
-const THREAD_ENTRIES: [&str; 2] = ["begin_short_backtrace", "call_once"];
 
 /// By a file's path, inode, length and time of change.
 type KnownBinaries = BTreeMap<(PathBuf, [u64; 4]), Arc<Binary>>;
@@ -123,8 +103,7 @@ impl Binary {
 
     /// Whether it is the C library, a shell, an interpreter or the like.
     pub(crate) fn is_runtime(&self) -> bool {
-        RUNTIMES.iter().any(|start| self.name.starts_with(start))
-            || RUNTIMES_BY_WHOLE_NAME.contains(&self.name.as_str())
+        files::is_runtime(&self.name)
     }
 
     pub(crate) fn is_go(&self) -> bool {
@@ -262,13 +241,13 @@ impl Contents {
             let is_free = |at: &u32| functions.last().is_none_or(|it| it.offset + it.len <= *at);
             if let Some(offset) = texts.iter().find_map(within).filter(is_free) {
                 let (len, symbol) = ((end - address) as u32, name.to_owned());
-                let is_own = !is_runtime && !is_of_library(name);
+                let is_own = !is_runtime && !native::is_of_standard_library(name);
                 functions.push(Function { offset, len, address, symbol, is_own });
             }
         }
         let is_own = |at: &usize| functions[*at].is_own;
         let by_origin = <(Vec<_>, Vec<_>)>::into((0..functions.len()).partition(is_own));
-        let has_mangled_names = functions.iter().any(|it| is_mangled(&it.symbol));
+        let has_mangled_names = functions.iter().any(|it| native::is_mangled(&it.symbol));
         let go_library =
             go_table.and_then(|it| it.standard_folder(&bytes)).unwrap_or_default().to_owned();
         Some(Contents { bytes, functions, by_origin, go_table, go_library, has_mangled_names })
@@ -280,20 +259,6 @@ fn general_registers(registers: &user_regs_struct) -> [u64; 16] {
     let user_regs_struct { rax, rcx, rdx, rbx, rsp, rbp, rsi, rdi, .. } = *registers;
     let user_regs_struct { r8, r9, r10, r11, r12, r13, r14, r15, .. } = *registers;
     [rax, rcx, rdx, rbx, rsp, rbp, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15]
-}
-
-fn is_mangled(symbol: &str) -> bool {
-    symbol.starts_with("_Z") || symbol.starts_with("_R")
-}
-
-fn is_of_library(symbol: &str) -> bool {
-    if is_mangled(symbol) {
-        // The crate of a name in Rust's newer mangling follows a hash.
-        let head = symbol.get(..if symbol.starts_with("_R") { 40 } else { 16 }).unwrap_or(symbol);
-        return MANGLED_LIBRARY.iter().any(|name| head.contains(name))
-            && !THREAD_ENTRIES.iter().any(|name| symbol.contains(name));
-    }
-    symbol.split_once(['.', '/', ':']).is_some_and(|(package, _)| GO_LIBRARY.contains(&package))
 }
 
 /// The end of each function that the table for unwinding has, by its start.

@@ -2,31 +2,12 @@
 //! instructions do to memory.
 
 use nix::libc::user_regs_struct;
+use quorate_frames::{files, native};
 
 use super::disassembly::{self, Operation};
 use super::{Binary, Function, general_registers};
 use crate::places::Access;
 
-/// What is installed here is not under test.
-#[rustfmt::skip]
-const INSTALLED: [&str; 12] = [
-    "/bin", "/sbin", "/lib", "/lib64", "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/lib64",
-    "/usr/libexec", "/usr/local/bin", "/usr/local/lib", "/usr/local/go",
-];
-/// Nor is what package managers keep in folders with these names.
-const TOOL_FOLDERS: [&str; 3] = [".rustup", "node_modules", "site-packages"];
-/// How the names of interpreters and virtual machines begin.
-const INTERPRETERS: [&str; 7] =
-    ["libjvm", "libnode", "libpython", "python3", "libruby", "beam.", "libcoreclr"];
-/// How the demangled names begin in the libraries and harnesses of Rust and C++.
-#[rustfmt::skip]
-const FOREIGN_NAMES: [&str; 16] = [
-    "std::", "core::", "alloc::", "test::", "getopts::", "hashbrown::", "gimli::", "addr2line::",
-    "object::", "miniz_oxide::", "rustc_demangle::", "testing::", "Catch::", "doctest::", "_start",
-    "__",
-];
-/// Compilers inline the code of a program's threads and tests into functions with such names.
-const ENTRIES: [&str; 4] = ["begin_short_backtrace", "call_once", "_M_run", "_M_invoke"];
 /// How the names of Go's functions for synchronisation begin.
 #[rustfmt::skip]
 const GO_SYNC: [&str; 14] = [
@@ -50,13 +31,11 @@ const FRAME_BYTES: u64 = 2048;
 
 impl Binary {
     pub(crate) fn is_interpreter(&self) -> bool {
-        self.name == "node" || INTERPRETERS.iter().any(|start| self.name.starts_with(start))
+        files::is_interpreter(&self.name)
     }
 
     pub(super) fn may_be_of_project(&self) -> bool {
-        !self.is_runtime()
-            && !INSTALLED.iter().any(|folder| self.path.starts_with(folder))
-            && !self.path.iter().any(|part| TOOL_FOLDERS.iter().any(|name| part == *name))
+        !self.is_runtime() && !files::is_installed_binary(&self.path)
     }
 
     /// The places of the project and of the packages that it has compiled in, in order.
@@ -80,7 +59,7 @@ impl Binary {
         if let Some(table) = contents.go_table {
             return table.is_of_module(&contents.bytes, function.address, &contents.go_library);
         }
-        ENTRIES.iter().any(|name| function.symbol.contains(name)) || !is_foreign(&function.symbol)
+        !is_foreign(&function.symbol)
     }
 
     pub(super) fn places_of(&self, function: &Function) -> Vec<u32> {
@@ -162,22 +141,7 @@ fn is_sync(symbol: &str) -> bool {
 }
 
 fn is_foreign(symbol: &str) -> bool {
-    // A template's demangled name begins with its result.
-    if ["_ZSt", "_ZNSt", "_ZNKSt", "_ZN9__gnu", "_ZN7testing"]
-        .iter()
-        .any(|it| symbol.starts_with(it))
-    {
-        return true;
-    }
-    let name = addr2line::demangle_auto(symbol.into(), None);
-    let is_foreign_path = |path: &str| FOREIGN_NAMES.iter().any(|start| path.starts_with(start));
-    match name.trim_start_matches(['<', '&']).split_once(" as ") {
-        // The implementation of a trait is the project's if the type or the trait is.
-        Some((of_type, of_trait)) if name.starts_with('<') => {
-            (is_foreign_path(of_type) || !of_type.contains("::")) && is_foreign_path(of_trait)
-        }
-        _ => is_foreign_path(name.trim_start_matches('<')),
-    }
+    native::is_of_library_or_harness(symbol, || addr2line::demangle_auto(symbol.into(), None))
 }
 
 #[cfg(test)]

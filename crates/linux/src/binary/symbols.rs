@@ -159,7 +159,7 @@ fn line_in(
         };
         let function = frame.function.and_then(|name| Some(name.demangle().ok()?.into_owned()));
         let found = SourceLine { function, path: file.to_owned(), line: Some(line) };
-        if !found.is_of_standard_library() {
+        if !quorate_frames::files::is_standard_source(file) {
             return Some(found);
         }
         innermost.get_or_insert(found);

@@ -12,6 +12,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use quorate_engine::trace::{Entity, Kind};
+use quorate_frames::files;
 use syscalls::Sysno;
 
 use super::code_copy::CodeCopy;
@@ -26,10 +27,6 @@ use crate::machine_settings::Stall;
 use crate::places::{Access, Actor, Address, Hit, Place, SourceLine, WAKE_UP};
 use crate::tracee::{Stop, Tracee, Tracer};
 
-/// A program in these folders is a tool that a script uses, unless it has listened.
-const SYSTEM_FOLDERS: [&str; 3] = ["/usr", "/bin", "/sbin"];
-/// Images have their applications in `/usr/local` and `/usr/src`.
-const SYSTEM_FOLDERS_OF_IMAGES: [&str; 5] = ["/usr/bin", "/usr/sbin", "/usr/lib", "/bin", "/sbin"];
 const MAX_SPACES: usize = 4096;
 
 #[derive(Clone, Debug, Default)]
@@ -77,16 +74,17 @@ impl Space {
 }
 
 /// Whether a thread's program, which has this real path, has come with the system. That of a
-/// container's main process is its subject wherever it lies.
+/// container's main process is its subject wherever it lies. Any other such program is a tool that
+/// a script uses, unless it has listened.
 fn is_of_system(kernel: &Kernel, thread: ThreadId, program: &Path) -> bool {
     let process = kernel.processes[thread].process;
     let node = kernel.processes[process].node;
     if kernel.mounts[node].image.is_none() {
-        return SYSTEM_FOLDERS.iter().any(|it| program.starts_with(it));
+        return files::is_program_of_host(program);
     }
     let main = kernel.processes.init(node).or(kernel.processes.under_init(node).map(|it| it.id));
     let shown = kernel.mounts[node].shown(program);
-    main != Some(process) && SYSTEM_FOLDERS_OF_IMAGES.iter().any(|it| shown.starts_with(it))
+    main != Some(process) && files::is_program_of_base_image(&shown)
 }
 
 impl Breakpoints {

@@ -188,19 +188,26 @@ impl CodeMap {
 
     /// The innermost line of the project's own code on a thread's stack.
     pub(super) fn own_frame(&self, tracee: &Tracee) -> Option<SourceLine> {
+        self.walk_stack(tracee)
+            .take(MAX_FRAMES)
+            .filter(|(binary, offset)| binary.is_in_project(*offset))
+            .map(|(binary, offset)| binary.source(offset))
+            .find(|source| !source.is_of_library())
+    }
+
+    /// The binary and the offset of each frame of a thread, from the innermost. A damaged stack may
+    /// have no end.
+    pub(super) fn walk_stack(&self, tracee: &Tracee) -> impl Iterator<Item = (&Binary, u32)> {
         let read = |address| tracee.memory().read_words(address).ok().map(|[word]| word);
         let registers = &tracee.registers;
-        let mut frame = Frame { rip: registers.rip, rsp: registers.rsp, rbp: registers.rbp };
-        for _ in 0..MAX_FRAMES {
+        let mut next = Some(Frame { rip: registers.rip, rsp: registers.rsp, rbp: registers.rbp });
+        std::iter::from_fn(move || {
+            let frame = next?;
             // The address lies after a call or a breakpoint.
-            let (Code { binary, .. }, offset) = self.find(frame.rip.wrapping_sub(1))?;
-            let source = binary.is_in_project(offset).then(|| binary.source(offset));
-            if let Some(own) = source.filter(|it| !it.is_of_library()) {
-                return Some(own);
-            }
-            frame = binary.caller(offset, frame, read)?;
-        }
-        None
+            let (code, offset) = self.find(frame.rip.wrapping_sub(1))?;
+            next = code.binary.caller(offset, frame, read);
+            Some((&*code.binary, offset))
+        })
     }
 }
 

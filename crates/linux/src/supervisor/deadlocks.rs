@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use quorate_engine::WorldTime;
 use syscalls::Sysno;
 
+use super::code_map::CodeMap;
 use super::tracees::Tracees;
-use crate::binary::{Binary, Frame};
 use crate::kernel::Kernel;
 use crate::kernel::ids::ThreadId;
 use crate::tracee::Tracee;
@@ -99,21 +99,12 @@ impl Tracees {
 }
 
 pub(super) fn stack(tracee: &Tracee) -> Vec<String> {
-    let (mappings, registers, mut names) = (tracee.mappings(), &tracee.registers, Vec::new());
-    let read = |address| tracee.memory().read_words(address).ok().map(|[word]| word);
-    let mut frames = 0..MAX_FRAMES;
-    let mut next = Some(Frame { rip: registers.rip, rsp: registers.rsp, rbp: registers.rbp });
-    while let Some(frame) = next.filter(|_| frames.next().is_some())
-        // A return address lies after its call.
-        && let address = frame.rip.wrapping_sub(1)
-        && let Some(code) = mappings.iter().find(|it| it.is_executable && it.addresses.contains(&address))
-        && let Some(binary) = Binary::at(&code.path)
-    {
-        let offset = (address - code.addresses.start + code.offset) as u32;
-        if !binary.is_runtime() || binary.has_symbol(offset) {
-            names.push(binary.describe(offset));
-        }
-        next = binary.caller(offset, frame, read);
-    }
-    names
+    // A run without breakpoints keeps no map.
+    let mut map = CodeMap::default();
+    map.update(tracee);
+    map.walk_stack(tracee)
+        .take(MAX_FRAMES)
+        .filter(|(binary, offset)| !binary.is_runtime() || binary.has_symbol(*offset))
+        .map(|(binary, offset)| binary.describe(offset))
+        .collect()
 }

@@ -4,14 +4,15 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use quorate_frames::python::TRACEBACK;
+use quorate_frames::{go, is_frame, is_own, rust};
+
 use crate::trace::{Output, TraceEvent};
 
 /// The lines of one stack trace are at most this far apart.
 const MAX_GAP_NS: u64 = 1_000_000_000;
 /// An error's message has at most this many lines.
 const MAX_MESSAGE_LINES: usize = 6;
-/// The first line of a Python traceback.
-const TRACEBACK: &str = "Traceback (most recent call last)";
 /// How the lines of a stack trace begin that are neither indented nor frames.
 const INTERLUDES: [&str; 11] = [
     "Caused by: ",
@@ -25,17 +26,6 @@ const INTERLUDES: [&str; 11] = [
     "exit status ",
     "...",
     "}",
-];
-/// Parts of frames that belong to a language's runtime or library, or to the logger that raised the error.
-const RUNTIME_FRAMES: [&str; 8] = [
-    "/runtime/",
-    "go.uber.org/zap",
-    "/pkg/capnslog",
-    "/src/log/",
-    "java.base/",
-    "node:",
-    "<frozen ",
-    "/lib/python",
 ];
 
 /// A printed line: the position of its event, and its index in the event's output.
@@ -77,11 +67,12 @@ pub(super) fn find(events: &[TraceEvent]) -> BTreeMap<LineId, Option<StackTrace>
 }
 
 fn first_trace(lines: &[&str]) -> Option<(Range<usize>, StackTrace)> {
-    let first = (0..lines.len()).find(|at| is_stack(&lines[*at..]) || is_rust_panic(lines[*at]))?;
+    let first =
+        (0..lines.len()).find(|at| is_stack(&lines[*at..]) || rust::is_panic(lines[*at]))?;
     if lines[first].contains(TRACEBACK) {
         return Some(of_python(lines, first));
     }
-    let (start, message) = if is_rust_panic(lines[first]) {
+    let (start, message) = if rust::is_panic(lines[first]) {
         (first, first..rust_message_end(lines, first))
     } else {
         message_before(lines, first)
@@ -97,7 +88,7 @@ fn first_trace(lines: &[&str]) -> Option<(Range<usize>, StackTrace)> {
         error: Vec::from_iter(message).join(" "),
         cause: cause.map(str::to_owned),
         // The message of a Rust panic has the place.
-        frame: own_frame(stack.iter().copied()).filter(|_| !is_rust_panic(lines[first])),
+        frame: own_frame(stack.iter().copied()).filter(|_| !rust::is_panic(lines[first])),
     };
     Some((start..end, trace))
 }
@@ -150,32 +141,17 @@ fn message_before(lines: &[&str], first: usize) -> (usize, Range<usize>) {
     (if has_source { start - 4 } else { start }, start..end.max(start + 1))
 }
 
-fn is_rust_panic(line: &str) -> bool {
-    line.starts_with("thread '") && line.contains(" panicked at ")
-}
-
 /// Whether the first of these lines is a frame, or the title of a stack.
 fn is_stack(lines: &[&str]) -> bool {
     let line = lines[0];
     // Go prints a function without indentation, and then its file.
-    let is_go_function = lines.get(1).is_some_and(|next| is_go_file(next));
+    let is_go_function = lines.get(1).is_some_and(|next| go::is_file(next));
     let is_goroutine = line.starts_with("goroutine ") && line.ends_with("]:");
     is_frame(line)
         || is_go_function
         || is_goroutine
         || line.contains(TRACEBACK)
         || line == "stack backtrace:"
-}
-
-fn is_go_file(line: &str) -> bool {
-    line.starts_with('\t') && [".go:", ".s:"].iter().any(|ending| line.contains(ending))
-}
-
-fn is_frame(line: &str) -> bool {
-    let text = line.trim_start();
-    let has_place = text.starts_with("at ") && text.contains([':', '(']);
-    let is_python = text.starts_with("File \"") && text.contains(", line ");
-    text.len() < line.len() && (has_place || is_python || is_go_file(line))
 }
 
 /// Whether the first of these lines continues a stack trace that is not Python's.
@@ -187,9 +163,10 @@ fn continues(lines: &[&str]) -> bool {
         || is_stack(lines) && !line.contains(TRACEBACK)
 }
 
-fn own_frame<'a>(lines: impl Iterator<Item = &'a str>) -> Option<String> {
-    let mut frames = lines.filter(|line| is_frame(line));
-    let frame = frames.find(|line| !RUNTIME_FRAMES.iter().any(|part| line.contains(part)))?.trim();
+fn own_frame<'a>(lines: impl Iterator<Item = &'a str> + Clone) -> Option<String> {
+    let mut pairs = std::iter::once("").chain(lines.clone()).zip(lines);
+    let (_, line) = pairs.find(|(previous, line)| is_frame(line) && is_own(previous, line))?;
+    let frame = line.trim();
     let frame = frame.strip_prefix("at ").unwrap_or(frame);
     Some(frame.split(" +0x").next().unwrap_or(frame).trim_end_matches(" {").to_owned())
 }

@@ -3,39 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_frames::java;
+
 use super::Event;
 use crate::bytecode::{Class, Site};
 use crate::kernel::features::name_of;
 use crate::places::{CodeFile, Place, SourceLine};
-
-/// The beginnings of the signatures of the loaders for a build tool's own classes and plugins.
-const TOOL_LOADERS: [&str; 2] = ["Lorg/codehaus/plexus/", "Lorg/gradle/"];
-/// Parts of the paths at which build tools keep a project's dependencies.
-const DEPENDENCY_FOLDERS: [&str; 5] =
-    ["/.m2/", "/maven-repo/", "/.gradle/", "/.ivy2/", "/coursier/"];
-/// The packages of tools for building, testing and logging, and of other languages' libraries.
-const TOOL_PACKAGES: [&str; 20] = [
-    "ch/qos/logback/",
-    "junit/",
-    "kotlin/",
-    "net/bytebuddy/",
-    "org/apache/log4j/",
-    "org/apache/logging/",
-    "org/apache/maven/",
-    "org/apache/tools/ant/",
-    "org/assertj/",
-    "org/codehaus/plexus/",
-    "org/gradle/",
-    "org/hamcrest/",
-    "org/jacoco/",
-    "org/junit/",
-    "org/mockito/",
-    "org/objenesis/",
-    "org/opentest4j/",
-    "org/slf4j/",
-    "org/testng/",
-    "scala/",
-];
 
 /// Those of all JVMs of a run.
 #[derive(Clone, Debug, Default)]
@@ -62,7 +35,7 @@ impl JavaClasses {
         loader: &str,
         origin: &str,
     ) -> Option<Vec<u8>> {
-        let is_watched = |name: &str| is_of_project(name, loader, origin);
+        let is_watched = |name: &str| java::is_of_project(name, loader, origin);
         // Most are ruled out whatever their names, which saves parsing them.
         let class = is_watched("").then(|| Class::parse(file))?;
         let mut class = class.filter(|class| is_watched(class.name()))?;
@@ -108,36 +81,5 @@ impl CodeFile for HookedClass {
         let method = &self.sites[number as usize].method;
         let around = self.sites.iter().zip(0..).filter(|(site, _)| site.method == *method);
         around.map(|(_, number)| number).collect()
-    }
-}
-
-/// A folder has what was just compiled, even if the project is one of the tools.
-pub(super) fn is_of_project(class: &str, loader: &str, origin: &str) -> bool {
-    if TOOL_LOADERS.iter().any(|it| loader.starts_with(it)) {
-        false
-    } else if origin.contains(".jar") {
-        !DEPENDENCY_FOLDERS.iter().any(|it| origin.contains(it))
-            && !TOOL_PACKAGES.iter().any(|it| class.starts_with(it))
-    } else {
-        origin.ends_with('/') || origin.ends_with(".java")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const APP: &str = "Ljdk/internal/loader/ClassLoaders$AppClassLoader;";
-    const MAVEN: &str = "Lorg/codehaus/plexus/classworlds/realm/ClassRealm;";
-
-    #[test]
-    fn the_project_gets_hooks_and_its_tools_and_dependencies_do_not() {
-        assert!(is_of_project("shop/Seat", APP, "/app/target/classes/"));
-        assert!(is_of_project("shop/Seat", APP, "/app/shop.jar"));
-        assert!(is_of_project("org/junit/Assert", APP, "/app/target/classes/"));
-        assert!(!is_of_project("org/junit/Assert", APP, "/app/lib/junit.jar"));
-        assert!(!is_of_project("cache/Lru", APP, "/home/ada/.m2/repository/cache.jar"));
-        assert!(!is_of_project("com/google/inject/Key", MAVEN, "/usr/share/java/guice.jar"));
-        assert!(!is_of_project("com/sun/tools/javac/Main", APP, "/jdk.compiler"));
     }
 }

@@ -6,19 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_engine::campaign::FileCoverage;
+use quorate_frames::java;
 
-use super::java_classes::is_of_project;
 use crate::bytecode::{Class, Probe};
 use crate::kernel::features::name_of;
-
-/// Parts of the paths at which an installed system has its archives.
-const LIBRARY_FOLDERS: [&str; 4] = ["/lib/", "/libs/", "/jars/", "/usr/share/"];
-/// Gradle leaves the project's own archive here.
-const GRADLE_OUTPUT: &str = "/build/libs/";
-/// Spring Boot's launcher lies beside the project's classes, and is loaded before them.
-const LAUNCHER_PACKAGE: &str = "org/springframework/";
-/// A package that begins like this has its owner's name only in its second part.
-const DOMAINS: [&str; 4] = ["com/", "io/", "net/", "org/"];
 
 /// Those of all JVMs of a run.
 #[derive(Clone, Debug, Default)]
@@ -51,18 +42,15 @@ impl JavaLines {
         origin: &str,
         image: usize,
     ) -> Option<Vec<u8>> {
-        let is_archive = origin.contains(".jar");
-        let is_installed = is_archive
-            && !origin.contains(GRADLE_OUTPUT)
-            && LIBRARY_FOLDERS.iter().any(|it| origin.contains(it));
-        if is_installed || !is_of_project("", loader, origin) {
+        if java::is_installed_archive(origin) || !java::is_of_project("", loader, origin) {
             return None;
         } else if let Some(known) = self.classes.get(&name_of((image, file))) {
             return Some(known.file.clone());
         }
-        let mut class = Class::parse(file).filter(|it| is_of_project(it.name(), loader, origin))?;
+        let mut class =
+            Class::parse(file).filter(|it| java::is_of_project(it.name(), loader, origin))?;
         let place = format!("{image}/{origin}");
-        if is_archive && !self.is_of_owner(class.name(), &place) {
+        if java::is_archive(origin) && !self.is_of_owner(class.name(), &place) {
             return None;
         }
         let source = format!("{place}/{}", class.source()?);
@@ -74,12 +62,8 @@ impl JavaLines {
     }
 
     fn is_of_owner(&mut self, class: &str, archive: &str) -> bool {
-        let parts = 1 + usize::from(DOMAINS.iter().any(|it| class.starts_with(it)));
-        let owner =
-            || class.split_inclusive('/').take(parts).filter(|it| it.ends_with('/')).collect();
-        !class.starts_with(LAUNCHER_PACKAGE)
-            && class
-                .starts_with(self.owners.entry(archive.to_owned()).or_insert_with(owner).as_str())
+        let Some(owner) = java::owner_of(class) else { return false };
+        class.starts_with(self.owners.entry(archive.to_owned()).or_insert(owner).as_str())
     }
 
     pub(super) fn reach(&mut self, probe: u64) {

@@ -15,8 +15,6 @@ use crate::kernel::Kernel;
 use crate::kernel::ids::ThreadId;
 use crate::tracee::{Memory, Tracee};
 
-const VENDOR_FOLDERS: [&str; 2] = ["third_party", "vendor"];
-
 /// Those of all interpreters of a run.
 #[derive(Clone, Debug, Default)]
 pub(in crate::supervisor) struct PythonLines {
@@ -112,7 +110,7 @@ impl PythonLines {
 fn is_vendored(path: &Path, directory: &Path) -> bool {
     let mut folders =
         path.parent().and_then(|it| it.strip_prefix(directory).ok()).into_iter().flatten();
-    folders.any(|folder| VENDOR_FOLDERS.iter().any(|name| folder == *name))
+    folders.any(quorate_frames::files::is_vendor_folder)
 }
 
 fn text_at(memory: Memory, address: u64) -> Option<String> {

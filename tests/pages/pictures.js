@@ -71,6 +71,8 @@ async function sim(page) {
     await isReady(page.frames()[1]);
     await page.click("text=next fault");
     await page.waitForSelector("article");
+    const hidden = await page.locator("#members").evaluate((members) => members.scrollHeight - members.clientHeight);
+    await page.setViewportSize({ width: 1200, height: 900 + hidden });
     await shoot(page, "step-by-step.png");
   } finally {
     server.kill();

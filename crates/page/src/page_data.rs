@@ -27,7 +27,7 @@ pub(crate) struct PageData {
     #[serde(skip_serializing_if = "Option::is_none")]
     client_names: Option<serde_json::Map<String, serde_json::Value>>,
     pub(crate) faults: Vec<Span>,
-    leases: Vec<Span>,
+    leases: Vec<Lease>,
     notes: Vec<Span>,
     pub(crate) members: Vec<Member>,
     diagram: Option<Diagram>,
@@ -228,13 +228,21 @@ fn to_columns(
     (columns, texts)
 }
 
-/// The interval in which each lease existed, according to the responses to clients.
-fn leases(history: &History) -> Vec<Span> {
+/// The interval in which a lease existed, according to the responses to clients.
+#[derive(Debug, Serialize)]
+struct Lease {
+    #[serde(flatten)]
+    span: Span,
+    /// The first client that has got or renewed it.
+    client: u64,
+}
+
+fn leases(history: &History) -> Vec<Lease> {
     let mut requested: BTreeMap<OperationId, &EtcdOp> = BTreeMap::new();
-    let mut leases: BTreeMap<i64, (u64, u64)> = BTreeMap::new();
+    let mut leases: BTreeMap<i64, Lease> = BTreeMap::new();
     for event in history.events() {
-        let EventKind::Operation { id, step, .. } = &event.kind else { continue };
-        let (now, second) = (event.time.0, 1_000_000_000);
+        let EventKind::Operation { id, step, client } = &event.kind else { continue };
+        let now = event.time.0;
         match step {
             Step::Invoke(Op::Etcd(
                 op @ (EtcdOp::LeaseGrant { .. }
@@ -245,22 +253,19 @@ fn leases(history: &History) -> Vec<Span> {
             }
             Step::Ok(OpResult::Etcd(answer)) => match (requested.remove(id), &answer.response) {
                 (Some(EtcdOp::LeaseRevoke { id }), _) => {
-                    leases.entry(id.0).and_modify(|lease| lease.1 = now);
+                    leases.entry(id.0).and_modify(|lease| lease.span.to = Some(now));
                 }
                 (Some(_), EtcdResponse::Lease(lease)) => {
                     let (Some(id), Some(ttl)) = (lease.id, lease.ttl) else { continue };
-                    let until = now.saturating_add(ttl.max(0).unsigned_abs() * second);
-                    leases.entry(id.0).or_insert((now, until)).1 = until;
+                    let ttl_ns = ttl.max(0).unsigned_abs().saturating_mul(1_000_000_000);
+                    let span = Span { from: now, to: None, text: format!("lease {}", id.0) };
+                    let known = leases.entry(id.0).or_insert(Lease { span, client: client.0 });
+                    known.span.to = Some(now.saturating_add(ttl_ns));
                 }
                 _ => {}
             },
             _ => {}
         }
     }
-    let spans = leases.into_iter().map(|(id, (from, to))| Span {
-        from,
-        to: Some(to),
-        text: format!("lease {id}"),
-    });
-    spans.collect()
+    leases.into_values().collect()
 }

@@ -107,9 +107,19 @@
   }
   const redraw = () => { if (!waits) { waits = true; requestAnimationFrame(draw); } };
 
+  /// The height of a window that shows all lanes. The other views can use any height.
+  function neededHeight() {
+    if (!wide) return Infinity;
+    const header = document.querySelector("header").scrollHeight + 1;
+    const stage = Math.max(AXIS + height + BAR, parseFloat(getComputedStyle($("stage")).minHeight));
+    // The header gets at most half of the window.
+    return header + Math.max(stage + document.querySelector("footer").offsetHeight + 1, header);
+  }
+
   function measure() {
     const scale = window.devicePixelRatio || 1, box = canvas.getBoundingClientRect();
     [wide, high] = [box.width, box.height];
+    if (parent !== window) parent.postMessage({ height: neededHeight() }, "*");
     if (!wide) return;
     canvas.width = Math.round(wide * scale);
     canvas.height = Math.round(high * scale);
@@ -271,7 +281,9 @@
       pen.fillStyle = span.to == null ? colors.ink : "#000000";
       const free = spans[at + 1] ? x(spans[at + 1].from) - from : wide - from;
       const maxWidth = (span.to == null ? Math.min(free, 130) : to - Math.max(from, gutter)) - 6;
-      if (maxWidth > 26) label(span.text, Math.max(from, gutter) + 4, top + 8, maxWidth);
+      // A lease's id is a long number that says nothing at a glance, so only the hint has it.
+      const text = kind === "lease" ? `lease of ${nameOf(span.client)}` : span.text;
+      if (maxWidth > 26) label(text, Math.max(from, gutter) + 4, top + 8, maxWidth);
     }
   }
 

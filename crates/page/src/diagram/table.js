@@ -34,8 +34,10 @@ class Table {
   constructor(runs, without, headline) {
     this.runs = runs;
     this.without = without;
+    // A request's row is where it was sent, and also has its outcome, which may come after the parting.
+    const differsEarlier = runs.some(({ only, shared }) => [...only].some((row) => row < shared));
     this.banners = {
-      parting: "The two runs diverge here",
+      parting: "The two runs diverge here" + (differsEarlier ? ", while a request from above still awaits its answer" : ""),
       failure: `✗ ${headline}`,
       cut: "✓ This run continues, and passes",
     };

@@ -57,8 +57,8 @@ fn origin(function: &str, place: &str) -> Origin {
 /// A panic does not say where the standard library lies. A project may have a folder `src/log` or a
 /// module `database`, so both the package and the path have to fit.
 fn looks_standard(function: &str, place: &str) -> bool {
-    let package = function.split('.').next().unwrap_or_default();
-    is_in_standard_folder(package)
+    // Some of the runtime's assembly has no package.
+    function.split_once('.').is_none_or(|(package, _)| is_in_standard_folder(package))
         && place.rsplit("/src/").next().is_some_and(is_in_standard_folder)
 }
 

@@ -57,7 +57,8 @@ pub fn frame_of_exception(line: &str) -> Option<Frame<'_>> {
 }
 
 /// The threads that are within the project's code, of those that Go, Java or Python print at a signal.
-pub fn threads_in_dump(lines: &[&str]) -> Vec<ThreadStack> {
+pub fn threads_in_dump(lines: &[impl AsRef<str>]) -> Vec<ThreadStack> {
+    let lines = Vec::from_iter(lines.iter().map(AsRef::as_ref));
     let go_library = lines.iter().find_map(|line| go::standard_folder(line.trim()));
     let threads = lines.iter().enumerate().filter_map(|(index, heading)| {
         let stack = lines[index + 1..].split(|line| line.is_empty()).next()?;

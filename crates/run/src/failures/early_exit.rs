@@ -11,7 +11,7 @@ use crate::failures::headline;
 use crate::failures::printed_errors::{BRIEF_LINES, PrintedErrors};
 pub(crate) use crate::failures::printed_errors::{QUOTED_CHARACTERS, quote};
 
-pub(crate) const TEST_FAILED: &str = "TestFailed";
+pub(crate) const TEST_FAILED: &str = Entity::FAILED_TEST;
 pub(crate) const TEST_HANGS: &str = "TestHangs";
 const NODE_ENDED: &str = "NodeEnded";
 const ASSERTION_FAILED: &str = "AssertionFailed";

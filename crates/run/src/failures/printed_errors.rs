@@ -5,6 +5,7 @@
 use std::sync::LazyLock;
 
 use quorate_engine::trace::excerpt;
+use quorate_frames::python::TRACEBACK;
 use regex_lite::Regex;
 
 pub(crate) const QUOTED_CHARACTERS: usize = 300;
@@ -14,17 +15,10 @@ const MAX_ERRORS: usize = 4;
 const MAX_STACK_LINES: usize = 30;
 /// A failure quotes this many lines in one place, so that its whole report fits a screen.
 pub(crate) const BRIEF_LINES: usize = 5;
-/// What the frames of runtimes and installed packages have in them.
-#[rustfmt::skip]
-const LIBRARY_FRAMES: [&str; 9] = [
-    "/lib/python", "-packages/", "at java.", "node:", "node_modules/", "/rustc/", "/go/src/",
-    "runtime/panic.go", "go.uber.org/zap",
-];
 /// How the lines begin that Rust, Node and `go run` print after an error.
 const TRAILERS: [&str; 4] = ["note: ", "}", "Node.js v", "exit status "];
 
 const CAUSE: &str = "Caused by: ";
-const TRACEBACK: &str = "Traceback (most recent call last)";
 /// The patterns are slow, and each of their matches has one of these words.
 const ERROR_WORDS: [&str; 6] = ["panic", "error", "exception", "fatal", "assertion", "terminate"];
 /// Matches the fatal-error messages of common languages. Stack frames are indented.
@@ -241,10 +235,11 @@ impl PrintedError {
             return LineRole::Other;
         }
         let is_source = self.is_of_python() && !line.trim_start().starts_with("File ");
-        let place = if is_source { &self.lines[at - 1] } else { line };
-        match LIBRARY_FRAMES.iter().any(|part| place.contains(part)) {
-            true => LineRole::LibraryFrame,
-            false => LineRole::OwnFrame,
+        let previous = &self.lines[at.saturating_sub(1)];
+        let frame = if is_source { previous } else { line };
+        match quorate_frames::is_own(previous, frame) {
+            true => LineRole::OwnFrame,
+            false => LineRole::LibraryFrame,
         }
     }
 }
@@ -290,13 +285,19 @@ mod tests {
 
     #[test]
     fn in_brief_an_error_has_the_innermost_frames_of_the_program_itself() {
-        let frame = |file| format!("  File {file}\n    call()\n    ^^^^^^\n");
+        let frame = |file| format!("  File \"{file}\", line 1\n    call()\n    ^^^^^^\n");
         let frames = ["a.py", "b.py", "c.py", "/usr/lib/python3/socket.py"].map(frame).concat();
         let mut errors = PrintedErrors::default();
         format!("{TRACEBACK}:\n{frames}Torn").lines().for_each(|line| errors.push(line));
         assert_eq!(
             errors.last_fatal().unwrap().brief(),
-            ["  File b.py", "    call()", "  File c.py", "    call()", "Torn"]
+            [
+                "  File \"b.py\", line 1",
+                "    call()",
+                "  File \"c.py\", line 1",
+                "    call()",
+                "Torn"
+            ]
         );
     }
 

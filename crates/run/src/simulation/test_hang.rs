@@ -2,11 +2,12 @@
 
 use quorate_engine::Nanos;
 use quorate_engine::campaign::{Case, ClassifiedFailure};
+use quorate_frames::native::is_own_frame;
+use quorate_frames::{ThreadStack, threads_in_dump};
 use quorate_linux::kernel::{Kernel, Notice};
 use quorate_linux::supervisor::{LivingProcess, NativeStack, Supervisor};
 
 use super::test_verdict::shown;
-use crate::failures::test_output::thread_dumps::{self, ThreadStack};
 use crate::failures::test_output::unfinished;
 use crate::plan::Plan;
 
@@ -18,11 +19,6 @@ const JAVA_DEADLOCK: &str = "Found one Java-level deadlock:";
 const MAX_STACKS: usize = 6;
 const MAX_FRAMES: usize = 4;
 const MAX_FRAMES_OF_ALL_STACKS: usize = 12;
-/// How the frames of compiled code begin that belong to a standard library or a test harness.
-#[rustfmt::skip]
-const NATIVE_LIBRARIES: [&str; 10] = [
-    "std::", "core::", "alloc::", "test::", "testing::", "_", "syscall", "F as ", "&dyn ", "void std::",
-];
 
 /// Completes the failure of a hang, whose message says only which limit was reached. `output` has
 /// the command's lines so far. Returns the name of the test, if that is known.
@@ -45,7 +41,7 @@ pub(super) fn examine(
         if dump.iter().flatten().any(|line| line == JAVA_DEADLOCK) {
             "a deadlock: threads wait for each other's locks".clone_into(&mut hang.failure.message);
         }
-        match dump.map(|lines| thread_dumps::read(&lines)) {
+        match dump.map(|lines| threads_in_dump(&lines)) {
             Some(own) if !own.is_empty() || processes.len() > 1 => stacks.extend(own),
             _ => stacks.extend(process.threads.iter().filter_map(|it| native(&process.name, it))),
         }
@@ -83,13 +79,10 @@ fn dump(
 
 /// `None` for a thread that only waits for a child, whose own stack says more.
 fn native(program: &str, stack: &NativeStack) -> Option<ThreadStack> {
-    let is_own = |frame: &&String| {
-        !NATIVE_LIBRARIES.iter().any(|it| frame.trim_start_matches('<').starts_with(it))
-    };
     (stack.call != Some("wait4")).then(|| ThreadStack {
         name: format!("thread {} of {program}", stack.thread),
         state: stack.call.unwrap_or("computing").to_owned(),
-        frames: stack.frames.iter().filter(is_own).cloned().collect(),
+        frames: stack.frames.iter().filter(|it| is_own_frame(it)).cloned().collect(),
     })
 }
 

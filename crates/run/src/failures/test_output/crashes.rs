@@ -1,23 +1,10 @@
 //! Turns a panic, a traceback or an exception into a message with the place in the project's code.
 
-use super::go_stacks;
-use super::text::{MAX_MESSAGE_LINES, indented_below, is_place, message_at, until, with_rest};
-use crate::failures::printed_errors::PrintedErrors;
+use quorate_frames::{frame_of_exception, place_of_crash, python};
 
-/// The packages of the JDK, of test frameworks and of assertion libraries.
-const JAVA_LIBRARIES: [&str; 11] = [
-    "java.",
-    "jdk.",
-    "sun.",
-    "junit.",
-    "org.junit.",
-    "org.testng.",
-    "org.hamcrest.",
-    "org.assertj.",
-    "org.mockito.",
-    "org.awaitility.",
-    "org.apache.maven.surefire.",
-];
+use super::go_stacks;
+use super::text::{MAX_MESSAGE_LINES, indented_below, message_at, until, with_rest};
+use crate::failures::printed_errors::PrintedErrors;
 
 /// The crash in the output of a program in any language, or else its last lines.
 pub(super) fn message(lines: &[&str]) -> Vec<String> {
@@ -53,19 +40,10 @@ pub(super) fn rust_panic(line: &str, rest: &[&str]) -> Option<Vec<String>> {
 /// The last traceback, which is the one that nothing has handled.
 pub(super) fn python_traceback(lines: &[&str]) -> Option<Vec<String>> {
     let (heading, rest) =
-        with_rest(lines).rfind(|(line, _)| line.starts_with("Traceback (most"))?;
+        with_rest(lines).rfind(|(line, _)| line.starts_with(python::TRACEBACK))?;
     let frames = indented_below(heading, rest);
-    let places = Vec::from_iter(frames.iter().filter_map(|frame| {
-        let (file, rest) = frame.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
-        Some(format!("{file}:{}", rest.split(',').next()?))
-    }));
-    Some(message_at(innermost_python_place(&places), &rest[frames.len()..]))
-}
-
-/// Prefers the project's files to the standard library and to installed packages.
-pub(super) fn innermost_python_place(places: &[String]) -> Option<&str> {
-    let own = places.iter().rfind(|place| !place.contains("/lib/python"));
-    own.or(places.last()).map(String::as_str)
+    let places = Vec::from_iter(frames.iter().filter_map(|line| Some(python::frame(line)?.place)));
+    Some(message_at(python::place_of_crash(&places), &rest[frames.len()..]))
 }
 
 fn uncaught_exception(lines: &[&str]) -> Option<Vec<String>> {
@@ -80,34 +58,17 @@ fn uncaught_exception(lines: &[&str]) -> Option<Vec<String>> {
 
 /// An exception of Java or JavaScript: its text, then its frames, then its causes.
 pub(super) fn exception(lines: &[&str]) -> Vec<String> {
-    let text = until(lines, |line| frame_place(line).is_some() || line.starts_with("\tat "));
+    let text = until(lines, |line| frame_of_exception(line).is_some() || line.starts_with("\tat "));
     let frames = &lines[text.len()..];
     let text = Vec::from_iter(text.iter().copied().filter(|line| !is_source_excerpt(line)));
-    let mut message = message_at(own_place(frames), &text);
+    let mut message = message_at(own_place(frames).as_deref(), &text);
     let causes = frames.iter().map(|line| line.trim()).filter(|it| it.starts_with("Caused by: "));
     message.extend(causes.map(str::to_owned));
     message
 }
 
-/// The place of the innermost frame that is in no library.
-pub(super) fn own_place<'a>(frames: &[&'a str]) -> Option<&'a str> {
-    frames.iter().find_map(|frame| {
-        let place = frame_place(frame)?;
-        let function = frame.trim_start().trim_start_matches("at ");
-        let is_library = JAVA_LIBRARIES.iter().any(|package| function.starts_with(package))
-            || place.starts_with("node:")
-            || place.contains("node_modules/");
-        (!is_library).then_some(place)
-    })
-}
-
-fn frame_place(line: &str) -> Option<&str> {
-    let frame = line.strip_prefix([' ', '\t'])?.trim_start().trim_end_matches(" {");
-    let place = match frame.strip_suffix(')') {
-        Some(call) => call.rsplit_once('(')?.1,
-        None => frame.strip_prefix("at ").or(frame.strip_prefix("❯ "))?.rsplit(' ').next()?,
-    };
-    (is_place(place) || place.starts_with("node:")).then(|| place.trim_start_matches("file://"))
+pub(super) fn own_place(frames: &[&str]) -> Option<String> {
+    place_of_crash(frames.iter().copied().filter_map(frame_of_exception))
 }
 
 /// Whether a line is like `> 4 | code`, which Jest prints between the text and the frames.

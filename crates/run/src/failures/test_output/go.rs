@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use quorate_frames::is_place;
+
 use super::go_stacks;
 use super::results::TestResults;
-use super::text::{
-    dedent, indented_below, is_place, message_at, until, with_rest, without_duration,
-};
+use super::text::{dedent, indented_below, message_at, until, with_rest, without_duration};
 
 pub(super) fn read(lines: &[&str]) -> TestResults {
     let mut all = TestResults::default();

@@ -22,7 +22,6 @@ mod tap;
 #[cfg(test)]
 mod tests;
 mod text;
-pub(crate) mod thread_dumps;
 mod unittest;
 mod vitest;
 

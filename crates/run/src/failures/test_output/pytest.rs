@@ -1,8 +1,10 @@
 //! pytest. Its summary has the tests' full names, and the sections above it have their messages.
 
-use super::crashes::{innermost_python_place, python_traceback};
+use quorate_frames::{is_place, python};
+
+use super::crashes::python_traceback;
 use super::results::TestResults;
-use super::text::{is_place, message_at, until, with_rest};
+use super::text::{message_at, until, with_rest};
 
 pub(super) fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
@@ -77,7 +79,7 @@ fn section<'a>(line: &'a str, rest: &[&str]) -> Option<Section<'a>> {
     let message = match body.split(|line| !is_error(line)).rfind(|error| !error.is_empty()) {
         Some(error) => {
             let text = Vec::from_iter(error.iter().map(|line| &line[1..]));
-            message_at(innermost_python_place(&places), &text)
+            message_at(python::place_of_crash(&places), &text)
         }
         None => python_traceback(body).unwrap_or_else(|| message_at(None, body)),
     };

@@ -42,7 +42,8 @@ fn test_point(line: &str) -> Option<(bool, &str)> {
 }
 
 fn message(description: &str, yaml: &[&str]) -> Vec<String> {
-    let place = own_place(yaml).or(field(yaml, "location").first().copied());
+    let place = own_place(yaml);
+    let place = place.as_deref().or(field(yaml, "location").first().copied());
     let error = field(yaml, "error");
     if !error.is_empty() {
         return message_at(place, &error);

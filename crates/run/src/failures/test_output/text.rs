@@ -45,11 +45,6 @@ pub(super) fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Whether a text has the form `file:line`.
-pub(super) fn is_place(text: &str) -> bool {
-    text.rsplit_once(':').is_some_and(|(file, line)| file.contains('.') && is_number(line))
-}
-
 /// The title in a line such as `3) title`.
 pub(super) fn numbered_title(line: &str) -> Option<&str> {
     let (number, title) = line.trim_start().split_once(") ")?;

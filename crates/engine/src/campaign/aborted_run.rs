@@ -7,7 +7,7 @@ use std::sync::Arc;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 
-use super::task::schedule_of;
+use super::jobs::task::schedule_of;
 use super::{
     CampaignOptions, Program, Report, Schedule, Searches, Subject, name_of_next_run, write,
 };

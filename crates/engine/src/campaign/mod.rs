@@ -9,50 +9,16 @@
 //! tests.
 
 mod aborted_run;
-mod abridged;
-mod blame;
-mod budget;
-mod classified_failure;
-mod corpus;
-mod counted_runs;
-mod dispatcher;
-mod failure;
-mod failure_files;
-mod failure_report;
-mod features;
-mod foreign_text;
-mod held_checkpoints;
-mod inherited;
-mod job;
-#[cfg(test)]
-mod many_jobs;
-mod merge;
-mod nondeterminism;
+mod investigation;
+mod jobs;
 mod outcome;
 mod report;
-mod report_steps;
 pub mod repro;
-mod resume_file;
-mod run_log;
-mod run_name;
-mod run_tally;
 mod search;
-mod seed_queue;
-mod shard;
-mod shared_searches;
-mod shrink;
-mod signature;
+mod seeds;
 #[cfg(test)]
 mod signature_tests;
-mod source_coverage;
-mod stale_files;
 mod subject_traits;
-mod task;
-mod task_source;
-mod twin;
-mod weight;
-mod window;
-mod workers;
 
 use std::io::{self, Write as _};
 use std::num::NonZeroUsize;
@@ -70,47 +36,51 @@ use crate::stopwatch::Stopwatch;
 
 #[doc(hidden)]
 pub use aborted_run::{save_aborted, write_aborted};
-#[doc(hidden)]
-pub use classified_failure::ClassifiedFailure;
-#[doc(hidden)]
-pub use counted_runs::{KNOWN_FAILURE_PREFIX, MarkList, SDK_ERROR_PREFIX, only_counts_runs};
-pub use failure::{Failure, FailureKind};
-pub use failure_files::{Artifacts, investigate, write, write_repro};
-pub use failure_report::{Failed, FailureReport, Found, Happening, MAX_REPORT_LINES, Size};
+pub use investigation::failure_files::{Artifacts, investigate, write, write_repro};
+pub use investigation::failure_report::{
+    Failed, FailureReport, Found, Happening, MAX_REPORT_LINES, Size,
+};
 #[expect(deprecated, reason = "the released name stays")]
-pub use features::Moment;
-pub use features::{BranchPoint, Coverage, Feature, FeatureKind, Fork, MAX_VALUES};
+pub use investigation::shrink::shrink;
+pub use investigation::shrink::{ShrinkLimits, Shrinker, Shrunk, try_shrink};
+use jobs::task::schedule_of;
 #[doc(hidden)]
-pub use foreign_text::Source;
+pub use jobs::task::{Counted, RunRequest, Runner};
+use jobs::workers::{Spawn, Workers};
 #[doc(hidden)]
-pub use inherited::Inherited;
-pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
+pub use outcome::classified_failure::ClassifiedFailure;
+#[doc(hidden)]
+pub use outcome::counted_runs::{
+    KNOWN_FAILURE_PREFIX, MarkList, SDK_ERROR_PREFIX, only_counts_runs,
+};
+pub use outcome::failure::{Failure, FailureKind};
+#[expect(deprecated, reason = "the released name stays")]
+pub use outcome::features::Moment;
+pub use outcome::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork, MAX_VALUES};
+#[doc(hidden)]
+pub use outcome::foreign_text::Source;
+#[doc(hidden)]
+pub use outcome::inherited::Inherited;
+#[doc(hidden)]
+pub use outcome::signature::{Case, Signature};
+#[doc(hidden)]
+pub use outcome::source_coverage::{FileCoverage, LineHits, SourceCoverage, SourceFile};
 pub use outcome::{
     ABRIDGED, ANSWERED, CHECKPOINT_DIFFERED, NEW_FAULT_NS, NEW_START, NO_ANSWER, NO_CHECK,
     NO_SERVER, Outcome, PAIR_PREFIX, RunOptions, STAYED_DOWN, UNDECIDED, owned_names,
 };
+pub use report::merge::{MergeError, Merged, Overlap, merge, uneven_shards};
+pub use report::resume_file::{Plan, Record, RecordError};
+pub use report::run_tally::Tally;
 pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};
 pub use repro::{Expected, Program};
-pub use resume_file::{Plan, Record, RecordError};
-pub use run_name::RunName;
-pub use run_tally::Tally;
 pub use search::Search;
-use seed_queue::{Order, Queue, Task};
-pub use shard::{Shard, ShardError};
-pub use shared_searches::Searches;
-#[expect(deprecated, reason = "the released name stays")]
-pub use shrink::shrink;
-pub use shrink::{ShrinkLimits, Shrinker, Shrunk, try_shrink};
-#[doc(hidden)]
-pub use signature::{Case, Signature};
-#[doc(hidden)]
-pub use source_coverage::{FileCoverage, LineHits, SourceCoverage, SourceFile};
+pub use search::shared_searches::Searches;
+pub use seeds::run_name::RunName;
+use seeds::seed_queue::{Order, Queue, Task};
+pub use seeds::shard::{Shard, ShardError};
+pub use seeds::weight::Weight;
 pub use subject_traits::{Limits, Schedule, Subject};
-use task::schedule_of;
-#[doc(hidden)]
-pub use task::{Counted, RunRequest, Runner};
-pub use weight::Weight;
-use workers::{Spawn, Workers};
 
 /// [`until_failure`] prints its progress each time this many seconds have passed.
 const PROGRESS_INTERVAL_S: u64 = 30;
@@ -355,7 +325,7 @@ fn run_batches<'a, S: Subject + 'a>(
     };
     let (wall, time_limit) = (Stopwatch::start(), options.time_limit);
     let earlier = Duration::from_nanos(report.wall_ns);
-    let took = || run_tally::nanos(earlier.saturating_add(wall.elapsed()));
+    let took = || report::run_tally::nanos(earlier.saturating_add(wall.elapsed()));
     let is_full = |report: &Report| report.failures.len() >= options.max_failures.get();
     let is_complete = |report: &Report| options.queue(report).left() == Some(0);
     let (is_time, is_stopped) =

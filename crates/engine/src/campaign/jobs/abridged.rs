@@ -1,0 +1,43 @@
+//! Tries the [abridged](Schedule::abridged) form of a schedule before the whole.
+
+use std::sync::Arc;
+
+use quorate_history::Error;
+
+use crate::campaign::{FailureKind, KNOWN_FAILURE_PREFIX, NO_CHECK, Outcome, Schedule};
+
+/// Returns the schedule that counts, and its outcome. A check may fail only because the run was
+/// abridged, so a failure has to show in the whole run. The exception is a crash, which nothing excuses.
+pub(super) fn run_abridged_first<S: Schedule>(
+    whole: &Arc<S>,
+    run: impl Fn(&Arc<S>) -> Result<Outcome, Error>,
+) -> Result<(Arc<S>, Outcome), Error> {
+    let Some(abridged) = whole.abridged().map(Arc::new) else {
+        return Ok((Arc::clone(whole), run(whole)?));
+    };
+    let Ok(first) = run(&abridged) else { return Ok((Arc::clone(whole), run(whole)?)) };
+    if is_clear_pass(&first) {
+        return Ok((abridged, first));
+    } else if first.has_ended_early {
+        return Ok((Arc::clone(whole), first));
+    }
+    let Ok(mut second) = whole.rerun() else { return Ok((Arc::clone(whole), run(whole)?)) };
+    let is_lost = second.failure.as_ref().is_none_or(|it| it.kind == FailureKind::Undecided);
+    if first.has_crashed && first.failure.is_some() && is_lost {
+        return Ok((abridged, first));
+    }
+    // A rerun begins at the last checkpoint of the first try, and so collects no features.
+    second.features = first.features;
+    second.programs = first.programs;
+    second.line_hits = first.line_hits;
+    Ok((Arc::clone(whole), second))
+}
+
+fn is_clear_pass(outcome: &Outcome) -> bool {
+    let mut marks = outcome.marks.iter();
+    let has_known_failure =
+        marks.any(|(name, count)| *count > 0 && name.starts_with(KNOWN_FAILURE_PREFIX));
+    outcome.failure.is_none()
+        && outcome.empty.is_none_or(|why| why == NO_CHECK)
+        && !has_known_failure
+}

@@ -1,0 +1,209 @@
+//! The outcome of a run, whatever its subject is.
+
+pub(super) mod blame;
+pub(super) mod classified_failure;
+pub(super) mod counted_runs;
+pub(super) mod failure;
+pub(super) mod features;
+pub(super) mod foreign_text;
+pub(super) mod inherited;
+pub(super) mod signature;
+pub(super) mod source_coverage;
+
+use std::collections::BTreeMap;
+
+use quorate_history::{EventKind, History, OperationId, Step};
+
+use super::{ClassifiedFailure, Failure, FailureKind, Feature, Inherited, LineHits, Signature};
+use crate::trace::TraceEvent;
+use crate::{Nanos, System, TraceHash, World, WorldTime};
+
+/// The mark that counts the operations which were answered.
+pub const ANSWERED: &str = "operation-answered";
+/// The beginning of the marks that name a transient state and a kind of input that met it.
+#[doc(hidden)]
+pub const PAIR_PREFIX: &str = "during:";
+/// [`Outcome::empty`] of a run in which no server has started.
+pub const NO_SERVER: &str = "no server booted";
+/// [`Outcome::empty`] of a run whose clients never heard from the system again.
+pub const NO_ANSWER: &str = "no operation was answered after the faults ended";
+/// [`Outcome::empty`] of a run that had no history, assertion or command to judge.
+pub const NO_CHECK: &str = "nothing was checked";
+/// The entry of [`Outcome::faults`] that counts the nodes which were down at the end of a run.
+pub const STAYED_DOWN: &str = "stayed_down";
+/// The entry of [`Outcome::faults`] for a run that went otherwise from a checkpoint than from the
+/// start.
+pub const CHECKPOINT_DIFFERED: &str = "checkpoint_differed";
+/// The entry of a [tally's](super::Tally) `runs_with` that counts the runs of a search which have
+/// started the system anew.
+#[doc(hidden)]
+pub const NEW_START: &str = "new_start";
+/// The entry there that counts the runs which were [abridged](super::Schedule::abridged).
+#[doc(hidden)]
+pub const ABRIDGED: &str = "abridged";
+/// The entry there that has the sum of [`Outcome::new_fault_time`]. A tally can get no new field,
+/// since programs may build one.
+#[doc(hidden)]
+pub const NEW_FAULT_NS: &str = "new_fault_ns";
+/// [`Outcome::empty`] of a run whose history the checker could not decide.
+pub const UNDECIDED: &str = "the history stayed undecided";
+
+/// The records to keep of a run besides its verdict.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RunOptions {
+    /// Keep a line for each step.
+    pub trace: bool,
+}
+
+/// The outcome of a run. A subject begins with the default, or with [`Outcome::of_world`].
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// The run's failure, if it has one.
+    pub failure: Option<Failure>,
+    /// The hash of the run's steps. Two runs of one schedule must have the same.
+    pub trace_hash: TraceHash,
+    /// Steps taken.
+    pub events: u64,
+    /// The simulated time that has passed.
+    pub lived: Nanos,
+    /// Faults that took effect, and their effects, by name.
+    pub faults: BTreeMap<String, u64>,
+    /// The marks that the run reached, and how often. With a count of 0 the run declares a mark
+    /// that some run of the campaign has to reach.
+    pub marks: BTreeMap<String, u64>,
+    /// Operations that clients invoked.
+    pub operations: u64,
+    /// Why the run has tested too little to count, if it has.
+    pub empty: Option<&'static str>,
+    /// The history, as the clients saw it.
+    pub history: Option<History>,
+    /// The operations that refute the history.
+    pub refuting: Vec<OperationId>,
+    /// The run's events, if they were asked for.
+    pub trace: Vec<TraceEvent>,
+    /// Which of the schedule's faults took effect; empty if that is not known.
+    pub took_effect: Vec<bool>,
+    /// Further files for the folder of a traced run: the path within it, and the contents.
+    pub files: Vec<(String, Vec<u8>)>,
+    /// What an [exploring](super::Schedule::explore) run did since its last fork, each thing once.
+    pub features: Vec<Feature>,
+    /// The programs whose code is among the features, for [`Subject::coverage`](super::Subject).
+    pub programs: Vec<String>,
+    /// The project's own lines that the run has executed.
+    #[doc(hidden)]
+    pub line_hits: LineHits,
+    /// The part of the counts above that a fork has from its parent.
+    #[doc(hidden)]
+    pub inherited: Inherited,
+    /// The time of the trace from which the schedule's times count.
+    #[doc(hidden)]
+    pub schedule_began: WorldTime,
+    /// For how long faults were injected since the last branch point.
+    #[doc(hidden)]
+    pub new_fault_time: Nanos,
+    /// Whether the run has ended before the part that [abridging](super::Schedule::abridged) changes.
+    #[doc(hidden)]
+    pub has_ended_early: bool,
+    /// Whether a program has ended in a way that abridging does not excuse.
+    #[doc(hidden)]
+    pub has_crashed: bool,
+    /// Whether the run began at a checkpoint.
+    pub is_from_checkpoint: bool,
+    /// What a traced run has noted of its surroundings, for the table `[recorded]` of its repro file.
+    #[doc(hidden)]
+    pub recorded: toml::Table,
+    /// A last line for the report of the failure, which says how to set it aside.
+    #[doc(hidden)]
+    pub advice: Option<String>,
+    /// The signature that was set with the failure.
+    pub(crate) signature: Option<Signature>,
+}
+
+impl Outcome {
+    /// The outcome as far as the world knows it, without a history.
+    pub fn of_world<S: System>(world: &mut World<S>, failure: Option<Failure>) -> Outcome {
+        Outcome {
+            failure,
+            trace_hash: world.trace_hash(),
+            events: world.steps(),
+            lived: world.now().since(WorldTime::ZERO),
+            faults: owned_names(world.counters().faults()),
+            marks: owned_names(world.marks()),
+            trace: world.take_events(),
+            took_effect: world.faults().map(|(_, took_effect)| took_effect).collect(),
+            ..Outcome::default()
+        }
+    }
+
+    /// Replaces the run's failure, and its signature. The last event of the trace says from now on
+    /// what the failure is about, so the trace has to be complete.
+    #[doc(hidden)]
+    pub fn set_failure(&mut self, failure: Option<ClassifiedFailure>) {
+        self.signature = failure.as_ref().map(ClassifiedFailure::signature);
+        let (failure, about) = failure.map(|it| (it.failure, it.about)).unzip();
+        self.failure = failure;
+        self.advice = None;
+        if let Some(last) = self.trace.last_mut() {
+            last.failure = about.unwrap_or_default();
+        }
+    }
+
+    /// Adds lines to the message of the run's failure, which keeps its signature.
+    #[doc(hidden)]
+    pub fn add_to_message(&mut self, lines: &str) {
+        self.signature = self.signature();
+        if let Some(failure) = &mut self.failure {
+            failure.message += lines;
+        }
+    }
+
+    /// The signature of the run's failure.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn signature(&self) -> Option<Signature> {
+        let failure = self.failure.as_ref()?;
+        // A subject may have put a failure of its own into the field.
+        let set = self.signature.clone().filter(|it| it.violation == failure.violation);
+        Some(set.unwrap_or_else(|| ClassifiedFailure::of_user(failure.clone()).signature()))
+    }
+
+    /// Takes in the clients' history, and judges it unless the run has failed already. Without an
+    /// answer after `faults_end` the run is [empty](NO_ANSWER).
+    pub fn judge(&mut self, history: History, faults_end: WorldTime) {
+        let answers = history.events().iter().filter_map(|event| match event.kind {
+            EventKind::Operation { step: Step::Ok(_), .. } => Some(event.time.0),
+            _ => None,
+        });
+        let count = Some(answers.clone().count() as u64).filter(|count| *count > 0);
+        self.marks.extend(count.map(|count| (ANSWERED.to_owned(), count)));
+        let inherited = answers.clone().take_while(|time| *time < self.inherited.lived.as_nanos());
+        self.inherited.marks.insert(ANSWERED.to_owned(), inherited.count() as u64);
+        if answers.max().is_none_or(|last| last < faults_end.as_nanos()) {
+            self.empty.get_or_insert(NO_ANSWER);
+        }
+        self.operations = history.operations() as u64;
+        match &self.failure {
+            None => {
+                if let Some((failure, refuting)) = ClassifiedFailure::of_history(&history) {
+                    self.set_failure(Some(failure.at(WorldTime::ZERO + self.lived, self.events)));
+                    self.refuting = refuting;
+                }
+            }
+            // A subject may have called `Failure::of_history`, which cannot return the case.
+            Some(own) if own.kind == FailureKind::History && self.signature.is_none() => {
+                let judged = ClassifiedFailure::of_history(&history).map(|(judged, _)| judged);
+                let same = judged.filter(|judged| judged.failure.message == own.message);
+                self.signature =
+                    same.map(|it| Signature { violation: own.violation.clone(), case: it.case });
+            }
+            Some(_) => {}
+        }
+        self.history = Some(history);
+    }
+}
+
+/// Converts the names of counts to `String`s, as an [`Outcome`] needs them.
+pub fn owned_names(counts: BTreeMap<&str, u64>) -> BTreeMap<String, u64> {
+    counts.into_iter().map(|(name, count)| (name.to_owned(), count)).collect()
+}

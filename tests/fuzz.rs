@@ -11,9 +11,9 @@ use std::sync::atomic::AtomicBool;
 
 use quorate_history::program_name;
 use quorate_sim::Seed;
-use quorate_sim::artifacts::investigate;
-use quorate_sim::campaign::{self, Batch, CampaignOptions, Ended, Failed, Finding, Shard};
+use quorate_sim::campaign::{Batch, CampaignOptions, Ended, Failed, Finding, Shard};
 use quorate_sim::cluster::{FailureKind, RunOptions};
+use quorate_sim::engine::campaign::investigate_failure;
 use quorate_sim::repro::{Program, Repro};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::shrink::ShrinkLimits;
@@ -46,7 +46,7 @@ fn thousands_of_schedules_hold_every_guarantee() {
     say(format!("fuzzing {runs} schedules of the store, from seed {from} on"));
     let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("fuzz");
     let mut done = 0;
-    let report = campaign::run(&options, &AtomicBool::new(false), &mut |report, failed| {
+    let report = options.run(&AtomicBool::new(false), &mut |report, failed| {
         if let Some(scenario) = report.scenarios.get(done)
             && scenario.runs.seeds == options.share(done)
         {
@@ -54,11 +54,13 @@ fn thousands_of_schedules_hold_every_guarantee() {
             say(format!("  {} is done, {done} of {}", scenario.name, report.scenarios.len()));
         }
         if let Some(Failed::Anew(found)) = failed {
-            let told = investigate(&found, &out, ShrinkLimits::default(), &Program::default())
-                .expect("the target directory can be written to");
+            let told =
+                investigate_failure(&found, &out, ShrinkLimits::default(), &Program::default())
+                    .expect("the target directory can be written to");
             println!("\n{told}\n");
         }
     });
+    let report = report.expect("generated schedules can be run");
     // A history that the checker could not decide in time says nothing against the cluster; more
     // than one in a thousand would say that the workload is no longer fit to be judged.
     let undecided = |finding: &&Finding| finding.kind == FailureKind::Undecided;

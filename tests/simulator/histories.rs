@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
 use quorate_history::{EventKind, History};
-use quorate_sim::engine::campaign::{Outcome, RunOptions, Schedule as _};
+use quorate_sim::engine::campaign::Outcome;
+use quorate_sim::engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_sim::engine::trace::{Kind, TraceEvent};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::{Seed, generate};
@@ -14,7 +15,7 @@ use serde_json::Value;
 static RUNS: LazyLock<Vec<Outcome>> = LazyLock::new(|| {
     let scenario = Scenario::find("dense").expect("it is shipped");
     let schedules = (1..=8).map(|seed| Arc::new(generate(&scenario, Seed(seed))));
-    schedules.map(|it| it.try_run(RunOptions { trace: true }).expect("it runs")).collect()
+    schedules.map(|it| it.run(RunFor::Trace).expect("it runs")).collect()
 });
 
 fn history(run: &Outcome) -> &History {

@@ -44,6 +44,6 @@ pub fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
         let what = format!("{name} is a model's counterexample, not a schedule of the simulator");
         return Err(Error::with_remedy(what, "it is already minimal"));
     }
-    let (schedule, expected) = repro::read::<Schedule>(&repro_file(&args.repro))?;
+    let (schedule, expected) = repro::load::<Schedule>(&repro_file(&args.repro))?;
     shrink::run(args, schedule, expected, ToString::to_string, output)
 }

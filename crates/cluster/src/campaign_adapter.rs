@@ -5,7 +5,8 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use quorate_engine::campaign::{self, Expected, Failure, Outcome, RunOptions, Shrinker, Size};
+use quorate_engine::campaign::subject::{self, Describe, RunFor, Shrink, Store};
+use quorate_engine::campaign::{self, Expected, Outcome, Shrinker, Size};
 use quorate_engine::trace::TraceEvent;
 use quorate_engine::{ScheduledFault, Seed};
 use quorate_history::Error;
@@ -18,7 +19,25 @@ use crate::{run, shrink};
 /// A report lists at most this many operations, and counts the others.
 const MAX_OPERATIONS_LISTED: usize = 10;
 
-impl campaign::Schedule for Schedule {
+impl subject::Schedule for Schedule {
+    fn run(self: &Arc<Self>, purpose: RunFor<'_, Self>) -> Result<Outcome, Error> {
+        let outcome = if let RunFor::Shrinking { failure } = purpose
+            && let Some(until) = shrink::long_enough(self, failure)
+        {
+            run::run_prefix(self, until)
+        } else {
+            run::simulate(self, purpose.options()).map(Outcome::from)
+        };
+        outcome.map_err(|reason| {
+            Error::with_remedy(
+                format!("the schedule is not possible: {reason}"),
+                "correct it there",
+            )
+        })
+    }
+}
+
+impl Store for Schedule {
     const SUBJECT: &'static str = "sim";
     const FORMATS: RangeInclusive<u32> = schedule::OLDEST_FORMAT..=schedule::FORMAT;
 
@@ -26,24 +45,14 @@ impl campaign::Schedule for Schedule {
         (&self.scenario, self.seed)
     }
 
-    fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {
-        self.try_run(options).map_err(|error| error.to_string())
+    // Inlining leaves the code for TOML, a sixth of this crate's, to a caller that is not optimised.
+    #[inline]
+    fn to_text(&self, expected: &Expected) -> String {
+        campaign::repro::encode(self, expected)
     }
+}
 
-    fn try_run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, Error> {
-        let impossible = |reason| {
-            Error::with_remedy(
-                format!("the schedule is not possible: {reason}"),
-                "correct it there",
-            )
-        };
-        let (outcome, failure) = run::run_and_classify(self, options).map_err(impossible)?;
-        let mut common = outcome.without_history();
-        common.set_failure(failure);
-        common.history = Some(outcome.history);
-        Ok(common)
-    }
-
+impl Shrink for Schedule {
     fn faults(&self) -> &[ScheduledFault] {
         &self.faults
     }
@@ -52,12 +61,26 @@ impl campaign::Schedule for Schedule {
         &mut self.faults
     }
 
-    // Inlining leaves the code for TOML, a sixth of this crate's, to a caller that is not optimised.
-    #[inline]
-    fn to_text(&self, expected: &Expected) -> String {
-        campaign::repro::to_text(self, expected)
+    fn shrink(shrinker: &mut Shrinker<Schedule>) {
+        shrink::search(shrinker);
     }
 
+    fn without_one_entry(&self) -> impl Iterator<Item = (String, Schedule)> {
+        let sent = Rc::new(LazyCell::new(|| SentRequests::of(self)));
+        let of_operator = Rc::clone(&sent);
+        let without_change = (0..self.operator.operations.len()).rev().map(move |at| {
+            let mut less = self.clone();
+            (of_operator.of_operator(&less.operator.operations.remove(at)), less)
+        });
+        without_change.chain((0..self.clients.len()).rev().filter_map(move |client| {
+            let mut less = self.clone();
+            less.clients[client].operations.pop()?;
+            Some((sent.of_client(client, less.clients[client].operations.len())?, less))
+        }))
+    }
+}
+
+impl Describe for Schedule {
     fn size(&self) -> Size {
         Size {
             faults: self.faults.len(),
@@ -87,31 +110,6 @@ impl campaign::Schedule for Schedule {
         lines.extend(operations);
         lines.extend((more > 0).then(|| format!("and {more} operations more, in the repro file")));
         lines
-    }
-
-    fn shrink(shrinker: &mut Shrinker<Schedule>) {
-        shrink::search(shrinker);
-    }
-
-    fn run_candidate(self: &Arc<Self>, failure: &Failure) -> Result<Outcome, String> {
-        match shrink::long_enough(self, failure) {
-            Some(until) => run::run_prefix(self, until),
-            None => self.run(RunOptions::default()),
-        }
-    }
-
-    fn without_one_entry(&self) -> impl Iterator<Item = (String, Schedule)> {
-        let sent = Rc::new(LazyCell::new(|| SentRequests::of(self)));
-        let of_operator = Rc::clone(&sent);
-        let without_change = (0..self.operator.operations.len()).rev().map(move |at| {
-            let mut less = self.clone();
-            (of_operator.of_operator(&less.operator.operations.remove(at)), less)
-        });
-        without_change.chain((0..self.clients.len()).rev().filter_map(move |client| {
-            let mut less = self.clone();
-            less.clients[client].operations.pop()?;
-            Some((sent.of_client(client, less.clients[client].operations.len())?, less))
-        }))
     }
 
     fn chronicle(trace: &[TraceEvent]) -> Vec<Happening> {

@@ -29,7 +29,6 @@ use quorate_engine::{
 use quorate_history::History;
 use quorate_oracle::consensus::Breach;
 use quorate_oracle::symptom::Symptom;
-use serde_json::Value;
 
 use self::engine_adapter::Cluster;
 pub use self::state_at_step::rewind;
@@ -41,11 +40,11 @@ use crate::schedule::Schedule;
 /// A hundredth of the checker's default limit, which nearly all histories stay far below.
 const QUICK_CHECK_STEPS: u64 = 10_000;
 
-/// The outcome of a run.
+/// A finished run, with more detail than a [campaign's outcome](campaign::Outcome) has.
 #[derive(Debug)]
-pub struct Outcome {
+pub struct Run {
     /// The run's failure, if it has one.
-    pub failure: Option<Failure>,
+    pub failure: Option<ClassifiedFailure>,
     /// The hash of the run's steps. Two runs of one schedule must have the same.
     pub trace_hash: TraceHash,
     /// Steps taken.
@@ -66,8 +65,8 @@ pub struct Outcome {
     pub empty: Option<&'static str>,
     /// The history, as the clients saw it.
     pub history: History,
-    /// A line for each step, if `RunOptions::trace` is set.
-    pub trace: Vec<Value>,
+    /// The run's events, if `RunOptions::trace` is set.
+    pub trace: Vec<trace::TraceEvent>,
     /// Which of the schedule's faults took effect.
     pub took_effect: Vec<bool>,
     /// The members that refused to start from their disks at the end, and why. That is a violation
@@ -75,25 +74,27 @@ pub struct Outcome {
     pub refusals: BTreeMap<NodeId, String>,
 }
 
-impl Outcome {
-    /// Converts to the engine's outcome, without the history, which the caller moves or copies.
-    #[doc(hidden)]
-    pub fn without_history(&self) -> campaign::Outcome {
-        let mut common = campaign::Outcome::default();
-        (common.failure, common.empty) = (self.failure.clone(), self.empty);
-        (common.trace_hash, common.events, common.lived) =
-            (self.trace_hash, self.events, self.lived);
-        common.faults = campaign::owned_names(self.counters.faults());
-        common.marks = campaign::owned_names(self.marks.clone());
-        (common.operations, common.took_effect) =
-            (self.operations.invoked, self.took_effect.clone());
-        common.trace = trace::from_lines(&self.trace);
-        if !self.trace.is_empty()
-            && self.failure.as_ref().is_some_and(|it| it.kind == FailureKind::History)
+impl From<Run> for campaign::Outcome {
+    fn from(run: Run) -> campaign::Outcome {
+        let mut outcome = campaign::Outcome::default();
+        outcome.trace_hash = run.trace_hash;
+        outcome.events = run.events;
+        outcome.lived = run.lived;
+        outcome.faults = campaign::owned_names(run.counters.faults());
+        outcome.marks = campaign::owned_names(run.marks);
+        outcome.operations = run.operations.invoked;
+        outcome.empty = run.empty;
+        outcome.took_effect = run.took_effect;
+        outcome.trace = run.trace;
+        outcome.set_failure(run.failure);
+        // Finding these operations means judging again, and only the page of a traced run shows them.
+        if !outcome.trace.is_empty()
+            && outcome.failure.as_ref().is_some_and(|it| it.kind == FailureKind::History)
         {
-            common.refuting = Failure::of_history(&self.history).map(|it| it.1).unwrap_or_default();
+            outcome.refuting = Failure::of_history(&run.history).map(|it| it.1).unwrap_or_default();
         }
-        common
+        outcome.history = Some(run.history);
+        outcome
     }
 }
 
@@ -101,15 +102,7 @@ impl Outcome {
 ///
 /// # Errors
 /// If the schedule is invalid, for example with a fault of an unknown member or a rate above one.
-pub fn run(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Outcome, String> {
-    run_and_classify(schedule, options).map(|(outcome, _)| outcome)
-}
-
-/// Like [`run`], with the classified failure, for which the released [`Outcome`] has no field.
-pub(crate) fn run_and_classify(
-    schedule: &Arc<Schedule>,
-    options: RunOptions,
-) -> Result<(Outcome, Option<ClassifiedFailure>), String> {
+pub fn simulate(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Run, String> {
     let mut world = build(schedule, u64::MAX)?;
     if options.trace {
         world.record_trace();
@@ -119,18 +112,18 @@ pub(crate) fn run_and_classify(
         Some(drill) => Some(drill.failure.clone()),
         None => run_phases(&mut world, schedule),
     };
-    let (mut outcome, failure) = into_outcome(world, failure, schedule);
+    let mut outcome = into_outcome(world, failure, schedule);
     if let Some(drill) = &drilled.failed {
         outcome.events = drill.failure.failure.step;
         outcome.lived = drill.failure.failure.at.since(WorldTime::ZERO);
         outcome.history = drill.history(outcome.history.header());
         if options.trace {
-            outcome.trace = trace::to_lines(&drill.trace());
+            outcome.trace = drill.trace();
         }
     }
     outcome.marks.extend(drilled.marks);
     drilled.digests.into_iter().for_each(|digest| outcome.trace_hash.mix(digest));
-    Ok((outcome, failure))
+    Ok(outcome)
 }
 
 fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<ClassifiedFailure> {
@@ -164,7 +157,7 @@ fn judge_phases(
     })
 }
 
-/// Runs a schedule up to a time before `heal_at`, like [`run`] but without the final checks.
+/// Runs a schedule up to a time before `heal_at`, like [`simulate`] but without the final checks.
 ///
 /// # Errors
 /// If the schedule does not describe a world.
@@ -230,7 +223,7 @@ fn into_outcome(
     mut world: World<Cluster>,
     mut failure: Option<ClassifiedFailure>,
     schedule: &Schedule,
-) -> (Outcome, Option<ClassifiedFailure>) {
+) -> Run {
     let mut marks = world.marks();
     for (mark, count) in world.system().shadow().exceptions.marks() {
         *marks.entry(mark).or_default() += count;
@@ -239,7 +232,7 @@ fn into_outcome(
     marks.extend(world.system().states_by_role.marks(schedule));
     let faults = world.injected_faults();
     let (history, invariants);
-    let mut outcome = Outcome {
+    let mut outcome = Run {
         failure: None,
         trace_hash: world.trace_hash(),
         events: world.steps(),
@@ -250,7 +243,7 @@ fn into_outcome(
         commits: world.system().shadow().committed.len() as u64,
         elections: world.system().shadow().elections,
         empty: None,
-        trace: world.take_trace(),
+        trace: world.take_events(),
         took_effect: world.faults().map(|(_, took_effect)| took_effect).collect(),
         refusals: world.system().refusals.clone(),
         history: {
@@ -273,15 +266,15 @@ fn into_outcome(
         }
     }
     if let Some((last, failure)) = outcome.trace.last_mut().zip(failure.as_ref()) {
-        last["failure"] = serde_json::json!(failure.about);
+        last.failure.clone_from(&failure.about);
     }
-    outcome.failure = failure.as_ref().map(|it| it.failure.clone());
-    (outcome, failure)
+    outcome.failure = failure;
+    outcome
 }
 
 /// Judges the history, with the help of the [log](committed_log_as_watch) if the checker cannot decide without.
 fn decide_history(
-    outcome: &mut Outcome,
+    outcome: &mut Run,
     schedule: &Schedule,
     invariants: &Invariants,
 ) -> Option<ClassifiedFailure> {
@@ -300,7 +293,7 @@ fn decide_history(
 }
 
 /// A rare history takes the checker's search as long as hundreds of runs, but not with the log's help.
-fn is_quickly_shown_valid(outcome: &Outcome, invariants: &Invariants) -> bool {
+fn is_quickly_shown_valid(outcome: &Run, invariants: &Invariants) -> bool {
     let options = quorate_checker::Options { steps: QUICK_CHECK_STEPS, ..Default::default() };
     let check = |history: &History| quorate_checker::check(history, &options).verdict;
     match check(&outcome.history) {
@@ -313,7 +306,7 @@ fn is_quickly_shown_valid(outcome: &Outcome, invariants: &Invariants) -> bool {
     }
 }
 
-fn judge_history(outcome: &mut Outcome, schedule: &Schedule) -> Option<ClassifiedFailure> {
+fn judge_history(outcome: &mut Run, schedule: &Schedule) -> Option<ClassifiedFailure> {
     let first = ClassifiedFailure::of_history(&outcome.history)?.0;
     let jumps = fault_model::unnoticed_jumps(schedule).as_nanos();
     if jumps == 0 {
@@ -340,7 +333,7 @@ fn judge_history(outcome: &mut Outcome, schedule: &Schedule) -> Option<Classifie
     None
 }
 
-fn missed_floor(schedule: &Schedule, outcome: &Outcome) -> Option<&'static str> {
+fn missed_floor(schedule: &Schedule, outcome: &Run) -> Option<&'static str> {
     let floors = &schedule.floors;
     let before_heal = outcome.operations.ok.saturating_sub(outcome.operations.ok_after_heal);
     [

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_engine::campaign::{self, RunOptions};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_engine::{NodeId, WorldTime};
 
 use crate::schedule::{PlannedChange, Schedule};
@@ -22,7 +22,7 @@ pub(crate) struct SentRequests {
 
 impl SentRequests {
     pub(crate) fn of(schedule: &Schedule) -> SentRequests {
-        let run = campaign::Schedule::run(&Arc::new(schedule.clone()), RunOptions { trace: true });
+        let run = Arc::new(schedule.clone()).run(RunFor::Trace);
         let mut requests = SentRequests::default();
         for event in run.map(|outcome| outcome.trace).unwrap_or_default() {
             let Some(sent) = event.sent.last() else { continue };

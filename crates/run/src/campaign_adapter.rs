@@ -8,12 +8,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_engine::campaign::subject::{
+    Describe, Guide, RunFor, Schedule, Shrink, Store, Subject,
+};
 use quorate_engine::campaign::{
     BranchPoint, Counted, Coverage, Expected, Fork, Limits, LineHits, Outcome, Program, RunName,
-    RunOptions, RunRequest, Schedule, ShrinkLimits, Shrinker, Size, SourceCoverage, Subject, repro,
+    RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage, repro,
 };
 use quorate_engine::trace::{DiskAction, Kind, TraceEvent};
-use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, Trigger, WorldTime};
+use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
 use quorate_history::Error;
 use quorate_history::user_text::printable;
 
@@ -33,6 +36,8 @@ const MAX_LISTED_STALLS: usize = 12;
 
 impl Subject for Cluster {
     type Schedule = Plan;
+
+    const TESTS_HOST_PROGRAMS: bool = true;
 
     fn name(&self) -> &str {
         &self.name
@@ -79,10 +84,20 @@ impl Subject for Cluster {
     }
 
     /// Maelstrom's figures are those of whole runs.
-    fn is_guided(&self) -> bool {
-        self.description.clients.kind.maelstrom().is_none()
+    fn guide(&self) -> Option<&dyn Guide<Plan>> {
+        self.description.clients.kind.maelstrom().is_none().then_some(self)
     }
 
+    fn delegate(
+        plan: &Arc<Plan>,
+        request: &RunRequest,
+        jobs: usize,
+    ) -> Option<Result<Counted, Error>> {
+        simulation::run_in_job_process(plan, request, jobs)
+    }
+}
+
+impl Guide<Plan> for Cluster {
     fn fork(&self, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
         self.fork_plan(parent, fork, seed)
     }
@@ -101,13 +116,51 @@ impl Subject for Cluster {
 }
 
 impl Schedule for Plan {
+    fn run(self: &Arc<Self>, purpose: RunFor<'_, Plan>) -> Result<Outcome, Error> {
+        let mode = match purpose {
+            RunFor::QuickVerdict | RunFor::Shrinking { .. } => {
+                RunMode::FromCheckpoint { common: None }
+            }
+            RunFor::Search { common } => {
+                RunMode::FromCheckpoint { common: Some(Arc::clone(common)) }
+            }
+            RunFor::Report { twins } => {
+                // Each checkpoint has a copy of the trace. So the likeliest twin gets one, and the
+                // others share one.
+                let times = twins.iter().map(|twin| self.parts_from(twin));
+                let checkpoint_times = times.clone().take(1).chain(times.min()).collect();
+                RunMode::Traced { checkpoint_times }
+            }
+            // It has no recording: a run from a checkpoint does not know which files its past has read.
+            RunFor::Comparison => {
+                self.check()?;
+                let mode = RunMode::Traced { checkpoint_times: BTreeSet::new() };
+                return Ok(self.simulate_with_output(mode)?.outcome);
+            }
+            RunFor::PostMortem => RunMode::UntilError,
+            _ => RunMode::FromStart { is_traced: purpose.options().trace, until: None },
+        };
+        Ok(self.simulate(mode)?.outcome)
+    }
+
+    fn abridged(&self) -> Option<Plan> {
+        self.with_short_settling()
+    }
+
+    fn checkpoints(&self) -> Vec<(Seed, BranchPoint)> {
+        simulation::checkpoints_of(self.scenario.clone())
+    }
+
+    fn drop_checkpoints() {
+        drop_checkpoints();
+        simulation::end_job_process();
+    }
+}
+
+impl Store for Plan {
     const SUBJECT: &'static str = "run";
     const NAMED_FILES: &'static [(&'static str, &'static str)] = &[("output", OUTPUT_FILE)];
     const OTHER_FILES: &'static [&'static str] = &[HISTORY_FILE, ext4_reruns::FOLDER];
-    const SHRINK_RUNS_ORIGINAL: bool = true;
-    const NONDETERMINISM: &'static str = "a file of the host that has changed between the runs; \
-        code that is generated at run time and asks the real processor (cpuid, rdrand); the \
-        processor's number (rdpid); a signal from outside";
 
     fn origin(&self) -> (&str, Seed) {
         (&self.scenario, self.seed)
@@ -121,56 +174,8 @@ impl Schedule for Plan {
         Plan { name: Some(name).filter(|name| *name != RunName::Seed(self.seed)), ..self }
     }
 
-    fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {
-        self.try_run(options).map_err(|error| error.to_string())
-    }
-
-    fn try_run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, Error> {
-        Ok(self.simulate(RunMode::FromStart { is_traced: options.trace, until: None })?.outcome)
-    }
-
-    fn explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, String> {
-        self.try_explore(common).map_err(|error| error.to_string())
-    }
-
-    fn try_explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, Error> {
-        self.try_explore_shared(&Arc::new(common))
-    }
-
-    fn try_explore_shared(self: &Arc<Self>, common: &Arc<BTreeSet<u64>>) -> Result<Outcome, Error> {
-        Ok(self.simulate(RunMode::FromCheckpoint { common: Some(Arc::clone(common)) })?.outcome)
-    }
-
-    fn run_in_job_process(
-        self: &Arc<Self>,
-        request: &RunRequest,
-        jobs: usize,
-    ) -> Option<Result<Counted, Error>> {
-        simulation::run_in_job_process(self, request, jobs)
-    }
-
-    fn checkpoints(&self) -> Vec<(Seed, BranchPoint)> {
-        simulation::checkpoints_of(self.scenario.clone())
-    }
-
-    fn abridged(&self) -> Option<Plan> {
-        self.with_short_settling()
-    }
-
-    fn run_until_error(self: &Arc<Self>) -> Option<Outcome> {
-        self.simulate(RunMode::UntilError).ok().map(|run| run.outcome)
-    }
-
-    fn faults(&self) -> &[ScheduledFault] {
-        &self.world.faults
-    }
-
-    fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
-        &mut self.world.faults
-    }
-
     fn to_text(&self, expected: &Expected) -> String {
-        repro::to_text(self, expected)
+        repro::encode(self, expected)
     }
 
     fn saved_in(&self, folder: &Path) -> Cow<'_, Plan> {
@@ -180,6 +185,41 @@ impl Schedule for Plan {
     fn read_from(self, file: &Path) -> Plan {
         self.located(file)
     }
+}
+
+impl Shrink for Plan {
+    const SHRINK_RUNS_ORIGINAL: bool = true;
+
+    fn faults(&self) -> &[ScheduledFault] {
+        &self.world.faults
+    }
+
+    fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
+        &mut self.world.faults
+    }
+
+    fn shrink(shrinker: &mut Shrinker<Plan>) {
+        shrinking::shrink(shrinker);
+    }
+
+    fn without_one_entry(&self) -> impl Iterator<Item = (String, Plan)> {
+        let without_action = (0..self.actions.len()).rev().map(|at| {
+            let mut less = self.clone();
+            let action = less.actions.remove(at);
+            (action.describe(&self.name_of(action.node)), less)
+        });
+        without_action.chain((0..self.stalls.len()).rev().map(|at| {
+            let mut less = self.clone();
+            let stall = less.stalls.remove(at);
+            (stall.describe(&self.name_of(stall.node)), less)
+        }))
+    }
+}
+
+impl Describe for Plan {
+    const NONDETERMINISM: &'static str = "a file of the host that has changed between the runs; \
+        code that is generated at run time and asks the real processor (cpuid, rdrand); the \
+        processor's number (rdpid); a signal from outside";
 
     fn size(&self) -> Size {
         let injected = self.actions.iter().filter(|action| action.is_fault()).count();
@@ -227,55 +267,11 @@ impl Schedule for Plan {
 
     fn describe_fault(&self, fault: &ScheduledFault) -> String {
         let shown = ScheduledFault { at: self.shown_time(fault.at), ..fault.clone() };
-        let text = shown.describe(&|node| self.name_of(node));
-        let Some(Trigger { moment, .. }) = &fault.on else { return text };
-        // The engine knows a trigger point only by its name.
-        text.replacen(&format!("reaches {moment}"), &describe_trigger_point(moment), 1)
+        shown.describe_with(&|node| self.name_of(node), describe_trigger_point)
     }
 
     fn node_name(&self, node: NodeId) -> String {
         self.name_of(node)
-    }
-
-    fn shrink(shrinker: &mut Shrinker<Plan>) {
-        shrinking::shrink(shrinker);
-    }
-
-    fn drop_checkpoints() {
-        drop_checkpoints();
-        simulation::end_job_process();
-    }
-
-    fn rerun(self: &Arc<Self>) -> Result<Outcome, String> {
-        let run = self.simulate(RunMode::FromCheckpoint { common: None });
-        run.map(|run| run.outcome).map_err(|error| error.to_string())
-    }
-
-    fn run_traced(self: &Arc<Self>, next: &[&Plan]) -> Result<Outcome, Error> {
-        // Each checkpoint has a copy of the trace. So the likeliest twin gets one, and the others share one.
-        let times = next.iter().map(|twin| self.parts_from(twin));
-        let checkpoint_times = times.clone().take(1).chain(times.min()).collect();
-        Ok(self.simulate(RunMode::Traced { checkpoint_times })?.outcome)
-    }
-
-    /// It has no recording: a run from a checkpoint does not know which files its past has read.
-    fn run_twin(self: &Arc<Self>) -> Result<Outcome, Error> {
-        self.check()?;
-        let mode = RunMode::Traced { checkpoint_times: BTreeSet::new() };
-        Ok(self.simulate_with_output(mode)?.outcome)
-    }
-
-    fn without_one_entry(&self) -> impl Iterator<Item = (String, Plan)> {
-        let without_action = (0..self.actions.len()).rev().map(|at| {
-            let mut less = self.clone();
-            let action = less.actions.remove(at);
-            (action.describe(&self.name_of(action.node)), less)
-        });
-        without_action.chain((0..self.stalls.len()).rev().map(|at| {
-            let mut less = self.clone();
-            let stall = less.stalls.remove(at);
-            (stall.describe(&self.name_of(stall.node)), less)
-        }))
     }
 
     /// The report of a test shows its threads and its code. Steps add to that only if the test has

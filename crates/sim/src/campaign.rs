@@ -1,17 +1,18 @@
 //! Makes a [`Scenario`] a subject of the engine's [campaign], and names its types for scenarios.
 
-use std::sync::atomic::AtomicBool;
+mod deprecated;
 
 #[doc(hidden)]
 pub use quorate_cluster::feature_pairs;
 pub use quorate_cluster::{PAIR_PREFIX, pairs};
 
+pub use self::deprecated::*;
 use crate::Seed;
+use crate::engine::campaign::subject::Subject;
 use crate::engine::campaign::{self, Limits};
 pub use crate::engine::campaign::{
     Ended, Finding, MAX_RUNS_FOR_MARKS, MergeError, Merged, Overlap, Plan, Record, RecordError,
-    Report, ScenarioReport, Shard, ShardError, Shortcoming, Tally, merge, resume, run,
-    uneven_shards,
+    Report, ScenarioReport, Shard, ShardError, Shortcoming, Tally, merge, uneven_shards,
 };
 use crate::generate::generate;
 use crate::scenario::Scenario;
@@ -31,18 +32,7 @@ pub type Failed = campaign::Failed<Schedule>;
 /// The function that a campaign calls after each counted run.
 pub type Observer<'a> = campaign::Observer<'a, Schedule>;
 
-/// The old name of [`resume`].
-#[deprecated(note = "it is called `resume`")]
-pub fn go_on(
-    report: Report,
-    options: &CampaignOptions,
-    stop: &AtomicBool,
-    observer: Observer<'_>,
-) -> Report {
-    resume(report, options, stop, observer)
-}
-
-impl campaign::Subject for Scenario {
+impl Subject for Scenario {
     type Schedule = Schedule;
 
     fn name(&self) -> &str {

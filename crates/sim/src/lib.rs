@@ -14,6 +14,7 @@
 
 pub mod artifacts;
 pub mod campaign;
+pub mod cluster;
 mod generate;
 pub mod repro;
 pub mod scenario;
@@ -29,12 +30,6 @@ pub mod consensus {
     pub use quorate_oracle::consensus::{
         Ballot, Consensus, Entry, LogChange, LogIndex, Role, Seen, State, Term, Violation,
     };
-}
-
-/// Quorate's members and their clients in a simulated world, run by a schedule.
-pub mod cluster {
-    pub use quorate_cluster::run::{Failure, FailureKind, Outcome, RunOptions, rewind, run};
-    pub use quorate_cluster::{ClientCounts, Connection, Frame, Message};
 }
 
 #[expect(deprecated, reason = "a released path")]

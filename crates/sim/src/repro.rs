@@ -4,9 +4,9 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_cluster::run::{self, Outcome, RunOptions};
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::{self, Outcome, RunOptions};
 use crate::engine::campaign::repro;
 pub use crate::engine::campaign::repro::{Expected, FORMAT, Program, ReproError};
 use crate::schedule::Schedule;
@@ -47,7 +47,7 @@ impl Repro {
     /// # Errors
     /// If the file is unreadable or invalid; the error names file, line and remedy.
     pub fn read(path: &Path) -> Result<Repro, ReproError> {
-        repro::read(path).map(Repro::of)
+        repro::load(path).map(Repro::of)
     }
 
     /// Reads a repro from the text of `file`.
@@ -55,7 +55,7 @@ impl Repro {
     /// # Errors
     /// If the text is not a repro file; the error names file, line and remedy.
     pub fn parse(file: &str, text: &str) -> Result<Repro, DocumentError> {
-        repro::parse(file, text).map(Repro::of)
+        repro::decode(file, text).map(Repro::of)
     }
 
     fn of((schedule, expected): (Schedule, Expected)) -> Repro {
@@ -67,7 +67,7 @@ impl Repro {
     /// # Panics
     /// Never for a schedule that can be run: its numbers fit TOML's.
     pub fn to_text(&self) -> String {
-        repro::to_text(&*self.schedule, &self.expected)
+        repro::encode(&*self.schedule, &self.expected)
     }
 
     /// Writes the file.
@@ -83,7 +83,7 @@ impl Repro {
     /// # Errors
     /// If the schedule is invalid.
     pub fn replay(&self, file: &str, options: RunOptions) -> Result<Replay, ReproError> {
-        let outcome = run::run(&self.schedule, options)
+        let outcome = cluster::run(&self.schedule, options)
             .map_err(|reason| ReproError::Impossible { file: file.to_owned(), reason })?;
         let violation = outcome.failure.as_ref().map(|failure| &failure.violation);
         Ok(Replay {

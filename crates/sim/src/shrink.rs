@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_cluster::run::{self, Failure, Outcome, RunOptions};
-
+use crate::cluster::{self, Failure, Outcome, RunOptions};
 use crate::engine::campaign;
 pub use crate::engine::campaign::ShrinkLimits;
 pub use crate::engine::minimize;
@@ -44,7 +43,7 @@ pub fn shrink(
     limits: ShrinkLimits,
 ) -> Result<Shrunk, String> {
     let shrunk =
-        campaign::try_shrink(schedule, failure, limits).map_err(|error| error.to_string())?;
+        campaign::shrink_schedule(schedule, failure, limits).map_err(|error| error.to_string())?;
     if shrunk.failure.is_nondeterminism() {
         return Err(format!(
             "the schedule of {} with seed {} does not fail with {} when it is run again",
@@ -52,7 +51,7 @@ pub fn shrink(
         ));
     }
     let campaign::Shrunk { schedule, failure, reruns, passing, .. } = shrunk;
-    let traced = |schedule| run::run(&schedule, RunOptions { trace: true });
+    let traced = |schedule| cluster::run(&schedule, RunOptions { trace: true });
     let passing =
         passing.and_then(|(without, it)| Some(Passing { without, outcome: traced(it).ok()? }));
     Ok(Shrunk { outcome: traced(Arc::clone(&schedule))?, schedule, failure, reruns, passing })

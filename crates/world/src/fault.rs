@@ -259,18 +259,6 @@ fn is_first(times: &u32) -> bool {
     *times == first()
 }
 
-impl fmt::Display for Trigger {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ending = match (self.times % 100, self.times % 10) {
-            (11..=13, _) | (_, 0 | 4..) => "th",
-            (_, 1) => "st",
-            (_, 2) => "nd",
-            (_, 3) => "rd",
-        };
-        write!(f, "the {}{ending} time that any node reaches {}", self.times, self.moment)
-    }
-}
-
 /// A part of a file that a fault may damage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exposed {

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_sim::Seed;
-use quorate_sim::engine::campaign::{FailureKind, RunOptions, Schedule as _};
+use quorate_sim::engine::campaign::FailureKind;
+use quorate_sim::engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_sim::engine::stopwatch::CpuStopwatch;
 use quorate_sim::scenario::Scenario;
 use serde_json::json;
@@ -30,7 +31,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let scenario = &scenarios[name];
         let cpu = CpuStopwatch::start();
         let schedule = Arc::new(quorate_sim::generate(scenario, Seed(seed)));
-        let outcome = schedule.try_run(RunOptions::default())?;
+        let outcome = schedule.run(RunFor::Verdict)?;
         let failure = outcome.failure.filter(|it| it.kind != FailureKind::Undecided);
         let mut line = json!({
             "scenario": name,

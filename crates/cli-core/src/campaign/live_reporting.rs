@@ -9,9 +9,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_engine::Seed;
+use quorate_engine::campaign::subject::{Store as _, Subject};
 use quorate_engine::campaign::{
-    CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Schedule, Searches,
-    ShrinkLimits, Subject, investigate, write_repro,
+    CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Searches, ShrinkLimits,
+    investigate_failure, write_schedule,
 };
 use quorate_engine::stopwatch::{Stopwatch, process_time};
 use quorate_history::program_name::quorate;
@@ -213,9 +214,9 @@ impl<'a, S: Subject> Observer<'a, S> {
             finding.others.last().filter(|_| finding.others.len() <= MAX_OTHER_REPROS)?;
         let batch =
             self.campaign.options.batches.iter().find(|it| it.scenario.name() == scenario)?;
-        let found = self.campaign.searches.take_failure(&*batch.scenario)?;
+        let found = self.campaign.searches.take_found(&*batch.scenario)?;
         let folder = finding.repro.as_ref()?.with_file_name("others");
-        Some(write_repro(&found, &folder, &build_info::current()))
+        Some(write_schedule(&found, &folder, &build_info::current()))
     }
 
     /// Prints a line for each scenario that is done, if there are several.
@@ -295,8 +296,9 @@ impl<'a, S: Subject> Observer<'a, S> {
             limits.reruns = 1;
         }
         let watch = Stopwatch::start();
-        let written =
-            self.interrupt.cancelling(|| investigate(found, out, limits, &build_info::current()));
+        let written = self
+            .interrupt
+            .cancelling(|| investigate_failure(found, out, limits, &build_info::current()));
         let finding = report.failures.last_mut().expect("it was just found");
         if let Ok(written) = &written {
             // The report shows the shrunk failure, as the files do.
@@ -310,7 +312,7 @@ impl<'a, S: Subject> Observer<'a, S> {
                 self.interrupt.cancelling(|| reporter.failure(subject, report, written))
             }
             (Ok(written), None) => written.to_string(),
-            (Err(_), _) => found.to_string(),
+            (Err(_), _) => found.heading(),
         };
         self.progress.suspend(|| self.print_last_failure(report, &text));
         if let Ok(written) = &written

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{
-    Ended, MergeError, Merged, Overlap, Record, Report, Subject, merge, uneven_shards,
+    Ended, MergeError, Merged, Overlap, Record, Report, merge, uneven_shards,
 };
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;

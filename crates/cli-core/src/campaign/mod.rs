@@ -27,9 +27,9 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Args};
 use quorate_engine::Seed;
+use quorate_engine::campaign::subject::{Store as _, Subject};
 use quorate_engine::campaign::{
-    self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Searches, Shard,
-    ShardError, Subject,
+    self, Batch, CampaignOptions, Ended, Plan, Record, Report, Searches, Shard, ShardError,
 };
 
 pub use self::counted_runs::list_lines;
@@ -265,7 +265,7 @@ pub fn run_with<S: Subject + 'static>(
         } else {
             output.message(format_args!("continuing with {file} after {done}"));
         }
-        if S::Schedule::SUBJECT == "run" {
+        if S::TESTS_HOST_PROGRAMS {
             output.message(
                 "its earlier runs still count: if a tested program has changed, start a \
                     new campaign",
@@ -280,7 +280,7 @@ pub fn run_with<S: Subject + 'static>(
     observer.begin(&report);
     let on_run = &mut |report: &mut _, failed| observer.on_run(report, failed);
     let Campaign { searches, options, .. } = &campaign;
-    let ran = campaign::try_run(&mut report, searches, options, interrupt.flag(), on_run);
+    let ran = options.resume(&mut report, searches, interrupt.flag(), on_run);
     let ran = ran.map_err(|error| {
         let program = build_info::current();
         let out = &campaign.out;
@@ -348,7 +348,7 @@ fn begin<S: Subject>(
     let options = options(&plan, runs, find, from, shard, args.jobs, &out)?;
     let max_wait = args.wait.unwrap_or(DEFAULT_WAIT);
     let fresh = Campaign {
-        report: Report::new(&options),
+        report: Report::empty(&options),
         searches: Searches::default(),
         plan,
         runs,

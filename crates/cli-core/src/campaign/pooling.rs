@@ -10,9 +10,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{io, iter, thread};
 
-use quorate_engine::campaign::{
-    CampaignOptions, Program, Report, Search, Searches, Shard, Subject,
-};
+use quorate_engine::campaign::subject::Subject;
+use quorate_engine::campaign::{CampaignOptions, Program, Report, Search, Searches, Shard};
 use quorate_engine::stopwatch::Stopwatch;
 use quorate_engine::{Seed, files};
 use serde::{Deserialize, Serialize};
@@ -110,7 +109,7 @@ impl Pooling {
         };
         let runs = report.scenarios[scenario].runs.seeds;
         self.runs[scenario] = runs;
-        if !options.batches[scenario].scenario.is_guided() {
+        if options.batches[scenario].scenario.guide().is_none() {
             return Ok(());
         }
         let mut rounds = round_ends_until(runs);

@@ -1,6 +1,7 @@
 //! Lets a command report a campaign in words of its own.
 
-use quorate_engine::campaign::{FailureReport, Finding, Report, Subject};
+use quorate_engine::campaign::subject::Subject;
+use quorate_engine::campaign::{Finding, Investigation, Report};
 use serde_json::Value;
 
 use super::coverage::Covered;
@@ -11,7 +12,7 @@ pub trait Reporter<S: Subject> {
     fn command(&self) -> &'static str;
 
     /// Examines the last of the report's failures, and returns its text. ^C cancels its runs.
-    fn failure(&self, subject: &S, report: &Report, written: &FailureReport<S::Schedule>)
+    fn failure(&self, subject: &S, report: &Report, written: &Investigation<S::Schedule>)
     -> String;
 
     /// Adds fields to the line of a failure's first run.

@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use clap::Args;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{
-    self, Expected, Failure, Outcome, RunOptions, Schedule, Subject, repro,
-};
+use quorate_engine::campaign::subject::{Schedule, Subject};
+use quorate_engine::campaign::{self, Expected, Failure, Outcome, RunOptions, repro};
 use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
@@ -47,7 +46,7 @@ impl RunArgs {
             return Ok((find(path)?.schedule(seed), None));
         }
         let word = shell_path(path);
-        match repro::read(&repro_file(path)) {
+        match repro::load(&repro_file(path)) {
             Ok((schedule, expected)) => Ok((schedule, Some(expected))),
             Err(_) if find(path).is_ok() => Err(Error::with_remedy(
                 format!("{} is a scenario, and stands for many schedules", path.display()),
@@ -122,7 +121,7 @@ impl<'a, S: Schedule> Replay<'a, S> {
         };
         let outcome = outcome.map_or_else(|| run(args.out.is_some()), Ok)?;
         if let Some(out) = &args.out {
-            campaign::write(out, &*schedule, &outcome, &program)
+            campaign::write_run(out, &*schedule, &outcome, &program)
                 .map_err(|error| cannot_write(out, &error))?;
         }
         Ok(Replay { args, schedule, outcome, expected })
@@ -248,5 +247,5 @@ pub(super) fn run_schedule(
     path: &Path,
     trace: bool,
 ) -> Result<Outcome, Error> {
-    schedule.try_run(RunOptions { trace }).map_err(|error| error.about(path.display()))
+    schedule.run(RunOptions { trace }.into()).map_err(|error| error.about(path.display()))
 }

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use quorate_engine::campaign::{
-    Expected, FailureReport, Found, Schedule, ShrinkLimits, investigate,
-};
+use quorate_engine::campaign::subject::Schedule;
+use quorate_engine::campaign::{Expected, Found, Investigation, ShrinkLimits, investigate_failure};
 use quorate_engine::stopwatch::Stopwatch;
 use quorate_history::Error;
 
@@ -48,7 +47,7 @@ pub fn run<S: Schedule>(
     args: &ShrinkArgs,
     schedule: S,
     expected: Expected,
-    describe: fn(&FailureReport<S>) -> String,
+    describe: fn(&Investigation<S>) -> String,
     output: &Output,
 ) -> Result<Exit, Error> {
     let name = args.repro.display();
@@ -76,8 +75,8 @@ pub fn run<S: Schedule>(
     let limits = ShrinkLimits { reruns: args.reruns.get(), steps: u64::MAX, time: args.time_limit };
     let found = Found::new(schedule, failure);
     let watch = Stopwatch::start();
-    let written =
-        interrupt.cancelling(|| investigate(&found, &args.out, limits, &build_info::current()));
+    let written = interrupt
+        .cancelling(|| investigate_failure(&found, &args.out, limits, &build_info::current()));
     drop(progress);
     let report = written.map_err(|error| match error.downcast::<Error>() {
         Ok(cannot_run) => cannot_run,

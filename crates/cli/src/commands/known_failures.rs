@@ -2,7 +2,8 @@
 
 use clap::Args;
 use quorate_cli_core::campaign::CampaignArgs;
-use quorate_engine::campaign::{KNOWN_FAILURE_PREFIX, Record, Subject as _};
+use quorate_engine::campaign::subject::Subject as _;
+use quorate_engine::campaign::{KNOWN_FAILURE_PREFIX, Record};
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run::Cluster;

@@ -1,6 +1,6 @@
 //! Shrinks a failing schedule to a smaller one that fails in the same way.
 //!
-//! The [engine](campaign::try_shrink) runs the candidates, and this module chooses them. The search
+//! The [engine](campaign::shrink_schedule) runs the candidates, and this module chooses them. The search
 //! first removes the special settings of the run, as many at once as it can, and lowers those that
 //! stay. It removes most operations while the faults are still there, since the runs get cheaper,
 //! and since faults give a failure more chances. Then it removes faults, the plans of the operator,

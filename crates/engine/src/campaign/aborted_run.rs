@@ -8,11 +8,10 @@ use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 
 use super::jobs::task::schedule_of;
-use super::{
-    CampaignOptions, Program, Report, Schedule, Searches, Subject, name_of_next_run, write,
-};
+use super::subject::{RunFor, Schedule, Store as _, Subject};
+use super::{CampaignOptions, Program, Report, Searches, write_run};
 
-/// Writes the run at which [`try_run`](super::try_run) has ended with `error` into a folder below
+/// Writes the run at which a campaign has ended with `error` into a folder below
 /// `out`. Returns the error with the name of that folder.
 pub fn save_aborted<S: Subject>(
     error: Error,
@@ -25,8 +24,8 @@ pub fn save_aborted<S: Subject>(
     // The report has all runs before that one.
     let Some(task) = options.queue(report).next() else { return error };
     let subject = &*options.batches[task.batch].scenario;
-    let lineage = subject.is_guided().then(|| searches.wait_for(subject.name(), task)).flatten();
-    let name = name_of_next_run(subject.name(), task, searches, options);
+    let lineage = subject.guide().and_then(|_| searches.wait_for(subject.name(), task));
+    let name = options.name_of_next_run(task, searches);
     let schedule = Arc::new(schedule_of(subject, lineage.as_ref(), task.seed).with_run_name(name));
     let folder = out.join(name.file_name(subject.name()));
     write_aborted(error, &schedule, &folder, program)
@@ -40,9 +39,9 @@ pub fn write_aborted<S: Schedule>(
     folder: &Path,
     program: &Program,
 ) -> Error {
-    let Some(outcome) = schedule.run_until_error() else { return error };
+    let Ok(outcome) = schedule.run(RunFor::PostMortem) else { return error };
     let shown = shell_path(folder);
-    if let Err(why) = write(folder, &**schedule, &outcome, program) {
+    if let Err(why) = write_run(folder, &**schedule, &outcome, program) {
         error.what += &format!("\n  The run cannot be saved in {shown}: {why}");
         return error;
     }

@@ -5,10 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_history::OperationId;
 use quorate_history::user_text::shell_word;
+use quorate_history::{Error, OperationId};
 use serde::{Deserialize, Serialize};
 
+use crate::campaign::subject::{self, Describe, RunFor, Schedule, Shrink, Store};
 use crate::campaign::{self, Expected, FailureKind, Limits, RunOptions, ShrinkLimits, Shrinker};
 use crate::{ScheduledFault, Seed, WorldTime, minimize};
 
@@ -144,7 +145,7 @@ impl PartialEq for TestPlan<'_> {
     }
 }
 
-impl<'a> campaign::Subject for Test<'a> {
+impl<'a> subject::Subject for Test<'a> {
     type Schedule = TestPlan<'a>;
 
     fn name(&self) -> &str {
@@ -166,16 +167,9 @@ impl<'a> campaign::Subject for Test<'a> {
     }
 }
 
-impl campaign::Schedule for TestPlan<'_> {
-    const SUBJECT: &'static str = "fuzz";
-    const FILE: &'static str = "plan";
-
-    fn origin(&self) -> (&str, Seed) {
-        (self.test.name, self.seed)
-    }
-
-    fn run(self: &Arc<Self>, options: RunOptions) -> Result<campaign::Outcome, String> {
-        let mut outcome = self.test.subject.outcome(&self.plan, options);
+impl Schedule for TestPlan<'_> {
+    fn run(self: &Arc<Self>, purpose: RunFor<'_, Self>) -> Result<campaign::Outcome, Error> {
+        let mut outcome = self.test.subject.outcome(&self.plan, purpose.options());
         // The test goes on after an undecided history, and counts it among those that prove
         // nothing.
         if outcome.failure.take_if(|failure| failure.kind == FailureKind::Undecided).is_some() {
@@ -183,17 +177,35 @@ impl campaign::Schedule for TestPlan<'_> {
         }
         Ok(outcome)
     }
+}
 
+impl Store for TestPlan<'_> {
+    const SUBJECT: &'static str = "fuzz";
+    const FILE: &'static str = "plan";
+
+    fn origin(&self) -> (&str, Seed) {
+        (self.test.name, self.seed)
+    }
+
+    fn to_text(&self, _: &Expected) -> String {
+        toml::to_string(&self.plan).expect("a plan is data")
+    }
+
+    fn replay_command(&self, file: &Path) -> String {
+        let Test { name, is_test, .. } = self.test;
+        let name = shell_word(name);
+        let command = if is_test { format!("test {name} -- --exact") } else { "run".to_owned() };
+        format!("QUORATE_REPLAY={} cargo {command}", shell_word(file))
+    }
+}
+
+impl Shrink for TestPlan<'_> {
     fn faults(&self) -> &[ScheduledFault] {
         &self.plan.faults
     }
 
     fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
         &mut self.plan.faults
-    }
-
-    fn to_text(&self, _: &Expected) -> String {
-        toml::to_string(&self.plan).expect("a plan is data")
     }
 
     fn shrink(shrinker: &mut Shrinker<Self>) {
@@ -208,11 +220,6 @@ impl campaign::Schedule for TestPlan<'_> {
         });
         shrinker.shorten_faults();
     }
-
-    fn replay_command(&self, file: &Path) -> String {
-        let Test { name, is_test, .. } = self.test;
-        let name = shell_word(name);
-        let command = if is_test { format!("test {name} -- --exact") } else { "run".to_owned() };
-        format!("QUORATE_REPLAY={} cargo {command}", shell_word(file))
-    }
 }
+
+impl Describe for TestPlan<'_> {}

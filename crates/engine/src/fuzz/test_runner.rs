@@ -17,7 +17,8 @@ use quorate_judge::text::plural;
 
 use super::campaign_adapter::{Test, TestPlan};
 use super::{Failure, Found, Subject};
-use crate::campaign::{self, Program, Report, Schedule as _, ShrinkLimits, Subject as _};
+use crate::campaign::subject::{RunFor, Schedule as _, Shrink as _, Subject as _};
+use crate::campaign::{self, Program, Report, ShrinkLimits};
 use crate::{Seed, document, files};
 
 /// Runs this many seeds on all processors, and begins none after `within`. Prints what they did.
@@ -49,7 +50,7 @@ pub(super) fn run_from(subject: &impl Subject, first: Seed, seeds: u64, within: 
                 plural(seeds, "seed")
             ),
         );
-        let (report, found) = campaign::until_failure(test, first, seeds, within);
+        let (report, found) = campaign::find_failure(test, first, seeds, within);
         if found.is_none() {
             assert!(!report.proves_nothing(), "{}\n{}", report.summary(), ADVICE);
             say(test, &report.summary());
@@ -61,13 +62,13 @@ pub(super) fn run_from(subject: &impl Subject, first: Seed, seeds: u64, within: 
     };
     let Some(found) = found else { return };
     let (seed, had) = (found.schedule.seed, found.schedule.faults().len());
-    let text = match campaign::investigate(&found, &out, limits, &Program::default()) {
+    let text = match campaign::investigate_failure(&found, &out, limits, &Program::default()) {
         Ok(report) if report.failure.is_nondeterminism() => format!("seed {seed} fails: {report}"),
         Ok(report) => {
             let left = report.schedule.faults().len();
             format!("seed {seed} fails, with {left} of its {had} faults: {report}")
         }
-        Err(error) => format!("seed {seed} fails: {found}\n{}: {error}", out.display()),
+        Err(error) => format!("seed {seed} fails: {}\n{}: {error}", found.heading(), out.display()),
     };
     panic!("{}", printable(&text));
 }
@@ -87,12 +88,12 @@ pub fn find(
 ) -> Option<Found> {
     let thread = thread::current();
     let test = Test { subject, name: thread.name().unwrap_or("fuzz"), is_test: false };
-    let (report, found) = campaign::until_failure(test, Seed(first), seeds, within);
+    let (report, found) = campaign::find_failure(test, Seed(first), seeds, within);
     if found.is_none() && !Report::shortcomings(&report).is_empty() {
         say(test, &report.summary());
     }
     let campaign::Found { schedule, failure } = found?;
-    let shrunk = campaign::try_shrink(&*schedule, &failure, test.limits().shrink).ok()?;
+    let shrunk = campaign::shrink_schedule(&*schedule, &failure, test.limits().shrink).ok()?;
     Some(Found {
         seed: schedule.seed.0,
         faults: schedule.faults().len(),
@@ -106,7 +107,7 @@ pub(super) fn replay<'a>(test: Test<'a>, file: &str) -> Option<campaign::Found<T
     let text = files::read(Path::new(file)).unwrap_or_else(|error| panic!("{file}: {error}"));
     let plan: super::Plan = document::read(file, &text).unwrap_or_else(|error| panic!("{error}"));
     let schedule = Arc::new(TestPlan { test, seed: plan.noise_seed, plan });
-    let failure = schedule.run(Default::default()).ok().and_then(|outcome| outcome.failure);
+    let failure = schedule.run(RunFor::Verdict).ok().and_then(|outcome| outcome.failure);
     if failure.is_none() {
         say(test, &format!("{file}: no violation"));
     }

@@ -236,7 +236,7 @@ fn undecided_histories_fail_a_campaign_only_if_most_are() {
     let campaign = |every| {
         let test =
             campaign_adapter::Test { subject: &Undecided(every), name: "test", is_test: true };
-        campaign::until_failure(test, Seed(1), 20, None).0
+        campaign::find_failure(test, Seed(1), 20, None).0
     };
     assert!(campaign(1).proves_nothing() && !campaign(10).proves_nothing());
     let summary = campaign(10).summary();
@@ -251,7 +251,7 @@ fn a_summary_counts_seeds_answers_and_faults() {
     let subject = &reader(Flaw::None);
     let summary = |seeds| {
         let test = campaign_adapter::Test { subject, name: "test", is_test: true };
-        campaign::until_failure(test, Seed(1), seeds, None).0.summary()
+        campaign::find_failure(test, Seed(1), seeds, None).0.summary()
     };
     assert_snapshot!(summary(20), @"
     20 seeds, 0 of them run twice; 1,332 events; 1,220 of 1,220 operations answered

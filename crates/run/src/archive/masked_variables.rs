@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use quorate_engine::campaign::{RunOptions, Schedule as _};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_history::Error;
 
 use crate::Plan;
@@ -24,9 +24,8 @@ pub(super) fn with_masks(plan: &Plan) -> Result<Plan, Error> {
     if names.is_empty() {
         return Ok(plan);
     }
-    let trace_of = |plan: &Plan| {
-        Arc::new(plan.clone()).try_run(RunOptions::default()).map(|outcome| outcome.trace_hash)
-    };
+    let trace_of =
+        |plan: &Plan| Arc::new(plan.clone()).run(RunFor::Verdict).map(|outcome| outcome.trace_hash);
     let wanted = trace_of(&plan)?;
     let (single, others): (Vec<_>, Vec<_>) =
         names.into_iter().partition(|name| OFTEN_NEEDED.contains(&name.as_str()));

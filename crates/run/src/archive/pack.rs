@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use quorate_engine::campaign::{Expected, Outcome, Program, RunOptions, Schedule as _};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _};
+use quorate_engine::campaign::{Expected, Outcome, Program};
 use quorate_history::Error;
 use quorate_image::Image;
 use quorate_linux::host_files::{Attributes, HostFiles, MAX_LINKS, Use};
@@ -54,7 +55,7 @@ pub fn try_pack(
     // A test inherits its `PATH` like any other variable.
     let path = if plan.test.is_some() { plan.path.clone() } else { Some(plan.search_path()) };
     let plan = Arc::new(Plan { host, path, ..with_masks(plan)? });
-    let outcome = plan.try_run(RunOptions::default())?;
+    let outcome = plan.run(RunFor::Verdict)?;
     let expected = Expected::new(outcome.failure.as_ref(), outcome.trace_hash, program);
     if expected.violation.as_deref() != violation {
         let in_words = |it: Option<&str>| it.map_or("passes".into(), |it| format!("violates {it}"));
@@ -73,8 +74,7 @@ pub fn try_pack(
     let trial = tempfile::tempdir().map_err(|it| {
         Error::with_remedy(format!("cannot try the archive: {it}"), "check TMPDIR")
     })?;
-    let again =
-        Arc::new(try_unpack(file.path(), trial.path())?.plan).try_run(RunOptions::default())?;
+    let again = Arc::new(try_unpack(file.path(), trial.path())?.plan).run(RunFor::Verdict)?;
     if again.trace_hash != outcome.trace_hash {
         return Err(Error::with_remedy(
             format!(

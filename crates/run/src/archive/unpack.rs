@@ -58,7 +58,7 @@ pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
     };
     let Extracted { manifest, repro: text, host, images } =
         extract(archive, folder).map_err(failed)?;
-    let (mut plan, expected) = repro::parse::<Plan>(&format!("{name}/{REPRO}"), &text)?;
+    let (mut plan, expected) = repro::decode::<Plan>(&format!("{name}/{REPRO}"), &text)?;
     for wanted in plan.images_mut() {
         let image = images.iter().find(|image| image.digest == wanted.digest);
         let lacking = || failed(io::Error::other(format!("it lacks the image {}", wanted.name)));

@@ -9,9 +9,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use quorate_engine::Count;
-use quorate_engine::campaign::{
-    self, Outcome, Program, RunOptions, Schedule as _, ShrinkLimits, Signature,
-};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _};
+use quorate_engine::campaign::{self, Outcome, Program, ShrinkLimits, Signature};
 use quorate_linux::machine_settings::FileSystem;
 
 use crate::Plan;
@@ -47,7 +46,7 @@ pub(crate) fn report(
         let variant = Arc::new(variant);
         let Some(rerun) = run_variant(&variant, &signature) else { break };
         if rerun.signature().as_ref() == Some(&signature) {
-            campaign::write(&folder.join(FOLDER), &*variant, &rerun, program)?;
+            campaign::write_run(&folder.join(FOLDER), &*variant, &rerun, program)?;
             let text = "It fails on ext4 too: the folder `ext4` beside the repro has such a run.";
             return Ok(Some(text.to_owned()));
         }
@@ -78,5 +77,5 @@ fn run_variant(variant: &Arc<Plan>, signature: &Signature) -> Option<Outcome> {
         }
         drop_checkpoints();
     }
-    variant.try_run(RunOptions { trace: true }).ok()
+    variant.run(RunFor::Trace).ok()
 }

@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crc32c::Crc32cWriter;
-use quorate_engine::campaign::{FailureKind, Outcome, RunOptions, Schedule as _};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _};
+use quorate_engine::campaign::{FailureKind, Outcome};
 use quorate_linux::host_files::{HostFiles, Use};
 use serde::{Deserialize, Serialize};
 
@@ -230,7 +231,7 @@ impl Recording {
 
     fn new_files(&self, plan: &Plan) -> Vec<Change> {
         let plan = Arc::new(plan.noting_files());
-        let Ok(outcome) = plan.try_run(RunOptions::default()) else { return Vec::new() };
+        let Ok(outcome) = plan.run(RunFor::Verdict) else { return Vec::new() };
         let names = Recording::of(&plan, &outcome).files.into_keys();
         let new = names.filter(|name| !self.files.contains_key(name));
         new.map(|name| Change::NewFile { name }).collect()

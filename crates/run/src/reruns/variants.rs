@@ -8,7 +8,8 @@
 
 use std::sync::Arc;
 
-use quorate_engine::campaign::{Failure, Outcome, RunName, RunOptions, Schedule as _};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _};
+use quorate_engine::campaign::{Failure, Outcome, RunName};
 use quorate_engine::quantity::Within;
 use quorate_engine::{Cancellation, Nanos, NoiseSeed, ScheduledFault, Seed, Stream, WorldTime};
 use quorate_linux::machine_settings::Preemption;
@@ -52,10 +53,10 @@ pub fn search_variants(
     let profile = plan.profile();
     for number in (1..=count).take_while(|_| !Cancellation::current().is_due()) {
         let variant = Arc::new(plan.variant_by(number, profile.as_ref()));
-        let Ok(mut outcome) = variant.rerun() else { continue };
+        let Ok(mut outcome) = variant.run(RunFor::QuickVerdict) else { continue };
         // A checkpoint is only a shortcut, so the run from the start is the one that counts.
         if is_wanted(&outcome) && outcome.is_from_checkpoint {
-            let Ok(again) = variant.try_run(RunOptions::default()) else { continue };
+            let Ok(again) = variant.run(RunFor::Verdict) else { continue };
             outcome = again;
         }
         nearby.runs += 1;
@@ -184,7 +185,8 @@ mod tests {
     fn variants_are_valid_and_have_only_the_stored_faults_in_their_order() {
         let text = "[nodes]\ncount = 3\ncommand = 'server'";
         let cluster = Cluster::from_text(Path::new("cluster.toml"), text).unwrap();
-        let faults = |plan: &Plan| Vec::from_iter(plan.faults().iter().map(|it| it.fault.clone()));
+        let faults =
+            |plan: &Plan| Vec::from_iter(plan.world.faults.iter().map(|it| it.fault.clone()));
         for plan in (0..20).map(|seed| cluster.plan(Seed(seed))) {
             for number in 1..=16 {
                 let variant = plan.variant(number);
@@ -194,7 +196,7 @@ mod tests {
                 assert_eq!(variant.start() == plan.variant(1).start(), number < VARIANTS_PER_START);
                 let stored = faults(&plan);
                 assert!(faults(&variant).chunks(stored.len().max(1)).all(|round| round == stored));
-                assert!(variant.faults().is_sorted_by_key(|fault| fault.at));
+                assert!(variant.world.faults.is_sorted_by_key(|fault| fault.at));
             }
         }
     }

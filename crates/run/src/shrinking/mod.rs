@@ -3,7 +3,8 @@
 mod stalls;
 mod times;
 
-use quorate_engine::campaign::{Schedule as _, Shrinker};
+use quorate_engine::campaign::Shrinker;
+use quorate_engine::campaign::subject::Shrink as _;
 use quorate_engine::{NodeConfig, WorldTime, minimize};
 
 use crate::Plan;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use insta::assert_snapshot;
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{RunOptions, Schedule as _, Subject as _};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_run::Cluster;
 
 use crate::simulated_linux::script;
@@ -42,7 +42,7 @@ fn a_program_beyond_a_limit_is_named() {
     let refusal = |command: &str, memory: &str| {
         let nodes = format!("[nodes]\ncommand = '{command}'\nmemory_size = '{memory}'");
         let plan = cluster(&format!("{nodes}\n[faults]")).schedule(Seed(1));
-        Arc::new(plan).run(RunOptions::default()).unwrap_err()
+        Arc::new(plan).run(RunFor::Verdict).unwrap_err().to_string()
     };
     assert_has(&refusal("yes", "1GiB"), &["n0, `yes`", "2 million lines"]);
     assert_has(&refusal("{quorate} @probe starts-threads", "1GiB"), &["`programs-", "2048"]);

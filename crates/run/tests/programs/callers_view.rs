@@ -6,7 +6,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::{Program, RunOptions, Schedule as _, Subject as _};
+use quorate_engine::campaign::Program;
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_engine::{Nanos, Seed};
 use quorate_run::Cluster;
 use quorate_run::archive::{try_pack, try_unpack};
@@ -81,7 +82,7 @@ fn an_archive_has_only_those_of_the_callers_values_that_were_asked_for() {
 
         drop(home);
         let plan = Arc::new(try_unpack(&archive, elsewhere.path()).unwrap().plan);
-        let replayed = plan.run(RunOptions { trace: true }).unwrap();
+        let replayed = plan.run(RunFor::Trace).unwrap();
         assert_eq!(output(&replayed), ["old"]);
         assert_eq!(replayed.trace_hash, packed.outcome.trace_hash);
     }

@@ -1,9 +1,8 @@
 //! A campaign seldom settles, raises no false alarm by that, and counts only its own work.
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::{
-    ANSWERED, FailureKind, NEW_FAULT_NS, NEW_START, RunName, Schedule as _, Subject as _,
-};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
+use quorate_engine::campaign::{ANSWERED, FailureKind, NEW_FAULT_NS, NEW_START, RunName};
 use quorate_engine::{Nanos, Seed};
 use quorate_run::Cluster;
 
@@ -32,7 +31,7 @@ fn slow_node(settings: &str) -> Cluster {
 fn a_check_that_needs_a_settled_cluster_raises_no_false_alarm() {
     let cluster = slow_node("check = 'test -e /tmp/late'");
     let abridged = (2..12).find_map(|seed| cluster.schedule(Seed(seed)).abridged()).unwrap();
-    assert!(std::sync::Arc::new(abridged).run(Default::default()).unwrap().failure.is_some());
+    assert!(std::sync::Arc::new(abridged).run(RunFor::Verdict).unwrap().failure.is_some());
     let (found, report, _) = search(&cluster, 12, 1);
     assert!(found.is_none() && report.total().empty.is_empty(), "{found:?}");
 }
@@ -46,7 +45,7 @@ fn a_crash_that_an_early_check_provokes_is_reported_and_replays() {
     let found = search(&cluster, 12, 1).0.expect("the node ends");
     assert_eq!(found.failure.violation, "NodeEnded");
     assert!(matches!(found.schedule.run_name(), RunName::InCampaign { .. }));
-    assert_eq!(found.schedule.run(Default::default()).unwrap().failure, Some(found.failure));
+    assert_eq!(found.schedule.run(RunFor::Verdict).unwrap().failure, Some(found.failure));
 }
 
 fn a_server_that_is_back_once_the_cluster_has_settled_raises_no_false_alarm() {
@@ -56,7 +55,7 @@ fn a_server_that_is_back_once_the_cluster_has_settled_raises_no_false_alarm() {
          {quorate} @register none'",
     );
     let abridged = (2..12).find_map(|seed| cluster.schedule(Seed(seed)).abridged()).unwrap();
-    let early = std::sync::Arc::new(abridged).run(Default::default()).unwrap();
+    let early = std::sync::Arc::new(abridged).run(RunFor::Verdict).unwrap();
     assert_eq!(early.failure.unwrap().violation, "NodeEnded");
     let (found, ..) = search(&cluster, 12, 1);
     assert!(found.is_none(), "{found:?}");

@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{
-    Found, Program, RunOptions, Schedule as _, ShrinkLimits, Subject as _, investigate, repro,
-};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
+use quorate_engine::campaign::{Found, Program, ShrinkLimits, investigate_failure, repro};
 use quorate_run::{Cluster, Plan};
 
 use crate::{cluster, run, tests};
@@ -45,7 +44,7 @@ fn message(change: &str, reruns: u32, out: &Path) -> String {
     let (seed, failure) = (0..50).find_map(failing).expect("a seed fails");
     let found = Found::new(Arc::new(cluster.schedule(seed)), failure);
     let limits = ShrinkLimits { reruns, ..ShrinkLimits::default() };
-    investigate(&found, out, limits, &Program::default()).unwrap().failure.message
+    investigate_failure(&found, out, limits, &Program::default()).unwrap().failure.message
 }
 
 fn a_rename_that_ext4_loses_too_comes_with_such_a_run() {
@@ -56,8 +55,8 @@ fn a_rename_that_ext4_loses_too_comes_with_such_a_run() {
     let file = folder.join("ext4/repro.toml");
     let text = std::fs::read_to_string(&file).unwrap();
     assert!(text.contains("file_system = \"ext4\""), "{text}");
-    let (plan, _) = repro::parse::<Plan>("repro.toml", &text).unwrap();
-    let replayed = Arc::new(plan.read_from(&file)).run(RunOptions::default()).unwrap();
+    let (plan, _) = repro::decode::<Plan>("repro.toml", &text).unwrap();
+    let replayed = Arc::new(plan.read_from(&file)).run(RunFor::Verdict).unwrap();
     assert_eq!(replayed.failure.unwrap().violation, "NodeEnded");
 }
 
@@ -78,10 +77,10 @@ fn plans_with_other_losses_share_a_checkpoint_and_keep_their_own_runs() {
     let mut hashes = BTreeSet::new();
     for number in 0..12 {
         let text = text.replace("file_system =", &format!("loss_seed = {number}\nfile_system ="));
-        let plan = Arc::new(repro::parse::<Plan>("repro.toml", &text).unwrap().0);
-        let rerun = plan.rerun().unwrap();
+        let plan = Arc::new(repro::decode::<Plan>("repro.toml", &text).unwrap().0);
+        let rerun = plan.run(RunFor::QuickVerdict).unwrap();
         assert!(rerun.is_from_checkpoint || number == 0);
-        assert_eq!(rerun.trace_hash, plan.run(RunOptions::default()).unwrap().trace_hash);
+        assert_eq!(rerun.trace_hash, plan.run(RunFor::Verdict).unwrap().trace_hash);
         hashes.insert(rerun.trace_hash.to_string());
     }
     Plan::drop_checkpoints();

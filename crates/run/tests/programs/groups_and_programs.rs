@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{Schedule as _, Subject as _};
+use quorate_engine::campaign::subject::{Describe as _, Shrink as _, Subject as _};
 
 use crate::{cluster, output, run, tests};
 

@@ -6,7 +6,8 @@ use std::process::Command;
 use std::sync::{Arc, LazyLock};
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::{Schedule as _, Shrunk, Subject as _, try_shrink};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
+use quorate_engine::campaign::{Shrunk, shrink_schedule};
 use quorate_engine::{Nanos, Seed};
 use quorate_run::test_command::{Settings, prepare};
 use quorate_run::{Access, Cluster, Plan, Switch, WAKE_UP, search_variants};
@@ -70,7 +71,7 @@ pub(crate) fn test_of(words: &[&str]) -> Cluster {
 fn find_and_shrink(words: &[&str]) -> Shrunk<Plan> {
     let test = test_of(words);
     let found = search(&test, 400, 1).0.expect("a run fails");
-    try_shrink(&*found.schedule, &found.failure, test.limits().shrink).unwrap()
+    shrink_schedule(&*found.schedule, &found.failure, test.limits().shrink).unwrap()
 }
 
 /// Whether a store at the line with one comment has waited for a load at the line with another.
@@ -95,7 +96,7 @@ fn interleaving_of_many_writers_is_found_and_told_as_two_lines() {
 fn interleaving_that_needs_no_stall_is_told_as_two_lines() {
     let test = test_of(&[&PROGRAM, "start-order"]);
     let fails_without_stall = |plan: &Arc<Plan>| {
-        let run = plan.rerun().unwrap();
+        let run = plan.run(RunFor::QuickVerdict).unwrap();
         run.failure.is_some() && !run.faults.contains_key("stall")
     };
     let plan = (1..1_000).map(|seed| Arc::new(test.schedule(Seed(seed)))).find(fails_without_stall);

@@ -9,7 +9,10 @@ use std::time::Duration;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{RunOptions, Schedule as _, Subject as _, repro, try_shrink};
+use quorate_engine::campaign::subject::{
+    RunFor, Schedule as _, Shrink as _, Store as _, Subject as _,
+};
+use quorate_engine::campaign::{repro, shrink_schedule};
 use quorate_run::{Cluster, Plan};
 use serde_json::{Value, json};
 
@@ -52,15 +55,15 @@ fn transactions_with_write_skew_shrink_and_replay() {
             .find(|(_, failure)| failure.to_string().contains("G2-item"))
             .expect("a seed shows write skew");
         let plan = cluster.schedule(Seed(seed));
-        let shrunk = try_shrink(&plan, &failure, cluster.limits().shrink).unwrap();
+        let shrunk = shrink_schedule(&plan, &failure, cluster.limits().shrink).unwrap();
         assert!(shrunk.failure.to_string().contains("G2-item"), "{}", shrunk.failure);
         assert!(shrunk.schedule.faults().is_empty());
 
         let hash = shrunk.outcome.trace_hash;
         let expected = repro::Expected::new(Some(&shrunk.failure), hash, &Default::default());
         let text = shrunk.schedule.to_text(&expected);
-        let (read, _) = repro::parse::<Plan>("repro.toml", &text).unwrap();
-        let replayed = Arc::new(read).run(RunOptions::default()).unwrap();
+        let (read, _) = repro::decode::<Plan>("repro.toml", &text).unwrap();
+        let replayed = Arc::new(read).run(RunFor::Verdict).unwrap();
         assert_eq!((replayed.failure, replayed.trace_hash), (Some(shrunk.failure), hash));
     }
 }

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{
-    Failure, FailureKind, Outcome, RunOptions, Schedule as _, Subject as _, repro, try_shrink,
+use quorate_engine::campaign::subject::{
+    RunFor, Schedule as _, Shrink as _, Store as _, Subject as _,
 };
+use quorate_engine::campaign::{Failure, FailureKind, Outcome, repro, shrink_schedule};
 use quorate_history::{EventKind, Step};
 use quorate_run::{Cluster, Plan};
 
@@ -68,7 +69,7 @@ fn nodes(workload: &str, settings: &str, mistake: &str) -> Cluster {
 }
 
 fn run_untraced(cluster: &Cluster, seed: u64) -> Outcome {
-    Arc::new(cluster.schedule(Seed(seed))).run(RunOptions::default()).unwrap()
+    Arc::new(cluster.schedule(Seed(seed))).run(RunFor::Verdict).unwrap()
 }
 
 fn assert_passes(cluster: &Cluster) {
@@ -84,15 +85,16 @@ fn first_failure(cluster: &Cluster) -> (Seed, Failure) {
 fn maelstrom_failures_shrink_and_replay() {
     let cluster = nodes("broadcast", &format!("{PARTITIONS}\ntopology = 'total'"), "no-retry");
     let (seed, failure) = first_failure(&cluster);
-    let shrunk = try_shrink(&cluster.schedule(seed), &failure, cluster.limits().shrink).unwrap();
+    let shrunk =
+        shrink_schedule(&cluster.schedule(seed), &failure, cluster.limits().shrink).unwrap();
     assert_eq!(shrunk.schedule.faults().len(), 1);
     let hash = shrunk.outcome.trace_hash;
     let expected = repro::Expected::new(Some(&shrunk.failure), hash, &Default::default());
     // Without the time to settle, a correct node would fail the shrunk plan as well.
     assert!(shrunk.schedule.to_text(&expected).contains("settle_ns = 1100000000"));
     let (read, _) =
-        repro::parse::<Plan>("repro.toml", &shrunk.schedule.to_text(&expected)).unwrap();
-    let replayed = Arc::new(read).run(RunOptions::default()).unwrap();
+        repro::decode::<Plan>("repro.toml", &shrunk.schedule.to_text(&expected)).unwrap();
+    let replayed = Arc::new(read).run(RunFor::Verdict).unwrap();
     assert_eq!((replayed.failure, replayed.trace_hash), (Some(shrunk.failure), hash));
 }
 

@@ -54,9 +54,8 @@ use std::sync::Arc;
 
 use libtest_mimic::{Arguments, Trial};
 use quorate_engine::Seed;
-use quorate_engine::campaign::{
-    MarkList, Outcome, RunOptions, Schedule as _, Shrunk, Subject as _, repro,
-};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
+use quorate_engine::campaign::{MarkList, Outcome, Shrunk, repro};
 use quorate_run::{Cluster, Plan};
 
 fn main() {
@@ -153,15 +152,15 @@ fn cluster(text: &str) -> Cluster {
 }
 
 fn run(cluster: &Cluster, seed: u64) -> Result<Outcome, String> {
-    Arc::new(cluster.schedule(Seed(seed))).run(RunOptions { trace: true })
+    Arc::new(cluster.schedule(Seed(seed))).run(RunFor::Trace).map_err(|error| error.to_string())
 }
 
 fn assert_replays_from_its_file(shrunk: &Shrunk<Plan>) {
     let (failure, hash) = (Some(&shrunk.failure), shrunk.outcome.trace_hash);
     let expected = repro::Expected::new(failure, hash, &repro::Program::default());
     let text = shrunk.schedule.to_text(&expected);
-    let (read, _) = repro::parse::<Plan>("repro.toml", &text).unwrap();
-    let replayed = Arc::new(read).run(RunOptions::default()).unwrap();
+    let (read, _) = repro::decode::<Plan>("repro.toml", &text).unwrap();
+    let replayed = Arc::new(read).run(RunFor::Verdict).unwrap();
     assert_eq!((replayed.failure.as_ref(), replayed.trace_hash), (failure, hash));
 }
 

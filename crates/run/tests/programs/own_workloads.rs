@@ -6,7 +6,8 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{Outcome, Schedule as _, Subject as _, try_shrink};
+use quorate_engine::campaign::subject::{Describe as _, Subject as _};
+use quorate_engine::campaign::{Outcome, shrink_schedule};
 use quorate_run::Cluster;
 use tempfile::TempDir;
 
@@ -268,7 +269,8 @@ fn shrinking_keeps_the_commands_that_others_count_on() {
     let (_folder, cluster) = template(&names, "finally_a", "");
     let cluster = cluster.unwrap();
     let failure = run(&cluster, 1).unwrap().failure.unwrap();
-    let shrunk = try_shrink(&cluster.schedule(Seed(1)), &failure, cluster.limits().shrink).unwrap();
+    let shrunk =
+        shrink_schedule(&cluster.schedule(Seed(1)), &failure, cluster.limits().shrink).unwrap();
     let commands = &shrunk.schedule.describe()[1];
     assert!(commands.contains("first_a") && commands.matches("driver").count() == 1, "{commands}");
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{FailureKind, RunOptions, Schedule as _, Subject as _, try_shrink};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Shrink as _, Subject as _};
+use quorate_engine::campaign::{FailureKind, shrink_schedule};
 use quorate_run::Cluster;
 
 use crate::{assert_replays_from_its_file, cluster, run, test, tests};
@@ -88,7 +89,7 @@ fn the_sound_store_passes_all_faults_and_repeats() {
     for seed in 0..12 {
         let traced = run(&cluster, seed).unwrap();
         assert_eq!((&traced.failure, traced.empty), (&None, None), "seed {seed}");
-        let again = Arc::new(cluster.schedule(Seed(seed))).run(RunOptions::default()).unwrap();
+        let again = Arc::new(cluster.schedule(Seed(seed))).run(RunFor::Verdict).unwrap();
         assert_eq!(
             (traced.trace_hash, traced.history),
             (again.trace_hash, again.history),
@@ -105,7 +106,7 @@ fn a_failure_shrinks_and_replays_from_its_file() {
         .find_map(|seed| Some((seed, run(&cluster, seed).unwrap().failure?)))
         .unwrap();
     let shrunk =
-        try_shrink(&cluster.schedule(Seed(seed)), &failure, cluster.limits().shrink).unwrap();
+        shrink_schedule(&cluster.schedule(Seed(seed)), &failure, cluster.limits().shrink).unwrap();
     let kinds: Vec<_> =
         shrunk.schedule.faults().iter().map(|planned| planned.fault.kind()).collect();
     assert!(kinds.contains(&"crash") && kinds.len() <= 3, "{kinds:?}");

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::{Schedule as _, Subject as _, repro, try_shrink};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
+use quorate_engine::campaign::{repro, shrink_schedule};
 use quorate_engine::{Nanos, Seed};
 use quorate_run::Cluster;
 use quorate_run::test_command::{Settings, prepare};
@@ -113,14 +114,15 @@ fn computing_is_the_same_from_a_checkpoint_and_at_any_number_of_jobs() {
     let cluster = node("several memory 15");
     let plan = Arc::new(cluster.schedule(Seed(1)));
     let whole = run(&cluster, 1).unwrap().trace_hash;
-    assert_eq!([(); 3].map(|()| plan.rerun().unwrap().trace_hash), [whole; 3]);
+    assert_eq!([(); 3].map(|()| plan.run(RunFor::QuickVerdict).unwrap().trace_hash), [whole; 3]);
 }
 
 fn computing_without_a_lock_is_caught_halfway() {
     let cluster = node("compares unlocked 10");
     let found = search(&cluster, 16, 1).0.expect("a run fails");
     assert!(found.failure.message.contains("torn"), "{}", found.failure);
-    let shrunk = try_shrink(&*found.schedule, &found.failure, cluster.limits().shrink).unwrap();
+    let shrunk =
+        shrink_schedule(&*found.schedule, &found.failure, cluster.limits().shrink).unwrap();
     assert_replays_from_its_file(&shrunk);
 }
 

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{self, Program, RunOptions, Schedule as _, Subject as _};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
+use quorate_engine::campaign::{self, Program};
 
 use crate::{cluster, run, tests};
 
@@ -53,7 +54,7 @@ fn each_kind_of_failure_shows_a_stack_trace_of_a_node_that_lives_on() {
         assert_eq!(failure.violation, violation);
         let expected = format!("The last errors of db:\n  | {TRACEBACK}");
         assert!(failure.message.ends_with(&expected), "{failure}");
-        let untraced = Arc::new(cluster(&text).schedule(Seed(1))).run(RunOptions::default());
+        let untraced = Arc::new(cluster(&text).schedule(Seed(1))).run(RunFor::Verdict);
         assert_eq!(untraced.unwrap().failure, Some(failure));
     }
     let aborted = run(&cluster(&troubled("", &answering("nonsense"))), 1).unwrap_err();
@@ -89,9 +90,9 @@ fn machines_have_their_names_before_their_programs_start() {
     let text = "fails_on = 'no key'\n[group.cache]\ncommand = 'sleep 9'\n\
                 [group.store]\nprepare = 'echo ERROR: no key; sleep 9'\ncommand = 'true'";
     let plan = Arc::new(cluster(text).schedule(Seed(1)));
-    let outcome = plan.run(RunOptions { trace: true }).unwrap();
+    let outcome = plan.run(RunFor::Trace).unwrap();
     let folder = tempfile::tempdir().unwrap();
-    let steps = campaign::write(folder.path(), &*plan, &outcome, &Program::default()).unwrap();
+    let steps = campaign::write_run(folder.path(), &*plan, &outcome, &Program::default()).unwrap();
     let steps = Vec::from_iter(steps.iter().map(|step| step.text.as_str()));
     assert!(steps.iter().any(|step| step.starts_with("store ")), "{steps:?}");
     assert!(!steps.iter().any(|step| step.starts_with("n1 ")), "{steps:?}");

@@ -5,7 +5,8 @@ use std::sync::{Arc, LazyLock};
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{RunOptions, Schedule as _, Subject as _, repro, try_shrink};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
+use quorate_engine::campaign::{repro, shrink_schedule};
 use quorate_run::{Cluster, Plan};
 
 use crate::processes_and_processor::compile;
@@ -53,7 +54,8 @@ fn a_failure_behind_a_draw_is_found_and_replays() {
     let cluster = node(&format!("{} 5", *PROGRAM));
     let found = search(&cluster, 600, 1).0.expect("a run fails");
     assert_eq!(found.failure.headline(), "the assertion \"the draw is harmless\" is false");
-    let shrunk = try_shrink(&*found.schedule, &found.failure, cluster.limits().shrink).unwrap();
+    let shrunk =
+        shrink_schedule(&*found.schedule, &found.failure, cluster.limits().shrink).unwrap();
     assert_replays_from_its_file(&shrunk);
 }
 
@@ -68,8 +70,8 @@ fn a_plan_of_an_older_release_has_no_library() {
     let expected = repro::Expected::new(None, Default::default(), &repro::Program::default());
     let text = node(&command).schedule(Seed(1)).to_text(&expected);
     let (plan, _) =
-        repro::parse::<Plan>("repro.toml", &text.replace("sdk_files = true", "")).unwrap();
-    let outcome = Arc::new(plan).run(RunOptions { trace: true }).unwrap();
+        repro::decode::<Plan>("repro.toml", &text.replace("sdk_files = true", "")).unwrap();
+    let outcome = Arc::new(plan).run(RunFor::Trace).unwrap();
     assert_eq!(output(&outcome), ["unset", "up, without the library"]);
 }
 

@@ -1,6 +1,6 @@
 //! Stalls, checkpoints and guidance find what unguided runs miss, and change no run.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -8,9 +8,10 @@ use std::sync::{Arc, LazyLock};
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
+use quorate_engine::campaign::subject::{Describe as _, RunFor, Schedule as _, Subject as _};
 use quorate_engine::campaign::{
-    Batch, CHECKPOINT_DIFFERED, CampaignOptions, Failed, Found, Report, Schedule as _, Search,
-    Searches, Shard, Subject as _, try_run, try_shrink,
+    Batch, CHECKPOINT_DIFFERED, CampaignOptions, Failed, Found, Report, Search, Searches, Shard,
+    shrink_schedule,
 };
 use quorate_run::{Cluster, Plan};
 
@@ -61,13 +62,13 @@ pub(crate) fn search(
         time_limit: None,
         max_failures: NonZeroUsize::MIN,
     };
-    let (mut report, searches, mut found) = (Report::new(&options), Searches::default(), None);
+    let (mut report, searches, mut found) = (Report::empty(&options), Searches::default(), None);
     let mut observer = |_: &mut Report, failed| {
         if let Some(Failed::Anew(anew)) = failed {
             found = Some(anew);
         }
     };
-    try_run(&mut report, &searches, &options, &AtomicBool::new(false), &mut observer).unwrap();
+    options.resume(&mut report, &searches, &AtomicBool::new(false), &mut observer).unwrap();
     assert!(!report.total().faults.contains_key(CHECKPOINT_DIFFERED));
     (found, report, searches.read(Clone::clone))
 }
@@ -89,7 +90,8 @@ fn line_of(function: &str, comment: &str) -> String {
 fn a_race_shrinks_to_a_stall_at_its_line_and_replays_from_its_file() {
     let cluster = node("sell", "[faults]");
     let found = find(&cluster, 300, "sold twice");
-    let shrunk = try_shrink(&*found.schedule, &found.failure, cluster.limits().shrink).unwrap();
+    let shrunk =
+        shrink_schedule(&*found.schedule, &found.failure, cluster.limits().shrink).unwrap();
     let stalls =
         Vec::from_iter(shrunk.schedule.describe().into_iter().filter(|it| it.contains("stalls")));
     assert!(
@@ -155,7 +157,7 @@ fn a_run_from_a_checkpoint_is_the_run_from_the_start() {
     for seed in 1..=2 {
         let (plan, whole) = (Arc::new(cluster.schedule(Seed(seed))), run(&cluster, seed).unwrap());
         assert_eq!(whole.failure, None);
-        let runs = [(); 3].map(|()| plan.rerun().unwrap());
+        let runs = [(); 3].map(|()| plan.run(RunFor::QuickVerdict).unwrap());
         let expected =
             [false, true, true].map(|is_from_checkpoint| (is_from_checkpoint, whole.trace_hash));
         assert_eq!(runs.map(|run| (run.is_from_checkpoint, run.trace_hash)), expected);
@@ -173,9 +175,10 @@ fn shared_breakpoints_change_no_run_and_no_later_one() {
         // A run that does not explore has its breakpoints in each process.
         let plain = run(&cluster, seed).unwrap();
         let plan = Arc::new(cluster.schedule(Seed(seed)));
-        let [first, second] = [(); 2].map(|()| plan.try_explore(BTreeSet::new()).unwrap());
+        let [first, second] =
+            [(); 2].map(|()| plan.run(RunFor::Search { common: &Arc::default() }).unwrap());
         assert_eq!(first.features, second.features);
-        for outcome in [first, second, plan.rerun().unwrap()] {
+        for outcome in [first, second, plan.run(RunFor::QuickVerdict).unwrap()] {
             assert_eq!(outcome.trace_hash, plain.trace_hash);
         }
     }

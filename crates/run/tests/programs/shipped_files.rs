@@ -23,7 +23,7 @@ fn each_finding_has_a_cluster_file_a_schedule_a_script_and_a_row() {
         let name = folder.file_name().unwrap().to_str().unwrap();
         let read = |file: &str| fs::read_to_string(folder.join(file)).unwrap();
         Cluster::from_text(&folder.join("cluster.toml"), &read("cluster.toml")).unwrap();
-        repro::parse::<Plan>(name, &read("repro.toml")).unwrap();
+        repro::decode::<Plan>(name, &read("repro.toml")).unwrap();
         assert!(read("README.md").contains("](reproduce."), "{name}");
         assert!(table.contains(&format!("findings/{name}/README.md")), "{name}");
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::Subject as _;
+use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::{Seed, WorldTime};
 use quorate_run::Cluster;
 

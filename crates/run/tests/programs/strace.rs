@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{RunOptions, Schedule as _, Subject as _};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_run::{Cluster, Plan, StraceLine, StraceOptions, try_strace};
 use regex_lite::Regex;
 
@@ -39,7 +39,7 @@ pub(crate) fn lines_of_plan(plan: Plan, process: Option<&str>) -> Vec<StraceLine
         ControlFlow::Continue(())
     });
     let traced = traced.unwrap().unwrap();
-    let plain = Arc::new(plan).run(RunOptions::default()).unwrap();
+    let plain = Arc::new(plan).run(RunFor::Verdict).unwrap();
     assert_eq!((traced.trace_hash, traced.failure), (plain.trace_hash, plain.failure));
     lines
 }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{Outcome, RunOptions, Schedule as _, Subject as _};
+use quorate_engine::campaign::subject::{Schedule as _, Subject as _};
+use quorate_engine::campaign::{Outcome, RunOptions};
 use quorate_engine::trace::{Answer, Exchange};
 use quorate_run::Cluster;
 
@@ -103,7 +104,7 @@ fn traffic_says_which_fault_has_cut_a_request_off() {
 fn traffic_is_captured_without_changing_the_run() {
     for host in ["shop", "127.0.0.1"] {
         let plan = Arc::new(shop(host, "").schedule(Seed(1)));
-        let hash = |trace| Arc::clone(&plan).run(RunOptions { trace }).unwrap().trace_hash;
+        let hash = |trace| Arc::clone(&plan).run(RunOptions { trace }.into()).unwrap().trace_hash;
         assert_eq!(hash(true), hash(false));
     }
 }

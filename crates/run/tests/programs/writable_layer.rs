@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{Schedule as _, Subject as _};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_run::Cluster;
 use tempfile::TempDir;
 
@@ -89,7 +89,7 @@ fn a_checkpoint_has_the_layer_and_the_readers_below_it() {
     let whole = run(&cluster, 1).unwrap();
     assert_eq!(output(&whole), ["up", "1 2 3 4 2 5"]);
     let plan = Arc::new(cluster.schedule(Seed(1)));
-    let runs = [(); 3].map(|()| plan.rerun().unwrap());
+    let runs = [(); 3].map(|()| plan.run(RunFor::QuickVerdict).unwrap());
     assert!(runs[2].is_from_checkpoint);
     assert_eq!(runs.map(|run| run.trace_hash), [whole.trace_hash; 3]);
 }

@@ -27,6 +27,20 @@ fn options(jobs: usize, seeds: u64) -> CampaignOptions {
     }
 }
 
+fn run(options: &CampaignOptions, stop: &AtomicBool, observer: Observer<'_>) -> Report {
+    options.run(stop, observer).expect("generated schedules can be run")
+}
+
+fn resume(
+    mut report: Report,
+    options: &CampaignOptions,
+    stop: &AtomicBool,
+    observer: Observer<'_>,
+) -> Report {
+    options.resume(&mut report, &Default::default(), stop, observer).expect("they can be run");
+    report
+}
+
 fn run_quietly(options: &CampaignOptions) -> Report {
     run(options, &AtomicBool::new(false), &mut |_, _| {})
 }
@@ -68,7 +82,7 @@ fn the_observer_is_called_for_each_run_in_order_and_can_stop_the_campaign() {
 #[test]
 fn a_resumed_campaign_gives_the_report_of_an_uninterrupted_one() {
     let whole = comparable(run_quietly(&options(2, 5)));
-    let mut report = Report::new(&options(1, 5));
+    let mut report = Report::empty(&options(1, 5));
     for runs in [3, 4, 9] {
         let stop = AtomicBool::new(false);
         let mut tell = |report: &mut Report, _| {
@@ -206,7 +220,7 @@ fn seeds_that_several_campaigns_ran_count_once() {
 
 #[test]
 fn campaigns_of_different_scenarios_of_one_name_do_not_add_up() {
-    let mut report = Report::new(&options(1, 1));
+    let mut report = Report::empty(&options(1, 1));
     let same = report.clone();
     report.scenarios[1].digest = "another".to_owned();
     let error = merge(&[same.clone(), same, report]).expect_err("one is not like the others");

@@ -13,8 +13,9 @@ use quorate_history::{EventKind, Step};
 
 use quorate_sim::Seed;
 use quorate_sim::cluster::{FailureKind, Outcome, RunOptions, run};
+use quorate_sim::engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_sim::engine::{
-    DiskConfig, Fault, Nanos, NetworkConfig, NodeId, ScheduledFault, WorldTime, campaign,
+    DiskConfig, Fault, Nanos, NetworkConfig, NodeId, ScheduledFault, WorldTime,
 };
 use quorate_sim::schedule::{
     Action, ClientPlan, ClusterPlan, Ending, Floors, Key, Lease, LeaseAction, LeasePlan,
@@ -282,7 +283,7 @@ fn a_cluster_without_a_leader_at_the_end_is_a_liveness_failure() {
     let mut schedule = quiet();
     // Nobody can win an election when messages take longer than any election timeout.
     schedule.network.base = Nanos::from_millis(2_000);
-    let in_campaign = campaign::Schedule::run(&Arc::new(schedule.clone()), RunOptions::default());
+    let in_campaign = Arc::new(schedule.clone()).run(RunFor::Verdict);
     assert_eq!(in_campaign.unwrap().signature().unwrap().to_string(), "Liveness: no-leader");
     let outcome = lived(schedule);
     let failure = outcome.failure.expect("no leader");

@@ -3,10 +3,10 @@
 use std::fs;
 use std::sync::Arc;
 
-use quorate_sim::artifacts::*;
 use quorate_sim::campaign::Found;
 use quorate_sim::cluster::{self, RunOptions};
-use quorate_sim::engine::campaign::Schedule as _;
+use quorate_sim::engine::campaign::investigate_failure;
+use quorate_sim::engine::campaign::subject::Describe as _;
 use quorate_sim::repro::{Program, Repro};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::ClientPlan;
@@ -27,7 +27,7 @@ fn found() -> Found {
 fn a_failure_leaves_files_that_replay_and_can_be_read() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let limits = ShrinkLimits { reruns: 30, ..ShrinkLimits::default() };
-    let report = investigate(&found(), out.path(), limits, &Program::default())
+    let report = investigate_failure(&found(), out.path(), limits, &Program::default())
         .expect("the files can be written");
     assert_eq!(report.artifacts.directory, out.path().join("smoke-5"));
     for path in [&report.artifacts.repro, &report.artifacts.repro_full] {
@@ -51,8 +51,8 @@ fn the_report_names_the_violation_the_schedule_the_files_the_command_and_the_com
     let out = tempfile::tempdir().expect("a temporary directory");
     let limits = ShrinkLimits { reruns: 1, ..ShrinkLimits::default() };
     let program = Program { version: "9.9".to_owned(), commit: "abcdef".to_owned() };
-    let report =
-        investigate(&found(), out.path(), limits, &program).expect("the files can be written");
+    let report = investigate_failure(&found(), out.path(), limits, &program)
+        .expect("the files can be written");
     insta::assert_snapshot!(report.to_string().replace(&out.path().display().to_string(), "[OUT]"));
 }
 

@@ -3,6 +3,7 @@
 
 mod campaign;
 mod cluster;
+mod deprecated;
 mod failure_files;
 mod repro;
 mod shrink;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use clap::Args;
 use quorate_cli_core::output::Output;
-use quorate_engine::campaign::{Ended, Report, RunOptions, Schedule as _, Subject as _};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
+use quorate_engine::campaign::{Ended, Report};
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_history::Error;
 use quorate_history::program_name::quorate;
@@ -43,7 +44,7 @@ pub(super) fn show(
     let seed = report.failures.first().map_or(*first, |failure| failure.seed);
     if (logs.log_stderr || logs.log_net_send || logs.log_net_recv) && report.ended != Ended::Stopped
     {
-        let run = Arc::new(cluster.schedule(seed)).try_run(RunOptions { trace: true });
+        let run = Arc::new(cluster.schedule(seed)).run(RunFor::Trace);
         logs.print(&run?.trace, output);
     }
     if output.is_json() {

@@ -20,7 +20,8 @@ use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::repro::{self, Head};
-use quorate_engine::campaign::{Expected, FailureReport, Outcome, Schedule as _};
+use quorate_engine::campaign::subject::Store as _;
+use quorate_engine::campaign::{Expected, Investigation, Outcome};
 use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
@@ -302,13 +303,13 @@ pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> 
         args.project.refuse()?;
         return store::shrink(&args.file, output);
     }
-    let (mut plan, expected) = repro::read::<Plan>(&repro_file(path))?;
+    let (mut plan, expected) = repro::load::<Plan>(&repro_file(path))?;
     args.project.apply(&mut plan, output);
     shrink::run(&args.file, plan, expected, describe, output)
 }
 
 /// The text of a shrunk failure.
-fn describe(report: &FailureReport<Plan>) -> String {
+fn describe(report: &Investigation<Plan>) -> String {
     match report.schedule.is_test() {
         true => failure_text::format(report, None, &Cause::of(report)),
         false => report.to_string(),

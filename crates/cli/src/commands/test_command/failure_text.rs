@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
-use quorate_engine::campaign::{Failure, FailureReport, MAX_REPORT_LINES};
+use quorate_engine::campaign::{Failure, Investigation, MAX_REPORT_LINES};
 use quorate_engine::trace::excerpt;
 use quorate_engine::{Cancellation, Nanos, files};
 use quorate_history::program_name::quorate;
@@ -32,7 +32,7 @@ pub(crate) struct Cause {
 
 impl Cause {
     /// This takes some runs. Without shrinking, nobody knows which of the stalls matter.
-    pub(crate) fn of(written: &FailureReport<Plan>) -> Cause {
+    pub(crate) fn of(written: &Investigation<Plan>) -> Cause {
         if written.reruns == 0 || written.not_shrunk.is_some() {
             return Cause::default();
         }
@@ -86,7 +86,7 @@ pub(super) fn verdict(rate: Rate) -> String {
 }
 
 /// The whole report. `quorate shrink` has no rate.
-pub(crate) fn format(written: &FailureReport<Plan>, rate: Option<Rate>, cause: &Cause) -> String {
+pub(crate) fn format(written: &Investigation<Plan>, rate: Option<Rate>, cause: &Cause) -> String {
     let mut paragraphs = vec![written.failure.message.trim_end().to_owned()];
     let rate = rate.filter(|_| !written.failure.is_nondeterminism());
     paragraphs.extend(rate.map(verdict));
@@ -127,7 +127,7 @@ pub(crate) fn format(written: &FailureReport<Plan>, rate: Option<Rate>, cause: &
 }
 
 /// The lines at which the threads switch, and then those that the test's message names.
-fn places(written: &FailureReport<Plan>, cause: &Cause) -> Vec<Place> {
+fn places(written: &Investigation<Plan>, cause: &Cause) -> Vec<Place> {
     let folder = written.schedule.directory();
     let sides =
         cause.switches.iter().flat_map(|it| [&it.waiting].into_iter().chain(&it.overtaking));
@@ -140,7 +140,7 @@ fn places(written: &FailureReport<Plan>, cause: &Cause) -> Vec<Place> {
         .collect()
 }
 
-fn explanation(written: &FailureReport<Plan>, cause: &Cause) -> String {
+fn explanation(written: &Investigation<Plan>, cause: &Cause) -> String {
     if !cause.is_shrunk {
         let repro = shell_path(&written.artifacts.repro);
         return format!(

@@ -9,7 +9,7 @@ use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::Nanos;
 use quorate_engine::campaign::{
-    Ended, FailureReport, Finding, KNOWN_FAILURE_PREFIX, MarkList, NO_CHECK, Report, Tally,
+    Ended, Finding, Investigation, KNOWN_FAILURE_PREFIX, MarkList, NO_CHECK, Report, Tally,
 };
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};
@@ -85,7 +85,7 @@ impl Reporter<Cluster> for TestReporter {
         "test"
     }
 
-    fn failure(&self, cluster: &Cluster, report: &Report, written: &FailureReport<Plan>) -> String {
+    fn failure(&self, cluster: &Cluster, report: &Report, written: &Investigation<Plan>) -> String {
         let finding = report.failures.last().expect("it was just found");
         let known = self.rate(report, finding);
         let sample = cluster.sample(finding, known, self.is_quick);

@@ -16,9 +16,10 @@ use super::shrink::end_of_search;
 use super::{stale_files, twin};
 use crate::campaign::outcome::blame::violation_of;
 use crate::campaign::repro::recorded_to_text;
+use crate::campaign::subject::{Schedule, Store};
 use crate::campaign::{
-    Expected, Failure, FailureKind, FailureReport, Found, Happening, Outcome, Program, Schedule,
-    ShrinkLimits, Shrunk, try_shrink,
+    Expected, Failure, FailureKind, Found, Happening, Investigation, Outcome, Program,
+    ShrinkLimits, Shrunk, shrink_schedule,
 };
 use crate::{Cancellation, TraceHash, WorldTime, files, trace};
 
@@ -40,7 +41,7 @@ pub struct Artifacts {
 }
 
 impl Artifacts {
-    pub(crate) fn at<S: Schedule>(directory: PathBuf) -> Artifacts {
+    pub(crate) fn at<S: Store>(directory: PathBuf) -> Artifacts {
         Artifacts {
             history: directory.join("history.jsonl"),
             repro: directory.join(format!("{}.toml", S::FILE)),
@@ -60,12 +61,12 @@ impl Artifacts {
 /// The operating system's error when a file cannot be written, a time-out for a run that
 /// [hangs](Failure::is_hang), and the reason why a schedule cannot be run. That one holds an
 /// [`Error`](quorate_history::Error), which [`io::Error::downcast`] returns.
-pub fn investigate<S: Schedule>(
+pub fn investigate_failure<S: Schedule>(
     found: &Found<S>,
     out: &Path,
     limits: ShrinkLimits,
     program: &Program,
-) -> io::Result<FailureReport<S>> {
+) -> io::Result<Investigation<S>> {
     let (subject, _) = found.schedule.origin();
     let name = found.schedule.run_name();
     if found.failure.is_hang() {
@@ -83,7 +84,8 @@ pub fn investigate<S: Schedule>(
     // An undecided history shows no bug in the schedule, so it is not worth shrinking.
     let undecided = found.failure.kind == FailureKind::Undecided;
     let limits = if undecided { ShrinkLimits { reruns: 1, ..limits } } else { limits };
-    let shrunk = try_shrink(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
+    let shrunk =
+        shrink_schedule(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
     write_original(shrunk.original_hash, &recorded_to_text(&shrunk.outcome.recorded))?;
     let shrunk = on_clock_of_trace(shrunk);
     let steps = write_shrunk(&artifacts, &shrunk, program)?;
@@ -100,7 +102,7 @@ pub fn investigate<S: Schedule>(
     if let Some(advice) = outcome.advice.as_ref().filter(|_| !failure.is_nondeterminism()) {
         failure.message += &format!("\n  {advice}");
     }
-    let mut report = FailureReport {
+    let mut report = Investigation {
         not_shrunk: failure.is_nondeterminism().then(|| "its runs differ".to_owned()),
         failure,
         original: found.failure.clone(),
@@ -169,7 +171,7 @@ fn write_shrunk<S: Schedule>(
 ///
 /// # Errors
 /// The operating system's error when the file cannot be written.
-pub fn write_repro<S: Schedule>(
+pub fn write_schedule<S: Schedule>(
     found: &Found<S>,
     directory: &Path,
     program: &Program,
@@ -186,7 +188,7 @@ pub fn write_repro<S: Schedule>(
 ///
 /// # Errors
 /// The operating system's error when a file cannot be written.
-pub fn write<S: Schedule>(
+pub fn write_run<S: Schedule>(
     directory: &Path,
     schedule: &S,
     outcome: &Outcome,

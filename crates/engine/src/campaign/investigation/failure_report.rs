@@ -11,7 +11,8 @@ use quorate_page::list;
 use serde_json::{Value, json};
 
 use super::twin;
-use crate::campaign::{Artifacts, Failure, Program, Schedule};
+use crate::campaign::subject::Schedule;
+use crate::campaign::{Artifacts, Failure, Program};
 use crate::{WorldTime, files};
 
 /// A report should fit on one screen, with so many lines.
@@ -51,7 +52,7 @@ pub enum Failed<S> {
 /// Its text names, in this order: what happened, what was expected, and where; the shrunk
 /// schedule; the steps; the paths; the command that replays it; the commit.
 #[derive(Debug)]
-pub struct FailureReport<S> {
+pub struct Investigation<S> {
     /// How the shrunk schedule fails.
     pub failure: Failure,
     /// How the schedule failed as it was generated.
@@ -102,11 +103,6 @@ impl fmt::Display for Happening {
 }
 
 impl Size {
-    /// The number of a schedule's entries.
-    pub fn of(schedule: impl Into<Size>) -> Size {
-        schedule.into()
-    }
-
     fn counts(self) -> [(u64, &'static str); 3] {
         [
             (self.faults, "fault"),
@@ -140,19 +136,7 @@ fn list_of_entries(kinds: Vec<String>) -> String {
     if kinds.is_empty() { "no faults".to_owned() } else { list(&kinds, " and ") }
 }
 
-impl<S: Schedule> From<&S> for Size {
-    fn from(schedule: &S) -> Size {
-        schedule.size()
-    }
-}
-
-impl<S: Schedule> From<&Arc<S>> for Size {
-    fn from(schedule: &Arc<S>) -> Size {
-        schedule.size()
-    }
-}
-
-impl<S: Schedule> FailureReport<S> {
+impl<S: Schedule> Investigation<S> {
     /// The command that runs the shrunk schedule again.
     pub fn replay_command(&self) -> String {
         program_name::adapt(self.schedule.replay_command(&self.artifacts.repro))
@@ -251,13 +235,14 @@ fn heading(failure: &Failure, schedule: &impl Schedule) -> String {
     failure.heading_of_run(schedule.origin().0, schedule.run_name())
 }
 
-impl<S: Schedule> fmt::Display for Found<S> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&heading(&self.failure, &*self.schedule))
+impl<S: Schedule> Found<S> {
+    /// What happened, what was expected, and where.
+    pub fn heading(&self) -> String {
+        heading(&self.failure, &*self.schedule)
     }
 }
 
-impl<S: Schedule> fmt::Display for FailureReport<S> {
+impl<S: Schedule> fmt::Display for Investigation<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}\n", heading(&self.failure, &*self.schedule))?;
         if let Some(reason) = &self.not_shrunk {

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 
 use crate::WorldTime;
 use crate::campaign::outcome::failure::NONDETERMINISM;
-use crate::campaign::{Failure, FailureKind, Outcome, RunOptions, Schedule};
+use crate::campaign::subject::{RunFor, Schedule};
+use crate::campaign::{Failure, FailureKind, Outcome};
 use crate::stopwatch::Stopwatch;
 use crate::trace::TraceEvent;
 
@@ -27,8 +28,7 @@ pub(crate) fn are_equal(one: &Outcome, other: &Outcome) -> bool {
 
 /// The failure of a schedule whose runs differed, and ended with these failures.
 pub(crate) fn explain<S: Schedule>(schedule: &Arc<S>, ends: [Option<&Failure>; 2]) -> Failure {
-    let trace =
-        || schedule.run(RunOptions { trace: true }).map(|run| run.trace).unwrap_or_default();
+    let trace = || schedule.run(RunFor::Trace).map(|run| run.trace).unwrap_or_default();
     let (first, watch) = (trace(), Stopwatch::start());
     let runs = (1..MAX_TRACED_RUNS).take_while(|_| !watch.is_over(Some(SEARCH_TIMEOUT)));
     let (event, difference) = match runs.map(|_| trace()).find(|other| *other != first) {

@@ -4,7 +4,8 @@ use quorate_page::{ExplainedStep, Explanation};
 
 use super::failure_report::MAX_REPORT_LINES;
 use crate::WorldTime;
-use crate::campaign::{FailureReport, Happening, Schedule};
+use crate::campaign::subject::Schedule;
+use crate::campaign::{Happening, Investigation};
 
 /// A report keeps so many steps even if its heading is long.
 const MIN_STEPS: usize = 6;
@@ -33,7 +34,7 @@ pub(super) struct ReportSteps {
 
 impl ReportSteps {
     /// Gives the report as many of the most telling steps as fit, up to `limit`.
-    pub(super) fn fill<S: Schedule>(mut self, report: &mut FailureReport<S>, limit: Option<usize>) {
+    pub(super) fn fill<S: Schedule>(mut self, report: &mut Investigation<S>, limit: Option<usize>) {
         let lines = |text: &str| text.lines().count();
         let around = lines(&report.to_string()) - lines(&report.steps_to_text());
         // An empty line goes before the steps.

@@ -1,8 +1,8 @@
 //! Shrinks a failing schedule to a smaller one that fails in the same way.
 //!
-//! 'The same way' means the same [signature](Schedule::signature). Every candidate is run. A
+//! 'The same way' means the same [group](Schedule::group). Every candidate is run. A
 //! schedule's draws are keyed, so the remaining entries behave much as they did before. The
-//! [subject](Schedule::shrink) says which candidates there are.
+//! [subject](crate::campaign::subject::Shrink::shrink) says which candidates there are.
 
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, OnceLock};
@@ -11,10 +11,10 @@ use std::time::Duration;
 use quorate_history::Error;
 
 use super::{nondeterminism, twin};
-use crate::campaign::subject_traits::group_of;
-use crate::campaign::{Failure, Outcome, Schedule};
+use crate::campaign::subject::{RunFor, Schedule};
+use crate::campaign::{Failure, Outcome};
 use crate::stopwatch::Stopwatch;
-use crate::{Cancellation, Fault, Nanos, TraceHash, minimize};
+use crate::{Cancellation, Fault, Nanos, ScheduledFault, TraceHash, minimize};
 
 /// After a cancellation, the traced run of the best schedule may still take this long.
 const TRACE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -74,7 +74,7 @@ pub struct Shrunk<S> {
 ///
 /// # Errors
 /// If the schedule cannot be run.
-pub fn try_shrink<S: Schedule>(
+pub fn shrink_schedule<S: Schedule>(
     schedule: &S,
     failure: &Failure,
     limits: ShrinkLimits,
@@ -84,13 +84,12 @@ pub fn try_shrink<S: Schedule>(
     let mut shrinker = Shrinker {
         best: schedule.clone(),
         failure: failure.clone(),
-        group: None,
-        outcome: None,
-        original_hash: None,
+        progress: Progress::default(),
         limits,
-        reruns: 0,
-        steps: 0,
         end: end.clone(),
+        run: |candidate, failure| candidate.run(RunFor::Shrinking { failure }).ok(),
+        group: S::group,
+        faults: S::faults_mut,
     };
     let repeats = !failure.is_nondeterminism();
     let mut candidates = Vec::new();
@@ -102,12 +101,13 @@ pub fn try_shrink<S: Schedule>(
         }
         S::drop_checkpoints();
     });
-    let Shrinker { best, mut failure, outcome: untraced, mut original_hash, reruns, .. } = shrinker;
+    let Shrinker { best, mut failure, progress, .. } = shrinker;
+    let Progress { outcome: untraced, mut original_hash, reruns, .. } = progress;
     let is_original = best == *schedule;
     let schedule = Arc::new(best);
     let timeout = delayed(stop.clone(), TRACE_TIMEOUT);
-    let next = Vec::from_iter(candidates.iter().map(|(_, less)| &**less));
-    let traced = timeout.scope(|| schedule.run_traced(&next));
+    let twins = Vec::from_iter(candidates.iter().map(|(_, less)| &**less));
+    let traced = timeout.scope(|| schedule.run(RunFor::Report { twins: &twins }));
     if !traced.as_ref().is_ok_and(|it| it.failure.as_ref() == Some(&failure)) {
         candidates.clear();
     }
@@ -138,19 +138,6 @@ pub fn try_shrink<S: Schedule>(
     })
 }
 
-/// Like [`try_shrink`], with the error as a text.
-///
-/// # Errors
-/// If the schedule cannot be run.
-#[deprecated(note = "use `try_shrink`")]
-pub fn shrink<S: Schedule>(
-    schedule: &S,
-    failure: &Failure,
-    limits: ShrinkLimits,
-) -> Result<Shrunk<S>, String> {
-    try_shrink(schedule, failure, limits).map_err(|error| error.to_string())
-}
-
 /// Due with `stop`, or once `time` has passed.
 pub(crate) fn end_of_search(stop: Cancellation, time: Option<Duration>) -> Cancellation {
     let watch = Stopwatch::start();
@@ -173,15 +160,25 @@ pub struct Shrinker<S> {
     pub best: S,
     /// The failure of `best`.
     pub failure: Failure,
+    pub(crate) progress: Progress,
+    pub(crate) limits: ShrinkLimits,
+    pub(crate) end: Cancellation,
+    // These three are all that it needs of a schedule, so its methods ask for none of our traits.
+    pub(crate) run: fn(&Arc<S>, &Failure) -> Option<Outcome>,
+    pub(crate) group: fn(&Failure) -> Option<String>,
+    pub(crate) faults: fn(&mut S) -> &mut Vec<ScheduledFault>,
+}
+
+/// What a shrinker's runs have shown, and what they have cost.
+#[derive(Debug, Default)]
+pub(crate) struct Progress {
     /// The key of the original failure's group, once a run has repeated it.
     group: Option<String>,
-    /// The outcome of `best`, once it has run.
+    /// The outcome of the best schedule, once it has run.
     outcome: Option<Outcome>,
     original_hash: Option<TraceHash>,
-    limits: ShrinkLimits,
     reruns: u32,
     steps: u64,
-    end: Cancellation,
 }
 
 // Released programs may count on these, which the compiler does not derive for all the fields. A
@@ -193,27 +190,32 @@ impl<S: Schedule> Shrinker<S> {
     /// Returns whether the original schedule has failed again, and has left room for other runs.
     fn search(&mut self) -> bool {
         if S::SHRINK_RUNS_ORIGINAL
-            || self.attempt_by(self.best.clone(), |it, _| it.rerun().ok()) && !self.is_over()
+            || self.attempt_by(self.best.clone(), |it, _| it.run(RunFor::QuickVerdict).ok())
+                && !self.is_over()
         {
             S::shrink(self);
         }
-        self.outcome.is_some() && (self.reruns > 1 || !self.is_over())
+        self.progress.outcome.is_some() && (self.progress.reruns > 1 || !self.is_over())
     }
+}
 
+impl<S: Clone + PartialEq> Shrinker<S> {
     /// The outcome of the best schedule, once it has run.
     #[doc(hidden)]
     pub fn outcome(&self) -> Option<&Outcome> {
-        self.outcome.as_ref()
+        self.progress.outcome.as_ref()
     }
 
     /// Whether a limit is reached. No attempt succeeds from then on.
     pub fn is_over(&self) -> bool {
-        self.reruns >= self.limits.reruns || self.steps >= self.limits.steps || self.end.is_due()
+        self.progress.reruns >= self.limits.reruns
+            || self.progress.steps >= self.limits.steps
+            || self.end.is_due()
     }
 
     /// Runs a candidate, and takes it if it fails in the same way.
     pub fn attempt(&mut self, candidate: S) -> bool {
-        self.attempt_by(candidate, |it, failure| it.run_candidate(failure).ok())
+        self.attempt_by(candidate, self.run)
     }
 
     /// Like [`Shrinker::attempt`], with another way to run the candidate.
@@ -226,22 +228,22 @@ impl<S: Schedule> Shrinker<S> {
         if self.is_over() {
             return false;
         }
-        self.reruns += 1;
+        self.progress.reruns += 1;
         let candidate = Arc::new(candidate);
         // A schedule that cannot be run does not fail, so it is no candidate.
         let Some(outcome) = run(&candidate, &self.failure) else { return false };
-        self.steps += outcome.events;
-        let group = group_of::<S>(&outcome);
+        self.progress.steps += outcome.events;
+        let group = outcome.group(self.group);
         // The first run is that of the original schedule, and tells the group.
         let is_the_same = |other: &Failure| {
             other.violation == self.failure.violation
-                && (self.group.is_none() || group == self.group)
+                && (self.progress.group.is_none() || group == self.progress.group)
         };
         let Some(failure) = outcome.failure.clone().filter(is_the_same) else { return false };
-        self.group = group;
-        self.original_hash.get_or_insert(outcome.trace_hash);
+        self.progress.group = group;
+        self.progress.original_hash.get_or_insert(outcome.trace_hash);
         self.failure = failure;
-        self.outcome = Some(outcome);
+        self.progress.outcome = Some(outcome);
         self.best = Arc::unwrap_or_clone(candidate);
         true
     }
@@ -279,17 +281,20 @@ impl<S: Schedule> Shrinker<S> {
 
     /// Removes the faults without an effect, and then as many of the others as it can.
     pub fn remove_faults(&mut self) {
-        let took_effect = self.outcome.as_mut().map(|it| std::mem::take(&mut it.took_effect));
+        let took_effect =
+            self.progress.outcome.as_mut().map(|it| std::mem::take(&mut it.took_effect));
         let mut took_effect = took_effect.into_iter().flatten();
-        self.attempt_with(|it| it.faults_mut().retain(|_| took_effect.next().unwrap_or(true)));
-        self.remove_from(S::faults_mut);
+        let faults = self.faults;
+        self.attempt_with(|it| faults(it).retain(|_| took_effect.next().unwrap_or(true)));
+        self.remove_from(faults);
     }
 
     /// Makes each fault as short as it can.
     pub fn shorten_faults(&mut self) {
-        for index in 0..self.best.faults().len() {
+        let faults = self.faults;
+        for index in 0..faults(&mut self.best).len() {
             for by in [10, 2] {
-                while self.attempt_with(|plan| shorten(&mut plan.faults_mut()[index].fault, by)) {}
+                while self.attempt_with(|plan| shorten(&mut faults(plan)[index].fault, by)) {}
             }
         }
     }

@@ -10,11 +10,12 @@ use serde_json::Value;
 
 use super::twin;
 use crate::campaign::repro::Head;
-use crate::campaign::{Artifacts, Failure, Schedule};
+use crate::campaign::subject::Store;
+use crate::campaign::{Artifacts, Failure};
 use crate::files;
 
 /// Prepares a folder for a run that has this failure, or none.
-pub(super) fn remove<S: Schedule>(folder: &Path, failure: Option<&Failure>) -> io::Result<()> {
+pub(super) fn remove<S: Store>(folder: &Path, failure: Option<&Failure>) -> io::Result<()> {
     let Artifacts { repro, repro_full, .. } = Artifacts::at::<S>(folder.to_owned());
     if !repro.is_file() {
         return Ok(());
@@ -44,7 +45,7 @@ pub(super) fn remove<S: Schedule>(folder: &Path, failure: Option<&Failure>) -> i
 }
 
 /// Removes the folder of a run, if there is one at this path.
-fn remove_run<S: Schedule>(folder: &Path) -> io::Result<()> {
+fn remove_run<S: Store>(folder: &Path) -> io::Result<()> {
     let Artifacts { history, repro, trace, page, .. } = Artifacts::at::<S>(folder.to_owned());
     if repro.is_file() {
         remove::<S>(folder, None)?;

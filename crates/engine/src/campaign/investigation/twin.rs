@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use crate::Cancellation;
-use crate::campaign::{Outcome, Schedule};
+use crate::campaign::Outcome;
+use crate::campaign::subject::{RunFor, Schedule};
 
 /// The folder of the twin's files, within that of the failure.
 pub(super) const FOLDER: &str = "passing";
@@ -20,8 +21,7 @@ pub(super) fn candidates<S: Schedule>(schedule: &S) -> Vec<Candidate<S>> {
     let without_fault = (0..schedule.faults().len()).rev().map(|at| {
         let mut less = schedule.clone();
         let text = schedule.describe_fault(&less.faults_mut().remove(at));
-        #[expect(deprecated, reason = "released schedules implement it")]
-        (less.with_node_names(&text), less)
+        (text, less)
     });
     let candidates = without_fault.chain(schedule.without_one_entry()).take(MAX_CANDIDATES);
     candidates.map(|(without, less)| (without, Arc::new(less))).collect()
@@ -31,7 +31,7 @@ pub(super) fn candidates<S: Schedule>(schedule: &S) -> Vec<Candidate<S>> {
 pub(super) fn find<S: Schedule>(candidates: Vec<Candidate<S>>) -> Option<(Candidate<S>, Outcome)> {
     let mut in_time = candidates.into_iter().take_while(|_| !Cancellation::current().is_due());
     in_time.find_map(|candidate| {
-        let outcome = candidate.1.run_twin().ok()?;
+        let outcome = candidate.1.run(RunFor::Comparison).ok()?;
         outcome.failure.is_none().then_some((candidate, outcome))
     })
 }

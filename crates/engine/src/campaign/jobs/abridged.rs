@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use quorate_history::Error;
 
-use crate::campaign::{FailureKind, KNOWN_FAILURE_PREFIX, NO_CHECK, Outcome, Schedule};
+use crate::campaign::subject::{RunFor, Schedule};
+use crate::campaign::{FailureKind, KNOWN_FAILURE_PREFIX, NO_CHECK, Outcome};
 
 /// Returns the schedule that counts, and its outcome. A check may fail only because the run was
 /// abridged, so a failure has to show in the whole run. The exception is a crash, which nothing excuses.
@@ -21,7 +22,9 @@ pub(super) fn run_abridged_first<S: Schedule>(
     } else if first.has_ended_early {
         return Ok((Arc::clone(whole), first));
     }
-    let Ok(mut second) = whole.rerun() else { return Ok((Arc::clone(whole), run(whole)?)) };
+    let Ok(mut second) = whole.run(RunFor::QuickVerdict) else {
+        return Ok((Arc::clone(whole), run(whole)?));
+    };
     let is_lost = second.failure.as_ref().is_none_or(|it| it.kind == FailureKind::Undecided);
     if first.has_crashed && first.failure.is_some() && is_lost {
         return Ok((abridged, first));

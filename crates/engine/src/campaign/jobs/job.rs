@@ -9,7 +9,8 @@ use super::task::{Counted, RunRequest, Runner, schedule_of};
 use crate::campaign::report::run_tally;
 use crate::campaign::search::corpus::Lineage;
 use crate::campaign::seeds::seed_queue::Task;
-use crate::campaign::{NEW_START, Schedule, Searches, Subject};
+use crate::campaign::subject::{Schedule as _, Subject};
+use crate::campaign::{NEW_START, Searches};
 use crate::stopwatch::CpuStopwatch;
 
 /// It has to stay on one thread, since checkpoints belong to their thread.
@@ -34,7 +35,7 @@ impl<S: Subject> Job<S> {
     pub(super) fn run(&mut self, task: Task) -> Result<Counted, Error> {
         let subject = Arc::clone(&self.subjects[task.batch]);
         let cancelled = || Error::with_remedy("the run was cancelled", "run it again");
-        let planned = subject.is_guided().then(|| self.searches.wait_for(subject.name(), task));
+        let planned = subject.guide().map(|_| self.searches.wait_for(subject.name(), task));
         let lineage = planned.map(|lineage| lineage.ok_or_else(cancelled)).transpose()?;
         let cpu = CpuStopwatch::start();
         let schedule = Arc::new(schedule_of(&*subject, lineage.as_ref(), task.seed));
@@ -43,10 +44,10 @@ impl<S: Subject> Job<S> {
             index: task.index,
             seed: task.seed,
             twice_in: subject.limits().twice_in,
-            newly_common: subject.is_guided().then(|| self.newly_common(task.batch)),
+            newly_common: subject.guide().map(|_| self.newly_common(task.batch)),
         };
         let drawing_ns = run_tally::nanos(cpu.elapsed());
-        let elsewhere = schedule.run_in_job_process(&request, self.jobs);
+        let elsewhere = S::delegate(&schedule, &request, self.jobs);
         let mut counted = elsewhere.unwrap_or_else(|| self.runner.run(&schedule, request))?;
         counted.tally.cpu_ns = counted.tally.cpu_ns.saturating_add(drawing_ns);
         if lineage.as_ref().is_some_and(Lineage::is_new_start) {

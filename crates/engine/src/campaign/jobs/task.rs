@@ -11,10 +11,8 @@ use super::abridged::run_abridged_first;
 use crate::campaign::investigation::nondeterminism;
 use crate::campaign::search::Observed;
 use crate::campaign::search::corpus::Lineage;
-use crate::campaign::subject_traits::group_of;
-use crate::campaign::{
-    ABRIDGED, BranchPoint, CHECKPOINT_DIFFERED, Case, Failure, RunOptions, Schedule, Subject, Tally,
-};
+use crate::campaign::subject::{RunFor, Schedule, Subject};
+use crate::campaign::{ABRIDGED, BranchPoint, CHECKPOINT_DIFFERED, Case, Failure, Tally};
 use crate::stopwatch::CpuStopwatch;
 use crate::{NoiseSeed, Seed, Stream};
 
@@ -62,7 +60,7 @@ impl Runner {
     /// Runs a schedule on the calling thread, and repeats it if that is due.
     ///
     /// # Errors
-    /// Like [`Schedule::try_run`].
+    /// Like [`Schedule::run`].
     pub fn run<S: Schedule>(
         &mut self,
         schedule: &Arc<S>,
@@ -92,8 +90,8 @@ fn run_task<S: Schedule>(
 ) -> Result<Counted, Error> {
     let cpu = CpuStopwatch::start();
     let run = |schedule: &Arc<S>| match common {
-        Some(common) => schedule.try_explore_shared(common),
-        None => schedule.try_run(RunOptions::default()),
+        Some(common) => schedule.run(RunFor::Search { common }),
+        None => schedule.run(RunFor::Verdict),
     };
     // The first run is whole, since it may be the only one.
     let (schedule, mut outcome) = match request.index {
@@ -109,7 +107,7 @@ fn run_task<S: Schedule>(
         || one_in > 0 && common.is_some() && request.index == CHECKED_INDEX;
     let twice = is_checked || one_in > 0 && stream.below(one_in) == 0;
     if twice {
-        let from_start = || schedule.try_run(RunOptions::default());
+        let from_start = || schedule.run(RunFor::Verdict);
         let is_from_start = is_checked || stream.below(FROM_START_IN) == 0;
         let mut second = if is_from_start { from_start()? } else { run(&schedule)? };
         // A checkpoint is only a shortcut, so the runs from the start are those that count.
@@ -127,7 +125,7 @@ fn run_task<S: Schedule>(
         }
     }
     let failure = outcome.failure.clone();
-    let group = group_of::<S>(&outcome).unwrap_or_default();
+    let group = outcome.group(S::group).unwrap_or_default();
     let observed = Observed::take(&mut outcome, failure.is_some());
     let mut tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
     let is_abridged = !Arc::ptr_eq(&schedule, whole);

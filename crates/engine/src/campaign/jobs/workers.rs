@@ -21,7 +21,8 @@ use super::task::Counted;
 use super::task_source::TaskSource;
 use crate::Cancellation;
 use crate::campaign::seeds::seed_queue::{Queue, Task};
-use crate::campaign::{Failure, Searches, Subject, Tally};
+use crate::campaign::subject::Subject;
+use crate::campaign::{Failure, Searches, Tally};
 use crate::stopwatch::Stopwatch;
 
 /// The number of runs that may wait to be counted while the campaign looks into a failure. Each
@@ -67,8 +68,7 @@ impl Workers {
         is_time: impl Fn() -> bool + Copy + Send + 'a,
     ) -> Workers {
         let over = Arc::new(AtomicBool::new(false));
-        let guided =
-            subjects.iter().map(|it| it.is_guided().then(|| it.name().to_owned())).collect();
+        let guided = subjects.iter().map(|it| it.guide().map(|_| it.name().to_owned())).collect();
         // A single run needs no process of its own, and a few runs share the memory among few.
         let used_jobs = queue.left().unwrap_or(u64::MAX).min(jobs.get() as u64) as usize;
         let tasks = Arc::new(TaskSource::new(queue.clone(), used_jobs, searches, guided));

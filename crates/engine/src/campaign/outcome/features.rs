@@ -83,10 +83,6 @@ pub struct BranchPoint {
     pub step: u64,
 }
 
-/// The former name of [`BranchPoint`].
-#[deprecated(note = "use `BranchPoint`")]
-pub type Moment = BranchPoint;
-
 /// Where a run leaves an earlier one, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]

@@ -38,7 +38,7 @@ pub const CHECKPOINT_DIFFERED: &str = "checkpoint_differed";
 /// started the system anew.
 #[doc(hidden)]
 pub const NEW_START: &str = "new_start";
-/// The entry there that counts the runs which were [abridged](super::Schedule::abridged).
+/// The entry there that counts the runs which were [abridged](super::subject::Schedule::abridged).
 #[doc(hidden)]
 pub const ABRIDGED: &str = "abridged";
 /// The entry there that has the sum of [`Outcome::new_fault_time`]. A tally can get no new field,
@@ -86,9 +86,10 @@ pub struct Outcome {
     pub took_effect: Vec<bool>,
     /// Further files for the folder of a traced run: the path within it, and the contents.
     pub files: Vec<(String, Vec<u8>)>,
-    /// What an [exploring](super::Schedule::explore) run did since its last fork, each thing once.
+    /// What a run [for a search](super::subject::RunFor::Search) did since its last fork, each
+    /// thing once.
     pub features: Vec<Feature>,
-    /// The programs whose code is among the features, for [`Subject::coverage`](super::Subject).
+    /// The programs whose code is among the features, for their [coverage](super::subject::Guide).
     pub programs: Vec<String>,
     /// The project's own lines that the run has executed.
     #[doc(hidden)]
@@ -102,7 +103,7 @@ pub struct Outcome {
     /// For how long faults were injected since the last branch point.
     #[doc(hidden)]
     pub new_fault_time: Nanos,
-    /// Whether the run has ended before the part that [abridging](super::Schedule::abridged) changes.
+    /// Whether the run has ended before the part that [abridging](super::subject::Schedule::abridged) changes.
     #[doc(hidden)]
     pub has_ended_early: bool,
     /// Whether a program has ended in a way that abridging does not excuse.
@@ -166,6 +167,12 @@ impl Outcome {
         // A subject may have put a failure of its own into the field.
         let set = self.signature.clone().filter(|it| it.violation == failure.violation);
         Some(set.unwrap_or_else(|| ClassifiedFailure::of_user(failure.clone()).signature()))
+    }
+
+    /// The key under which a campaign groups the run's failure: the schedule's
+    /// [own](super::subject::Schedule::group), or else the signature.
+    pub(super) fn group(&self, own: fn(&Failure) -> Option<String>) -> Option<String> {
+        own(self.failure.as_ref()?).or_else(|| Some(self.signature()?.to_string()))
     }
 
     /// Takes in the clients' history, and judges it unless the run has failed already. Without an

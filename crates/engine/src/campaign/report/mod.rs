@@ -15,8 +15,9 @@ use serde_json::{Value, json};
 
 use self::run_tally::nanos;
 use super::seeds::seed_queue::Task;
+use super::subject::Subject;
 use super::{ANSWERED, NO_ANSWER, NO_CHECK, NO_SERVER, UNDECIDED};
-use super::{CampaignOptions, Failure, FailureKind, Shard, Subject, Tally};
+use super::{CampaignOptions, Failure, FailureKind, Shard, Tally};
 use crate::{Count, Seed};
 
 /// A mark that is missing after this many runs counts as unreachable. A mark that 1 % of runs reach
@@ -204,7 +205,7 @@ impl ScenarioReport {
 
 impl Report {
     /// The report of a campaign that has yet to begin.
-    pub fn new<S: Subject>(options: &CampaignOptions<S>) -> Report {
+    pub fn empty<S: Subject>(options: &CampaignOptions<S>) -> Report {
         let scenario = |scenario: &S| ScenarioReport {
             name: scenario.name().to_owned(),
             digest: scenario.digest(),

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::campaign::outcome::features::{
     BranchPoint, Feature, FeatureKind, Fork, MAX_VALUES, ids_of, name_of,
 };
-use crate::campaign::{Schedule as _, Subject};
+use crate::campaign::subject::{Schedule as _, Subject};
 use crate::{Nanos, Seed, Stream};
 
 /// A feature is common once it has more hits than `MIN_RARE_HITS` and one in `COMMON_ONE_IN` of the
@@ -71,7 +71,7 @@ impl Lineage {
     pub(crate) fn schedule<S: Subject>(&self, subject: &S) -> Option<S::Schedule> {
         let mut forks = self.forks.iter();
         let whole = forks.try_fold(subject.schedule(self.root), |parent, (fork, seed)| {
-            subject.fork(&parent, fork, *seed)
+            subject.guide()?.fork(&parent, fork, *seed)
         })?;
         if self.is_abridged { whole.abridged() } else { Some(whole) }
     }

@@ -31,7 +31,8 @@ use self::window::Window;
 use super::outcome::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork};
 use super::outcome::source_coverage::{LineHits, SourceCoverage};
 use super::seeds::seed_queue::Task;
-use super::{Failure, NO_CHECK, Outcome, RunName, Subject};
+use super::subject::{Guide, Subject};
+use super::{Failure, NO_CHECK, Outcome, RunName};
 use crate::{Nanos, NoiseSeed, Seed, Stream};
 
 /// New starts of the system may use one in this many of the campaign's steps. See
@@ -198,7 +199,7 @@ impl Search {
         self.runs.saturating_sub(self.discovered.last().map_or(0, |(runs, _)| *runs))
     }
 
-    /// What [`Subject::coverage`] said when the campaign last ended.
+    /// What [`Guide::coverage`] said when the campaign last ended.
     #[must_use]
     pub fn coverage(&self) -> &[Coverage] {
         &self.coverage
@@ -317,10 +318,10 @@ impl Search {
     }
 
     /// Asks the subject which functions the features of all runs cover.
-    pub(crate) fn update_coverage(&mut self, subject: &impl Subject) {
-        let of_program = |program: &String| subject.coverage(program, &|id| self.corpus.has(id));
+    pub(crate) fn update_coverage<S>(&mut self, guide: &dyn Guide<S>) {
+        let of_program = |program: &String| guide.coverage(program, &|id| self.corpus.has(id));
         self.coverage = self.programs.iter().filter_map(of_program).collect();
-        self.sources = subject.source_coverage(&self.line_hits);
+        self.sources = guide.source_coverage(&self.line_hits);
     }
 
     /// Learns from the first of the planned runs, which has ended. Returns its lineage.
@@ -517,7 +518,7 @@ impl Search {
 }
 
 fn has_schedule(lineage: &Lineage, subject: &impl Subject) -> bool {
-    subject.shares_any_start() || lineage.schedule(subject).is_some()
+    subject.guide().is_some_and(Guide::shares_any_start) || lineage.schedule(subject).is_some()
 }
 
 /// The cost, in steps, of a start that is over at this point. It has processes to create, and a

@@ -10,7 +10,8 @@ use std::time::Duration;
 use super::corpus::Lineage;
 use super::{Observed, Search};
 use crate::campaign::seeds::seed_queue::Task;
-use crate::campaign::{Failure, Found, RunName, Schedule as _, Shard, Subject};
+use crate::campaign::subject::{Store as _, Subject};
+use crate::campaign::{Failure, Found, RunName, Shard};
 use crate::{Cancellation, Seed};
 
 /// A waiting worker looks this often whether it has been cancelled.
@@ -61,7 +62,7 @@ impl Searches {
     }
 
     /// Takes the last run of a subject that has failed. Its seed alone may not repeat it.
-    pub fn take_failure<S: Subject>(&self, subject: &S) -> Option<Found<S::Schedule>> {
+    pub fn take_found<S: Subject>(&self, subject: &S) -> Option<Found<S::Schedule>> {
         let (lineage, name, failure) = self.lock().get_mut(subject.name())?.failed.take()?;
         Some(Found::new(Arc::new(lineage.schedule(subject)?.with_run_name(name)), failure))
     }
@@ -72,7 +73,7 @@ impl Searches {
 
     /// Plans the first runs of a subject that has had `runs` already.
     pub(crate) fn begin(&self, subject: &impl Subject, runs: u64, seed_of: impl Fn(u64) -> Seed) {
-        if subject.is_guided() {
+        if subject.guide().is_some() {
             let mut all = self.lock();
             let search = all.entry(subject.name().to_owned()).or_default();
             search.resume_after(runs, subject, seed_of);
@@ -122,7 +123,7 @@ impl Searches {
         seed_of: impl Fn(u64) -> Seed,
     ) -> Option<Lineage> {
         let mut all = self.lock();
-        let search = all.get_mut(subject.name()).filter(|_| subject.is_guided())?;
+        let search = all.get_mut(subject.name()).filter(|_| subject.guide().is_some())?;
         let reported = observed.ids();
         let mut lineage = search.count(observed)?;
         lineage.is_abridged = fails_abridged;
@@ -135,8 +136,10 @@ impl Searches {
 
     /// Notes what the campaign has covered of a subject.
     pub(crate) fn end(&self, subject: &impl Subject) {
-        if let Some(search) = self.lock().get_mut(subject.name()) {
-            search.update_coverage(subject);
+        if let Some(search) = self.lock().get_mut(subject.name())
+            && let Some(guide) = subject.guide()
+        {
+            search.update_coverage(guide);
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use quorate_engine::campaign::{Schedule as _, Size};
+use quorate_engine::campaign::Size;
+use quorate_engine::campaign::subject::Describe as _;
 use quorate_engine::document::DocumentError;
 use quorate_engine::{Nanos, Seed, WorldTime};
 

@@ -5,7 +5,8 @@
 
 use std::sync::Arc;
 
-use quorate_engine::campaign::{Case, Finding, NO_CHECK, Schedule as _, Signature, Tally};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _};
+use quorate_engine::campaign::{Case, Finding, NO_CHECK, Signature, Tally};
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
 use serde::{Deserialize, Serialize};
 
@@ -126,7 +127,7 @@ impl Cluster {
                 Some(start) => self.fork_test(start, Nanos::ZERO, seed),
                 None => start.insert(self.plan(seed)).clone(),
             };
-            let Ok(outcome) = Arc::new(plan).rerun() else { break };
+            let Ok(outcome) = Arc::new(plan).run(RunFor::QuickVerdict) else { break };
             let has = |mark: &str| outcome.marks.contains_key(mark);
             steps += outcome.events;
             sample.runs += 1;
@@ -143,7 +144,7 @@ impl Cluster {
     #[must_use]
     pub fn has_no_tests(&self) -> bool {
         let plan = Plan { preemption: None, ..self.first_test_plan() };
-        let outcome = Arc::new(plan).try_run(Default::default());
+        let outcome = Arc::new(plan).run(RunFor::Verdict);
         outcome.is_ok_and(|it| it.failure.is_none() && it.empty == Some(NO_CHECK))
     }
 }

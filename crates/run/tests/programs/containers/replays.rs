@@ -7,7 +7,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::{Expected, Program, RunOptions, Schedule as _, Subject as _, repro};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
+use quorate_engine::campaign::{Expected, Program, repro};
 use quorate_engine::{Seed, WorldTime};
 use quorate_image::testing::TestImage;
 use quorate_run::Plan;
@@ -64,7 +65,7 @@ fn an_archive_has_what_was_read_of_images_and_bound_folders() {
 
     drop(project);
     let plan = Arc::new(try_unpack(&archive, elsewhere.path()).unwrap().plan);
-    let replayed = plan.run(RunOptions { trace: true }).unwrap();
+    let replayed = plan.run(RunFor::Trace).unwrap();
     let names = "/state/deep /state/seed /bound/read /bound/unread";
     assert_eq!(output(&replayed), ["image", "image", "volume", "bound", names]);
     assert_eq!(replayed.trace_hash, packed.outcome.trace_hash);
@@ -84,14 +85,16 @@ fn strace_follows_a_service_from_its_start() {
 fn a_repro_names_its_image_by_digest_and_has_no_path_of_the_cache() {
     let project = tempfile::tempdir().unwrap();
     let plan = Arc::new(plan_in(project.path()));
-    let outcome = plan.run(RunOptions { trace: true }).unwrap();
+    let outcome = plan.run(RunFor::Trace).unwrap();
     let recorded = outcome.recorded["files"].as_table().unwrap();
     assert_eq!(Vec::from_iter(recorded.keys()), ["./bound/read"]);
 
     TestImage::new().write(&project.path().join("image"), "v1");
     let text = plan.to_text(&Expected::new(None, outcome.trace_hash, &Program::default()));
     let replay = |text: &str| {
-        Arc::new(repro::parse::<Plan>("repro.toml", text).unwrap().0).run(RunOptions::default())
+        Arc::new(repro::decode::<Plan>("repro.toml", text).unwrap().0)
+            .run(RunFor::Verdict)
+            .map_err(|error| error.to_string())
     };
     assert_eq!(replay(&text).unwrap().trace_hash, outcome.trace_hash);
     let digest = &text.split_once("sha256:").unwrap().1[..64];

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{Schedule as _, Subject as _};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_image::testing::TestImage;
 use tempfile::TempDir;
 
@@ -181,7 +181,7 @@ fn runs_on_one_root_overlap_and_go_on_from_checkpoints() {
     });
     assert_eq!(crate::output(&whole[0]), ["2 3", "2 3"]);
     let plan = Arc::new(cluster.schedule(Seed(1)));
-    let again = [(); 3].map(|()| plan.rerun().unwrap());
+    let again = [(); 3].map(|()| plan.run(RunFor::QuickVerdict).unwrap());
     assert!(again[2].is_from_checkpoint);
     assert_eq!(again.map(|run| run.trace_hash), [whole[0].trace_hash; 3]);
     assert!(whole.iter().all(|run| run.trace_hash == whole[0].trace_hash));

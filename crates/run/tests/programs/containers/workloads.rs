@@ -4,7 +4,7 @@ use std::path::Path;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{Schedule as _, Subject as _};
+use quorate_engine::campaign::subject::{Shrink as _, Subject as _};
 use quorate_image::testing::TestImage;
 use quorate_run::Cluster;
 

@@ -5,7 +5,8 @@ use std::sync::LazyLock;
 
 use libtest_mimic::Trial;
 use quorate_engine::Nanos;
-use quorate_engine::campaign::{Found, Subject as _, try_shrink};
+use quorate_engine::campaign::subject::Subject as _;
+use quorate_engine::campaign::{Found, shrink_schedule};
 use quorate_run::{Cluster, Plan};
 
 use crate::search::search;
@@ -84,7 +85,7 @@ fn is_found(program: &Program, race: &str) {
 fn is_told_by_its_lines(program: &Program, race: &str) {
     let test = test_of(program, race);
     let found = find(&test, race);
-    let shrunk = try_shrink(&*found.schedule, &found.failure, test.limits().shrink).unwrap();
+    let shrunk = shrink_schedule(&*found.schedule, &found.failure, test.limits().shrink).unwrap();
     let source = std::fs::read_to_string(program.source).unwrap();
     let line = source.lines().position(|it| it.ends_with(&format!(" {race}"))).unwrap() as u32 + 1;
     let switches = shrunk.schedule.deciding_switches();

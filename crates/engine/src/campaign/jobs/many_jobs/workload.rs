@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use crate::campaign::jobs::run_log::MeasuredRun;
 use crate::campaign::search::Observed;
 use crate::campaign::search::corpus::Lineage;
-use crate::campaign::search_tests::Walk;
-use crate::campaign::{BranchPoint, Feature, FeatureKind, Fork, Outcome, Subject};
+use crate::campaign::subject::{Guide, Subject};
+use crate::campaign::tests::searches::Walk;
+use crate::campaign::{BranchPoint, Feature, FeatureKind, Fork, Outcome};
 use crate::{Nanos, NoiseSeed, Seed, Stream};
 
 /// Features come in groups, as the blocks of a function do. The size is a guess.
@@ -136,6 +137,16 @@ impl Subject for Workload {
 
     fn schedule(&self, _: Seed) -> Walk {
         unreachable!("a search draws no schedule of a subject that shares any start")
+    }
+
+    fn guide(&self) -> Option<&dyn Guide<Walk>> {
+        Some(self)
+    }
+}
+
+impl Guide<Walk> for Workload {
+    fn fork(&self, _: &Walk, _: &Fork, seed: Seed) -> Option<Walk> {
+        Some(self.schedule(seed))
     }
 
     fn shares_any_start(&self) -> bool {

@@ -60,13 +60,7 @@ impl<const GROUPS_BY_KIND: bool> Run<GROUPS_BY_KIND> {
 }
 
 impl<const GROUPS_BY_KIND: bool> Schedule for Run<GROUPS_BY_KIND> {
-    const SUBJECT: &'static str = "register";
-
-    fn origin(&self) -> (&str, Seed) {
-        ("register", self.seed)
-    }
-
-    fn run(self: &Arc<Self>, _: RunOptions) -> Result<Outcome, String> {
+    fn run(self: &Arc<Self>, _: RunFor<'_, Self>) -> Result<Outcome, Error> {
         let mut outcome = Outcome::default();
         let last = 2 + self.faults.len() as i64;
         let read = match self.crashed().first() {
@@ -87,10 +81,24 @@ impl<const GROUPS_BY_KIND: bool> Schedule for Run<GROUPS_BY_KIND> {
         Ok(outcome)
     }
 
-    fn signature(failure: &Failure) -> String {
-        if GROUPS_BY_KIND { format!("{:?}", failure.kind) } else { failure.signature() }
+    fn group(failure: &Failure) -> Option<String> {
+        GROUPS_BY_KIND.then(|| format!("{:?}", failure.kind))
+    }
+}
+
+impl<const GROUPS_BY_KIND: bool> Store for Run<GROUPS_BY_KIND> {
+    const SUBJECT: &'static str = "register";
+
+    fn origin(&self) -> (&str, Seed) {
+        ("register", self.seed)
     }
 
+    fn to_text(&self, expected: &Expected) -> String {
+        repro::encode(self, expected)
+    }
+}
+
+impl<const GROUPS_BY_KIND: bool> Shrink for Run<GROUPS_BY_KIND> {
     fn faults(&self) -> &[ScheduledFault] {
         &self.faults
     }
@@ -98,11 +106,9 @@ impl<const GROUPS_BY_KIND: bool> Schedule for Run<GROUPS_BY_KIND> {
     fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
         &mut self.faults
     }
-
-    fn to_text(&self, expected: &Expected) -> String {
-        repro::to_text(self, expected)
-    }
 }
+
+impl<const GROUPS_BY_KIND: bool> Describe for Run<GROUPS_BY_KIND> {}
 
 /// One client writes these values in turn, and then another reads.
 fn history(key: &str, written: impl IntoIterator<Item = i64>, read: i64) -> History {
@@ -130,16 +136,16 @@ fn groups(register: Register) -> Vec<(String, Vec<u64>)> {
         time_limit: None,
         max_failures: NonZeroUsize::MAX,
     };
-    let mut report = Report::new(&options);
+    let mut report = Report::empty(&options);
     let stop = AtomicBool::new(false);
-    try_run(&mut report, &Searches::default(), &options, &stop, &mut |_, _| {}).unwrap();
+    options.resume(&mut report, &Searches::default(), &stop, &mut |_, _| {}).unwrap();
     let group = |it: &Finding| (it.signature.clone(), it.runs().map(|(_, seed)| seed.0).collect());
     report.failures.iter().map(group).collect()
 }
 
 fn shrunk<const GROUPS_BY_KIND: bool>(run: Run<GROUPS_BY_KIND>) -> Vec<NodeId> {
-    let failure = Arc::new(run.clone()).run(RunOptions::default()).unwrap().failure.unwrap();
-    try_shrink(&run, &failure, ShrinkLimits::default()).unwrap().schedule.crashed()
+    let failure = Arc::new(run.clone()).run(RunFor::Verdict).unwrap().failure.unwrap();
+    shrink_schedule(&run, &failure, ShrinkLimits::default()).unwrap().schedule.crashed()
 }
 
 fn signature_of(history: &History) -> String {
@@ -170,7 +176,7 @@ fn shrinking_keeps_the_bug_whatever_its_message_says() {
 fn a_schedules_own_signature_has_the_last_word() {
     let group = |seed| {
         let run = Arc::new(Run::<true>::new(Register { rewords: false }, Seed(seed)));
-        subject_traits::group_of::<Run<true>>(&run.run(RunOptions::default()).unwrap())
+        run.run(RunFor::Verdict).unwrap().group(Run::<true>::group)
     };
     assert_eq!([0, 1, 2].map(|seed| group(seed).unwrap()), ["History", "History", "Panic"]);
 }

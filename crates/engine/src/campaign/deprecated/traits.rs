@@ -1,4 +1,4 @@
-//! The traits that a system implements to be tested by a campaign.
+//! The released traits.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -6,19 +6,19 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 
-use super::{
-    BranchPoint, Counted, Coverage, Expected, Failure, Fork, Happening, LineHits, Outcome, Program,
-    RunName, RunOptions, RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage, Weight,
+use crate::campaign::{
+    BranchPoint, Coverage, Expected, Failure, Fork, Happening, Limits, LineHits, Outcome, Program,
+    RunName, RunOptions, ShrinkLimits, Shrinker, Size, SourceCoverage,
 };
 use crate::trace::TraceEvent;
 use crate::{NodeId, ScheduledFault, Seed};
 
 /// A source of schedules: a scenario, a fuzzed system, a cluster of programs.
+#[deprecated(note = "use `subject::Subject`")]
 pub trait Subject: Send + Sync {
     /// The complete input of one run.
     type Schedule: Schedule;
@@ -44,17 +44,12 @@ pub trait Subject: Send + Sync {
         Limits::default()
     }
 
-    /// Tells the subject that it gets a [share](super::Batch::divide) of so many runs, which its
-    /// limits may depend on.
-    #[doc(hidden)]
-    fn share_campaign(&mut self, _runs: u64) {}
-
     /// The factor for [`Limits::hang_after`], for a seed with an unusually long schedule.
     fn hang_factor(&self, _seed: Seed) -> u32 {
         1
     }
 
-    /// Whether a [search](super::Search) chooses its runs. Their outcomes then need
+    /// Whether a [search](crate::campaign::Search) chooses its runs. Their outcomes then need
     /// [features](Outcome::features), and the subject has to [fork](Subject::fork).
     fn is_guided(&self) -> bool {
         false
@@ -85,37 +80,8 @@ pub trait Subject: Send + Sync {
     }
 }
 
-/// How much a campaign spends on a subject. The defaults suit runs of some milliseconds.
-#[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
-pub struct Limits {
-    /// A run counts as hanging after this much real time, its repetitions included.
-    pub hang_after: Duration,
-    /// One passing run in this many is run twice, and none for 0. A failing run always is.
-    pub twice_in: u64,
-    /// A batch of at least this many seeds is extended while it [falls
-    /// short](super::ScenarioReport::falls_short).
-    pub extend_from: u64,
-    /// The limits for shrinking a failure while the campaign runs.
-    pub shrink: ShrinkLimits,
-    /// The subject's share of a campaign in which subjects take turns.
-    pub weight: Weight,
-}
-
-impl Default for Limits {
-    fn default() -> Limits {
-        let hang_after = Duration::from_secs(120);
-        Limits {
-            hang_after,
-            twice_in: 20,
-            extend_from: 200,
-            shrink: ShrinkLimits::default(),
-            weight: Weight::default(),
-        }
-    }
-}
-
 /// One run as data, which can be run, shrunk and saved without its [`Subject`].
+#[deprecated(note = "use `subject::{Schedule, Store, Shrink, Describe}`")]
 pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// The kind of subject, by which a repro file finds the code that reads it.
     const SUBJECT: &'static str;
@@ -192,18 +158,6 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
         self.try_explore(BTreeSet::clone(common))
     }
 
-    /// Has a [`Runner`](super::Runner) in another process do a run of this thread, which is one of
-    /// so many `jobs`. `None` if the thread has to do it. [`Schedule::drop_checkpoints`] ends that
-    /// process.
-    #[doc(hidden)]
-    fn run_in_job_process(
-        self: &Arc<Self>,
-        _request: &RunRequest,
-        _jobs: usize,
-    ) -> Option<Result<Counted, Error>> {
-        None
-    }
-
     /// This thread's checkpoints of the schedule's subject, each with the seed of the run that has
     /// left it.
     #[doc(hidden)]
@@ -230,7 +184,7 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// The schedule's faults, for the shrinker.
     fn faults_mut(&mut self) -> &mut Vec<ScheduledFault>;
 
-    /// The contents of the schedule's file: usually [`repro::to_text`](super::repro::to_text).
+    /// The contents of the schedule's file: usually [`repro::to_text`](crate::campaign::repro::to_text).
     fn to_text(&self, expected: &Expected) -> String;
 
     /// The schedule as a file in `folder` holds it. A schedule that names other files makes their
@@ -344,7 +298,7 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
 
     /// What runs of variants tell about the failure of this shrunk schedule, whose run had
     /// `outcome`. The report adds the text to the failure's message. The runs keep to `limits`, and
-    /// may be [written](super::write) below `folder`.
+    /// may be [written](crate::campaign::write) below `folder`.
     ///
     /// # Errors
     /// The operating system's error when a file cannot be written.
@@ -369,12 +323,4 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     fn replay_command(&self, file: &Path) -> String {
         format!("quorate replay {}", shell_path(file))
     }
-}
-
-/// The key under which a campaign groups the failure of a run, and which shrinking keeps.
-pub(super) fn group_of<S: Schedule>(outcome: &Outcome) -> Option<String> {
-    let failure = outcome.failure.as_ref()?;
-    // A key that differs from the default's shows an override, which has the last word.
-    let own = Some(S::signature(failure)).filter(|own| *own != failure.signature());
-    own.or_else(|| Some(outcome.signature()?.to_string()))
 }

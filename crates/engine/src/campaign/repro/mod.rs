@@ -2,6 +2,8 @@
 //!
 //! A repro file holds the explicit schedule, so it replays even if the generators change.
 
+mod deprecated;
+
 use std::path::Path;
 use std::{fmt, io};
 
@@ -10,7 +12,10 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::{Failure, RunName, Schedule};
+#[expect(deprecated, reason = "the released names stay")]
+pub use self::deprecated::{parse, read, to_text};
+use super::subject::Store;
+use super::{Failure, RunName};
 use crate::document::{self, DocumentError};
 use crate::{Seed, TraceHash, files};
 
@@ -37,7 +42,7 @@ struct File<S> {
 #[non_exhaustive]
 pub struct Head {
     format: u32,
-    /// The [kind of subject](Schedule::SUBJECT).
+    /// The [kind of subject](Store::SUBJECT).
     #[serde(default = "default_subject")]
     pub subject: String,
     /// The table `[expected]`.
@@ -66,7 +71,7 @@ pub struct ScheduleHead {
 }
 
 impl ScheduleHead {
-    /// See [`Schedule::run_name`].
+    /// See [`Store::run_name`].
     #[must_use]
     pub fn run_name(&self) -> RunName {
         self.name.unwrap_or(RunName::Seed(self.seed))
@@ -181,8 +186,9 @@ impl Expected {
 ///
 /// # Panics
 /// If the schedule does not fit into a TOML document.
-pub fn to_text<S: Schedule + Serialize>(schedule: &S, expected: &Expected) -> String {
-    let (subject, expected) = (S::SUBJECT.to_owned(), expected.clone());
+pub fn encode<S: Store + Serialize>(schedule: &S, expected: &Expected) -> String {
+    let subject = S::SUBJECT.to_owned();
+    let expected = expected.clone();
     let file = File { format: FORMAT, subject, expected, schedule, _recorded: IgnoredAny };
     let body = toml::to_string(&file);
     let (scenario, _) = schedule.origin();
@@ -210,10 +216,10 @@ pub(super) fn recorded_to_text(recorded: &toml::Table) -> String {
 /// # Errors
 /// If the file cannot be read, or is no repro of this subject; the text names file, line and
 /// remedy.
-pub fn read<S: Schedule + DeserializeOwned>(path: &Path) -> Result<(S, Expected), ReproError> {
+pub fn load<S: Store + DeserializeOwned>(path: &Path) -> Result<(S, Expected), ReproError> {
     let file = path.display().to_string();
     match files::read(path) {
-        Ok(text) => Ok(parse_at(path, &text)?),
+        Ok(text) => Ok(decode_at(path, &text)?),
         Err(source) => Err(ReproError::Unreadable { file, source }),
     }
 }
@@ -222,14 +228,14 @@ pub fn read<S: Schedule + DeserializeOwned>(path: &Path) -> Result<(S, Expected)
 ///
 /// # Errors
 /// If the text is no repro of this subject; the error names file, line and remedy.
-pub fn parse<S: Schedule + DeserializeOwned>(
+pub fn decode<S: Store + DeserializeOwned>(
     file: &str,
     text: &str,
 ) -> Result<(S, Expected), DocumentError> {
-    parse_at(Path::new(file), text)
+    decode_at(Path::new(file), text)
 }
 
-fn parse_at<S: Schedule + DeserializeOwned>(
+fn decode_at<S: Store + DeserializeOwned>(
     path: &Path,
     text: &str,
 ) -> Result<(S, Expected), DocumentError> {

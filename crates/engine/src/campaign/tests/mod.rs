@@ -1,12 +1,21 @@
 //! Campaigns of a subject that has no world. quorate-sim's tests cover threads, shards and records.
 
-use std::sync::atomic::AtomicU64;
+pub(super) mod searches;
+mod signatures;
 
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+use std::{process, thread};
+
+use quorate_history::Error;
 use serde::{Deserialize, Serialize};
 
+use super::subject::{Describe, Guide, RunFor, Schedule, Shrink, Store, Subject};
 use super::*;
 use crate::trace::{Kind, TraceEvent};
-use crate::{Cancellation, Fault, Nanos, NodeId, ScheduledFault, WorldTime, files};
+use crate::{Cancellation, Fault, Nanos, NodeId, ScheduledFault, Seed, WorldTime, files};
 
 static IS_IN_SLOW_RUN: AtomicBool = AtomicBool::new(false);
 
@@ -55,14 +64,7 @@ impl Subject for Toy {
 }
 
 impl Schedule for ToyRun {
-    const SUBJECT: &'static str = "toy";
-    const NAMED_FILES: &'static [(&'static str, &'static str)] = &[("output", "nodes/output.log")];
-
-    fn origin(&self) -> (&str, Seed) {
-        (&self.scenario, self.seed)
-    }
-
-    fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {
+    fn run(self: &Arc<Self>, purpose: RunFor<'_, Self>) -> Result<Outcome, Error> {
         static RUNS: AtomicU64 = AtomicU64::new(0);
         let exited =
             Failure::new(FailureKind::Panic, "NodeExited", "no node ends", "n2".to_owned());
@@ -80,12 +82,12 @@ impl Schedule for ToyRun {
                 let message = format!("operation {} was told {how} a key", self.faults.len());
                 outcome.failure = Some(Failure::new(FailureKind::History, "watches", "", message));
             }
-            Toy::FailsSlowly if self.faults.len() < 3 || options.trace => {
+            Toy::FailsSlowly if self.faults.len() < 3 || purpose.options().trace => {
                 IS_IN_SLOW_RUN.store(!self.faults.is_empty(), Ordering::Relaxed);
                 while !self.faults.is_empty() && !Cancellation::current().is_due() {
                     thread::yield_now();
                 }
-                return Err("it was cancelled".to_owned());
+                return Err(Error::new("it was cancelled"));
             }
             Toy::FailsSlowly => outcome.failure = Some(exited),
             Toy::Varies => {
@@ -95,14 +97,29 @@ impl Schedule for ToyRun {
                 outcome.trace[1].state = Some(run.into());
                 outcome.failure = Some(exited);
             }
-            Toy::CannotRun => return Err("there is no program 'toy'; install it".to_owned()),
+            Toy::CannotRun => return Err(Error::new("there is no program 'toy'; install it")),
             Toy::Hangs => loop {
                 thread::park();
             },
         }
         Ok(outcome)
     }
+}
 
+impl Store for ToyRun {
+    const SUBJECT: &'static str = "toy";
+    const NAMED_FILES: &'static [(&'static str, &'static str)] = &[("output", "nodes/output.log")];
+
+    fn origin(&self) -> (&str, Seed) {
+        (&self.scenario, self.seed)
+    }
+
+    fn to_text(&self, expected: &Expected) -> String {
+        repro::encode(self, expected)
+    }
+}
+
+impl Shrink for ToyRun {
     fn faults(&self) -> &[ScheduledFault] {
         &self.faults
     }
@@ -110,11 +127,9 @@ impl Schedule for ToyRun {
     fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
         &mut self.faults
     }
-
-    fn to_text(&self, expected: &Expected) -> String {
-        repro::to_text(self, expected)
-    }
 }
+
+impl Describe for ToyRun {}
 
 fn campaign(toy: Toy) -> (Report, Result<(), String>) {
     let options = CampaignOptions {
@@ -125,15 +140,15 @@ fn campaign(toy: Toy) -> (Report, Result<(), String>) {
         time_limit: None,
         max_failures: NonZeroUsize::MAX,
     };
-    let mut report = Report::new(&options);
+    let mut report = Report::empty(&options);
     let stop = AtomicBool::new(false);
-    let ran = try_run(&mut report, &Searches::default(), &options, &stop, &mut |_, _| {});
+    let ran = options.resume(&mut report, &Searches::default(), &stop, &mut |_, _| {});
     (report, ran.map_err(|error| error.to_string()))
 }
 
-fn investigated(toy: Toy, out: &tempfile::TempDir) -> FailureReport<ToyRun> {
-    let found = until_failure(toy, Seed(1), 100, None).1.expect("seed 3 fails");
-    investigate(&found, out.path(), ShrinkLimits::default(), &Program::default()).unwrap()
+fn investigated(toy: Toy, out: &tempfile::TempDir) -> Investigation<ToyRun> {
+    let found = find_failure(toy, Seed(1), 100, None).1.expect("seed 3 fails");
+    investigate_failure(&found, out.path(), ShrinkLimits::default(), &Program::default()).unwrap()
 }
 
 #[test]
@@ -170,7 +185,7 @@ fn a_failure_of_the_subjects_own_kind_is_shrunk_and_leaves_its_files() {
     replay   [COMMAND]
     commit   [COMMIT]
     ");
-    let (schedule, expected) = repro::read::<ToyRun>(&report.artifacts.repro).unwrap();
+    let (schedule, expected) = repro::load::<ToyRun>(&report.artifacts.repro).unwrap();
     assert_eq!((&schedule, expected.violation.as_deref()), (&*report.schedule, Some("NodeExited")));
     assert_eq!(repro::Head::read(&report.artifacts.repro).unwrap().subject, "toy");
 }
@@ -186,7 +201,7 @@ fn a_cancellation_ends_shrinking_with_the_best_schedule_even_if_its_trace_takes_
     let out = tempfile::tempdir().unwrap();
     let stop = Cancellation::when(|| IS_IN_SLOW_RUN.load(Ordering::Relaxed));
     let report = stop.scope(|| investigated(Toy::FailsSlowly, &out));
-    let (schedule, expected) = repro::read::<ToyRun>(&report.artifacts.repro).unwrap();
+    let (schedule, expected) = repro::load::<ToyRun>(&report.artifacts.repro).unwrap();
     assert!((3..=5).contains(&schedule.faults.len()) && schedule == *report.schedule);
     assert_eq!(expected.violation.as_deref(), Some("NodeExited"));
     assert!(report.to_string().contains("no time was left for a trace"), "{report}");
@@ -223,7 +238,7 @@ fn a_run_that_hangs_is_reported_and_left_behind() {
 fn a_borrowed_subject_that_hangs_ends_the_process_with_its_seed() {
     const TO_HANG: &str = "QUORATE_TEST_HANGS";
     if std::env::var(TO_HANG).is_ok() {
-        until_failure(Toy::Hangs, Seed(1), 100, None);
+        find_failure(Toy::Hangs, Seed(1), 100, None);
     }
     let mut again = process::Command::new(std::env::current_exe().unwrap());
     let ended = again.arg("a_borrowed_subject_that_hangs").env(TO_HANG, "1").output().unwrap();

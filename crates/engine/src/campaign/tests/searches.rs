@@ -1,6 +1,6 @@
 //! Searches in a subject that is only a chain of rare steps.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 
@@ -23,7 +23,7 @@ struct Chain {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub(super) struct Walk {
+pub(crate) struct Walk {
     chain: Chain,
     seed: Seed,
     draws: Vec<u8>,
@@ -45,10 +45,12 @@ impl Subject for Chain {
         Walk { chain: *self, seed, draws, inherited: 0, faults: Vec::new() }
     }
 
-    fn is_guided(&self) -> bool {
-        !self.is_unguided
+    fn guide(&self) -> Option<&dyn Guide<Walk>> {
+        (!self.is_unguided).then_some(self)
     }
+}
 
+impl Guide<Walk> for Chain {
     fn fork(&self, parent: &Walk, fork: &Fork, seed: Seed) -> Option<Walk> {
         let future = self.schedule(seed);
         let inherited = fork.moment.at.as_nanos() as usize;
@@ -61,13 +63,7 @@ impl Subject for Chain {
 }
 
 impl Schedule for Walk {
-    const SUBJECT: &'static str = "chain";
-
-    fn origin(&self) -> (&str, Seed) {
-        ("chain", self.seed)
-    }
-
-    fn run(self: &Arc<Self>, _: RunOptions) -> Result<Outcome, String> {
+    fn run(self: &Arc<Self>, purpose: RunFor<'_, Self>) -> Result<Outcome, Error> {
         let cost = self.chain.step_cost;
         let point = |step| Some(BranchPoint { at: Nanos::from_nanos(step), step: step * cost });
         let mut outcome = Outcome::default();
@@ -96,18 +92,27 @@ impl Schedule for Walk {
                 break;
             }
         }
-        Ok(outcome)
-    }
-
-    fn explore(self: &Arc<Self>, _: BTreeSet<u64>) -> Result<Outcome, String> {
-        let mut outcome = self.run(RunOptions::default())?;
-        if self.chain.has_bad_checkpoints {
+        if matches!(purpose, RunFor::Search { .. }) && self.chain.has_bad_checkpoints {
             outcome.is_from_checkpoint = true;
             outcome.failure = Some(Failure::of_invariant("a wrong checkpoint".to_owned()));
         }
         Ok(outcome)
     }
+}
 
+impl Store for Walk {
+    const SUBJECT: &'static str = "chain";
+
+    fn origin(&self) -> (&str, Seed) {
+        ("chain", self.seed)
+    }
+
+    fn to_text(&self, expected: &Expected) -> String {
+        repro::encode(self, expected)
+    }
+}
+
+impl Shrink for Walk {
     fn faults(&self) -> &[ScheduledFault] {
         &self.faults
     }
@@ -115,11 +120,9 @@ impl Schedule for Walk {
     fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
         &mut self.faults
     }
-
-    fn to_text(&self, expected: &Expected) -> String {
-        repro::to_text(self, expected)
-    }
 }
+
+impl Describe for Walk {}
 
 const DEEP: Chain = Chain {
     depth: 7,
@@ -153,19 +156,19 @@ fn search(
             found = Some((*anew.schedule).clone());
         }
     };
-    try_run(report, &searches, options, &AtomicBool::new(false), &mut observer).unwrap();
+    options.resume(report, &searches, &AtomicBool::new(false), &mut observer).unwrap();
     (serde_json::from_str(&searches.read(serde_json::to_string).unwrap()).unwrap(), found)
 }
 
 fn search_anew(options: &CampaignOptions<Chain>) -> (BTreeMap<String, Search>, Option<Walk>) {
-    search(&mut Report::new(options), BTreeMap::new(), options)
+    search(&mut Report::empty(options), BTreeMap::new(), options)
 }
 
 #[test]
 fn guidance_finds_what_lies_too_deep_for_unguided_runs() {
     for from in [1, 10_000, 20_000] {
         let walk = search_anew(&options(DEEP, from, 3_000, 2)).1.expect("it is found");
-        assert!(Arc::new(walk).run(RunOptions::default()).unwrap().failure.is_some());
+        assert!(Arc::new(walk).run(RunFor::Verdict).unwrap().failure.is_some());
     }
     let unguided = Chain { depth: 6, is_unguided: true, ..DEEP };
     assert_eq!(search_anew(&options(unguided, 1, 3_000, 2)), (BTreeMap::new(), None));
@@ -176,7 +179,7 @@ fn a_search_is_the_same_at_any_number_of_jobs_and_across_a_resumption() {
     let whole = search_anew(&options(DEEP, 1, 3_000, 1));
     assert_eq!(search_anew(&options(DEEP, 1, 3_000, 7)), whole);
     let first_part = options(DEEP, 1, 41, 3);
-    let mut report = Report::new(&first_part);
+    let mut report = Report::empty(&first_part);
     let (learnt, found) = search(&mut report, BTreeMap::new(), &first_part);
     assert_eq!(found, None);
     assert_eq!(search(&mut report, learnt, &options(DEEP, 1, 3_000, 2)), whole);
@@ -193,7 +196,7 @@ fn a_failure_that_a_job_has_found_ahead_counts_after_the_time_is_over() {
 fn a_wide_window_with_postponed_runs_is_the_same_across_jobs_and_a_resumption() {
     let endless = Chain { depth: u8::MAX, step_cost: 10_000, ..DEEP };
     let first_part = options(endless, 1, 700, 9);
-    let mut report = Report::new(&first_part);
+    let mut report = Report::empty(&first_part);
     let (learnt, _) = search(&mut report, BTreeMap::new(), &first_part);
     assert_ne!(serde_json::json!(learnt)["chain"]["postponed"], serde_json::json!({}));
     let resumed = search(&mut report, learnt, &options(endless, 1, 1_000, 2));
@@ -224,7 +227,7 @@ fn median_runs_until_a_deep_bug() {
 
 fn runs_until_failure(chain: Chain, from: u64, is_narrow: bool) -> u64 {
     let options = options(chain, from, 3_000, 1);
-    let mut report = Report::new(&options);
+    let mut report = Report::empty(&options);
     let mut fresh = Search::default();
     fresh.is_narrow = is_narrow;
     search(&mut report, [("chain".to_owned(), fresh)].into(), &options);
@@ -242,7 +245,7 @@ fn a_pooled_search_goes_on_from_the_depth_of_the_other() {
     // A lucky campaign gets there alone, so the test counts many.
     let finds = |learnt: BTreeMap<String, Search>| {
         let campaigns = (50..70).map(|thousands| options(DEEP, thousands * 1_000, 120, 2));
-        campaigns.filter_map(|it| search(&mut Report::new(&it), learnt.clone(), &it).1).count()
+        campaigns.filter_map(|it| search(&mut Report::empty(&it), learnt.clone(), &it).1).count()
     };
     let alone = finds(BTreeMap::new());
     let pooled = finds([("chain".to_owned(), own)].into());
@@ -252,7 +255,7 @@ fn a_pooled_search_goes_on_from_the_depth_of_the_other() {
 #[test]
 fn a_failure_that_only_a_checkpoint_has_is_not_reported() {
     let options = options(Chain { has_bad_checkpoints: true, ..DEEP }, 1, 9, 2);
-    let mut report = Report::new(&options);
+    let mut report = Report::empty(&options);
     assert_eq!(search(&mut report, BTreeMap::new(), &options).1, None);
     assert_eq!(report.total().faults[CHECKPOINT_DIFFERED], 9);
 }

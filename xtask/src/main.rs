@@ -1,4 +1,4 @@
-//! Development tasks, `cargo run --release -p xtask -- …`. [`Task`] lists them.
+//! Development tasks, `.ci/xtask …`. [`Task`] lists them.
 #![expect(
     clippy::disallowed_methods,
     clippy::print_stdout,
@@ -14,6 +14,7 @@ mod catches;
 mod differential;
 mod dist;
 mod ext4;
+mod git;
 mod hunt;
 mod independent;
 mod models;

@@ -40,9 +40,11 @@ use simulation::Simulation;
 /// The crates whose code is changed.
 const CORE: [&str; 5] = ["auth", "member", "mvcc", "raft", "wal"];
 /// The other crates on which the verdict of a run depends.
-const SIMULATOR: [&str; 18] = [
+const SIMULATOR: [&str; 20] = [
+    "base",
     "checker",
     "cluster",
+    "document",
     "drill",
     "drills",
     "engine",
@@ -78,7 +80,8 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let root = root();
     let files = source_tree_copy::tracked(&root)?;
     let mutants = of_core(&files)?;
-    let mut chosen = choose(&root, &mutants, options)?;
+    let equivalent = equivalent::names(&root)?;
+    let mut chosen = choose(&root, &mutants, &equivalent, options)?;
     // A diff is hunted once. Other hunts get all switches, and so share their program and their baseline.
     let planted = match &options.in_diff {
         Some(diff) => selection::in_diff(&root, diff, &mutants)?,
@@ -106,7 +109,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         Format::Json => print!("{}", report::json_lines(&mutants, &judged, &shown, options.seed)),
     }
     if options.record {
-        record(&root, &mutants, &judged)?;
+        record(&root, &mutants, &equivalent, &judged)?;
     }
     Ok(!judged.iter().any(Judged::has_survived))
 }
@@ -158,9 +161,13 @@ fn is_of(crates: &[&str], file: &str) -> bool {
 }
 
 /// Updates the list of work. It leaves out the held-out half, of which only the rate may be known.
-fn record(root: &Path, mutants: &[Mutant], judged: &[Judged]) -> Result<(), Error> {
+fn record(
+    root: &Path,
+    mutants: &[Mutant],
+    equivalent: &BTreeSet<String>,
+    judged: &[Judged],
+) -> Result<(), Error> {
     let mut results = Results::read(root, MISSED)?;
-    let equivalent = equivalent::names(root)?;
     let names = BTreeSet::from_iter(mutants.iter().map(Mutant::name));
     results.rows.retain(|name, _| names.contains(name) && !equivalent.contains(name));
     for Judged { hunt, failing_test } in judged {
@@ -195,8 +202,12 @@ fn is_test(file: &str) -> bool {
 }
 
 /// The numbers of the mutants that the options choose, without those that are known to be equivalent.
-fn choose(root: &Path, mutants: &[Mutant], options: &Options) -> Result<Vec<usize>, Error> {
-    let equivalent = equivalent::names(root)?;
+fn choose(
+    root: &Path,
+    mutants: &[Mutant],
+    equivalent: &BTreeSet<String>,
+    options: &Options,
+) -> Result<Vec<usize>, Error> {
     for name in equivalent.difference(&mutants.iter().map(Mutant::name).collect()) {
         eprintln!("canaries/equivalent.toml: no mutant matches any more: {name}");
     }

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use crate::Error;
+use crate::{Error, git};
 
 /// The files of a tree, by their path below its root with `/` between the parts.
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
@@ -25,17 +24,7 @@ pub(crate) fn tracked(root: &Path) -> Result<Files, Error> {
 }
 
 fn names(root: &Path) -> Result<Vec<String>, Error> {
-    let listed = Command::new("git")
-        .args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"])
-        .current_dir(root)
-        .output();
-    match listed {
-        Ok(output) if output.status.success() => Ok(String::from_utf8_lossy(&output.stdout)
-            .split_terminator('\0')
-            .map(str::to_owned)
-            .collect()),
-        _ => Ok(walk(root)?.into_iter().collect()),
-    }
+    git::files(root, &["--cached", "--others"]).or_else(|_| walk(root).map(Vec::from_iter))
 }
 
 /// All files below `root`, except in `target`, `out` and hidden folders.

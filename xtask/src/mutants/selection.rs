@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Command;
 
 use clap::ValueEnum;
 use diffy::Line;
@@ -10,7 +9,7 @@ use diffy::patch_set::{FileOperation, ParseOptions, PatchKind, PatchSet};
 use sha2::{Digest as _, Sha256};
 
 use super::mutation_operators::Mutant;
-use crate::Error;
+use crate::{Error, git};
 
 /// Checks that are written for known survivors catch those, which says little about new mistakes. So
 /// one half of the mutants steers the work, and the other measures it.
@@ -68,7 +67,8 @@ fn changed_lines(root: &Path, given: &str) -> Result<Lines, Error> {
         let diff = std::fs::read_to_string(path).map_err(Error::io("read", path))?;
         return added_lines(given, &diff);
     }
-    let diff = git(root, given, &["diff", "--no-ext-diff", "--no-color", given, "--", "crates"])?;
+    let diff = git::output(root, &["diff", "--no-ext-diff", "--no-color", given, "--", "crates"])
+        .map_err(bad_diff(given))?;
     added_lines(given, &diff)
 }
 
@@ -77,23 +77,16 @@ fn untracked_files(root: &Path, given: &str) -> Result<BTreeSet<String>, Error> 
     if Path::new(given).is_file() {
         return Ok(BTreeSet::new());
     }
-    let commits = git(root, given, &["rev-parse", "--revs-only", given])?;
+    let commits =
+        git::output(root, &["rev-parse", "--revs-only", given]).map_err(bad_diff(given))?;
     if commits.lines().count() != 1 {
         return Ok(BTreeSet::new());
     }
-    let names = git(root, given, &["ls-files", "-z", "--others", "--exclude-standard"])?;
-    Ok(names.split_terminator('\0').map(str::to_owned).collect())
+    git::files(root, &["--others"]).map(BTreeSet::from_iter).map_err(bad_diff(given))
 }
 
-/// What git prints. If it fails, the error names the diff `given`.
-fn git(root: &Path, given: &str, arguments: &[&str]) -> Result<String, Error> {
-    let output = Command::new("git").args(arguments).current_dir(root).output();
-    let output = output.map_err(Error::io("start git in", root))?;
-    if !output.status.success() {
-        let problem = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-        return Err(Error::Diff { given: given.to_owned(), problem });
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+fn bad_diff(given: &str) -> impl Fn(String) -> Error {
+    move |problem| Error::Diff { given: given.to_owned(), problem }
 }
 
 pub(crate) fn added_lines(given: &str, diff: &str) -> Result<Lines, Error> {

@@ -24,13 +24,11 @@ build_optimised_program() {
     quorate=${QUORATE:-$PWD/target/canaries/release/quorate}
 }
 
-# The tutorial's files are its blocks of code that begin with their file's name.
+# write_tutorial_files FOLDER
 write_tutorial_files() {
-    awk -v folder="$1" '
-        /^```/ { file = "" }
-        previous ~ /^```(python|toml)$/ && /^# [a-z]+\.(py|toml)$/ { file = folder "/" $2 }
-        file { print >file }
-        { previous = $0 }' docs/tutorials/missing-fsync.md
+    # With the whole workspace, its dependencies have the features with which the tests use them.
+    cargo build --locked --quiet --workspace --example tutorial_files
+    "${CARGO_TARGET_DIR:-target}/debug/examples/tutorial_files" "$1"
 }
 
 # not_run REASON: ends a script that cannot do its work. That passes, except with CI=true.
@@ -80,6 +78,15 @@ need() {
 # install_from_conda_forge PACKAGE=VERSION FOLDER [PACKAGE=VERSION…]
 install_from_conda_forge() {
     micromamba create --quiet --yes --prefix "$2" --override-channels --channel conda-forge "$1" "${@:3}"
+}
+
+# use_from_conda_forge PROGRAM VERSION: puts it on the PATH. Without micromamba, the machine's own has to do.
+use_from_conda_forge() {
+    local prefix=$PWD/target/ci/tools/$1-$2
+    PATH=$prefix/bin:$PATH
+    if [ ! -x "$prefix/bin/$1" ] && command -v micromamba >/dev/null; then
+        install_from_conda_forge "$1=$2" "$prefix"
+    fi
 }
 
 make_venv() {

@@ -9,23 +9,31 @@ on:
     branches: [main]
     paths:
       - crates/auth/src/**
+      - crates/base/src/**
       - crates/checker/src/**
       - crates/cluster/src/**
-      - crates/*drill*/src/**
+      - crates/document/src/**
+      - crates/drill/src/**
+      - crates/drills/src/**
       - crates/engine/src/**
       - crates/events/src/**
       - crates/history/src/**
       - crates/kv-model/src/**
       - crates/member/src/**
       - crates/mvcc/src/**
+      - crates/mvcc-drills/src/**
       - crates/oracle/src/**
       - crates/proto/src/**
       - crates/raft/src/**
+      - crates/raft-drills/src/**
+      - crates/shrink/src/**
       - crates/sim/src/**
       - crates/spec/src/**
       - crates/vfs/src/**
       - crates/wal/src/**
+      - crates/wal-drills/src/**
       - crates/world/src/**
+      - sim-scenarios/*.toml
   workflow_dispatch:
 
 permissions:

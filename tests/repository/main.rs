@@ -10,3 +10,4 @@ mod retired_words;
 mod seeded_tests;
 mod shared_builds;
 mod simulator_asks_what_server_asks;
+mod skipped_tests;

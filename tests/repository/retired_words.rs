@@ -5,6 +5,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_testing::markdown::{Part, parts};
+
 /// The forms of each retired word, and what to say instead.
 const RETIRED_WORDS: [(&[&str], &str); 10] = [
     (&["mend", "mends", "mended", "mending"], "fix"),
@@ -64,10 +66,9 @@ fn pages_and_snapshots(folder: &Path) -> Vec<PathBuf> {
 /// A message for each retired word outside of code, with the number of its line.
 fn problems_in(text: &str) -> Vec<String> {
     let mut problems = Vec::new();
-    let mut is_code = false;
-    for (line, number) in text.lines().zip(1..) {
-        is_code ^= line.trim_start().starts_with("```");
-        if is_code || line.contains(RELEASED_KEY) {
+    for (number, part) in parts(text) {
+        let Part::Prose(line) = part else { continue };
+        if line.contains(RELEASED_KEY) {
             continue;
         }
         let prose = format!(" {} ", words_of(line).join(" ").to_lowercase());

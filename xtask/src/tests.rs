@@ -369,3 +369,13 @@ fn packages_of_a_changed_tree_have_versions_of_their_own() {
     assert_eq!(tree["Cargo.toml"], changed(manifest, "version = \"0.1.0\"\n").into_bytes());
     assert_eq!(tree["Cargo.lock"], changed(lock, "version = \"0.1.0\"\n").into_bytes());
 }
+
+#[test]
+fn the_list_of_all_tasks_has_each_of_ours() {
+    let script = include_str!("../../.ci/run");
+    let listed =
+        script.lines().filter_map(|line| line.strip_prefix("  .ci/xtask ")?.split(' ').next());
+    let tasks = <crate::Task as clap::CommandFactory>::command();
+    let names = tasks.get_subcommands().map(clap::Command::get_name);
+    assert_eq!(Vec::from_iter(listed), Vec::from_iter(names));
+}

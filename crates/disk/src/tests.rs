@@ -4,6 +4,8 @@ use std::path::Path;
 
 use quorate_proto::raftpb::{Entry, HardState, Snapshot, SnapshotMetadata};
 use quorate_proto::walpb;
+#[cfg(target_os = "linux")]
+use quorate_testing::{NotRun, need, require};
 use quorate_vfs::{DiskOp, conformance};
 use quorate_wal::{SnapshotId, Wal, WalError, WalOptions, snap};
 use tempfile::TempDir;
@@ -324,11 +326,15 @@ fn a_reader_sees_what_is_written_and_keeps_the_folder_locked() {
     FsDisk::open(folder.path()).expect("nobody has it any more");
 }
 
-/// Whether the folder is on ext4, XFS or Btrfs, which report holes and read directly.
+/// A folder on a file system that reports holes and reads directly. It lies beside this program,
+/// since `/tmp` is often in memory or in a container's overlay.
 #[cfg(target_os = "linux")]
-fn is_on_a_device(folder: &TempDir) -> bool {
+fn folder_on_a_device() -> Result<TempDir, NotRun> {
+    let program = std::env::current_exe().expect("this program has a path");
+    let folder = TempDir::new_in(program.with_file_name("")).expect("a temporary folder");
     let kind = rustix::fs::statfs(folder.path()).expect("the folder is there").f_type;
-    [0xef53, 0x5846_5342, 0x9123_683e].contains(&kind)
+    need("ext4, XFS or Btrfs", [0xef53, 0x5846_5342, 0x9123_683e].contains(&kind))?;
+    Ok(folder)
 }
 
 /// The bytes that this thread has read from devices, if the kernel counts them.
@@ -358,22 +364,23 @@ fn an_uncached_read_gives_the_same_bytes_at_any_alignment() {
 #[test]
 #[cfg(target_os = "linux")]
 fn an_uncached_read_reaches_the_device_though_the_file_is_cached() {
-    let folder = folder();
+    let folder = require!(folder_on_a_device());
     let mut disk = disk(&folder);
     let file = path("file");
     disk.create(&file).expect("it is new");
     disk.write(&file, 0, &vec![7; 1 << 20]).expect("there is space");
     disk.sync(&file).expect("a healthy disk");
-    let Some(before) = bytes_from_devices().filter(|_| is_on_a_device(&folder)) else { return };
+    let before = bytes_from_devices();
+    require!(need("a kernel that counts reads from devices", before.is_some()));
     let reader = disk.reader().expect("a reader");
     quorate_vfs::Uncached(&reader).read(&file, 0, 1 << 20).expect("a healthy disk");
-    assert!(bytes_from_devices() >= Some(before + (1 << 20)));
+    assert!(bytes_from_devices() >= before.map(|bytes| bytes + (1 << 20)));
 }
 
 #[test]
 #[cfg(target_os = "linux")]
 fn preallocated_space_is_no_data_though_it_is_cached() {
-    let folder = folder();
+    let folder = require!(folder_on_a_device());
     let mut disk = disk(&folder);
     let file = path("file");
     disk.create(&file).expect("it is new");
@@ -386,6 +393,6 @@ fn preallocated_space_is_no_data_though_it_is_cached() {
         disk.read(&file, 0, usize::MAX).expect("a healthy disk");
         let end = disk.data_end(&file).expect("it is there");
         assert!(end >= written);
-        assert!(end <= written + (2 << 20) || !is_on_a_device(&folder), "{end} after {written}");
+        assert!(end <= written + (2 << 20), "{end} after {written}");
     }
 }

@@ -5,6 +5,8 @@ mod hunts;
 use std::collections::BTreeMap;
 use std::process::Command;
 
+use quorate_testing::{need_programs, require};
+
 use super::building::errors;
 use super::equivalent;
 use super::mutation_operators::{Mutant, mutants};
@@ -172,6 +174,7 @@ fn globs_select_files_and_a_diff_selects_lines() {
 
 #[test]
 fn a_diff_with_the_working_tree_has_the_files_that_git_does_not_track_yet() {
+    require!(need_programs(&["git"]));
     let folder = tempfile::tempdir().unwrap();
     let root = folder.path();
     let commit = "-c user.name=test -c user.email= commit --allow-empty --no-gpg-sign -m empty";
@@ -179,8 +182,7 @@ fn a_diff_with_the_working_tree_has_the_files_that_git_does_not_track_yet() {
         let mut git = Command::new("git");
         // In a hook of git, variables would lead it to our own repository.
         git.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
-        // The tests need only Rust.
-        let Ok(output) = git.args(arguments.split(' ')).current_dir(root).output() else { return };
+        let output = git.args(arguments.split(' ')).current_dir(root).output().unwrap();
         assert!(output.status.success(), "{output:?}");
     }
     let source = "fn new() { a(); b(); }";
@@ -222,4 +224,12 @@ fn the_halves_never_change() {
         halves,
         [Half::HeldOut, Half::HeldOut, Half::HeldOut, Half::Working, Half::HeldOut, Half::Working]
     );
+}
+
+#[test]
+fn a_change_of_the_core_or_the_simulator_starts_the_nightly_workflow() {
+    let workflow = include_str!("../../../.github/workflows/nightly.yml");
+    for name in super::CORE.iter().chain(&super::SIMULATOR) {
+        assert!(workflow.contains(&format!("- crates/{name}/src/**")), "its paths lack {name}");
+    }
 }

@@ -392,7 +392,7 @@ fn reports_show_maelstroms_operations_without_their_encoding() {
 #[test]
 fn the_manuals_log_in_our_own_format_is_judged_by_the_rules_of_logs() {
     let manual = include_str!("../../../../docs/reference/maelstrom-models.md");
-    let history = manual.split("```json\n").nth(1).unwrap().split("```").next().unwrap();
+    let history = &quorate_testing::markdown::blocks(manual, "json")[0];
     assert_eq!(report(history, &[])["verdict"], "valid");
     assert_eq!(report(&history.replace("k 7", "k 8"), &[])["guarantee"], "consistency of offsets");
 }

@@ -5,6 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use insta::assert_snapshot;
+use quorate_testing::{NotRun, require};
 use regex_lite::Regex;
 use serde_json::{Value, json};
 
@@ -29,7 +30,7 @@ down = "10ms"
 "#;
 
 /// A folder with a failure of that cluster in `out/stored`.
-fn with_failure() -> Option<Workdir> {
+fn with_failure() -> Result<Workdir, NotRun> {
     let folder = folder_with(CLUSTER)?;
     folder.write("idle", "0.4\n");
     let fails =
@@ -37,7 +38,7 @@ fn with_failure() -> Option<Workdir> {
     let seed = (1..100).find(fails).expect("a seed fails");
     fs::rename(folder.join(format!("out/cluster-{seed}")), folder.join("out/stored"))
         .expect("it is there");
-    Some(folder)
+    Ok(folder)
 }
 
 fn replay(folder: &Workdir, options: &str, code: i32) -> Value {
@@ -54,7 +55,7 @@ fn without_names(text: &str) -> String {
 
 #[test]
 fn a_failure_whose_moment_has_moved_is_found_again_and_its_variant_replays() {
-    let Some(folder) = with_failure() else { return };
+    let folder = require!(with_failure());
     assert_eq!(replay(&folder, "", 1).get("differs"), None);
 
     folder.write("idle", "0.75\n");
@@ -72,7 +73,7 @@ fn a_failure_whose_moment_has_moved_is_found_again_and_its_variant_replays() {
 
 #[test]
 fn a_failure_that_is_gone_is_no_plain_pass() {
-    let Some(folder) = with_failure() else { return };
+    let folder = require!(with_failure());
     folder.write("idle", "99999\n");
     let commands = ["replay out/stored --no-search", "replay out/stored --search-for 1s"];
     assert_snapshot!(without_names(&outline(commands.map(|it| folder.run(it).expect_code(0)))));
@@ -80,7 +81,7 @@ fn a_failure_that_is_gone_is_no_plain_pass() {
 
 #[test]
 fn a_replay_names_a_missing_file_a_program_earlier_in_the_path_and_another_kernel() {
-    let Some(folder) = with_failure() else { return };
+    let folder = require!(with_failure());
     fs::create_dir(folder.join("bin")).expect("it is made");
     folder.write("bin/mkdir", "#!/bin/sh\n");
     fs::set_permissions(folder.join("bin/mkdir"), PermissionsExt::from_mode(0o755)).expect("ours");
@@ -102,7 +103,7 @@ fn a_replay_names_a_missing_file_a_program_earlier_in_the_path_and_another_kerne
 fn a_replay_names_the_files_that_its_run_has_only_looked_for() {
     let cluster = "length = '1s'\nfails_on = 'BUG'\n[faults]\n[nodes]\nready = 'up'\n\
                    command = '[ -e old ] && [ ! -e new ] && echo BUG; echo up; sleep 999'";
-    let Some(folder) = folder_with(cluster) else { return };
+    let folder = require!(folder_with(cluster));
     folder.write("old", "");
     folder.run("run cluster.toml --seed 1 --no-shrink").expect_code(1);
     fs::rename(folder.join("out/cluster-1"), folder.join("out/stored")).expect("it is there");

@@ -255,8 +255,8 @@ fn the_page_has_every_field_that_histories_have() {
 #[test]
 fn the_history_on_the_page_is_valid() {
     let text = section("Histories");
-    let text = text.split_once("```json\n").and_then(|(_, text)| text.split_once("```"));
-    let said = run_with_input(["check", "-"], text.expect("an example").0).expect_code(0);
+    let history = &quorate_testing::markdown::blocks(&text, "json")[0];
+    let said = run_with_input(["check", "-"], history).expect_code(0);
     assert!(said.stdout.starts_with("valid"), "{said:?}");
 }
 

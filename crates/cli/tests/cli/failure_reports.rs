@@ -4,6 +4,7 @@ use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};
 
 use insta::assert_snapshot;
+use quorate_testing::{NotRun, need, require};
 use serde_json::{Value, json};
 
 use crate::common::{Run, finish, quorate};
@@ -54,11 +55,11 @@ fn signal_after(command: &mut Command, words: &str, signal: &str) -> Run {
     Run { stderr, ..Run::new(command, output) }
 }
 
-fn failing_seed(cluster: &str) -> Option<String> {
+fn failing_seed(cluster: &str) -> Result<String, NotRun> {
     let folder = folder_with(cluster)?;
     let fails =
         |seed: &u64| folder.run(&format!("run cluster.toml --seed {seed} --no-shrink")).code == 1;
-    Some((1..100).find(fails).expect("a seed fails").to_string())
+    Ok((1..100).find(fails).expect("a seed fails").to_string())
 }
 
 /// A run that passes gets to a check which only a cancellation ends.
@@ -68,8 +69,8 @@ fn cluster_with_endless_candidates() -> String {
 
 #[test]
 fn a_signal_ends_shrinking_within_a_run_and_leaves_a_schedule_that_replays() {
-    let Some(folder) = folder_with(&cluster_with_endless_candidates()) else { return };
-    let Some(seed) = failing_seed(FORGETFUL) else { return };
+    let folder = require!(folder_with(&cluster_with_endless_candidates()));
+    let seed = require!(failing_seed(FORGETFUL));
     let campaign = format!("run cluster.toml --seed {seed}");
     let commands = [(campaign.clone(), "-INT"), (format!("shrink out/cluster-{seed}"), "-TERM")];
     for (args, signal) in commands {
@@ -90,7 +91,7 @@ fn a_signal_ends_shrinking_within_a_run_and_leaves_a_schedule_that_replays() {
 fn the_processor_time_is_that_of_the_process_and_its_programs() {
     // A child of the node's shell does the work.
     let work = "(i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done); echo up;";
-    let Some(folder) = folder_with(&FORGETFUL.replace("echo up;", work)) else { return };
+    let folder = require!(folder_with(&FORGETFUL.replace("echo up;", work)));
     let mut shell = Command::new("sh");
     let script =
         r#""$0" run cluster.toml --seed 4 --no-shrink --format json; cat /proc/$$/stat >&2"#;
@@ -107,13 +108,14 @@ fn the_processor_time_is_that_of_the_process_and_its_programs() {
 
 #[test]
 fn the_processor_time_leaves_out_what_the_process_did_before_it_became_quorate() {
+    require!(need("Linux's /proc", cfg!(target_os = "linux")));
     let folder = storm();
     let script = r#"(i=0; while [ $i -lt 500000 ]; do i=$((i+1)); done); cat /proc/$$/stat >&2
         exec "$0" sim smoke --seed 1 --jobs 1 --format json"#;
     let mut shell = Command::new("sh");
     shell.current_dir(folder.path()).args(["-c", script]).arg(quorate().get_program());
     let run = finish(&mut shell, "");
-    let Some((_, fields)) = run.stderr.split_once(')') else { return };
+    let (_, fields) = run.stderr.split_once(')').expect("the name is in brackets");
     let ticks = fields.split_whitespace().nth(13).and_then(|ticks| ticks.parse::<u64>().ok());
     let before_ns = ticks.expect("it is a number") * 10_000_000;
     let summary = &run.json_lines()[0];

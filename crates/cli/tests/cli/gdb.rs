@@ -3,10 +3,10 @@
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
+use quorate_testing::{NotRun, need_programs, require};
 use serde_json::Value;
 
 use crate::common::{Workdir, finish, quorate};
-use crate::prerequisites::has_tools;
 use crate::run_programs::folder_with;
 
 /// Two threads count, ten times in a second each, and the process crashes at 40.
@@ -47,13 +47,14 @@ int main(void) {
 "#;
 const CLUSTER: &str = "length = '9s'\n[faults]\n[nodes]\nready = 'up'\ncommand = './server'";
 
-fn project() -> Option<Workdir> {
-    let folder = folder_with(CLUSTER).filter(|_| has_tools(&["cc", "gdb"]))?;
+fn project() -> Result<Workdir, NotRun> {
+    need_programs(&["cc", "gdb"])?;
+    let folder = folder_with(CLUSTER)?;
     folder.write("server.c", SERVER);
     let compile = ["-g", "-pthread", "server.c", "-o", "server"];
     finish(Command::new("cc").current_dir(folder.path()).args(compile), "").expect_code(0);
     folder.run("replay cluster.toml --seed 1 --out failure").expect_code(1);
-    Some(folder)
+    Ok(folder)
 }
 
 /// Returns what gdb prints, and quorate's lines of JSON.
@@ -80,7 +81,7 @@ fn values(said: &str) -> Vec<&str> {
 
 #[test]
 fn gdb_goes_forward_and_back_and_the_run_stays_the_same() {
-    let Some(folder) = project() else { return };
+    let folder = require!(project());
     let commands = [
         "thread apply all backtrace",
         "break add if before == 30",
@@ -128,7 +129,7 @@ fn gdb_goes_forward_and_back_and_the_run_stays_the_same() {
 
 #[test]
 fn without_a_time_gdb_finds_an_archive_at_its_crash_and_goes_back_to_its_start() {
-    let Some(folder) = project() else { return };
+    let folder = require!(project());
     folder.run("pack failure").expect_code(0);
     std::fs::remove_file(folder.join("server")).expect("it is there");
     let commands = ["backtrace", "print count", "reverse-continue", "print 'server.c'::count"];

@@ -4,6 +4,7 @@
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
+use quorate_testing::require;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
@@ -66,7 +67,7 @@ fn two_jobs_of(campaign: &Child) -> Option<[i32; 2]> {
 
 #[test]
 fn a_campaign_is_the_same_at_any_number_of_jobs_even_if_one_is_killed() {
-    let Some(folder) = folder_with(CLUSTER) else { return };
+    let folder = require!(folder_with(CLUSTER));
     // From the 65th run on, jobs work ahead of the window.
     let [one, two, five] = [1, 2, 5].map(|jobs| {
         let out = format!("out/{jobs}");
@@ -84,7 +85,7 @@ fn a_campaign_is_the_same_at_any_number_of_jobs_even_if_one_is_killed() {
 #[test]
 fn no_job_outlives_an_interrupted_or_killed_campaign() {
     for signal in [Signal::INT, Signal::KILL] {
-        let Some(folder) = folder_with(CLUSTER) else { return };
+        let folder = require!(folder_with(CLUSTER));
         let mut campaign = start(&folder, "--for 5m --jobs 2");
         let jobs = two_jobs_of(&campaign);
         kill_process(Pid::from_child(&campaign), signal).expect("it is there");

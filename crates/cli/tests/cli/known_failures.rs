@@ -1,6 +1,7 @@
 //! Tests `--known-failure` and `known_failures`, from a failure's report to the summary.
 
 use insta::assert_snapshot;
+use quorate_testing::require;
 use serde_json::json;
 
 use crate::run_programs::folder_with;
@@ -25,7 +26,7 @@ const BOTH: &str = "--known-failure=AssertionFailed --known-failure=BUG*lost";
 
 #[test]
 fn a_failure_that_is_set_aside_is_counted_and_reveals_the_next() {
-    let Some(folder) = folder_with(TWO_BUGS) else { return };
+    let folder = require!(folder_with(TWO_BUGS));
     let runs = [
         folder.run("run cluster.toml --seed 1 --known-failure AssertionFailed").expect_code(1),
         folder.run(&format!("run cluster.toml --from 1 --seeds 3 {BOTH}")).expect_code(0),
@@ -37,7 +38,7 @@ fn a_failure_that_is_set_aside_is_counted_and_reveals_the_next() {
 
 #[test]
 fn a_resumed_campaign_keeps_its_names_and_a_merge_adds_their_runs() {
-    let Some(folder) = folder_with(TWO_BUGS) else { return };
+    let folder = require!(folder_with(TWO_BUGS));
     let known = |args: &str, code| {
         let run = folder.run(&format!("run {args} --format json")).expect_code(code);
         run.json_lines().pop().expect("a summary")["known_failures"].take()

@@ -3,9 +3,10 @@
 use std::os::unix::fs::PermissionsExt;
 
 use insta::assert_snapshot;
+use quorate_testing::{NotRun, require};
 
 use crate::common::Workdir;
-use crate::prerequisites::may_trace;
+use crate::prerequisites::need_ptrace;
 use crate::transcript::{outline, transcript};
 
 /// Answers each request with its own body, in which it applies its argument as a command of `sed`.
@@ -15,18 +16,19 @@ exec sed -u -E -e 's/"src":("\w+"),"dest":("\w+")/"src":\2,"dest":\1/' \
   -e 's/"msg_id"/"in_reply_to"/; s/"type":"(\w+)"/"type":"\1_ok"/' -e "$1"
 "#;
 
-fn folder() -> Option<Workdir> {
+fn folder() -> Result<Workdir, NotRun> {
+    need_ptrace()?;
     let folder = Workdir::with("node", ECHO);
     let executable = PermissionsExt::from_mode(0o755);
     std::fs::set_permissions(folder.join("node"), executable).expect("the file is ours");
-    may_trace().then_some(folder)
+    Ok(folder)
 }
 
 const TEST: &str = "maelstrom test -w echo --bin node --time-limit 2";
 
 #[test]
 fn a_pass_has_figures_logs_and_a_command_for_its_page() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     let flags = "--nodes n1,n2 --concurrency 2n --test-count 2 --from 1 --availability total \
                  --nemesis partition,pause --nemesis-interval 0.1 --log-stderr --log-net-recv --no-ssh";
     let run = folder.run(&format!("{TEST} {flags}")).expect_code(0);
@@ -47,7 +49,7 @@ fn a_pass_has_figures_logs_and_a_command_for_its_page() {
 
 #[test]
 fn a_failure_replays_in_a_moved_folder_and_its_history_can_be_checked() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     folder.run(&format!("{TEST} --seed 7 --node-count 1 -- s/echo.3/wrong/")).expect_code(1);
     let moved = Workdir::new();
     std::fs::rename(folder.path(), moved.path()).expect("an empty folder can be replaced");
@@ -62,7 +64,7 @@ fn a_failure_replays_in_a_moved_folder_and_its_history_can_be_checked() {
 
 #[test]
 fn bad_flags_are_refused_with_their_remedy() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     folder.write("text", "");
     let flags = [
         "-w brodcast",

@@ -2,14 +2,16 @@
 //! one shell.
 //!
 //! With `QUORATE_RELEASED`, the cluster is founded by that program, and upgraded to this one.
-#![expect(clippy::disallowed_methods, reason = "it reads pages, logs and the environment")]
+#![expect(clippy::disallowed_methods, reason = "it reads pages and logs")]
 
+use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
 
-use crate::markdown_commands::{PROGRAM, Shell, blocks};
-use crate::prerequisites::has_tools;
+use quorate_testing::markdown::blocks;
+use quorate_testing::{need_programs, require};
+
+use crate::terminal::{PROGRAM, Terminal};
 
 const TOOLS: [&str; 4] = ["bash", "curl", "etcdctl", "openssl"];
 
@@ -88,7 +90,7 @@ fn guide() -> PathBuf {
 /// All blocks of `sh` on a page.
 fn commands(page: &str) -> String {
     let text = fs::read_to_string(guide().join(page)).expect(page);
-    let commands: String = blocks(&text, "sh").collect();
+    let commands = blocks(&text, "sh").concat();
     assert!(!commands.is_empty(), "{page} has no commands");
     commands
 }
@@ -114,15 +116,21 @@ fn logs(folder: &Path) -> String {
 
 #[test]
 fn the_commands_of_the_guide_do_what_it_says() {
-    if !has_tools(&TOOLS) {
-        return;
-    }
-    let shell = Shell::new(env::var_os("QUORATE_RELEASED").unwrap_or(PROGRAM.into()));
-    let ports = ["client_port", "peer_port", "metrics_port"].into_iter().zip(free_ports());
-    let variables = ports.chain([("new_program", PROGRAM.to_owned())]);
+    require!(need_programs(&TOOLS));
+    let mut terminal = Terminal::open();
     let pages = PAGES.map(|(page, checks)| format!("{}{checks}{INVARIANT}", commands(page)));
-    let status = shell.run(&format!("{PRELUDE}{}", pages.concat()), variables);
-    assert!(status.is_some_and(|status| status.success()), "{status:?}\n{}", logs(shell.folder()));
+    fs::write(terminal.folder.join("guide.sh"), format!("{PRELUDE}{}", pages.concat())).unwrap();
+    let ports = ["client_port", "peer_port", "metrics_port"].into_iter().zip(free_ports());
+    let ports = Vec::from_iter(ports.map(|(name, port)| format!("{name}={port}"))).join(" ");
+    // The caller's settings for etcd, etcdctl, curl or a proxy must not reach the guide.
+    let commands = format!(
+        r#"mkdir bin
+        ln -s "${{QUORATE_RELEASED:-{PROGRAM}}}" bin/quorate
+        env -i HOME="$PWD" PATH="$PWD/bin:$PATH" new_program="{PROGRAM}" {ports} \
+            bash guide.sh >shell.log 2>&1"#
+    );
+    let outcome = terminal.run(&commands, 0);
+    assert!(outcome.is_ok(), "{outcome:?}\n{}", logs(&terminal.folder));
 }
 
 #[test]

@@ -13,11 +13,11 @@ use std::path::Path;
 use std::process::Command;
 
 use insta::assert_snapshot;
+use quorate_testing::{need_programs, require};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::common::{Workdir, finish, write};
-use crate::prerequisites::has_tools;
 use crate::run_programs::{FORGETFUL, folder_with};
 use crate::transcript::refusals;
 
@@ -78,7 +78,8 @@ fn an_archive_replays_in_another_folder_as_another_user_with_other_libraries() {
          ./script one; link/tool two; cp server {{data}}/copy; {{data}}/copy; cd /; \
          ../bin/sh -c true; echo done; sleep 9'"
     );
-    let Some(project) = folder_with(&cluster).filter(|_| has_tools(&["cc"])) else { return };
+    require!(need_programs(&["cc"]));
+    let project = require!(folder_with(&cluster));
     project.write("server.c", SERVER);
     project.write("unread", "a secret");
     project.write("script", &format!("#!{lib}/tool -x\n"));
@@ -159,7 +160,7 @@ fn with_manifest(folder: &Path, change: impl Fn(&mut Value)) {
 
 #[test]
 fn another_kernel_is_named_and_a_bad_archive_writes_nothing_outside_of_its_folder() {
-    let Some(folder) = folder_with(FORGETFUL) else { return };
+    let folder = require!(folder_with(FORGETFUL));
     pack(&folder);
     with_manifest(folder.path(), |it| it["machine"]["kernel"] = json!("2.6.32"));
     let said = folder.run("replay b.tar.gz").expect_code(1).stderr;

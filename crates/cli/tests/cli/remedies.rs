@@ -1,5 +1,7 @@
 //! An error's remedy has a line of its own, whatever semicolons the user's paths and values have.
 
+use quorate_testing::require;
+
 use crate::common::{Workdir, finish};
 use crate::run_programs::folder_with;
 
@@ -24,7 +26,7 @@ fn a_remedy_that_quotes_a_path_with_a_semicolon_stays_whole() {
 #[test]
 fn a_semicolon_in_a_value_of_a_cluster_file_does_not_begin_the_remedy() {
     let cluster = "[nodes]\ncommand = 'true'\n[clients]\nconsistency = 'a; b'\n";
-    let Some(folder) = folder_with(cluster) else { return };
+    let folder = require!(folder_with(cluster));
     let (error, remedy) = error_and_remedy(&folder, &["run", "cluster.toml"]);
     assert!(error.starts_with("cluster.toml:4:15: \"a; b\" is not a consistency level"), "{error}");
     assert!(remedy.starts_with("choose from read-uncommitted, "), "{remedy}");
@@ -33,7 +35,7 @@ fn a_semicolon_in_a_value_of_a_cluster_file_does_not_begin_the_remedy() {
 #[test]
 fn a_run_that_cannot_begin_keeps_its_remedy_apart_from_the_name_of_its_cluster() {
     let cluster = "[nodes]\nprepare = 'exit 3'\ncommand = 'sleep 9'\n[clients]\ncommand = 'true'\n";
-    let Some(folder) = folder_with(cluster) else { return };
+    let folder = require!(folder_with(cluster));
     folder.write("a; b.toml", cluster);
     let (error, remedy) = error_and_remedy(&folder, &["run", "a; b.toml", "--seed", "1"]);
     assert!(

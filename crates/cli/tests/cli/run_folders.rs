@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use insta::assert_snapshot;
+use quorate_testing::require;
 
 use crate::common::{Workdir, read};
 use crate::run_programs::folder_with;
@@ -32,7 +33,7 @@ fn saved_run(folder: &Workdir) -> PathBuf {
 #[test]
 fn an_aborted_run_shows_its_last_lines_and_leaves_a_folder_that_replays() {
     let cluster = "[group.db]\ncommand = 'echo no key; sh start.sh'";
-    let Some(folder) = folder_with(cluster) else { return };
+    let folder = require!(folder_with(cluster));
     folder.write("start.sh", "true\r\n");
     assert_snapshot!(folder.run(ONE_SEED).expect_refusal(), @"
     $ quorate run cluster.toml --seed 1 --no-shrink
@@ -55,7 +56,7 @@ fn an_aborted_run_shows_its_last_lines_and_leaves_a_folder_that_replays() {
 fn the_summary_lists_a_call_that_is_not_simulated() {
     let cluster = "user = 'root'\nlength = '1ms'\ncheck = '! mknod disk b 8 0'\n[faults]\n\
         [group.db]\nready = 'up'\ncommand = 'echo up; exec sleep 999'";
-    let Some(folder) = folder_with(cluster) else { return };
+    let folder = require!(folder_with(cluster));
     let entry = "mknod of a device (mknod on db)";
     let run = folder.run(ONE_SEED).expect_code(0);
     assert!(run.stdout.contains(&format!("{entry} in 1 run")), "{run}");
@@ -68,14 +69,14 @@ fn a_run_that_a_search_has_chosen_is_saved_as_it_was_aborted() {
     let cluster = "length = '1s'\nsettle = '0s'\ncheck = 'true'\n[faults.crash]\ncount = '0..2'\n\
         down = '1ms'\n[nodes]\nready = 'up'\n\
         command = '[ {start} = 2 ] && no-such-program; [ $? = 127 ] && exit 127; echo up; exec sleep 999'";
-    let Some(folder) = folder_with(cluster) else { return };
+    let folder = require!(folder_with(cluster));
     folder.run("run cluster.toml --from 1 --jobs 2").expect_code(2);
     assert!(read(&saved_run(&folder).join("output.log")).contains("the run is aborted"));
 }
 
 #[test]
 fn a_replay_into_the_folder_of_a_failure_leaves_only_its_own_files() {
-    let Some(folder) = folder_with(PARROT) else { return };
+    let folder = require!(folder_with(PARROT));
     folder.write("word", "BUG\n");
     folder.run(ONE_SEED).expect_code(1);
     let saved = folder.join("out/cluster-1");
@@ -95,7 +96,7 @@ fn a_replay_into_the_folder_of_a_failure_leaves_only_its_own_files() {
 
 #[test]
 fn a_report_counts_and_names_no_operations_that_its_schedule_lacks() {
-    let Some(folder) = folder_with(PARROT) else { return };
+    let folder = require!(folder_with(PARROT));
     folder.write("word", "BUG\n");
     let said = folder.run(ONE_SEED).expect_code(1).stdout;
     assert!(said.contains("Not shrunk: the run has 1 operator action."), "{said}");
@@ -112,7 +113,7 @@ fn a_folder_after_the_option_gdb_is_not_taken_for_a_process() {
 
 #[test]
 fn an_archive_is_refused_wherever_it_is_cut() {
-    let Some(folder) = folder_with(PARROT) else { return };
+    let folder = require!(folder_with(PARROT));
     folder.write("word", "BUG\n");
     folder.run(ONE_SEED).expect_code(1);
     folder.run("pack out/cluster-1 --out a.tar.gz").expect_code(0);

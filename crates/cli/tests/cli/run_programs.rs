@@ -6,10 +6,11 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use insta::assert_snapshot;
+use quorate_testing::{NotRun, require};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::common::{Workdir, read};
-use crate::prerequisites::may_trace;
+use crate::prerequisites::need_ptrace;
 use crate::transcript::{outline, refusals};
 
 /// A node that overwrites its file without a sync, and ends if the file is gone when it starts
@@ -37,13 +38,14 @@ factor = 2
 "#;
 
 /// A folder with this cluster file, unless the machine forbids ptrace.
-pub(crate) fn folder_with(cluster: &str) -> Option<Workdir> {
-    may_trace().then(|| Workdir::with("cluster.toml", cluster))
+pub(crate) fn folder_with(cluster: &str) -> Result<Workdir, NotRun> {
+    need_ptrace()?;
+    Ok(Workdir::with("cluster.toml", cluster))
 }
 
 #[test]
 fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
-    let Some(folder) = folder_with(FORGETFUL) else { return };
+    let folder = require!(folder_with(FORGETFUL));
     let found = folder.run("run cluster.toml --from 1 --max-failures 1").expect_code(1);
     let said = found.stdout.clone();
     let replay = said.lines().find_map(|line| line.split_once("quorate replay ")).expect(&said).1;
@@ -86,7 +88,7 @@ fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
 
 #[test]
 fn each_run_that_fails_like_an_earlier_one_keeps_a_schedule_that_replays() {
-    let Some(folder) = folder_with(FORGETFUL) else { return };
+    let folder = require!(folder_with(FORGETFUL));
     let args = "run cluster.toml --from 1 --seeds 12 --no-shrink --format json";
     let mut lines = folder.run(args).expect_code(1).json_lines();
     lines.retain(|line| line["like"].is_object());
@@ -115,9 +117,7 @@ echo '{"antithesis_assert":{"assert_type":"sometimes","message":"'${number##* }'
 
 #[test]
 fn a_program_that_starts_quickly_draws_anew_in_many_runs() {
-    let Some(folder) = folder_with(DRAWS_AT_START) else {
-        return;
-    };
+    let folder = require!(folder_with(DRAWS_AT_START));
     let run = folder.run("run cluster.toml --from 1 --seeds 40 --format json").expect_code(0);
     let summary = run.json_lines().remove(0);
     let numbers = summary["reached"].as_object().expect("marks").len();
@@ -127,7 +127,7 @@ fn a_program_that_starts_quickly_draws_anew_in_many_runs() {
 
 #[test]
 fn a_run_that_continues_another_does_not_have_the_name_of_its_seed() {
-    let Some(folder) = folder_with(&format!("check = 'false'{DRAWS_AT_START}")) else { return };
+    let folder = require!(folder_with(&format!("check = 'false'{DRAWS_AT_START}")));
     let names = |args: &str| {
         let run = folder.run(&format!("run {args} --format json")).expect_code(1);
         Vec::from_iter(
@@ -148,7 +148,7 @@ fn shards_of_our_own_server_merge_into_the_sum_of_their_runs() {
         command = '{quorate} serve --data-dir {data} --listen-client-urls http://{address}:2379 \
         --advertise-client-urls http://{address}:2379'\n[clients]\nmodel = 'etcd'\ncount = 2\n\
         [faults.power_loss]\ncount = 1\ndown = '10ms'";
-    let Some(folder) = folder_with(cluster) else { return };
+    let folder = require!(folder_with(cluster));
     let summary = |args: &str| {
         let run = folder.run(&format!("run {args} --format json")).expect_code(0);
         let summary = run.json_lines().pop().expect("a summary");
@@ -175,7 +175,7 @@ echo up; sleep 999'''
 
 #[test]
 fn the_summary_lists_the_assertions_that_no_shard_has_reached() {
-    let Some(folder) = folder_with(MARKS) else { return };
+    let folder = require!(folder_with(MARKS));
     let shards = (1..=8).map(|shard| {
         let args = format!("run cluster.toml --from 1 --seeds 8 --shard {shard}/8 --out {shard}");
         let summary = folder.run(&format!("{args} --format json")).json_lines().remove(0);
@@ -189,7 +189,7 @@ fn the_summary_lists_the_assertions_that_no_shard_has_reached() {
 
 #[test]
 fn a_campaign_that_ends_early_says_once_how_to_continue() {
-    let Some(folder) = folder_with(DRAWS_AT_START) else { return };
+    let folder = require!(folder_with(DRAWS_AT_START));
     let run = folder.run("run cluster.toml --from 1 --for 100ms").to_string();
     assert_eq!(run.matches("to continue: ").count(), 1, "{run}");
     let merged = folder.run("run --merge out");
@@ -198,7 +198,7 @@ fn a_campaign_that_ends_early_says_once_how_to_continue() {
 
 #[test]
 fn a_pass_that_says_little_is_no_plain_pass() {
-    let Some(folder) = folder_with(&MARKS.replace("check = \"true\"", "")) else { return };
+    let folder = require!(folder_with(&MARKS.replace("check = \"true\"", "")));
     assert_snapshot!(outline([folder.run("run cluster.toml --seed 1").expect_code(3)]), @"
     $ quorate run cluster.toml --seed 1
     ran          1 run of cluster: [N] events, [N] determinism checks
@@ -223,10 +223,7 @@ fn a_pass_that_says_little_is_no_plain_pass() {
 
 #[test]
 fn bad_input_is_named_and_ends_with_2() {
-    let Some(folder) = folder_with(&FORGETFUL.replace("echo up;", "no-such-program || exit;"))
-    else {
-        return;
-    };
+    let folder = require!(folder_with(&FORGETFUL.replace("echo up;", "no-such-program || exit;")));
     folder.write("typo.toml", "[nodes]\ncomand = 'x'");
     let commands = ["run typo.toml", "run missing.toml", "replay smoke --seed 1 --until 1s"];
     assert_snapshot!(refusals(&folder, &commands));
@@ -249,7 +246,7 @@ fn no_process_outlives_an_interrupted_or_killed_supervisor() {
         let cluster = FORGETFUL
             .replace("echo up;", &format!("sleep 1000 & echo up {word};"))
             .replace("exit 1", "true");
-        let Some(folder) = folder_with(&cluster) else { return };
+        let folder = require!(folder_with(&cluster));
         let mut command = folder.command("run cluster.toml --from 1 --for 5m");
         let mut child =
             command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("it starts");
@@ -270,9 +267,7 @@ fn no_process_outlives_an_interrupted_or_killed_supervisor() {
 #[test]
 fn a_placeholder_can_be_set_for_a_campaign() {
     let cluster = FORGETFUL.replace("echo 'the state is gone'", "echo {last_words}");
-    let Some(folder) = folder_with(&format!("{cluster}[vary]\nlast_words = ['bye']")) else {
-        return;
-    };
+    let folder = require!(folder_with(&format!("{cluster}[vary]\nlast_words = ['bye']")));
     let campaign = "run cluster.toml --from 1 --max-failures 1 --no-shrink --set";
     let said = folder.run(&format!("{campaign} last_words=farewell")).expect_code(1).stdout;
     assert!(said.contains("exit code 1: farewell"), "{said}");
@@ -306,7 +301,7 @@ ready = "up"
 
 #[test]
 fn a_search_is_resumed_pooled_and_shown() {
-    let Some(folder) = folder_with(MODES) else { return };
+    let folder = require!(folder_with(MODES));
     let features = |args: &str| {
         let run = folder.run(&format!("run {args} --format json")).expect_code(0);
         let summary = run.json_lines().pop().expect("a summary");
@@ -334,7 +329,7 @@ fn a_search_is_resumed_pooled_and_shown() {
 fn a_failed_check_is_among_what_has_happened() {
     let cluster = "length = '1ms'\nsettle = '1ms'\ncheck = 'exit 7'\n[faults]\n\
                    [nodes]\ncommand = 'echo up; exec sleep 999'\nready = 'up'\n";
-    let Some(folder) = folder_with(cluster) else { return };
+    let folder = require!(folder_with(cluster));
     let said = folder.run("run cluster.toml --seed 1").expect_code(1).stdout;
     let (_, rest) = said.split_once("What happened:\n").expect(&said);
     let (steps, _) = rest.split_once("\npage ").expect(&said);

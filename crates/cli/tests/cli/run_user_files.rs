@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use insta::assert_snapshot;
+use quorate_testing::require;
 use serde_json::Value;
 
 use crate::common::{Run, finish, quorate, write};
@@ -44,7 +45,7 @@ fn shell_in(folder: &Path, script: &str) -> Run {
 
 #[test]
 fn each_form_of_a_cluster_file_gives_the_same_run() {
-    let Some(folder) = folder_with(CLUSTER) else { return };
+    let folder = require!(folder_with(CLUSTER));
     folder.write("verdict.sh", "[ \"$1\" = last ]\n");
     let hash =
         || replay_in(folder.path(), &["cluster.toml", "--seed", "1"], 0)["trace_hash"].take();
@@ -65,7 +66,7 @@ fn each_form_of_a_cluster_file_gives_the_same_run() {
 
 #[test]
 fn what_a_shell_would_misread_is_refused_with_its_cause() {
-    let Some(folder) = folder_with(CLUSTER) else { return };
+    let folder = require!(folder_with(CLUSTER));
     folder.write("verdict.sh", "true\r\n");
     assert_snapshot!(folder.run(ONE_SEED).expect_refusal(), @"
     $ quorate run cluster.toml --from 1 --seeds 1 --no-shrink
@@ -93,7 +94,7 @@ fn what_a_shell_would_misread_is_refused_with_its_cause() {
 
 #[test]
 fn an_answer_that_cannot_be_judged_is_refused() {
-    let Some(folder) = folder_with("") else { return };
+    let folder = require!(folder_with(""));
     let results = [
         "{}",
         r#"{"succeeded":null}"#,
@@ -113,7 +114,7 @@ fn an_answer_that_cannot_be_judged_is_refused() {
 
 #[test]
 fn a_replay_says_that_the_kernel_has_changed_since_its_record() {
-    let Some(folder) = folder_with(CLUSTER) else { return };
+    let folder = require!(folder_with(CLUSTER));
     folder.write("verdict.sh", "false\n");
     folder.run(ONE_SEED).expect_code(1);
     let repro = fs::read_to_string(folder.join("out/cluster-1/repro.toml")).expect("it is there");
@@ -133,7 +134,7 @@ fn a_replay_says_that_the_kernel_has_changed_since_its_record() {
 
 #[test]
 fn a_repro_runs_the_programs_beside_it_whatever_its_folder_is_called() {
-    let Some(folder) = folder_with("") else { return };
+    let folder = require!(folder_with(""));
     let [first, copy, moved] = ["a", "a copy of it", "moved"].map(|it| folder.join(it));
     fs::create_dir(&first).expect("it is made");
     write(&first, "cluster.toml", CLUSTER);
@@ -154,7 +155,7 @@ fn a_repro_runs_the_programs_beside_it_whatever_its_folder_is_called() {
 
 #[test]
 fn the_command_of_a_report_can_be_pasted_and_output_cannot_steer_the_terminal() {
-    let Some(folder) = folder_with("") else { return };
+    let folder = require!(folder_with(""));
     let name = "it's $(touch run) a store.toml";
     folder.write(name, CLUSTER);
     folder.write("verdict.sh", "printf 'no\\033]0;title\\007\\302\\233J\\n'; false\n");

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::process::Stdio;
 
+use quorate_testing::{NotRun, require};
 use serde_json::Value;
 
 use crate::common::{Run, Workdir};
-use crate::prerequisites::may_trace;
+use crate::prerequisites::need_ptrace;
 
 /// Each start draws a name, and its runs satisfy the assertion of that name. So a shard can reach a
 /// name of another only by going on from one of that shard's runs.
@@ -26,8 +27,9 @@ echo '{"antithesis_assert":{"assert_type":"sometimes","message":"start {seed}","
 exec sleep 9999999'''
 "#;
 
-fn folder() -> Option<Workdir> {
-    may_trace().then(|| Workdir::with("cluster.toml", NAMED_STARTS))
+fn folder() -> Result<Workdir, NotRun> {
+    need_ptrace()?;
+    Ok(Workdir::with("cluster.toml", NAMED_STARTS))
 }
 
 /// Runs the command of one of two shards.
@@ -51,7 +53,7 @@ fn names_of_starts(run: &Run) -> BTreeSet<String> {
 
 #[test]
 fn a_shard_goes_on_from_what_another_has_found() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     let if_listed = "echo 'start {seed}' | grep -qxf names || exec sleep 9999999\nexec >>";
     folder.write("cluster.toml", &NAMED_STARTS.replace("exec >>", if_listed));
     folder.write("names", ".*");
@@ -68,7 +70,7 @@ fn a_shard_goes_on_from_what_another_has_found() {
 
 #[test]
 fn shards_in_step_learn_the_same_at_any_number_of_jobs_and_after_a_restart() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     let together = |args: &str| {
         let args = format!("{args} --wait 5m");
         let mut other = folder.command(&shard_command(2, &args));
@@ -97,7 +99,7 @@ fn shards_in_step_learn_the_same_at_any_number_of_jobs_and_after_a_restart() {
 
 #[test]
 fn the_rounds_of_a_damaged_or_foreign_shard_are_left_out() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     shard(&folder, 2, "--seeds 16 --shared damaged");
     folder.write("damaged/2/rounds/0-8.json", "{");
     let run = shard(&folder, 1, "--seeds 50 --shared damaged --wait 1h");
@@ -114,7 +116,7 @@ fn the_rounds_of_a_damaged_or_foreign_shard_are_left_out() {
 
 #[test]
 fn a_restart_gives_a_shard_no_more_time() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     let start = || folder.run(&shard_command(1, "--for 200ms --launch a --shared all --wait 1h"));
     let first = start();
     let second = start();
@@ -124,7 +126,7 @@ fn a_restart_gives_a_shard_no_more_time() {
 
 #[test]
 fn a_merge_of_tests_is_undecided_until_all_shards_have_passed() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     let test = |number| format!("test --from 1 --seeds 4 --shard {number}/2 --shared all -- true");
     let merge = || folder.run("test --merge all --wait 1ms --junit all.xml");
     folder.run(&test(1)).expect_code(0);
@@ -137,7 +139,7 @@ fn a_merge_of_tests_is_undecided_until_all_shards_have_passed() {
 
 #[test]
 fn earlier_results_pass_only_in_their_launch_or_with_continue() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     let test =
         |args: &str| folder.run(&format!("test --from 1 --shard 1/1 --shared all {args} -- true"));
     test("--seeds 2 --launch a").expect_code(0);
@@ -155,7 +157,7 @@ fn earlier_results_pass_only_in_their_launch_or_with_continue() {
 
 #[test]
 fn a_merge_waits_for_the_shards_of_its_own_launch() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     let test =
         |args: &str| folder.run(&format!("test --seeds 2 --shard 1/1 --shared all {args} -- true"));
     let merge = || folder.run("test --merge all --launch b --wait 1ms");
@@ -171,7 +173,7 @@ fn a_merge_waits_for_the_shards_of_its_own_launch() {
 
 #[test]
 fn a_merge_has_the_verdict_of_a_failing_test() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     let found = folder.run("test --from 1 --no-shrink --shard 1/1 --shared all -- false");
     let merged = folder.run("test --merge all").expect_code(1);
     assert_eq!(merged.stdout.lines().last(), found.stdout.lines().last());
@@ -180,7 +182,7 @@ fn a_merge_has_the_verdict_of_a_failing_test() {
 
 #[test]
 fn a_merge_has_the_error_of_a_shard_that_could_not_run() {
-    let Some(folder) = folder() else { return };
+    let folder = require!(folder());
     folder.write("cluster.toml", "[nodes]\ncommand = './missing'\nready = 'up'\n");
     folder.run("run cluster.toml --from 1 --shard 1/1 --shared all").expect_code(2);
     let merged = folder.run("run --merge all --wait 1h").expect_code(2);

@@ -5,8 +5,10 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
+use quorate_testing::require;
+
 use crate::common::{Run, Workdir, finish, read};
-use crate::prerequisites::may_trace;
+use crate::prerequisites::need_ptrace;
 use crate::shared_shards::NAMED_STARTS;
 use crate::sim_replay_and_shrink::storm;
 
@@ -103,9 +105,7 @@ fn the_pods_of_a_kubernetes_job_run_their_shards_once_and_another_merges_them() 
 
 #[test]
 fn both_examples_take_run_and_test() {
-    if !may_trace() {
-        return;
-    }
+    require!(need_ptrace());
     let script = example("slurm.sbatch");
     let manifest = read(Path::new(&example("kubernetes.yaml"))).replace("/results/", "results/");
     let [pod, merging_pod] = &scripts(&manifest)[..] else { panic!("two Jobs in {manifest}") };

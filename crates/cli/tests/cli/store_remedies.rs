@@ -7,11 +7,11 @@ use std::path::Path;
 use std::process::Command;
 
 use quorate_proto::etcdserverpb::{PutRequest, RangeRequest};
+use quorate_testing::{need_programs, require};
 use serde_json::Value;
 
 use crate::common::{Run, Workdir, finish, quorate};
 use crate::operators_guide::free_ports;
-use crate::prerequisites::has_tools;
 use crate::restore_and_migrate::copy_of_etcd;
 use crate::serve::{Serving, kv_client, serve};
 
@@ -93,9 +93,7 @@ async fn a_lone_member_that_cannot_be_forced_is_not_sent_to_others() {
 
 #[tokio::test]
 async fn a_member_that_was_not_added_or_cannot_be_forced_names_a_command_that_works() {
-    if !has_tools(&["etcdctl"]) {
-        return;
-    }
+    require!(need_programs(&["etcdctl"]));
     let folder = Workdir::new();
     let urls = Vec::from_iter(free_ports().take(2).map(|port| format!("http://127.0.0.1:{port}")));
     let member = |name: &str, url: &str| {

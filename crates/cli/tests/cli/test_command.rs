@@ -3,10 +3,11 @@
 use insta::assert_snapshot;
 use quick_xml::Reader;
 use quick_xml::events::Event;
+use quorate_testing::{NotRun, need_programs, require};
 use serde_json::Value;
 
 use crate::common::{Run, Workdir, finish};
-use crate::prerequisites::{has_tools, may_trace};
+use crate::prerequisites::need_ptrace;
 use crate::transcript::refusals;
 
 /// It fails in every other run, by a random byte.
@@ -19,8 +20,9 @@ exit 1
 "#;
 
 /// A folder with `test.sh`, if this machine can run it.
-fn script(text: &str) -> Option<Workdir> {
-    may_trace().then(|| Workdir::with("test.sh", text))
+fn script(text: &str) -> Result<Workdir, NotRun> {
+    need_ptrace()?;
+    Ok(Workdir::with("test.sh", text))
 }
 
 /// The first failure of `quorate test` with these further arguments.
@@ -48,7 +50,7 @@ fn a_test_has_the_callers_folder_and_variables_and_changes_no_file() {
         mkdir ~/.cache
         rm test.sh
         sleep 1000 &"#;
-    let Some(folder) = script(checks) else { return };
+    let folder = require!(script(checks));
     let mut command = folder.command("test --seeds 3 -- sh test.sh {id}");
     command.env("HOME", folder.path()).env("GREETING", "hello").env_remove("OMP_NUM_THREADS");
     let run = finish(&mut command, "").expect_code(0);
@@ -58,7 +60,7 @@ fn a_test_has_the_callers_folder_and_variables_and_changes_no_file() {
 
 #[test]
 fn a_repro_has_only_the_values_that_were_asked_for_and_replays_with_others() {
-    let Some(folder) = script("[ \"$MODE\" != strict ]") else { return };
+    let folder = require!(script("[ \"$MODE\" != strict ]"));
     let mut command = folder.command("test --seed 1 --env MODE -- sh test.sh");
     finish(command.envs([("MODE", "strict"), ("TOKEN", "hunter2"), ("GONE", "1")]), "")
         .expect_code(1);
@@ -71,7 +73,7 @@ fn a_repro_has_only_the_values_that_were_asked_for_and_replays_with_others() {
 
 #[test]
 fn a_flaky_test_is_named_with_its_rate_at_any_number_of_jobs_and_can_be_set_aside() {
-    let Some(folder) = script(COIN) else { return };
+    let folder = require!(script(COIN));
     let failure = first_failure(&folder, "--jobs 1 -- sh test.sh");
     assert_eq!([text(&failure, "test"), text(&failure, "verdict")], ["coin <&>", "flaky"]);
     let percent =
@@ -86,7 +88,7 @@ fn a_flaky_test_is_named_with_its_rate_at_any_number_of_jobs_and_can_be_set_asid
 
 #[test]
 fn a_replay_speaks_of_a_test_and_says_how_to_test_a_fix() {
-    let Some(folder) = script("exit 3") else { return };
+    let folder = require!(script("exit 3"));
     folder.run("test --seed 1 --no-shrink -- sh test.sh").expect_code(1);
     let replay = folder.run("replay out/sh-1").expect_code(1);
     assert!(replay.stdout.contains("\ntest program sh, seed 1: "), "{replay}");
@@ -96,16 +98,14 @@ fn a_replay_speaks_of_a_test_and_says_how_to_test_a_fix() {
 
 #[test]
 fn a_known_failure_hides_no_crash() {
-    let Some(folder) = script("echo 'TAP version 13'; echo 'not ok 1 - old'; kill -SEGV $$") else {
-        return;
-    };
+    let folder = require!(script("echo 'TAP version 13'; echo 'not ok 1 - old'; kill -SEGV $$"));
     let failure = first_failure(&folder, "--no-shrink --known-failure old -- sh test.sh");
     assert!(text(&failure, "message").starts_with("sh ends with signal SIGSEGV"), "{failure}");
 }
 
 #[test]
 fn a_command_that_never_passes_is_not_called_flaky() {
-    let Some(folder) = script("echo 'two and two are five' >&2; exit 3") else { return };
+    let folder = require!(script("echo 'two and two are five' >&2; exit 3"));
     let failure = first_failure(&folder, "--no-shrink -- sh test.sh");
     assert_eq!(text(&failure, "message"), "sh ends with exit code 3: two and two are five");
     assert_eq!(text(&failure, "verdict"), "fails-always");
@@ -113,17 +113,16 @@ fn a_command_that_never_passes_is_not_called_flaky() {
 
 #[test]
 fn a_command_that_needs_another_host_cannot_run_here() {
-    let lookup = script("getent hosts database.invalid");
-    let Some(folder) = lookup.filter(|_| has_tools(&["getent"])) else { return };
+    require!(need_programs(&["getent"]));
+    let folder = require!(script("getent hosts database.invalid"));
     let run = folder.run("test --seed 1 --no-shrink -- sh test.sh").expect_code(2);
     assert!(run.stdout.contains("sh: cannot run here: it needs a network"), "{run}");
 }
 
 #[test]
 fn a_command_that_needs_a_call_that_is_not_simulated_cannot_run_here() {
-    let Some(folder) = script("unshare --uts true").filter(|_| has_tools(&["unshare"])) else {
-        return;
-    };
+    require!(need_programs(&["unshare"]));
+    let folder = require!(script("unshare --uts true"));
     let run = folder.run("test --seed 1 --no-shrink -- sh test.sh").expect_code(2);
     assert!(run.stdout.contains("sh: cannot run here: it makes a call that is not"), "{run}");
     folder.write("test.sh", "unshare --uts true || true");
@@ -132,7 +131,7 @@ fn a_command_that_needs_a_call_that_is_not_simulated_cannot_run_here() {
 
 #[test]
 fn the_junit_file_has_each_test_and_tells_failures_from_errors() {
-    let Some(folder) = script(COIN) else { return };
+    let folder = require!(script(COIN));
     let elements = || {
         let xml = folder.read("reports/all.xml");
         let mut reader = Reader::from_str(&xml);
@@ -155,7 +154,7 @@ fn the_junit_file_has_each_test_and_tells_failures_from_errors() {
 
 #[test]
 fn a_campaign_resumes_with_its_own_command_only() {
-    let Some(folder) = script(COIN) else { return };
+    let folder = require!(script(COIN));
     folder.run("test --from 1 --seeds 30 --no-shrink -- sh test.sh").expect_code(1);
     folder.run("test --resume out -- sh -e test.sh").expect_refusal();
     let run = folder.run("test --resume out --max-failures 2 -- sh test.sh").expect_code(1);
@@ -164,7 +163,7 @@ fn a_campaign_resumes_with_its_own_command_only() {
 
 #[test]
 fn bad_commands_and_options_get_a_remedy() {
-    let Some(folder) = script("true") else { return };
+    let folder = require!(script("true"));
     let commands = [
         "test -- no-such-runner",
         "test -- test.sh",
@@ -178,7 +177,8 @@ fn bad_commands_and_options_get_a_remedy() {
 
 #[test]
 fn a_cluster_file_that_is_only_a_test_is_judged_by_its_exit_code() {
-    for table in ["nodes", "clients"].into_iter().filter(|_| may_trace()) {
+    require!(need_ptrace());
+    for table in ["nodes", "clients"] {
         for (command, code) in [("true", 0), ("false", 1)] {
             let folder = Workdir::with("test.toml", &format!("[{table}]\ncommand = '{command}'"));
             folder.run("run test.toml --seed 1 --no-shrink").expect_code(code);

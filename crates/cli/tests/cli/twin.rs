@@ -1,6 +1,7 @@
 //! A failure's report compares it with the run that passes.
 
-use crate::prerequisites::has_tools;
+use quorate_testing::{need_programs, require};
+
 use crate::run_programs::{FORGETFUL, folder_with};
 use crate::test_command::assert_same_run;
 
@@ -57,9 +58,8 @@ fn failure_folder(report: &str) -> &str {
 
 #[test]
 fn a_report_shows_both_requests_of_a_retry_and_marks_what_only_the_failing_run_did() {
-    let Some(folder) = folder_with(CLUSTER).filter(|_| has_tools(&["/usr/bin/python3"])) else {
-        return;
-    };
+    require!(need_programs(&["/usr/bin/python3"]));
+    let folder = require!(folder_with(CLUSTER));
     folder.write("bank.py", BANK);
     folder.write("worker.py", WORKER);
     let said = folder.run("run cluster.toml --from 1 --max-failures 1").expect_code(1).stdout;
@@ -82,7 +82,7 @@ fn a_report_shows_both_requests_of_a_retry_and_marks_what_only_the_failing_run_d
 
 #[test]
 fn a_twin_from_a_checkpoint_is_the_run_that_its_repro_file_gives_from_the_start() {
-    let Some(folder) = folder_with(FORGETFUL) else { return };
+    let folder = require!(folder_with(FORGETFUL));
     let said = folder.run("run cluster.toml --from 1 --max-failures 1").expect_code(1).stdout;
     let failure = failure_folder(&said);
     folder.run(&format!("replay {failure}/passing --out again")).expect_code(0);

@@ -9,6 +9,7 @@ use quorate_compose::{
     Cidr, Content, Hook, Mount, MountSource, MountedFile, NetworkMode, Options, Port, Project,
     Restart, Service,
 };
+use quorate_testing::{NotRun, need, require};
 use serde_json::{Value, json};
 
 use crate::cases::{INVALID, VALID, cases};
@@ -18,10 +19,7 @@ const MIN_VERSION: [u32; 2] = [5, 5];
 
 #[test]
 fn docker_compose_agrees_on_each_case() {
-    let Some(docker) = Docker::find() else {
-        let [major, minor] = MIN_VERSION;
-        return eprintln!("NOT RUN: there is no Docker Compose {major}.{minor} or later");
-    };
+    let docker = require!(Docker::find());
     let mut differences = Vec::new();
     for (title, case) in cases(VALID).chain(cases(INVALID)) {
         let found = docker.compare(&case.options).err().unwrap_or_default();
@@ -51,11 +49,16 @@ fn docker_compose_agrees_on_outside_files() {
 struct Docker(&'static [&'static str]);
 
 impl Docker {
-    fn find() -> Option<Docker> {
-        [Docker(&["docker", "compose"]), Docker(&["docker-compose"])].into_iter().find(|docker| {
-            let Ok(output) = docker.command().args(["version", "--short"]).output() else {
-                return false;
-            };
+    fn find() -> Result<Docker, NotRun> {
+        let plugin = Docker(&["docker", "compose"]);
+        let docker = if plugin.is_recent() { plugin } else { Docker(&["docker-compose"]) };
+        let [major, minor] = MIN_VERSION;
+        need(&format!("Docker Compose {major}.{minor} or later"), docker.is_recent())?;
+        Ok(docker)
+    }
+
+    fn is_recent(&self) -> bool {
+        self.command().args(["version", "--short"]).output().is_ok_and(|output| {
             let version = String::from_utf8_lossy(&output.stdout);
             // Some distributions' builds say only `dev`.
             let numbers: Vec<u32> = version.split(['v', '.']).flat_map(str::parse).collect();

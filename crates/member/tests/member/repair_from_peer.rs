@@ -190,7 +190,7 @@ fn a_transfer_survives_a_loss_of_power_after_any_of_its_batches() {
         if left > 0 {
             assert!(batches > 5 && in_the_middle > 5, "the transfer has many batches");
             assert_eq!(group.members[BLOCKED_MEMBER].health().fetched, 1);
-            return;
+            break;
         }
         in_the_middle += u32::from(group.members[BLOCKED_MEMBER].health().fetched == 0);
         group.power_loss(BLOCKED_MEMBER);

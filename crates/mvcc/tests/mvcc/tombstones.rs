@@ -106,7 +106,7 @@ fn a_deleted_key_stays_deleted_when_a_compaction_comes_in_the_middle_of_a_merge(
         assert_stays_deleted(&mut store, &mut disk, &dir, "hidden");
         if steps < before {
             assert!(steps > 4, "the merge has several steps: {steps}");
-            return;
+            break;
         }
     }
 }

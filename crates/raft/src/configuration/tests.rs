@@ -151,12 +151,12 @@ proptest! {
             })
             .collect();
         let transition = if joint { Transition::JointExplicit } else { Transition::Auto };
-        let Ok(next) = old.changed_by(&MembershipChange { changes, transition }) else {
-            return Ok(());
-        };
-        let mut steps = vec![(old, next.clone())];
-        if let Ok(left) = next.changed_by(&MembershipChange::leave()) {
-            steps.push((next, left));
+        let mut steps = Vec::new();
+        if let Ok(next) = old.changed_by(&MembershipChange { changes, transition }) {
+            steps.push((old, next.clone()));
+            if let Ok(left) = next.changed_by(&MembershipChange::leave()) {
+                steps.push((next, left));
+            }
         }
         for (before, after) in steps {
             let everybody: Vec<NodeId> = [before.members(), after.members()].concat().into_iter()

@@ -11,6 +11,7 @@ use quorate_engine::campaign::{Shrunk, shrink_schedule};
 use quorate_engine::{Nanos, Seed};
 use quorate_run::test_command::{Settings, prepare};
 use quorate_run::{Access, Cluster, Plan, Switch, WAKE_UP, search_variants};
+use quorate_testing::{need_programs, require};
 
 use crate::processes_and_processor::compile;
 use crate::search::search;
@@ -126,11 +127,12 @@ fn interleaving_of_processes_is_found_at_a_system_call() {
 
 fn interleaving_of_goroutines_names_them() {
     std::fs::write(format!("{FOLDER}/stock.go"), GO_SOURCE).unwrap();
-    let Ok(built) =
-        Command::new("go").args(["build", "-ldflags=-s", "stock.go"]).current_dir(FOLDER).status()
-    else {
-        return eprintln!("NOT RUN: there is no go");
-    };
+    require!(need_programs(&["go"]));
+    let built = Command::new("go")
+        .args(["build", "-ldflags=-s", "stock.go"])
+        .current_dir(FOLDER)
+        .status()
+        .unwrap();
     assert!(built.success());
     let program = format!("{FOLDER}/stock");
     let switches = find_and_shrink(&[&program]).schedule.deciding_switches();

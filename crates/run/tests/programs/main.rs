@@ -57,6 +57,7 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
 use quorate_engine::campaign::{MarkList, Outcome, Shrunk, repro};
 use quorate_run::{Cluster, Plan};
+use quorate_testing::need;
 
 fn main() {
     let arguments: &[String] = Vec::leak(std::env::args().collect());
@@ -80,12 +81,8 @@ fn main() {
             containers::restart_with_own_cache(&arguments[1..])
         }
         _ => {
-            let forbidden = quorate_run::try_check_machine().err();
-            if let Some(reason) = &forbidden {
-                let is_ci = std::env::var_os("CI").is_some_and(|value| value == "true");
-                assert!(!is_ci, "CI=true leaves nothing out, but {reason}");
-                eprintln!("NOT RUN: {reason}");
-            }
+            let ptrace = quorate_run::try_check_machine()
+                .or_else(|reason| need(&format!("ptrace: {reason}"), false));
             let tests = [
                 planted_mistakes::tests(),
                 simulated_linux::tests(),
@@ -126,7 +123,7 @@ fn main() {
             ]
             .into_iter()
             .flatten();
-            let tests = tests.map(|test| test.with_ignored_flag(forbidden.is_some())).collect();
+            let tests = tests.map(|test| test.with_ignored_flag(ptrace.is_err())).collect();
             libtest_mimic::run(&Arguments::from_args(), tests).exit();
         }
     }

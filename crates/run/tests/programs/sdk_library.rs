@@ -8,6 +8,7 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
 use quorate_engine::campaign::{repro, shrink_schedule};
 use quorate_run::{Cluster, Plan};
+use quorate_testing::{need, require};
 
 use crate::processes_and_processor::compile;
 use crate::search::search;
@@ -79,9 +80,8 @@ fn another_build_says(compiler: &str, flag: &str, says: &str) {
     let program = format!("{FOLDER}/sdk_library-{compiler}{flag}");
     let source = format!("{}/tests/programs/sdk_library.c", env!("CARGO_MANIFEST_DIR"));
     let built = Command::new(compiler).args([flag, "-o", &program, &source]).output();
-    if !built.is_ok_and(|it| it.status.success()) {
-        return eprintln!("NOT RUN: {compiler} {flag} builds no program here");
-    }
+    let is_built = built.is_ok_and(|it| it.status.success());
+    require!(need(&format!("a working `{compiler} {flag}`"), is_built));
     let outcome = run(&node(&program), 1).unwrap();
     assert_eq!((output(&outcome), &outcome.failure), (vec![says], &None));
 }

@@ -8,6 +8,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_run::{Cluster, Plan, StraceLine, StraceOptions, try_strace};
+use quorate_testing::{need_programs, require};
 use regex_lite::Regex;
 
 use crate::processes_and_processor::compile;
@@ -72,11 +73,10 @@ fn comparable(text: &str) -> Vec<String> {
 }
 
 fn strace_has_the_lines_of_the_real_one() {
+    require!(need_programs(&["strace"]));
     let folder = tempfile::tempdir().unwrap();
     let program = compile("strace", env!("CARGO_TARGET_TMPDIR").as_ref());
-    let Ok(real) = Command::new("strace").arg(&program).current_dir(&folder).output() else {
-        return eprintln!("NOT RUN: there is no strace");
-    };
+    let real = Command::new("strace").arg(&program).current_dir(&folder).output().unwrap();
     let real = comparable(&String::from_utf8_lossy(&real.stderr));
     let ours = comparable(&text_of(&lines_of(&script(&program), Some("n0/strace"))));
     let different = Vec::from_iter(ours.iter().zip(&real).filter(|(ours, real)| ours != real));

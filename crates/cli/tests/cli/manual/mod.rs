@@ -5,12 +5,11 @@
 mod excerpt;
 mod reader;
 mod steps;
-mod terminal;
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use quorate_testing::repository;
+use quorate_testing::{repository, require};
 
 /// The folders whose pages are followed. `operators_guide` has the pages on the store.
 const FOLDERS: [&str; 3] = ["docs/tutorials", "docs/guides", "docs/concepts"];
@@ -60,9 +59,7 @@ fn every_page_does_what_it_shows() {
 
 #[test]
 fn a_page_that_is_wrong_fails_at_its_line() {
-    if !crate::prerequisites::may_trace() {
-        return;
-    }
+    require!(crate::prerequisites::need_ptrace());
     let folder = tempfile::tempdir().unwrap();
     let page = folder.path().join("page.md");
     for (text, problem) in [

@@ -6,22 +6,24 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Instant;
 
+use quorate_testing::need_programs;
+
 use super::excerpt;
 use super::steps::{self, Step};
-use super::terminal::Terminal;
-use crate::prerequisites::{has_tools, may_trace};
+use crate::prerequisites::need_ptrace;
+use crate::terminal::Terminal;
 
 /// Follows a page from top to bottom. With `--nocapture` the test shows all output.
 pub(super) fn follow(page: &Path) -> Result<(), String> {
     let steps = steps::read(page)?;
-    if !has_tools(&["bash"]) || !may_trace() {
+    if need_programs(&["bash"]).is_err() || need_ptrace().is_err() {
         return Ok(());
     }
     let begun = Instant::now();
     let mut reader = Reader { page, terminal: Terminal::open(), last_output: String::new() };
     for (line, step) in steps {
         if let Step::Needs(tools) = &step
-            && !has_tools(&Vec::from_iter(tools.split(' ')))
+            && need_programs(&Vec::from_iter(tools.split(' '))).is_err()
         {
             break;
         }

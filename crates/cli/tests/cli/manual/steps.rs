@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::Path;
 
+use quorate_testing::markdown::{Part, file_name, parts};
+
 /// One thing that a reader does, or sees.
 pub(super) enum Step {
     /// The page needs these programs.
@@ -39,21 +41,19 @@ pub(super) fn read(page: &Path) -> Result<Vec<(usize, Step)>, String> {
     let text = fs::read_to_string(page).map_err(|error| format!("{}: {error}", page.display()))?;
     let mut steps = Vec::new();
     let mut for_next_block = None;
-    let mut lines = (1..).zip(text.lines());
-    while let Some((number, line)) = lines.next() {
-        let mut step = None;
-        if let Some(directive) = directive(line) {
-            step = of_directive(directive);
-            if step.is_none() {
-                for_next_block = Some(directive);
+    for (number, part) in parts(&text) {
+        let step = match part {
+            Part::Prose(line) => {
+                let Some(directive) = directive(line) else { continue };
+                let step = of_directive(directive);
+                if step.is_none() {
+                    for_next_block = Some(directive);
+                }
+                step
             }
-        } else if let Some(language) = line.trim_start().strip_prefix("```") {
-            let indent = line.len() - line.trim_start().len();
-            let block = lines.by_ref().take_while(|(_, line)| line.trim() != "```");
-            let block = block.flat_map(|(_, line)| [line.get(indent..).unwrap_or_default(), "\n"]);
-            step = of_block(for_next_block.take(), language, block.collect())
-                .map_err(|problem| format!("{}:{number}: {problem}", page.display()))?;
-        }
+            Part::Block { language, text } => of_block(for_next_block.take(), language, text)
+                .map_err(|problem| format!("{}:{number}: {problem}", page.display()))?,
+        };
         steps.extend(step.map(|step| (number, step)));
     }
     Ok(steps)
@@ -98,11 +98,4 @@ fn of_block(
         },
     };
     Ok(Some(step))
-}
-
-/// The path in a listing's first comment, if that has nothing else.
-fn file_name(listing: &str) -> Option<String> {
-    let first = listing.lines().find(|line| !line.starts_with("#!"))?;
-    let name = first.strip_prefix("# ").or_else(|| first.strip_prefix("// "))?;
-    (!name.contains(' ')).then(|| name.into())
 }

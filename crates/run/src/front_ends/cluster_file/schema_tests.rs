@@ -139,6 +139,6 @@ fn the_page_has_each_placeholder_and_trigger_point_and_a_valid_example() {
     for name in Moment::NAMES {
         assert!(on.as_str().unwrap().contains(&format!("`\"{name}\"`")), "{name}");
     }
-    let example = page.split("```").nth(1).unwrap().trim_start_matches("toml");
+    let example = &quorate_testing::markdown::blocks(page, "toml")[0];
     assert_eq!(Cluster::from_text(Path::new("c.toml"), example).unwrap().warnings(), []);
 }

@@ -8,6 +8,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_image::testing::TestImage;
+use quorate_testing::{need, require};
 use tempfile::TempDir;
 
 use super::{compose_in, output_in, run_in};
@@ -113,9 +114,8 @@ fn a_root_needs_no_shell(build: &str) {
         echo 'int puts(const char *); const char *word(void); int main(void) {{ puts(word()); }}' >main.c
         {compiler} -shared -fPIC -o libword.so word.c; {build} -o app main.c {library}"#
     );
-    if !Command::new("sh").args(["-ec", &script]).current_dir(&folder).status().unwrap().success() {
-        return eprintln!("NOT RUN: {build} does not work here");
-    }
+    let built = Command::new("sh").args(["-ec", &script]).current_dir(&folder).status().unwrap();
+    require!(need(&format!("a working `{build}`"), built.success()));
     let read = |path: &str| std::fs::read(folder.path().join(path)).unwrap();
     let image = match build {
         "cc -pie" => TestImage::new()

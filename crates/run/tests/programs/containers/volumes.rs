@@ -1,9 +1,9 @@
 //! Disks, bound files and memory that are mounted in containers.
 
 use std::collections::BTreeSet;
-use std::process::Command;
 
 use libtest_mimic::Trial;
+use quorate_testing::{need_programs, require};
 use tempfile::TempDir;
 
 use super::roots::{printed, project_with, service, with_tools};
@@ -179,9 +179,7 @@ fn a_full_disk_strikes_only_the_volumes_of_its_container() {
 }
 
 fn a_shared_volume_has_locks_mappings_events_pipes_and_sockets() {
-    if Command::new("cc").arg("--version").output().is_err() {
-        return eprintln!("NOT RUN: there is no cc");
-    }
+    require!(need_programs(&["cc"]));
     let folder = folder_made_by("mkdir containers");
     crate::processes_and_processor::compile("containers/shared_volume", folder.path());
     let text = "volumes: {v: }

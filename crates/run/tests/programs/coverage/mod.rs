@@ -1,11 +1,11 @@
 //! A campaign tells which lines and functions of the project's own files have run.
 
-use std::path::Path;
 use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_engine::campaign::SourceFile;
 use quorate_run::Cluster;
+use quorate_testing::{need_programs, require};
 
 use crate::interleavings::test_of;
 use crate::search::search;
@@ -36,9 +36,8 @@ fn check([source, build, command]: [&str; 3]) {
     let fill =
         |word: &str| word.replace("SOURCES", SOURCES).replace("OUT", out.path().to_str().unwrap());
     let [build, command] = [build, command].map(|it| Vec::from_iter(it.split(' ').map(fill)));
-    let Ok(built) = Command::new(&build[0]).args(&build[1..]).current_dir(SOURCES).output() else {
-        return eprintln!("NOT RUN: this machine has no {}", build[0]);
-    };
+    require!(need_programs(&[&build[0]]));
+    let built = Command::new(&build[0]).args(&build[1..]).current_dir(SOURCES).output().unwrap();
     assert!(built.status.success(), "{built:?}");
 
     let as_test = test_of(&Vec::from_iter(command.iter().map(String::as_str)));
@@ -81,9 +80,7 @@ fn assert_as_commented(file: &SourceFile) {
 
 /// From 3.12 on, a trace function does not get in the way.
 fn coverage_is_whole_or_unmeasured_if_python_traces_itself() {
-    if !Path::new("/usr/bin/python3").exists() {
-        return eprintln!("NOT RUN: this machine has no python3");
-    }
+    require!(need_programs(&["/usr/bin/python3"]));
     let test = test_of(&["/usr/bin/python3", "-IS", &format!("{SOURCES}/lines.py"), "--trace"]);
     let coverage = only_file(&test, 1).coverage;
     let has_last_line = coverage.lines.values().next_back() == Some(&true);

@@ -37,6 +37,7 @@ use libtest_mimic::Trial;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use proptest::test_runner::{Config, TestCaseError, TestError, TestRunner};
+use quorate_testing::{need, require};
 
 use self::description::Area;
 use self::program::{Call, OWN_CALLS, Program, Step, paused_process};
@@ -99,9 +100,8 @@ pub(crate) fn tests() -> Vec<Trial> {
 }
 
 fn differential_privileges() {
-    if rustix::process::getuid().is_root() {
-        compare_sequences(&privileges::area(), Setting::AsRoot);
-    }
+    require!(need("root", rustix::process::getuid().is_root()));
+    compare_sequences(&privileges::area(), Setting::AsRoot);
 }
 
 fn each_simulated_call_is_tested() {

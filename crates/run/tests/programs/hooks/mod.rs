@@ -8,6 +8,7 @@ use quorate_engine::Nanos;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Found, shrink_schedule};
 use quorate_run::{Cluster, Plan};
+use quorate_testing::{NotRun, need, need_programs, require};
 
 use crate::search::search;
 use crate::{assert_replays_from_its_file, cluster, interleavings, output, run, test};
@@ -22,32 +23,37 @@ struct Program {
     words: Vec<String>,
 }
 
-static JAVA: LazyLock<Option<Program>> = LazyLock::new(|| {
-    // nextest runs each test in a process of its own.
-    let classes = format!("{FOLDER}/classes-{}", std::process::id());
-    std::fs::create_dir_all(&classes).unwrap();
-    let status = Command::new("javac").args(["-g", "-d", &classes, JAVA_SOURCE]).status().ok()?;
-    assert!(status.success());
-    let words = ["java", "-cp", &classes, "Races"].map(str::to_owned).into();
-    Some(Program { source: JAVA_SOURCE, words })
-});
+fn java() -> Result<Program, NotRun> {
+    static CLASSES: LazyLock<String> = LazyLock::new(|| {
+        // nextest runs each test in a process of its own.
+        let classes = format!("{FOLDER}/classes-{}", std::process::id());
+        std::fs::create_dir_all(&classes).unwrap();
+        let status = Command::new("javac").args(["-g", "-d", &classes, JAVA_SOURCE]).status();
+        assert!(status.unwrap().success());
+        classes
+    });
+    need_programs(&["java", "javac"])?;
+    let words = ["java", "-cp", &CLASSES, "Races"].map(str::to_owned).into();
+    Ok(Program { source: JAVA_SOURCE, words })
+}
 
-static PYTHON: LazyLock<Option<Program>> = LazyLock::new(|| {
+fn python() -> Result<Program, NotRun> {
+    need_programs(&["python3"])?;
     let question = "import sys; assert sys.version_info >= (3, 8); print(sys.executable, end='')";
-    let answer = Command::new("python3").args(["-c", question]).output().ok()?;
-    let words = [str::from_utf8(&answer.stdout).ok()?, "-IS", PYTHON_SOURCE].map(str::to_owned);
-    answer.status.success().then(|| Program { source: PYTHON_SOURCE, words: words.into() })
-});
+    let answer = Command::new("python3").args(["-c", question]).output().unwrap();
+    need("Python 3.8 or later", answer.status.success())?;
+    let words = [str::from_utf8(&answer.stdout).unwrap(), "-IS", PYTHON_SOURCE].map(str::to_owned);
+    Ok(Program { source: PYTHON_SOURCE, words: words.into() })
+}
 
 pub(crate) fn tests() -> Vec<Trial> {
     let mut tests = Vec::new();
     let mut add =
         |language: &'static str, claim, body: fn(&Program, &str), races: &[&'static str]| {
-            let program = if language == "java" { &JAVA } else { &PYTHON };
+            let program = if language == "java" { java } else { python };
             tests.extend(races.iter().map(|&race| {
-                test(&format!("hooks_of_{language}_{claim}::{race}"), move || match &**program {
-                    Some(program) => body(program, race),
-                    None => eprintln!("NOT RUN: this machine has no {language}"),
+                test(&format!("hooks_of_{language}_{claim}::{race}"), move || {
+                    body(&require!(program()), race);
                 })
             }));
         };

@@ -1,4 +1,5 @@
 //! One bash that runs a page's blocks in turn, so that its folder and variables carry over.
+#![expect(clippy::disallowed_methods, reason = "it runs real processes")]
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::fs::symlink;
@@ -6,13 +7,15 @@ use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
+use std::time::Duration;
 use std::{env, fs, thread};
 
 use quorate_testing::repository;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::TempDir;
 
-use crate::markdown_commands::{PROGRAM, SCRIPT_TIMEOUT};
+pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A version manager's shim would start a shell script for each simulated process, so `python3`
 /// becomes the interpreter itself. Cargo's settings for our own tests must not reach an example.
@@ -32,17 +35,17 @@ echo "${failed_with[*]}:$PWD"
 "#;
 
 /// A shell in an empty folder. Dropping it ends all that it has started.
-pub(super) struct Terminal {
+pub(crate) struct Terminal {
     bash: Child,
     answers: Receiver<String>,
     /// The shell's current folder.
-    pub(super) folder: PathBuf,
+    pub(crate) folder: PathBuf,
     scratch: TempDir,
 }
 
 impl Terminal {
     /// The commands get the program in `QUORATE` as `quorate`, or else the one of this build.
-    pub(super) fn open() -> Terminal {
+    pub(crate) fn open() -> Terminal {
         let scratch = TempDir::new().expect("a temporary folder");
         let folder = scratch.path().join("work");
         let program = env::var_os("QUORATE").unwrap_or(PROGRAM.into());
@@ -69,7 +72,7 @@ impl Terminal {
 
     /// Runs commands, and returns their output. Those that fail have to end with `exit_code`, and
     /// unless that is 0, one of them has to.
-    pub(super) fn run(&mut self, commands: &str, exit_code: u8) -> Result<String, String> {
+    pub(crate) fn run(&mut self, commands: &str, exit_code: u8) -> Result<String, String> {
         let log = self.scratch.path().join("block.log");
         fs::write(log.with_extension("sh"), commands).expect("the folder can be written");
         self.enter(RUN_BLOCK);

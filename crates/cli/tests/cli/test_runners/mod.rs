@@ -2,12 +2,14 @@
 
 use std::process::Command;
 
+use quorate_testing::markdown::blocks;
+use quorate_testing::{NotRun, need_programs, require};
+
 use crate::common::{Workdir, finish};
-use crate::markdown_commands::blocks;
-use crate::prerequisites::{has_tools, may_trace};
+use crate::prerequisites::need_ptrace;
 use crate::test_command::{assert_same_run, first_failure, text};
 
-const TUTORIAL: &str = include_str!("../../../../docs/tutorials/flaky-test.md");
+const TUTORIAL: &str = include_str!("../../../../../docs/tutorials/flaky-test.md");
 const MANIFEST: &str =
     "[package]\nname = 'seats'\nedition = '2021'\n[lib]\npath = 'lib.rs'\n[workspace]";
 
@@ -27,19 +29,19 @@ func TestPatient(t *testing.T) { answerWithin(t, 10*time.Second) }
 func TestForgotten(t *testing.T) { <-make(chan int) }
 "#;
 
-fn project(tools: &[&str], files: &[(&str, &str)]) -> Option<Workdir> {
-    let folder = (may_trace() && has_tools(tools)).then(Workdir::new)?;
+fn project(tools: &[&str], files: &[(&str, &str)]) -> Result<Workdir, NotRun> {
+    need_ptrace()?;
+    need_programs(tools)?;
+    let folder = Workdir::new();
     files.iter().for_each(|(name, text)| folder.write(name, text));
-    Some(folder)
+    Ok(folder)
 }
 
 /// `manual` follows the rest of the tutorial, with its fix.
 #[test]
 fn the_tutorials_flaky_test_fails_at_its_two_lines_and_replays() {
-    let flaky = blocks(TUTORIAL, "rust").next().expect("it has a listing");
-    let Some(folder) = project(&["cargo"], &[("Cargo.toml", MANIFEST), ("lib.rs", flaky)]) else {
-        return;
-    };
+    let flaky = &blocks(TUTORIAL, "rust")[0];
+    let folder = require!(project(&["cargo"], &[("Cargo.toml", MANIFEST), ("lib.rs", flaky)]));
     // The settings with which these tests were built must not reach the example.
     let cargo = "--env CARGO_PROFILE_DEV_DEBUG=true -- cargo test --target-dir target";
     let failure = first_failure(&folder, cargo);
@@ -63,7 +65,7 @@ fn the_tutorials_flaky_test_fails_at_its_two_lines_and_replays() {
 
 #[test]
 fn an_example_that_should_panic_has_to() {
-    let Some(folder) = project(&["cargo"], &[("Cargo.toml", MANIFEST)]) else { return };
+    let folder = require!(project(&["cargo"], &[("Cargo.toml", MANIFEST)]));
     for (code, exit_code) in [("panic!()", 0), ("let _ = 1;", 1)] {
         folder.write("lib.rs", &format!("//! ```should_panic\n//! {code}\n//! ```"));
         folder
@@ -75,7 +77,7 @@ fn an_example_that_should_panic_has_to() {
 #[test]
 fn in_go_a_tight_timeout_is_called_one_and_a_hang_shows_its_goroutine() {
     let files = [("go.mod", "module waits\ngo 1.19"), ("waits_test.go", GO_TESTS)];
-    let Some(folder) = project(&["go"], &files) else { return };
+    let folder = require!(project(&["go"], &files));
     folder.run("test --from 1 --seeds 30 -- go test -run TestPatient").expect_code(0);
 
     let late = first_failure(&folder, "-- go test -run TestImpatient");
@@ -94,7 +96,7 @@ fn in_go_a_tight_timeout_is_called_one_and_a_hang_shows_its_goroutine() {
 #[test]
 fn a_hang_of_python_shows_its_own_lines() {
     let script = "import queue\ndef take():\n    queue.Queue().get()\ntake()";
-    let Some(folder) = project(&["python3"], &[("stuck.py", script)]) else { return };
+    let folder = require!(project(&["python3"], &[("stuck.py", script)]));
     // A version manager's script would take most of each run.
     let python =
         finish(Command::new("python3").args(["-c", "import sys; print(sys.executable)"]), "");
@@ -108,8 +110,42 @@ fn npm_builds_once_and_natively_and_only_its_test_is_simulated() {
         "pretest": "echo built >> log",
         "test": "grep built log && echo tested >> log && test $npm_package_name ="
     }}"#;
-    let Some(folder) = project(&["npm"], &[("package.json", package)]) else { return };
+    let folder = require!(project(&["npm"], &[("package.json", package)]));
     folder.run("test --seeds 3 -- npm test --offline -- shop").expect_code(0);
     assert_eq!(folder.read("log"), "built\n");
     folder.run("test --seeds 3 --no-shrink -- npm test --offline -- other").expect_code(1);
+}
+
+/// The campaign finds the race for the last seat, names the test as its runner does, and replays.
+#[track_caller]
+fn assert_finds_the_race(folder: &Workdir, command: &str, test: &str) {
+    let failure = first_failure(folder, &format!("--no-shrink -- {command}"));
+    assert_eq!([text(&failure, "test"), text(&failure, "verdict")], [test, "flaky"], "{failure}");
+    assert!(text(&failure, "message").contains("the last seat was sold twice"), "{failure}");
+    assert_same_run(folder.run(&format!("replay {}", text(&failure, "out"))));
+}
+
+#[test]
+#[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
+fn a_race_is_found_under_nextest() {
+    let files = [("Cargo.toml", MANIFEST), ("lib.rs", &blocks(TUTORIAL, "rust")[0])];
+    let folder = require!(project(&["cargo", "cargo-nextest"], &files));
+    assert_finds_the_race(&folder, "cargo nextest run --target-dir target", "last_seat");
+}
+
+#[test]
+#[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
+fn a_race_is_found_under_pytest() {
+    let folder =
+        require!(project(&["pytest"], &[("test_seats.py", include_str!("test_seats.py"))]));
+    assert_finds_the_race(&folder, "pytest", "test_seats.py::test_last_seat");
+}
+
+#[test]
+#[ignore = "Maven downloads its plugins, and is slow; `.ci/run test-runners` runs it"]
+fn a_race_is_found_under_maven() {
+    let files =
+        [("pom.xml", include_str!("pom.xml")), ("SeatTest.java", include_str!("SeatTest.java"))];
+    let folder = require!(project(&["mvn"], &files));
+    assert_finds_the_race(&folder, "mvn test", "SeatTest.lastSeat");
 }

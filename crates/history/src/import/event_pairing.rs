@@ -51,6 +51,8 @@ pub(super) struct Event<'a> {
     pub(super) value: Form<'a>,
     /// The `:key` beside the value, or the independent key that was split from it.
     pub(super) key: Option<Form<'a>>,
+    /// Whether a key that is a string keeps its quotes in its name.
+    pub(super) quotes_keys: bool,
     pub(super) time: Option<Moment>,
     /// Whether the event is concurrent with the previous one.
     pub(super) is_tied: bool,
@@ -203,6 +205,7 @@ impl<'a> Event<'a> {
             f,
             value,
             key: fields.key,
+            quotes_keys: false,
             time: fields.time.map_or(Ok(None), time)?,
             is_tied: false,
             is_final: fields.is_final.is_some_and(|flag| flag.text != "false"),

@@ -69,7 +69,7 @@ pub(super) fn split(
 pub(super) fn qualified(event: &Event<'_>, name: Form<'_>) -> Data {
     match event.key {
         Some(outer) => format!("[{} {}]", canonical(outer), canonical(name)).into(),
-        None => key(name),
+        None => event.name_of_key(name),
     }
 }
 
@@ -88,10 +88,10 @@ pub(super) fn split_sessions(events: &mut [Event<'_>], import: &mut Import<'_>) 
     let stride = 10_u64.saturating_pow(highest.max(10).ilog10() + 1);
     let mut keys: BTreeMap<u64, BTreeMap<Data, u64>> = BTreeMap::new();
     for event in events {
-        let Some((process, name)) = event.process.zip(event.key) else { continue };
+        let Some((process, name)) = event.process.zip(event.key_name()) else { continue };
         let own = keys.entry(process).or_default();
         let next = own.len() as u64;
-        let number = *own.entry(key(name)).or_insert(next);
+        let number = *own.entry(name).or_insert(next);
         event.process = Some(process.wrapping_add(number.wrapping_mul(stride)));
     }
     if keys.values().any(|own| own.len() > 1) {

@@ -61,8 +61,8 @@ fn ordered_events<'a>(
 }
 
 /// Reads transactions without collecting their events first, for large histories. Returns `None`
-/// for a file that is out of order, has keys or named clients, or is invalid: the caller then reads
-/// it as a whole.
+/// for a file that is out of order, has independent keys, keys of several types or named clients,
+/// or is invalid: the caller then reads it as a whole.
 fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
     let clients = ClientNumbers::new();
     let head = events_of(forms, &clients).take(HEAD_EVENTS).collect::<Result<Vec<_>, _>>().ok()?;
@@ -74,6 +74,7 @@ fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
     }
     import.starts_as_nil = transactions::are_of_elle(&head);
     let mut previous = of_clients(&head).next()?.index.map(|_| -1);
+    let key_type = of_clients(&head).flat_map(Event::keys).next()?.kind;
     let mut late = LateEvents::default();
     let events = events_of(forms, &clients).map(|event| {
         let event = event?;
@@ -86,7 +87,9 @@ fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
                     (None, None) => !is_late,
                     _ => false,
                 };
-                is_next && event.names_process && event.key.is_none()
+                let has_other_type =
+                    event.kind == Type::Invoke && event.keys().any(|key| key.kind != key_type);
+                is_next && event.names_process && event.key.is_none() && !has_other_type
             },
             |name| name == NEMESIS,
         );

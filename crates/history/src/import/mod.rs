@@ -28,6 +28,7 @@ mod event_pairing;
 mod independent_keys;
 mod jepsen_edn;
 mod jepsen_log;
+mod key_names;
 mod micro_ops;
 mod named_processes;
 mod porcupine;

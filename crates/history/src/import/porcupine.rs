@@ -1,10 +1,9 @@
 //! The `kv` histories among Porcupine's test data: puts, appends and gets of strings. They look
 //! like Jepsen's, with the key beside the value.
 
-use super::canonical_values::key;
 use super::edn::Form;
 use super::event_pairing::{Event, Workload, of_clients};
-use super::{FileFormat, Import, ImportError, independent_keys};
+use super::{FileFormat, Import, ImportError, independent_keys, key_names};
 use crate::{Data, History, KvOp, KvResult, Model, Op, OpResult};
 
 pub(super) fn is_function(f: &str) -> bool {
@@ -22,6 +21,7 @@ pub(super) fn record(
 ) -> Result<History, ImportError> {
     import.source.insert("format".to_owned(), FileFormat::PorcupineKv.name().into());
     independent_keys::split(&mut events, None, import)?;
+    key_names::keep_distinct(&mut events);
     import.record(None, Kv, events.into_iter().map(Ok))
 }
 
@@ -31,9 +31,9 @@ impl Workload for Kv {
     const MODEL: Model = Model::Kv;
 
     fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
-        let named =
-            event.key.ok_or_else(|| ImportError::new(event.at, "this operation has no :key"))?;
-        let key = key(named);
+        let key = event
+            .key_name()
+            .ok_or_else(|| ImportError::new(event.at, "this operation has no :key"))?;
         Ok(match event.f {
             "get" => KvOp::Get { key },
             "put" => KvOp::Put { key, value: text_of(event.value)? },

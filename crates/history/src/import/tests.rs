@@ -849,3 +849,25 @@ fn a_completion_that_writes_another_value_than_its_invocation_is_refused() {
         assert!(refused.contains("writes another value"), "{refused}");
     }
 }
+
+#[test]
+fn a_string_is_another_key_than_the_number_that_it_spells() {
+    for operation in [
+        ":f :txn :value [[:append KEY 5] [:r KEY nil]]",
+        ":f :txn :value [[:w KEY 5]]",
+        ":f :read :value [KEY nil]",
+        ":f :add :key KEY :value 5",
+        ":f :acquire :key KEY",
+        ":f :get :key KEY",
+    ] {
+        for (other_key, name) in [("1", r#""key":"\"1\"""#), ("2", r#""key":"1""#)] {
+            let text = format!(
+                "{{:process 0 :type :invoke {}}}\n{{:process 1 :type :invoke {}}}",
+                operation.replace("KEY", other_key),
+                operation.replace("KEY", "\"1\"")
+            );
+            let imported = lines(&read(None, &text).expect(operation));
+            assert!(imported.contains(name), "{text}\n{imported}");
+        }
+    }
+}

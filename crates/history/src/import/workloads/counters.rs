@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use crate::import::ImportError;
-use crate::import::canonical_values::key;
 use crate::import::edn::Kind;
 use crate::import::event_pairing::{Event, Type, Workload, invocations};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
@@ -34,7 +33,7 @@ impl Counters {
             } else if UPDATE_FUNCTIONS[1..].contains(&event.f) {
                 return true;
             } else if event.kind == Type::Invoke && event.f == "add" {
-                is_repeated |= !added.insert((event.key.map(key), event.value.text));
+                is_repeated |= !added.insert((event.key_name(), event.value.text));
             }
         }
         is_repeated
@@ -45,7 +44,7 @@ impl Workload for Counters {
     const MODEL: Model = Model::Register;
 
     fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
-        let key = event.key.map_or(COUNTER, key);
+        let key = event.key_name().unwrap_or(COUNTER);
         if event.f == "read" {
             return Ok(RegisterOp::Read { key }.into());
         }

@@ -28,7 +28,7 @@ use self::transactions::{SingleRegisters, Transactions};
 use self::unique_ids::UniqueIds;
 use super::event_pairing::{Event, Type, invocations, of_clients};
 use super::micro_ops::is_transaction;
-use super::{Import, ImportError, independent_keys, porcupine};
+use super::{Import, ImportError, independent_keys, key_names, porcupine};
 use crate::jepsen_workload_names::NEVER_DEQUEUED;
 use crate::{History, Reason, WorkloadKind};
 
@@ -152,14 +152,12 @@ fn split_keys(
     workload: WorkloadKind,
     import: &mut Import<'_>,
 ) -> Result<(), ImportError> {
-    if workload == WorkloadKind::Mutex {
-        mutex::name_locks(events, import);
-        return Ok(());
+    match workload {
+        WorkloadKind::Echo | WorkloadKind::Kafka => return Ok(()),
+        WorkloadKind::Mutex => mutex::name_locks(events, import),
+        _ => independent_keys::split(events, Some(workload), import)?,
     }
-    if matches!(workload, WorkloadKind::Echo | WorkloadKind::Kafka) {
-        return Ok(());
-    }
-    independent_keys::split(events, Some(workload), import)?;
+    key_names::keep_distinct(events);
     if matches!(workload, WorkloadKind::ListAppend | WorkloadKind::RwRegister) {
         independent_keys::split_sessions(events, import);
     }

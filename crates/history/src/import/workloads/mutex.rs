@@ -72,7 +72,7 @@ impl Workload for Mutex {
             "release" | "unlock" => (locked, free),
             _ => return Err(event.unknown_function(":acquire and :release")),
         };
-        let key = event.key.map_or(LOCK, key);
+        let key = event.key_name().unwrap_or(LOCK);
         Ok(RegisterOp::Cas { key, old, new }.into())
     }
 

@@ -12,7 +12,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use crate::import::ImportError;
-use crate::import::canonical_values::{canonical, key};
+use crate::import::canonical_values::canonical;
 use crate::import::edn::{Form, Kind};
 use crate::import::event_pairing::{Event, Type, Workload};
 use crate::import::independent_keys::qualified;
@@ -54,7 +54,7 @@ struct Drain {
 pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, ImportError> {
     let mut queues: BTreeMap<Option<Data>, Vec<usize>> = BTreeMap::new();
     for (at, event) in events.iter().enumerate().filter(|(_, event)| event.process.is_some()) {
-        queues.entry(event.key.map(key)).or_default().push(at);
+        queues.entry(event.key_name()).or_default().push(at);
     }
     let mut all = BTreeMap::new();
     for indexes in queues.into_values() {

@@ -5,7 +5,7 @@
 //! is. A compare-and-set has `[old new]` for `v`, or is `[key old new]`.
 
 use crate::import::ImportError;
-use crate::import::canonical_values::{canonical, key, scalar};
+use crate::import::canonical_values::{canonical, scalar};
 use crate::import::edn::{Form, Kind};
 use crate::import::event_pairing::{Event, Type, Workload, invocations, of_clients};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
@@ -85,7 +85,7 @@ impl Workload for Register {
         if !matches!(event.f, "read" | "write" | "cas") {
             return Err(event.unknown_function(":read, :write and :cas"));
         }
-        let key = event.key.map_or(SINGLE_KEY, key);
+        let key = event.key_name().unwrap_or(SINGLE_KEY);
         let value = self.argument(event.f, event.value);
         let op = match event.f {
             "read" => RegisterOp::Read { key },

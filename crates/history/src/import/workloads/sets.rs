@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use crate::import::ImportError;
-use crate::import::canonical_values::{ListWriter, element, key};
+use crate::import::canonical_values::{ListWriter, element};
 use crate::import::edn::Form;
 use crate::import::event_pairing::{Event, Type, Workload};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult};
@@ -33,7 +33,7 @@ struct Rank {
 }
 
 fn set_of(event: &Event<'_>) -> Data {
-    event.key.map_or(SET, key)
+    event.key_name().unwrap_or(SET)
 }
 
 fn is_read(event: &&Event<'_>) -> bool {

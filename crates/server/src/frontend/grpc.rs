@@ -1,11 +1,13 @@
 //! Validates gRPC calls, dispatches them to their services, and counts them.
 
 use std::convert::Infallible;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
-use hyper::body::{Body as HttpBody, Incoming};
+use hyper::body::{Body as HttpBody, Frame, Incoming};
 use hyper::header::{CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method as HttpMethod, Request, Response, StatusCode, Version};
 use tokio::time::Instant;
@@ -18,6 +20,7 @@ use super::compression::{self, Gzip};
 use super::grpc_deadline;
 use super::handler_trait::{Client, ClientConnection, ResponseFuture};
 use super::kv_fast_path::KvFastPath;
+use super::large_range_encoding::Format;
 use super::message_limits::{LimitedMessages, MessageBoundaries, MessageLimits};
 use crate::api::large_range::ListBudget;
 use crate::api::watch::WatchService;
@@ -189,6 +192,9 @@ async fn finish(
         .unwrap_or_else(|exceeded| Ok(exceeded.into_http()));
     let limited = |body| grpc_deadline::DeadlineBody::new(body, deadline);
     let Some(mut call) = call else { return Ok(response.map(|body| Body::new(limited(body)))) };
+    if response.extensions().get::<&Format>().is_some() {
+        return Ok(response.map(|body| Body::new(CountedList { body, call: Some(call) })));
+    }
     // A refusal has the status in its headers.
     let refusal = Status::from_header_map(response.headers());
     if refusal.is_some() || !call.method().is_stream() {
@@ -206,4 +212,36 @@ async fn finish(
             frame
         }))
     }))
+}
+
+/// The body of a streamed list. That can fail after its first bytes, so its call counts at its end.
+struct CountedList {
+    body: Body,
+    call: Option<Call>,
+}
+
+impl HttpBody for CountedList {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
+        // A list in JSON has no trailers: it is aborted, or just ends.
+        let code = match &frame {
+            Some(Ok(frame)) => {
+                frame.trailers_ref().and_then(Status::from_header_map).map(|it| it.code())
+            }
+            Some(Err(status)) => Some(status.code()),
+            None => Some(Code::Ok),
+        };
+        if let Some(code) = code
+            && let Some(mut call) = self.call.take()
+        {
+            call.ends_with(code);
+        }
+        Poll::Ready(frame)
+    }
 }

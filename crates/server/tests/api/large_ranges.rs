@@ -21,6 +21,7 @@ use tonic::{Code, Status};
 
 use crate::grpc_framing::framed;
 use crate::http_client;
+use crate::metrics::until_metric;
 use crate::support::{Running, TEST_TIMEOUT, all, alone, get, put, range, refusal};
 
 /// Memory for the steps of two lists, and for one large key.
@@ -68,6 +69,12 @@ async fn read_on(body: Incoming) -> (Code, bytes::Bytes) {
     let rest = timeout(TEST_TIMEOUT, body.collect()).await.expect("it ends").expect("it is sound");
     let status = rest.trailers().and_then(Status::from_header_map).expect("it has a status");
     (status.code(), rest.to_bytes())
+}
+
+async fn until_counted(server: &Running, method: &str, code: &str, calls: f64) {
+    let series =
+        format!("grpc_server_handled_total{{grpc_code=\"{code}\",grpc_method=\"{method}\"");
+    until_metric(server, &series, calls).await;
 }
 
 fn txn(operations: impl IntoIterator<Item = Operation>) -> TxnRequest {
@@ -135,6 +142,7 @@ async fn the_gateway_streams_the_text_of_a_whole_answer() {
     let whole = post("txn", json!({ "success": reads, "failure": write })).await;
     assert_eq!(streamed.header("transfer-encoding"), Some("chunked"));
     assert!(whole.header("content-length").is_some() && streamed.body == whole.body);
+    until_counted(&server, "Txn", "OK", 2.0).await;
     assert!(
         post("range", page).await.json()["kvs"]
             == whole.json()["responses"][0]["response_range"]["kvs"]
@@ -204,6 +212,9 @@ async fn a_stalled_list_frees_its_memory_with_its_client_at_its_deadline_or_for_
         // The second one waits for longer than other requests may.
         assert!(server.client().range(all()).await.expect("it gets its turn").kvs[1..] == kvs);
         assert_eq!(read_on(slow).await.0, code);
+    }
+    for code in ["Canceled", "DeadlineExceeded", "ResourceExhausted"] {
+        until_counted(&server, "Range", code, 1.0).await;
     }
     server.stop().await;
 }

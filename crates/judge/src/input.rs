@@ -23,7 +23,7 @@ use quorate_history::Error;
 const READ_BUFFER_BYTES: usize = 1 << 18;
 
 /// Smaller files are read as a whole at once.
-const MIN_STREAMING_BYTES: u64 = 16 << 20;
+pub(crate) const MIN_STREAMING_BYTES: u64 = 16 << 20;
 
 /// The name of the file in messages.
 pub fn name_of(file: &Path) -> String {

@@ -125,18 +125,24 @@ impl<'a> Judge<'a> {
     /// # Errors
     /// If it is no history, or an option does not apply to it.
     pub fn file(&self, file: impl AsRef<Path>) -> Result<Judgement, Error> {
-        let file = file.as_ref();
-        if self.may_stream()
-            && let Some(judged) =
-                self.limits.phase(|options| streaming::judge(file, self.model, options))?
-        {
-            return Ok(judged);
+        self.file_within(file.as_ref(), MemoryBudget::free)
+    }
+
+    fn file_within(&self, file: &Path, budget: fn() -> MemoryBudget) -> Result<Judgement, Error> {
+        // A stream's reading counts against the time limit, so with one it is the last resort.
+        let has_timeout = self.limits.timeout.is_some();
+        if !has_timeout && let Some(streamed) = self.stream(file)? {
+            return Ok(streamed);
         }
         let read = |budget, remarks: &mut _| {
             input::read_noting(file, self.format, self.workload, budget, remarks)
         };
-        let mut judged = self.read(name_of(file), MemoryBudget::free(), read)?;
-        if judged.scope.model.is_none() {
+        let mut judged = self.read(name_of(file), budget(), read)?;
+        let is_too_large = judged.scope.model.is_none();
+        if is_too_large {
+            if has_timeout && let Some(streamed) = self.stream(file)? {
+                return Ok(streamed);
+            }
             (judged.scope.model, judged.scope.operations) = streaming::measure(file)?;
         }
         Ok(judged)
@@ -167,16 +173,18 @@ impl<'a> Judge<'a> {
         self.judge("history".to_owned(), history, remarks)
     }
 
-    /// An order names all operations, and a time limit applies to judging alone, so both need the
-    /// whole history.
-    fn may_stream(&self) -> bool {
-        !self.wanted.witness
-            && !self.wanted.certificate
-            && self.limits.timeout.is_none()
-            && self.consistency.is_none()
-            && self.format.is_none()
-            && self.workload.is_none()
-            && self.initial.is_none()
+    /// `None` if the file or an option needs the whole history, as an order of all operations does.
+    fn stream(&self, file: &Path) -> Result<Option<Judgement>, Error> {
+        let needs_whole = self.wanted.witness
+            || self.wanted.certificate
+            || self.consistency.is_some()
+            || self.format.is_some_and(|format| format != FileFormat::Quorate)
+            || self.workload.is_some()
+            || self.initial.is_some();
+        if needs_whole {
+            return Ok(None);
+        }
+        self.limits.phase(|options| streaming::judge(file, self.model, options))
     }
 
     fn read(
@@ -251,6 +259,8 @@ impl<'a> Judge<'a> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write as _;
+
     use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 
     use super::*;
@@ -277,6 +287,24 @@ mod tests {
                 report.starts_with("unknown") && report.ends_with("1 MiB that are left"),
                 "{report}"
             );
+        }
+    }
+
+    #[test]
+    fn a_file_that_exceeds_the_memory_is_judged_also_with_a_timeout_or_a_named_format() {
+        let mut file = tempfile::NamedTempFile::new().unwrap();
+        writeln!(file, r#"{{"format":"quorate-history","version":1,"model":"register"}}"#).unwrap();
+        let padding = " ".repeat(input::MIN_STREAMING_BYTES as usize / 64);
+        for id in 0..64 {
+            let event = format!(r#""time":{id},"client":{id},"id":{id}"#);
+            let read = r#"{"f":"read","key":"k"}"#;
+            writeln!(file, r#"{{{event},"type":"invoke","op":{read}}}{padding}"#).unwrap();
+            writeln!(file, r#"{{{event},"type":"ok","result":{{"value":null}}}}"#).unwrap();
+        }
+        let timed = Judge::new().timeout(Duration::from_secs(1), &Duration::default);
+        for judge in [timed, Judge::new().format(FileFormat::Quorate)] {
+            let judged = judge.file_within(file.path(), || MemoryBudget::of(1 << 20)).unwrap();
+            assert_eq!(*judged.verdict(), Verdict::Valid);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The folder in which layers and images stay unpacked.
 //!
-//! All is made under a temporary name, renamed when it is whole, and never changed. So processes
-//! need no lock, and one that is killed leaves nothing that another would use.
+//! All is made under a temporary name, renamed when it is whole and durable, and never changed.
+//! So processes need no lock, and neither a kill nor a power loss leaves a part that would be used.
 
 use std::fs::{DirBuilder, File};
 use std::io::{self, Write as _};
@@ -129,12 +129,25 @@ impl Cache {
         }
         let new = tempfile::tempdir_in(self.folder.join(TEMPORARY))?;
         fill(new.path())?;
+        sync_contents(new.path())?;
         match std::fs::rename(new.path(), folder) {
             // Another process has made the same meanwhile.
             Err(_) if folder.exists() => Ok(()),
             result => result,
         }
     }
+}
+
+/// A sync of each file would take minutes for a large image, so this syncs the whole file system.
+#[cfg(target_os = "linux")]
+fn sync_contents(folder: &Path) -> io::Result<()> {
+    Ok(rustix::fs::syncfs(File::open(folder)?)?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn sync_contents(_: &Path) -> io::Result<()> {
+    rustix::fs::sync();
+    Ok(())
 }
 
 fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<T> {

@@ -3,6 +3,7 @@
 use std::io::Read;
 
 use flate2::read::{GzDecoder, ZlibDecoder};
+use ruzstd::decoding::StreamingDecoder;
 
 use crate::conversation::{Reply, Steps};
 use crate::reader::decimal;
@@ -120,6 +121,7 @@ pub(super) fn decompress(encoding: &str, bytes: &[u8], max_bytes: usize) -> Opti
     let decoder: Box<dyn Read> = match encoding {
         "gzip" | "x-gzip" => Box::new(GzDecoder::new(bytes)),
         "deflate" => Box::new(ZlibDecoder::new(bytes)),
+        "zstd" => Box::new(StreamingDecoder::new(bytes).ok()?),
         _ => return None,
     };
     let mut plain = Vec::new();

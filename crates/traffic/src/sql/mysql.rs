@@ -6,7 +6,7 @@ use quorate_page::trace::capture::Side;
 
 use super::mysql_results::{ERR, Format, OK, Results, packet, show_error};
 use super::mysql_values::{Column, length, parameters};
-use super::statements::Sql;
+use super::statements::{Dialect, Sql};
 use crate::conversation::{Conversation, Reply};
 use crate::reader::Reader;
 use crate::text;
@@ -156,7 +156,7 @@ impl Session {
                 (query(body, has_attributes)?, results.read(Format::Text, &mut Vec::new()))
             }
             COM_STMT_PREPARE => {
-                let sql = Sql::new(body.rest);
+                let sql = Sql::new(body.rest, Dialect::MySql);
                 (format!("prepare {}", sql.with(&[])), self.prepare(&mut results, sql))
             }
             COM_STMT_EXECUTE => {
@@ -230,7 +230,7 @@ fn query(body: &mut Reader<'_>, has_attributes: bool) -> Option<String> {
         let _sets = length(body)?;
         parameters(body, count, true, &mut Vec::new(), &BTreeSet::new())?;
     }
-    Some(Sql::new(body.rest).with(&[]))
+    Some(Sql::new(body.rest, Dialect::MySql).with(&[]))
 }
 
 fn name(command: u8, body: &[u8]) -> String {

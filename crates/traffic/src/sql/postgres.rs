@@ -8,7 +8,7 @@ use quorate_page::trace::capture::Side;
 
 use super::postgres_results::{Description, Response, message, read_response};
 use super::postgres_values::{numbers, values};
-use super::statements::Sql;
+use super::statements::{Dialect, Sql};
 use crate::conversation::{Conversation, Message, Reply};
 use crate::reader::Reader;
 use crate::text;
@@ -129,7 +129,7 @@ impl<'a> Session<'a> {
         body: &mut Reader<'a>,
     ) -> Option<()> {
         match kind {
-            b'Q' => query(conversation, Sql::new(body.c_string()?).with(&[])),
+            b'Q' => query(conversation, Sql::new(body.c_string()?, Dialect::Postgres).with(&[])),
             b'F' => query(conversation, format!("call the function {}", body.big_endian(4)?)),
             b'P' => self.parse(body).map(|name| self.prepare(conversation, name, b"1"))?,
             b'B' => self.bind(body).map(|name| self.prepare(conversation, name, b"2"))?,
@@ -151,7 +151,7 @@ impl<'a> Session<'a> {
     /// Returns the statement's name, as the next two functions do.
     fn parse(&mut self, body: &mut Reader<'a>) -> Option<&'a [u8]> {
         let name = body.c_string()?;
-        let sql = Sql::new(body.c_string()?);
+        let sql = Sql::new(body.c_string()?, Dialect::Postgres);
         let description = Description { parameters: numbers(body, 4)?, ..Description::default() };
         self.statements.insert(name, Statement { sql, description });
         Some(name)

@@ -14,6 +14,15 @@ pub(super) struct Sql {
     mentions_password: bool,
 }
 
+/// Both have strings in single quotes, and each has one more form.
+#[derive(Clone, Copy)]
+pub(super) enum Dialect {
+    /// `"text"`, which is a name in PostgreSQL.
+    MySql,
+    /// `$$text$$` or `$tag$text$tag$`.
+    Postgres,
+}
+
 #[derive(Default)]
 pub(super) struct Rows {
     pub(super) count: usize,
@@ -22,20 +31,22 @@ pub(super) struct Rows {
 
 impl Default for Sql {
     fn default() -> Sql {
-        Sql::new(b"an unknown prepared statement")
+        Sql { text: "an unknown prepared statement".to_owned(), mentions_password: false }
     }
 }
 
 impl Sql {
-    pub(super) fn new(bytes: &[u8]) -> Sql {
+    pub(super) fn new(bytes: &[u8], dialect: Dialect) -> Sql {
         let text = text::collapsed(&String::from_utf8_lossy(bytes));
         let lower = text.to_ascii_lowercase();
-        let bare = without_strings(&text);
+        // The other forms of quotes may also enclose a name, or the code of a function.
+        let bare = without_strings(&text, None);
         let mut names = bare.as_bytes().split(|it| !it.is_ascii_alphanumeric() && *it != b'_');
         let mentions_password =
             lower.contains("passw") || lower.contains(" identified ") || names.any(is_secret_name);
         // The name of a secret may be in the middle, so hiding comes before shortening.
-        let text = hide_in(if mentions_password { &bare } else { &text });
+        let text =
+            hide_in(&if mentions_password { without_strings(&text, Some(dialect)) } else { text });
         Sql { text: without_middle(&text, MAX_LINE_CHARS), mentions_password }
     }
 
@@ -64,13 +75,38 @@ fn without_middle(text: &str, max_chars: usize) -> String {
     text.chars().take(head).chain(['…']).chain(tail).collect()
 }
 
-fn without_strings(mut sql: &str) -> String {
+/// Without a dialect, only single quotes count.
+fn without_strings(mut sql: &str, dialect: Option<Dialect>) -> String {
     let mut shown = String::new();
-    while let Some((before, string)) = sql.split_once('\'') {
-        shown += &format!("{before}'{HIDDEN}'");
-        sql = string.get(quoted_len(string, '\'') + 1..).unwrap_or_default();
+    while let Some(start) = sql.find(['\'', '"', '$']) {
+        let (before, rest) = sql.split_at(start);
+        shown += before;
+        if let Some((quote, len)) = leading_string(rest, dialect) {
+            shown += &format!("{quote}{HIDDEN}{quote}");
+            sql = rest.get(len + 2 * quote.len()..).unwrap_or_default();
+        } else {
+            shown += &rest[..1];
+            sql = &rest[1..];
+        }
     }
     shown + sql
+}
+
+/// The quote of the string with which `sql` begins, and the length of its contents.
+fn leading_string(sql: &str, dialect: Option<Dialect>) -> Option<(&str, usize)> {
+    match (sql.chars().next()?, dialect) {
+        (quote @ '\'', _) | (quote @ '"', Some(Dialect::MySql)) => {
+            Some((&sql[..1], quoted_len(&sql[1..], quote)))
+        }
+        ('$', Some(Dialect::Postgres)) => {
+            let after_tag =
+                sql[1..].trim_start_matches(|it: char| it.is_alphanumeric() || it == '_');
+            let contents = after_tag.strip_prefix('$')?;
+            let quote = &sql[..sql.len() - contents.len()];
+            Some((quote, contents.find(quote).unwrap_or(contents.len())))
+        }
+        _ => None,
+    }
 }
 
 /// A value that was sent as text. A number needs no quotes.

@@ -107,7 +107,52 @@ fn a_statement_that_names_a_credential_shows_no_strings() {
             "< Z%00%00%00%05I",
             &query("INSERT INTO t (api_key) VALUES ('k')"),
             &query("SELECT 'cookie'"),
+            &query(r#"ALTER USER "ann" PASSWORD $$a'b$$; SELECT $1, $t$c$$d$t$"#),
         ],
-        &["> INSERT INTO t (api_key) VALUES ('***') → pending", "> SELECT 'cookie' → pending"],
+        &[
+            "> INSERT INTO t (api_key) VALUES ('***') → pending",
+            "> SELECT 'cookie' → pending",
+            r#"> ALTER USER "ann" PASSWORD $$***$$; SELECT $1, $t$***$t$ → pending"#,
+        ],
+    );
+}
+
+#[test]
+fn a_password_in_the_double_quotes_of_mysql_is_hidden() {
+    let login = include_str!("../../testdata/mysql_client.txt").lines().take(4);
+    let sql = r#"CREATE USER ann IDENTIFIED BY "it's""#;
+    let query = format!("> %{:02X}%00%00%00%03{sql}", sql.len() + 1);
+    check(
+        &Vec::from_iter(login.chain([query.as_str()])),
+        &[r#"> CREATE USER ann IDENTIFIED BY "***" → pending"#],
+    );
+}
+
+#[test]
+fn a_body_in_zstandard_is_shown() {
+    check(
+        &[
+            "> GET /a HTTP/1.1%0A%0A",
+            "< HTTP/1.1 200 OK%0AContent-Encoding: zstd%0AContent-Length: 23%0A%0A",
+            "< %28%B5/%FD%04XU%00%00%20tea%20%01%00%87%8E%08%5Ev9%FA",
+        ],
+        &["> GET /a → 200 tea tea tea tea tea tea tea tea"],
+    );
+}
+
+/// The second message only refers to the first.
+#[test]
+fn compressed_messages_of_a_websocket_are_shown_until_one_is_damaged() {
+    let repetition = "< %C1%05%F2%00%11%00%00";
+    check(
+        &[
+            "> GET /a HTTP/1.1%0AUpgrade: websocket%0A%0A",
+            "< HTTP/1.1 101 Switching Protocols%0AUpgrade: websocket%0A%0A",
+            "< %C1%07%F2%48%CD%C9%C9%07%00",
+            repetition,
+            "< %C1%01%FF",
+            repetition,
+        ],
+        &["> GET /a → 101", "< Hello", "< Hello", "< 1 byte (opaque)", "< 5 bytes (opaque)"],
     );
 }

@@ -30,9 +30,8 @@ const MAX_OTHERS: usize = 50;
 pub(crate) struct Options {
     /// Only these, by file name without `.patch`; none: all
     names: Vec<String>,
-    /// Campaigns against each, from seeds far apart [default: 1; with --record, 10]
-    #[arg(long, value_name = "N", default_value = "1", hide_default_value = true)]
-    #[arg(default_value_if("record", "true", "10"), value_parser = clap::value_parser!(u64).range(1..))]
+    /// Campaigns against each, from seeds far apart
+    #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
     campaigns: u64,
     /// Canaries hunted at the same time
     #[arg(long, value_name = "J", default_value = "1")]
@@ -190,9 +189,10 @@ pub(crate) fn row(canary: &Canary, campaigns: &[Campaign]) -> Vec<String> {
         false => by_frequency(reports().map(|report| report.scenario.as_str())),
     };
     let right = campaigns.iter().filter(|campaign| campaign.is_right(canary)).count();
-    let runs = median_and_most(campaigns.iter().map(|it| it.tally.runs));
-    let cpu = median_and_most(campaigns.iter().map(|it| it.tally.cpu_ns.div_ceil(1_000_000)));
-    let numbers = [right as u64, campaigns.len() as u64, runs.0, runs.1, cpu.0, cpu.1];
+    let most_runs = campaigns.iter().map(|it| it.tally.runs).max().unwrap_or(0);
+    let most_cpu_ns = campaigns.iter().map(|it| it.tally.cpu_ns).max().unwrap_or(0);
+    let numbers =
+        [right as u64, campaigns.len() as u64, most_runs, most_cpu_ns.div_ceil(1_000_000)];
     [checks, scenarios].into_iter().chain(numbers.map(|it| it.to_string())).collect()
 }
 
@@ -203,8 +203,8 @@ pub(crate) fn is_quick(row: &[String]) -> bool {
 }
 
 fn in_words(canary: &Canary, campaigns: &[Campaign]) -> String {
-    let [checks, scenarios, right, all, runs, _, cpu, _] = &row(canary, campaigns)[..] else {
-        unreachable!("a row has eight cells")
+    let [checks, scenarios, right, all, runs, cpu] = &row(canary, campaigns)[..] else {
+        unreachable!("a row has six cells")
     };
     let others = by_frequency(campaigns.iter().flat_map(|it| &it.others).map(String::as_str));
     let replays = by_frequency(campaigns.iter().filter_map(|it| it.not_replayed.as_deref()));
@@ -219,13 +219,6 @@ fn in_words(canary: &Canary, campaigns: &[Campaign]) -> String {
         }
     };
     format!("{}: {result}; {runs} runs, {cpu} CPU-ms", canary.name)
-}
-
-/// Of an even number of values, the upper one of the two in the middle counts as the median.
-fn median_and_most(values: impl Iterator<Item = u64>) -> (u64, u64) {
-    let mut values: Vec<u64> = values.collect();
-    values.sort_unstable();
-    (values[values.len() / 2], values[values.len() - 1])
 }
 
 fn by_frequency<'a>(names: impl Iterator<Item = &'a str>) -> String {

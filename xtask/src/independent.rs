@@ -2,13 +2,12 @@
 //!
 //! They name no scenario and no check. So each meets the default campaign, and any report counts.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use clap::Args;
 
 use crate::hunt::{Hunter, Limits, Symptom};
 use crate::program::{Build, Program};
-use crate::results::Results;
 use crate::{Error, canary_patch, in_parallel, root};
 
 #[derive(Args)]
@@ -17,9 +16,6 @@ pub(crate) struct Options {
     names: Vec<String>,
     #[command(flatten)]
     limits: Limits,
-    /// Add each mistake's first hunt to canaries/results/independent.tsv
-    #[arg(long)]
-    record: bool,
 }
 
 /// True if campaigns catch all of them.
@@ -35,25 +31,22 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         program: Program::with_canaries(&root, Build::Simulator)?,
         limits: options.limits,
     };
-    let state = Mutex::new((Results::read(&root, "independent")?, 0));
+    let caught = AtomicUsize::new(0);
     in_parallel(options.limits.jobs, &chosen, |mistake| {
         let (symptom, tally) = hunter.hunt(&mistake.name)?;
-        let (results, caught) = &mut *state.lock().unwrap_or_else(PoisonError::into_inner);
-        *caught += usize::from(symptom.is_some());
+        caught.fetch_add(usize::from(symptom.is_some()), Relaxed);
         let result = match symptom {
             Some(Symptom::Reported(report)) => report.violation,
             Some(Symptom::Broke(end, _)) => end.to_string(),
             None => "missed".to_owned(),
         };
-        println!("{}: {result}; {} runs", mistake.name, tally.runs);
-        // A later hunt follows tuning, and says nothing about unknown mistakes.
-        if !options.record || results.rows.contains_key(&mistake.name) {
-            return Ok(());
-        }
-        let cells = [mistake.part.clone(), mistake.mistake.clone(), result, tally.runs.to_string()];
-        results.record(&mistake.name, cells.into())
+        println!(
+            "{}: {result}; {} runs\n  {}: {}",
+            mistake.name, tally.runs, mistake.part, mistake.mistake
+        );
+        Ok(())
     })?;
-    let (_, caught) = state.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let caught = caught.into_inner();
     println!("{caught} of {} caught", chosen.len());
     Ok(caught == chosen.len())
 }

@@ -72,8 +72,8 @@ const METHOD: [&str; 5] = [
 ];
 /// The crates whose tests run against mutants. Those of the server wait for real time.
 const TESTED: [&str; 6] = ["auth", "backup", "member", "mvcc", "raft", "wal"];
-/// The name of the list of missed mutants in `canaries/results`.
-const MISSED: &str = "mutants";
+/// The list of missed mutants. It is not committed, since each change of a check outdates it.
+const MISSED: &str = "target/mutants/missed.tsv";
 
 /// Hunts the mutants that the options choose. True if none survived.
 pub(crate) fn run(options: &Options) -> Result<bool, Error> {
@@ -108,7 +108,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         Format::Text => print!("{}", report::text(&mutants, &judged, &shown)),
         Format::Json => print!("{}", report::json_lines(&mutants, &judged, &shown, options.seed)),
     }
-    if options.record {
+    if options.record && !judged.is_empty() {
         record(&root, &mutants, &equivalent, &judged)?;
     }
     Ok(!judged.iter().any(Judged::has_survived))
@@ -167,7 +167,11 @@ fn record(
     equivalent: &BTreeSet<String>,
     judged: &[Judged],
 ) -> Result<(), Error> {
-    let mut results = Results::read(root, MISSED)?;
+    let path = root.join(MISSED);
+    let mut results = match path.exists() {
+        true => Results::read_file(path)?,
+        false => Results::empty(path, &["mutant", "simulator", "tests"]),
+    };
     let names = BTreeSet::from_iter(mutants.iter().map(Mutant::name));
     results.rows.retain(|name, _| names.contains(name) && !equivalent.contains(name));
     for Judged { hunt, failing_test } in judged {
@@ -216,12 +220,12 @@ fn choose(
             return Err(Error::Mutants(format!("{form}: no file of the core has this name")));
         }
     }
-    let missed = Results::read(root, MISSED)?.rows;
+    let missed = options.missed.then(|| Results::read_file(root.join(MISSED))).transpose()?;
     let is_chosen = |mutant: &Mutant| {
         let fits = |form: &String| selection::fits(form, &mutant.file);
         (options.files.is_empty() || options.files.iter().any(fits))
             && options.half.is_none_or(|half| half == Half::of(mutant))
-            && (!options.missed || missed.contains_key(&mutant.name()))
+            && missed.as_ref().is_none_or(|missed| missed.rows.contains_key(&mutant.name()))
             && !equivalent.contains(&mutant.name())
     };
     let numbered = mutants.iter().enumerate();

@@ -1,5 +1,5 @@
-//! The files in `canaries/results`: a line of column names, then a row for each mistake, with tabs
-//! between the cells.
+//! Tables of results: a line of column names, then a row for each mistake, with tabs between the
+//! cells.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -14,8 +14,16 @@ pub(crate) struct Results {
 }
 
 impl Results {
+    pub(crate) fn empty(path: PathBuf, columns: &[&str]) -> Results {
+        Results { path, columns: columns.join("\t"), rows: BTreeMap::new() }
+    }
+
+    /// Reads one of the repository's tables.
     pub(crate) fn read(root: &Path, name: &str) -> Result<Results, Error> {
-        let path = root.join(format!("canaries/results/{name}.tsv"));
+        Results::read_file(root.join(format!("canaries/results/{name}.tsv")))
+    }
+
+    pub(crate) fn read_file(path: PathBuf) -> Result<Results, Error> {
         let text = std::fs::read_to_string(&path).map_err(Error::io("read", &path))?;
         let mut lines = text.lines();
         let columns = lines.next().unwrap_or_default().to_owned();

@@ -286,7 +286,7 @@ fn the_shards_cover_all_canaries_and_each_has_the_controls() {
 }
 
 #[test]
-fn a_recorded_row_has_medians_and_maxima_and_keeps_the_other_rows() {
+fn a_recorded_row_has_the_maxima_and_keeps_the_other_rows() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let file =
         [("canaries/results/canaries.tsv".to_owned(), b"canary\tby\nother\tPanic\n".to_vec())];
@@ -302,7 +302,7 @@ fn a_recorded_row_has_medians_and_maxima_and_keeps_the_other_rows() {
     };
     let campaigns = [(7, 5_000_000), (1, 1), (40, 1_500_000_000)].map(caught);
     let row = canaries::row(&canary(), &campaigns);
-    assert_eq!(row, ["ElectionSafety", "swarm", "3", "3", "7", "40", "5", "1500"]);
+    assert_eq!(row, ["ElectionSafety", "swarm", "3", "3", "40", "1500"]);
     assert!(
         !canaries::is_quick(&row) && canaries::is_quick(&canaries::row(&canary(), &campaigns[..2]))
     );

@@ -23,7 +23,7 @@ pub(crate) struct Options {
     /// List the survivors of the held-out half too, as a hunt in a diff does
     #[arg(long)]
     pub(super) reveal: bool,
-    /// Only the mutants that canaries/results/mutants.tsv lists as missed
+    /// Only the mutants that an earlier --record has listed as missed
     #[arg(long)]
     pub(super) missed: bool,
     /// Only this number of them, drawn by the seed [default: all]
@@ -43,7 +43,7 @@ pub(crate) struct Options {
     /// Run the core's tests against the mutants that the simulator misses
     #[arg(long)]
     pub(super) tests: bool,
-    /// Write what the simulator misses of the working half to canaries/results/mutants.tsv; needs --tests
+    /// Write what the simulator misses of the working half to target/mutants/missed.tsv; needs --tests
     #[arg(long, requires = "tests")]
     pub(super) record: bool,
     /// The form of the results

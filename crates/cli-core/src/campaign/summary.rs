@@ -175,7 +175,7 @@ impl Summary<'_> {
             .fold((0, 0), |(all, seen), (.., runs)| (all + 1, seen + runs.min(1)));
         let met = (seen > 0).then(|| {
             format!(
-                "{} of {} pairs of a member's transient state and a kind of input",
+                "{} of {} overlaps, such as a request during a long write",
                 count(seen),
                 count(all)
             )

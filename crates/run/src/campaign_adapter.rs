@@ -15,23 +15,22 @@ use quorate_engine::campaign::{
     BranchPoint, Counted, Coverage, Expected, Fork, Limits, LineHits, Outcome, Program, RunName,
     RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage, repro,
 };
-use quorate_engine::trace::{DiskAction, Kind, TraceEvent};
+use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
 use quorate_history::Error;
 use quorate_history::user_text::printable;
 
 use crate::failures::known_failures::names_of_command;
-use crate::maelstrom::HISTORY_FILE;
 use crate::plan::output_pattern;
 use crate::plan::run_mode::RunMode;
 use crate::reruns::ext4_reruns;
 use crate::reruns::recording::Recording;
 use crate::simulation::{self, Run, coverage_of, drop_checkpoints};
+use crate::workloads::maelstrom::HISTORY_FILE;
 use crate::workloads::test_template::success_mark;
-use crate::{Cluster, Plan, shrinking};
+use crate::{Cluster, Plan};
 
 const OUTPUT_FILE: &str = "output.log";
-const MAX_STEPS_OF_TEST: usize = 7;
 const MAX_LISTED_STALLS: usize = 12;
 
 impl Subject for Cluster {
@@ -83,9 +82,8 @@ impl Subject for Cluster {
         limits
     }
 
-    /// Maelstrom's figures are those of whole runs.
     fn guide(&self) -> Option<&dyn Guide<Plan>> {
-        self.description.clients.kind.maelstrom().is_none().then_some(self)
+        self.planner.is_guided().then_some(self)
     }
 
     fn delegate(
@@ -99,15 +97,15 @@ impl Subject for Cluster {
 
 impl Guide<Plan> for Cluster {
     fn fork(&self, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
-        self.fork_plan(parent, fork, seed)
+        self.planner.fork(self, parent, fork, seed)
     }
 
     fn shares_any_start(&self) -> bool {
-        self.description.test.is_some()
+        self.planner.shares_any_start()
     }
 
     fn source_coverage(&self, hits: &LineHits) -> SourceCoverage {
-        simulation::source_coverage(&self.directory, hits)
+        simulation::source_coverage(&self.project.directory, hits)
     }
 
     fn coverage(&self, program: &str, is_reached: &dyn Fn(u64) -> bool) -> Option<Coverage> {
@@ -148,7 +146,7 @@ impl Schedule for Plan {
     }
 
     fn checkpoints(&self) -> Vec<(Seed, BranchPoint)> {
-        simulation::checkpoints_of(self.scenario.clone())
+        simulation::checkpoints_of(self.origin.scenario.clone())
     }
 
     fn drop_checkpoints() {
@@ -163,15 +161,16 @@ impl Store for Plan {
     const OTHER_FILES: &'static [&'static str] = &[HISTORY_FILE, ext4_reruns::FOLDER];
 
     fn origin(&self) -> (&str, Seed) {
-        (&self.scenario, self.seed)
+        (&self.origin.scenario, self.origin.seed)
     }
 
     fn run_name(&self) -> RunName {
-        self.name.unwrap_or(RunName::Seed(self.seed))
+        self.origin.name.unwrap_or(RunName::Seed(self.origin.seed))
     }
 
-    fn with_run_name(self, name: RunName) -> Plan {
-        Plan { name: Some(name).filter(|name| *name != RunName::Seed(self.seed)), ..self }
+    fn with_run_name(mut self, name: RunName) -> Plan {
+        self.origin.name = Some(name).filter(|name| *name != RunName::Seed(self.origin.seed));
+        self
     }
 
     fn to_text(&self, expected: &Expected) -> String {
@@ -199,7 +198,7 @@ impl Shrink for Plan {
     }
 
     fn shrink(shrinker: &mut Shrinker<Plan>) {
-        shrinking::shrink(shrinker);
+        shrinker.best.front_end.clone().shrink(shrinker);
     }
 
     fn without_one_entry(&self) -> impl Iterator<Item = (String, Plan)> {
@@ -208,9 +207,9 @@ impl Shrink for Plan {
             let action = less.actions.remove(at);
             (action.describe(&self.name_of(action.node)), less)
         });
-        without_action.chain((0..self.stalls.len()).rev().map(|at| {
+        without_action.chain((0..self.threads.stalls.len()).rev().map(|at| {
             let mut less = self.clone();
-            let stall = less.stalls.remove(at);
+            let stall = less.threads.stalls.remove(at);
             (stall.describe(&self.name_of(stall.node)), less)
         }))
     }
@@ -236,9 +235,10 @@ impl Describe for Plan {
         let mut entries: Vec<_> = faults.chain(actions).chain(self.stalls_and_pauses()).collect();
         entries.extend(self.early_end_of_faults());
         entries.sort_by_key(|(at, _)| *at);
-        let built_in = self.maelstrom.as_ref().map_or(0, |it| it.concurrency as usize);
+        let built_in = self.front_end.simulated_clients().map_or(0, |it| it.count as usize);
         let (clients, time) = (self.clients.running.len() + built_in, self.world.fault_time);
         let variables = self
+            .workload
             .variables
             .iter()
             .map(|(name, value)| format!(", {name} = {value}"))
@@ -259,9 +259,9 @@ impl Describe for Plan {
         [workload].into_iter().chain(commands).chain(entries).collect()
     }
 
-    /// The report of a test lists no times, and some runs fail before the cluster is ready.
+    /// Some runs fail before the cluster is ready.
     fn on_clock_of(&self, run: &Outcome) -> Option<Plan> {
-        (self.test.is_none() && run.schedule_began > WorldTime::ZERO)
+        (self.front_end.reports_times() && run.schedule_began > WorldTime::ZERO)
             .then(|| Plan { ready_at: Some(run.schedule_began), ..self.clone() })
     }
 
@@ -274,13 +274,8 @@ impl Describe for Plan {
         self.name_of(node)
     }
 
-    /// The report of a test shows its threads and its code. Steps add to that only if the test has
-    /// sent requests, or has read a file of its own making.
     fn max_reported_steps(&self, trace: &[TraceEvent]) -> Option<usize> {
-        self.test.as_ref()?;
-        let reads = |event: &TraceEvent| event.disk.iter().any(|it| it.action == DiskAction::Read);
-        let has_io = trace.iter().any(|it| reads(it) || !it.exchanges.is_empty());
-        Some(if has_io { MAX_STEPS_OF_TEST } else { 0 })
+        self.front_end.max_reported_steps(trace)
     }
 
     fn try_variants(
@@ -322,8 +317,10 @@ impl Plan {
 
     /// The last stalls and the unusual paces of clients in words, each with its time.
     fn stalls_and_pauses(&self) -> Vec<(WorldTime, String)> {
-        let (earlier, last) =
-            self.stalls.split_at(self.stalls.len().saturating_sub(MAX_LISTED_STALLS));
+        let (earlier, last) = self
+            .threads
+            .stalls
+            .split_at(self.threads.stalls.len().saturating_sub(MAX_LISTED_STALLS));
         let mut entries =
             Vec::from_iter(last.iter().map(|it| (it.from, it.describe(&self.name_of(it.node)))));
         entries.extend(
@@ -332,7 +329,8 @@ impl Plan {
             }),
         );
         let later = self.branches.iter().map(|it| it.preemption.as_ref().map(|_| it.at));
-        let drawn = self.preemption.as_ref().map(|_| WorldTime::ZERO).or(later.flatten().next());
+        let drawn =
+            self.threads.preemption.as_ref().map(|_| WorldTime::ZERO).or(later.flatten().next());
         entries
             .extend(drawn.map(|at| (at, "threads stall at places chosen by the seed".to_owned())));
         let usual = Nanos::from_nanos(self.clients.think.as_nanos() / 20)

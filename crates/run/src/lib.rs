@@ -1,24 +1,20 @@
 //! Runs unchanged Linux programs under a seed.
 //!
-//! A [`Cluster`] file names the programs, a seed draws a [`Plan`] from it, and the plan runs:
+//! A front end describes a [`Cluster`], a seed draws a [`Plan`] from it, and the plan runs. Each
+//! module imports only those below it:
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `cluster_file` | reads a description from TOML |
-//! | `compose_file` | makes one of Compose files |
-//! | `containers` | combines an image with the settings of a service |
-//! | `test_command` | makes descriptions of a command that runs tests, and diagnoses their failures |
-//! | `cluster` | the description of the programs and their faults; checks it, and draws plans |
-//! | `plan`, `container_plan` | all of one run, as a repro file stores it |
-//! | `project_folder` | finds a repro file's programs, and shows them at a fixed path |
+//! | `front_ends` | cluster files, Compose files, tests and Maelstrom: each one's input, lifecycle and verdict |
+//! | `campaign_adapter` | makes clusters and plans the subjects and schedules of the engine |
+//! | `reruns` | what becomes of a failure on another file system, host or build |
 //! | `archive` | copies of the host's files that a run has used, for another machine |
-//! | `images` | how a plan names the images of its containers |
-//! | `recording`, `variants` | why a replay takes another course, and where to look for its failure then |
-//! | `interleaving` | searches the orders of a test's threads, and explains the one that fails |
-//! | `shrinking`, `shrink_attempts` | choose smaller plans for a failure, and run them |
-//! | `test_template` | reads Antithesis' test templates, and draws a run's commands |
-//! | `maelstrom` | the clients, services and workloads of Maelstrom's protocol, as plain data |
+//! | `shrinking` | chooses smaller plans for a failure, and runs them |
 //! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
+//! | `cluster` | the description of the programs and their faults; checks it, and draws plans |
+//! | `plan` | all of one run, as data |
+//! | `failures` | their kinds, names and messages, and what programs print about them |
+//! | `workloads` | Antithesis' test templates and Maelstrom's workloads |
 //!
 //! The machines on which the programs run are those of the crate `quorate-linux`.
 #![allow(
@@ -37,11 +33,8 @@ mod cluster;
 mod deprecated;
 mod failures;
 mod front_ends;
-mod interleaving;
-mod maelstrom;
 mod plan;
 mod reruns;
-mod shrink_attempts;
 mod shrinking;
 #[cfg_attr(
     not(all(target_os = "linux", target_arch = "x86_64")),
@@ -58,8 +51,7 @@ pub use front_ends::compose_file::ComposeFiles;
 #[doc(hidden)]
 pub use front_ends::test_command;
 #[doc(hidden)]
-pub use interleaving::{Switch, SwitchSide};
-pub use maelstrom::{FiguresLog, RunFigures};
+pub use front_ends::test_command::interleaving::{Switch, SwitchSide};
 pub use plan::Plan;
 pub use plan::project_folder::way_between;
 #[doc(hidden)]
@@ -75,6 +67,7 @@ pub use reruns::variants::{Nearby, search_variants};
 #[doc(hidden)]
 pub use simulation::{serve_as_job, try_strace, use_job_processes};
 pub use simulation::{try_check_machine, try_debug};
+pub use workloads::maelstrom::{FiguresLog, RunFigures};
 
 /// The names of the system calls that the supervisor answers, for the tests that compare them with
 /// Linux.

@@ -46,7 +46,9 @@ fn masked(plan: &Plan, names: &[String]) -> Plan {
     let mut plan = plan.clone();
     for name in names {
         let mask = plan.value_of_caller(name).map(|value| "x".repeat(value.len()));
-        plan.test.iter_mut().for_each(|test| test.inherited.fix(name, mask.clone()));
+        if let Some(inherited) = plan.front_end.inherited_mut() {
+            inherited.fix(name, mask);
+        }
     }
     plan
 }

@@ -51,10 +51,13 @@ pub fn try_pack(
     let cannot = |error: io::Error| {
         Error::with_remedy(format!("cannot write {}: {error}", to.display()), "name another file")
     };
-    let host = HostFiles::Recorded(Arc::default());
-    // A test inherits its `PATH` like any other variable.
-    let path = if plan.test.is_some() { plan.path.clone() } else { Some(plan.search_path()) };
-    let plan = Arc::new(Plan { host, path, ..with_masks(plan)? });
+    let mut plan = with_masks(plan)?;
+    plan.project.host = HostFiles::Recorded(Arc::default());
+    // The caller's `PATH` is inherited like any other variable.
+    if !plan.runs_as_caller() {
+        plan.project.path = Some(plan.search_path());
+    }
+    let plan = Arc::new(plan);
     let outcome = plan.run(RunFor::Verdict)?;
     let expected = Expected::new(outcome.failure.as_ref(), outcome.trace_hash, program);
     if expected.violation.as_deref() != violation {
@@ -120,7 +123,7 @@ struct Contents {
 
 /// For a plan that has just run.
 fn contents(plan: &Plan, images: &[(&str, Arc<Image>)]) -> io::Result<Contents> {
-    let (of_images, of_host) = split_uses(plan.host.take_uses(), images);
+    let (of_images, of_host) = split_uses(plan.project.host.take_uses(), images);
     let (entries, listed) = entries(of_host);
     let mut view = plan.host_view()?;
     // Those that the run has not met may be parts of the values of variables.
@@ -141,8 +144,8 @@ fn contents(plan: &Plan, images: &[(&str, Arc<Image>)]) -> io::Result<Contents> 
     let manifest = Manifest {
         format: if images.is_empty() { FORMAT } else { FORMAT_WITH_IMAGES },
         machine: Machine::this(),
-        user: plan.host.user(),
-        directory: plan.directory.clone(),
+        user: plan.project.host.user(),
+        directory: plan.project.directory.clone(),
         view,
         files: entries.into_values().collect(),
         images: packed_images,

@@ -20,7 +20,7 @@ use serde::Deserialize;
 use super::machine::{Difference, Machine};
 use super::manifest::{FORMAT, FORMAT_WITH_IMAGES, Manifest};
 use super::{CONTENTS, GZIP_MAGIC, MANIFEST, REPRO};
-use crate::Plan;
+use crate::plan::{Plan, Project};
 
 const BLOCK_BYTES: usize = 512;
 const MAX_TEXT_BYTES: u64 = 256 << 20;
@@ -67,7 +67,10 @@ pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
     let host = HostFiles::Copied(Arc::new(host));
     let differences = Machine::this().differences_from(&manifest.machine);
     Ok(Unpacked {
-        plan: Plan { host, directory: manifest.directory, ..plan },
+        plan: Plan {
+            project: Project { host, directory: manifest.directory, ..plan.project },
+            ..plan
+        },
         expected,
         differences,
     })

@@ -7,10 +7,10 @@ use quorate_engine::quantity::Within;
 use quorate_engine::{Nanos, NodeId};
 use quorate_history::{Consistency, Model};
 
-use crate::maelstrom::{ClientWorkload, MaelstromSpec};
 use crate::plan::Protocol;
 use crate::plan::containers::{ContainerPlan, PROJECT_FOLDER};
 use crate::plan::images::ImageRef;
+use crate::workloads::maelstrom::ClientWorkload;
 use crate::workloads::test_template::Template;
 
 const DEFAULT_ENDPOINTS: &str = "{each:{address}:2379}";
@@ -62,8 +62,8 @@ pub(crate) enum ClientKind {
     Events { command: String, history: HistorySpec },
     /// quorate's own client of etcd's API, with more of its options.
     Etcd { endpoints: Option<String>, options: Option<String> },
-    /// The nodes speak Maelstrom's protocol, whose clients need no machines.
-    Maelstrom(MaelstromSpec),
+    /// The front end of this name simulates them, so they need no machines.
+    OfFrontEnd(&'static str),
 }
 
 /// What a history holds. There is one only if this has a model or a workload.
@@ -111,7 +111,7 @@ impl ClientsSpec {
 
     pub(super) fn count(&self) -> u32 {
         self.count.unwrap_or(match self.kind {
-            ClientKind::None | ClientKind::Maelstrom(_) => self.run_checks.into(),
+            ClientKind::None | ClientKind::OfFrontEnd(_) => self.run_checks.into(),
             _ if !self.template_nodes.is_empty() => self.run_checks.into(),
             ClientKind::Template { .. } => 1,
             _ => 3,
@@ -149,7 +149,7 @@ impl ClientKind {
             | ClientKind::Operations { command, .. }
             | ClientKind::Events { command, .. } => Some(command),
             ClientKind::Template { command, .. } => command.as_ref(),
-            ClientKind::None | ClientKind::Etcd { .. } | ClientKind::Maelstrom(_) => None,
+            ClientKind::None | ClientKind::Etcd { .. } | ClientKind::OfFrontEnd(_) => None,
         }
     }
 
@@ -182,10 +182,6 @@ impl ClientKind {
 
     pub(crate) fn templates(&self) -> &[Template] {
         if let ClientKind::Template { templates, .. } = self { templates } else { &[] }
-    }
-
-    pub(crate) fn maelstrom(&self) -> Option<&MaelstromSpec> {
-        if let ClientKind::Maelstrom(spec) = self { Some(spec) } else { None }
     }
 }
 

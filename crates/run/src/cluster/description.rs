@@ -13,7 +13,6 @@ use super::clients::ClientsSpec;
 use super::disruptions::{ActionSpec, TriggeredSpec};
 use super::fault_tables::FaultTables;
 use super::node_specs::{Group, NodeOverride};
-use crate::plan::TestPlan;
 
 /// A front end begins with the default, and sets what its user has said. It has to add at least one
 /// group. A mistake in it is named by the path that the field has in a cluster file.
@@ -41,8 +40,6 @@ pub(crate) struct Description {
     /// By the numbers of the nodes.
     pub(crate) overrides: BTreeMap<u32, NodeOverride>,
     pub(crate) clients: ClientsSpec,
-    /// If set, the command of the only node is a test.
-    pub(crate) test: Option<TestPlan>,
     /// Placeholders, and the values from which each run draws one.
     pub(crate) vary: BTreeMap<String, Vec<String>>,
     pub(crate) actions: BTreeMap<String, ActionSpec>,
@@ -103,7 +100,6 @@ impl Default for Description {
             groups: Vec::new(),
             overrides: BTreeMap::new(),
             clients: ClientsSpec::default(),
-            test: None,
             vary: BTreeMap::new(),
             actions: BTreeMap::new(),
             faults: None,

@@ -53,9 +53,6 @@ impl Cluster {
     /// if an unguided run of this seed needs another start than the parent's.
     pub(crate) fn fork_plan(&self, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
         let point = fork.moment;
-        if parent.test.is_some() {
-            return Some(self.fork_test(parent, point.at, seed));
-        }
         // Soak runs end far earlier. The limit keeps the sums of times below from overflowing.
         if point.at > MAX_AGE_BEFORE_SOAK * 2 {
             return None;
@@ -108,9 +105,9 @@ impl Cluster {
             plan.world.faults.push(ScheduledFault { at: shifted(fault.at), ..fault });
         }
         plan.world.fault_time = branch.at.since(WorldTime::ZERO) + future.world.fault_time;
-        plan.seed = branch.seed;
-        plan.settle = future.settle;
-        plan.may_skip_settling = future.may_skip_settling;
+        plan.origin.seed = branch.seed;
+        plan.settling.time = future.settling.time;
+        plan.settling.may_be_skipped = future.settling.may_be_skipped;
         plan.clients.floor = future.clients.floor;
         plan.branches.push(branch);
         plan
@@ -123,12 +120,12 @@ impl Cluster {
     /// steps of any start are known.
     fn may_share_start(&self, parent: &Plan, own: &Plan, fork: &Fork) -> bool {
         let is_cost_known = fork.moment.step > 0;
-        let varies_alike = parent.variables == own.variables
+        let varies_alike = parent.workload.variables == own.workload.variables
             && parent.machines.processors == own.machines.processors;
         let uses_seed = self.text.contains("{seed}");
         (is_cost_known || varies_alike)
             && parent.clients.template == own.clients.template
-            && (!uses_seed || parent.workload_seed == own.workload_seed)
+            && (!uses_seed || parent.workload.seed == own.workload.seed)
     }
 
     /// Makes a future without faults, in which the clients are busy or idle. It is for bugs that
@@ -190,7 +187,7 @@ impl Cluster {
 
     /// The command with which the built-in client starts again, since it draws its own operations.
     fn own_client(&self, think: Nanos, future: &Plan) -> Option<String> {
-        let seed = future.workload_seed.0.to_string();
+        let seed = future.workload.seed.0.to_string();
         self.description
             .clients
             .built_in_command(think)

@@ -13,8 +13,10 @@ use super::clients::{ClientsSpec, HistorySpec};
 use super::description::Description;
 use super::disruptions::{StepSpec, TriggeredKind};
 use super::groups::spare;
-use crate::maelstrom::MaelstromPlan;
-use crate::plan::{ActionStep, ClientsPlan, Kill, Machines, Plan, ScheduledAction};
+use crate::plan::{
+    ActionStep, ClientsPlan, Criteria, FrontEnd, KERNEL_REVISION, Kill, Machines, Origin, Plan,
+    ScheduledAction, Settling, Threads, WorkloadPlan,
+};
 
 /// Many systems look after their members at fixed intervals, mostly of up to ten seconds.
 const MIN_SETTLE: Nanos = Nanos::from_secs(20);
@@ -32,24 +34,18 @@ impl SeedStreams {
 
 impl Cluster {
     pub(crate) fn plan(&self, seed: Seed) -> Plan {
-        let mut plan = self.plan_of_cluster(seed);
-        self.draw_settling(&mut plan);
-        if plan.test.is_some() { self.adapt_to_test(plan) } else { plan }
+        self.planner.draw(self, seed)
     }
 
-    pub(super) fn plan_of_cluster(&self, seed: Seed) -> Plan {
+    /// The plan that follows from the description.
+    pub(crate) fn draw_plan(&self, seed: Seed, front_end: Box<dyn FrontEnd>) -> Plan {
         let description = &self.description;
         let draw = SeedStreams(seed);
         let nemesis = description.nemesis();
         let nodes = description.node_plans();
         let mut world = nemesis.draw(seed, nodes.len() as u32, description.clients.count());
         let count = nodes.len() as u32;
-        let maelstrom = description.clients.kind.maelstrom();
-        world
-            .faults
-            .extend(maelstrom.iter().flat_map(|it| it.draw_faults(seed, count, world.fault_time)));
-        let maelstrom = maelstrom.map(|spec| spec.plan(count, &self.figures));
-        let settle = maelstrom.as_ref().map(MaelstromPlan::settling_time);
+        world.faults.extend(self.planner.draw_faults(seed, count, world.fault_time));
         world.faults.extend(description.draw_burst(
             count,
             world.fault_time,
@@ -66,33 +62,36 @@ impl Cluster {
             (name.clone(), draw.stream(&format!("vary/{name}"), 0).pick(values).clone())
         };
         Plan {
-            scenario: self.name.clone(),
-            seed,
-            name: None,
-            directory: self.directory.clone(),
-            cluster_file: Some(self.file_name.clone()),
-            origin: Some(self.directory.display().to_string().into()),
-            is_replay: false,
+            origin: Origin {
+                scenario: self.name.clone(),
+                seed,
+                name: None,
+                kernel: KERNEL_REVISION,
+                is_replay: false,
+            },
+            front_end,
+            project: self.project.clone(),
             ready_at: None,
-            host: quorate_linux::host_files::HostFiles::Own,
-            kernel: crate::plan::KERNEL_REVISION,
-            unlisted: self.unlisted.clone(),
-            path: self.path.clone(),
-            // A command may pass this seed to a program that reads 32 bits.
-            workload_seed: Seed(draw.stream("workload", 0).next_u64() >> 33),
-            setup: description.setup.clone(),
-            check: description.check.clone(),
-            fails_on: description.fails_on.clone(),
-            known_failures: description.known_failures.iter().cloned().collect(),
-            settle: description
-                .settle
-                .map_or(settle.unwrap_or(MIN_SETTLE.max(description.time_unit * 20)), |settle| {
-                    settle.draw(&mut draw.stream("settle", 0))
-                }),
-            may_skip_settling: false,
-            // A wrong answer that is set aside must not hide a later failure.
-            settles_only_if_valid: description.known_failures.is_empty(),
-            variables: description.vary.iter().map(variable).collect(),
+            workload: WorkloadPlan {
+                // A command may pass this seed to a program that reads 32 bits.
+                seed: Seed(draw.stream("workload", 0).next_u64() >> 33),
+                setup: description.setup.clone(),
+                variables: description.vary.iter().map(variable).collect(),
+            },
+            criteria: Criteria {
+                check: description.check.clone(),
+                fails_on: description.fails_on.clone(),
+                known_failures: description.known_failures.iter().cloned().collect(),
+            },
+            settling: Settling {
+                time: match description.settle {
+                    Some(time) => time.draw(&mut draw.stream("settle", 0)),
+                    None => MIN_SETTLE.max(description.time_unit * 20),
+                },
+                may_be_skipped: false,
+                // A wrong answer that is set aside must not hide a later failure.
+                only_if_valid: description.known_failures.is_empty(),
+            },
             machines: Machines {
                 processors: *description
                     .machines
@@ -107,9 +106,7 @@ impl Cluster {
                 sdk_files: true,
                 hooks: description.machines.hooks,
                 samples_coverage: true,
-                // Maelstrom's campaigns have no search, which would keep the result.
-                coverage: description.machines.coverage
-                    && description.clients.kind.maelstrom().is_none(),
+                coverage: description.machines.coverage,
                 polling_takes_time: true,
                 like_containers: true,
                 start_date: start_of_year(description.machines.year),
@@ -118,14 +115,16 @@ impl Cluster {
                 recovery_timeout: description.recovery_timeout,
                 command_timeout: Some(description.command_timeout()),
             },
-            computing_threads: Vec::new(),
-            scheduling: scheduling(description, &mut draw.stream("scheduling", 0)),
-            preemption: preemption(
-                description,
-                world.fault_time,
-                &mut draw.stream("preemption", 0),
-            ),
-            stalls: Vec::new(),
+            threads: Threads {
+                computing: Vec::new(),
+                scheduling: scheduling(description, &mut draw.stream("scheduling", 0)),
+                preemption: preemption(
+                    description,
+                    world.fault_time,
+                    &mut draw.stream("preemption", 0),
+                ),
+                stalls: Vec::new(),
+            },
             branches: Vec::new(),
             nodes,
             clients: clients(
@@ -134,8 +133,6 @@ impl Cluster {
                 &mut draw.stream("clients", 0),
             ),
             actions: actions(description, &nemesis, world.fault_time, draw),
-            maelstrom,
-            test: description.test.clone(),
             world,
         }
     }
@@ -170,9 +167,9 @@ fn scheduling(description: &Description, stream: &mut Stream) -> Scheduling {
         slack: Nanos::from_nanos(description.time_unit.as_nanos() / 100),
         lateness: None,
         preempt_ppm: *stream.pick(&[0, 10_000, 100_000]),
-        has_priorities: description.clients.kind.maelstrom().is_none() && stream.below(3) == 0,
-        // Some races need a thread that polls on time, and so do Maelstrom's figures.
-        delays_idle_threads: description.clients.kind.maelstrom().is_none() && stream.below(8) != 0,
+        has_priorities: stream.below(3) == 0,
+        // Some races need a thread that polls on time.
+        delays_idle_threads: stream.below(8) != 0,
     }
 }
 
@@ -189,10 +186,7 @@ fn preemption(
         description.time_unit.as_nanos() * 2
     };
     let longest = Nanos::from_nanos(longest.min(fault_time.as_nanos() / 8));
-    // Maelstrom's figures and bounds count on nodes that never stand still.
-    let is_on = !is_left_out(Stall::KIND)
-        && description.clients.kind.maelstrom().is_none()
-        && stream.below(3) != 0;
+    let is_on = !is_left_out(Stall::KIND) && stream.below(3) != 0;
     is_on.then_some(Preemption {
         longest,
         epoch: description.time_unit * 2,

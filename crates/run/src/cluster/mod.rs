@@ -1,7 +1,7 @@
 //! A cluster: which programs run, and what may happen to them.
 //!
-//! A front end, such as `cluster_file`, builds a [`Description`] and has it checked. Each seed then
-//! draws a plan from it. Nothing here depends on the format in which the user has written it.
+//! A front end, such as `cluster_file`, builds a [`Description`] and has it checked. Its [`Planner`]
+//! then draws a plan for each seed. Nothing here depends on the format that the user has written.
 
 mod bursts;
 mod clients;
@@ -13,8 +13,8 @@ mod generate_plan;
 mod groups;
 mod mixture;
 mod node_specs;
+mod planner;
 mod settling;
-mod test_plan;
 mod validate;
 mod validate_clients;
 mod validate_commands;
@@ -23,7 +23,7 @@ mod validate_placeholders;
 mod warnings;
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use quorate_engine::document::DocumentError;
 use quorate_history::Error;
@@ -34,26 +34,21 @@ pub(crate) use self::disruptions::{ActionSpec, TriggeredSpec};
 pub(crate) use self::fault_tables::FaultTables;
 pub(crate) use self::groups::LINK_FAULTS;
 pub(crate) use self::node_specs::{Group, NodeContainer, NodeOverride};
+pub(crate) use self::planner::Planner;
 pub(crate) use self::validate::{Checked, MAX_MACHINES, require, require_known};
-use crate::interleaving::Profile;
-use crate::maelstrom::FiguresLog;
-use crate::plan::caller_view::outermost_for;
-use crate::plan::project_folder::{SHOWN_FOLDER, resolved_above, shown_search_path, way_between};
+use crate::plan::Project;
+use crate::plan::project_folder::resolved_above;
+use crate::workloads::maelstrom::FiguresLog;
 
 /// A cluster file that has been read and checked.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     pub(crate) name: String,
-    file_name: String,
     pub(crate) text: String,
-    unlisted: Vec<PathBuf>,
-    pub(crate) directory: PathBuf,
-    /// Where the commands look for programs.
-    path: Option<String>,
+    pub(crate) project: Project,
     pub(crate) description: Description,
     figures: FiguresLog,
-    /// What the first runs of a test have shown.
-    profile: Arc<Mutex<Option<Arc<Profile>>>>,
+    pub(crate) planner: Arc<dyn Planner>,
     pub(crate) warnings: Vec<DocumentError>,
     pub(crate) scope: Option<String>,
 }
@@ -64,21 +59,18 @@ impl Cluster {
     /// `PATH`.
     pub(crate) fn new(
         description: Description,
+        planner: Arc<dyn Planner>,
         text: &str,
         directory: PathBuf,
         file: &Path,
     ) -> Cluster {
-        let search_path = std::env::var_os("PATH");
         let cluster = Cluster {
             name: file.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
-            file_name: file.to_string_lossy().into_owned(),
             text: text.to_owned(),
-            unlisted: Vec::new(),
-            path: search_path.map(|it| shown_search_path(&it, &directory, SHOWN_FOLDER.as_ref())),
-            directory,
+            project: Project::new(directory, file),
             description,
             figures: FiguresLog::default(),
-            profile: Arc::default(),
+            planner,
             warnings: Vec::new(),
             scope: None,
         };
@@ -133,24 +125,7 @@ impl Cluster {
     #[must_use]
     pub fn without_listing(mut self, folder: &Path) -> Cluster {
         let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
-        if self.description.test.is_some() {
-            let output = resolved_above(&folder);
-            let hidden = outermost_for(&output, &self.directory);
-            let way = hidden.parent().map(|parent| way_between(&self.directory, parent));
-            let way = way.zip(hidden.file_name()).map(|(way, name)| way.join(name));
-            self.unlisted.extend(way.map(|way| way.display().to_string().into()));
-            return self;
-        }
-        // The folder may be a link out of the project, or be named by a link into it.
-        let mut paths = folder.ancestors().map(resolved_above);
-        let first = paths.find_map(|it| {
-            let within = it.strip_prefix(&self.directory).ok()?;
-            let top = Path::new(within.iter().next()?);
-            // A test runner finds its tests by listing folders, so it must miss none of the user's.
-            Some(if self.description.test.is_some() { within } else { top }.display().to_string())
-        });
-        self.unlisted.extend(first.map(PathBuf::from));
-        self.unlisted.dedup();
+        self.planner.unlist(&mut self.project, &folder);
         self
     }
 
@@ -159,8 +134,8 @@ impl Cluster {
     #[must_use]
     pub fn without_listing_file(mut self, file: &Path) -> Cluster {
         let file = resolved_above(&std::path::absolute(file).unwrap_or_else(|_| file.to_owned()));
-        let within = file.strip_prefix(&self.directory);
-        self.unlisted.extend(within.map(|it| PathBuf::from(it.display().to_string())));
+        let within = file.strip_prefix(&self.project.directory);
+        self.project.unlisted.extend(within.map(|it| PathBuf::from(it.display().to_string())));
         self
     }
 }

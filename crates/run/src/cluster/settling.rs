@@ -6,8 +6,8 @@
 use quorate_engine::{Nanos, NoiseSeed, Stream};
 
 use super::Cluster;
-use crate::maelstrom::Workload;
-use crate::plan::Plan;
+use crate::plan::{Plan, Settling};
+use crate::workloads::maelstrom::Workload;
 
 /// One in this many runs of the usual length settles, and fewer of the shorter ones. With one in
 /// two, settling took over a quarter of a campaign of etcd.
@@ -21,26 +21,25 @@ const SHORT_SETTLE_DIVISOR: u64 = 8;
 impl Cluster {
     /// Decides about a plan that starts the cluster. It keeps its `settle`, so that its seed alone
     /// gives a whole run.
-    pub(super) fn draw_settling(&self, plan: &mut Plan) {
-        // Maelstrom's figures are those of whole runs.
-        let is_free = plan.maelstrom.is_none() && plan.test.is_none();
+    pub(crate) fn draw_settling(&self, plan: &mut Plan) {
         // If the file names the time, no check comes early.
-        plan.may_skip_settling =
-            is_free && self.description.settle.is_none() && !self.is_drawn_to_settle(plan);
+        plan.settling.may_be_skipped = !plan.needs_whole_run()
+            && self.description.settle.is_none()
+            && !self.is_drawn_to_settle(plan);
     }
 
     /// Decides about the future of a fork, once that has its length.
     pub(super) fn draw_settling_of_fork(&self, future: &mut Plan) {
         self.draw_settling(future);
         if !future.needs_settled_cluster() && !self.is_drawn_to_settle(future) {
-            future.settle = Nanos::ZERO;
-            future.may_skip_settling = false;
+            future.settling.time = Nanos::ZERO;
+            future.settling.may_be_skipped = false;
         }
     }
 
     fn is_drawn_to_settle(&self, plan: &Plan) -> bool {
         let length = self.description.length;
-        let mut chance = Stream::new(NoiseSeed(plan.seed.0), "cluster/settles", 0, 0);
+        let mut chance = Stream::new(NoiseSeed(plan.origin.seed.0), "cluster/settles", 0, 0);
         let one_in = self.description.settle.map_or(SETTLE_ONE_IN, |_| NAMED_SETTLE_ONE_IN);
         chance.between(Nanos::ZERO, length * one_in) <= plan.world.fault_time.min(length)
     }
@@ -49,7 +48,7 @@ impl Cluster {
 impl Plan {
     /// Whether a command or a final read could fail only because the cluster has not settled.
     fn needs_settled_cluster(&self) -> bool {
-        self.check.is_some() || !self.has_proof_of_recovery()
+        self.criteria.check.is_some() || !self.has_proof_of_recovery()
     }
 
     /// Whether the clients' answers at the end of the recovery show that the cluster has caught up.
@@ -60,13 +59,14 @@ impl Plan {
 
     /// The plan with little or no settling, if a campaign may try that first.
     pub(crate) fn with_short_settling(&self) -> Option<Plan> {
-        if !self.may_skip_settling || self.settle == Nanos::ZERO {
+        if !self.settling.may_be_skipped || self.settling.time == Nanos::ZERO {
             return None;
         }
-        let settle = match self.has_proof_of_recovery() {
-            false => Nanos::from_nanos(self.settle.as_nanos() / SHORT_SETTLE_DIVISOR),
+        let time = match self.has_proof_of_recovery() {
+            false => Nanos::from_nanos(self.settling.time.as_nanos() / SHORT_SETTLE_DIVISOR),
             true => Nanos::ZERO,
         };
-        Some(Plan { settle, may_skip_settling: false, ..self.clone() })
+        let settling = Settling { time, may_be_skipped: false, ..self.settling };
+        Some(Plan { settling, ..self.clone() })
     }
 }

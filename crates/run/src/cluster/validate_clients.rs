@@ -5,8 +5,8 @@ use quorate_history::Model;
 
 use super::clients::{ClientKind, ClientsSpec, HistorySpec};
 use super::validate::{Checked, MAX_MACHINES, require, require_known};
-use crate::maelstrom::ClientWorkload;
 use crate::plan::containers::PROJECT_FOLDER;
+use crate::workloads::maelstrom::ClientWorkload;
 
 const MAX_KEYS: u32 = 10_000;
 
@@ -50,10 +50,9 @@ impl ClientsSpec {
                 "quorate draws the operations of this workload",
                 "leave the protocol out",
             ),
-            ClientKind::Maelstrom(spec) => {
-                let what = "`maelstrom` has clients of its own";
-                require(count == 0, "clients", what, "leave `clients` out")?;
-                spec.check()
+            ClientKind::OfFrontEnd(name) => {
+                let what = format!("`{name}` has clients of its own");
+                require(count == 0, "clients", what, "leave `clients` out")
             }
             _ => Ok(()),
         }

@@ -1,4 +1,4 @@
-//! What a test sees of its caller's files: all of them at their real paths, but not what quorate
+//! What a command sees of its caller's files: all of them at their real paths, but not what quorate
 //! writes. That changes between a run and its replay, and test runners list their folders.
 
 use std::path::{Path, PathBuf};
@@ -11,8 +11,8 @@ const CAMPAIGN_HEAD: &[u8] = br#"{"format":"quorate-campaign""#;
 /// The folder of each run has these.
 const FILES_OF_RUN: [&str; 3] = ["repro.toml", "trace.jsonl", "index.html"];
 
-/// Turns the view that a cluster would have into that of a test, which starts in `folder`.
-pub(crate) fn for_test(mut view: HostView, folder: Mount, home: Option<PathBuf>) -> HostView {
+/// Turns the view that a cluster would have into the caller's, who is in `folder`.
+pub(crate) fn of_caller(mut view: HostView, folder: Mount, home: Option<PathBuf>) -> HostView {
     let entries = folder.real.read_dir().into_iter().flatten().flatten();
     let folders = entries.filter(|it| it.file_type().is_ok_and(|kind| kind.is_dir()));
     view.unlisted.extend(folders.map(|it| it.path()).filter(|it| is_output_folder(it)));

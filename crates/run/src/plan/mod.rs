@@ -1,9 +1,10 @@
 //! The full description of one run. A seed draws it from a cluster file, and a repro file stores
-//! it.
+//! it in the form of `front_ends/stored_plan.rs`.
 
 mod caller_variables;
-pub(crate) mod caller_view;
+mod caller_view;
 pub(crate) mod containers;
+mod front_end;
 pub(crate) mod images;
 pub(crate) mod inherited_variables;
 pub(crate) mod placeholders;
@@ -15,7 +16,6 @@ mod validate;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::Ipv4Addr;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorate_engine::campaign::RunName;
@@ -25,119 +25,98 @@ use quorate_engine::{
 };
 use quorate_history::{Consistency, Error, Model};
 use quorate_image::Image;
-use quorate_linux::host_files::HostFiles;
 use quorate_linux::machine_settings::{
     ComputingThreads, FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes,
     default_memory_bytes,
 };
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use self::containers::{ContainerPlan, ServicePlan, command_line};
+pub(crate) use self::front_end::{FrontEnd, Redraw, RunSetup, Simulated, SimulatedClients};
 use self::images::ImageRef;
-use self::inherited_variables::InheritedVariables;
-use crate::maelstrom::{ClientWorkload, MaelstromPlan, Workload};
+pub(crate) use self::project_folder::Project;
+use crate::workloads::maelstrom::{ClientWorkload, Workload};
 
 /// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
 pub(crate) const KERNEL_REVISION: u32 = 3;
 
 /// The programs of a run, and what happens to them. Its times count from the moment when nodes
 /// and clients are ready.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
+    pub(crate) origin: Origin,
+    pub(crate) front_end: Box<dyn FrontEnd>,
+    pub(crate) project: Project,
+    pub(crate) machines: Machines,
+    pub(crate) nodes: Vec<NodePlan>,
+    pub(crate) clients: ClientsPlan,
+    pub(crate) workload: WorkloadPlan,
+    pub(crate) threads: Threads,
+    /// The network, the disks, the clocks and their faults.
+    pub(crate) world: WorldPlan,
+    pub(crate) actions: Vec<ScheduledAction>,
+    pub(crate) branches: Vec<Branch>,
+    pub(crate) settling: Settling,
+    pub(crate) criteria: Criteria,
+    /// When nodes and clients were ready in the run that a report describes. No run depends on it.
+    pub(crate) ready_at: Option<WorldTime>,
+}
+
+/// Where a plan comes from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Origin {
     /// The name of its cluster file, and the seed that drew it.
     pub(crate) scenario: String,
     pub(crate) seed: Seed,
     /// The name of its run, if that seed alone does not draw it.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) name: Option<RunName>,
     /// The [`KERNEL_REVISION`] of the quorate that has drawn it, or 0.
-    #[serde(default)]
     pub(crate) kernel: u32,
-    /// Where the commands start. A repro file has the way there from its own folder.
-    #[serde(serialize_with = "as_text")]
-    pub(crate) directory: PathBuf,
-    /// The name of the cluster file, which marks that folder.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) cluster_file: Option<String>,
-    /// Where that folder was when the plan was drawn.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) origin: Option<PathBuf>,
     /// Whether the plan was read from a repro file.
-    #[serde(skip)]
     pub(crate) is_replay: bool,
-    /// When nodes and clients were ready in the run that a report describes. No run depends on it.
-    #[serde(skip)]
-    pub(crate) ready_at: Option<WorldTime>,
-    #[serde(skip)]
-    pub(crate) host: HostFiles,
-    /// The commands' `PATH`. Defaults to the supervisor's.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) path: Option<String>,
-    /// Folders in `directory` that programs do not see in listings, since campaigns write to them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) unlisted: Vec<PathBuf>,
-    /// The seed of the clients' operations, and the value of `{seed}`.
-    pub(crate) workload_seed: Seed,
-    /// The command that runs on the first node's machine before the clients start.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) setup: Option<String>,
-    /// The command that runs there after the clients have ended, and has to succeed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) check: Option<String>,
-    /// A regular expression for the lines of output that fail the run.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) fails_on: Option<String>,
-    /// The names of the failures that are only counted.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) known_failures: BTreeSet<String>,
-    /// How long the cluster is left alone after it has recovered, until the last reads.
-    #[serde(default, rename = "settle_ns")]
-    pub(crate) settle: Nanos,
-    /// Whether a campaign is content if the run passes with less settling. A replay ignores it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) may_skip_settling: bool,
-    /// Whether the run ends after the recovery, without settling, if an answer is wrong by then.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) settles_only_if_valid: bool,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) variables: BTreeMap<String, String>,
-    pub(crate) machines: Machines,
-    pub(crate) scheduling: Scheduling,
-    /// The threads that are preempted without a sign of an endless loop in this very run.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) computing_threads: Vec<ComputingThreads>,
-    /// How stalls are drawn, beside those of the list.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) preemption: Option<Preemption>,
-    #[serde(rename = "node")]
-    pub(crate) nodes: Vec<NodePlan>,
-    pub(crate) clients: ClientsPlan,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) maelstrom: Option<MaelstromPlan>,
-    /// If set, the command of the only node is a test, and the run ends with it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) test: Option<TestPlan>,
-    #[serde(default, rename = "action", skip_serializing_if = "Vec::is_empty")]
-    pub(crate) actions: Vec<ScheduledAction>,
-    #[serde(default, rename = "stall", skip_serializing_if = "Vec::is_empty")]
-    pub(crate) stalls: Vec<Stall>,
-    #[serde(default, rename = "branch", skip_serializing_if = "Vec::is_empty")]
-    pub(crate) branches: Vec<Branch>,
-    pub(crate) world: WorldPlan,
 }
 
-/// How the command of a test runs. The plan's times count from when it first does something whose
-/// timing can vary, such as starting a thread. So runs share all that comes before.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct TestPlan {
-    /// The command hangs if it has not ended after this time.
-    #[serde(rename = "timeout_ns")]
-    pub(crate) timeout: Nanos,
-    /// Whether the command's first processes only launch an interpreter, and are no part of the test.
-    pub(crate) has_launcher: bool,
-    pub(crate) inherited: InheritedVariables,
+/// What the commands are given to work with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct WorkloadPlan {
+    /// The seed of the clients' operations, and the value of `{seed}`.
+    pub(crate) seed: Seed,
+    /// The command that runs on the first node's machine before the clients start.
+    pub(crate) setup: Option<String>,
+    pub(crate) variables: BTreeMap<String, String>,
+}
+
+/// When threads run, and when they stand still.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Threads {
+    pub(crate) scheduling: Scheduling,
+    /// The threads that are preempted without a sign of an endless loop in this very run.
+    pub(crate) computing: Vec<ComputingThreads>,
+    /// How stalls are drawn, beside those of the list.
+    pub(crate) preemption: Option<Preemption>,
+    pub(crate) stalls: Vec<Stall>,
+}
+
+/// The pause between the recovery and the last reads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Settling {
+    /// How long the cluster is left alone after it has recovered, until the last reads.
+    pub(crate) time: Nanos,
+    /// Whether a campaign is content if the run passes with less settling. A replay ignores it.
+    pub(crate) may_be_skipped: bool,
+    /// Whether the run ends after the recovery, without settling, if an answer is wrong by then.
+    pub(crate) only_if_valid: bool,
+}
+
+/// What the user adds to the verdict, and takes from it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Criteria {
+    /// The command that runs there after the clients have ended, and has to succeed.
+    pub(crate) check: Option<String>,
+    /// A regular expression for the lines of output that fail the run.
+    pub(crate) fails_on: Option<String>,
+    /// The names of the failures that are only counted.
+    pub(crate) known_failures: BTreeSet<String>,
 }
 
 /// From a time on, a run has the draws and the settings of another seed.
@@ -172,14 +151,14 @@ impl Branch {
     pub(crate) fn of(plan: &Plan, at: WorldTime) -> Branch {
         Branch {
             at,
-            seed: plan.seed,
+            seed: plan.origin.seed,
             steps: None,
             parallel: None,
             think: plan.clients.think,
             operations: plan.clients.operations.clone(),
             command: None,
-            scheduling: plan.scheduling,
-            preemption: plan.preemption.clone(),
+            scheduling: plan.threads.scheduling,
+            preemption: plan.threads.preemption.clone(),
             network: plan.world.network.clone(),
             disk: plan.world.disk.clone(),
         }
@@ -193,11 +172,6 @@ pub(crate) const OUTPUT: &str = "output";
 pub(crate) fn output_pattern(moment: &str) -> Option<&str> {
     let rest = moment.strip_prefix(OUTPUT)?;
     if rest.is_empty() { Some(rest) } else { rest.strip_prefix(':') }
-}
-
-/// TOML has no way to write a path that is not UTF-8.
-fn as_text<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(&path.to_string_lossy())
 }
 
 fn is_zero(number: &u32) -> bool {
@@ -461,7 +435,10 @@ impl Plan {
     pub(crate) fn images(&self) -> Result<Vec<(&str, Arc<Image>)>, Error> {
         let all = self.nodes.iter().flat_map(|node| &node.image).chain(&self.clients.image);
         let distinct = BTreeMap::from_iter(all.map(|image| (&image.digest, image)));
-        distinct.into_values().map(|it| Ok((&*it.name, it.open(&self.directory)?))).collect()
+        distinct
+            .into_values()
+            .map(|it| Ok((&*it.name, it.open(&self.project.directory)?)))
+            .collect()
     }
 
     pub(crate) fn images_mut(&mut self) -> impl Iterator<Item = &mut ImageRef> {
@@ -475,29 +452,23 @@ impl Plan {
     /// Whether a release has drawn it whose simulated kernel has been corrected since. Its run
     /// will differ from the recorded one.
     pub fn is_of_older_kernel(&self) -> bool {
-        self.kernel < KERNEL_REVISION
-    }
-
-    /// Whether it is a run of `quorate test`.
-    #[doc(hidden)]
-    pub fn is_test(&self) -> bool {
-        self.test.is_some()
+        self.origin.kernel < KERNEL_REVISION
     }
 
     /// Whether threads stall at instructions, which another build of a program has elsewhere.
     pub fn has_stalls(&self) -> bool {
-        self.draws_stalls() || !self.stalls.is_empty()
+        self.draws_stalls() || !self.threads.stalls.is_empty()
     }
 
     /// Gives it these stalls, and lets it draw no others.
     pub(crate) fn set_stalls(&mut self, stalls: Vec<Stall>) {
-        self.stalls = stalls;
-        self.preemption = None;
+        self.threads.stalls = stalls;
+        self.threads.preemption = None;
         self.branches.iter_mut().for_each(|it| it.preemption = None);
     }
 
     pub(crate) fn draws_stalls(&self) -> bool {
-        self.preemption.is_some() || self.branches.iter().any(|it| it.preemption.is_some())
+        self.threads.preemption.is_some() || self.branches.iter().any(|it| it.preemption.is_some())
     }
 
     /// Leaves out all that comes from a time on.
@@ -506,22 +477,22 @@ impl Plan {
         self.world.fault_time = time;
         self.world.faults.retain(|fault| fault.at < end);
         self.actions.retain(|action| action.at < end);
-        self.stalls.retain(|stall| stall.from < end);
+        self.threads.stalls.retain(|stall| stall.from < end);
         self.branches.retain(|branch| branch.at < end);
-        self.preemption.take_if(|_| time == Nanos::ZERO);
+        self.threads.preemption.take_if(|_| time == Nanos::ZERO);
     }
 
     /// The part that decides how the run goes until its faults begin.
     pub(crate) fn start(&self) -> Plan {
         let mut start = self.clone();
         start.end_after(Nanos::ZERO);
-        start.seed = Seed(0);
-        start.name = None;
+        start.origin.seed = Seed(0);
+        start.origin.name = None;
         // A trial has a lower limit, but ends when a turn reaches it.
         start.machines.spin_limit = Nanos::ZERO;
         start.machines.loss_seed = 0;
-        start.settle = Nanos::ZERO;
-        start.may_skip_settling = false;
+        start.settling.time = Nanos::ZERO;
+        start.settling.may_be_skipped = false;
         start.clients.floor = 0;
         start
     }
@@ -538,18 +509,18 @@ impl Plan {
         WorldTime::ZERO + self.world.fault_time.min(other.world.fault_time) >= end
             && (self.machines.loss_seed == other.machines.loss_seed
                 || !self.world.faults.iter().any(cuts_power))
-            && (self.preemption == other.preemption || end == WorldTime::ZERO)
+            && (self.threads.preemption == other.threads.preemption || end == WorldTime::ZERO)
             && agree([&self.branches, &other.branches], |it| it.at < end)
             && agree([&self.world.faults, &other.world.faults], |it| it.at < end)
             && agree([&self.actions, &other.actions], |it| it.at < end)
-            && agree([&self.stalls, &other.stalls], |it| it.from < end)
+            && agree([&self.threads.stalls, &other.threads.stalls], |it| it.from < end)
     }
 
     /// The times of its faults, actions and stalls.
     pub(crate) fn times(&self) -> BTreeSet<WorldTime> {
         (self.world.faults.iter().map(|it| it.at))
             .chain(self.actions.iter().map(|it| it.at))
-            .chain(self.stalls.iter().map(|it| it.from))
+            .chain(self.threads.stalls.iter().map(|it| it.from))
             .collect()
     }
 
@@ -581,7 +552,7 @@ impl Plan {
     /// The workload of the clients, if it is one of Maelstrom's.
     pub(crate) fn maelstrom_workload(&self) -> Option<Workload> {
         let of_programs = self.clients.workload.and_then(ClientWorkload::of_maelstrom);
-        self.maelstrom.as_ref().map(|it| it.workload).or(of_programs)
+        self.front_end.simulated_clients().map(|it| it.workload).or(of_programs)
     }
 
     pub(crate) fn name_of(&self, node: NodeId) -> String {
@@ -596,8 +567,9 @@ impl Plan {
         self.nodes.get(node.index()).map_or(&self.clients.container, |it| &it.container).as_ref()
     }
 
-    pub(crate) fn has_services(&self) -> bool {
-        self.nodes.iter().any(|node| node.service.is_some())
+    /// Figures are those of whole runs, so such a run shares no past and skips no settling.
+    pub(crate) fn needs_whole_run(&self) -> bool {
+        self.front_end.figures().is_some()
     }
 
     /// Where `setup` and `check` run.

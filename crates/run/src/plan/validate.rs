@@ -33,7 +33,8 @@ impl Plan {
         let (nodes, machines) = (self.nodes.len(), self.world.nodes.len());
         let mistake = |what: &str| Err(Error::with_remedy(what, "correct it in the file"));
         let programs = self.nodes.iter().flat_map(NodePlan::programs);
-        let mut patterns = programs.filter_map(|it| it.1.ready).chain(self.fails_on.clone());
+        let mut patterns =
+            programs.filter_map(|it| it.1.ready).chain(self.criteria.fails_on.clone());
         let is_client = |id: &u32| nodes + (*id as usize) < machines;
         let is_wrong = |fault: &Fault| {
             let is_of_links = matches!(
@@ -64,12 +65,13 @@ impl Plan {
                 ));
             }
         }
-        if let Some(stall) = self.stalls.iter().find(|stall| stall.node.index() >= machines) {
+        if let Some(stall) = self.threads.stalls.iter().find(|stall| stall.node.index() >= machines)
+        {
             let stall = stall.describe(&stall.node.to_string());
             return mistake(&format!("the stall '{stall}' does not fit the nodes"));
         }
         #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-        for call in self.stalls.iter().flat_map(|stall| &stall.call) {
+        for call in self.threads.stalls.iter().flat_map(|stall| &stall.call) {
             if call != quorate_linux::places::WAKE_UP
                 && !quorate_linux::supervisor::is_system_call(call)
             {
@@ -80,13 +82,14 @@ impl Plan {
             .branches
             .iter()
             .flat_map(|it| &it.preemption)
-            .chain(&self.preemption)
+            .chain(&self.threads.preemption)
             .map(|it| it.longest);
-        if drawn.chain(self.stalls.iter().map(|it| it.lasts)).any(|lasts| lasts > MAX_STALL) {
+        if drawn.chain(self.threads.stalls.iter().map(|it| it.lasts)).any(|lasts| lasts > MAX_STALL)
+        {
             return mistake(&format!("a stall is longer than {MAX_STALL}"));
         }
-        if !self.host.locate(self.directory.clone()).is_dir() {
-            let folder = self.directory.display();
+        if !self.project.host.locate(self.project.directory.clone()).is_dir() {
+            let folder = self.project.directory.display();
             Err(Error::with_remedy(
                 format!("there is no folder {folder}, in which the commands start"),
                 "name the folder of the cluster file with --directory",
@@ -117,17 +120,17 @@ impl Plan {
             || self.nodes.iter().flat_map(|it| &it.name).any(|name| !is_service_name(name))
         {
             mistake("`template`, `parallel`, a pattern or the name of a node is not valid")
-        } else if let Some(Err(misfit)) = self.maelstrom.as_ref().map(|it| it.check()) {
-            mistake(&misfit.what)
-        } else if self.maelstrom.is_some() && (machines > nodes || self.clients.has_history())
-            || self.maelstrom_workload().is_some() && self.clients.protocol != Protocol::Operations
+        } else if let Err(what) = self.front_end.validate(self) {
+            mistake(&what)
+        } else if self.maelstrom_workload().is_some()
+            && self.clients.protocol != Protocol::Operations
         {
             mistake("these clients do not fit a workload of Maelstrom")
         } else if !(1..=64).contains(&self.machines.processors)
             || !(1 << 20..1 << 33).contains(&self.machines.start_date)
         {
             mistake("the number of processors or the date is out of range")
-        } else if self.scheduling.slice == 0
+        } else if self.threads.scheduling.slice == 0
             || self.clients.keys == 0
             || self.clients.lacks_operations()
         {

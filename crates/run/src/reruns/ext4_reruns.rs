@@ -19,8 +19,6 @@ use crate::simulation::{drop_checkpoints, simulate};
 
 const MAX_RERUNS: u32 = 16;
 pub(crate) const FOLDER: &str = "ext4";
-const SETTING: &str = "`file_system = \"ext4\"` in [nodes]";
-const COMPOSE_SETTING: &str = "`nodes: {file_system: ext4}` under x-quorate";
 
 /// `None` if the model of the disk has no part in the failure. A failing rerun is written into the
 /// folder `ext4` below `folder`.
@@ -54,8 +52,7 @@ pub(crate) fn report(
         steps += rerun.events;
     }
     drop_checkpoints();
-    let is_of_yaml = plan.cluster_file.as_ref().is_some_and(|name| !name.ends_with(".toml"));
-    let setting = if plan.has_services() && is_of_yaml { COMPOSE_SETTING } else { SETTING };
+    let setting = plan.front_end.ext4_setting(plan);
     let on_ext4 = match reruns {
         0 => "The run was not repeated on ext4, which loses less".to_owned(),
         _ => format!("On ext4, 0 of {reruns} reruns failed like this, which is no proof"),

@@ -19,7 +19,6 @@ use serde::{Deserialize, Serialize};
 use crate::Plan;
 use crate::archive::Unpacked;
 use crate::archive::machine::Machine;
-use crate::front_ends::test_command::is_saved_binary;
 use crate::plan::images::split_uses;
 use crate::plan::project_folder::is_shared;
 
@@ -91,10 +90,11 @@ impl fmt::Display for Change {
 impl Plan {
     /// A copy whose run notes the files that it uses, unless they come from an archive.
     pub(crate) fn noting_files(&self) -> Plan {
-        match self.host {
-            HostFiles::Own => Plan { host: HostFiles::Recorded(Arc::default()), ..self.clone() },
-            _ => self.clone(),
+        let mut plan = self.clone();
+        if matches!(plan.project.host, HostFiles::Own) {
+            plan.project.host = HostFiles::Recorded(Arc::default());
         }
+        plan
     }
 }
 
@@ -107,7 +107,8 @@ impl Recording {
             ..Recording::default()
         };
         // The plan names each image by its digest, so no file of one can change.
-        let (_, uses) = split_uses(plan.host.take_uses(), &plan.images().unwrap_or_default());
+        let (_, uses) =
+            split_uses(plan.project.host.take_uses(), &plan.images().unwrap_or_default());
         let looked_up = uses.iter().filter(|(_, how)| **how == Use::LookedUp);
         recording.note_lookups(plan, looked_up.map(|(path, _)| path.components().collect()));
         let unlisted = unlisted(plan);
@@ -135,11 +136,12 @@ impl Recording {
             let is_of_kernel = KERNEL_FOLDERS.iter().any(|it| path.starts_with(it));
             path.is_absolute() && path.to_str().is_some() && !is_of_kernel
         };
-        let paths = paths.filter(is_input).map(|path| (!path.starts_with(&plan.directory), path));
+        let paths =
+            paths.filter(is_input).map(|path| (!path.starts_with(&plan.project.directory), path));
         for (is_outside, path) in BTreeSet::from_iter(paths) {
             let names = match path.exists() {
                 // These are mostly the folders on the way to some file.
-                true if path == plan.directory || is_outside && path.is_dir() => continue,
+                true if path == plan.project.directory || is_outside && path.is_dir() => continue,
                 true => &mut self.present,
                 false => &mut self.absent,
             };
@@ -176,12 +178,9 @@ impl Recording {
         is_of_history || self.signature.is_none() || self.signature == signature
     }
 
-    /// The campaign's copy of the test binary, if the run used one and it still exists.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn saved_binary(&self, plan: &Plan) -> Option<PathBuf> {
-        let mut paths = self.files.keys().map(|name| path_of(plan, name));
-        paths.find(|path| is_saved_binary(path))?.canonicalize().ok()
+    /// The files whose contents the run has read.
+    pub(crate) fn paths(&self, plan: &Plan) -> impl Iterator<Item = PathBuf> {
+        self.files.keys().map(|name| path_of(plan, name))
     }
 
     /// How this host differs for a plan. That may take a run of it.
@@ -221,9 +220,9 @@ impl Recording {
         if changes.is_empty() {
             changes = touched;
         }
-        let inherited = plan.test.iter().flat_map(|test| test.inherited.open_names());
+        let inherited = plan.inherited_variables().into_iter();
         let unset = inherited.filter(|name| std::env::var_os(name).is_none());
-        changes.extend(unset.map(|name| Change::Unset { name: name.clone() }));
+        changes.extend(unset.map(|name| Change::Unset { name }));
         changes.sort();
         changes.dedup();
         changes
@@ -248,8 +247,8 @@ fn name_of(plan: &Plan, path: &Path) -> String {
     if std::env::current_exe().is_ok_and(|own| own == path) {
         return OWN_PROGRAM.to_owned();
     }
-    match path.strip_prefix(&plan.directory) {
-        Ok(within) if !is_shared(&plan.directory) => format!("./{}", within.display()),
+    match path.strip_prefix(&plan.project.directory) {
+        Ok(within) if !is_shared(&plan.project.directory) => format!("./{}", within.display()),
         _ => path.display().to_string(),
     }
 }
@@ -257,7 +256,7 @@ fn name_of(plan: &Plan, path: &Path) -> String {
 fn path_of(plan: &Plan, name: &str) -> PathBuf {
     match name {
         OWN_PROGRAM => std::env::current_exe().unwrap_or_default(),
-        _ => plan.directory.join(name),
+        _ => plan.project.directory.join(name),
     }
 }
 

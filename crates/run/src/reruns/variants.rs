@@ -15,8 +15,7 @@ use quorate_engine::{Cancellation, Nanos, NoiseSeed, ScheduledFault, Seed, Strea
 use quorate_linux::machine_settings::Preemption;
 
 use crate::Plan;
-use crate::interleaving::{self, Profile};
-use crate::plan::Branch;
+use crate::plan::{Branch, Redraw};
 
 /// This many variants share a start, and so a checkpoint. A failure may need what a program draws at
 /// its start, but booting can take longer than all else.
@@ -50,9 +49,9 @@ pub fn search_variants(
     on_run: &dyn Fn(&Nearby),
 ) -> Nearby {
     let mut nearby = Nearby::default();
-    let profile = plan.profile();
+    let redraw = plan.front_end.variants(plan);
     for number in (1..=count).take_while(|_| !Cancellation::current().is_due()) {
-        let variant = Arc::new(plan.variant_by(number, profile.as_ref()));
+        let variant = Arc::new(plan.variant_by(number, redraw.as_ref()));
         let Ok(mut outcome) = variant.run(RunFor::QuickVerdict) else { continue };
         // A checkpoint is only a shortcut, so the run from the start is the one that counts.
         if is_wanted(&outcome) && outcome.is_from_checkpoint {
@@ -73,35 +72,27 @@ pub fn search_variants(
 
 impl Plan {
     /// The variant of this number. Of each four, the first has only new seeds, the second has other
-    /// times too, and the others repeat the faults. A test has none, so those three get new stalls.
+    /// times too, and the others repeat the faults. A front end may draw those three itself.
     #[doc(hidden)]
     #[must_use]
     pub fn variant(&self, number: u32) -> Plan {
-        self.variant_by(number, self.profile().as_ref())
+        self.variant_by(number, self.front_end.variants(self).as_ref())
     }
 
-    /// That of the present build, if the plan is a test's. It favours the functions of listed stalls.
-    fn profile(&self) -> Option<Profile> {
-        self.test.as_ref()?;
-        let mut profile = interleaving::measure(self);
-        profile.focus_on(&Vec::from_iter(self.stalls.iter().filter_map(|it| it.function.clone())));
-        Some(profile)
-    }
-
-    fn variant_by(&self, number: u32, profile: Option<&Profile>) -> Plan {
+    fn variant_by(&self, number: u32, redraw: Option<&Redraw>) -> Plan {
         let seed = NoiseSeed(self.world.noise_seed.0);
         let chance = &mut Stream::new(seed, "variant", number.into(), 0);
         let mut plan = self.clone();
-        plan.name = Some(RunName::Variant(number));
-        plan.kernel = crate::plan::KERNEL_REVISION;
+        plan.origin.name = Some(RunName::Variant(number));
+        plan.origin.kernel = crate::plan::KERNEL_REVISION;
         if let start @ 1.. = number / VARIANTS_PER_START {
             let mut chance = Stream::new(seed, "variant/start", start.into(), 0);
             plan.world.noise_seed = Seed(chance.next_u64());
         }
-        if let Some(profile) = profile.filter(|_| number % 4 != 1) {
-            return interleaving::fork(&plan, Nanos::ZERO, Seed(chance.next_u64()), profile);
+        if let Some(redraw) = redraw.filter(|_| number % 4 != 1) {
+            return redraw(&plan, Seed(chance.next_u64()));
         }
-        plan.draw_seeds(chance);
+        plan.draw_seeds(redraw.is_none(), chance);
         if self.last_time() <= MAX_TIME_TO_STRETCH {
             match number % 4 {
                 1 => {}
@@ -113,14 +104,14 @@ impl Plan {
     }
 
     /// Gives each branch a new seed, which decides the operations, the delays and the threads' turns.
-    fn draw_seeds(&mut self, chance: &mut Stream) {
+    fn draw_seeds(&mut self, may_add_stalls: bool, chance: &mut Stream) {
         if self.branches.first().is_none_or(|first| first.at > WorldTime::ZERO) {
             self.branches.insert(0, Branch::of(self, WorldTime::ZERO));
         }
         // A listed stall is at an offset in one build. It stays, in case that has not changed, and
         // half of the variants draw further ones.
-        let longest = self.stalls.iter().map(|stall| stall.lasts).max();
-        let drawn = longest.filter(|_| self.test.is_none() && chance.below(2) == 0);
+        let longest = self.threads.stalls.iter().map(|stall| stall.lasts).max();
+        let drawn = longest.filter(|_| may_add_stalls && chance.below(2) == 0);
         let drawn =
             drawn.map(|longest| Preemption { longest, epoch: longest, ..Preemption::default() });
         for branch in &mut self.branches {

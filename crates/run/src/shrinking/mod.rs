@@ -1,5 +1,6 @@
 //! The smaller plans that the shrinker tries. `docs/internals/shrinking.md` explains their order.
 
+pub(crate) mod attempts;
 mod stalls;
 mod times;
 
@@ -7,22 +8,20 @@ use quorate_engine::campaign::Shrinker;
 use quorate_engine::campaign::subject::Shrink as _;
 use quorate_engine::{NodeConfig, WorldTime, minimize};
 
+use self::attempts::Attempts;
 use crate::Plan;
-use crate::maelstrom::UNAVAILABLE;
-use crate::shrink_attempts::Attempts;
 use crate::workloads::test_template::leave_out;
+
+/// Makes the attempts that a front end has chosen, if the original plan fails again.
+pub(crate) fn shrink(shrinker: &mut Shrinker<Plan>, reduce: fn(&mut Attempts<'_>)) {
+    if let Some(attempts) = &mut Attempts::begin(shrinker) {
+        reduce(attempts);
+    }
+}
 
 /// Any change alters all that happens after it, and costs a run from there on. So the plan first
 /// gets short, then loses its entries, and only then changes in what needs a new start.
-pub(crate) fn shrink(shrinker: &mut Shrinker<Plan>) {
-    let Some(attempts) = &mut Attempts::begin(shrinker) else { return };
-    if attempts.best().test.is_some() {
-        return crate::interleaving::shrink(attempts);
-    }
-    // A correct system would be unavailable too, in a run that is short enough.
-    if attempts.failure().violation == UNAVAILABLE {
-        return remove_faults(attempts);
-    }
+pub(crate) fn reduce_all(attempts: &mut Attempts<'_>) {
     times::cut_end(attempts);
     let after_first_cut = attempts.best().clone();
     times::keep_last_entries(attempts);
@@ -51,7 +50,7 @@ fn remove_entries(attempts: &mut Attempts<'_>) {
     attempts.remove_from(|plan| &mut plan.actions);
 }
 
-fn remove_faults(attempts: &mut Attempts<'_>) {
+pub(crate) fn remove_faults(attempts: &mut Attempts<'_>) {
     // Each candidate lacks the faults without an effect, so they seldom need a run of their own.
     minimize(&attempts.with_effective_faults().world.faults, |kept| {
         attempts.attempt_with(|plan| plan.world.faults = kept.to_vec())
@@ -93,7 +92,9 @@ fn remove_noise(plan: &mut Plan) {
         *node = NodeConfig { has_disk: node.has_disk, ..NodeConfig::default() };
     }
     let later = plan.branches.iter_mut().map(|it| (&mut it.scheduling, &mut it.network));
-    for (scheduling, network) in later.chain([(&mut plan.scheduling, &mut plan.world.network)]) {
+    for (scheduling, network) in
+        later.chain([(&mut plan.threads.scheduling, &mut plan.world.network)])
+    {
         scheduling.stall_ppm = 0;
         network.loss_ppm = 0;
         network.tail_ppm = 0;

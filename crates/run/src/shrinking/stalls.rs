@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use quorate_engine::{Nanos, minimize};
 use quorate_linux::machine_settings::Stall;
 
+use super::attempts::Attempts;
 use super::times::{BOLD_DIVISOR, divide_lead, remove_entries_before};
 use crate::Plan;
-use crate::shrink_attempts::Attempts;
 
 const MAX_FUNCTION_ATTEMPTS: u32 = 24;
 /// The stalls that matter are mostly the last ones.
@@ -32,10 +32,12 @@ pub(super) fn reduce(attempts: &mut Attempts<'_>) {
         listed.set_stalls(attempts.stalls());
     }
     let is_short = with_last_stalls(&listed).any(|mut plan| {
-        let first = plan.stalls[0].from;
+        let first = plan.threads.stalls[0].from;
         remove_entries_before(&mut plan, first);
         let cut = divide_lead(&mut plan, BOLD_DIVISOR);
-        plan.stalls.len() < FEW_STALLS && cut >= plan.world.fault_time && attempts.attempt(plan)
+        plan.threads.stalls.len() < FEW_STALLS
+            && cut >= plan.world.fault_time
+            && attempts.attempt(plan)
     });
     if !is_short {
         attempts.attempt(listed);
@@ -46,13 +48,13 @@ pub(super) fn reduce(attempts: &mut Attempts<'_>) {
 
 /// Copies with ever more of the last stalls, and never all.
 fn with_last_stalls(whole: &Plan) -> impl Iterator<Item = Plan> {
-    let longest = whole.stalls.iter().map(|stall| stall.lasts).max().unwrap_or_default();
-    let counts = LAST_STALLS.into_iter().filter(|count| *count < whole.stalls.len());
+    let longest = whole.threads.stalls.iter().map(|stall| stall.lasts).max().unwrap_or_default();
+    let counts = LAST_STALLS.into_iter().filter(|count| *count < whole.threads.stalls.len());
     // Without the earlier stalls the threads meet at other times, for which longer ones wait.
     counts.flat_map(move |count| [(count, Nanos::ZERO), (count, longest)]).map(|(count, min)| {
         let mut plan = whole.clone();
-        plan.stalls.drain(..whole.stalls.len() - count);
-        plan.stalls.iter_mut().for_each(|stall| stall.lasts = stall.lasts.max(min));
+        plan.threads.stalls.drain(..whole.threads.stalls.len() - count);
+        plan.threads.stalls.iter_mut().for_each(|stall| stall.lasts = stall.lasts.max(min));
         plan.world.fault_time = plan.world.fault_time.saturating_add(min * count as u64);
         plan
     })
@@ -61,15 +63,17 @@ fn with_last_stalls(whole: &Plan) -> impl Iterator<Item = Plan> {
 /// The stalls in one function mostly matter together, or not at all.
 fn remove_by_function(attempts: &mut Attempts<'_>) {
     let function = |stall: &Stall| stall.function.as_ref().unwrap_or(&stall.place).clone();
-    let functions = BTreeSet::from_iter(attempts.best().stalls.iter().map(function));
+    let functions = BTreeSet::from_iter(attempts.best().threads.stalls.iter().map(function));
     let mut left = 0..MAX_FUNCTION_ATTEMPTS;
     minimize(&Vec::from_iter(functions), |kept| {
         left.next().is_some()
-            && attempts.attempt_with(|plan| plan.stalls.retain(|it| kept.contains(&function(it))))
+            && attempts
+                .attempt_with(|plan| plan.threads.stalls.retain(|it| kept.contains(&function(it))))
     });
 }
 
 pub(super) fn remove_singly(attempts: &mut Attempts<'_>) {
-    attempts.remove_from(|plan| &mut plan.stalls);
-    attempts.attempt_with(|plan| plan.stalls.iter_mut().for_each(|it| it.hands_over = false));
+    attempts.remove_from(|plan| &mut plan.threads.stalls);
+    attempts
+        .attempt_with(|plan| plan.threads.stalls.iter_mut().for_each(|it| it.hands_over = false));
 }

@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 use quorate_engine::campaign::FailureKind;
 use quorate_engine::{Nanos, WorldTime};
 
+use super::attempts::Attempts;
 use crate::Plan;
-use crate::maelstrom::Workload;
 use crate::plan::run_mode::Stage;
-use crate::shrink_attempts::Attempts;
+use crate::workloads::maelstrom::Workload;
 
 /// No tail and no fault gets shorter than this.
 const MIN_TIME: Nanos = Nanos::from_millis(1);
@@ -35,12 +35,12 @@ const DURATION_DIVISOR: u64 = 3;
 pub(super) fn cut_end(attempts: &mut Attempts<'_>) {
     let end = attempts.time_to_failure();
     let has_shown_early = end < attempts.best().world.fault_time;
-    let settle = if needs_settling(attempts) { attempts.best().settle } else { Nanos::ZERO };
+    let settle = if needs_settling(attempts) { attempts.best().settling.time } else { Nanos::ZERO };
     attempts.attempt_with(|plan| {
         plan.end_after(end);
-        plan.settle = settle;
+        plan.settling.time = settle;
     });
-    attempts.attempt_with(|plan| plan.settle = settle);
+    attempts.attempt_with(|plan| plan.settling.time = settle);
     attempts.attempt_with(|plan| plan.end_after(end));
     // A run that has ended amid its faults has nothing left to cut.
     if attempts.stage() > Stage::Faults {
@@ -61,7 +61,7 @@ pub(super) fn cut_end_again(attempts: &mut Attempts<'_>) {
 /// A command or a final read may fail only because the cluster has not settled.
 fn needs_settling(attempts: &Attempts<'_>) -> bool {
     let plan = attempts.best();
-    let has_only_history = plan.clients.has_history() && plan.check.is_none();
+    let has_only_history = plan.clients.has_history() && plan.criteria.check.is_none();
     let may_skip = attempts.failure().kind == FailureKind::History
         || has_only_history && attempts.stage() == Stage::Faults;
     !may_skip || plan.maelstrom_workload().is_some_and(Workload::has_final_reads)
@@ -164,7 +164,7 @@ pub(super) fn cut_lead(attempts: &mut Attempts<'_>) {
 pub(super) fn divide_lead(plan: &mut Plan, divisor: u64) -> Nanos {
     let times = (plan.world.faults.iter_mut().map(|fault| &mut fault.at))
         .chain(plan.actions.iter_mut().map(|it| &mut it.at))
-        .chain(plan.stalls.iter_mut().map(|it| &mut it.from));
+        .chain(plan.threads.stalls.iter_mut().map(|it| &mut it.from));
     let times = Vec::from_iter(times);
     let lead_ms = times.iter().map(|at| at.since(WorldTime::ZERO).as_millis()).min().unwrap_or(0);
     let cut = Nanos::from_millis(lead_ms - lead_ms / divisor);

@@ -3,12 +3,11 @@
 use quorate_engine::NodeId;
 use quorate_linux::kernel::JobId;
 
-use crate::maelstrom::{Message, Timer};
 use crate::plan::run_mode::Stage;
 
 /// A run passes through these in their order, and may leave some out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Phase {
+pub(crate) enum Phase {
     Starting,
     Setup,
     /// The clients have started, and the faults wait for them.
@@ -22,7 +21,7 @@ pub(super) enum Phase {
     Settling,
     LastReads,
     Check,
-    /// Each service shows once more that it works.
+    /// Each node shows once more that it works, if the front end asks for that.
     HealthChecks,
     Over,
 }
@@ -39,7 +38,7 @@ impl Phase {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum ScheduledEvent {
+pub(crate) enum ScheduledEvent {
     /// This phase ends, or should have.
     EndOf(Phase),
     /// All nodes have been ready for a moment.
@@ -53,15 +52,15 @@ pub(super) enum ScheduledEvent {
     Abandoned(JobId),
     /// A line that lacks its newline may have made a job ready.
     UnfinishedLine(JobId),
-    /// The command of a test has had all its time.
-    TestTimeout,
+    /// A time that the front end has set is over.
+    Timeout,
     Action(ActionEvent),
     Client(ClientEvent),
     Service(ServiceEvent),
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) enum ServiceEvent {
+pub(crate) enum ServiceEvent {
     /// Time alone may have made a service ready.
     Look,
     /// A check of the round with this number is due.
@@ -70,7 +69,7 @@ pub(super) enum ServiceEvent {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) enum ActionEvent {
+pub(crate) enum ActionEvent {
     /// A procedure that has had to wait for another one tries again to begin.
     Begin(usize),
     /// A step tries again to begin at a node, or to run its command there.
@@ -82,13 +81,13 @@ pub(super) enum ActionEvent {
 
 /// One step of one of the plan's actions, by their numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct StepId {
+pub(crate) struct StepId {
     pub(super) action: usize,
     pub(super) step: usize,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum ClientEvent {
+pub(crate) enum ClientEvent {
     /// A client continues, unless a later turn has superseded the one with this number.
     Turn(usize, u64),
     /// The next driver of the template starts, or its next `anytime_` command.
@@ -101,9 +100,8 @@ pub(super) enum ClientEvent {
     /// The run looks whether it still waits for the drivers before an `eventually_` command. It has
     /// waited since this step.
     WatchDrivers(u64),
-    /// A message of Maelstrom's protocol arrives. It has this number on its link.
-    Arrival(Message, u64),
-    Timer(Timer),
+    /// An event that a front end's clients keep themselves, under this key.
+    Own(u64),
 }
 
 impl From<ActionEvent> for ScheduledEvent {

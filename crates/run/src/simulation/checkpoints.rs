@@ -122,9 +122,9 @@ impl Checkpoints {
     pub(super) fn points_of(&self, scenario: &str) -> Vec<(Seed, BranchPoint)> {
         let point = |it: &Checkpoint| {
             let at = it.until.since(WorldTime::ZERO);
-            (it.plan.seed, BranchPoint { at, step: it.state.kernel.world.steps })
+            (it.plan.origin.seed, BranchPoint { at, step: it.state.kernel.world.steps })
         };
-        self.all.iter().filter(|it| it.plan.scenario == scenario).map(point).collect()
+        self.all.iter().filter(|it| it.plan.origin.scenario == scenario).map(point).collect()
     }
 
     fn begin_run(&mut self) {

@@ -10,12 +10,12 @@ use quorate_history::user_text::shell_word;
 use quorate_linux::SHELL;
 use quorate_linux::STOP_FAULTS_PROGRAM;
 use quorate_linux::container::{ContainerProcess, ProcessRole};
-use quorate_linux::kernel::JobId;
+use quorate_linux::kernel::{ExitStatus, JobId};
 use quorate_linux::supervisor::Program;
 
 use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, OTHER_FILE_NAME};
 use super::context::{Context, RunResult};
-use super::jobs::Role;
+use super::jobs::{Job, Role};
 use super::quiet_periods;
 use crate::failures::early_exit::{EarlyExit, quote};
 use crate::plan::Machine;
@@ -38,12 +38,19 @@ const CONTAINER_ENVIRONMENT: [(&str, &str); 2] =
     [("PYTHONUNBUFFERED", "1"), OPENSSL_WITHOUT_RDRAND];
 /// A command with one of these words needs a shell.
 const SHELL_OPERATORS: [&str; 8] = ["&&", "||", "|", ";", "&", "<", ">", ">>"];
-/// What a test gets beside its caller's variables. With the first, a Python that hangs can be asked
-/// for its stacks.
-const TEST_ENVIRONMENT: [(&str, &str); 2] = [("PYTHONFAULTHANDLER", "1"), OPENSSL_WITHOUT_RDRAND];
+/// What a command gets beside its caller's variables. With the first, a Python that hangs can be
+/// asked for its stacks.
+const CALLER_ENVIRONMENT: [(&str, &str); 2] = [("PYTHONFAULTHANDLER", "1"), OPENSSL_WITHOUT_RDRAND];
 /// OpenSSL and its forks do without the processor's random numbers, even if their code was built
 /// without the tables by which those instructions are found.
 const OPENSSL_WITHOUT_RDRAND: (&str, &str) = ("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000");
+
+/// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
+const EXEC_FAILURE_CODES: [i32; 2] = [126, 127];
+
+pub(crate) fn is_exec_failure(status: ExitStatus) -> bool {
+    status.code().is_some_and(|code| EXEC_FAILURE_CODES.contains(&code))
+}
 
 fn owned((name, value): (&str, &str)) -> (String, String) {
     (name.to_owned(), value.to_owned())
@@ -51,7 +58,7 @@ fn owned((name, value): (&str, &str)) -> (String, String) {
 
 impl Context<'_> {
     /// `start` is the number of earlier starts of the same command.
-    pub(super) fn start_job(
+    pub(crate) fn start_job(
         &mut self,
         node: NodeId,
         role: Role,
@@ -63,16 +70,19 @@ impl Context<'_> {
             let process = container.main.with_arguments(self.arguments_of(node, command, start)?);
             return self.start_in_container(node, role, process, ProcessRole::Exec, start);
         }
-        let program = match &plan.test {
-            Some(_) => self.test_program(command),
-            None => self.program(node, command, start)?,
+        let program = match plan.runs_as_caller() {
+            true => self.program_of_caller(command),
+            false => self.program(node, command, start)?,
         };
         self.watch_assertion_files(&program.environment);
         let has_input = self.has_input(node, role);
         let job =
             self.supervisor.spawn(self.kernel, node, &program, has_input).map_err(|error| {
                 EarlyExit::cannot_run(
-                    format!("cannot start a command in {}: {error}", plan.directory.display()),
+                    format!(
+                        "cannot start a command in {}: {error}",
+                        plan.project.directory.display()
+                    ),
                     "check the permissions of the folder, and the length of the command",
                 )
             })?;
@@ -153,12 +163,25 @@ impl Context<'_> {
         })
     }
 
+    /// Aborts the run for a command whose end says nothing about the system. `what` names it.
+    pub(crate) fn broken_command(&self, what: &str, job: &Job, status: ExitStatus) -> EarlyExit {
+        let remedy = match self.plan.origin.is_replay {
+            true => {
+                "install or build what it lacks, name the folder of the programs with --directory, \
+                 or search your own PATH with --path \"$PATH\""
+            }
+            false => self.rules.remedy_for_command,
+        };
+        let lines = job.last_lines.quoted();
+        EarlyExit::cannot_run(format!("{what} has ended with {status}{lines}"), remedy)
+    }
+
     fn has_input(&self, node: NodeId, role: Role) -> bool {
         match role {
             Role::Client(_) | Role::Driver => true,
             Role::Program(_) => {
                 let service = self.plan.nodes[node.index()].service.as_ref();
-                self.plan.maelstrom.is_some() || service.is_some_and(|it| it.has_input)
+                self.rules.nodes_serve_on_stdio || service.is_some_and(|it| it.has_input)
             }
             _ => false,
         }
@@ -183,16 +206,16 @@ impl Context<'_> {
         self.jobs.add(job, node, role);
     }
 
-    /// A test has no placeholders, and the environment of whoever runs it.
-    fn test_program(&self, command: &str) -> Program {
+    /// Such a command has no placeholders, and the environment of whoever runs it.
+    fn program_of_caller(&self, command: &str) -> Program {
         let plan = self.plan;
-        let mut environment = BTreeMap::from(TEST_ENVIRONMENT.map(owned));
+        let mut environment = BTreeMap::from(CALLER_ENVIRONMENT.map(owned));
         environment.insert(FOLDER_VARIABLE.to_owned(), FOLDER.to_owned());
         environment.insert(FILE_VARIABLE.to_owned(), format!("{FOLDER}/{FILE_NAME}"));
-        environment.extend(plan.test_variables());
+        environment.extend(plan.caller_variables());
         Program {
             command: command.to_owned(),
-            directory: plan.directory.clone(),
+            directory: plan.project.directory.clone(),
             shown_directory: plan.shown_directory(),
             environment,
         }
@@ -202,13 +225,14 @@ impl Context<'_> {
         let plan = self.plan;
         let mut environment = BTreeMap::from(ENVIRONMENT.map(owned));
         environment.insert("PATH".to_owned(), plan.search_path());
-        // A node that does not flush its messages would fail under Maelstrom itself.
-        environment.retain(|name, _| plan.maelstrom.is_none() || name != "PYTHONUNBUFFERED");
+        // A node that does not flush its messages would fail outside of quorate.
+        environment
+            .retain(|name, _| !self.rules.nodes_serve_on_stdio || name != "PYTHONUNBUFFERED");
         environment.extend(self.sdk_variables());
         environment.extend(self.variables_of(node, start)?);
         Ok(Program {
             command: self.expand(node, command, start)?,
-            directory: plan.directory.clone(),
+            directory: plan.project.directory.clone(),
             shown_directory: plan.shown_directory(),
             environment,
         })
@@ -240,9 +264,9 @@ impl Context<'_> {
             machine: plan.machine(node),
             nodes: &plan.nodes,
             start,
-            seed: plan.workload_seed.0,
+            seed: plan.workload.seed.0,
             quorate: &self.kernel.world.config.view.quorate.to_string_lossy(),
-            variables: &plan.variables,
+            variables: &plan.workload.variables,
             expands_variables: !plan.is_legacy(),
         };
         values.expand(template).map_err(|name| {

@@ -13,35 +13,37 @@ use serde_json::Value;
 use super::agenda::{Phase, ScheduledEvent};
 use super::history::HistoryLines;
 use super::jobs::Jobs;
+use super::rules::Rules;
 use crate::failures::early_exit::EarlyExit;
 use crate::plan::Plan;
 
 /// An error ends the run early.
-pub(super) type RunResult<T = ()> = Result<T, EarlyExit>;
+pub(crate) type RunResult<T = ()> = Result<T, EarlyExit>;
 
-pub(super) struct Context<'a> {
-    pub(super) plan: &'a Plan,
-    pub(super) supervisor: &'a mut Supervisor,
-    pub(super) kernel: &'a mut Kernel,
-    /// All parts read it, and only [`Phases`](super::phases::Phases) changes it.
-    pub(super) phase: &'a mut Phase,
+pub(crate) struct Context<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) rules: &'a Rules,
+    pub(crate) supervisor: &'a mut Supervisor,
+    pub(crate) kernel: &'a mut Kernel,
+    /// All parts read it, and only [`Phases`](super::phases::Phases) and its lifecycle change it.
+    pub(crate) phase: &'a mut Phase,
     /// The end of the last quiet period that a program has asked for.
     pub(super) quiet_until: &'a mut WorldTime,
     pub(super) agenda: &'a mut EventQueue<ScheduledEvent>,
-    pub(super) jobs: &'a mut Jobs,
-    pub(super) history: &'a mut HistoryLines,
-    pub(super) checks: &'a mut Checks,
+    pub(crate) jobs: &'a mut Jobs,
+    pub(crate) history: &'a mut HistoryLines,
+    pub(crate) checks: &'a mut Checks,
 }
 
 /// What judges a run beside its history.
 #[derive(Clone, Debug)]
-pub(super) struct Checks {
+pub(crate) struct Checks {
     /// A line of output that matches this fails the run.
     pub(super) fails_on: Option<Regex>,
     /// Whether anything but a history could have failed the run.
-    pub(super) has_checked: bool,
+    pub(crate) has_checked: bool,
     /// How often the run has reached each situation that some run has to reach.
-    pub(super) marks: BTreeMap<String, u64>,
+    pub(crate) marks: BTreeMap<String, u64>,
 }
 
 /// The mark that counts the runs with a known failure. Each run declares it, so that a campaign also
@@ -53,21 +55,21 @@ pub(super) fn known_mark(name: &str) -> String {
 impl Checks {
     pub(super) fn new(plan: &Plan) -> Checks {
         Checks {
-            fails_on: plan.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
-            has_checked: plan.fails_on.is_some(),
+            fails_on: plan.criteria.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
+            has_checked: plan.criteria.fails_on.is_some(),
             marks: BTreeMap::from_iter(
-                plan.known_failures.iter().map(|name| (known_mark(name), 0)),
+                plan.criteria.known_failures.iter().map(|name| (known_mark(name), 0)),
             ),
         }
     }
 }
 
 impl Context<'_> {
-    pub(super) fn now(&self) -> WorldTime {
+    pub(crate) fn now(&self) -> WorldTime {
         self.kernel.now()
     }
 
-    pub(super) fn phase(&self) -> Phase {
+    pub(crate) fn phase(&self) -> Phase {
         *self.phase
     }
 
@@ -81,7 +83,7 @@ impl Context<'_> {
     }
 
     /// Schedules an event. Those of one time come in the order of these calls.
-    pub(super) fn after(&mut self, time: Nanos, event: impl Into<ScheduledEvent>) {
+    pub(crate) fn after(&mut self, time: Nanos, event: impl Into<ScheduledEvent>) {
         self.agenda.push(self.kernel.now().saturating_add(time), event.into());
     }
 
@@ -97,12 +99,12 @@ impl Context<'_> {
     }
 
     /// Adds an event to the trace that belongs to no machine.
-    pub(super) fn trace_event(&mut self, kind: impl FnOnce() -> Kind) {
+    pub(crate) fn trace_event(&mut self, kind: impl FnOnce() -> Kind) {
         self.kernel.world.trace.event(self.kernel.now(), kind);
     }
 
     /// Adds a step of a machine to the trace.
-    pub(super) fn trace_step(
+    pub(crate) fn trace_step(
         &mut self,
         node: NodeId,
         kind: Kind,
@@ -111,7 +113,7 @@ impl Context<'_> {
         self.kernel.world.trace.step(self.kernel.now(), node, kind, fill);
     }
 
-    pub(super) fn note(&mut self, text: impl FnOnce() -> String) {
+    pub(crate) fn note(&mut self, text: impl FnOnce() -> String) {
         self.trace_event(|| Kind::Note { text: text() });
     }
 

@@ -1,28 +1,23 @@
 //! Hands each event of a run to the part that it is for: the kernel's notices, the plan's entries,
 //! and what the parts have scheduled.
 
-use quorate_engine::WorldTime;
 use quorate_engine::trace::Entity;
 use quorate_linux::kernel::{ExitStatus, JobId, Notice, OutputStream};
 use quorate_linux::machine_settings::Moment;
 
 use super::agenda::{Phase, ScheduledEvent};
 use super::assertions::Request;
-use super::clients::Clients;
+use super::command_execution::is_exec_failure;
 use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
 use super::line_extent::Extent;
 use super::nodes::{Nodes, ProgramEnd};
 use super::parts::Parts;
-use super::phases::{Phases, deadlock};
+use super::phases::Phases;
 use super::timeline::Planned;
-use super::{assertions, features, output_lines, quiet_periods, speed, test_run, test_verdict};
+use super::{assertions, features, output_lines, quiet_periods};
 use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::failures::known_failures::exit_code_topic;
-use crate::failures::test_marks::NODE_WAS_A_TEST;
-
-/// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
-const EXEC_FAILURE_CODES: [i32; 2] = [126, 127];
 
 pub(super) struct Dispatcher<'a> {
     pub(super) cx: Context<'a>,
@@ -32,13 +27,7 @@ pub(super) struct Dispatcher<'a> {
 
 impl Dispatcher<'_> {
     pub(super) fn start(&mut self) -> RunResult {
-        let Dispatcher { cx, parts, .. } = self;
-        if let Some(test) = &cx.plan.test {
-            return test_run::start(cx, test);
-        }
-        speed::make_ordinary(cx);
-        cx.after(cx.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
-        cx.plan.node_ids().try_for_each(|node| parts.nodes.start(cx, &mut parts.clients, node))
+        self.phases.lifecycle.start(&mut self.cx, self.parts)
     }
 
     pub(super) fn handle_notice(&mut self, notice: Notice) -> RunResult {
@@ -68,27 +57,21 @@ impl Dispatcher<'_> {
             Notice::Listening { job, program } => {
                 cx.supervisor.breakpoints().note_server(&program.name);
                 let Some((node, number)) = cx.jobs.program_of(job) else { return Ok(()) };
-                parts.nodes.handle_listening(&parts.clients, node, number, &program, cx.now());
+                parts.nodes.handle_listening(cx, node, number, &program);
                 phases.go_on_if_ready(cx, parts)
             }
             Notice::Concurrent => {
-                test_run::begin_plan(cx, &mut phases.timeline);
+                phases.lifecycle.handle_concurrency(cx, &mut phases.timeline);
                 Ok(())
             }
-            Notice::Deadlock(threads) if cx.plan.test.is_some() => {
-                Err(test_run::deadlock(threads.len()))
-            }
-            Notice::Deadlock(threads) => {
-                Err(EarlyExit::Deadlock(deadlock(cx, &threads, "wait for each other's locks")))
-            }
+            Notice::Deadlock(threads) => Err(phases.lifecycle.judge_deadlock(cx, &threads)),
             Notice::Moment { node, moment } => parts.reach(cx, node, |it| it.is_for(moment)),
             Notice::Refused(refusal) => {
                 let name = cx.plan.name_of(refusal.node);
                 let lines = cx.jobs.output.last_lines_of(cx.plan, refusal.node);
-                let place = if cx.plan.test.is_some() {
-                    "cannot run here:"
-                } else {
-                    &format!("on {name},")
+                let place = match cx.rules.names_machines {
+                    true => &format!("on {name},"),
+                    false => "cannot run here:",
                 };
                 let what = format!("{place} `{}` {}{lines}", refusal.program, refusal.action);
                 Err(EarlyExit::cannot_run(what, refusal.remedy))
@@ -101,7 +84,11 @@ impl Dispatcher<'_> {
         let plan = cx.plan;
         match entry {
             Planned::Begin => {
-                phases.timeline.draw_stalls(cx, plan.preemption.as_ref(), plan.world.noise_seed);
+                phases.timeline.draw_stalls(
+                    cx,
+                    plan.threads.preemption.as_ref(),
+                    plan.world.noise_seed,
+                );
                 features::note_start(cx);
             }
             Planned::Branch(number) => {
@@ -115,9 +102,8 @@ impl Dispatcher<'_> {
             }
             Planned::Action(number) => parts.actions.begin(cx, &mut parts.nodes, number)?,
             Planned::Stall(number) => {
-                cx.supervisor.breakpoints().stalls.expect(plan.stalls[number].clone());
+                cx.supervisor.breakpoints().stalls.expect(plan.threads.stalls[number].clone());
             }
-            Planned::End if plan.test.is_some() => test_run::end_plan(cx, &mut phases.timeline),
             Planned::End => phases.end_faults(cx, parts)?,
         }
         Ok(())
@@ -129,14 +115,14 @@ impl Dispatcher<'_> {
             ScheduledEvent::EndOf(phase) => phases.handle_end_of(cx, parts, phase),
             ScheduledEvent::Setup => phases.begin_setup(cx, parts),
             ScheduledEvent::FaultOver(number) => {
-                parts.faults.end(cx, &mut parts.nodes, &mut parts.clients, number)
+                parts.faults.end(cx, &mut parts.nodes, &mut *parts.clients, number)
             }
             ScheduledEvent::QuietPeriodOver => {
                 quiet_periods::handle_end(cx, parts);
                 Ok(())
             }
             ScheduledEvent::Release(node, program) => {
-                parts.nodes.release(cx, &mut parts.clients, node, program)?;
+                parts.nodes.release(cx, &mut *parts.clients, node, program)?;
                 phases.go_on_if_ready(cx, parts)
             }
             ScheduledEvent::Abandoned(job) => match parts.nodes.judge_abandoned(cx, job) {
@@ -153,10 +139,7 @@ impl Dispatcher<'_> {
                     false => Ok(()),
                 }
             }
-            ScheduledEvent::TestTimeout => {
-                let time = cx.now().since(WorldTime::ZERO);
-                Err(test_run::hang(&format!("{time} of simulated time")))
-            }
+            ScheduledEvent::Timeout => phases.lifecycle.handle_timeout(cx),
             ScheduledEvent::Service(event) => {
                 parts.nodes.handle_service_event(cx, event)?;
                 phases.go_on_if_ready(cx, parts)
@@ -188,25 +171,22 @@ impl Dispatcher<'_> {
             return Ok(());
         }
         let Job { node, role, .. } = *job;
-        match (stream, role, &mut parts.clients) {
-            (OutputStream::Assertions, ..) => {
+        match (stream, role) {
+            (OutputStream::Assertions, _) => {
                 assertions::handle_line(cx, node, line, |cx, request| match request {
-                    Request::CompleteSetup if role == Role::Test => Ok(()),
+                    Request::CompleteSetup if role == Role::Own => Ok(()),
                     Request::CompleteSetup => phases.complete_setup(cx, parts, id),
                     Request::StopFaults(lasts) => quiet_periods::begin(cx, parts, lasts),
                 })
             }
             // As in Docker, it is no part of the service's log.
-            (_, Role::HealthCheck, _) => {
+            (_, Role::HealthCheck) => {
                 job.last_lines.push(line);
                 Ok(())
             }
-            (OutputStream::Output, Role::Program(0), Clients::Maelstrom(network)) => {
-                network.handle_line(cx, node, line)?;
+            (OutputStream::Output, _) if parts.clients.read_output_of(role) => {
+                parts.clients.handle_line(cx, node, role, line)?;
                 parts.reach(cx, node, |it| it.is_for(Moment::Send) || it.is_for_line(line))
-            }
-            (OutputStream::Output, Role::Client(index), Clients::Programs(programs)) => {
-                programs.handle_line(cx, index, line)
             }
             _ => {
                 output_lines::log_line(cx, id, node, stream, line, Extent::Whole)?;
@@ -224,17 +204,15 @@ impl Dispatcher<'_> {
     fn handle_end(&mut self, id: JobId, status: ExitStatus) -> RunResult {
         let Dispatcher { cx, parts, phases } = self;
         let Some(job) = cx.jobs.remove(id) else { return Ok(()) };
+        if phases.lifecycle.handle_end(cx, &job, status)?.is_break() {
+            phases.end_early(cx);
+            return Ok(());
+        }
         require_success(cx, &job, status)?;
         match job.role {
             Role::Prepare => {
-                parts.nodes.start(cx, &mut parts.clients, job.node)?;
+                parts.nodes.start(cx, &mut *parts.clients, job.node)?;
                 phases.go_on_if_ready(cx, parts)
-            }
-            Role::Program(_) if status.is_success() && test_run::is_only_command(cx) => {
-                cx.checks.has_checked = true;
-                cx.checks.marks.insert(NODE_WAS_A_TEST.to_owned(), 1);
-                phases.end_test(cx);
-                Ok(())
             }
             Role::Program(number) => match parts.nodes.handle_end(cx, &job, number, status) {
                 Err(exit) => parts.nodes.restart_if_known(cx, job.node, number, exit),
@@ -262,11 +240,7 @@ impl Dispatcher<'_> {
                 let report = parts.clients.handle_end(cx, job, status)?;
                 phases.follow(cx, parts, report)
             }
-            Role::Test => {
-                test_verdict::judge(cx, status)?;
-                phases.end_test(cx);
-                Ok(())
-            }
+            Role::Own => Ok(()),
             Role::Action => {
                 parts.actions.handle_end_of_step(cx, &mut parts.nodes, job.node, Some(status))
             }
@@ -278,32 +252,12 @@ impl Dispatcher<'_> {
 /// parts judge the ends of their own commands.
 fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunResult {
     let name = cx.plan.name_of(job.node);
-    let remedy = match cx.plan.is_replay {
-        true => {
-            "install or build what it lacks, name the folder of the programs with --directory, \
-             or search your own PATH with --path \"$PATH\""
-        }
-        false if job.role == Role::Test || cx.plan.has_services() => {
-            "correct the command, or install what it lacks"
-        }
-        false => "correct the command in the cluster file, or install what it lacks",
-    };
-    let fails = |what: &str| {
-        let lines = job.last_lines.quoted();
-        EarlyExit::cannot_run(format!("{what} has ended with {status}{lines}"), remedy)
-    };
+    let fails = |what: &str| cx.broken_command(what, job, status);
     match job.role {
         _ if status.is_success() => Ok(()),
         Role::HealthCheck | Role::Hook(..) => Ok(()),
-        Role::Program(_) if cx.plan.has_services() && cx.phase() >= Phase::Faults => Ok(()),
-        _ if status.code().is_some_and(|code| EXEC_FAILURE_CODES.contains(&code)) => {
-            let command = format!("a command on {name}");
-            Err(fails(if job.role == Role::Test {
-                "cannot run here: the command"
-            } else {
-                &command
-            }))
-        }
+        Role::Program(_) if cx.rules.may_lose_programs && cx.phase() >= Phase::Faults => Ok(()),
+        _ if is_exec_failure(status) => Err(fails(&format!("a command on {name}"))),
         Role::Prepare => Err(fails(&format!("`prepare` on {name}"))),
         Role::Setup if cx.phase() > Phase::Setup => {
             let ended = format!("`setup` has ended with {status}");

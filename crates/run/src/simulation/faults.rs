@@ -13,7 +13,7 @@ use super::context::{Context, RunResult};
 use super::line_extent::Extent;
 use super::nodes::Nodes;
 use super::operator_actions::Actions;
-use crate::plan::{Plan, output_pattern};
+use crate::plan::output_pattern;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Faults {
@@ -23,8 +23,6 @@ pub(super) struct Faults {
     lasting: BTreeMap<usize, ScheduledFault>,
     /// The nodes whose moments do not count for now.
     spared: Vec<NodeId>,
-    /// Only services are ever spared.
-    has_services: bool,
 }
 
 /// A fault that waits for a moment.
@@ -48,10 +46,6 @@ impl PendingTrigger {
 }
 
 impl Faults {
-    pub(super) fn new(plan: &Plan) -> Faults {
-        Faults { has_services: plan.has_services(), ..Faults::default() }
-    }
-
     pub(super) fn begin_or_wait(
         &mut self,
         cx: &mut Context<'_>,
@@ -84,9 +78,6 @@ impl Faults {
 
     /// Follows each event, since any may begin or end the start of a service.
     pub(super) fn note_spared(&mut self, cx: &mut Context<'_>, nodes: &Nodes) {
-        if !self.has_services {
-            return;
-        }
         let spared = Vec::from_iter(cx.plan.node_ids().filter(|id| nodes.is_spared_now(cx, *id)));
         if spared != self.spared {
             self.spared = spared;
@@ -167,7 +158,7 @@ impl Faults {
         &mut self,
         cx: &mut Context<'_>,
         nodes: &mut Nodes,
-        clients: &mut Clients,
+        clients: &mut dyn Clients,
         number: usize,
     ) -> RunResult {
         let Some(planned) = self.lasting.remove(&number) else { return Ok(()) };
@@ -181,7 +172,7 @@ impl Faults {
         &mut self,
         cx: &mut Context<'_>,
         nodes: &mut Nodes,
-        clients: &mut Clients,
+        clients: &mut dyn Clients,
     ) -> RunResult {
         self.drop_waiting(cx);
         self.end_all(cx, nodes, clients)?;
@@ -195,7 +186,7 @@ impl Faults {
         &mut self,
         cx: &mut Context<'_>,
         nodes: &mut Nodes,
-        clients: &mut Clients,
+        clients: &mut dyn Clients,
     ) -> RunResult {
         while let Some(number) = self.lasting.keys().next() {
             self.end(cx, nodes, clients, *number)?;

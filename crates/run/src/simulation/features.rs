@@ -21,12 +21,10 @@ pub(super) fn collect(cx: &mut Context<'_>, common: Arc<BTreeSet<u64>>) {
     cx.kernel.world.features.is_on = true;
     let machines = NodeId(cx.plan.tested_machines());
     if cx.plan.machines.coverage {
-        let lines = LineWatch::new(&cx.plan.directory, Arc::clone(&common), machines);
+        let lines = LineWatch::new(&cx.plan.project.directory, Arc::clone(&common), machines);
         cx.supervisor.breakpoints().watch_lines(Some(lines));
     }
-    // Setting a breakpoint in each block of a large binary takes longer than most tests. Their
-    // features are the orders of their accesses.
-    if cx.plan.test.is_some() {
+    if !cx.rules.tracks_progress {
         return;
     }
     let watch = CodeWatch { common, machines, programs: Default::default() };
@@ -45,7 +43,7 @@ pub(super) fn note_start(cx: &mut Context<'_>) {
 
 /// Notes how much the clients have done, and how old the run is, at this time of the plan.
 pub(super) fn note_work_and_age(cx: &mut Context<'_>, plan_time: WorldTime) {
-    if cx.kernel.world.features.is_on && cx.phase() == Phase::Faults && cx.plan.test.is_none() {
+    if cx.kernel.world.features.is_on && cx.phase() == Phase::Faults && cx.rules.tracks_progress {
         let seconds = plan_time.as_nanos() / 1_000_000_000;
         let work =
             cx.plan.clients.has_history().then_some((FeatureKind::Work, cx.history.operations));

@@ -7,11 +7,11 @@ use quorate_engine::trace::TraceEvent;
 use quorate_history::{History, ReadError};
 use serde_json::{Map, Value, json};
 
-use crate::maelstrom::{EdnHistory, HISTORY_FILE};
 use crate::plan::Plan;
+use crate::workloads::maelstrom::{EdnHistory, HISTORY_FILE};
 
 #[derive(Clone, Debug)]
-pub(super) struct HistoryLines {
+pub(crate) struct HistoryLines {
     header: String,
     events: String,
     pub(super) operations: u64,
@@ -21,8 +21,8 @@ pub(super) struct HistoryLines {
 
 impl HistoryLines {
     pub(super) fn new(plan: &Plan) -> HistoryLines {
-        let (level, clients) = match &plan.maelstrom {
-            Some(maelstrom) => (maelstrom.consistency, maelstrom.concurrency.into()),
+        let (level, clients) = match plan.front_end.simulated_clients() {
+            Some(clients) => (clients.consistency, clients.count.into()),
             None => (plan.clients.consistency, (plan.world.nodes.len() - plan.nodes.len()) as u64),
         };
         let edn = plan.maelstrom_workload().map(|it| EdnHistory::new(it, level, clients));
@@ -48,7 +48,7 @@ impl HistoryLines {
     }
 
     /// Adds an event that has its type, and its operation, result or error.
-    pub(super) fn push(
+    pub(crate) fn push(
         &mut self,
         time: WorldTime,
         client: u64,

@@ -12,21 +12,21 @@ use crate::failures::early_exit::LastLines;
 const MAX_SILENCE: Nanos = Nanos::from_millis(500);
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Jobs {
+pub(crate) struct Jobs {
     running: BTreeMap<JobId, Job>,
     /// Those that have just ended. The kernel may still have lines of theirs.
     ended: BTreeMap<JobId, Job>,
     /// The machines on which a job has ever run.
     used_machines: BTreeSet<NodeId>,
     pub(super) output: MachineOutput,
-    /// All lines of a test's command, from which its results are read.
-    pub(super) test_output: Vec<String>,
+    /// All lines, if the rules ask for them.
+    pub(crate) kept_output: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Job {
+pub(crate) struct Job {
     pub(super) node: NodeId,
-    pub(super) role: Role,
+    pub(crate) role: Role,
     pub(super) last_lines: LastLines,
     pub(super) last_line_at: WorldTime,
     /// Whether a look at its unfinished lines is scheduled.
@@ -36,7 +36,7 @@ pub(super) struct Job {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Role {
+pub(crate) enum Role {
     Prepare,
     /// Has the program's position among those of its node.
     Program(usize),
@@ -53,15 +53,15 @@ pub(super) enum Role {
     /// Has the command's position in the template.
     Template(usize),
     Action,
-    /// The command of a test.
-    Test,
+    /// A command that the front end starts and judges itself.
+    Own,
     HealthCheck,
     /// Has the command's position among those of the hook.
     Hook(Hook, usize),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Hook {
+pub(crate) enum Hook {
     PostStart,
     PreStop,
 }
@@ -135,7 +135,7 @@ impl Jobs {
     }
 
     /// The job that has a role on a machine.
-    pub(super) fn with_role(&self, node: NodeId, role: Role) -> Option<JobId> {
+    pub(crate) fn with_role(&self, node: NodeId, role: Role) -> Option<JobId> {
         self.iter().find(|(_, job)| job.node == node && job.role == role).map(|(id, _)| id)
     }
 
@@ -153,7 +153,7 @@ impl Jobs {
             Role::Program(_) => {
                 self.find(|job| job.node == node && matches!(job.role, Role::Program(_))).is_none()
             }
-            Role::Client(_) | Role::Test => true,
+            Role::Client(_) | Role::Own => true,
             Role::Driver
             | Role::Entrypoint { .. }
             | Role::Template(_)

@@ -34,15 +34,14 @@ pub(super) type SharedTurns = Rc<RefCell<EndlessTurns>>;
 pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
     let plan = Arc::clone(plan);
     let result = match mode {
-        // Maelstrom's figures are those of whole runs, so its runs have no past in common.
-        RunMode::FromCheckpoint { common } if plan.maelstrom.is_none() => {
+        RunMode::FromCheckpoint { common } if !plan.needs_whole_run() => {
             with_checkpoints(move |checkpoints| {
                 attempts_with(checkpoints, &plan, |checkpoints, turns| {
                     from_checkpoint(&plan, common.clone(), checkpoints, turns)
                 })
             })
         }
-        RunMode::Candidate { best, last_stage } if plan.maelstrom.is_none() => {
+        RunMode::Candidate { best, last_stage } if !plan.needs_whole_run() => {
             with_checkpoints(move |checkpoints| {
                 checkpoints.keep_only_for([&best, &plan]);
                 attempts_with(checkpoints, &plan, |checkpoints, turns| {
@@ -53,7 +52,7 @@ pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
         RunMode::FromCheckpoint { .. } | RunMode::Candidate { .. } => {
             on_own_thread(move || from_start(&plan, false, None))
         }
-        RunMode::Traced { checkpoint_times } if plan.maelstrom.is_none() => {
+        RunMode::Traced { checkpoint_times } if !plan.needs_whole_run() => {
             with_checkpoints(move |checkpoints| traced(&plan, &checkpoint_times, checkpoints))
         }
         RunMode::Traced { .. } => on_own_thread(move || from_start(&plan, true, None)),

@@ -12,11 +12,10 @@
 //! | this one, `outcome` | advance the run from event to event, and conclude it |
 //! | `dispatch` | hands each event to the part that it is for |
 //! | `phases`, `timeline` | lead from the start through the faults to the last check |
-//! | `test_run`, `test_verdict`, `test_hang` | take their place for the command of a test |
+//! | `lifecycle`, `rules` | what the front end decides on that way, and before it |
 //! | `output_lines` | logs what the jobs print, with or without a newline |
 //! | `faults` | the faults that wait for a moment, and those that last |
 //! | `quiet_periods` | stops the faults for a time, when a program asks for that |
-//! | `speed` | keeps the machines of services fast before and after the faults |
 //! | `set_aside` | counts the known failures, and lets the run go on after them |
 //! | `operator_actions` | the actions and procedures that are under way |
 //! | `nodes` | the nodes' programs: their starts, their readiness and their ends |
@@ -37,6 +36,7 @@ mod history;
 mod job_process;
 mod jobs;
 mod launch;
+mod lifecycle;
 mod line_extent;
 mod machine_output;
 mod nodes;
@@ -46,12 +46,9 @@ mod output_lines;
 mod parts;
 mod phases;
 mod quiet_periods;
+mod rules;
 mod set_aside;
-mod speed;
 mod strace;
-mod test_hang;
-mod test_run;
-mod test_verdict;
 mod threads;
 mod timeline;
 mod unmet_requests;
@@ -61,36 +58,37 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_engine::{EventQueue, Nanos, NodeConfig, NodeId, NoiseSeed, WorldTime};
+use quorate_engine::{EventQueue, NodeConfig, NodeId, NoiseSeed, WorldTime};
 use quorate_history::Error;
 use quorate_linux::kernel::{Config, Kernel, MachineConfig};
 use quorate_linux::supervisor::Supervisor;
 pub(crate) use quorate_linux::supervisor::{coverage_of, source_coverage};
 
-use self::agenda::{Phase, ScheduledEvent};
-use self::context::{Checks, Context, RunResult};
+pub(crate) use self::agenda::{ClientEvent, Phase, ScheduledEvent};
+pub(crate) use self::clients::{Clients, Report};
+pub(crate) use self::command_execution::is_exec_failure;
+use self::context::Checks;
+pub(crate) use self::context::{Context, RunResult};
 use self::dispatch::Dispatcher;
 use self::history::HistoryLines;
 pub(crate) use self::job_process::{end_job_process, run_in_job_process};
 pub use self::job_process::{serve_as_job, use_job_processes};
-use self::jobs::Jobs;
+pub(crate) use self::jobs::{Job, Jobs, Role};
 pub(crate) use self::launch::{simulate, trial};
 pub use self::launch::{try_check_machine, try_debug};
+pub(crate) use self::lifecycle::{Lifecycle, RecordedRun, RunSetup};
+pub(crate) use self::nodes::Nodes;
 pub(crate) use self::outcome::Run;
-use self::parts::Parts;
+pub(crate) use self::parts::Parts;
 use self::phases::Phases;
+pub(crate) use self::rules::{Rules, step_budget};
 pub use self::strace::try_strace;
 pub(crate) use self::threads::{checkpoints_of, drop_checkpoints};
 use self::timeline::Planned;
-use crate::failures::early_exit::EarlyExit;
+pub(crate) use self::timeline::Timeline;
 use crate::plan::Plan;
 use crate::plan::run_mode::Stage;
 
-/// A run may have this many steps, and as many more for each second in which faults strike.
-const STEP_BUDGET: u64 = 5_000_000;
-const STEPS_PER_SECOND: u64 = 250_000;
-/// A test gets these for each second of its timeout instead, which is far longer than it should run.
-const TEST_STEPS_PER_SECOND: u64 = 2_000;
 /// Each time after this many steps a run may take a checkpoint.
 const PAUSE_STEPS: u64 = 200;
 
@@ -112,6 +110,7 @@ struct Simulation<'a> {
 /// All of a run but its real processes. A checkpoint has a clone of it.
 #[derive(Clone)]
 struct State {
+    rules: Rules,
     kernel: Kernel,
     phase: Phase,
     quiet_until: WorldTime,
@@ -125,10 +124,11 @@ struct State {
 
 impl<'a> Simulation<'a> {
     fn new(plan: &'a Plan, is_traced: bool) -> io::Result<Simulation<'a>> {
-        let mut kernel = Kernel::new(kernel_config(plan, is_traced)?);
-        // No disk of a test fails, but its threads may race for any file.
-        kernel.world.trace.has_all_files = plan.test.is_some();
+        let RunSetup { lifecycle, clients, rules } = plan.front_end.set_up(plan);
+        let mut kernel = Kernel::new(kernel_config(plan, &rules, is_traced)?);
+        kernel.world.trace.has_all_files = rules.traces_all_files;
         let state = State {
+            rules,
             kernel,
             phase: Phase::Starting,
             quiet_until: WorldTime::ZERO,
@@ -136,8 +136,8 @@ impl<'a> Simulation<'a> {
             jobs: Jobs::default(),
             history: HistoryLines::new(plan),
             checks: Checks::new(plan),
-            parts: Parts::new(plan),
-            phases: Phases::new(),
+            parts: Parts::new(plan, clients),
+            phases: Phases::new(lifecycle),
         };
         Simulation::with_state(plan, state)
     }
@@ -171,7 +171,7 @@ impl<'a> Simulation<'a> {
     }
 
     fn go_until(&mut self, until: WorldTime, pause: Pause<'_>) -> RunResult {
-        let budget = step_budget(self.plan);
+        let budget = self.state.rules.max_steps;
         if self.plan.branches.is_empty() {
             self.collect_features();
         }
@@ -201,14 +201,8 @@ impl<'a> Simulation<'a> {
                 self.dispatcher().handle_planned(entry)?;
             } else if let Some((_, event)) = agenda.pop_until(kernel.now()) {
                 self.dispatcher().handle_scheduled(event)?;
-            } else if kernel.world.steps >= budget && self.plan.test.is_some() {
-                let limit = format!("{budget} system calls");
-                return Err(test_run::hang(&limit));
             } else if kernel.world.steps >= budget {
-                let text = format!(
-                    "the programs have made more than {budget} system calls, and the run is not over"
-                );
-                return Err(EarlyExit::Storm(text));
+                return Err(self.state.phases.lifecycle.judge_runaway(budget));
             } else if kernel.world.steps >= timeline.last_step() {
                 self.dispatcher().handle_planned(Planned::End)?;
             } else {
@@ -230,10 +224,21 @@ impl<'a> Simulation<'a> {
     }
 
     fn dispatcher(&mut self) -> Dispatcher<'_> {
-        let State { kernel, phase, quiet_until, agenda, jobs, history, checks, parts, phases } =
-            &mut self.state;
+        let State {
+            rules,
+            kernel,
+            phase,
+            quiet_until,
+            agenda,
+            jobs,
+            history,
+            checks,
+            parts,
+            phases,
+        } = &mut self.state;
         let cx = Context {
             plan: self.plan,
+            rules,
             supervisor: &mut self.supervisor,
             kernel,
             phase,
@@ -254,27 +259,17 @@ impl State {
     }
 }
 
-fn step_budget(plan: &Plan) -> u64 {
-    let steps_in = |time: Nanos, rate: u64| rate.saturating_mul(time.as_millis()) / 1000;
-    STEP_BUDGET.saturating_add(match &plan.test {
-        Some(test) => steps_in(test.timeout, TEST_STEPS_PER_SECOND),
-        None => steps_in(plan.world.fault_time.saturating_add(plan.settle), STEPS_PER_SECOND),
-    })
-}
-
-fn kernel_config(plan: &Plan, is_traced: bool) -> io::Result<Config> {
+fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Config> {
     let machine = |(clock, node): (&NodeConfig, NodeId)| {
-        let image = plan.image_of(node).map(|image| image.open(&plan.directory));
+        let image = plan.image_of(node).map(|image| image.open(&plan.project.directory));
         Ok(MachineConfig {
             name: plan.name_of(node),
             address: plan.address_of(node),
             clock: clock.clone(),
-            container: plan.container_of(node).map(|it| it.machine_in(&plan.directory)),
+            container: plan.container_of(node).map(|it| it.machine_in(&plan.project.directory)),
             image: image.transpose().map_err(io::Error::other)?,
         })
     };
-    // A test without hooks is to run at its full speed.
-    let reports_lines = plan.machines.coverage && (plan.test.is_none() || plan.machines.hooks);
     Ok(Config {
         seed: NoiseSeed(plan.world.noise_seed.0),
         machines: plan
@@ -295,18 +290,18 @@ fn kernel_config(plan: &Plan, is_traced: bool) -> io::Result<Config> {
         memory_bytes: plan.machines.memory_bytes,
         loss_seed: plan.machines.loss_seed,
         user: plan.machines.user,
-        scheduling: plan.scheduling,
-        computing_threads: plan.computing_threads.clone(),
+        scheduling: plan.threads.scheduling,
+        computing_threads: plan.threads.computing.clone(),
         polling_takes_time: plan.machines.polling_takes_time,
         like_containers: plan.machines.like_containers,
         processors: plan.machines.processors,
         start_date: plan.machines.start_date,
         has_hooks: plan.machines.hooks,
-        covered_machines: NodeId(if reports_lines { plan.tested_machines() } else { 0 }),
+        covered_machines: NodeId(if rules.reports_lines { plan.tested_machines() } else { 0 }),
         samples_coverage: plan.machines.samples_coverage,
         sdk_files: plan.machines.sdk_files.then_some(quiet_periods::SDK_FILES),
         view: plan.host_view()?,
-        host: plan.host.clone(),
+        host: plan.project.host.clone(),
         is_traced,
     })
 }

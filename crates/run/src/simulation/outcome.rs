@@ -15,11 +15,11 @@ use quorate_linux::supervisor::Supervisor;
 use super::agenda::Phase;
 use super::context::RunResult;
 use super::jobs::Jobs;
+use super::lifecycle::RecordedRun;
 use super::machine_output::MachineOutput;
-use super::{Simulation, State, features, set_aside, test_hang, unmet_requests};
+use super::{Simulation, State, features, set_aside, unmet_requests};
 use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::failures::known_failures::FailureNames;
-use crate::failures::test_marks::FAILED_PREFIX;
 use crate::plan::Plan;
 use crate::plan::run_mode::Stage;
 
@@ -51,16 +51,6 @@ impl Run {
         };
         self.stalled.iter().map(named).collect()
     }
-
-    /// Adds the errors that the nodes have printed, and the lines about unmet requests, to its
-    /// failure, whatever the kind of that is.
-    fn with_errors(mut self, unmet: &str, plan: &Plan, output: &MachineOutput) -> Run {
-        if let Some(failure) = self.outcome.failure.as_ref().filter(|_| plan.test.is_none()) {
-            self.outcome.add_to_message(&output.errors_beside(plan, &failure.message));
-        }
-        self.outcome.add_to_message(unmet);
-        self
-    }
 }
 
 /// Leaves the nodes' files in `folder`, if there is one. The error says why the plan cannot be run.
@@ -70,7 +60,8 @@ pub(super) fn conclude(
     folder: Option<&Path>,
 ) -> Result<Run, Error> {
     let Simulation { plan, state, supervisor, .. } = simulation;
-    let State { mut kernel, phase, mut jobs, history, mut checks, parts, phases, .. } = state;
+    let State { rules, mut kernel, phase, mut jobs, history, mut checks, parts, phases, .. } =
+        state;
     // On an early return too, the processes end before their kernel does.
     let mut supervisor = supervisor;
     // Whatever the end of a cancelled run looks like, it says nothing about the programs.
@@ -91,9 +82,8 @@ pub(super) fn conclude(
     // The budget of steps depends on `settle`.
     outcome.has_ended_early = phase <= Phase::Healed && !matches!(ended, Err(EarlyExit::Storm(_)));
     outcome.has_crashed = ended.as_ref().is_err_and(EarlyExit::is_crash);
-    let is_hang = matches!(ended, Err(EarlyExit::TestHangs(_)));
     let failure = ended.err().map_or(Ok(None), EarlyExit::into_failure);
-    let unmet = unmet_requests::lines(plan, &kernel.world.unmet_requests);
+    let unmet = unmet_requests::lines(plan, &rules, &kernel.world.unmet_requests);
     let mut failure = failure.map_err(|error| with_output(error, &unmet, plan, &jobs.output))?;
     let core_files = match folder {
         Some(folder) => {
@@ -107,13 +97,17 @@ pub(super) fn conclude(
     let lost = parts.nodes.lost_count();
     kernel.world.faults.count_name(STAYED_DOWN, lost);
     record_kernel(plan, &mut kernel, &mut outcome);
-    checks.marks.extend(unmet_requests::marks(plan, &kernel.world.unmet_requests));
-    if let Some(hang) = failure.as_mut().filter(|_| is_hang) {
-        let test = test_hang::examine(plan, &mut supervisor, &mut kernel, &jobs.test_output, hang);
-        checks.marks.extend(test.map(|name| (format!("{FAILED_PREFIX}{name}"), 1)));
-        if supervisor.is_cancelled() {
-            return Err(cancelled());
-        }
+    checks.marks.extend(unmet_requests::marks(plan, &rules, &kernel.world.unmet_requests));
+    phases.lifecycle.examine(RecordedRun {
+        plan,
+        supervisor: &mut supervisor,
+        kernel: &mut kernel,
+        jobs: &jobs,
+        marks: &mut checks.marks,
+        failure: failure.as_mut(),
+    });
+    if supervisor.is_cancelled() {
+        return Err(cancelled());
     }
     let known = failure.take_if(|failure| set_aside::count(plan, &mut checks.marks, failure));
     let names = failure.as_ref().map(FailureNames::of);
@@ -142,7 +136,7 @@ pub(super) fn conclude(
         false => kernel.now() + Nanos::from_millis(1),
     };
     let fault_time = phases.timeline.plan_time(end).since(WorldTime::ZERO);
-    if phase >= Phase::Faults {
+    if phase >= Phase::Faults && rules.needs_faults {
         outcome.new_fault_time = new_fault_time(plan, phases.timeline.plan_time(end));
     }
     outcome.inherited = phases.timeline.inherited;
@@ -159,20 +153,21 @@ pub(super) fn conclude(
         outcome.empty.get_or_insert(NO_CHECK);
     }
     if known.is_some() {
-        set_aside::excuse_early_end(plan, phase, &mut outcome);
+        set_aside::excuse_early_end(plan, &rules, phase, &mut outcome);
     }
     set_aside::conclude(plan, names, &mut outcome);
     let stage = phase.stage();
     let faults_began = phases.timeline.began;
     outcome.schedule_began = faults_began;
-    let run = Run { outcome, core_files, stage, faults_began, fault_time, stalled, hits };
-    Ok(run.with_errors(&unmet, plan, &jobs.output))
+    phases.lifecycle.conclude(plan, &jobs, &mut outcome);
+    outcome.add_to_message(&unmet);
+    Ok(Run { outcome, core_files, stage, faults_began, fault_time, stalled, hits })
 }
 
-/// The time from the plan's last branch until the faults have ended. Tests and soak runs have none.
+/// The time from the plan's last branch until the faults have ended. Soak runs have none.
 fn new_fault_time(plan: &Plan, end: WorldTime) -> Nanos {
     let last = plan.branches.last();
-    if plan.test.is_some() || last.is_some_and(|branch| branch.steps.is_some()) {
+    if last.is_some_and(|branch| branch.steps.is_some()) {
         return Nanos::ZERO;
     }
     end.since(last.map_or(WorldTime::ZERO, |branch| branch.at))

@@ -40,8 +40,8 @@ pub(super) fn log_line(
     let output = if stream == OutputStream::Output { Output::Stdout } else { Output::Stderr };
     cx.trace_step(node, Kind::Run, |step| step.output.push(output(line.to_owned())));
     cx.jobs.output.push(node, line, cx.kernel.now());
-    if cx.plan.test.is_some() {
-        cx.jobs.test_output.push(line.to_owned());
+    if cx.rules.keeps_output {
+        cx.jobs.kept_output.push(line.to_owned());
     }
     let job = cx.jobs.running_or_ended(id).expect("the job is known");
     job.last_lines.push(line);
@@ -95,7 +95,7 @@ pub(super) fn log_last_line(
     extent: Extent,
 ) -> RunResult {
     match cx.jobs.running_or_ended(id) {
-        Some(&mut Job { node, role, .. }) if is_log(&parts.clients, role, stream) => {
+        Some(&mut Job { node, role, .. }) if is_log(&*parts.clients, role, stream) => {
             log_line(cx, id, node, stream, line, extent)
         }
         _ => Ok(()),
@@ -182,12 +182,7 @@ fn line_timeout(cx: &Context<'_>) -> Nanos {
 }
 
 /// Whether a job's stream has lines for people, and no protocol.
-fn is_log(clients: &Clients, role: Role, stream: OutputStream) -> bool {
-    !matches!(
-        (stream, role, clients),
-        (OutputStream::Assertions, ..)
-            | (_, Role::HealthCheck, _)
-            | (OutputStream::Output, Role::Program(0), Clients::Maelstrom(_))
-            | (OutputStream::Output, Role::Client(_), Clients::Programs(_))
-    )
+fn is_log(clients: &dyn Clients, role: Role, stream: OutputStream) -> bool {
+    let is_for_clients = stream == OutputStream::Output && clients.read_output_of(role);
+    stream != OutputStream::Assertions && role != Role::HealthCheck && !is_for_clients
 }

@@ -2,6 +2,7 @@
 
 use quorate_engine::NodeId;
 
+use super::agenda::{Phase, ScheduledEvent};
 use super::clients::Clients;
 use super::context::{Context, RunResult};
 use super::faults::{Faults, PendingTrigger};
@@ -9,22 +10,27 @@ use super::nodes::Nodes;
 use super::operator_actions::Actions;
 use crate::plan::Plan;
 
-#[derive(Clone, Debug)]
-pub(super) struct Parts {
-    pub(super) clients: Clients,
+#[derive(Clone)]
+pub(crate) struct Parts {
+    pub(super) clients: Box<dyn Clients>,
     pub(super) nodes: Nodes,
     pub(super) actions: Actions,
     pub(super) faults: Faults,
 }
 
 impl Parts {
-    pub(super) fn new(plan: &Plan) -> Parts {
+    pub(super) fn new(plan: &Plan, clients: Box<dyn Clients>) -> Parts {
         Parts {
-            clients: Clients::of(plan),
+            clients,
             nodes: Nodes::of(plan),
             actions: Actions::default(),
-            faults: Faults::new(plan),
+            faults: Faults::default(),
         }
+    }
+
+    pub(crate) fn start_nodes(&mut self, cx: &mut Context<'_>) -> RunResult {
+        cx.after(cx.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
+        cx.plan.node_ids().try_for_each(|node| self.nodes.start(cx, &mut *self.clients, node))
     }
 
     /// A node has reached a moment, for which faults may have waited.

@@ -2,18 +2,16 @@
 
 use quorate_engine::{Nanos, WorldTime};
 use quorate_linux::kernel::JobId;
-use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::machine_settings::Moment;
 
 use super::agenda::{Phase, ScheduledEvent, ServiceEvent};
-use super::clients::{Clients, Report};
+use super::clients::Report;
 use super::context::{Context, RunResult};
 use super::jobs::Role;
+use super::lifecycle::{Lifecycle, deadlock};
 use super::parts::Parts;
-use super::speed;
 use super::timeline::Timeline;
 use crate::failures::early_exit::{EarlyExit, Symptom};
-use crate::failures::test_marks::NODE_WAS_A_TEST;
 
 /// A server mostly listens before it has made its files.
 const PAUSE_BEFORE_SETUP: Nanos = Nanos::from_millis(200);
@@ -21,8 +19,9 @@ const PAUSE_BEFORE_SETUP: Nanos = Nanos::from_millis(200);
 /// template waits only this long after all services are ready.
 const MAX_WAIT_FOR_SETUP: Nanos = Nanos::from_secs(60);
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) struct Phases {
+    pub(super) lifecycle: Box<dyn Lifecycle>,
     pub(super) timeline: Timeline,
     /// When the faults have ended.
     pub(super) healed: WorldTime,
@@ -31,8 +30,13 @@ pub(super) struct Phases {
 }
 
 impl Phases {
-    pub(super) fn new() -> Phases {
-        Phases { timeline: Timeline::new(), healed: WorldTime::ZERO, setup_deadline: None }
+    pub(super) fn new(lifecycle: Box<dyn Lifecycle>) -> Phases {
+        Phases {
+            lifecycle,
+            timeline: Timeline::new(),
+            healed: WorldTime::ZERO,
+            setup_deadline: None,
+        }
     }
 
     /// Acts on what the clients report.
@@ -83,21 +87,20 @@ impl Phases {
             return self.follow(cx, parts, report);
         }
         let is_overdue = match ended {
-            Phase::Recovery if cx.plan.settle > Nanos::ZERO => cx.phase() <= Phase::Recovery,
+            Phase::Recovery if cx.plan.settling.time > Nanos::ZERO => cx.phase() <= Phase::Recovery,
             Phase::Recovery | Phase::LastReads | Phase::HealthChecks => true,
             _ => false,
         };
-        let are_programs = parts.clients.are_programs();
-        match (ended, cx.phase(), &mut parts.clients) {
+        match (ended, cx.phase(), parts.clients.programs_mut()) {
             (Phase::Starting, Phase::Starting | Phase::Setup, _) => Err(not_ready(cx, parts)),
-            (Phase::Starting, Phase::WarmUp, _) if !are_programs => Err(not_ready(cx, parts)),
+            (Phase::Starting, Phase::WarmUp, None) => Err(not_ready(cx, parts)),
             (Phase::WarmUp, Phase::WarmUp, _) => self.begin_faults(cx, parts),
             (Phase::Settling, Phase::Settling, _) => self.begin_last_reads(cx, parts),
             _ if is_overdue && parts.nodes.has_lost_one() => {
                 *cx.phase = Phase::Over;
                 Ok(())
             }
-            (Phase::LastReads, Phase::LastReads, Clients::Programs(programs))
+            (Phase::LastReads, Phase::LastReads, Some(programs))
                 if !programs.has_waiting_client() =>
             {
                 programs.end_visits();
@@ -111,19 +114,12 @@ impl Phases {
 
     /// A node may have become ready.
     pub(super) fn go_on_if_ready(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
-        parts.nodes.look_at_services(cx, &mut parts.clients)?;
+        parts.nodes.look_at_services(cx, &mut *parts.clients)?;
         let are_ready = parts.nodes.late_one().is_none();
         match cx.phase() {
             Phase::HealthChecks if are_ready => {
                 *cx.phase = Phase::Over;
-                // A workload that has checked nothing is not made up for by these.
-                if !cx.plan.clients.has_commands() {
-                    cx.checks.has_checked = true;
-                    parts.nodes.note_unchecked_services(cx);
-                }
-                if cx.plan.node_ids().all(|id| parts.nodes[id].has_finished()) {
-                    cx.checks.marks.insert(NODE_WAS_A_TEST.to_owned(), 1);
-                }
+                self.lifecycle.end_health_checks(cx, &parts.nodes);
                 Ok(())
             }
             Phase::Starting if are_ready && !self.waits_for_setup(cx, parts) => {
@@ -149,7 +145,7 @@ impl Phases {
     }
 
     pub(super) fn begin_setup(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
-        match &cx.plan.setup {
+        match &cx.plan.workload.setup {
             Some(command) => {
                 cx.start_job(cx.plan.machine_of_checks(), Role::Setup, command, 0).map(drop)
             }
@@ -165,9 +161,9 @@ impl Phases {
         parts: &mut Parts,
         job: JobId,
     ) -> RunResult {
-        match (cx.jobs.get_mut(job).map(|job| &mut job.role), &mut parts.clients) {
+        match (cx.jobs.get_mut(job).map(|job| &mut job.role), parts.clients.drivers_mut()) {
             (Some(Role::Setup), _) => self.begin_warm_up(cx, parts),
-            (Some(Role::Entrypoint { is_ready }), Clients::Drivers(drivers)) => {
+            (Some(Role::Entrypoint { is_ready }), Some(drivers)) => {
                 *is_ready = true;
                 let report = drivers.run_first_command(cx)?;
                 self.follow(cx, parts, report)
@@ -196,27 +192,27 @@ impl Phases {
     }
 
     fn begin_faults(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
-        *cx.phase = Phase::Faults;
-        speed::follow_plan(cx);
+        self.lifecycle.begin_faults(cx);
         cx.note(|| {
             "nodes and clients are ready: the times in the repro file count from here".to_owned()
         });
-        cx.kernel.world.features.faults_began = Some(cx.now());
-        self.timeline.begin(cx.plan, cx.now());
+        self.timeline.begin(cx);
         parts.clients.begin_faults(cx)
     }
 
     pub(super) fn end_faults(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
-        *cx.phase = Phase::Healed;
-        speed::make_ordinary(cx);
-        self.healed = cx.now();
         self.timeline.end();
-        cx.kernel.world.features.is_healed = true;
         cx.supervisor.breakpoints().stalls.end();
+        if !self.lifecycle.end_faults(cx) {
+            return Ok(());
+        }
+        *cx.phase = Phase::Healed;
+        self.healed = cx.now();
+        cx.kernel.world.features.is_healed = true;
         parts.clients.end_faults(cx);
         cx.after(cx.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::Recovery));
         parts.nodes.check_services_again(cx);
-        parts.faults.heal(cx, &mut parts.nodes, &mut parts.clients)?;
+        parts.faults.heal(cx, &mut parts.nodes, &mut *parts.clients)?;
         self.shorten_recovery(cx, parts);
         Ok(())
     }
@@ -245,8 +241,8 @@ impl Phases {
 
     /// All clients have done what the phase asks of them.
     fn end_round(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
-        let are_programs = parts.clients.are_programs();
-        let settle = cx.plan.settle;
+        let are_programs = parts.clients.programs_mut().is_some();
+        let settle = cx.plan.settling.time;
         match cx.phase() {
             // No client's request has shown that the nodes are back, so the run waits for them.
             Phase::Recovery if !are_programs && parts.nodes.late_one().is_some() => {}
@@ -286,14 +282,14 @@ impl Phases {
 
     fn begin_check(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
         parts.nodes.require_servers(cx)?;
-        let Some(command) = &cx.plan.check else { return self.begin_health_checks(cx, parts) };
+        let Some(command) = &cx.plan.criteria.check else { return self.finish(cx, parts) };
         *cx.phase = Phase::Check;
         cx.kernel.end_confinement(cx.plan.machine_of_checks());
         cx.start_job(cx.plan.machine_of_checks(), Role::Check, command, 0).map(drop)
     }
 
-    /// The command of a test has succeeded.
-    pub(super) fn end_test(&mut self, cx: &mut Context<'_>) {
+    /// The front end has seen the run pass.
+    pub(super) fn end_early(&mut self, cx: &mut Context<'_>) {
         *cx.phase = Phase::Over;
         self.healed = cx.now();
     }
@@ -301,25 +297,19 @@ impl Phases {
     /// The plan's `check` has succeeded.
     pub(super) fn end_check(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
         cx.checks.has_checked = true;
-        self.begin_health_checks(cx, parts)
+        self.finish(cx, parts)
     }
 
-    fn begin_health_checks(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
-        if !cx.plan.has_services() {
-            *cx.phase = Phase::Over;
-            return Ok(());
-        }
-        *cx.phase = Phase::HealthChecks;
-        cx.after(cx.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::HealthChecks));
-        parts.nodes.check_services_again(cx);
-        self.go_on_if_ready(cx, parts)
+    fn finish(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        self.lifecycle.finish(cx, &mut parts.nodes);
+        if cx.phase() == Phase::Over { Ok(()) } else { self.go_on_if_ready(cx, parts) }
     }
 }
 
 /// Whether the clients have had a wrong answer, which no settling can put right. Only a plain model can
 /// tell that early: a workload's checker may miss an element that the last reads would still return.
 fn has_failed_already(cx: &Context<'_>) -> bool {
-    cx.plan.settles_only_if_valid && cx.plan.clients.workload.is_none() && cx.history.is_invalid()
+    cx.plan.settling.only_if_valid && cx.plan.clients.workload.is_none() && cx.history.is_invalid()
 }
 
 /// How much longer a phase may take whose usual time is over. A template's commands have a time of
@@ -331,7 +321,7 @@ fn extension(cx: &Context<'_>, parts: &Parts, ended: Phase) -> Option<Nanos> {
         _ if nodes.has_lost_one() => return None,
         Phase::Starting if cx.phase() < Phase::Faults => cx.plan.machines.start_timeout,
         Phase::Recovery | Phase::LastReads => cx.plan.machines.recovery_timeout,
-        Phase::Settling => cx.plan.settle,
+        Phase::Settling => cx.plan.settling.time,
         _ => return None,
     };
     let is_cluster_late = cx.phase() == Phase::Healed || nodes.late_one().is_some();
@@ -345,7 +335,7 @@ fn extension(cx: &Context<'_>, parts: &Parts, ended: Phase) -> Option<Nanos> {
 fn not_ready(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
     let Parts { nodes, clients, .. } = parts;
     let (what, lines) = match (nodes.late_one(), clients.unfinished_command(cx)) {
-        (Some(id), _) if cx.phase() == Phase::Starting => nodes.lateness(cx, clients, id),
+        (Some(id), _) if cx.phase() == Phase::Starting => nodes.lateness(cx, &**clients, id),
         (_, Some((command, lines))) => (format!("{command} has not let the test begin"), lines),
         _ => {
             let setup = cx.jobs.find(|job| job.role == Role::Setup);
@@ -355,18 +345,10 @@ fn not_ready(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
     };
     let timeout = clients.exceeded_timeout(cx).unwrap_or(cx.plan.machines.start_timeout);
     let ended = nodes.failed_processes(cx);
-    let advice = match clients {
-        Clients::Maelstrom(_) => "",
-        _ if cx.plan.has_services() => {
-            "\n  No fault was injected yet. If all runs fail like this, correct the service, or raise \
-             `start_timeout`."
-        }
-        _ => {
-            "\n  No fault was injected yet. If all runs fail like this, correct the cluster file, \
-             or raise its `start_timeout`."
-        }
-    };
-    let text = format!("{what} within {timeout}{lines}{ended}{advice}");
+    let mut text = format!("{what} within {timeout}{lines}{ended}");
+    if let Some(remedy) = cx.rules.remedy_for_start {
+        text += &format!("\n  No fault was injected yet. If all runs fail like this, {remedy}.");
+    }
     EarlyExit::NotReady(Symptom::new(text).on(nodes.late_one()))
 }
 
@@ -377,7 +359,7 @@ fn no_recovery(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
     };
     let timeout = parts.clients.exceeded_timeout(cx).unwrap_or(cx.plan.machines.recovery_timeout);
     let ended = parts.nodes.failed_processes(cx);
-    let is_late = cx.phase() > Phase::Recovery && cx.plan.settle > Nanos::ZERO;
+    let is_late = cx.phase() > Phase::Recovery && cx.plan.settling.time > Nanos::ZERO;
     let since = if is_late { "the cluster had settled" } else { "the faults had ended" };
     let text = format!("{timeout} after {since}, {what}{lines}{ended}");
     let halfway = cx.now().as_nanos().saturating_sub(timeout.as_nanos() / 2);
@@ -400,22 +382,13 @@ fn awaited(cx: &Context<'_>, parts: &Parts) -> RunResult<(String, String)> {
     } else if cx.phase() == Phase::Check {
         Ok(("`check` had not ended".to_owned(), String::new()))
     } else if let (Phase::HealthChecks, Some(late)) = (cx.phase(), nodes.late_one()) {
-        Ok(nodes.lateness(cx, clients, late))
-    } else if let (Clients::Maelstrom(_), Some(late)) = (clients, nodes.late_one()) {
+        Ok(nodes.lateness(cx, &**clients, late))
+    } else if let Some(late) = nodes.late_one().filter(|_| cx.rules.nodes_serve_on_stdio) {
         // A node that is not set up gets no requests, so its clients can say nothing about it.
-        Ok(nodes.lateness(cx, clients, late))
+        Ok(nodes.lateness(cx, &**clients, late))
     } else if let Some(unfinished) = clients.unfinished(cx)? {
         Ok(unfinished)
     } else {
-        Ok(nodes.lateness(cx, clients, nodes.late_one().expect("the run would go on")))
+        Ok(nodes.lateness(cx, &**clients, nodes.late_one().expect("the run would go on")))
     }
-}
-
-/// `what` is the rest of a sentence about the threads.
-pub(super) fn deadlock(cx: &Context<'_>, threads: &[ThreadId], what: &str) -> Symptom {
-    let process = &cx.kernel.processes[cx.kernel.processes[threads[0]].process];
-    let node = cx.plan.name_of(process.node);
-    let stacks = cx.supervisor.stacks(cx.kernel, threads);
-    let text = format!("{} threads of `{}` on {node} {what}{stacks}", threads.len(), process.name);
-    Symptom::new(text).on([process.node])
 }

@@ -40,7 +40,7 @@ pub(super) fn begin(cx: &mut Context<'_>, parts: &mut Parts, lasts: Nanos) -> Ru
     cx.count("quiet_period", 1);
     cx.note(|| format!("no faults are injected for {lasts}, as a program has asked"));
     release_nodes(cx);
-    parts.faults.end_all(cx, &mut parts.nodes, &mut parts.clients)
+    parts.faults.end_all(cx, &mut parts.nodes, &mut *parts.clients)
 }
 
 pub(super) fn handle_end(cx: &mut Context<'_>, parts: &Parts) {

@@ -6,10 +6,11 @@ use quorate_engine::campaign::{ClassifiedFailure, FailureKind, Outcome};
 
 use super::agenda::Phase;
 use super::context::{Context, RunResult, known_mark};
+use super::rules::Rules;
 use crate::failures::early_exit::EarlyExit;
 use crate::failures::known_failures::FailureNames;
-use crate::maelstrom::Workload;
 use crate::plan::Plan;
+use crate::workloads::maelstrom::Workload;
 
 /// Why a run is empty that has not got as far as its faults.
 const ENDED_BEFORE_FAULTS: &str = "a known failure ended the run before its faults";
@@ -19,17 +20,23 @@ type Marks = BTreeMap<String, u64>;
 /// Counts a failure under each of its names that the plan knows. Returns whether there is one.
 pub(super) fn count(plan: &Plan, marks: &mut Marks, failure: &ClassifiedFailure) -> bool {
     let names = FailureNames::of(failure);
-    let known = Vec::from_iter(plan.known_failures.iter().filter(|name| names.include(name)));
+    let known =
+        Vec::from_iter(plan.criteria.known_failures.iter().filter(|name| names.include(name)));
     marks.extend(known.iter().map(|name| (known_mark(name), 1)));
     !known.is_empty()
 }
 
 impl Context<'_> {
     /// Ends the run, unless the failure is a known one.
-    pub(super) fn fail_unless_known(&mut self, exit: EarlyExit) -> RunResult {
+    pub(crate) fn fail_unless_known(&mut self, exit: EarlyExit) -> RunResult {
         let Ok(Some(failure)) = exit.clone().into_failure() else { return Err(exit) };
         let occurred = |marks: &Marks| {
-            self.plan.known_failures.iter().filter(|name| marks[&known_mark(name)] > 0).count()
+            self.plan
+                .criteria
+                .known_failures
+                .iter()
+                .filter(|name| marks[&known_mark(name)] > 0)
+                .count()
         };
         let before = occurred(&self.checks.marks);
         if !count(self.plan, &mut self.checks.marks, &failure) {
@@ -45,7 +52,7 @@ impl Context<'_> {
 
 /// Corrects the judgement of a run that a known failure has ended in this phase. Of its history only
 /// a wrong answer counts: answers and final reads may be missing just because the run was cut short.
-pub(super) fn excuse_early_end(plan: &Plan, phase: Phase, outcome: &mut Outcome) {
+pub(super) fn excuse_early_end(plan: &Plan, rules: &Rules, phase: Phase, outcome: &mut Outcome) {
     let has_wrong_answer =
         outcome.failure.as_ref().is_some_and(|it| it.kind == FailureKind::History);
     let lacks_final_reads =
@@ -53,15 +60,14 @@ pub(super) fn excuse_early_end(plan: &Plan, phase: Phase, outcome: &mut Outcome)
     if !has_wrong_answer || lacks_final_reads {
         drop_failure(outcome);
     }
-    outcome.empty = (phase < Phase::Faults && plan.test.is_none()).then_some(ENDED_BEFORE_FAULTS);
+    outcome.empty = (phase < Phase::Faults && rules.needs_faults).then_some(ENDED_BEFORE_FAULTS);
 }
 
 /// Sets the failure of a judged run aside if it is known, and otherwise says how to do that.
 /// `names` are those of a failure that has ended the run.
 pub(super) fn conclude(plan: &Plan, names: Option<FailureNames>, outcome: &mut Outcome) {
     if let Some(names) = names {
-        // The summary of a test has this advice.
-        outcome.advice = plan.test.is_none().then(|| names.advice());
+        outcome.advice = Some(names.advice());
     } else if let Some((failure, signature)) = outcome.failure.clone().zip(outcome.signature()) {
         let failure = failure.in_case(signature.case);
         match count(plan, &mut outcome.marks, &failure) {

@@ -5,11 +5,12 @@ use quorate_engine::campaign::{Inherited, owned_names};
 use quorate_engine::{EventQueue, NodeId, NoiseSeed, Seed, WorldTime};
 use quorate_linux::machine_settings::{Preemption, Stall};
 
+use super::agenda::Phase;
 use super::context::Context;
 use crate::plan::{Branch, Plan};
 
 #[derive(Clone, Debug)]
-pub(super) struct Timeline {
+pub(crate) struct Timeline {
     entries: EventQueue<Planned>,
     /// When the faults have begun. The plan's times count from here.
     pub(super) began: WorldTime,
@@ -53,9 +54,12 @@ impl Timeline {
         }
     }
 
-    pub(super) fn begin(&mut self, plan: &Plan, now: WorldTime) {
-        self.began = now;
-        self.plan_from(plan, WorldTime::ZERO);
+    /// Begins the phase of the faults.
+    pub(crate) fn begin(&mut self, cx: &mut Context<'_>) {
+        *cx.phase = Phase::Faults;
+        cx.kernel.world.features.faults_began = Some(cx.now());
+        self.began = cx.now();
+        self.plan_from(cx.plan, WorldTime::ZERO);
     }
 
     /// Replaces the entries by those of a plan, from one of its times on.
@@ -63,7 +67,7 @@ impl Timeline {
         let branches = plan.branches.iter().map(|it| it.at).zip((0..).map(Planned::Branch));
         let faults = plan.world.faults.iter().map(|it| it.at).zip((0..).map(Planned::Fault));
         let actions = plan.actions.iter().map(|it| it.at).zip((0..).map(Planned::Action));
-        let stalls = plan.stalls.iter().map(|it| it.from).zip((0..).map(Planned::Stall));
+        let stalls = plan.threads.stalls.iter().map(|it| it.from).zip((0..).map(Planned::Stall));
         let entries = std::iter::once((WorldTime::ZERO, Planned::Begin))
             .chain(branches)
             .chain(faults)

@@ -4,35 +4,34 @@ use quorate_engine::NodeId;
 use quorate_engine::campaign::MarkList;
 use quorate_linux::kernel::{RequestKind, UnmetRequest};
 
+use super::rules::Rules;
 use crate::failures::early_exit::quote;
-use crate::failures::test_marks::{WANTED_NETWORK, WANTED_UNSIMULATED_CALL};
 use crate::plan::Plan;
 
 /// A failure's message has the latest so many of each kind.
 const MAX_REQUESTS_IN_MESSAGE: usize = 3;
 
-/// The marks by which the campaign's summary lists them, and a test gets its verdict.
-pub(super) fn marks(plan: &Plan, requests: &[UnmetRequest]) -> Vec<(String, u64)> {
+/// The marks by which the campaign's summary lists them.
+pub(super) fn marks(plan: &Plan, rules: &Rules, requests: &[UnmetRequest]) -> Vec<(String, u64)> {
     let mut marks = Vec::new();
     for UnmetRequest { kind, what, node, program } in requests {
-        let (list, test_mark) = match kind {
-            RequestKind::Host => (MarkList::UNKNOWN_HOSTS, WANTED_NETWORK),
-            RequestKind::Call => (MarkList::UNSIMULATED_CALLS, WANTED_UNSIMULATED_CALL),
+        let list = match kind {
+            RequestKind::Host => MarkList::UNKNOWN_HOSTS,
+            RequestKind::Call => MarkList::UNSIMULATED_CALLS,
         };
-        let entry = format!("{what} ({program}{})", place(plan, *node));
+        let entry = format!("{what} ({program}{})", place(plan, rules, *node));
         marks.push((list.mark(&quote(&entry)), 1));
-        marks.extend(plan.test.is_some().then(|| (test_mark.to_owned(), 1)));
     }
     marks
 }
 
 /// Further lines for the message of a run that has not passed.
-pub(super) fn lines(plan: &Plan, requests: &[UnmetRequest]) -> String {
+pub(super) fn lines(plan: &Plan, rules: &Rules, requests: &[UnmetRequest]) -> String {
     let mut all = Vec::new();
     for kind in [RequestKind::Call, RequestKind::Host] {
         let mut lines = Vec::new();
         for request in requests.iter().rev().filter(|it| it.kind == kind) {
-            let place = place(plan, request.node);
+            let place = place(plan, rules, request.node);
             let sentence = format!("`{}`{place} {}", request.program, request.action());
             let line = format!("\n  Earlier, {}.", quote(&sentence));
             if lines.len() < MAX_REQUESTS_IN_MESSAGE && !lines.contains(&line) {
@@ -45,9 +44,9 @@ pub(super) fn lines(plan: &Plan, requests: &[UnmetRequest]) -> String {
 }
 
 /// The machines of a group ask for the same, as do all clients, so they are named together.
-fn place(plan: &Plan, machine: NodeId) -> String {
+fn place(plan: &Plan, rules: &Rules, machine: NodeId) -> String {
     match plan.nodes.get(machine.index()) {
-        _ if plan.test.is_some() => String::new(),
+        _ if !rules.names_machines => String::new(),
         Some(node) => {
             format!(" on {}", node.group.clone().unwrap_or_else(|| plan.name_of(machine)))
         }

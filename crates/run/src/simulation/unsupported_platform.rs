@@ -11,8 +11,12 @@ use quorate_history::Error;
 use quorate_linux::machine_settings::{ComputingThreads, Stall};
 use quorate_linux::places::LoggedHit;
 
-use crate::Plan;
 use crate::plan::run_mode::{RunMode, Stage};
+use crate::plan::{Plan, Simulated};
+
+impl Simulated for Plan {
+    type Setup = ();
+}
 
 pub(crate) struct Run {
     pub(crate) outcome: Outcome,

@@ -11,7 +11,6 @@ use super::toml_tables::{ClientsTable, ClusterFile, NodeNumber, NodesTable};
 use crate::cluster::{
     Checked, ClientKind, ClientsSpec, Description, Group, HistorySpec, MachinesSpec, require,
 };
-use crate::maelstrom::MaelstromSpec;
 use crate::plan::Protocol;
 use crate::plan::project_folder::resolved;
 use crate::workloads::test_template::Template;
@@ -42,7 +41,6 @@ impl ClusterFile {
         let named = self.group.into_iter().map(|(name, it)| Group { name: Some(name), ..it });
         let nodes = self.nodes;
         Ok(Description {
-            test: None,
             length: self.length.unwrap_or(usual.length),
             time_unit: self.time_unit.unwrap_or(usual.time_unit),
             start_timeout: self.start_timeout.unwrap_or(usual.start_timeout),
@@ -68,7 +66,11 @@ impl ClusterFile {
             },
             groups: nameless.into_iter().chain(named).collect(),
             overrides: self.node.into_iter().map(|(NodeNumber(id), it)| (id, it)).collect(),
-            clients: self.clients.describe(self.maelstrom, self.floors.operations, directory)?,
+            clients: self.clients.describe(
+                self.maelstrom.is_some(),
+                self.floors.operations,
+                directory,
+            )?,
             vary: values_as_text(self.vary)?,
             actions: self.actions,
             faults: self.faults,
@@ -135,14 +137,13 @@ impl NodesTable {
 impl ClientsTable {
     fn describe(
         self,
-        maelstrom: Option<MaelstromSpec>,
+        has_maelstrom: bool,
         floor: Option<u32>,
         directory: &Path,
     ) -> Result<ClientsSpec, Misfit> {
         let has_history = self.model.is_some() || self.workload.is_some();
         require(
-            maelstrom.is_none()
-                || !has_history && self.command.is_none() && self.templates.is_none(),
+            !has_maelstrom || !has_history && self.command.is_none() && self.templates.is_none(),
             "clients",
             "`maelstrom` has clients of its own",
             "leave `clients` out",
@@ -163,9 +164,9 @@ impl ClientsTable {
             self.kind_with_history(history)?
         } else {
             self.refuse_fields_for_histories(floor)?;
-            match maelstrom {
-                Some(spec) => ClientKind::Maelstrom(spec),
-                None => self.kind_without_history(directory)?,
+            match has_maelstrom {
+                true => ClientKind::OfFrontEnd("maelstrom"),
+                false => self.kind_without_history(directory)?,
             }
         };
         let usual = ClientsSpec::default();

@@ -3,6 +3,9 @@
 mod describe;
 mod images;
 mod layout;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod lifecycle;
+mod planner;
 #[cfg(test)]
 pub(crate) mod schema_tests;
 #[cfg(test)]
@@ -11,12 +14,30 @@ mod toml_tables;
 
 use std::path::Path;
 
+use quorate_engine::campaign::Shrinker;
 use quorate_engine::document::{self, DocumentError, Misfit};
 
 pub use self::images::ImageSources;
 pub(crate) use self::toml_tables::ClusterFile;
 use crate::cluster::{Cluster, Description};
 use crate::plan::project_folder::{resolved, way_between};
+use crate::plan::{FrontEnd, Plan, RunSetup};
+use crate::shrinking;
+
+/// Nodes that run commands, and must not end.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct PlainCluster;
+
+impl FrontEnd for PlainCluster {
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    fn set_up(&self, plan: &Plan) -> RunSetup {
+        lifecycle::set_up(plan)
+    }
+
+    fn shrink(&self, shrinker: &mut Shrinker<Plan>) {
+        shrinking::shrink(shrinker, shrinking::reduce_all);
+    }
+}
 
 impl Cluster {
     /// Whether `text` is meant as a cluster file, valid or not.
@@ -61,11 +82,12 @@ impl Cluster {
                 let finder = images.finder(&directory, &file.images)?;
                 description.find_images(&finder, &directory).map_err(Misfit::depending_on_all)?;
             }
-            description.check().map(|()| description)
+            description.check()?;
+            Ok((description, file.planner()?))
         };
         let file = document::read_all(&shown, text, |file| describe(file).map(drop))?;
         // This fails only if the folder of the templates has just changed.
-        let description = describe(&file).map_err(locate)?;
+        let (description, planner) = describe(&file).map_err(locate)?;
         let warnings = description.warnings().into_iter().map(locate).collect();
         let directory = file.directory_from(&folder).map_err(locate)?;
         let file_name = path.file_name().unwrap_or_default();
@@ -73,7 +95,7 @@ impl Cluster {
             Some(_) => way_between(&directory, &folder).join(file_name),
             None => file_name.into(),
         };
-        let mut cluster = Cluster::new(description, text, directory, &way_to_file);
+        let mut cluster = Cluster::new(description, planner, text, directory, &way_to_file);
         cluster.warnings = warnings;
         Ok(cluster)
     }

@@ -15,9 +15,9 @@ use serde_json::{Value, json};
 use super::layout::fields_of;
 use super::toml_tables::ClusterFile;
 use crate::cluster::{Cluster, FaultTables, LINK_FAULTS};
-use crate::maelstrom::Workload;
 use crate::plan::placeholders::NAMES;
 use crate::plan::{OUTPUT, Plan};
+use crate::workloads::maelstrom::Workload;
 
 /// The schema of all that [`ClusterFile`] reads. `root` is where it will stand in its document.
 pub(crate) fn schema_at(root: &str) -> Value {

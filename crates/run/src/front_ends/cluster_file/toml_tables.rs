@@ -17,8 +17,9 @@ use quorate_linux::machine_settings::{FileSystem, User};
 use serde::{Deserialize, Deserializer};
 
 use crate::cluster::{ActionSpec, FaultTables, Group, NodeOverride, TriggeredSpec};
-use crate::maelstrom::{ClientWorkload, MaelstromSpec};
+use crate::front_ends::maelstrom::MaelstromSpec;
 use crate::plan::{NodeProgram, Protocol};
+use crate::workloads::maelstrom::ClientWorkload;
 
 #[derive(Clone, Debug, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

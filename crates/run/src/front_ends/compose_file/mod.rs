@@ -2,6 +2,8 @@
 //! `docs/guides/compose.md` explains it.
 
 mod defaults;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod lifecycle;
 mod networks;
 #[cfg(test)]
 mod schema_tests;
@@ -12,13 +14,38 @@ mod workload;
 use std::path::{Path, PathBuf};
 
 use quorate_compose::{Options, Place, Problem, Project};
+use quorate_engine::campaign::Shrinker;
 use quorate_engine::document::{DocumentError, Location};
 
 use self::services::Services;
 use self::settings::Settings;
 use crate::cluster::{ClientKind, Cluster, Description, require, require_known};
-use crate::front_ends::cluster_file::{ClusterFile, ImageSources};
+use crate::front_ends::cluster_file::{ClusterFile, ImageSources, PlainCluster};
 use crate::plan::project_folder::{resolved, way_between};
+use crate::plan::{FrontEnd, Plan, RunSetup};
+use crate::shrinking;
+
+/// Nodes that live as services. A group of a cluster file does so too, if it runs its image as it is.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct ComposeProject;
+
+impl FrontEnd for ComposeProject {
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    fn set_up(&self, plan: &Plan) -> RunSetup {
+        lifecycle::set_up(plan)
+    }
+
+    fn shrink(&self, shrinker: &mut Shrinker<Plan>) {
+        shrinking::shrink(shrinker, shrinking::reduce_all);
+    }
+
+    fn ext4_setting(&self, plan: &Plan) -> &'static str {
+        match plan.project.cluster_file.as_ref().is_some_and(|name| !name.ends_with(".toml")) {
+            true => "`nodes: {file_system: ext4}` under x-quorate",
+            false => PlainCluster.ext4_setting(plan),
+        }
+    }
+}
 
 /// What `docker compose` would be told on its command line.
 #[derive(Clone, Copy, Debug, Default)]
@@ -114,10 +141,11 @@ fn cluster_of(project: &Project, images: ImageSources<'_>) -> Result<Cluster, Pr
         _ => None,
     };
     description.check().map_err(locate)?;
+    let planner = file.planner().map_err(locate)?;
     warnings.extend(description.warnings().into_iter().map(locate));
 
     let way_to_file = way_between(&directory, &project.files[0]);
-    let mut cluster = Cluster::new(description, &settings.text, directory, &way_to_file);
+    let mut cluster = Cluster::new(description, planner, &settings.text, directory, &way_to_file);
     cluster.warnings = warnings.into_iter().map(document_error).collect();
     cluster.scope = scope;
     Ok(cluster)

@@ -10,6 +10,8 @@ use quorate_engine::campaign::{Case, Finding, NO_CHECK, Signature, Tally};
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
 use serde::{Deserialize, Serialize};
 
+use super::interleaving;
+use super::planner::TestPlanner;
 use crate::failures::early_exit::{TEST_FAILED, TEST_HANGS};
 use crate::failures::test_marks::{FAILED_PREFIX, WANTED_NETWORK, WANTED_UNSIMULATED_CALL};
 use crate::{Cluster, Plan};
@@ -114,6 +116,7 @@ impl Cluster {
     pub fn sample(&self, finding: &Finding, known: Rate, is_quick: bool) -> Rate {
         let seeds = &mut Stream::new(NoiseSeed(finding.seed.0), "test/sample", 0, 0);
         let mark = failure_mark(finding);
+        let planner = TestPlanner::of(self);
         let mut sample = Rate::default();
         let mut steps = 0;
         let mut start = None;
@@ -124,7 +127,7 @@ impl Cluster {
             let has_passed = known.and(sample).verdict() == Verdict::Flaky;
             let may_share_start = has_passed && sample.runs % NEW_START_ONE_IN != 0;
             let plan = match start.as_ref().filter(|_| may_share_start) {
-                Some(start) => self.fork_test(start, Nanos::ZERO, seed),
+                Some(start) => interleaving::fork(start, Nanos::ZERO, seed, &planner.profile(self)),
                 None => start.insert(self.plan(seed)).clone(),
             };
             let Ok(outcome) = Arc::new(plan).run(RunFor::QuickVerdict) else { break };
@@ -140,10 +143,13 @@ impl Cluster {
     }
 
     /// Whether its program says that it has no tests, as most do when the command has a filter.
+    /// The profile could tell too, but costs several logged runs, which `--for` and `--jobs` should
+    /// govern. This is asked before the campaign, to choose its subjects.
     #[doc(hidden)]
     #[must_use]
     pub fn has_no_tests(&self) -> bool {
-        let plan = Plan { preemption: None, ..self.first_test_plan() };
+        let mut plan = TestPlanner::of(self).plain_plan(self, Seed(0));
+        plan.threads.preemption = None;
         let outcome = Arc::new(plan).run(RunFor::Verdict);
         outcome.is_ok_and(|it| it.failure.is_none() && it.empty == Some(NO_CHECK))
     }

@@ -1,26 +1,36 @@
 //! The front end of `quorate test`: a command that runs tests becomes clusters of one machine.
 //!
 //! `runners` builds the tests natively, and finds the programs that the command would start. Each
-//! is a [`Target`], and a subject of the campaign.
+//! is a [`Target`], and a subject of the campaign. Its `planner` searches the orders of threads
+//! (`interleaving`), and its `lifecycle` judges a run by the exit code.
 
 mod diagnosis;
+mod front_end;
+pub(crate) mod interleaving;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod lifecycle;
+mod planner;
 mod runners;
 mod target;
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use quorate_engine::Nanos;
 use quorate_engine::quantity::Choices;
 
 pub use self::diagnosis::{Rate, Verdict, test_of};
-pub(crate) use self::runners::is_saved_binary;
+pub(super) use self::front_end::TestPlan;
+use self::planner::TestPlanner;
+use self::runners::is_saved_binary;
 pub use self::runners::{no_tests, prepare};
 pub use self::target::Target;
 use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};
 pub use crate::failures::test_marks::{FAILED_PREFIX, NODE_WAS_A_TEST, PASSED_PREFIX};
-use crate::plan::TestPlan;
+use crate::plan::Plan;
 use crate::plan::inherited_variables::InheritedVariables;
+use crate::reruns::recording::Recording;
 
 /// The scale of a test's sleeps and timeouts, from which the lengths of its stalls follow.
 const TIME_UNIT: Nanos = Nanos::from_millis(10);
@@ -60,18 +70,27 @@ impl Cluster {
             },
             groups: vec![Group { command: Some(target.command.clone()), ..Group::default() }],
             faults: Some(FaultTables::default()),
-            test: Some(TestPlan {
-                timeout: settings.timeout,
-                has_launcher: target.has_launcher,
-                inherited: InheritedVariables::of_caller(&settings.environment),
-            }),
             ..Description::default()
         };
+        let planner = Arc::new(TestPlanner::new(TestPlan {
+            timeout: settings.timeout,
+            has_launcher: target.has_launcher,
+            inherited: InheritedVariables::of_caller(&settings.environment),
+        }));
         // A resumed campaign compares this to detect a change. Shards differ in their folders.
         let source = format!("{} {settings:?}", target.identity);
         let mut cluster =
-            Cluster::new(description, &source, target.directory.clone(), Path::new(""));
+            Cluster::new(description, planner, &source, target.directory.clone(), Path::new(""));
         cluster.name.clone_from(&target.name);
         cluster
+    }
+}
+
+impl Recording {
+    /// The campaign's copy of the test binary, if the run used one and it still exists.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn saved_binary(&self, plan: &Plan) -> Option<PathBuf> {
+        self.paths(plan).find(|path| is_saved_binary(path))?.canonicalize().ok()
     }
 }

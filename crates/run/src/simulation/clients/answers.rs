@@ -4,8 +4,8 @@
 use quorate_history::Model;
 use serde_json::Value;
 
-use crate::maelstrom;
 use crate::plan::Plan;
+use crate::workloads::maelstrom;
 
 /// Refuses the result of a successful operation if it lacks what the checker judges.
 pub(super) fn check_result(plan: &Plan, operation: &Value, result: &Value) -> Result<(), String> {

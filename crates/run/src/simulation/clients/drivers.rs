@@ -6,7 +6,7 @@ use quorate_engine::{Nanos, NodeId, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_linux::kernel::{ExitStatus, JobId};
 
 use super::entrypoints::{self, PREPARING};
-use super::{FINISH, Report};
+use super::{Clients, FINISH, Report};
 use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::failures::known_failures::exit_code_topic;
 use crate::plan::{Branch, Plan};
@@ -40,33 +40,13 @@ pub(in crate::simulation) struct Drivers {
 impl Drivers {
     pub(super) fn new(plan: &Plan) -> Drivers {
         Drivers {
-            chance: stream(plan.workload_seed),
+            chance: stream(plan.workload.seed),
             parallel: plan.clients.parallel,
             wanted_parallel: plan.clients.parallel,
             think: plan.clients.think,
             next_serial: None,
             last_change: None,
         }
-    }
-
-    pub(super) fn begin_branch(&mut self, cx: &mut Context<'_>, branch: &Branch) {
-        self.chance = stream(branch.seed);
-        let Some(wanted) = branch.parallel else { return };
-        self.wanted_parallel = wanted;
-        self.think = branch.think;
-        while self.parallel < wanted {
-            self.parallel += 1;
-            self.after_pause(cx, ClientEvent::Driver);
-        }
-    }
-
-    /// Beside a template, the clients' command prepares their machines.
-    pub(super) fn warm_up(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
-        if !cx.plan.clients.template.is_empty() {
-            start_on_each_machine(cx, PREPARING)?;
-            entrypoints::watch(cx);
-        }
-        self.run_first_command(cx)
     }
 
     /// Begins the template, unless it has begun or waits for the clients' command.
@@ -84,19 +64,7 @@ impl Drivers {
         }
     }
 
-    /// Starts what runs while the faults strike.
-    pub(super) fn start(&mut self, cx: &mut Context<'_>) -> RunResult {
-        if cx.plan.clients.template.is_empty() {
-            return start_on_each_machine(cx, Role::Driver);
-        }
-        if let Some(singleton) = commands(cx.plan, &[CommandKind::SingletonDriver]).first() {
-            self.start_command(cx, *singleton)?;
-        }
-        (0..cx.plan.clients.parallel).try_for_each(|_| self.start_driver(cx))?;
-        self.start_anytime(cx)
-    }
-
-    pub(super) fn start_driver(&mut self, cx: &mut Context<'_>) -> RunResult {
+    fn start_driver(&mut self, cx: &mut Context<'_>) -> RunResult {
         use CommandKind::{ParallelDriver, SerialDriver};
         let drivers = commands(cx.plan, &[ParallelDriver, SerialDriver]);
         if cx.phase() != Phase::Faults || drivers.is_empty() {
@@ -120,21 +88,13 @@ impl Drivers {
         Ok(())
     }
 
-    pub(super) fn start_anytime(&mut self, cx: &mut Context<'_>) -> RunResult {
+    fn start_anytime(&mut self, cx: &mut Context<'_>) -> RunResult {
         let commands = commands(cx.plan, &[CommandKind::Anytime]);
         if cx.phase() != Phase::Faults || commands.is_empty() {
             return Ok(());
         }
         let next = *self.chance.pick(&commands);
         self.start_command(cx, next)
-    }
-
-    pub(super) fn run_last_command(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
-        let last = commands(cx.plan, &[CommandKind::Eventually, CommandKind::Finally]);
-        if let Some(last) = last.first() {
-            self.start_command(cx, *last)?;
-        }
-        Ok(done_unless_working(cx))
     }
 
     fn start_command(&mut self, cx: &mut Context<'_>, number: usize) -> RunResult {
@@ -160,7 +120,7 @@ impl Drivers {
         }
     }
 
-    pub(super) fn handle_interruption(&mut self, cx: &mut Context<'_>, number: usize) -> Report {
+    fn handle_interruption(&mut self, cx: &mut Context<'_>, number: usize) -> Report {
         self.schedule_successor(cx, Role::Template(number));
         if cx.phase() == Phase::Recovery { done_unless_working(cx) } else { Report::Nothing }
     }
@@ -170,14 +130,101 @@ impl Drivers {
         cx.after(pause, event);
     }
 
-    pub(super) fn handle_end(
+    /// Kills the drivers for which the run has waited since a step, before their time is over.
+    fn watch(&mut self, cx: &mut Context<'_>, first_step: u64) -> Report {
+        let working = working(cx);
+        if cx.phase() != Phase::Recovery || working.is_empty() {
+            return Report::Nothing;
+        }
+        let has_time = self.deadline(cx) > Some(cx.now() + WATCH_INTERVAL);
+        if has_time && cx.kernel.world.steps - first_step < MAX_WAIT_STEPS {
+            cx.after(WATCH_INTERVAL, ClientEvent::WatchDrivers(first_step));
+            return Report::Nothing;
+        }
+        working.into_iter().for_each(|job| cx.kill_job(job));
+        self.last_change = Some(cx.now());
+        Report::RoundDone
+    }
+
+    /// Until when the run has to wait for the template's commands, or for what follows them.
+    pub(super) fn deadline(&self, cx: &Context<'_>) -> Option<WorldTime> {
+        let machines = &cx.plan.machines;
+        let command_timeout = machines.command_timeout?;
+        let is_working = cx.jobs.find(works).is_some();
+        let timeout = if is_working { command_timeout } else { machines.recovery_timeout };
+        Some(self.last_change?.saturating_add(timeout))
+    }
+}
+
+impl Clients for Drivers {
+    /// Beside a template, the clients' command prepares their machines.
+    fn warm_up(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
+        if !cx.plan.clients.template.is_empty() {
+            start_on_each_machine(cx, PREPARING)?;
+            entrypoints::watch(cx);
+        }
+        self.run_first_command(cx)
+    }
+
+    /// Starts what runs while the faults strike.
+    fn begin_faults(&mut self, cx: &mut Context<'_>) -> RunResult {
+        if cx.plan.clients.template.is_empty() {
+            return start_on_each_machine(cx, Role::Driver);
+        }
+        if let Some(singleton) = commands(cx.plan, &[CommandKind::SingletonDriver]).first() {
+            self.start_command(cx, *singleton)?;
+        }
+        (0..cx.plan.clients.parallel).try_for_each(|_| self.start_driver(cx))?;
+        self.start_anytime(cx)
+    }
+
+    fn begin_branch(&mut self, cx: &mut Context<'_>, branch: &Branch) {
+        self.chance = stream(branch.seed);
+        let Some(wanted) = branch.parallel else { return };
+        self.wanted_parallel = wanted;
+        self.think = branch.think;
+        while self.parallel < wanted {
+            self.parallel += 1;
+            self.after_pause(cx, ClientEvent::Driver);
+        }
+    }
+
+    /// Tells the commands that the faults are over. A template with an `eventually_` command mostly
+    /// does not wait for them.
+    fn begin_recovery(&mut self, cx: &mut Context<'_>) -> Report {
+        self.last_change = self.last_change.map(|_| cx.now());
+        let is_interrupted = !commands(cx.plan, &[CommandKind::Eventually]).is_empty();
+        let may_wait = is_interrupted
+            && cx.plan.machines.command_timeout.is_some()
+            && self.chance.below(WAIT_FOR_DRIVERS_ONE_IN) == 0;
+        for job in working(cx) {
+            cx.kernel.write_input(job, FINISH);
+            if is_interrupted && (!may_wait || has_succeeded_before(cx, job)) {
+                cx.kill_job(job);
+            }
+        }
+        if may_wait {
+            cx.after(WATCH_INTERVAL, ClientEvent::WatchDrivers(cx.kernel.world.steps));
+        }
+        done_unless_working(cx)
+    }
+
+    fn begin_last_reads(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
+        let last = commands(cx.plan, &[CommandKind::Eventually, CommandKind::Finally]);
+        if let Some(last) = last.first() {
+            self.start_command(cx, *last)?;
+        }
+        Ok(done_unless_working(cx))
+    }
+
+    fn handle_end(
         &mut self,
         cx: &mut Context<'_>,
-        job: &Job,
+        job: Job,
         status: ExitStatus,
     ) -> RunResult<Report> {
         if !status.is_success() {
-            let text = format!("{} has ended with {status}", describe(cx.plan, job));
+            let text = format!("{} has ended with {status}", describe(cx.plan, &job));
             cx.trace_step(job.node, Kind::Run, |step| step.error = Some(text.clone()));
             let command = match job.role {
                 Role::Template(number) => &cx.plan.clients.template[number],
@@ -208,49 +255,28 @@ impl Drivers {
         Ok(done_unless_working(cx))
     }
 
-    /// Tells the commands that the faults are over. A template with an `eventually_` command mostly
-    /// does not wait for them.
-    pub(super) fn finish(&mut self, cx: &mut Context<'_>) -> Report {
-        self.last_change = self.last_change.map(|_| cx.now());
-        let is_interrupted = !commands(cx.plan, &[CommandKind::Eventually]).is_empty();
-        let may_wait = is_interrupted
-            && cx.plan.machines.command_timeout.is_some()
-            && self.chance.below(WAIT_FOR_DRIVERS_ONE_IN) == 0;
-        for job in working(cx) {
-            cx.kernel.write_input(job, FINISH);
-            if is_interrupted && (!may_wait || has_succeeded_before(cx, job)) {
-                cx.kill_job(job);
+    fn wait_only_for_nodes(&self, cx: &Context<'_>) -> bool {
+        working(cx).is_empty()
+    }
+
+    fn handle(&mut self, cx: &mut Context<'_>, event: ClientEvent) -> RunResult<Report> {
+        match event {
+            ClientEvent::Driver => self.start_driver(cx).map(|()| Report::Nothing),
+            ClientEvent::Anytime => self.start_anytime(cx).map(|()| Report::Nothing),
+            ClientEvent::Interrupted(number) => Ok(self.handle_interruption(cx, number)),
+            ClientEvent::WatchEntrypoints => {
+                entrypoints::watch(cx);
+                self.run_first_command(cx)
             }
+            ClientEvent::WatchDrivers(first_step) => Ok(self.watch(cx, first_step)),
+            _ => unreachable!("drivers never schedule {event:?}"),
         }
-        if may_wait {
-            cx.after(WATCH_INTERVAL, ClientEvent::WatchDrivers(cx.kernel.world.steps));
-        }
-        done_unless_working(cx)
     }
 
-    /// Kills the drivers for which the run has waited since a step, before their time is over.
-    pub(super) fn watch(&mut self, cx: &mut Context<'_>, first_step: u64) -> Report {
-        let working = working(cx);
-        if cx.phase() != Phase::Recovery || working.is_empty() {
-            return Report::Nothing;
-        }
-        let has_time = self.deadline(cx) > Some(cx.now() + WATCH_INTERVAL);
-        if has_time && cx.kernel.world.steps - first_step < MAX_WAIT_STEPS {
-            cx.after(WATCH_INTERVAL, ClientEvent::WatchDrivers(first_step));
-            return Report::Nothing;
-        }
-        working.into_iter().for_each(|job| cx.kill_job(job));
-        self.last_change = Some(cx.now());
-        Report::RoundDone
-    }
-
-    /// Until when the run has to wait for the template's commands, or for what follows them.
-    pub(super) fn deadline(&self, cx: &Context<'_>) -> Option<WorldTime> {
-        let machines = &cx.plan.machines;
-        let command_timeout = machines.command_timeout?;
-        let is_working = cx.jobs.find(works).is_some();
-        let timeout = if is_working { command_timeout } else { machines.recovery_timeout };
-        Some(self.last_change?.saturating_add(timeout))
+    fn unfinished(&self, cx: &Context<'_>) -> RunResult<Option<(String, String)>> {
+        // The command is not to blame while it has time left.
+        let late = unfinished(cx).filter(|_| self.deadline(cx) <= Some(cx.now()));
+        Ok(late.map(|(command, lines)| (format!("{command} had not ended"), lines)))
     }
 }
 

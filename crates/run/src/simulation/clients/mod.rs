@@ -1,19 +1,21 @@
-//! The clients of a run. Each kind has a module, and answers the same calls of the phases.
+//! The clients of a run. `programs` record a history, and `drivers` are judged by their exit codes.
+//! A front end may bring others.
 
 mod answers;
 mod drivers;
 mod entrypoints;
-mod maelstrom;
 mod programs;
 mod workload;
 
+use std::any::Any;
+
+use dyn_clone::DynClone;
 use quorate_engine::campaign::Outcome;
-use quorate_engine::{Fault, Nanos, NodeId, WorldTime};
+use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_history::History;
 use quorate_linux::kernel::ExitStatus;
 
 use self::drivers::Drivers;
-use self::maelstrom::MessageNetwork;
 use self::programs::Programs;
 use super::agenda::ClientEvent;
 use super::context::{Context, RunResult};
@@ -23,178 +25,109 @@ use crate::plan::{Branch, Plan};
 /// A client that does its own work reads this when the faults are over.
 const FINISH: &[u8] = b"finish\n";
 
-#[derive(Clone, Debug)]
-pub(super) enum Clients {
-    /// Programs whose operations make up a history.
-    Programs(Box<Programs>),
-    /// Commands that are judged by their exit codes. A run without clients has none of them.
-    Drivers(Box<Drivers>),
-    /// The clients and services of Maelstrom's protocol, which are part of the simulation.
-    Maelstrom(Box<MessageNetwork>),
-}
-
 /// What the clients have to tell the rest of the run after an event.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Report {
+pub(crate) enum Report {
     Nothing,
     /// The faults can begin.
     WarmedUp,
     /// All of them have done what the phase asks of them.
     RoundDone,
-    /// This node has answered Maelstrom's first messages.
+    /// This node has answered their first messages.
     NodeAnswered(NodeId),
-    /// A message of Maelstrom's protocol has reached this node.
+    /// A message that they carry has reached this node.
     Delivered(NodeId),
 }
 
-impl Clients {
-    pub(super) fn of(plan: &Plan) -> Clients {
-        match &plan.maelstrom {
-            Some(settings) => Clients::Maelstrom(Box::new(MessageNetwork::new(plan, settings))),
-            None if plan.clients.has_history() => Clients::Programs(Box::new(Programs::new(plan))),
-            None => Clients::Drivers(Box::new(Drivers::new(plan))),
-        }
+/// Those of the plan's table `clients`. A run without clients has drivers without commands.
+pub(super) fn of(plan: &Plan) -> Box<dyn Clients> {
+    match plan.clients.has_history() {
+        true => Box::new(Programs::new(plan)),
+        false => Box::new(Drivers::new(plan)),
+    }
+}
+
+/// What a run asks of its clients: first by phase, then by event, and last for its verdict.
+pub(crate) trait Clients: Any + DynClone {
+    /// The first program of a node has started.
+    fn handle_start_of_node(&mut self, _: &mut Context<'_>, _: NodeId) {}
+
+    fn warm_up(&mut self, cx: &mut Context<'_>) -> RunResult<Report>;
+
+    fn begin_faults(&mut self, _: &mut Context<'_>) -> RunResult {
+        Ok(())
     }
 
+    fn begin_branch(&mut self, _: &mut Context<'_>, _: &Branch) {}
+
+    fn end_faults(&mut self, _: &mut Context<'_>) {}
+
+    fn begin_recovery(&mut self, cx: &mut Context<'_>) -> Report;
+
+    /// Whether the recovery is over as soon as all nodes are ready.
+    fn wait_only_for_nodes(&self, cx: &Context<'_>) -> bool;
+
+    fn begin_last_reads(&mut self, cx: &mut Context<'_>) -> RunResult<Report>;
+
+    fn handle(&mut self, cx: &mut Context<'_>, event: ClientEvent) -> RunResult<Report>;
+
+    /// Whether the standard output of such a job is their protocol, and no log.
+    fn read_output_of(&self, _: Role) -> bool {
+        false
+    }
+
+    /// Takes a line of that output.
+    fn handle_line(&mut self, _: &mut Context<'_>, _: NodeId, role: Role, _: &str) -> RunResult {
+        unreachable!("these clients read no output of {role:?}")
+    }
+
+    /// One of their commands has ended.
+    fn handle_end(&mut self, _: &mut Context<'_>, job: Job, _: ExitStatus) -> RunResult<Report> {
+        unreachable!("these clients never start a job as {:?}", job.role)
+    }
+
+    /// Why a node is not ready, and further lines for a message, if it is they who set it up.
+    fn missing_setup(&self, _: NodeId) -> Option<(String, String)> {
+        None
+    }
+
+    /// What they have failed to do after the faults, and further lines for a message. The error says
+    /// that a client is broken.
+    fn unfinished(&self, cx: &Context<'_>) -> RunResult<Option<(String, String)>>;
+
+    /// Judges their history. The cluster owes them answers from the time `healed` on.
+    fn judge(&self, _: &Plan, history: History, healed: WorldTime, outcome: &mut Outcome) {
+        outcome.judge(history, healed);
+    }
+}
+
+dyn_clone::clone_trait_object!(Clients);
+
+/// What the phases do only for programs, or only for drivers.
+impl dyn Clients {
     /// Only programs make requests while the cluster starts and recovers, and so find out by
     /// themselves whether it serves.
-    pub(super) fn are_programs(&self) -> bool {
-        matches!(self, Clients::Programs(_))
+    pub(super) fn programs_mut(&mut self) -> Option<&mut Programs> {
+        (self as &mut dyn Any).downcast_mut()
+    }
+
+    pub(super) fn drivers_mut(&mut self) -> Option<&mut Drivers> {
+        (self as &mut dyn Any).downcast_mut()
+    }
+
+    fn drivers(&self) -> Option<&Drivers> {
+        (self as &dyn Any).downcast_ref()
     }
 
     /// Whether they leave a history.
     pub(super) fn are_recorded(&self) -> bool {
-        !matches!(self, Clients::Drivers(_))
-    }
-
-    /// The first program of a node has started.
-    pub(super) fn handle_start_of_node(&mut self, cx: &mut Context<'_>, node: NodeId) {
-        if let Clients::Maelstrom(network) = self {
-            network.change(cx, |maelstrom| maelstrom.init(node.0));
-        }
-    }
-
-    pub(super) fn warm_up(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
-        match self {
-            Clients::Programs(programs) => programs.warm_up(cx).map(|()| Report::Nothing),
-            Clients::Drivers(drivers) => drivers.warm_up(cx),
-            Clients::Maelstrom(_) => Ok(Report::WarmedUp),
-        }
-    }
-
-    pub(super) fn begin_faults(&mut self, cx: &mut Context<'_>) -> RunResult {
-        match self {
-            Clients::Programs(_) => {}
-            Clients::Drivers(drivers) => drivers.start(cx)?,
-            Clients::Maelstrom(network) => {
-                network.change(cx, |maelstrom| maelstrom.begin_operations());
-            }
-        }
-        Ok(())
-    }
-
-    pub(super) fn begin_branch(&mut self, cx: &mut Context<'_>, branch: &Branch) {
-        match self {
-            Clients::Programs(programs) => programs.begin_branch(cx, branch),
-            Clients::Drivers(drivers) => drivers.begin_branch(cx, branch),
-            Clients::Maelstrom(_) => {}
-        }
-    }
-
-    pub(super) fn end_faults(&mut self, cx: &mut Context<'_>) {
-        match self {
-            Clients::Programs(programs) => programs.end_long_pauses(cx),
-            Clients::Drivers(_) => {}
-            Clients::Maelstrom(network) => network.maelstrom.end_operations(),
-        }
-    }
-
-    pub(super) fn begin_recovery(&mut self, cx: &mut Context<'_>) -> Report {
-        match self {
-            Clients::Programs(programs) => {
-                programs.begin_final_round(cx);
-                Report::Nothing
-            }
-            Clients::Drivers(drivers) => drivers.finish(cx),
-            Clients::Maelstrom(network) => {
-                network.change(cx, |maelstrom| maelstrom.begin_recovery())
-            }
-        }
-    }
-
-    /// Whether the recovery is over as soon as all nodes are ready.
-    pub(super) fn wait_only_for_nodes(&self, cx: &Context<'_>) -> bool {
-        match self {
-            Clients::Programs(_) => false,
-            Clients::Drivers(_) => drivers::working(cx).is_empty(),
-            Clients::Maelstrom(network) => network.maelstrom.has_recovered(),
-        }
-    }
-
-    pub(super) fn begin_last_reads(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
-        match self {
-            Clients::Programs(programs) => {
-                programs.read_again(cx);
-                Ok(Report::Nothing)
-            }
-            Clients::Drivers(drivers) => drivers.run_last_command(cx),
-            Clients::Maelstrom(network) => {
-                Ok(network.change(cx, |maelstrom| maelstrom.begin_final_reads()))
-            }
-        }
-    }
-
-    pub(super) fn handle(&mut self, cx: &mut Context<'_>, event: ClientEvent) -> RunResult<Report> {
-        match (self, event) {
-            (Clients::Programs(programs), ClientEvent::Turn(index, turn)) => {
-                programs.wake(cx, index, turn)
-            }
-            (Clients::Drivers(drivers), ClientEvent::Driver) => {
-                drivers.start_driver(cx).map(|()| Report::Nothing)
-            }
-            (Clients::Drivers(drivers), ClientEvent::Anytime) => {
-                drivers.start_anytime(cx).map(|()| Report::Nothing)
-            }
-            (Clients::Drivers(drivers), ClientEvent::Interrupted(number)) => {
-                Ok(drivers.handle_interruption(cx, number))
-            }
-            (Clients::Drivers(drivers), ClientEvent::WatchEntrypoints) => {
-                entrypoints::watch(cx);
-                drivers.run_first_command(cx)
-            }
-            (Clients::Drivers(drivers), ClientEvent::WatchDrivers(first_step)) => {
-                Ok(drivers.watch(cx, first_step))
-            }
-            (Clients::Maelstrom(network), ClientEvent::Arrival(message, number)) => {
-                network.deliver(cx, &message, number)
-            }
-            (Clients::Maelstrom(network), ClientEvent::Timer(timer)) => {
-                Ok(network.change(cx, |maelstrom| maelstrom.wake(timer)))
-            }
-            (_, event) => unreachable!("these clients never schedule {event:?}"),
-        }
-    }
-
-    /// One of their commands has ended.
-    pub(super) fn handle_end(
-        &mut self,
-        cx: &mut Context<'_>,
-        job: Job,
-        status: ExitStatus,
-    ) -> RunResult<Report> {
-        match (self, job.role) {
-            (Clients::Programs(programs), Role::Client(index)) => {
-                programs.handle_end(cx, index, job.last_lines, status)
-            }
-            (Clients::Drivers(drivers), _) => drivers.handle_end(cx, &job, status),
-            (_, role) => unreachable!("these clients never start a job as {role:?}"),
-        }
+        self.drivers().is_none()
     }
 
     /// Begins a template although it still waits for entrypoints. `None` if it waits for none.
     pub(super) fn skip_entrypoints(&mut self, cx: &mut Context<'_>) -> RunResult<Option<Report>> {
-        match self {
-            Clients::Drivers(drivers) if entrypoints::are_preparing(cx) => {
+        match self.drivers_mut() {
+            Some(drivers) if entrypoints::are_preparing(cx) => {
                 entrypoints::take_all_as_ready(cx);
                 drivers.run_first_command(cx).map(Some)
             }
@@ -204,7 +137,7 @@ impl Clients {
 
     /// Until when the run has to wait for a template's commands, or for what follows them.
     pub(super) fn deadline(&self, cx: &Context<'_>) -> Option<WorldTime> {
-        if let Clients::Drivers(drivers) = self { drivers.deadline(cx) } else { None }
+        self.drivers()?.deadline(cx)
     }
 
     /// The plan's `command_timeout`, if a command of a template has used it up.
@@ -215,39 +148,6 @@ impl Clients {
 
     /// The driver's command for which the run waits, and what it has printed.
     pub(super) fn unfinished_command(&self, cx: &Context<'_>) -> Option<(String, String)> {
-        matches!(self, Clients::Drivers(_)).then(|| drivers::unfinished(cx))?
-    }
-
-    /// What they have failed to do after the faults, and further lines for a message. The error says
-    /// that a client is broken.
-    pub(super) fn unfinished(&self, cx: &Context<'_>) -> RunResult<Option<(String, String)>> {
-        Ok(match self {
-            Clients::Programs(programs) => Some(programs.unfinished(cx)?),
-            // The command is not to blame while it has time left.
-            Clients::Drivers(drivers) if drivers.deadline(cx) > Some(cx.now()) => None,
-            Clients::Drivers(_) => drivers::unfinished(cx)
-                .map(|(command, lines)| (format!("{command} had not ended"), lines)),
-            Clients::Maelstrom(network) => network.maelstrom.missing_answer(),
-        })
-    }
-
-    /// Judges their history. The cluster owes them answers from the time `healed` on.
-    pub(super) fn judge(
-        &self,
-        plan: &Plan,
-        history: History,
-        healed: WorldTime,
-        outcome: &mut Outcome,
-    ) {
-        match self {
-            Clients::Programs(programs) => programs.judge(plan, history, healed, outcome),
-            Clients::Drivers(_) => unreachable!("drivers leave no history"),
-            Clients::Maelstrom(network) => {
-                let mut faults = plan.world.faults.iter();
-                let has_only_partitions = plan.actions.is_empty()
-                    && faults.all(|it| matches!(it.fault, Fault::Partition { .. }));
-                network.maelstrom.judge(history, plan.seed, has_only_partitions, outcome);
-            }
-        }
+        self.drivers().and_then(|_| drivers::unfinished(cx))
     }
 }

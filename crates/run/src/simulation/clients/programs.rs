@@ -12,12 +12,12 @@ use serde_json::{Map, Value, json};
 
 use super::answers::check_result;
 use super::workload::Workload;
-use super::{FINISH, Report};
+use super::{Clients, FINISH, Report};
 use crate::failures::early_exit::{EarlyExit, LastLines, QUOTED_CHARACTERS};
 use crate::plan::{Branch, Plan, Protocol};
 use crate::simulation::agenda::{ClientEvent, Phase, ScheduledEvent};
 use crate::simulation::context::{Context, RunResult};
-use crate::simulation::jobs::Role;
+use crate::simulation::jobs::{Job, Role};
 
 /// The minimum pause after an error, and before a client that has ended starts again.
 const BACK_OFF: Nanos = Nanos::from_millis(100);
@@ -70,7 +70,7 @@ impl Client {
             node: NodeId(plan.nodes.len() as u32 + id),
             job: None,
             starts: 0,
-            chance: Stream::new(NoiseSeed(plan.workload_seed.0), "operations", id.into(), 0),
+            chance: Stream::new(NoiseSeed(plan.workload.seed.0), "operations", id.into(), 0),
             turn: 0,
             open: BTreeMap::new(),
             final_round: None,
@@ -100,33 +100,8 @@ impl Programs {
         }
     }
 
-    /// Starts them. The faults begin once each has got an answer, or after the plan's time for that.
-    pub(super) fn warm_up(&mut self, cx: &mut Context<'_>) -> RunResult {
-        cx.after(cx.plan.clients.warm_up, ScheduledEvent::EndOf(Phase::WarmUp));
-        (0..self.all.len()).try_for_each(|index| self.advance(cx, index).map(drop))
-    }
-
-    /// Gives them the operations and the pauses of a branch.
-    pub(super) fn begin_branch(&mut self, cx: &mut Context<'_>, branch: &Branch) {
-        self.end_long_pauses(cx);
-        self.think = branch.think;
-        self.workload.operations.clone_from(&branch.operations);
-        for index in 0..self.all.len() {
-            let client = &mut self.all[index];
-            client.chance = Stream::new(NoiseSeed(branch.seed.0), "operations", index as u64, 0);
-            if let Some(job) = client.job.take_if(|_| branch.command.is_some()) {
-                cx.kill_job(job);
-                self.give_up(cx, index, "the client starts again with other operations");
-                self.wake_after(cx, index, Nanos::ZERO);
-            }
-        }
-        if let Some(command) = &branch.command {
-            self.command.clone_from(command);
-        }
-    }
-
     /// Wakes the clients that pause, if a branch has made that last longer.
-    pub(super) fn end_long_pauses(&mut self, cx: &mut Context<'_>) {
+    fn end_long_pauses(&mut self, cx: &mut Context<'_>) {
         let plan = &cx.plan.clients;
         let may_pause = self.think > plan.think && plan.protocol == Protocol::Operations;
         for index in 0..self.all.len() {
@@ -140,26 +115,6 @@ impl Programs {
     fn wake_after(&mut self, cx: &mut Context<'_>, index: usize, time: Nanos) {
         self.all[index].turn += 1;
         cx.after(time, ClientEvent::Turn(index, self.all[index].turn));
-    }
-
-    pub(super) fn wake(
-        &mut self,
-        cx: &mut Context<'_>,
-        index: usize,
-        turn: u64,
-    ) -> RunResult<Report> {
-        let client = &mut self.all[index];
-        if client.turn != turn {
-            return Ok(Report::Nothing);
-        }
-        if let Some(job) = client.job.take_if(|_| !client.open.is_empty()) {
-            // A late answer would be mistaken for that of the next operation.
-            cx.kill_job(job);
-            client.misses = client.misses.map(|_| MAX_MISSES);
-            let why = format!("no answer within {}", cx.plan.clients.timeout);
-            self.give_up(cx, index, &why);
-        }
-        self.advance(cx, index)
     }
 
     /// Starts a client unless it runs, and hands it its next operation.
@@ -187,7 +142,8 @@ impl Programs {
             (Protocol::Operations, Some(number)) => {
                 let is_write = number == plan.keys && plan.workload.is_none();
                 let leaves = client.misses.is_some_and(|misses| is_write || misses >= MAX_MISSES);
-                let is_settled = cx.phase() > Phase::Recovery || cx.plan.settle == Nanos::ZERO;
+                let is_settled =
+                    cx.phase() > Phase::Recovery || cx.plan.settling.time == Nanos::ZERO;
                 self.workload
                     .final_operation(index, number, is_settled, &mut client.chance)
                     .filter(|_| !leaves)
@@ -198,30 +154,6 @@ impl Programs {
         self.invoke(cx, index, 0, 0, event(json!({ "type": "invoke", "op": operation })));
         self.wake_after(cx, index, plan.timeout);
         Ok(Report::Nothing)
-    }
-
-    /// Clients that are handed operations begin their final round with their next turn.
-    pub(super) fn begin_final_round(&mut self, cx: &mut Context<'_>) {
-        if cx.plan.clients.protocol == Protocol::Events {
-            for client in &mut self.all {
-                client.final_round = Some(0);
-                client.job.inspect(|job| cx.kernel.write_input(*job, FINISH));
-            }
-        }
-    }
-
-    /// Repeats the final round, and then reads at each node. A client chooses its node itself, so
-    /// all others refuse it meanwhile. That is only a fault of the network, and so suits any client.
-    pub(super) fn read_again(&mut self, cx: &mut Context<'_>) {
-        let count = self.all.len();
-        if cx.plan.nodes.len() > 1 && cx.plan.clients.protocol == Protocol::Operations {
-            cx.plan.node_ids().for_each(|node| self.all[node.index() % count].unvisited.push(node));
-        }
-        for index in 0..count {
-            self.all[index].final_round = Some(0);
-            self.all[index].is_done = false;
-            self.wake_after(cx, index, Nanos::ZERO);
-        }
     }
 
     fn visit_next_node(&mut self, cx: &mut Context<'_>, index: usize) -> Report {
@@ -301,43 +233,6 @@ impl Programs {
         }
     }
 
-    /// Takes a line of a client's standard output.
-    pub(in crate::simulation) fn handle_line(
-        &mut self,
-        cx: &mut Context<'_>,
-        index: usize,
-        line: &str,
-    ) -> RunResult {
-        // .NET begins its output with a byte-order mark.
-        let line = line.trim_start_matches('\u{feff}');
-        if line.trim().is_empty() {
-            return Ok(());
-        }
-        self.all[index].has_printed = true;
-        let handled = serde_json::from_str(line)
-            .map_err(|_| "it is not a JSON object".to_owned())
-            .and_then(|event: Event| match cx.plan.clients.protocol {
-                _ if count_fields(line) != count_fields(&json!(event).to_string()) => {
-                    Err("it has a field twice".to_owned())
-                }
-                Protocol::Operations => self.handle_answer(cx, index, event),
-                Protocol::Events => self.handle_event(cx, index, event),
-            });
-        handled.map_err(|why| {
-            let name = cx.plan.name_of(self.all[index].node);
-            // An excerpt leaves out the codes of colors, which may be the cause here.
-            let line = line.replace('\u{1b}', "\\u{1b}");
-            let line = excerpt(&line, QUOTED_CHARACTERS);
-            let lines = cx.jobs.output.last_lines_of(cx.plan, self.all[index].node);
-            EarlyExit::cannot_run(
-                format!("the client {name} has printed `{line}`, but {why}{lines}"),
-                "a client answers each line of its input with one line such as \
-                 {\"type\":\"ok\",\"result\":{\"value\":1}} or {\"type\":\"info\",\"error\":\"timeout\"}, \
-                 and prints all else to standard error",
-            )
-        })
-    }
-
     fn handle_answer(
         &mut self,
         cx: &mut Context<'_>,
@@ -406,21 +301,143 @@ impl Programs {
         }
         Ok(())
     }
+}
 
-    pub(super) fn handle_end(
+impl Clients for Programs {
+    /// Starts them. The faults begin once each has got an answer, or after the plan's time for that.
+    fn warm_up(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
+        cx.after(cx.plan.clients.warm_up, ScheduledEvent::EndOf(Phase::WarmUp));
+        (0..self.all.len()).try_for_each(|index| self.advance(cx, index).map(drop))?;
+        Ok(Report::Nothing)
+    }
+
+    /// Gives them the operations and the pauses of a branch.
+    fn begin_branch(&mut self, cx: &mut Context<'_>, branch: &Branch) {
+        self.end_long_pauses(cx);
+        self.think = branch.think;
+        self.workload.operations.clone_from(&branch.operations);
+        for index in 0..self.all.len() {
+            let client = &mut self.all[index];
+            client.chance = Stream::new(NoiseSeed(branch.seed.0), "operations", index as u64, 0);
+            if let Some(job) = client.job.take_if(|_| branch.command.is_some()) {
+                cx.kill_job(job);
+                self.give_up(cx, index, "the client starts again with other operations");
+                self.wake_after(cx, index, Nanos::ZERO);
+            }
+        }
+        if let Some(command) = &branch.command {
+            self.command.clone_from(command);
+        }
+    }
+
+    fn end_faults(&mut self, cx: &mut Context<'_>) {
+        self.end_long_pauses(cx);
+    }
+
+    /// Clients that are handed operations begin their final round with their next turn.
+    fn begin_recovery(&mut self, cx: &mut Context<'_>) -> Report {
+        if cx.plan.clients.protocol == Protocol::Events {
+            for client in &mut self.all {
+                client.final_round = Some(0);
+                client.job.inspect(|job| cx.kernel.write_input(*job, FINISH));
+            }
+        }
+        Report::Nothing
+    }
+
+    fn wait_only_for_nodes(&self, _: &Context<'_>) -> bool {
+        false
+    }
+
+    /// Repeats the final round, and then reads at each node. A client chooses its node itself, so
+    /// all others refuse it meanwhile. That is only a fault of the network, and so suits any client.
+    fn begin_last_reads(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
+        let count = self.all.len();
+        if cx.plan.nodes.len() > 1 && cx.plan.clients.protocol == Protocol::Operations {
+            cx.plan.node_ids().for_each(|node| self.all[node.index() % count].unvisited.push(node));
+        }
+        for index in 0..count {
+            self.all[index].final_round = Some(0);
+            self.all[index].is_done = false;
+            self.wake_after(cx, index, Nanos::ZERO);
+        }
+        Ok(Report::Nothing)
+    }
+
+    fn handle(&mut self, cx: &mut Context<'_>, event: ClientEvent) -> RunResult<Report> {
+        let ClientEvent::Turn(index, turn) = event else {
+            unreachable!("programs never schedule {event:?}")
+        };
+        let client = &mut self.all[index];
+        if client.turn != turn {
+            return Ok(Report::Nothing);
+        }
+        if let Some(job) = client.job.take_if(|_| !client.open.is_empty()) {
+            // A late answer would be mistaken for that of the next operation.
+            cx.kill_job(job);
+            client.misses = client.misses.map(|_| MAX_MISSES);
+            let why = format!("no answer within {}", cx.plan.clients.timeout);
+            self.give_up(cx, index, &why);
+        }
+        self.advance(cx, index)
+    }
+
+    fn read_output_of(&self, role: Role) -> bool {
+        matches!(role, Role::Client(_))
+    }
+
+    fn handle_line(
         &mut self,
         cx: &mut Context<'_>,
-        index: usize,
-        lines: LastLines,
+        _: NodeId,
+        role: Role,
+        line: &str,
+    ) -> RunResult {
+        let Role::Client(index) = role else { unreachable!("{role:?} is no client") };
+        // .NET begins its output with a byte-order mark.
+        let line = line.trim_start_matches('\u{feff}');
+        if line.trim().is_empty() {
+            return Ok(());
+        }
+        self.all[index].has_printed = true;
+        let handled = serde_json::from_str(line)
+            .map_err(|_| "it is not a JSON object".to_owned())
+            .and_then(|event: Event| match cx.plan.clients.protocol {
+                _ if count_fields(line) != count_fields(&json!(event).to_string()) => {
+                    Err("it has a field twice".to_owned())
+                }
+                Protocol::Operations => self.handle_answer(cx, index, event),
+                Protocol::Events => self.handle_event(cx, index, event),
+            });
+        handled.map_err(|why| {
+            let name = cx.plan.name_of(self.all[index].node);
+            // An excerpt leaves out the codes of colors, which may be the cause here.
+            let line = line.replace('\u{1b}', "\\u{1b}");
+            let line = excerpt(&line, QUOTED_CHARACTERS);
+            let lines = cx.jobs.output.last_lines_of(cx.plan, self.all[index].node);
+            EarlyExit::cannot_run(
+                format!("the client {name} has printed `{line}`, but {why}{lines}"),
+                "a client answers each line of its input with one line such as \
+                 {\"type\":\"ok\",\"result\":{\"value\":1}} or {\"type\":\"info\",\"error\":\"timeout\"}, \
+                 and prints all else to standard error",
+            )
+        })
+    }
+
+    fn handle_end(
+        &mut self,
+        cx: &mut Context<'_>,
+        job: Job,
         status: ExitStatus,
     ) -> RunResult<Report> {
+        let Role::Client(index) = job.role else { unreachable!("{:?} is no client", job.role) };
         let client = &mut self.all[index];
         let is_finished = client.final_round.is_some() && status.is_success();
         client.job = None;
         cx.trace_step(client.node, Kind::Halt, |step| step.error = Some(status.to_string()));
         if !client.has_printed && client.starts >= MAX_SILENT_STARTS {
             let name = cx.plan.name_of(client.node);
-            let lines = lines.quoted();
+            let lines = job.last_lines.quoted();
             let what =
                 format!("the client {name} keeps ending with {status}, and never answers{lines}");
             return Err(EarlyExit::cannot_run(what, "correct its command"));
@@ -428,7 +445,7 @@ impl Programs {
         if client.is_done || (is_finished && cx.plan.clients.protocol == Protocol::Events) {
             return Ok(self.set_done(index));
         }
-        client.last_lines = lines;
+        client.last_lines = job.last_lines;
         client.misses = client.misses.map(|_| MAX_MISSES);
         self.give_up(cx, index, &format!("the client has ended with {status}"));
         self.wake_after(cx, index, BACK_OFF * 5);
@@ -436,7 +453,7 @@ impl Programs {
     }
 
     /// What a client waits for, and what it has printed. The error says that it is broken.
-    pub(super) fn unfinished(&self, cx: &Context<'_>) -> RunResult<(String, String)> {
+    fn unfinished(&self, cx: &Context<'_>) -> RunResult<Option<(String, String)>> {
         let client = self.all.iter().find(|it| it.is_waiting()).expect("the run would be over");
         let name = cx.plan.name_of(client.node);
         let printed = client.job.and_then(|job| cx.jobs.get(job)).map(|job| &job.last_lines);
@@ -445,16 +462,10 @@ impl Programs {
             let what = format!("the client {name} has never answered{}", lines.quoted());
             return Err(EarlyExit::cannot_run(what, "let it flush its output after each line"));
         }
-        Ok((format!("the client {name} had not got its last answers"), lines.brief()))
+        Ok(Some((format!("the client {name} had not got its last answers"), lines.brief())))
     }
 
-    pub(super) fn judge(
-        &self,
-        plan: &Plan,
-        history: History,
-        healed: WorldTime,
-        outcome: &mut Outcome,
-    ) {
+    fn judge(&self, plan: &Plan, history: History, healed: WorldTime, outcome: &mut Outcome) {
         outcome.judge(history, healed);
         if self.answered_under_faults < plan.clients.floor {
             outcome.empty.get_or_insert(FEW_ANSWERS);

@@ -6,8 +6,8 @@ use quorate_engine::workload::{self, OperationKind, Transactions};
 use quorate_history::{Model, Op, RegisterOp, RegisterResult};
 use serde_json::{Value, json};
 
-use crate::maelstrom::{ClientWorkload, Generator, KeyLimits};
 use crate::plan::Plan;
+use crate::workloads::maelstrom::{ClientWorkload, Generator, KeyLimits};
 
 const MAX_TRANSACTION: u64 = 4;
 

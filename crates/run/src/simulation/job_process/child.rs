@@ -70,6 +70,6 @@ fn answer(runner: &mut Runner, Request { plan, run, jobs, processor }: Request) 
     share_among_jobs(jobs);
     ProcessorClaim::prefer(processor);
     let result = runner.run(&plan, run).map_err(|error| (error.what, error.remedy));
-    let figures = plan.maelstrom.as_ref().map(|it| it.figures.by_seed()).unwrap_or_default();
+    let figures = plan.front_end.figures().map(|log| log.by_seed()).unwrap_or_default();
     Reply { result, figures, process_time: process_time() }
 }

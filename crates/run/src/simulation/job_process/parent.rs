@@ -80,12 +80,12 @@ pub(crate) fn end_job_process() {
 /// the files of an archive, which a comparison of plans ignores.
 fn can_be_sent(plan: &Plan) -> bool {
     let copy = serde_json::to_vec(plan).and_then(|text| serde_json::from_slice::<Plan>(&text));
-    matches!(plan.host, HostFiles::Own) && copy.is_ok_and(|copy| copy == *plan)
+    matches!(plan.project.host, HostFiles::Own) && copy.is_ok_and(|copy| copy == *plan)
 }
 
 fn take_in(reply: Reply, plan: &Plan) -> Result<Counted, Error> {
-    if let Some(maelstrom) = &plan.maelstrom {
-        reply.figures.into_iter().for_each(|(seed, figures)| maelstrom.figures.add(seed, figures));
+    if let Some(log) = plan.front_end.figures() {
+        reply.figures.into_iter().for_each(|(seed, figures)| log.add(seed, figures));
     }
     reply.result.map_err(|(what, remedy)| match remedy {
         Some(remedy) => Error::with_remedy(what, remedy),

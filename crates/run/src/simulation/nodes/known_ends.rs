@@ -50,9 +50,8 @@ impl Nodes {
 fn tolerates_restart(cx: &Context<'_>) -> bool {
     let has_template = !cx.plan.clients.template.is_empty();
     match cx.phase() {
-        // Maelstrom's nodes may keep all their state in memory.
-        _ if cx.plan.maelstrom.is_some() => false,
-        Phase::Setup => cx.plan.setup.is_none() && !has_template,
+        _ if !cx.rules.restarts_after_known_failure => false,
+        Phase::Setup => cx.plan.workload.setup.is_none() && !has_template,
         Phase::WarmUp => !has_template,
         Phase::Starting | Phase::Faults | Phase::Healed | Phase::Recovery | Phase::Settling => true,
         Phase::LastReads | Phase::Check | Phase::HealthChecks | Phase::Over => false,

@@ -29,7 +29,7 @@ use crate::plan::{Kill, NodePlan, NodeProgram, Plan};
 const RESTART_DELAY: Nanos = Nanos::from_millis(500);
 
 #[derive(Clone, Debug)]
-pub(super) struct Nodes {
+pub(crate) struct Nodes {
     all: Vec<Node>,
     /// Whether one of them has said that the setup is complete.
     is_set_up: bool,
@@ -37,7 +37,7 @@ pub(super) struct Nodes {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Node {
+pub(crate) struct Node {
     programs: Vec<RunningProgram>,
     prepare: Option<String>,
     /// How many faults and actions keep the node down.
@@ -45,7 +45,7 @@ pub(super) struct Node {
     /// Whether one of the holds is that of an action which has asked the node to stop, and has not
     /// finished its step.
     is_stopping: bool,
-    /// Whether it has listened since its start, or has answered Maelstrom's first messages.
+    /// Whether it has listened since its start, or has answered the clients' first messages.
     is_serving: bool,
     /// Whether it has ever been ready by its own output or by serving.
     shows_readiness: bool,
@@ -130,7 +130,7 @@ impl Node {
     }
 
     /// Whether it is a service that has done its work, and never starts again.
-    pub(super) fn has_finished(&self) -> bool {
+    pub(crate) fn has_finished(&self) -> bool {
         self.service.as_ref().is_some_and(|service| service.has_finished)
     }
 
@@ -169,7 +169,7 @@ impl Nodes {
     pub(super) fn start(
         &mut self,
         cx: &mut Context<'_>,
-        clients: &mut Clients,
+        clients: &mut dyn Clients,
         id: NodeId,
     ) -> RunResult {
         if self[id].has_finished() || self.awaited_dependency(cx, id).is_some() {
@@ -215,7 +215,7 @@ impl Nodes {
     pub(super) fn release(
         &mut self,
         cx: &mut Context<'_>,
-        clients: &mut Clients,
+        clients: &mut dyn Clients,
         id: NodeId,
         program: Option<usize>,
     ) -> RunResult {

@@ -51,20 +51,18 @@ impl Nodes {
     /// A process of the program at this position listens.
     pub(in crate::simulation) fn handle_listening(
         &mut self,
-        clients: &Clients,
+        cx: &Context<'_>,
         id: NodeId,
         number: usize,
         server: &Execution,
-        now: WorldTime,
     ) {
         let node = &mut self.all[id.index()];
         node.servers.insert(server.arguments.clone());
         let program = &mut node.programs[number];
-        program.first_listened.get_or_insert(now);
+        program.first_listened.get_or_insert(cx.now());
         program.replaces_servers |= !program.failed.is_empty();
         program.failed.retain(|failed| !failed.is_replaced_by(server));
-        // Maelstrom's nodes serve on their standard input, and not on a socket.
-        if !matches!(clients, Clients::Maelstrom(_)) {
+        if !cx.rules.nodes_serve_on_stdio {
             self.set_serving(id);
         }
     }
@@ -138,7 +136,7 @@ impl Nodes {
     pub(in crate::simulation) fn lateness(
         &self,
         cx: &Context<'_>,
-        clients: &Clients,
+        clients: &dyn Clients,
         id: NodeId,
     ) -> (String, String) {
         if let Some(lateness) = self.lateness_of_service(cx, id) {
@@ -147,15 +145,14 @@ impl Nodes {
         let name = cx.plan.name_of(id);
         let job = cx.jobs.find(|job| job.node == id);
         let mut details = String::new();
-        let what = match (self[id].awaited_line().map(Regex::as_str), clients) {
+        let what = match (self[id].awaited_line().map(Regex::as_str), clients.missing_setup(id)) {
             _ if job.is_some_and(|job| job.role == Role::Prepare) => {
                 format!("`prepare` has not ended on {name}")
             }
             _ if !self[id].is_running() => format!("an action has not let {name} start"),
             (Some(SETUP_COMPLETE), _) => "no node has called `setup_complete`".to_owned(),
             (Some(pattern), _) => format!("{name} has printed no line that matches `{pattern}`"),
-            (None, Clients::Maelstrom(network)) => {
-                let (what, stray) = network.maelstrom.missing_setup(id.0);
+            (None, Some((what, stray))) => {
                 details = stray;
                 what
             }
@@ -163,8 +160,8 @@ impl Nodes {
                 format!("{name} has not listened on {} or 0.0.0.0", cx.plan.address_of(id))
             }
         };
-        // Maelstrom's messages are not among a node's last lines.
-        let has_messages = matches!(clients, Clients::Maelstrom(_));
+        // The messages that a node prints are not among its last lines.
+        let has_messages = cx.rules.nodes_serve_on_stdio;
         let mut lines = job.map(|job| job.last_lines.clone());
         for line in cx.kernel.unfinished_lines() {
             if cx.jobs.get(line.job).is_some_and(|job| job.node == id) {

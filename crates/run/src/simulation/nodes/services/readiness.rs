@@ -42,7 +42,7 @@ impl Nodes {
     pub(in crate::simulation) fn look_at_services(
         &mut self,
         cx: &mut Context<'_>,
-        clients: &mut Clients,
+        clients: &mut dyn Clients,
     ) -> RunResult {
         for id in cx.plan.node_ids() {
             let node = &mut self.all[id.index()];
@@ -70,7 +70,7 @@ impl Nodes {
     }
 
     /// Lets each service show anew that it works.
-    pub(in crate::simulation) fn check_services_again(&mut self, cx: &mut Context<'_>) {
+    pub(crate) fn check_services_again(&mut self, cx: &mut Context<'_>) {
         for id in cx.plan.node_ids() {
             if self[id].is_running() && self[id].service.is_some() {
                 self.service(id).health.check_again(cx, id);
@@ -94,7 +94,7 @@ impl Nodes {
     }
 
     /// Lists the services that have passed without a sign that they work.
-    pub(in crate::simulation) fn note_unchecked_services(&self, cx: &mut Context<'_>) {
+    pub(crate) fn note_unchecked_services(&self, cx: &mut Context<'_>) {
         for id in cx.plan.node_ids() {
             let Some(service) = &self[id].service else { continue };
             let plan = plan_of(cx.plan, id);

@@ -1,71 +1,27 @@
 //! Maelstrom's protocol: nodes print their messages, and read those of others. This module is all
 //! that they talk to, as plain data: clients, services, and the latency between them.
 //!
-//! It starts no process and knows no fault. It asks for [`Effect`]s, and the simulation carries them
-//! out. `docs/guides/maelstrom.md` has the user's view.
-
-mod clients;
-mod edn_history;
-mod errors;
-mod figures;
-mod generator;
-mod message;
-mod nemesis;
-mod node_setup;
-mod results;
-mod services;
-mod settings;
-mod topology;
-mod unanswered;
-mod workload;
-
-use std::collections::VecDeque;
+//! It starts no process and knows no fault. It asks for [`Effect`]s, and `network` carries them out.
 
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_history::History;
-use serde_json::{Map, Value};
 
-use self::clients::Clients;
-pub(crate) use self::clients::Timer;
-pub(crate) use self::edn_history::{EdnHistory, HISTORY_FILE};
-use self::figures::MessageCounts;
-pub(crate) use self::figures::UNAVAILABLE;
-pub use self::figures::{FiguresLog, RunFigures};
-pub(crate) use self::generator::{Generator, KeyLimits};
-pub(crate) use self::message::{Address, Addresses, Message};
-use self::node_setup::NodeSetup;
-pub(crate) use self::results::check_result;
-use self::services::Services;
-pub(crate) use self::settings::{MaelstromPlan, MaelstromSpec};
-pub(crate) use self::workload::{ClientWorkload, Workload};
+use super::clients::{Clients, Timer};
+use super::figures::{self, MessageCounts};
+use super::message::{Address, Addresses, Message};
+use super::node_setup::NodeSetup;
+use super::services::Services;
+use super::{Effect, Effects, MaelstromPlan};
 use crate::failures::early_exit::quote;
 use crate::failures::headline;
+use crate::workloads::maelstrom::Workload;
 
 /// Servers may exchange this many messages, and for each pair of them as many more as follows from
 /// the seconds and the operations so far. Flooding takes two a pair for an operation.
 const MESSAGE_BUDGET: u64 = 50_000;
 const MESSAGES_PER_SECOND: u64 = 200;
 const MESSAGES_PER_OPERATION: u64 = 10;
-
-/// What the simulation has to do next.
-#[derive(Clone, Debug)]
-pub(crate) enum Effect {
-    Send(Message),
-    Wake(Nanos, Timer),
-    /// A client begins or ends the operation with this id.
-    Record {
-        client: u32,
-        id: u64,
-        event: Map<String, Value>,
-    },
-    /// This node has answered its first messages.
-    Ready(u32),
-    /// The clients have got the answers of the recovery, or their last ones.
-    Done,
-}
-
-type Effects = VecDeque<Effect>;
 
 /// All of a run but its nodes.
 #[derive(Clone, Debug)]

@@ -74,12 +74,12 @@ impl Generator {
     }
 
     /// A read if this is the name of one, and otherwise a change.
-    pub(super) fn draw_like(&mut self, name: &str, client: usize, chance: &mut Stream) -> Value {
+    pub(crate) fn draw_like(&mut self, name: &str, client: usize, chance: &mut Stream) -> Value {
         self.draw_read_or_change(client, matches!(name, "read" | "poll"), chance)
     }
 
     /// The key of a register that no other operation has had, or will have.
-    pub(super) fn unused_register(&mut self, client: usize) -> u64 {
+    pub(crate) fn unused_register(&mut self, client: usize) -> u64 {
         let group = (client / self.group_size) as u64;
         let uses = self.uses.entry(group).or_default();
         let number = uses.div_ceil(OPERATIONS_PER_REGISTER);
@@ -199,7 +199,7 @@ impl Generator {
     }
 
     /// Moves a client to the committed offsets of some of its logs, and returns its poll from there.
-    pub(super) fn poll_from<'a>(
+    pub(crate) fn poll_from<'a>(
         &mut self,
         client: usize,
         committed: impl Iterator<Item = (&'a String, i64)>,
@@ -239,12 +239,12 @@ fn register_key(group: u64, number: u64) -> u64 {
     diagonal * (diagonal + 1) / 2 + group
 }
 
-pub(super) fn name(operation: &Value) -> &str {
+pub(crate) fn name(operation: &Value) -> &str {
     operation["f"].as_str().unwrap_or_default()
 }
 
 /// The highest offset of each log in the result of a poll.
-pub(super) fn highest_offsets(result: &Value) -> Offsets {
+pub(crate) fn highest_offsets(result: &Value) -> Offsets {
     let highest = |(key, pairs): (&String, &Value)| {
         Some((key.clone(), pairs.as_array()?.iter().filter_map(|pair| pair[0].as_i64()).max()?))
     };

@@ -5,15 +5,15 @@ use serde_json::{Map, Value, json};
 use super::Workload;
 
 /// The one field of a result.
-pub(super) struct Field {
-    pub(super) name: &'static str,
+pub(crate) struct Field {
+    pub(crate) name: &'static str,
     /// What it has to hold, in words.
     shape: &'static str,
     fits: fn(&Value) -> bool,
 }
 
 /// The field of the result of a request, if it has one.
-pub(super) fn field_of(workload: Workload, request: &str) -> Option<Field> {
+pub(crate) fn field_of(workload: Workload, request: &str) -> Option<Field> {
     let (name, shape, fits): (_, _, fn(&Value) -> bool) = match (request, workload) {
         ("echo", _) => ("echo", "", |_| true),
         ("generate", _) => ("id", "", |_| true),
@@ -51,7 +51,7 @@ fn has_length(value: &Value, length: usize) -> bool {
 }
 
 /// Refuses the body of a reply that Maelstrom would refuse, if only for a field too many.
-pub(super) fn check_reply(workload: Workload, request: &Value, body: &Value) -> Result<(), String> {
+pub(crate) fn check_reply(workload: Workload, request: &Value, body: &Value) -> Result<(), String> {
     let kind = request["f"].as_str().unwrap_or_default();
     let own = field_of(workload, kind).map(|field| field.name);
     let is_extra = |field: &&String| {

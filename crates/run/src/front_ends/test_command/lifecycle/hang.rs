@@ -7,7 +7,7 @@ use quorate_frames::{ThreadStack, threads_in_dump};
 use quorate_linux::kernel::{Kernel, Notice};
 use quorate_linux::supervisor::{LivingProcess, NativeStack, Supervisor};
 
-use super::test_verdict::shown;
+use super::verdict::shown;
 use crate::failures::test_output::unfinished;
 use crate::plan::Plan;
 
@@ -49,7 +49,7 @@ pub(super) fn examine(
     stacks.sort_by_key(|stack| stack.frames.is_empty());
     let in_stack = || stacks.iter().find_map(ThreadStack::test).map(str::to_owned);
     let test = unfinished(output).pop().or_else(in_stack);
-    let subject = shown(plan, test.as_ref().unwrap_or(&plan.scenario));
+    let subject = shown(plan, test.as_ref().unwrap_or(&plan.origin.scenario));
     let lines =
         String::from_iter(describe(&stacks).iter().map(|it| format!("\n  {}", shown(plan, it))));
     hang.failure.message = format!("{subject} hangs: {}{lines}", hang.failure.message);

@@ -2,40 +2,127 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_engine::campaign::Outcome;
 use quorate_engine::trace::{Kind, SendOutcome, Sent};
-use quorate_engine::{Count, Nanos, NodeId};
+use quorate_engine::{Count, Fault, Nanos, NodeId, WorldTime};
+use quorate_history::History;
 
-use super::Report;
+use super::clients::Timer;
+use super::message::{Address, Message};
+use super::protocol::Maelstrom;
+use super::{Effect, MaelstromPlan};
 use crate::failures::early_exit::EarlyExit;
-use crate::maelstrom::{Address, Effect, Maelstrom, MaelstromPlan, Message};
 use crate::plan::Plan;
-use crate::simulation::agenda::ClientEvent;
-use crate::simulation::context::{Context, RunResult};
-use crate::simulation::jobs::Role;
+use crate::simulation::{ClientEvent, Clients, Context, Report, Role, RunResult};
 
 #[derive(Clone, Debug)]
-pub(in crate::simulation) struct MessageNetwork {
-    pub(in crate::simulation) maelstrom: Maelstrom,
+pub(super) struct MessageNetwork {
+    maelstrom: Maelstrom,
     /// How many messages each link has carried.
     sent: BTreeMap<(NodeId, NodeId), u64>,
     /// The clients and services that the trace has named.
     named: BTreeSet<Address>,
+    /// By the keys that they have in the run's agenda.
+    scheduled: BTreeMap<u64, Event>,
+}
+
+#[derive(Clone, Debug)]
+enum Event {
+    /// The message has this number on its link.
+    Arrival(Message, u64),
+    Timer(Timer),
+}
+
+impl Clients for MessageNetwork {
+    fn handle_start_of_node(&mut self, cx: &mut Context<'_>, node: NodeId) {
+        self.change(cx, |maelstrom| maelstrom.init(node.0));
+    }
+
+    fn warm_up(&mut self, _: &mut Context<'_>) -> RunResult<Report> {
+        Ok(Report::WarmedUp)
+    }
+
+    fn begin_faults(&mut self, cx: &mut Context<'_>) -> RunResult {
+        self.change(cx, Maelstrom::begin_operations);
+        Ok(())
+    }
+
+    fn end_faults(&mut self, _: &mut Context<'_>) {
+        self.maelstrom.end_operations();
+    }
+
+    fn begin_recovery(&mut self, cx: &mut Context<'_>) -> Report {
+        self.change(cx, Maelstrom::begin_recovery)
+    }
+
+    fn wait_only_for_nodes(&self, _: &Context<'_>) -> bool {
+        self.maelstrom.has_recovered()
+    }
+
+    fn begin_last_reads(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
+        Ok(self.change(cx, Maelstrom::begin_final_reads))
+    }
+
+    fn handle(&mut self, cx: &mut Context<'_>, event: ClientEvent) -> RunResult<Report> {
+        let ClientEvent::Own(key) = event else { unreachable!("it never schedules {event:?}") };
+        match self.scheduled.remove(&key).expect("each event comes once") {
+            Event::Arrival(message, number) => self.deliver(cx, &message, number),
+            Event::Timer(timer) => Ok(self.change(cx, |maelstrom| maelstrom.wake(timer))),
+        }
+    }
+
+    fn read_output_of(&self, role: Role) -> bool {
+        role == Role::Program(0)
+    }
+
+    fn handle_line(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: NodeId,
+        _: Role,
+        line: &str,
+    ) -> RunResult {
+        let message = self.maelstrom.parse(node.0, line).map_err(EarlyExit::MalformedMessage)?;
+        self.send(cx, message);
+        self.maelstrom.check_budget(cx.now()).map_err(EarlyExit::Storm)
+    }
+
+    fn missing_setup(&self, node: NodeId) -> Option<(String, String)> {
+        Some(self.maelstrom.missing_setup(node.0))
+    }
+
+    fn unfinished(&self, _: &Context<'_>) -> RunResult<Option<(String, String)>> {
+        Ok(self.maelstrom.missing_answer())
+    }
+
+    fn judge(&self, plan: &Plan, history: History, _: WorldTime, outcome: &mut Outcome) {
+        let has_only_partitions = plan.actions.is_empty()
+            && plan.world.faults.iter().all(|it| matches!(it.fault, Fault::Partition { .. }));
+        self.maelstrom.judge(history, plan.origin.seed, has_only_partitions, outcome);
+    }
 }
 
 impl MessageNetwork {
     pub(super) fn new(plan: &Plan, settings: &MaelstromPlan) -> MessageNetwork {
-        let maelstrom = Maelstrom::new(settings, plan.nodes.len() as u32, plan.workload_seed);
-        MessageNetwork { maelstrom, sent: BTreeMap::new(), named: BTreeSet::new() }
+        let maelstrom = Maelstrom::new(settings, plan.nodes.len() as u32, plan.workload.seed);
+        MessageNetwork {
+            maelstrom,
+            sent: BTreeMap::new(),
+            named: BTreeSet::new(),
+            scheduled: BTreeMap::new(),
+        }
     }
 
     /// Changes Maelstrom's state, and carries out what follows from that.
-    pub(super) fn change(
-        &mut self,
-        cx: &mut Context<'_>,
-        change: impl FnOnce(&mut Maelstrom),
-    ) -> Report {
+    fn change(&mut self, cx: &mut Context<'_>, change: impl FnOnce(&mut Maelstrom)) -> Report {
         change(&mut self.maelstrom);
         self.carry_out_effects(cx)
+    }
+
+    fn schedule(&mut self, cx: &mut Context<'_>, delay: Nanos, event: Event) {
+        let key = self.scheduled.last_key_value().map_or(0, |(last, _)| last + 1);
+        self.scheduled.insert(key, event);
+        cx.after(delay, ClientEvent::Own(key));
     }
 
     /// One change makes at most one node ready, or else ends a round of the clients.
@@ -44,7 +131,7 @@ impl MessageNetwork {
         while let Some(effect) = self.maelstrom.effects.pop_front() {
             match effect {
                 Effect::Send(message) => self.send(cx, message),
-                Effect::Wake(time, timer) => cx.after(time, ClientEvent::Timer(timer)),
+                Effect::Wake(time, timer) => self.schedule(cx, time, Event::Timer(timer)),
                 Effect::Record { client, id, event } => {
                     let node = self.in_trace(cx, Address::Client(client));
                     cx.history.push(cx.kernel.now(), client.into(), id, event);
@@ -55,18 +142,6 @@ impl MessageNetwork {
             }
         }
         report
-    }
-
-    /// Sends the message in a line of a node's standard output.
-    pub(in crate::simulation) fn handle_line(
-        &mut self,
-        cx: &mut Context<'_>,
-        node: NodeId,
-        line: &str,
-    ) -> RunResult {
-        let message = self.maelstrom.parse(node.0, line).map_err(EarlyExit::MalformedMessage)?;
-        self.send(cx, message);
-        self.maelstrom.check_budget(cx.now()).map_err(EarlyExit::Storm)
     }
 
     /// An address's number in the trace, which learns the name of a client or a service here.
@@ -98,11 +173,15 @@ impl MessageNetwork {
             step.sent.push(Sent::new(to.0, number, outcome, message.line.as_str()));
         });
         for delay in delays {
-            cx.after(latency.saturating_add(delay), ClientEvent::Arrival(message.clone(), number));
+            self.schedule(
+                cx,
+                latency.saturating_add(delay),
+                Event::Arrival(message.clone(), number),
+            );
         }
     }
 
-    pub(super) fn deliver(
+    fn deliver(
         &mut self,
         cx: &mut Context<'_>,
         message: &Message,

@@ -8,9 +8,8 @@ use std::collections::BTreeMap;
 use quorate_engine::Stream;
 use serde_json::{Value, json};
 
-use super::Workload;
 use super::errors::Failure;
-use super::generator::{Generator, name};
+use crate::workloads::maelstrom::{Generator, Workload, name};
 
 /// What a node has to do for a request, beyond what its name says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,11 +6,9 @@ use quorate_engine::{Nanos, Stream};
 use quorate_history::Consistency;
 use serde::{Deserialize, Serialize};
 
-use super::Workload;
-use super::figures::FiguresLog;
-use super::generator::KeyLimits;
 use super::nemesis::FaultKind;
 use super::topology::Topology;
+use crate::workloads::maelstrom::{FiguresLog, KeyLimits, Workload};
 
 const MAX_CONCURRENCY: u32 = 10_000;
 const MAX_TIME: Nanos = Nanos::from_secs(24 * 3600);

@@ -7,7 +7,7 @@ use quorate_engine::{Nanos, Seed, minimize};
 use quorate_linux::machine_settings::Stall;
 
 use crate::plan::Plan;
-use crate::shrink_attempts::Attempts;
+use crate::shrinking::attempts::Attempts;
 
 /// Each search for fewer stalls ends after so many runs, which leaves some for their lengths.
 const MAX_ATTEMPTS: u32 = 32;
@@ -27,20 +27,21 @@ pub(crate) fn shrink(attempts: &mut Attempts<'_>) {
     remove_by(attempts, |stall| (stall.program.clone(), stall.offset));
     remove_by(attempts, |stall| (stall.program.clone(), stall.offset, stall.from, stall.skips));
     attempt_with_seeds(attempts, make_brief);
-    if attempts.best().stalls.len() <= 2 * FEW_STALLS {
-        for position in (0..attempts.best().stalls.len()).rev() {
+    if attempts.best().threads.stalls.len() <= 2 * FEW_STALLS {
+        for position in (0..attempts.best().threads.stalls.len()).rev() {
             // The last stall stays: it says more than a lucky seed.
-            if attempts.best().stalls.len() > 1 {
-                attempt_with_seeds(attempts, |plan| drop(plan.stalls.remove(position)));
+            if attempts.best().threads.stalls.len() > 1 {
+                attempt_with_seeds(attempts, |plan| drop(plan.threads.stalls.remove(position)));
             }
         }
     }
-    attempts.attempt_with(|plan| plan.stalls.iter_mut().for_each(|it| it.hands_over = false));
+    attempts
+        .attempt_with(|plan| plan.threads.stalls.iter_mut().for_each(|it| it.hands_over = false));
     attempts.attempt_with(|plan| {
         let later = plan.branches.iter_mut().map(|it| &mut it.scheduling);
-        later.chain([&mut plan.scheduling]).for_each(|it| it.lateness = None);
+        later.chain([&mut plan.threads.scheduling]).for_each(|it| it.lateness = None);
     });
-    match attempts.best().stalls.len() {
+    match attempts.best().threads.stalls.len() {
         count @ ..=FEW_STALLS => {
             (0..count).for_each(|position| shorten(attempts, position..position + 1))
         }
@@ -62,7 +63,7 @@ fn list_stalls(attempts: &mut Attempts<'_>) -> bool {
 
 /// Scales all stalls alike, which keeps the order of their ends.
 fn make_brief(plan: &mut Plan) {
-    scale_down(&mut plan.stalls, BRIEF);
+    scale_down(&mut plan.threads.stalls, BRIEF);
 }
 
 fn longest_of(stalls: &[Stall]) -> Nanos {
@@ -82,13 +83,14 @@ fn scale_down(stalls: &mut [Stall], limit: Nanos) {
 fn remove_by<K: Clone + Ord>(attempts: &mut Attempts<'_>, key: impl Fn(&Stall) -> K) {
     let mut seen = BTreeSet::new();
     let keys = Vec::from_iter(
-        attempts.best().stalls.iter().map(&key).filter(|it| seen.insert(it.clone())),
+        attempts.best().threads.stalls.iter().map(&key).filter(|it| seen.insert(it.clone())),
     );
     let mut left = 0..MAX_ATTEMPTS;
     minimize(&keys, |kept| {
         !kept.is_empty()
             && left.next().is_some()
-            && attempts.attempt_with(|plan| plan.stalls.retain(|it| kept.contains(&key(it))))
+            && attempts
+                .attempt_with(|plan| plan.threads.stalls.retain(|it| kept.contains(&key(it))))
     });
 }
 
@@ -110,7 +112,7 @@ fn attempt_with_seeds(attempts: &mut Attempts<'_>, change: impl FnOnce(&mut Plan
 fn shorten(attempts: &mut Attempts<'_>, positions: std::ops::Range<usize>) {
     let mut too_short = 1_u64;
     loop {
-        let longest = longest_of(&attempts.best().stalls[positions.clone()]);
+        let longest = longest_of(&attempts.best().threads.stalls[positions.clone()]);
         let enough = longest.as_nanos() / 1000;
         let tolerance = if longest <= BRIEF { too_short + 1 } else { too_short / 16 };
         if enough <= too_short + tolerance || attempts.is_over() {
@@ -118,7 +120,9 @@ fn shorten(attempts: &mut Attempts<'_>, positions: std::ops::Range<usize>) {
         }
         let middle = (u128::from(too_short) * u128::from(enough)).isqrt() as u64;
         let limit = Nanos::from_micros(middle);
-        if !attempts.attempt_with(|plan| scale_down(&mut plan.stalls[positions.clone()], limit)) {
+        if !attempts
+            .attempt_with(|plan| scale_down(&mut plan.threads.stalls[positions.clone()], limit))
+        {
             too_short = middle;
         }
     }

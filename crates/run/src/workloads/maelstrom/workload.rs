@@ -25,7 +25,7 @@ pub(crate) enum Workload {
 
 impl Workload {
     /// The rules by which the checker judges its histories.
-    pub(super) fn rules(self) -> WorkloadKind {
+    pub(crate) fn rules(self) -> WorkloadKind {
         match self {
             Workload::Echo => WorkloadKind::Echo,
             Workload::UniqueIds => WorkloadKind::UniqueIds,
@@ -46,7 +46,7 @@ impl Workload {
     }
 
     /// What a node answers to a read of a register that nobody has written, in words.
-    pub(super) fn answer_for_unwritten_key(self) -> &'static str {
+    pub(crate) fn answer_for_unwritten_key(self) -> &'static str {
         if self == Workload::LinKv { "the error 20 or null" } else { "null" }
     }
 

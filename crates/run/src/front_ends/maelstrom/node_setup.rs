@@ -3,10 +3,10 @@
 use serde_json::{Map, Value, json};
 
 use super::message::{Address, Message};
-use super::results::check_reply;
 use super::topology::Topology;
-use super::{Effect, Effects, MaelstromPlan, Workload};
+use super::{Effect, Effects, MaelstromPlan};
 use crate::failures::early_exit::quote;
+use crate::workloads::maelstrom::{Workload, check_reply};
 
 #[derive(Clone, Debug)]
 pub(super) struct NodeSetup {

@@ -11,12 +11,11 @@ use serde_json::{Map, Value, json};
 
 use super::errors::Failure;
 use super::figures::OperationCounts;
-use super::generator::{Generator, highest_offsets, name};
 use super::message::{Address, Message};
-use super::results::check_reply;
 use super::unanswered::Unanswered;
-use super::{Effect, Effects, MaelstromPlan, Workload};
+use super::{Effect, Effects, MaelstromPlan};
 use crate::failures::early_exit::quote;
+use crate::workloads::maelstrom::{Generator, Workload, check_reply, highest_offsets, name};
 
 const TIMEOUT: Nanos = Nanos::from_secs(5);
 /// A request of `lin-kv` times out after this long, or after ten latencies.

@@ -29,7 +29,7 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
         let run = if seed == Seed(0) {
             let found = computing_threads::find(plan.with_log(LogRequest::default()));
             found.map(|(kinds, run)| {
-                start.computing_threads = kinds;
+                start.threads.computing = kinds;
                 run
             })
         } else {
@@ -44,16 +44,16 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
         }
     }
     drop_checkpoints();
-    profile.computing_threads = start.computing_threads;
+    profile.computing_threads = start.threads.computing;
     profile
 }
 
 /// Gives a plan the scheduling and the stalls of its seed.
 pub(crate) fn draw(mut plan: Plan, profile: &Profile) -> Plan {
-    let chance = &mut stream_of(plan.seed);
-    plan.computing_threads.clone_from(&profile.computing_threads);
-    plan.scheduling = draw_scheduling(chance);
-    plan.preemption = Some(draw_preemption(profile, plan.seed, chance));
+    let chance = &mut stream_of(plan.origin.seed);
+    plan.threads.computing.clone_from(&profile.computing_threads);
+    plan.threads.scheduling = draw_scheduling(chance);
+    plan.threads.preemption = Some(draw_preemption(profile, plan.origin.seed, chance));
     plan
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn fork(parent: &Plan, at: Nanos, seed: Seed, profile: &Profile) -> P
     let mut plan = parent.clone();
     plan.end_after(at);
     plan.world.fault_time = parent.world.fault_time;
-    plan.seed = seed;
+    plan.origin.seed = seed;
     plan.branches.push(Branch {
         scheduling,
         preemption,

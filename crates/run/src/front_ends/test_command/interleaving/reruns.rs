@@ -24,7 +24,7 @@ impl Plan {
     pub(super) fn with_log(&self, request: LogRequest) -> Plan {
         let mut plan = self.clone();
         let without_stalls = Preemption { rules: Some(Vec::new()), ..Preemption::default() };
-        plan.preemption.get_or_insert(without_stalls).log = Some(request);
+        plan.threads.preemption.get_or_insert(without_stalls).log = Some(request);
         plan
     }
 

@@ -4,20 +4,20 @@ use quorate_engine::campaign::Case;
 use quorate_engine::trace::Entity;
 use quorate_linux::kernel::ExitStatus;
 
-use super::context::{Context, RunResult};
 use crate::failures::early_exit::{EarlyExit, Symptom, quote};
 use crate::failures::headline;
 use crate::failures::known_failures::exit_code_topic;
 use crate::failures::test_marks::{FAILED_PREFIX, PASSED_PREFIX};
 use crate::failures::test_output::{self, FailedTest};
 use crate::plan::Plan;
+use crate::simulation::{Context, RunResult};
 
 const MAX_OTHER_TESTS_LISTED: usize = 5;
 
 /// The exit code decides. The output only explains it, since a test may print what looks like a
 /// failure, and a framework may have retried one.
 pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
-    let lines = std::mem::take(&mut cx.jobs.test_output);
+    let lines = std::mem::take(&mut cx.jobs.kept_output);
     let results = test_output::read(&lines);
     let has_no_tests = results.passed.is_empty() && test_output::has_no_tests(&lines);
     cx.checks.has_checked = !has_no_tests;
@@ -70,8 +70,8 @@ fn of_command(plan: &Plan, status: ExitStatus, lines: &[String]) -> Symptom {
     let error = lines.first().map(|line| shown(plan, line)).unwrap_or_default();
     Symptom {
         may_be_transient: false,
-        message: explain(plan, format!("{} ends with {status}", plan.scenario), lines),
-        case: Case::of_exit(&plan.scenario, status.signal(), &error),
+        message: explain(plan, format!("{} ends with {status}", plan.origin.scenario), lines),
+        case: Case::of_exit(&plan.origin.scenario, status.signal(), &error),
         about: [Entity::Text(error)].into_iter().chain(exit_code_topic(status)).collect(),
     }
 }

@@ -16,7 +16,12 @@ pub(super) enum FaultKind {
 
 impl MaelstromSpec {
     /// The faults of `nemesis` that begin within `length`. Each kind strikes at least once.
-    pub(crate) fn draw_faults(&self, seed: Seed, nodes: u32, length: Nanos) -> Vec<ScheduledFault> {
+    pub(super) fn draw_nemesis(
+        &self,
+        seed: Seed,
+        nodes: u32,
+        length: Nanos,
+    ) -> Vec<ScheduledFault> {
         let (mut faults, interval) = (Vec::new(), self.nemesis_interval);
         let kinds = [FaultKind::Partition, FaultKind::Kill, FaultKind::Pause];
         for kind in kinds.into_iter().filter(|kind| self.nemesis.contains(kind)) {

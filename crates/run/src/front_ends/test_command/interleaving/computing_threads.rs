@@ -26,17 +26,17 @@ pub(super) fn find(plan: Plan) -> Option<(Vec<ComputingThreads>, Run)> {
         Nanos::from_nanos(plan.machines.spin_limit.as_nanos() / LIMIT_SHARE);
     for _ in 0..MAX_KINDS {
         let (run, unproven) = trial(Arc::new(counted.clone()), false);
-        let has_new_kinds = counted.computing_threads != plan.computing_threads;
+        let has_new_kinds = counted.threads.computing != plan.threads.computing;
         if !unproven.is_empty() {
-            counted.computing_threads.extend(unproven);
+            counted.threads.computing.extend(unproven);
         } else if has_new_kinds && !run.as_ref().is_some_and(passes) {
             break;
         } else {
-            return Some((counted.computing_threads, run?));
+            return Some((counted.threads.computing, run?));
         }
     }
     // Counted threads compute slowly by the simulated clock, which may be why the test has failed.
-    let mut kinds = plan.computing_threads.clone();
+    let mut kinds = plan.threads.computing.clone();
     let (run, unproven) = trial(Arc::new(plan), true);
     let run = run?;
     if !passes(&run) {

@@ -1,0 +1,243 @@
+//! A plan as a repro file has it, with the table by which it names its front end.
+//!
+//! The released form is flat. Serde's `flatten` would give it another order, accept unknown fields,
+//! and lose the lines of mistakes. So it is a struct of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use quorate_engine::campaign::RunName;
+use quorate_engine::nemesis::WorldPlan;
+use quorate_engine::{Nanos, Seed};
+use quorate_linux::host_files::HostFiles;
+use quorate_linux::machine_settings::{ComputingThreads, Preemption, Scheduling, Stall};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::plan::{
+    Branch, ClientsPlan, Criteria, FrontEnd, Machines, NodePlan, Origin, Plan, Project,
+    ScheduledAction, Settling, Threads, WorkloadPlan,
+};
+
+// Each front end that stores something has one line here.
+stored_plan! {
+    maelstrom: super::maelstrom::MaelstromPlan,
+    test: super::test_command::TestPlan,
+}
+
+macro_rules! stored_plan {
+    ($($table:ident: $front_end:ty,)*) => {
+        #[derive(Serialize, Deserialize)]
+        #[serde(rename = "Plan", expecting = "struct Plan", deny_unknown_fields)]
+        struct StoredPlan {
+            scenario: String,
+            seed: Seed,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            name: Option<RunName>,
+            #[serde(default)]
+            kernel: u32,
+            #[serde(serialize_with = "as_text")]
+            directory: PathBuf,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            cluster_file: Option<String>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            origin: Option<PathBuf>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            path: Option<String>,
+            #[serde(default, skip_serializing_if = "Vec::is_empty")]
+            unlisted: Vec<PathBuf>,
+            workload_seed: Seed,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            setup: Option<String>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            check: Option<String>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            fails_on: Option<String>,
+            #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+            known_failures: BTreeSet<String>,
+            #[serde(default, rename = "settle_ns")]
+            settle: Nanos,
+            #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+            may_skip_settling: bool,
+            #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+            settles_only_if_valid: bool,
+            #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+            variables: BTreeMap<String, String>,
+            machines: Machines,
+            scheduling: Scheduling,
+            #[serde(default, skip_serializing_if = "Vec::is_empty")]
+            computing_threads: Vec<ComputingThreads>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            preemption: Option<Preemption>,
+            #[serde(rename = "node")]
+            nodes: Vec<NodePlan>,
+            clients: ClientsPlan,
+            $(#[serde(skip_serializing_if = "Option::is_none")] $table: Option<$front_end>,)*
+            #[serde(default, rename = "action", skip_serializing_if = "Vec::is_empty")]
+            actions: Vec<ScheduledAction>,
+            #[serde(default, rename = "stall", skip_serializing_if = "Vec::is_empty")]
+            stalls: Vec<Stall>,
+            #[serde(default, rename = "branch", skip_serializing_if = "Vec::is_empty")]
+            branches: Vec<Branch>,
+            world: WorldPlan,
+        }
+
+        impl StoredPlan {
+            fn of(plan: Plan) -> StoredPlan {
+                StoredPlan {
+                    $($table: plan.front_end.downcast().cloned(),)*
+                    scenario: plan.origin.scenario,
+                    seed: plan.origin.seed,
+                    name: plan.origin.name,
+                    kernel: plan.origin.kernel,
+                    directory: plan.project.directory,
+                    cluster_file: plan.project.cluster_file,
+                    origin: plan.project.origin,
+                    path: plan.project.path,
+                    unlisted: plan.project.unlisted,
+                    workload_seed: plan.workload.seed,
+                    setup: plan.workload.setup,
+                    check: plan.criteria.check,
+                    fails_on: plan.criteria.fails_on,
+                    known_failures: plan.criteria.known_failures,
+                    settle: plan.settling.time,
+                    may_skip_settling: plan.settling.may_be_skipped,
+                    settles_only_if_valid: plan.settling.only_if_valid,
+                    variables: plan.workload.variables,
+                    machines: plan.machines,
+                    scheduling: plan.threads.scheduling,
+                    computing_threads: plan.threads.computing,
+                    preemption: plan.threads.preemption,
+                    nodes: plan.nodes,
+                    clients: plan.clients,
+                    actions: plan.actions,
+                    stalls: plan.threads.stalls,
+                    branches: plan.branches,
+                    world: plan.world,
+                }
+            }
+
+            /// Those that have a table, each with the name of that.
+            fn take_front_ends(&mut self) -> Vec<(&'static str, Box<dyn FrontEnd>)> {
+                let all = [$(self.$table.take().map(|it| (stringify!($table), Box::new(it) as _))),*];
+                all.into_iter().flatten().collect()
+            }
+        }
+    };
+}
+use stored_plan;
+
+impl Serialize for Plan {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        StoredPlan::of(self.clone()).serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Plan {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Plan, D::Error> {
+        let mut stored = StoredPlan::deserialize(deserializer)?;
+        let front_end = match &stored.take_front_ends()[..] {
+            [] => super::of_nodes(&stored.nodes),
+            [(_, only)] => only.clone(),
+            [(one, _), (other, _), ..] => {
+                return Err(D::Error::custom(format!(
+                    "a run cannot have both `{one}` and `{other}`"
+                )));
+            }
+        };
+        Ok(Plan {
+            front_end,
+            origin: Origin {
+                scenario: stored.scenario,
+                seed: stored.seed,
+                name: stored.name,
+                kernel: stored.kernel,
+                is_replay: false,
+            },
+            project: Project {
+                directory: stored.directory,
+                cluster_file: stored.cluster_file,
+                origin: stored.origin,
+                host: HostFiles::Own,
+                path: stored.path,
+                unlisted: stored.unlisted,
+            },
+            workload: WorkloadPlan {
+                seed: stored.workload_seed,
+                setup: stored.setup,
+                variables: stored.variables,
+            },
+            threads: Threads {
+                scheduling: stored.scheduling,
+                computing: stored.computing_threads,
+                preemption: stored.preemption,
+                stalls: stored.stalls,
+            },
+            settling: Settling {
+                time: stored.settle,
+                may_be_skipped: stored.may_skip_settling,
+                only_if_valid: stored.settles_only_if_valid,
+            },
+            criteria: Criteria {
+                check: stored.check,
+                fails_on: stored.fails_on,
+                known_failures: stored.known_failures,
+            },
+            machines: stored.machines,
+            nodes: stored.nodes,
+            clients: stored.clients,
+            actions: stored.actions,
+            branches: stored.branches,
+            world: stored.world,
+            ready_at: None,
+        })
+    }
+}
+
+/// TOML has no way to write a path that is not UTF-8.
+fn as_text<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&path.to_string_lossy())
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_engine::document;
+
+    use super::*;
+    use crate::Cluster;
+
+    const TEST_TABLE: &str =
+        "[test]\ntimeout_ns = 1\nhas_launcher = false\ninherited = { names = [], bytes = 0 }";
+
+    fn plan_with(table: &str) -> Plan {
+        let text = format!("[nodes]\ncommand = 'node'\n{table}");
+        Cluster::from_text(Path::new("cluster.toml"), &text).unwrap().plan(Seed(1))
+    }
+
+    #[test]
+    fn a_plan_gets_the_front_end_of_its_only_table() {
+        let read = |plan: &Plan, more: &str| {
+            toml::from_str::<Plan>(&(toml::to_string(plan).unwrap() + more))
+        };
+        let cluster = plan_with("");
+        let maelstrom = plan_with("[maelstrom]\nworkload = 'echo'");
+        assert_eq!(read(&cluster, "").unwrap(), cluster);
+        assert_eq!(read(&maelstrom, "").unwrap(), maelstrom);
+        assert_ne!(read(&cluster, TEST_TABLE).unwrap(), cluster);
+        assert!(
+            read(&maelstrom, TEST_TABLE).unwrap_err().message().contains("`maelstrom` and `test`")
+        );
+    }
+
+    #[test]
+    fn a_mistake_is_reported_at_its_line() {
+        let text = toml::to_string(&plan_with("[maelstrom]\nworkload = 'echo'")).unwrap();
+        for field in ["settle_ns", "concurrency"] {
+            let line = 1 + text.lines().position(|it| it.starts_with(field)).unwrap();
+            for wrong in [format!("{field}x"), format!("{field} = true #")] {
+                let error = document::read::<Plan>("", &text.replace(field, &wrong)).unwrap_err();
+                assert_eq!(error.place.line, line, "{error}");
+            }
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! What a plan stores of a test, and how such a plan is run, shrunk and shown.
+
+use quorate_engine::Nanos;
+use quorate_engine::campaign::Shrinker;
+use quorate_engine::trace::{DiskAction, TraceEvent};
+use serde::{Deserialize, Serialize};
+
+use super::interleaving;
+use crate::plan::inherited_variables::InheritedVariables;
+use crate::plan::{FrontEnd, Plan, Redraw, RunSetup};
+use crate::shrinking;
+
+const MAX_REPORTED_STEPS: usize = 7;
+
+/// How the command of a test runs. The plan's times count from when it first does something whose
+/// timing can vary, such as starting a thread. So runs share all that comes before.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TestPlan {
+    /// The command hangs if it has not ended after this time.
+    #[serde(rename = "timeout_ns")]
+    pub(super) timeout: Nanos,
+    /// Whether the command's first processes only launch an interpreter, and are no part of the test.
+    pub(super) has_launcher: bool,
+    pub(super) inherited: InheritedVariables,
+}
+
+impl FrontEnd for TestPlan {
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    fn set_up(&self, plan: &Plan) -> RunSetup {
+        super::lifecycle::set_up(self, plan)
+    }
+
+    fn shrink(&self, shrinker: &mut Shrinker<Plan>) {
+        shrinking::shrink(shrinker, interleaving::shrink);
+    }
+
+    /// It draws stalls from a profile of the present build, and favours the functions of listed ones.
+    fn variants(&self, plan: &Plan) -> Option<Redraw> {
+        let mut profile = interleaving::measure(plan);
+        let functions = plan.threads.stalls.iter().filter_map(|it| it.function.clone());
+        profile.focus_on(&Vec::from_iter(functions));
+        Some(Box::new(move |plan, seed| interleaving::fork(plan, Nanos::ZERO, seed, &profile)))
+    }
+
+    fn inherited(&self) -> Option<&InheritedVariables> {
+        Some(&self.inherited)
+    }
+
+    fn inherited_mut(&mut self) -> Option<&mut InheritedVariables> {
+        Some(&mut self.inherited)
+    }
+
+    fn reports_times(&self) -> bool {
+        false
+    }
+
+    /// The report shows the threads and their code. Steps add to that only if the test has sent
+    /// requests, or has read a file of its own making.
+    fn max_reported_steps(&self, trace: &[TraceEvent]) -> Option<usize> {
+        let reads = |event: &TraceEvent| event.disk.iter().any(|it| it.action == DiskAction::Read);
+        let has_io = trace.iter().any(|it| reads(it) || !it.exchanges.is_empty());
+        Some(if has_io { MAX_REPORTED_STEPS } else { 0 })
+    }
+}
+
+impl Plan {
+    /// Whether it is a run of `quorate test`.
+    #[doc(hidden)]
+    pub fn is_test(&self) -> bool {
+        self.front_end.downcast::<TestPlan>().is_some()
+    }
+}

@@ -1,0 +1,120 @@
+//! The run of a test: one command, with a limit on its time.
+
+mod hang;
+mod verdict;
+
+use std::ops::ControlFlow;
+
+use quorate_engine::campaign::Outcome;
+use quorate_engine::{NodeId, WorldTime};
+use quorate_linux::kernel::ids::ThreadId;
+use quorate_linux::kernel::{Concurrency, ExitStatus, RequestKind};
+
+use super::TestPlan;
+use crate::failures::early_exit::{EarlyExit, Symptom, TEST_HANGS};
+use crate::failures::test_marks::{FAILED_PREFIX, WANTED_NETWORK, WANTED_UNSIMULATED_CALL};
+use crate::plan::Plan;
+use crate::simulation::{
+    Context, Job, Jobs, Lifecycle, Parts, RecordedRun, Role, Rules, RunResult, RunSetup,
+    ScheduledEvent, Timeline, is_exec_failure, step_budget,
+};
+
+/// A test gets these for each second of its timeout, which is far longer than it should run.
+const STEPS_PER_SECOND: u64 = 2_000;
+
+pub(super) fn set_up(test: &TestPlan, plan: &Plan) -> RunSetup {
+    let usual = RunSetup::new(plan, test.clone());
+    let rules = Rules {
+        max_steps: step_budget(test.timeout, STEPS_PER_SECOND),
+        needs_faults: false,
+        // Setting a breakpoint in each block of a large binary takes longer than most tests. Their
+        // features are the orders of their accesses.
+        tracks_progress: false,
+        // A test without hooks is to run at its full speed.
+        reports_lines: plan.machines.coverage && plan.machines.hooks,
+        // No disk fails, but threads may race for any file.
+        traces_all_files: true,
+        keeps_output: true,
+        names_machines: false,
+        ..usual.rules
+    };
+    RunSetup { rules, ..usual }
+}
+
+impl Lifecycle for TestPlan {
+    fn start(&mut self, cx: &mut Context<'_>, _: &mut Parts) -> RunResult {
+        let command = cx.plan.nodes[0].command.as_deref().unwrap_or_default();
+        let job = cx.start_job(NodeId(0), Role::Own, command, 0)?;
+        cx.kernel.processes.set_ends_with_first(job, true);
+        let awaited = if self.has_launcher { Concurrency::Thread } else { Concurrency::Process };
+        cx.kernel.world.awaited_concurrency = Some(awaited);
+        cx.checks.has_checked = true;
+        cx.after(self.timeout, ScheduledEvent::Timeout);
+        Ok(())
+    }
+
+    /// From here on timing matters, so stalls begin, and other runs branch off.
+    fn handle_concurrency(&mut self, cx: &mut Context<'_>, timeline: &mut Timeline) {
+        cx.note(|| "the test becomes concurrent: the times of stalls count from here".to_owned());
+        timeline.begin(cx);
+    }
+
+    /// The command goes on without further stalls.
+    fn end_faults(&mut self, _: &mut Context<'_>) -> bool {
+        false
+    }
+
+    fn handle_end(
+        &mut self,
+        cx: &mut Context<'_>,
+        job: &Job,
+        status: ExitStatus,
+    ) -> RunResult<ControlFlow<()>> {
+        match job.role {
+            Role::Own if is_exec_failure(status) => {
+                Err(cx.broken_command("cannot run here: the command", job, status))
+            }
+            Role::Own => verdict::judge(cx, status).map(ControlFlow::Break),
+            _ => Ok(ControlFlow::Continue(())),
+        }
+    }
+
+    fn handle_timeout(&mut self, cx: &mut Context<'_>) -> RunResult {
+        Err(still_running(&format!("{} of simulated time", cx.now().since(WorldTime::ZERO))))
+    }
+
+    fn judge_deadlock(&self, _: &Context<'_>, threads: &[ThreadId]) -> EarlyExit {
+        let text = format!("a deadlock: {} threads wait for each other's locks", threads.len());
+        EarlyExit::TestHangs(Symptom::new(text))
+    }
+
+    fn judge_runaway(&self, steps: u64) -> EarlyExit {
+        still_running(&format!("{steps} system calls"))
+    }
+
+    fn examine(&self, run: RecordedRun<'_>) {
+        let RecordedRun { plan, supervisor, kernel, jobs, marks, failure } = run;
+        // By these the diagnosis tells a test that cannot run here from one that always fails.
+        for request in &kernel.world.unmet_requests {
+            let mark = match request.kind {
+                RequestKind::Host => WANTED_NETWORK,
+                RequestKind::Call => WANTED_UNSIMULATED_CALL,
+            };
+            marks.insert(mark.to_owned(), 1);
+        }
+        if let Some(failure) = failure.filter(|it| it.failure.violation == TEST_HANGS) {
+            let test = hang::examine(plan, supervisor, kernel, &jobs.kept_output, failure);
+            marks.extend(test.map(|name| (format!("{FAILED_PREFIX}{name}"), 1)));
+        }
+    }
+
+    /// The verdict has quoted the errors already, and the summary says how to set a failure aside.
+    fn conclude(&self, _: &Plan, _: &Jobs, outcome: &mut Outcome) {
+        outcome.advice = None;
+    }
+}
+
+/// The failure of a command that has not ended at a limit. `hang` completes it.
+fn still_running(limit: &str) -> EarlyExit {
+    EarlyExit::TestHangs(Symptom::new(format!("it has not ended after {limit} (see --timeout)")))
+}

@@ -1,0 +1,77 @@
+//! Draws and forks the plans of a test. It has no faults: its runs differ in the order of threads,
+//! in their stalls, and in the random numbers that programs get.
+
+use std::any::Any;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use quorate_engine::campaign::Fork;
+use quorate_engine::{Cancellation, DiskConfig, Nanos, NetworkConfig, NodeConfig, Seed};
+
+use super::TestPlan;
+use super::interleaving::{self, Profile};
+use crate::cluster::{Cluster, Planner};
+use crate::plan::{Plan, Project};
+
+#[derive(Debug)]
+pub(super) struct TestPlanner {
+    test: TestPlan,
+    /// What the first runs have shown.
+    profile: Mutex<Option<Arc<Profile>>>,
+}
+
+impl Planner for TestPlanner {
+    fn draw(&self, cluster: &Cluster, seed: Seed) -> Plan {
+        interleaving::draw(self.plain_plan(cluster, seed), &self.profile(cluster))
+    }
+
+    fn fork(&self, cluster: &Cluster, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
+        Some(interleaving::fork(parent, fork.moment.at, seed, &self.profile(cluster)))
+    }
+
+    fn shares_any_start(&self) -> bool {
+        true
+    }
+
+    /// A test runner finds its tests by listing folders, so it must miss none of the user's.
+    fn unlist(&self, project: &mut Project, folder: &Path) {
+        project.unlist_only(folder);
+    }
+}
+
+impl TestPlanner {
+    pub(super) fn new(test: TestPlan) -> TestPlanner {
+        TestPlanner { test, profile: Mutex::default() }
+    }
+
+    pub(super) fn of(cluster: &Cluster) -> &TestPlanner {
+        (&*cluster.planner as &dyn Any).downcast_ref().expect("the cluster is that of a test")
+    }
+
+    /// A plan that needs no earlier runs.
+    pub(super) fn plain_plan(&self, cluster: &Cluster, seed: Seed) -> Plan {
+        let mut plan = cluster.draw_plan(seed, Box::new(self.test.clone()));
+        plan.project.cluster_file = None;
+        // The test inherits it, like all other variables.
+        plan.project.path = None;
+        plan.settling.time = Nanos::ZERO;
+        plan.world.fault_time = cluster.description.length;
+        plan.world.nodes = vec![NodeConfig::default()];
+        plan.world.network = NetworkConfig::default();
+        plan.world.disk = DiskConfig { tail_ppm: 0, ..DiskConfig::default() };
+        plan
+    }
+
+    /// The first call runs the test a few times, while other callers wait.
+    pub(super) fn profile(&self, cluster: &Cluster) -> Arc<Profile> {
+        let mut known = self.profile.lock().unwrap_or_else(PoisonError::into_inner);
+        known.clone().unwrap_or_else(|| {
+            let profile = Arc::new(interleaving::measure(&self.plain_plan(cluster, Seed(0))));
+            // One that was cut short serves only a run that is cancelled too.
+            if !Cancellation::current().is_due() {
+                *known = Some(Arc::clone(&profile));
+            }
+            profile
+        })
+    }
+}

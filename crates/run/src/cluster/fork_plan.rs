@@ -46,7 +46,7 @@ const MAX_LENGTH_HALVINGS: u64 = 4;
 const REPEAT_ONE_IN: u64 = 3;
 const MAX_REPEATED_FAULTS: u64 = 3;
 /// The fractional part of the golden ratio, times 2^64. Its multiples fill an interval evenly.
-const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
+pub(crate) const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 
 impl Cluster {
     /// The parent's plan up to the branch point, and then a future from the plan of `seed`. `None`

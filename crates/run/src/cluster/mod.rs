@@ -32,6 +32,7 @@ pub(crate) use self::clients::{ClientKind, ClientsSpec, HistorySpec};
 pub(crate) use self::description::{Description, MachinesSpec};
 pub(crate) use self::disruptions::{ActionSpec, TriggeredSpec};
 pub(crate) use self::fault_tables::FaultTables;
+pub(crate) use self::fork_plan::GOLDEN_RATIO;
 pub(crate) use self::groups::LINK_FAULTS;
 pub(crate) use self::node_specs::{Group, NodeContainer, NodeOverride};
 pub(crate) use self::planner::Planner;

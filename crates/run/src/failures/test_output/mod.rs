@@ -64,12 +64,6 @@ pub(crate) fn plain_message(lines: &[String]) -> Vec<String> {
     with_plain_text(lines, |lines| text::shorten(crashes::message(lines)))
 }
 
-/// The tests that have begun and not ended. Most frameworks say so only when they are verbose, and
-/// some on a last line that has no line feed yet.
-pub(crate) fn unfinished(lines: &[String]) -> Vec<String> {
-    read(lines).unfinished
-}
-
 /// Whether a framework says that it has not got to any test.
 pub(crate) fn has_no_tests(lines: &[String]) -> bool {
     with_plain_text(lines, no_tests::is_said_in)

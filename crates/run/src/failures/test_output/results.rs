@@ -9,7 +9,9 @@ pub(crate) struct TestResults {
     pub(crate) failed: Vec<FailedTest>,
     /// Those that the output names. Surefire names only classes.
     pub(crate) passed: Vec<String>,
-    pub(super) unfinished: Vec<String>,
+    /// Those that have begun and not ended. Most frameworks say so only when they are verbose, and
+    /// some on a last line that has no line feed yet.
+    pub(crate) unfinished: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -32,7 +32,7 @@ fn each_format_gives_its_tests_and_their_messages() {
             report.extend(quoted(plain_message(&lines)));
         }
         report.extend(results.passed.iter().map(|name| format!("passed: {name}")));
-        report.extend(unfinished(&lines).iter().map(|name| format!("unfinished: {name}")));
+        report.extend(read(&lines).unfinished.iter().map(|name| format!("unfinished: {name}")));
         for FailedTest { name, message } in results.failed {
             report.push(format!("failed: {name}"));
             report.extend(quoted(message));

@@ -11,6 +11,7 @@ use quorate_linux::machine_settings::{Preemption, Scheduling, StallRule};
 use quorate_linux::places::PlaceId;
 
 use super::profile::{Class, Profile};
+use crate::cluster::GOLDEN_RATIO;
 
 /// Threads are stalled for at most this long, which comes back within the period. That is less than
 /// half of any second, so a timeout of a second does not fire. Runs without long stalls get a tenth.
@@ -31,8 +32,6 @@ const PLACES_PER_TARGET: usize = 24;
 const HOT_HITS: u32 = 8;
 /// If so many threads reach one place, chance hardly ever holds all of them back.
 const MANY_THREADS: usize = 6;
-/// The fractional part of the golden ratio, times 2^64.
-const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Strategy {

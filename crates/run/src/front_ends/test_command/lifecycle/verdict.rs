@@ -35,7 +35,7 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
     let mut failed = results.failed;
     // A crash leaves the framework no time to name the test. It must not hide behind a known failure.
     let mut is_unexplained = failed.is_empty() || status.signal().is_some();
-    if is_unexplained && let [name] = &test_output::unfinished(&lines)[..] {
+    if is_unexplained && let [name] = &results.unfinished[..] {
         let ending = [format!("the program ends with {status}")];
         failed.push(FailedTest {
             name: name.clone(),

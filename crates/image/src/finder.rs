@@ -28,7 +28,7 @@ pub struct Request {
 
 /// An image, and where it came from.
 #[derive(Clone, Debug)]
-pub struct Found {
+pub struct LocatedImage {
     /// It is unpacked.
     pub image: Arc<Image>,
     /// Its layout or archive, unless an engine had it. A relative path starts at the base.
@@ -75,7 +75,7 @@ pub struct Finder<'a> {
     cache: OnceCell<Result<Cache, Error>>,
     engines: OnceCell<Vec<Result<Engine, String>>>,
     sources: RefCell<BTreeMap<PathBuf, Rc<Source>>>,
-    answers: RefCell<Vec<(Request, Found)>>,
+    answers: RefCell<Vec<(Request, LocatedImage)>>,
 }
 
 impl<'a> Finder<'a> {
@@ -109,7 +109,7 @@ impl<'a> Finder<'a> {
     ///
     /// # Errors
     /// What was tried, or why the image cannot be built or unpacked.
-    pub fn find(&self, request: &Request) -> Result<Found, Error> {
+    pub fn find(&self, request: &Request) -> Result<LocatedImage, Error> {
         if let Some((_, found)) = self.answers.borrow().iter().find(|(it, _)| it == request) {
             return Ok(found.clone());
         }
@@ -118,7 +118,7 @@ impl<'a> Finder<'a> {
                 let source = self.source(&path)?;
                 let image =
                     self.unpack(&source, source.by_tag(tag.as_deref())?, &request.reference)?;
-                Found { image, path: Some(path) }
+                LocatedImage { image, path: Some(path) }
             }
             Reference::Name(name) => self.find_by_name(&name, request)?,
         };
@@ -161,7 +161,7 @@ impl<'a> Finder<'a> {
         ))
     }
 
-    fn find_by_name(&self, name: &Name, request: &Request) -> Result<Found, Error> {
+    fn find_by_name(&self, name: &Name, request: &Request) -> Result<LocatedImage, Error> {
         let reference = &request.reference;
         // Without a cache each source fails, which would look like a missing image.
         self.cache()?;
@@ -181,7 +181,7 @@ impl<'a> Finder<'a> {
                         path.display()
                     ));
                 }
-                return Ok(Found {
+                return Ok(LocatedImage {
                     image: self.unpack(&source, candidate, reference)?,
                     path: Some(path),
                 });
@@ -193,7 +193,7 @@ impl<'a> Finder<'a> {
             false => format!("the listed images are {}", listed(other_names)),
         }];
         if let Some((engine, id)) = self.ask_engines(name, request, &mut tried)? {
-            return Ok(Found { image: self.import(engine, &id, reference)?, path: None });
+            return Ok(LocatedImage { image: self.import(engine, &id, reference)?, path: None });
         }
         Err(Error::with_remedy(
             format!("cannot find the image {reference}\n  {}", tried.join("\n  ")),

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_history::Error;
-use quorate_image::{Finder, Found, Image, Request};
+use quorate_image::{Finder, Image, LocatedImage, Request};
 use quorate_linux::host_files::Use;
 use serde::{Deserialize, Serialize};
 
@@ -42,7 +42,7 @@ impl ImageRef {
         finder: &Finder<'_>,
         request: &Request,
     ) -> Result<(ImageRef, Arc<Image>), Error> {
-        let Found { image, path } = finder.find(request)?;
+        let LocatedImage { image, path } = finder.find(request)?;
         let digest = image.digest.clone();
         let mut opened = OPENED.lock().unwrap_or_else(PoisonError::into_inner);
         let image = Arc::clone(opened.entry(digest.clone()).or_insert(image));

@@ -50,7 +50,7 @@ pub struct SwitchSide {
 
 /// A switch, by the numbers of entries in a log.
 #[derive(Clone, Copy, Debug, Default)]
-struct Found {
+struct LoggedSwitch {
     waiting: usize,
     overtaking: Option<usize>,
     is_same_memory: bool,
@@ -92,7 +92,7 @@ impl Plan {
             let again = self.run_with_log(request).filter(|run| run.hits.len() == log.len());
             log = again.map_or(log, |run| run.hits);
         }
-        let switch = |found: Found| Switch {
+        let switch = |found: LoggedSwitch| Switch {
             waiting: side(&log[found.waiting]),
             overtaking: found.overtaking.map(|number| side(&log[number])),
             is_same_memory: found.is_same_memory,
@@ -148,8 +148,8 @@ fn may_conflict(one: &Hit, other: &Hit) -> bool {
 }
 
 /// One switch for each place at which threads have stalled.
-fn of_stalls(log: &[LoggedHit]) -> Vec<Found> {
-    let mut by_place = BTreeMap::<PlaceId, (Found, WorldTime)>::new();
+fn of_stalls(log: &[LoggedHit]) -> Vec<LoggedSwitch> {
+    let mut by_place = BTreeMap::<PlaceId, (LoggedSwitch, WorldTime)>::new();
     for (waiting, entry) in log.iter().enumerate() {
         let Some(stall) = entry.stall else { continue };
         let (found, counted_until) = by_place.entry(entry.hit.place.id()).or_default();
@@ -243,7 +243,7 @@ fn orders(log: &[LoggedHit]) -> Orders {
 
 /// The order that best tells the failing run from the passing ones: none of those has it, and most
 /// have its reverse.
-fn of_order(log: &[LoggedHit], passing: &[Orders]) -> Option<Found> {
+fn of_order(log: &[LoggedHit], passing: &[Orders]) -> Option<LoggedSwitch> {
     let harmless = BTreeSet::from_iter(passing.iter().flat_map(Orders::keys));
     let suspects = orders(log).into_iter().filter(|(pair, _)| !harmless.contains(pair));
     let ranked = suspects.map(|([first, second], entries)| {
@@ -253,11 +253,11 @@ fn of_order(log: &[LoggedHit], passing: &[Orders]) -> Option<Found> {
         ((passing.len() - reversed, !are_own, !hits.into_iter().all(is_data)), entries)
     });
     let (_, [first, second]) = ranked.min().filter(|_| !passing.is_empty())?;
-    Some(Found {
+    Some(LoggedSwitch {
         waiting: second,
         overtaking: Some(first),
         is_same_memory: log[first].hit.address.is_some(),
-        ..Found::default()
+        ..LoggedSwitch::default()
     })
 }
 

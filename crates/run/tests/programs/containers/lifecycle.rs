@@ -14,6 +14,7 @@ pub(super) fn tests() -> Vec<Trial> {
         restart_policies_decide_what_an_exit_means,
         a_service_that_keeps_failing_has_not_recovered,
         a_stop_has_its_hook_its_signal_and_its_grace_period,
+        a_failing_post_start_fails_the_start,
         a_server_is_not_taken_for_a_job,
         services_without_a_sign_of_health_are_listed,
         a_slow_disk_does_not_use_up_the_retries,
@@ -146,6 +147,16 @@ fn a_stop_has_its_hook_its_signal_and_its_grace_period() {
 x-quorate: {length: 1s, settle: 1s, faults: {restart: {count: 1}}, leave_out: stall}"#,
     );
     assert_eq!(output, ["7", "hook", "signal", "in time", "7"]);
+}
+
+fn a_failing_post_start_fails_the_start() {
+    assert_fails(
+        "services:
+  app:
+    command: sleep 999
+    post_start: [{command: 'true'}, {command: sh -c 'echo no schema; exit 3'}]",
+        &["`post_start` of app has ended with exit code 3", "no schema"],
+    );
 }
 
 fn a_server_is_not_taken_for_a_job() {

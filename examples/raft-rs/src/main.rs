@@ -17,7 +17,8 @@ use std::sync::Arc;
 
 use clap::{Parser, ValueEnum};
 use quorate_sim::Seed;
-use quorate_sim::engine::campaign::{self, Found, Program, Schedule as _, Subject as _};
+use quorate_sim::engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
+use quorate_sim::engine::campaign::{self, Found, Program};
 use serde::{Deserialize, Serialize};
 
 use schedule::{RaftRs, Schedule};
@@ -62,17 +63,20 @@ fn main() -> ExitCode {
 
 fn passes(args: &Args) -> Result<bool, Box<dyn Error>> {
     if let Some(file) = &args.replay {
-        let schedule: Arc<Schedule> = Arc::new(campaign::repro::read(file)?.0);
-        let Some(failure) = schedule.run(Default::default())?.failure else { return Ok(true) };
-        println!("{}", Found::new(schedule, failure));
+        let schedule: Arc<Schedule> = Arc::new(campaign::repro::load(file)?.0);
+        let Some(failure) = schedule.run(RunFor::Verdict)?.failure else { return Ok(true) };
+        println!("{}", Found::new(schedule, failure).heading());
         return Ok(false);
     }
     let subject = RaftRs(args.mistake);
     let limits = subject.limits().shrink;
-    let (report, found) = campaign::until_failure(subject, Seed(args.from), args.seeds, None);
+    let (report, found) = campaign::find_failure(subject, Seed(args.from), args.seeds, None);
     println!("{}", report.summary());
     let Some(found) = found else { return Ok(!report.proves_nothing()) };
-    println!("\n{}", campaign::investigate(&found, Path::new("out"), limits, &Program::default())?);
+    println!(
+        "\n{}",
+        campaign::investigate_failure(&found, Path::new("out"), limits, &Program::default())?
+    );
     Ok(false)
 }
 

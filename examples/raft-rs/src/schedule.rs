@@ -5,9 +5,9 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_sim::engine::campaign::{
-    self, Expected, Limits, Outcome, RunOptions, Shrinker, Size, Subject,
-};
+use quorate_history::Error;
+use quorate_sim::engine::campaign::subject::{self, Describe, RunFor, Shrink, Store, Subject};
+use quorate_sim::engine::campaign::{self, Expected, Limits, Outcome, Shrinker, Size};
 use quorate_sim::engine::nemesis::{Nemesis, WorldPlan};
 use quorate_sim::engine::{Nanos, NodeId, NoiseSeed, ScheduledFault, Seed, Stream, WorldTime};
 use serde::{Deserialize, Serialize};
@@ -88,36 +88,35 @@ impl Subject for RaftRs {
     }
 }
 
-impl campaign::Schedule for Schedule {
+impl subject::Schedule for Schedule {
+    fn run(self: &Arc<Self>, purpose: RunFor<'_, Self>) -> Result<Outcome, Error> {
+        cluster::run(self, purpose.options()).map_err(Error::new)
+    }
+}
+
+impl Store for Schedule {
     const SUBJECT: &'static str = "raft-rs";
 
     fn origin(&self) -> (&str, Seed) {
         (&self.scenario, self.seed)
     }
 
-    fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {
-        cluster::run(self, options)
+    fn to_text(&self, expected: &Expected) -> String {
+        campaign::repro::encode(self, expected)
     }
 
+    fn replay_command(&self, file: &Path) -> String {
+        format!("cargo run --release -- --replay {}", quorate_history::user_text::shell_path(file))
+    }
+}
+
+impl Shrink for Schedule {
     fn faults(&self) -> &[ScheduledFault] {
         &self.world.faults
     }
 
     fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
         &mut self.world.faults
-    }
-
-    fn to_text(&self, expected: &Expected) -> String {
-        campaign::repro::to_text(self, expected)
-    }
-
-    fn size(&self) -> Size {
-        Size { faults: self.world.faults.len(), changes: 0, operations: self.operations.len() }
-    }
-
-    fn describe(&self) -> Vec<String> {
-        let faults = self.world.faults.iter().map(ToString::to_string);
-        faults.chain(self.operations.iter().map(ToString::to_string)).collect()
     }
 
     fn shrink(shrinker: &mut Shrinker<Schedule>) {
@@ -137,9 +136,16 @@ impl campaign::Schedule for Schedule {
         shrinker.remove_faults();
         shrinker.shorten_faults();
     }
+}
 
-    fn replay_command(&self, file: &Path) -> String {
-        format!("cargo run --release -- --replay {}", quorate_history::user_text::shell_path(file))
+impl Describe for Schedule {
+    fn size(&self) -> Size {
+        Size { faults: self.world.faults.len(), changes: 0, operations: self.operations.len() }
+    }
+
+    fn describe(&self) -> Vec<String> {
+        let faults = self.world.faults.iter().map(ToString::to_string);
+        faults.chain(self.operations.iter().map(ToString::to_string)).collect()
     }
 }
 

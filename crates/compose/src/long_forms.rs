@@ -96,7 +96,7 @@ pub(crate) fn is_name(text: &str) -> bool {
 
 fn wrap_in_mapping(node: &mut Node, key: &str) -> Result<()> {
     if !matches!(node.value, Value::Map(_)) {
-        node.set(key, Value::String(node.text()?));
+        node.set(key, Value::String(node.text_or(&format!("a mapping with `{key}`"))?));
     }
     Ok(())
 }
@@ -167,7 +167,11 @@ fn dependencies(node: &mut Node, scope: Scope<'_>) -> Result<()> {
 
 /// Makes a list of `name=address`, since a name may have several.
 fn hosts(node: &mut Node, scope: Scope<'_>) -> Result<()> {
-    let Value::Map(entries) = &mut node.value else { return Ok(()) };
+    let entries = match &mut node.value {
+        Value::Map(entries) => entries,
+        Value::List(_) => return Ok(()),
+        _ => return Err(node.expected("a list or a mapping")),
+    };
     let mut items = Vec::new();
     for entry in entries {
         wrap_in_list(&mut entry.node, scope)?;
@@ -240,7 +244,7 @@ const OPTIONS_WITHOUT_EFFECT: &str =
     "z Z shared slave private rshared rslave rprivate cached delegated consistent";
 
 fn short_volume(node: &mut Node) -> Result<()> {
-    let text = node.text()?;
+    let text = node.text_or("a mapping with `type` and `target`")?;
     let parts: Vec<_> = text.split(':').collect();
     if parts.len() > 3 || parts.contains(&"") {
         return Err(node.expected("`TARGET`, `SOURCE:TARGET` or `SOURCE:TARGET:OPTIONS`"));

@@ -129,6 +129,14 @@ impl Node {
         }
     }
 
+    /// The text of a key that takes another form too, which the remedy then names.
+    pub(crate) fn text_or(&self, other_form: &str) -> Result<String> {
+        self.text().map_err(|mut problem| {
+            problem.remedy += &format!(", or give {other_form}");
+            problem
+        })
+    }
+
     pub(crate) fn flag(&self) -> Result<bool> {
         match self.text().unwrap_or_default().to_lowercase().as_str() {
             "true" | "yes" | "y" | "on" => Ok(true),

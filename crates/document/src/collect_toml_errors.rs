@@ -9,7 +9,7 @@ use std::ops::Range;
 use serde::de::DeserializeOwned;
 use toml::de::{DeTable, DeValue};
 
-use super::{DocumentError, Location, deserialize, error_at, locate, normalized};
+use super::{DocumentError, GENERAL_REMEDY, Location, deserialize, error_at, locate, normalized};
 
 /// A value that parses, but is out of range or conflicts with others.
 #[derive(Debug, PartialEq, Eq)]
@@ -29,6 +29,13 @@ pub struct Misfit {
 const WHOLE_DOCUMENT: &str = "";
 
 impl Misfit {
+    /// Blames an error on the value at `path`.
+    #[doc(hidden)]
+    pub fn of_error(path: &str, error: quorate_base::Error) -> Misfit {
+        let remedy = error.remedy.unwrap_or_else(|| GENERAL_REMEDY.to_owned());
+        Misfit { path: path.to_owned(), compared: &[], what: error.what, remedy }
+    }
+
     /// The same misfit, which any other mistake of the document may have caused. It is reported
     /// only if there is none.
     #[doc(hidden)]

@@ -15,7 +15,8 @@ use serde::de::{self, DeserializeSeed, Error as _, Expected, Unexpected, Visitor
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::{refusal, remedy_for_unknown, syntax_errors};
+use super::names::OneOf;
+use super::{GENERAL_REMEDY, refusal, remedy_for_unknown, syntax_errors};
 
 #[derive(Debug)]
 pub(super) struct Error(pub(super) Box<Mistake>);
@@ -34,16 +35,10 @@ pub(super) struct Mistake {
     pub(super) meant_fields: Vec<&'static str>,
 }
 
-/// The fields that the tables of faults require, each with a value and its meaning.
-const EXAMPLES: [(&str, &str, &str); 7] = [
-    ("count", "2", "how many there are"),
-    ("down", "\"100ms..2s\"", "how long the machine stays down"),
-    ("lasts", "\"100ms..2s\"", "how long each fault lasts"),
-    ("extra", "\"50ms\"", "how much longer each message takes"),
-    ("by", "\"1s\"", "how far a clock jumps"),
-    ("drift", "\"1%\"", "by how much a clock runs faster or slower"),
-    ("factor", "10", "how many times as long the disk takes"),
-];
+/// A type that asks for a newtype of this name gets a single value as a list of one. The remedy for
+/// a wrong value then says that a list is possible too, which the value's own type cannot know.
+#[doc(hidden)]
+pub const ONE_OR_LIST: &str = "$one_or_list";
 
 impl Error {
     fn new(what: impl Into<String>, remedy: impl Into<String>) -> Error {
@@ -69,6 +64,11 @@ impl Error {
         self
     }
 
+    fn or_list(mut self) -> Error {
+        self.0.remedy += "; a list of such values is possible too";
+        self
+    }
+
     /// Places the mistake, unless a value further inside has done so.
     fn at(mut self, offset: usize) -> Error {
         self.0.offset.get_or_insert(offset);
@@ -85,7 +85,8 @@ impl Error {
             "u64" | "usize" => "a whole number that is not negative",
             "i32" | "i64" => "a whole number",
             "a boolean" => "true or false, without quotes",
-            "a string" => "a string in quotes",
+            "f32" | "f64" => "a number",
+            "a string" | "path string" => "a string in quotes",
             "a sequence" => {
                 let remedy =
                     "give a list in [brackets], or tables with headers in [[double brackets]]";
@@ -108,7 +109,7 @@ impl std::error::Error for Error {}
 impl de::Error for Error {
     fn custom<T: Display>(message: T) -> Error {
         let error = refusal::to_error(&message);
-        Error::new(error.what, error.remedy.as_deref().unwrap_or("correct the value at this place"))
+        Error::new(error.what, error.remedy.as_deref().unwrap_or(GENERAL_REMEDY))
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Error {
@@ -146,14 +147,7 @@ impl de::Error for Error {
     }
 
     fn missing_field(name: &'static str) -> Error {
-        let what = format!("the field '{name}' is missing");
-        let mut error = match EXAMPLES.iter().find(|(field, ..)| *field == name) {
-            Some((_, value, meaning)) => {
-                Error::new(what, format!("add it, as in {name} = {value}: {meaning}"))
-                    .with_plain_remedy(format!("add it, with a value such as {value}: {meaning}"))
-            }
-            None => Error::new(what, "add it"),
-        };
+        let mut error = Error::new(format!("the field '{name}' is missing"), "add it");
         error.0.missing_field = Some(name);
         error
     }
@@ -301,9 +295,12 @@ impl<'de> de::Deserializer<'de> for Value {
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(
         self,
-        _: &'static str,
+        name: &'static str,
         visitor: V,
     ) -> Result<V::Value, Error> {
+        if name == ONE_OR_LIST && !matches!(self.kind, Kind::List(_)) {
+            return visitor.visit_seq(Items(vec![self].into_iter())).map_err(Error::or_list);
+        }
         visitor.visit_newtype_struct(self)
     }
 
@@ -331,7 +328,7 @@ impl<'de> de::Deserializer<'de> for Value {
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         _: &'static str,
-        _: &'static [&'static str],
+        variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
         match &self.kind {
@@ -342,7 +339,7 @@ impl<'de> de::Deserializer<'de> for Value {
                 let table = self.entries("", &[])?;
                 visitor.visit_enum(MapAccessDeserializer::new(table))
             }
-            _ => Err(self.is_not(&"a name, or a table with one entry")),
+            _ => Err(self.is_not(&OneOf(variants))),
         }
     }
 

@@ -5,6 +5,7 @@
 mod collect_toml_errors;
 mod deserializer;
 mod lookalike;
+mod names;
 mod refusal;
 mod syntax_errors;
 
@@ -14,9 +15,16 @@ use thiserror::Error;
 use toml::de::{DeTable, DeValue};
 
 pub use collect_toml_errors::{Misfit, misfit, mismatch, read_all};
+#[doc(hidden)]
+pub use deserializer::ONE_OR_LIST;
 pub use lookalike::Lookalike;
+#[doc(hidden)]
+pub use names::read_name;
 pub use quorate_base::Location;
 pub use refusal::refusal;
+
+/// For an error that has no remedy of its own.
+const GENERAL_REMEDY: &str = "correct the value at this place";
 
 /// A mistake in a document, with its location and its remedy.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -207,6 +215,12 @@ mod tests {
             let said = error(text);
             assert!(said.contains(expected), "{text}: {said}");
         }
+    }
+
+    #[test]
+    fn an_error_without_a_remedy_gets_one_at_its_place() {
+        let misfit = Misfit::of_error("image", quorate_base::Error::new("it cannot be read"));
+        assert_eq!(misfit.remedy, GENERAL_REMEDY);
     }
 
     #[test]

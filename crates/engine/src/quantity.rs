@@ -10,7 +10,7 @@ use quorate_history::Error;
 use quorate_history::units::{self, Syntax};
 use serde::de::{self, Deserialize, Deserializer, SeqAccess, Visitor};
 
-use crate::document::refusal;
+use crate::document::{ONE_OR_LIST, refusal};
 use crate::{Nanos, Stream};
 
 /// A share in parts per million, from 0 to 1,000,000.
@@ -36,6 +36,10 @@ pub trait Quantity: Copy + Ord {
     /// The kind of quantity and its syntax, for error messages.
     const HOW: &'static str;
 
+    /// A range of this quantity, for error messages.
+    #[doc(hidden)]
+    const RANGE: &'static str = "MIN..MAX";
+
     /// Parses a quantity; `None` if the text is invalid.
     fn read(text: &str) -> Option<Self>;
 
@@ -56,6 +60,7 @@ pub trait Quantity: Copy + Ord {
 
 impl Quantity for Nanos {
     const HOW: &'static str = "a duration in ns, us, ms, s, min or h, like 150ms";
+    const RANGE: &'static str = "100ms..2s";
 
     /// A microsecond, so that people can read the drawn values.
     const GRAIN: u64 = 1_000;
@@ -76,6 +81,7 @@ impl Quantity for Nanos {
 
 impl Quantity for Ppm {
     const HOW: &'static str = "a share in % or ppm, at most 100%, like 1.5% or 200ppm";
+    const RANGE: &'static str = "1%..5%";
 
     fn read(text: &str) -> Option<Ppm> {
         units::parse_ppm(text, Syntax::Strict).map(Ppm)
@@ -92,6 +98,7 @@ impl Quantity for Ppm {
 
 impl Quantity for Bytes {
     const HOW: &'static str = "a size in B, KiB, MiB or GiB, like 64KiB";
+    const RANGE: &'static str = "4KiB..1MiB";
 
     fn read(text: &str) -> Option<Bytes> {
         units::parse_bytes(text, Syntax::Strict).map(Bytes)
@@ -108,6 +115,7 @@ impl Quantity for Bytes {
 
 impl Quantity for u32 {
     const HOW: &'static str = "a whole number, like 5";
+    const RANGE: &'static str = "1..3";
 
     fn read(text: &str) -> Option<u32> {
         units::parse_count(text).and_then(Self::from_number)
@@ -163,25 +171,6 @@ impl<T: Quantity> Within<T> {
         let until = from.saturating_mul(2).min(most).max(from);
         T::from_u64(from + stream.below(until - from + 1))
     }
-
-    fn read(text: &str) -> Result<Within<T>, Error> {
-        let value = |part: &str| {
-            T::read(part).ok_or_else(|| not_a_quantity::<T>(format_args!("'{}'", part.trim())))
-        };
-        let (least, most) = match text.split_once("..") {
-            Some((least, most)) => (value(least)?, value(most)?),
-            None => (value(text)?, value(text)?),
-        };
-        if least > most {
-            let what = format!("the range '{text}' is empty");
-            return Err(Error::with_remedy(what, "write the smaller value first"));
-        }
-        Ok(Within { least, most })
-    }
-}
-
-fn not_a_quantity<T: Quantity>(found: impl fmt::Display) -> Error {
-    Error::with_remedy(format!("{found} is not what belongs here"), format!("write {}", T::HOW))
 }
 
 impl Within<Nanos> {
@@ -193,28 +182,70 @@ impl Within<Nanos> {
     }
 }
 
-struct TextOrNumber<T>(PhantomData<T>);
+/// Reads a quantity, and answers a wrong value with all the forms that its field takes.
+struct Forms<T> {
+    takes_range: bool,
+    quantity: PhantomData<T>,
+}
 
-impl<T: Quantity> Visitor<'_> for TextOrNumber<T> {
+impl<T: Quantity> Forms<T> {
+    const SINGLE: Self = Forms { takes_range: false, quantity: PhantomData };
+    const SINGLE_OR_RANGE: Self = Forms { takes_range: true, quantity: PhantomData };
+
+    fn read(&self, text: &str) -> Result<Within<T>, Error> {
+        let (least, most) = text.split_once("..").unwrap_or((text, text));
+        let within = Within::new(self.read_bound(least)?, self.read_bound(most)?);
+        if within.least != within.most && !self.takes_range {
+            return Err(Error::with_remedy(
+                "a range is not possible here",
+                format!("write {self}"),
+            ));
+        }
+        if within.least > within.most {
+            let what = format!("the range '{text}' is empty");
+            return Err(Error::with_remedy(what, "write the smaller value first"));
+        }
+        Ok(within)
+    }
+
+    fn read_bound(&self, text: &str) -> Result<T, Error> {
+        T::read(text).ok_or_else(|| self.refuse(format_args!("'{}'", text.trim())))
+    }
+
+    fn refuse(&self, found: impl fmt::Display) -> Error {
+        Error::with_remedy(format!("{found} is not what belongs here"), format!("write {self}"))
+    }
+}
+
+impl<T: Quantity> fmt::Display for Forms<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.takes_range {
+            true => write!(f, "{}, or a range, like \"{}\"", T::HOW, T::RANGE),
+            false => f.write_str(T::HOW),
+        }
+    }
+}
+
+impl<T: Quantity> Visitor<'_> for Forms<T> {
     type Value = Within<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, or a range MIN..MAX as a string", T::HOW)
+        write!(f, "{self}")
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Within<T>, E> {
-        Within::read(text).map_err(refusal)
+        self.read(text).map_err(refusal)
     }
 
     fn visit_i64<E: de::Error>(self, number: i64) -> Result<Within<T>, E> {
         let value = u64::try_from(number).ok().and_then(T::from_number);
-        value.map(Within::exactly).ok_or_else(|| refusal(not_a_quantity::<T>(number)))
+        value.map(Within::exactly).ok_or_else(|| refusal(self.refuse(number)))
     }
 }
 
 impl<'de, T: Quantity> Deserialize<'de> for Within<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Within<T>, D::Error> {
-        deserializer.deserialize_any(TextOrNumber(PhantomData))
+        deserializer.deserialize_any(Forms::SINGLE_OR_RANGE)
     }
 }
 
@@ -223,12 +254,7 @@ impl<'de, T: Quantity> Deserialize<'de> for Within<T> {
 /// # Errors
 /// If the value is a range, or no such quantity.
 pub fn single<'de, T: Quantity, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
-    let within = Within::<T>::deserialize(deserializer)?;
-    if within.least != within.most {
-        let remedy = format!("write {}", T::HOW);
-        return Err(refusal(Error::with_remedy("a range is not possible here", remedy)));
-    }
-    Ok(within.least)
+    Ok(deserializer.deserialize_any(Forms::<T>::SINGLE)?.least)
 }
 
 /// One value, or a list of which each run draws one; never empty.
@@ -265,6 +291,10 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for OneOrMany<T> {
         f.write_str("one value, or a list to choose from")
     }
 
+    fn visit_newtype_struct<D: Deserializer<'de>>(self, inner: D) -> Result<Choices<T>, D::Error> {
+        inner.deserialize_any(self)
+    }
+
     fn visit_i64<E: de::Error>(self, number: i64) -> Result<Choices<T>, E> {
         use serde::de::IntoDeserializer;
         T::deserialize(number.into_deserializer()).map(|one| Choices(vec![one]))
@@ -292,7 +322,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for OneOrMany<T> {
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Choices<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Choices<T>, D::Error> {
-        deserializer.deserialize_any(OneOrMany(PhantomData))
+        deserializer.deserialize_newtype_struct(ONE_OR_LIST, OneOrMany(PhantomData))
     }
 }
 
@@ -335,23 +365,29 @@ mod tests {
 
     #[test]
     fn a_range_includes_both_ends_and_an_empty_one_is_refused() {
-        let within = Within::<u32>::read("3..5").unwrap();
+        let within = Forms::<u32>::SINGLE_OR_RANGE.read("3..5").unwrap();
         let mut stream = Stream::new(NoiseSeed(1), "test", 0, 0);
         let drawn: Vec<u32> = (0..50).map(|_| within.draw(&mut stream)).collect();
         for value in 3..=5 {
             assert!(drawn.contains(&value));
         }
         assert!(drawn.iter().all(|value| (3..=5).contains(value)));
-        let times = Within::<Nanos>::read("1500ns..1ms").unwrap();
+        let times = Forms::<Nanos>::SINGLE_OR_RANGE.read("1500ns..1ms").unwrap();
         for _ in 0..50 {
             let time = times.draw(&mut stream).as_nanos();
             assert!(
                 time == 1_500 || time.is_multiple_of(1_000) && (1_500..=1_000_000).contains(&time)
             );
         }
-        assert!(Within::<Nanos>::read("100ms...2s").is_err());
-        assert!(Within::<u32>::read("5..3").unwrap_err().what.ends_with("is empty"));
-        assert!(Within::<Nanos>::read("1s..2").unwrap_err().what.contains("'2' is not what"));
+        assert!(Forms::<Nanos>::SINGLE_OR_RANGE.read("100ms...2s").is_err());
+        assert!(Forms::<u32>::SINGLE_OR_RANGE.read("5..3").unwrap_err().what.ends_with("is empty"));
+        assert!(
+            Forms::<Nanos>::SINGLE_OR_RANGE
+                .read("1s..2")
+                .unwrap_err()
+                .what
+                .contains("'2' is not what")
+        );
     }
 
     #[test]
@@ -365,7 +401,7 @@ mod tests {
         }
         let count = crate::document::read::<Values>("f", "count = '1; 2'").unwrap_err();
         assert_eq!(count.what, "'1; 2' is not what belongs here");
-        assert_eq!(count.remedy, "write a whole number, like 5");
+        assert_eq!(count.remedy, "write a whole number, like 5, or a range, like \"1..3\"");
         let seed = crate::document::read::<Values>("f", "seed = '1; 2'").unwrap_err();
         assert!(seed.what.starts_with("'1; 2' is not a seed"), "{seed:?}");
         assert_eq!(seed.remedy, "correct the value at this place");

@@ -164,7 +164,10 @@ fn ports(reader: &mut Reader<'_>, items: &[Node]) -> Result<Vec<Port>> {
                 item.optional("protocol", |node| node.parse("`tcp` or `udp`", protocol))?
                     .unwrap_or(Protocol::Tcp),
             ),
-            _ => item.parse("ports up to 65535, as in `80`, `8080:80` or `53/udp`", short_ports)?,
+            _ => item.parse(
+                "ports up to 65535, as in `80`, `8080:80` or `53/udp`, or a mapping with `target`",
+                short_ports,
+            )?,
         };
         reader.context.budget.spend(numbers.len() * size_of::<Port>(), &item.place)?;
         ports.extend(numbers.map(|number| Port { number, protocol }));

@@ -118,6 +118,7 @@ fn ulimit(Entry { key, node, .. }: &Entry) -> Result<(String, [i64; 2])> {
         |node: &Node| node.parse("a whole number, or -1 for no limit", |text| text.parse().ok());
     let limits = match node.value {
         Value::Map(_) => [number(node.required("soft")?)?, number(node.required("hard")?)?],
+        Value::List(_) => return Err(node.expected("a number, or a mapping of `soft` and `hard`")),
         _ => [number(node)?; 2],
     };
     Ok((key.clone(), limits))
@@ -168,7 +169,7 @@ fn healthcheck(node: &Node) -> Result<Healthcheck> {
 
 fn health_test(node: &Node) -> Result<Vec<String>> {
     let Value::List(items) = &node.value else {
-        return Ok(vec!["CMD-SHELL".to_owned(), node.text()?]);
+        return Ok(vec!["CMD-SHELL".to_owned(), node.text_or("a list that begins with `CMD`")?]);
     };
     let words = items.iter().map(Node::text).collect::<Result<Vec<_>>>()?;
     match (words.first().map(String::as_str), words.len()) {

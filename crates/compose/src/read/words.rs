@@ -13,7 +13,7 @@ pub(super) fn command(node: &Node, context: &mut Context) -> Result<Vec<String>>
     if let Value::List(items) = &node.value {
         return items.iter().map(Node::text).collect();
     }
-    let Some((words, operator)) = split(&node.text()?) else {
+    let Some((words, operator)) = split(&node.text_or("a list of words")?) else {
         let what = "this command has an open quote, or a parenthesis outside of quotes";
         return Err(node.place.problem(what, USE_A_SHELL));
     };

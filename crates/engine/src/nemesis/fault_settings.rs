@@ -73,7 +73,7 @@ kinds! {
     one_way, OneWay: OneWaySpec;
     /// Slows down one direction of one link.
     slow_link, SlowLink: SlowLinkSpec;
-    /// Degrades the whole network for a while.
+    /// Degrades the whole network for a while. Set at least one of its shares, or `delay`.
     noise, Noise: NoiseSpec;
     /// Sets a node's clock forward or back.
     clock_jump, ClockJump: ClockJumpSpec;
@@ -175,9 +175,14 @@ pub enum Extent {
 #[non_exhaustive]
 pub struct DownSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// How long each node stays down.
-    #[serde(alias = "lasts")]
+    ///
+    /// Default: `"100ms..3s"`.
+    #[serde(default = "usual_duration", alias = "lasts")]
     #[cfg_attr(feature = "file-schemas", schemars(extend("x-alias" = "lasts")))]
     pub down: Within<Nanos>,
     /// How many nodes each fault affects.
@@ -204,6 +209,15 @@ pub struct DownSpec {
     pub half_sent: Ppm,
 }
 
+fn few() -> Within<u32> {
+    Within::new(1, 3)
+}
+
+/// Some faults end before a usual timeout of half a second or one, and most outlast it.
+fn usual_duration() -> Within<Nanos> {
+    Within::new(Nanos::from_millis(100), Nanos::from_secs(3))
+}
+
 pub(super) fn one_server() -> Choices<Extent> {
     Choices::new(vec![Extent::One])
 }
@@ -223,8 +237,14 @@ fn short_life() -> Within<Nanos> {
 #[non_exhaustive]
 pub struct PauseSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// How long each fault lasts.
+    ///
+    /// Default: `"100ms..3s"`.
+    #[serde(default = "usual_duration")]
     pub lasts: Within<Nanos>,
     /// How many nodes each fault affects.
     ///
@@ -262,8 +282,14 @@ pub enum PartitionShape {
 #[non_exhaustive]
 pub struct PartitionSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// How long each fault lasts.
+    ///
+    /// Default: `"100ms..3s"`.
+    #[serde(default = "usual_duration")]
     pub lasts: Within<Nanos>,
     /// How the nodes are divided.
     ///
@@ -284,7 +310,7 @@ pub(super) fn all_partitions() -> Choices<PartitionShape> {
     Choices::new(vec![One, One, Minority, Minority, Halves, Halves, All, Pair, Bridge, Ring])
 }
 
-fn often() -> Ppm {
+pub(super) fn often() -> Ppm {
     Ppm(300_000)
 }
 
@@ -311,8 +337,14 @@ pub enum OneWayShape {
 #[non_exhaustive]
 pub struct OneWaySpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// How long each fault lasts.
+    ///
+    /// Default: `"100ms..3s"`.
+    #[serde(default = "usual_duration")]
     pub lasts: Within<Nanos>,
     /// Which messages are lost.
     ///
@@ -333,10 +365,19 @@ pub(super) fn all_directions() -> Choices<OneWayShape> {
 #[non_exhaustive]
 pub struct SlowLinkSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// How long each fault lasts.
+    ///
+    /// Default: `"100ms..3s"`.
+    #[serde(default = "usual_duration")]
     pub lasts: Within<Nanos>,
     /// The latency that is added to each message on the link.
+    ///
+    /// Default: `"10ms..1s"`.
+    #[serde(default = "usual_latency")]
     pub extra: Within<Nanos>,
     /// The share of slow links that are between a client and a node. Use it to make requests arrive
     /// after their client has given up.
@@ -346,6 +387,10 @@ pub struct SlowLinkSpec {
     pub with_clients: Ppm,
 }
 
+fn usual_latency() -> Within<Nanos> {
+    Within::new(Nanos::from_millis(10), Nanos::from_secs(1))
+}
+
 /// `[faults.intercept]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
@@ -353,8 +398,14 @@ pub struct SlowLinkSpec {
 #[non_exhaustive]
 pub struct InterceptSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// How long each fault lasts.
+    ///
+    /// Default: `"100ms..3s"`.
+    #[serde(default = "usual_duration")]
     pub lasts: Within<Nanos>,
     /// The kinds of messages to choose from.
     ///
@@ -379,8 +430,14 @@ pub struct InterceptSpec {
 #[non_exhaustive]
 pub struct NoiseSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// How long each fault lasts.
+    ///
+    /// Default: `"100ms..3s"`.
+    #[serde(default = "usual_duration")]
     pub lasts: Within<Nanos>,
     /// The share of messages that are lost, on top of `network.loss`.
     ///
@@ -424,9 +481,19 @@ fn no_time() -> Within<Nanos> {
 #[non_exhaustive]
 pub struct ClockJumpSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// How far the clock jumps. The direction is random.
+    ///
+    /// Default: `"100ms..30s"`.
+    #[serde(default = "usual_jump")]
     pub by: Within<Nanos>,
+}
+
+fn usual_jump() -> Within<Nanos> {
+    Within::new(Nanos::from_millis(100), Nanos::from_secs(30))
 }
 
 /// `[faults.clock_drift]`
@@ -436,11 +503,24 @@ pub struct ClockJumpSpec {
 #[non_exhaustive]
 pub struct ClockDriftSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// How long each fault lasts.
+    ///
+    /// Default: `"100ms..3s"`.
+    #[serde(default = "usual_duration")]
     pub lasts: Within<Nanos>,
     /// How much faster or slower the clock runs. At `"10%"` it gains or loses one second in ten.
+    ///
+    /// Default: `"1%..20%"`.
+    #[serde(default = "usual_drift")]
     pub drift: Within<Ppm>,
+}
+
+fn usual_drift() -> Within<Ppm> {
+    Within::new(Ppm(10_000), Ppm(200_000))
 }
 
 /// `[faults.slow_disk]`
@@ -450,11 +530,24 @@ pub struct ClockDriftSpec {
 #[non_exhaustive]
 pub struct SlowDiskSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// How long each fault lasts.
+    ///
+    /// Default: `"100ms..3s"`.
+    #[serde(default = "usual_duration")]
     pub lasts: Within<Nanos>,
     /// The factor by which the disk's latency is multiplied.
+    ///
+    /// Default: `"3..200"`.
+    #[serde(default = "usual_slowdown")]
     pub factor: Within<u32>,
+}
+
+fn usual_slowdown() -> Within<u32> {
+    Within::new(3, 200)
 }
 
 /// `[faults.write_error]` and `[faults.sync_error]`
@@ -464,6 +557,9 @@ pub struct SlowDiskSpec {
 #[non_exhaustive]
 pub struct DiskErrorSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
 }
 
@@ -474,8 +570,14 @@ pub struct DiskErrorSpec {
 #[non_exhaustive]
 pub struct DiskFullSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// How long each fault lasts.
+    ///
+    /// Default: `"100ms..3s"`.
+    #[serde(default = "usual_duration")]
     pub lasts: Within<Nanos>,
     /// How many nodes each fault affects.
     ///
@@ -491,18 +593,24 @@ pub struct DiskFullSpec {
 #[non_exhaustive]
 pub struct BitRotSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
     /// The kinds of files that may be damaged.
+    ///
+    /// Default: `["log", "store", "snapshot"]`.
+    #[serde(default = "usual_files")]
     pub files: Choices<FileKind>,
     /// How many bits flip.
     ///
     /// Default: `"1..3"`.
-    #[serde(default = "few_bits")]
+    #[serde(default = "few")]
     pub bits: Within<u32>,
 }
 
-fn few_bits() -> Within<u32> {
-    Within::new(1, 3)
+fn usual_files() -> Choices<FileKind> {
+    Choices::new(vec![FileKind::Log, FileKind::Store, FileKind::Snapshot])
 }
 
 /// `[faults.misdirected_write]` and `[faults.misdirected_read]`
@@ -512,5 +620,8 @@ fn few_bits() -> Within<u32> {
 #[non_exhaustive]
 pub struct MisdirectedSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub count: Within<u32>,
 }

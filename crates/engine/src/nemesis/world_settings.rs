@@ -5,6 +5,7 @@
 
 use serde::Deserialize;
 
+use super::fault_settings::often;
 use crate::Nanos;
 use crate::quantity::{Choices, Ppm, Within, single};
 
@@ -182,7 +183,9 @@ impl Default for SwarmSpec {
 #[non_exhaustive]
 pub struct WorldsSpec {
     /// The share of runs that draw their own length, density of faults and speeds.
-    #[serde(deserialize_with = "single")]
+    ///
+    /// Default: `"50%"`.
+    #[serde(default = "half", deserialize_with = "single")]
     pub share: Ppm,
     /// The shortest time for which such a run injects faults.
     ///
@@ -200,6 +203,10 @@ pub struct WorldsSpec {
     /// Default: `"10us..10ms"`.
     #[serde(default = "any_sync")]
     pub sync: Within<Nanos>,
+}
+
+fn half() -> Ppm {
+    Ppm(500_000)
 }
 
 fn shortest_fault_time() -> Nanos {
@@ -221,7 +228,9 @@ fn any_sync() -> Within<Nanos> {
 #[non_exhaustive]
 pub struct TriggersSpec {
     /// The share of faults that wait for a trigger point.
-    #[serde(deserialize_with = "single")]
+    ///
+    /// Default: `"30%"`.
+    #[serde(default = "often", deserialize_with = "single")]
     pub share: Ppm,
     /// The share of runs in which one more node dies at a trigger point, shortly before the faults
     /// end. Use it to test recovery from work that was left half done.

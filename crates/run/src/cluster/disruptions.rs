@@ -118,6 +118,9 @@ impl StepSpec {
 #[serde(deny_unknown_fields)]
 pub(crate) struct TriggeredSpec {
     /// The kind of fault to inject.
+    ///
+    /// Default: `"crash"`.
+    #[serde(default = "crash")]
     pub(crate) fault: TriggeredKind,
     /// The trigger point to wait for:
     ///
@@ -127,6 +130,9 @@ pub(crate) struct TriggeredSpec {
     /// - `"send"`, `"receive"`: the node sends or reads bytes on the network.
     /// - `"output"`: the node prints a line.
     /// - `"output:REGEX"`: the node prints a line that matches the regular expression.
+    ///
+    /// Default: `"send"`.
+    #[serde(default = "on_send")]
     pub(crate) on: String,
     /// The occurrence of the trigger point at which the fault is injected, counted from 1. Give a
     /// range, so that different runs try different ones.
@@ -155,6 +161,15 @@ pub(crate) enum TriggeredKind {
     Crash,
     Pause,
     PowerLoss,
+}
+
+fn crash() -> TriggeredKind {
+    TriggeredKind::Crash
+}
+
+/// Every server gets there, even one without files.
+fn on_send() -> String {
+    "send".to_owned()
 }
 
 fn once() -> Within<u32> {

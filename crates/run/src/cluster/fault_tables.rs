@@ -38,7 +38,8 @@ pub(crate) struct FaultTables {
     /// Slows down one direction of one link, so that messages arrive when they are out of date. It
     /// needs at least two nodes.
     slow_link: Option<SlowLinkSpec>,
-    /// Degrades the whole network for a while. This tests timeouts and retries.
+    /// Degrades the whole network for a while. This tests timeouts and retries. Set at least one of
+    /// its shares, or `delay`.
     noise: Option<NoiseSpec>,
     /// Resets all connections of a node. This tests reconnection, and retries of requests that may
     /// already have taken effect.
@@ -65,6 +66,9 @@ pub(crate) struct FaultTables {
 #[serde(deny_unknown_fields)]
 struct StopSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     count: Within<u32>,
     /// How long the node or program stays down.
     ///
@@ -80,7 +84,14 @@ struct StopSpec {
 #[serde(deny_unknown_fields)]
 struct ResetSpec {
     /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     count: Within<u32>,
+}
+
+fn few() -> Within<u32> {
+    Within::new(1, 3)
 }
 
 /// Faults of a kind that is carried out as an action.

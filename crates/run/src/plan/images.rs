@@ -53,12 +53,17 @@ impl ImageRef {
 
     /// The image with this very digest. `directory` is the plan's.
     pub(crate) fn open(&self, directory: &Path) -> Result<Arc<Image>, Error> {
+        self.open_in(&[], directory)
+    }
+
+    /// Like [`ImageRef::open`], but looks in these archives and layouts first.
+    pub(crate) fn open_in(&self, paths: &[PathBuf], directory: &Path) -> Result<Arc<Image>, Error> {
         // The other jobs wait here while one unpacks.
         let mut opened = OPENED.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(image) = self.packed.as_ref().or(opened.get(&self.digest)) {
             return Ok(Arc::clone(image));
         }
-        let finder = Finder::new(directory, self.path.as_slice(), &|_| {})?;
+        let finder = Finder::new(directory, &[paths, self.path.as_slice()].concat(), &|_| {})?;
         let image = finder.find_again(&self.name, &self.digest)?;
         opened.insert(self.digest.clone(), Arc::clone(&image));
         Ok(image)

@@ -2,6 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use quorate_history::Error;
 use quorate_linux::TEMPORARY_FOLDERS;
 use quorate_linux::host_files::{Caller, HostFiles, HostView, Mount};
 
@@ -79,6 +80,14 @@ impl Plan {
     pub fn set_path(&mut self, path: &std::ffi::OsStr) {
         self.project.path =
             Some(shown_search_path(path, &self.project.directory, &self.shown_directory()));
+    }
+
+    /// Looks for its images in these archives and layouts too. Its runs then find them in the cache.
+    #[doc(hidden)]
+    pub fn open_images_in(&mut self, paths: &[PathBuf]) -> Result<(), Error> {
+        let paths = Vec::from_iter(paths.iter().map(|path| resolved(path)));
+        let directory = self.directory().to_owned();
+        self.images_mut().try_for_each(|image| image.open_in(&paths, &directory).map(drop))
     }
 
     /// Whether the plan is from a file of the first layout. Its programs saw real paths, and have to see the

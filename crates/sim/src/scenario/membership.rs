@@ -41,6 +41,9 @@ named_enum! {
 #[serde(deny_unknown_fields)]
 pub(crate) struct MembershipSpec {
     /// The number of reconfigurations in a run.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub(crate) count: Within<u32>,
     /// The reconfigurations to choose from.
     ///
@@ -68,15 +71,18 @@ fn short_gap() -> Within<Nanos> {
 #[serde(deny_unknown_fields)]
 pub(crate) struct TransfersSpec {
     /// How many bursts of transfers a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub(crate) count: Within<u32>,
     /// How many transfers follow each other in one burst.
     ///
     /// Default: `"1..3"`.
-    #[serde(default = "once_or_more")]
+    #[serde(default = "few")]
     pub(crate) burst: Within<u32>,
 }
 
-fn once_or_more() -> Within<u32> {
+fn few() -> Within<u32> {
     Within::new(1, 3)
 }
 
@@ -86,5 +92,8 @@ fn once_or_more() -> Within<u32> {
 #[serde(deny_unknown_fields)]
 pub(crate) struct FalseAlarmsSpec {
     /// How often the alarm CORRUPT is raised in a run.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
     pub(crate) count: Within<u32>,
 }

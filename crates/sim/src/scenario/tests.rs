@@ -100,17 +100,14 @@ fn every_limit_of_a_value_is_checked() {
         ("[faults.slow_disk]\ncount = 1\nlasts = '1s'\nfactor = 1", "not slow"),
         ("[faults.crash]\ncount = 1\ndown = '1s'\ntimes = 0", "at least once"),
         ("[faults.disk_full]\ncount = 1\nlasts = '2h'", "too long"),
-        ("[faults.bit_rot]\ncount = 1", "'files' is missing"),
         ("[faults.bit_rot]\ncount = 1\nfiles = ['log']\nbits = '0..3'", "flips a few bits"),
         ("[faults.crash]\ncount = 5000\ndown = '1s'", "at most 1000"),
-        ("[faults.crash]\ndown = '1s'", "'count' is missing"),
         ("[faults.clock_jump]\ncount = 1\nby = '10min'", "at most 500s"),
         ("[cluster]\nwal_segment = '2000MiB'", "at most 1024MiB"),
         ("[cluster]\nread_retry = '0us'", "read_retry is too short"),
         ("[swarm]\nintensity = []", "the list is empty"),
         ("[cluster]\nspares = 16", "too many nodes"),
         ("[membership]\ncount = 200", "no run has time for that many changes"),
-        ("[membership]\ngap = '1s'", "'count' is missing"),
         ("[membership]\ncount = 1\ngap = '2min'", "at most 60s"),
         ("[membership]\ncount = 1\nprojects = 'shrnk'", "did you mean 'shrink'?"),
         ("[transfers]\ncount = 1\nburst = 1000", "no run has time for that many changes"),
@@ -175,20 +172,20 @@ fn a_conflict_with_a_default_points_at_the_written_value() {
 fn a_mistake_hides_no_other_and_causes_no_other() {
     let wrong_table = "about = ''\n[phases]\nfault_time=\"8\"\n[faults.prtition]\ncount = 3\nlasts = '1s'\n\
                        [cluster]\nmembers = 99\n";
-    let missing = "[faults.noise]\ncount = 1\n\n[faults.bit_rot]\n[faults.crash]\ncount = 'x'\ndown = 3\n\
+    let missing = "[holders]\nclients = 1\n\n[quota]\n[faults.crash]\ncount = 'x'\ndown = 3\n\
                    [cluster]\nmembers = 99";
     let compared = "about = ''\n[workload]\noperations = 50\nthink = '1ms..200ms'\n[phases]\n\
                     fault_time = 5\n[cluster]\nclients = 100\n[floors]\noperations = 4000\n";
-    let within_a_line = "about = 7\ncluster = { members = 99, clients = 5 }\nfaults.crash.count = 1\n\
+    let within_a_line = "about = 7\ncluster = { members = 99, clients = 5 }\nholders.clients = 1\n\
                          workload.keys = 1\n";
     for (text, expected) in [
         (wrong_table, &[(3, "'8'"), (4, "unknown field 'prtition'"), (8, "99 members")][..]),
         (
             missing,
             &[
-                (1, "'lasts' is missing"),
+                (1, "'ttl' is missing"),
                 (1, "'about' is missing"),
-                (4, "'count' is missing"),
+                (4, "'share' is missing"),
                 (4, "'files' is missing"),
                 (6, "'x'"),
                 (7, "3 is not"),
@@ -198,7 +195,7 @@ fn a_mistake_hides_no_other_and_causes_no_other() {
         (compared, &[(6, "5 is not"), (8, "too many")]),
         (
             within_a_line,
-            &[(1, "integer `7`"), (2, "99 members"), (3, "'down' is missing"), (4, "two of them")],
+            &[(1, "integer `7`"), (2, "99 members"), (3, "'ttl' is missing"), (4, "two of them")],
         ),
     ] {
         let found = mistakes(text);

@@ -307,14 +307,14 @@ impl<'de> Deserialize<'de> for Reachable {
     }
 }
 
-/// `[holds]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(crate) struct HoldsSpec {
-    /// The share of runs with injected delays.
-    #[serde(deserialize_with = "single")]
-    pub(crate) share: Ppm,
+table! {
+    /// `[holds]`
+    HoldsSpec {
+        /// The share of runs with injected delays.
+        ///
+        /// Default: `"75%"`.
+        share: Ppm = Ppm(750_000) => "single",
+    }
 }
 
 table! {

@@ -32,7 +32,7 @@ impl<'a> ImageSources<'a> {
             self.paths.iter().map(|it| std::path::absolute(it).unwrap_or_else(|_| it.clone()));
         let paths = Vec::from_iter(given.chain(named.iter().cloned()));
         Finder::new(directory, &paths, self.progress)
-            .or_else(|error| misfit("images", error.what, error.remedy.unwrap_or_default()))
+            .map_err(|error| Misfit::of_error("images", error))
     }
 }
 
@@ -46,8 +46,8 @@ impl Description {
         "the group".clone_into(&mut service.name);
         let spec = |path: &str, reference: &String| {
             let request = Request { reference: reference.clone(), build: None };
-            let found = ImageRef::find(finder, &request)
-                .or_else(|error| misfit(path, error.what, error.remedy.unwrap_or_default()))?;
+            let found =
+                ImageRef::find(finder, &request).map_err(|error| Misfit::of_error(path, error))?;
             Ok(ContainerSpec { service: &service, image: Some(found), directory })
         };
         for group in &mut self.groups {

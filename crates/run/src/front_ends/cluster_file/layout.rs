@@ -88,7 +88,7 @@ fn check_lists(file: &Table) -> Checked {
 fn check_faults(table: &Table, path: &str) -> Checked {
     let Some(faults) = table.get("faults") else { return Ok(()) };
     let path = format!("{path}faults");
-    let remedy = format!("write [{path}.KIND] for each kind, with a `count` below it");
+    let remedy = format!("write [{path}.KIND] for each kind");
     require(faults.is_table(), &path, "the faults are tables", remedy)?;
     for kind in UNSUPPORTED_FAULTS {
         let what = "this fault needs to know a program's files or messages";

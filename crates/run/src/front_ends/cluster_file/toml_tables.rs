@@ -427,9 +427,9 @@ pub(crate) struct ClientsTable {
 
 /// Reads a consistency level. Its own error has no separate remedy.
 fn level<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Consistency>, D::Error> {
-    let name = String::deserialize(deserializer)?;
+    let known = Vec::from_iter(Consistency::all().map(Consistency::name));
+    let name = quorate_engine::document::read_name(deserializer, &known)?;
     name.parse().map(Some).map_err(|_| {
-        let known = Vec::from_iter(Consistency::all().map(Consistency::name));
         let remedy = match closest(&name, known.iter().copied()) {
             Some(similar) => format!("did you mean '{similar}'?"),
             None => format!("choose from {}", known.join(", ")),

@@ -10,7 +10,7 @@ use quorate_linux::container::{RESOURCE_NAMES, Volume, VolumeSource};
 use super::networks::Networks;
 use super::settings::is_declared_job;
 use crate::cluster::{MAX_MACHINES, NodeContainer};
-use crate::front_ends::containers::ContainerSpec;
+use crate::front_ends::containers::{ContainerSpec, problem_at};
 use crate::plan::containers::{self, ServicePlan, is_service_name};
 use crate::plan::images::ImageRef;
 
@@ -153,7 +153,7 @@ impl<'a> Services<'a> {
             let found = request(project, service).map(|it| ImageRef::find(finder, &it));
             let image = found.transpose().map_err(|error| {
                 let key = if service.build.is_some() { "build" } else { "image" };
-                service.place_of(key).problem(error.what, error.remedy.unwrap_or_default())
+                problem_at(service, key, error)
             })?;
             specs.insert(service.name.as_str(), ContainerSpec { service, image, directory });
         }

@@ -24,6 +24,8 @@ pub(super) const SERVICE_FIELDS: [&str; 6] =
 pub(super) const COMMAND_FIELDS: [&str; 4] = ["command", "check", "setup", "prepare"];
 /// The lists that also take a single string.
 pub(super) const LIST_FIELDS: [&str; 3] = ["images", "leave_out", "known_failures"];
+/// The tables whose keys are the user's own names, and so may look like any field.
+const TABLES_OF_NAMES: [&str; 5] = ["actions", "environment", "group", "program", "vary"];
 
 #[derive(Debug, Default)]
 pub(super) struct Settings {
@@ -36,6 +38,8 @@ impl Settings {
     pub(super) fn of(project: &Project) -> Result<Settings, Problem> {
         let mut settings = Settings::default();
         let top = entries(project.extension.as_ref())?;
+        let of_services = project.services.iter().flat_map(|service| &service.extension);
+        project.extension.iter().chain(of_services).try_for_each(check_forms)?;
         let first = project.extension.as_ref().map(|it| &it.place);
         let first = first.unwrap_or(&project.services[0].place);
         settings.add_line(first, String::new());
@@ -154,6 +158,35 @@ fn check_place(entry: &Entry, own: &[&str]) -> Result<(), Problem> {
     let Some((table, _)) = home.filter(|_| !own.contains(&key)) else { return Ok(()) };
     let remedy = format!("move it below `x-quorate{table}`, at the top of the file");
     Err(entry.place.problem(format!("`{key}` does not belong here"), remedy))
+}
+
+/// Refuses a wrong value of a field that has more forms here than in a cluster file, whose reader
+/// would name only one of them.
+fn check_forms(node: &Node) -> Result<(), Problem> {
+    match &node.value {
+        Value::Map(fields) => fields.iter().try_for_each(check_form),
+        Value::List(items) => items.iter().try_for_each(check_forms),
+        _ => Ok(()),
+    }
+}
+
+fn check_form(field: &Entry) -> Result<(), Problem> {
+    let key = field.key.as_str();
+    let remedy = match &field.node.value {
+        Value::Map(named) if TABLES_OF_NAMES.contains(&key) => {
+            return named.iter().try_for_each(|entry| check_forms(&entry.node));
+        }
+        Value::Map(_) if COMMAND_FIELDS.contains(&key) => {
+            "give a command line in quotes, or a list of its words"
+        }
+        Value::Bool(_) | Value::Integer(_) | Value::Float(_) | Value::Map(_)
+            if LIST_FIELDS.contains(&key) =>
+        {
+            "give a string, or a list of strings"
+        }
+        _ => return check_forms(&field.node),
+    };
+    Err(field.place.problem(format!("`{key}` cannot be a value of this type"), remedy))
 }
 
 /// Whether a service says of itself that it is a job.

@@ -10,6 +10,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use quorate_compose::{Problem, Service};
+use quorate_engine::document::Misfit;
+use quorate_history::Error;
 use quorate_image::{Config, Image};
 use quorate_linux::SHELL;
 use quorate_linux::container::{Container, Volume, VolumeSource};
@@ -17,6 +19,12 @@ use quorate_linux::container::{Container, Volume, VolumeSource};
 pub(crate) use self::files::ContainerFiles;
 use crate::plan::containers::{ContainerPlan, PROJECT_FOLDER};
 use crate::plan::images::ImageRef;
+
+/// Blames an error on a key of a service.
+pub(crate) fn problem_at(service: &Service, key: &str, error: Error) -> Problem {
+    let Misfit { what, remedy, .. } = Misfit::of_error(key, error);
+    service.place_of(key).problem(what, remedy)
+}
 
 /// A service together with its image.
 #[derive(Clone, Debug)]

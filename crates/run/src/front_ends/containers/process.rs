@@ -6,7 +6,7 @@ use quorate_compose::{Hook, Problem};
 use quorate_image::resolve_user;
 use quorate_linux::container::Identity;
 
-use super::{ContainerFiles, ContainerSpec};
+use super::{ContainerFiles, ContainerSpec, problem_at};
 use crate::plan::containers::{ContainerPlan, ProcessPlan};
 use crate::plan::project_folder::SHOWN_FOLDER;
 
@@ -61,10 +61,8 @@ impl ContainerSpec<'_> {
     ) -> Result<(Identity, String), Problem> {
         let passwd = files.text("/etc/passwd".as_ref());
         let group = files.text("/etc/group".as_ref());
-        let found =
-            resolve_user(user, &self.service.group_add, &passwd, &group).map_err(|error| {
-                self.service.place_of(key).problem(error.what, error.remedy.unwrap_or_default())
-            })?;
+        let found = resolve_user(user, &self.service.group_add, &passwd, &group)
+            .map_err(|error| problem_at(self.service, key, error))?;
         Ok((Identity { user: found.user, group: found.group, groups: found.groups }, found.home))
     }
 

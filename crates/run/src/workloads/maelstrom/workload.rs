@@ -76,7 +76,7 @@ impl<'de> Deserialize<'de> for ClientWorkload {
             "pn-counter",
             "unique-ids",
         ];
-        let name = String::deserialize(deserializer)?;
+        let name = quorate_engine::document::read_name(deserializer, ADVISED)?;
         let value = StrDeserializer::<ValueError>::new(&name);
         TransactionKind::deserialize(value)
             .map(ClientWorkload::Elle)

@@ -19,7 +19,7 @@ fn mistakes_in_a_compose_file_have_a_line_and_a_remedy() {
         ("x-quorate:\n  faults:", 5, "has no value"),
         ("x-quorate:\n  file_system: ext4", 5, "below `x-quorate.nodes`"),
         ("    x-quorate:\n      jobs: true", 5, "did you mean 'job'?"),
-        ("x-quorate:\n  faults:\n    crash: {down: 1s}", 6, "with a value such as 2"),
+        ("x-quorate:\n  faults:\n    crash: {down: 1}", 6, "or a range"),
         ("x-quorate:\n  clients:\n    - command: a", 5, "without a list around them"),
         ("x-quorate:\n  clients:\n    model: kv", 5, "add a `command`"),
         ("x-quorate: [a]", 4, "this is not a mapping of settings"),

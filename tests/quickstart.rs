@@ -53,7 +53,7 @@ fn each_mistake_is_found_and_the_printed_command_replays_it() {
 fn it_shrinks_draws_and_checks_a_failure_by_itself() {
     let folder = TempDir::new().unwrap();
     let report = run(&folder, "$Q sim lease-reads --mistake stale-read --from 1 --no-shrink", 1);
-    let shrunk = run(&folder, &format!("$Q shrink {} --reruns 10", labelled(&report, "repro")), 1);
+    let shrunk = run(&folder, &format!("$Q shrink {} --runs 10", labelled(&report, "repro")), 1);
     let history = labelled(&shrunk, "history");
     assert!(run(&folder, &format!("$Q --color never check {history}"), 1).contains("invalid"));
     run(&folder, &format!("$Q view {history}"), 0);

@@ -13,6 +13,15 @@ Exit codes:
   3  undecided: a limit was reached, too little was tested, or the work was interrupted
   4  a liveness violation: no answer was wrong, but the cluster did not recover in time";
 
+/// The headings of flags that several commands have. A command's common flags have none, and so
+/// come first.
+pub mod heading {
+    pub const FAILURES: &str = "Failures";
+    pub const PROGRAMS: &str = "Programs and images";
+    pub const REPORTING: &str = "Reporting";
+    pub const SHARDS: &str = "Several machines";
+}
+
 /// The commands in `--help`, below their headings.
 pub const GROUPS: [(&str, &[&str]); 4] = [
     (

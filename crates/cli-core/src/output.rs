@@ -11,6 +11,9 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use clap::{Args, ValueEnum};
 use quorate_history::user_text::printable;
+pub use quorate_judge::text::wrapped;
+
+use crate::help::heading::REPORTING;
 pub use quorate_judge::text::Paint;
 use serde::Serialize;
 
@@ -20,11 +23,11 @@ use quorate_history::Error;
 #[derive(Clone, Copy, Debug, Args)]
 pub struct GlobalArgs {
     /// When to use colors; auto: on a terminal, unless NO_COLOR is set
-    #[arg(long, global = true, value_enum, value_name = "WHEN", help_heading = "Reporting")]
+    #[arg(long, global = true, value_enum, value_name = "WHEN", help_heading = REPORTING)]
     #[arg(default_value_t, hide_default_value = true)]
     pub color: ColorWhen,
     /// Print text for people, or one JSON object per line
-    #[arg(long, global = true, value_enum, value_name = "FORMAT", help_heading = "Reporting")]
+    #[arg(long, global = true, value_enum, value_name = "FORMAT", help_heading = REPORTING)]
     #[arg(default_value_t, hide_default_value = true)]
     pub format: Format,
 }

@@ -3,7 +3,7 @@
 use std::num::{NonZeroU64, NonZeroUsize};
 
 use clap::Args;
-use quorate_cli_core::campaign::{self, CampaignArgs, Extras, Pairs};
+use quorate_cli_core::campaign::{self, CampaignArgs, Extras, Pairs, junit};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::parse_count;
 use quorate_cli_core::output::Output;
@@ -41,7 +41,7 @@ pub struct SimArgs {
     #[arg(value_name = "SCENARIO", help = scenarios_help())]
     scenarios: Vec<String>,
     /// Say what each scenario tests, and run nothing
-    #[arg(long)]
+    #[arg(long, conflicts_with = "junit")]
     list: bool,
     #[command(flatten)]
     mistake: MistakeArg,
@@ -94,7 +94,9 @@ pub(crate) fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
     let pairs = Pairs { inputs: |reached| pairs(reached).collect(), features: feature_pairs };
     let extras = Extras { pairs, ..Extras::default() };
     let find = &|name: &str, _: &_| Ok(Scenario::find(name)?);
-    let exit = campaign::run(names, DEFAULT_SEEDS, find, &args.campaign(), extras, output)?;
+    let exit = junit::recording_errors(args.campaign.junit.as_deref(), "sim", || {
+        campaign::run(names, DEFAULT_SEEDS, find, &args.campaign(), extras, output)
+    })?;
     if args.mistake.is_given() && exit == Exit::Success && !args.scenarios.is_empty() {
         output.message("the mistake has not shown; it may need more members or other faults, so try without naming a scenario");
     }

@@ -55,13 +55,20 @@ fn section(command: &Command) -> Vec<String> {
     blocks.extend(command.get_after_help().filter(is_own).map(verbatim));
     let is_listed = |it: &&Arg| !it.is_hide_set() && !it.is_global_set() && it.get_id() != "help";
     let mut arguments = Vec::from_iter(command.get_arguments().filter(is_listed));
-    arguments.sort_by_key(|it| (!it.is_positional(), it.get_help_heading()));
+    arguments.sort_by_key(|it| place_in_help(command, it));
     for group in arguments.chunk_by(|one, next| heading_of(one) == heading_of(next)) {
         blocks.push(format!("**{}**", heading_of(group[0])));
         blocks.extend(group.iter().map(|argument| entry(command, argument)));
     }
     blocks.extend(command.get_subcommands().filter(|it| !it.is_hide_set()).flat_map(section));
     blocks
+}
+
+/// clap shows the flags without a heading first, and then the headings as they first appear.
+fn place_in_help(command: &Command, argument: &Arg) -> (bool, Option<usize>, usize) {
+    let mut headings = command.get_arguments().filter_map(Arg::get_help_heading);
+    let section = headings.position(|it| Some(it) == argument.get_help_heading());
+    (!argument.is_positional(), section, argument.get_display_order())
 }
 
 fn heading_of(argument: &Arg) -> &str {

@@ -11,6 +11,8 @@ mod args;
 mod command_line;
 mod command_reference;
 mod commands;
+#[cfg(all(test, feature = "store"))]
+mod flag_tests;
 
 /// The allocators of musl and glibc cost a busy server, and the simulator, a tenth of their time or
 /// more.

@@ -157,7 +157,7 @@ impl<'a> Finder<'a> {
         }
         Err(Error::with_remedy(
             format!("cannot find the image {reference} with the ID {id}\n  {}", tried.join("\n  ")),
-            "set QUORATE_IMAGES to an archive of it, or use 'quorate pack' where the run replays",
+            "name an archive of it with --images, or use 'quorate pack' where the run replays",
         ))
     }
 

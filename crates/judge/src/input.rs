@@ -160,7 +160,7 @@ pub(crate) fn read_from(
     let (what, remedy) = match format {
         Some(format) => (
             format!("{name} holds no operation, read as {}", format.name()),
-            "leave --from out, and the content shows the format",
+            "leave --input-format out, and the content shows the format",
         ),
         None if history.header().source.get("format").is_some_and(|it| it == "jepsen-log") => (
             format!("{name} holds no operation"),
@@ -188,7 +188,7 @@ fn read_report(
     let name = folder.display();
     if let Some(format) = format.filter(|f| *f != FileFormat::EtcdReport) {
         let what = format!("{name} is a folder, and {} is the format of a file", format.name());
-        return Err(Error::with_remedy(what, "name the file, or leave --from out"));
+        return Err(Error::with_remedy(what, "name the file, or leave --input-format out"));
     }
     let files = report_files(folder, budget).map_err(|error| Error::unreadable(folder, &error))?;
     if files.is_empty() {
@@ -286,7 +286,7 @@ fn in_file(name: &str, error: &ReadError) -> Error {
             let what = format!("{name}:{line}:{column} {problem}");
             match problem {
                 Problem::UnknownFormat => {
-                    Error::with_remedy(what, "if it is one of them, say which with --from")
+                    Error::with_remedy(what, "if it is one of them, say which with --input-format")
                 }
                 _ => Error::new(what),
             }

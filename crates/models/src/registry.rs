@@ -188,7 +188,8 @@ const fn planted(name: &'static str) -> Planted {
 const MODELS: &[ModelInfo] = &[
     ModelInfo {
         name: "election",
-        summary: "leader election message by message: durable votes, crashes, stale logs, any network",
+        summary: "Raft's leader election, one message at a time, with crashes and an unreliable \
+                  network",
         sizes: &[
             (Parameter::Servers, bounds(3, 3, 5)),
             (Parameter::Terms, bounds(2, 2, 4)),
@@ -211,7 +212,7 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "raft",
-        summary: "elections, replicated logs and commits, each in one step",
+        summary: "Raft's elections, log replication and commits, each as one atomic step",
         sizes: &[
             (Parameter::Servers, bounds(3, 3, 5)),
             (Parameter::Terms, bounds(4, 2, 4)),
@@ -227,7 +228,8 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "joint",
-        summary: "like raft, with five servers, while n1 n2 n3 hand over to n3 n4 n5 through a joint group",
+        summary: "Raft in atomic steps, while joint consensus changes the voters from n1 n2 n3 \
+                  to n3 n4 n5",
         mistakes: &[
             planted("joint-only-new"),
             planted("joint-only-old"),
@@ -238,20 +240,22 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "growth",
-        summary: "like raft, while a group of three takes in two voters, one at a time",
+        summary: "Raft in atomic steps, while a cluster of three adds two voters, one at a time",
         mistakes: &[planted("changes-while-changing")],
         ..ATOMIC
     },
     ModelInfo {
         name: "rivals",
-        summary: "like raft, while a group of four may take in a voter or lose one",
+        summary: "Raft in atomic steps, while rival leaders of a cluster of four add or remove a \
+                  voter",
         sizes: &[(Parameter::Terms, bounds(3, 2, 4)), (Parameter::Entries, bounds(2, 2, 3))],
         mistakes: &[planted("changes-before-own-commit")],
         ..ATOMIC
     },
     ModelInfo {
         name: "messages",
-        summary: "elections, logs, commits and a read, message by message: any network, slow disks, crashes",
+        summary: "Raft with a read, one message at a time, with crashes, slow disks and an \
+                  unreliable network",
         sizes: &[
             (Parameter::Servers, bounds(3, 3, 5)),
             (Parameter::Terms, bounds(2, 2, 4)),
@@ -279,14 +283,15 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "handover",
-        summary: "like messages, while n1 hands over to n2 and n3 through a joint group",
+        summary: "Raft one message at a time, while joint consensus changes the voters from n1 \
+                  to n2 n3",
         mistakes: &[planted("joint-only-new")],
         ..MESSAGES
     },
     ModelInfo {
         name: "core-raft",
-        summary: "the shipped consensus core: elections, and exchanges between a leader and one follower, each \
-                  in one step",
+        summary: "The store's Raft code, with each election or exchange with a follower as one \
+                  atomic step",
         sizes: &[
             (Parameter::Servers, bounds(3, 3, 5)),
             (Parameter::Elections, bounds(4, 1, 5)),
@@ -298,27 +303,31 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "core-joint",
-        summary: "like core-raft, with five members, while n1 n2 n3 hand over to n3 n4 n5 through a joint group",
+        summary: "The store's Raft code, while joint consensus changes the voters from n1 n2 n3 \
+                  to n3 n4 n5",
         ..CORE_ROUNDS
     },
     ModelInfo {
         name: "core-growth",
-        summary: "like core-raft, while a group of three takes in two voters, one at a time",
+        summary: "The store's Raft code, while a cluster of three adds two voters, one at a time",
         ..CORE_ROUNDS
     },
     ModelInfo {
         name: "core-rivals",
-        summary: "like core-raft, while a group of four may take in a voter or lose one",
+        summary: "The store's Raft code, while rival leaders of a cluster of four add or remove \
+                  a voter",
         ..CORE_ROUNDS
     },
     ModelInfo {
         name: "core-learners",
-        summary: "like core-raft, while a group of three takes in two learners and gives them votes",
+        summary: "The store's Raft code, while a cluster of three adds two learners and promotes \
+                  them",
         ..CORE_ROUNDS
     },
     ModelInfo {
         name: "core-messages",
-        summary: "the shipped consensus core message by message: any network, slow disks, crashes, snapshots",
+        summary: "The store's Raft code, one message at a time, with crashes, slow disks and \
+                  snapshots",
         sizes: &[
             (Parameter::Servers, bounds(3, 3, 5)),
             (Parameter::Elections, bounds(1, 1, 4)),
@@ -330,7 +339,8 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "core-handover",
-        summary: "like core-messages, while n1 hands over to n2 and n3 through a joint group",
+        summary: "The store's Raft code, one message at a time, while the voters change from n1 \
+                  to n2 n3",
         ..CORE_MESSAGES
     },
 ];

@@ -5,6 +5,7 @@ mod counted_runs;
 pub mod coverage;
 mod fault_counts;
 mod finished_shards;
+pub mod junit;
 pub mod lcov;
 mod live_reporting;
 mod merge;
@@ -45,17 +46,17 @@ pub use self::tables::Pairs;
 use crate::build_info;
 use crate::exit_codes::Exit;
 use crate::flag_value_parsers::{parse_count, parse_duration, parse_seed, plural};
+use crate::help::heading;
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use quorate_history::Error;
+use quorate_history::user_text::shell_path;
 
 /// A campaign ends after this many different failures if no number is given.
 const DEFAULT_MAX_FAILURES: NonZeroUsize = NonZeroUsize::new(10).expect("it is not zero");
 /// A shard waits this long for another: enough for machines that were started together, and little
 /// if a scheduler starts them one after the other.
 const DEFAULT_WAIT: Duration = Duration::from_secs(30);
-/// The heading of the options that few users need.
-const SHARDS_HEADING: &str = "Several machines";
 
 /// The options of a campaign. The command names its subjects by an argument with the id
 /// `scenarios`.
@@ -71,6 +72,11 @@ pub struct CampaignArgs {
     /// The number of runs that all scenarios share, by their weights. Only `sim` has a flag for it.
     #[arg(skip)]
     pub runs: Option<NonZeroU64>,
+    /// Stop starting new runs after this much real time, such as 90s, 10m or 8h
+    ///
+    /// Shrinking a failure can go on after that. --shrink-for limits it.
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
+    pub time_limit: Option<Duration>,
     /// The first seed, decimal or 0x… [default: a random seed, which is printed]
     #[arg(long, value_name = "S", value_parser = parse_seed)]
     pub from: Option<Seed>,
@@ -85,53 +91,9 @@ pub struct CampaignArgs {
     /// How many runs to execute in parallel [default: the number of processors]
     #[arg(long, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
     pub jobs: Option<NonZeroUsize>,
-    /// Stop starting new runs after this much real time, such as 90s, 10m or 8h
-    ///
-    /// Shrinking a failure can go on after that. --shrink-for limits it.
-    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
-    pub time_limit: Option<Duration>,
-    /// Split the campaign into N shards and run only shard K, as in 2/8
-    ///
-    /// All shards need the same --from.
-    #[arg(long, value_name = "K/N", value_parser = parse_shard, requires = "from")]
-    #[arg(help_heading = SHARDS_HEADING)]
-    pub shard: Option<Shard>,
-    /// A directory that all shards can access, where they share what their searches find
-    ///
-    /// Shard K writes to DIR/K. '--merge DIR' combines the results.
-    #[arg(long, value_name = "DIR", requires = "shard", conflicts_with_all = ["out", "resume", "seed"])]
-    #[arg(help_heading = SHARDS_HEADING)]
-    pub shared: Option<PathBuf>,
-    /// Continue a shard from its results in --shared; the tested programs must be unchanged
-    #[arg(long = "continue", requires = "shared", conflicts_with_all = ["out", "resume", "seed", "merge"])]
-    #[arg(help_heading = SHARDS_HEADING)]
-    pub continues: bool,
-    /// A name that is unique to this launch of the shards, such as the ID of their batch job
-    ///
-    /// A shard that is restarted under the same name needs no --continue. --merge passes only if
-    /// all shards have ended under this name.
-    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new(), requires = "with_shards")]
-    #[arg(help_heading = SHARDS_HEADING)]
-    pub launch: Option<String>,
-    /// How long to wait for a shard that is behind [default: 30s; with --merge, not at all]
-    ///
-    /// --merge then waits until all shards have ended, or none has made progress for this long.
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "with_shards")]
-    #[arg(help_heading = SHARDS_HEADING)]
-    pub wait: Option<Duration>,
     /// Stop after this many different failures [default: 10]
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroUsize>)]
     pub max_failures: Option<NonZeroUsize>,
-    /// Write failing schedules without shrinking them; 'quorate shrink' can do that later
-    #[arg(long)]
-    pub no_shrink: bool,
-    /// Shrink each failure for at most this long [default: for a fixed number of runs and steps,
-    /// which gives the same result on every machine]
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration, conflicts_with = "no_shrink")]
-    pub shrink_for: Option<Duration>,
-    /// Print the full summary, with statistics on scenarios, faults and coverage points
-    #[arg(long)]
-    pub verbose: bool,
     /// The directory for failures, and for the results of the campaign
     #[arg(long, value_name = "DIR", default_value = "out")]
     pub out: PathBuf,
@@ -147,6 +109,49 @@ pub struct CampaignArgs {
         conflicts_with_all = ["scenarios", "seeds", "from", "seed", "shard", "out"]
     )]
     pub resume: Option<PathBuf>,
+    /// Write failing schedules without shrinking them; 'quorate shrink' can do that later
+    #[arg(long, help_heading = heading::FAILURES)]
+    pub no_shrink: bool,
+    /// Shrink each failure for at most this long [default: for a fixed number of runs and steps,
+    /// which gives the same result on every machine]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, conflicts_with = "no_shrink")]
+    #[arg(help_heading = heading::FAILURES)]
+    pub shrink_for: Option<Duration>,
+    /// Print the full summary, with statistics on scenarios, faults and coverage points
+    #[arg(long, help_heading = heading::REPORTING)]
+    pub verbose: bool,
+    /// Also write the results to this file, as JUnit XML
+    #[arg(long, value_name = "FILE", conflicts_with = "shared", help_heading = heading::REPORTING)]
+    pub junit: Option<PathBuf>,
+    /// Split the campaign into N shards and run only shard K, as in 2/8
+    ///
+    /// All shards need the same --from.
+    #[arg(long, value_name = "K/N", value_parser = parse_shard, requires = "from")]
+    #[arg(help_heading = heading::SHARDS)]
+    pub shard: Option<Shard>,
+    /// A directory that all shards can access, where they share what their searches find
+    ///
+    /// Shard K writes to DIR/K. '--merge DIR' combines the results.
+    #[arg(long, value_name = "DIR", requires = "shard", conflicts_with_all = ["out", "resume", "seed"])]
+    #[arg(help_heading = heading::SHARDS)]
+    pub shared: Option<PathBuf>,
+    /// Continue a shard from its results in --shared; the tested programs must be unchanged
+    #[arg(long = "continue", requires = "shared", conflicts_with_all = ["out", "resume", "seed", "merge"])]
+    #[arg(help_heading = heading::SHARDS)]
+    pub continues: bool,
+    /// A name that is unique to this launch of the shards, such as the ID of their batch job
+    ///
+    /// A shard that is restarted under the same name needs no --continue. --merge passes only if
+    /// all shards have ended under this name.
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new(), requires = "with_shards")]
+    #[arg(help_heading = heading::SHARDS)]
+    pub launch: Option<String>,
+    /// How long to wait for a shard that is behind [default: 30s; with --merge, not at all]
+    ///
+    /// --merge then waits until all shards have ended, or none has made progress for this long.
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "with_shards")]
+    #[arg(help_heading = heading::SHARDS)]
+    pub wait: Option<Duration>,
     /// Merge the results in these directories, such as a campaign's shards, without running
     /// anything
     #[arg(
@@ -158,7 +163,7 @@ pub struct CampaignArgs {
             "max_failures", "no_shrink", "shrink_for"
         ]
     )]
-    #[arg(help_heading = SHARDS_HEADING)]
+    #[arg(help_heading = heading::SHARDS)]
     pub merge: Vec<PathBuf>,
 }
 
@@ -205,7 +210,7 @@ impl Default for Extras<'_> {
 }
 
 /// Runs a campaign and prints its summary, or merges campaigns. Without `--seeds` and `--for`, each
-/// subject gets `default_seeds`.
+/// subject gets `default_seeds`. A command calls this within [`junit::recording_errors`].
 pub fn run<S: Subject + 'static>(
     names: Vec<String>,
     default_seeds: u64,
@@ -231,6 +236,11 @@ pub fn run_with<S: Subject + 'static>(
     let command = reporter.map_or(S::Schedule::SUBJECT, |it| it.command());
     let merged_by = (!args.merge.is_empty()).then_some(command);
     let detail = Detail { is_verbose: args.verbose, pairs, cluster, merged_by };
+    let show = &|report: &Report| {
+        show(report)?;
+        let suites = reporter.map_or_else(|| junit::suites(report), |it| it.junit_suites(report));
+        junit::write_results(args.junit.as_deref(), suites, report.ended, merged_by.is_some())
+    };
     if !args.merge.is_empty() {
         let launch = args.launch.as_deref();
         if let Some(max_idle) = args.wait {
@@ -287,7 +297,8 @@ pub fn run_with<S: Subject + 'static>(
         interrupt
             .cancelling(|| campaign::save_aborted(error, &report, searches, options, out, &program))
     });
-    let (written, resume) = observer.finish(&mut report, ran.as_ref().err(), repeated);
+    let repeated = report_flags(args.junit.as_deref(), lcov_file) + repeated;
+    let (written, resume) = observer.finish(&mut report, ran.as_ref().err(), &repeated);
     // The summary's last lines say the same, but Ctrl-C may have ended the reader of a pipe.
     let is_summary_seen = io::stdout().is_terminal() || !interrupt.is_raised();
     let is_repeated = ran.is_ok() && !output.is_json() && (reporter.is_some() || is_summary_seen);
@@ -305,6 +316,13 @@ pub fn run_with<S: Subject + 'static>(
         None => searches.read(|all| summary::show(&report, all, resume.as_deref(), detail, output)),
     }
     Ok(Exit::of_campaign(&report).and(written))
+}
+
+/// The flags with which a resumed campaign writes the same files, each after a space.
+fn report_flags(junit: Option<&Path>, lcov: Option<&Path>) -> String {
+    let junit = junit.map(|file| format!(" --junit {}", shell_path(file)));
+    let lcov = lcov.map(|file| format!(" --lcov {}", shell_path(file)));
+    junit.into_iter().chain(lcov).collect()
 }
 
 /// Replaces the ending of a shard's earlier start, which a merge would take for that of this one.

@@ -5,6 +5,7 @@ use quorate_engine::campaign::{Finding, Investigation, Report};
 use serde_json::Value;
 
 use super::coverage::Covered;
+use super::junit::Suite;
 
 /// Replaces the usual texts, which speak of clusters and their faults.
 pub trait Reporter<S: Subject> {
@@ -23,6 +24,9 @@ pub trait Reporter<S: Subject> {
 
     /// Takes over the [diagnosis](Reporter::diagnosis) of a failure that another process has found.
     fn restore(&self, signature: &str, diagnosis: &Value);
+
+    /// The results for `--junit`.
+    fn junit_suites(&self, report: &Report) -> Vec<Suite>;
 
     /// The text at the end. `resume` is the command that continues the campaign.
     fn summary(&self, report: &Report, covered: &Covered, resume: Option<&str>) -> String;

@@ -45,8 +45,8 @@ pub(crate) struct Detail<'a> {
 /// What only the summary of `quorate run` needs.
 #[derive(Clone, Copy)]
 pub struct ClusterDetail<'a> {
-    /// The name with which `quorate replay --seed` repeats the first run, if it can.
-    pub replay_name: Option<&'a str>,
+    /// The arguments with which `quorate replay --seed` repeats the first run, if it can.
+    pub replay_words: Option<&'a str>,
     /// Whether a coverage point comes from quorate rather than from the user's assertions.
     pub is_built_in: fn(&str) -> bool,
 }
@@ -322,10 +322,10 @@ impl Summary<'_> {
     /// A single run is usually a first try, whose user wants to see what the programs printed.
     fn step_for_output(&self) -> Option<String> {
         let is_single = self.total.seeds == 1 && self.report.shard == Shard::WHOLE;
-        let name = shell_path(self.cluster?.replay_name.filter(|_| is_single)?);
+        let words = self.cluster?.replay_words.filter(|_| is_single)?;
         let seed = self.report.from;
         Some(format!(
-            "for the programs' output: {} replay {name} --seed {seed} --out first-run",
+            "for the programs' output: {} replay {words} --seed {seed} --out first-run",
             quorate()
         ))
     }

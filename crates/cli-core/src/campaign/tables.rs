@@ -52,7 +52,8 @@ pub(super) fn format(report: &Report, pairs: Pairs, is_cluster: bool, paint: Pai
     }
     section(&mut text, &paint.bold("Coverage points reached"), &marks);
     section(&mut text, &paint.bold("Exceptions that checks made"), &exceptions);
-    let inputs = paint.bold("Inputs that never met a member in a state; some cannot");
+    let inputs =
+        paint.bold("Overlaps not seen: what never arrived in each state of a member (some cannot)");
     unseen_pairs(&mut text, &inputs, &(pairs.inputs)(&total.reached));
     let features = paint.bold("Features that were never on while a member had a state and a role");
     unseen_pairs(&mut text, &features, &(pairs.features)(&total.reached));

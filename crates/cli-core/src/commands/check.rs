@@ -29,7 +29,7 @@ const EXAMPLES: &str = "\
 Examples:
   quorate check out/swarm-42/history.jsonl
   quorate check histories/**/*.jsonl --format json
-  quorate check - --timeout 10m --memory 4GiB < history.jsonl
+  quorate check - --for 10m --memory 4GiB < history.jsonl
   quorate check out/swarm-42/history.jsonl --minimize
   quorate check history.edn --consistency snapshot-isolation
   quorate check store/latest/history.edn       what Jepsen wrote
@@ -44,9 +44,6 @@ pub struct CheckArgs {
     /// - for standard input
     #[arg(required = true, value_name = "FILE")]
     pub(crate) files: Vec<PathBuf>,
-    /// The format of the histories [default: recognized by their content]
-    #[arg(long, value_enum, value_name = "FORMAT")]
-    pub(crate) from: Option<FormatName>,
     /// The consistency level to check [default: the one in the history's header, or
     /// strict-serializable]
     ///
@@ -56,23 +53,6 @@ pub struct CheckArgs {
     /// registers also sequential and linearizable.
     #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency: Option<Consistency>,
-    /// The workload of a Jepsen test [default: recognized by its operations]; register, kv and etcd
-    /// refuse histories of any other model
-    #[arg(long, value_name = "MODEL", value_parser = ModelChoice::parser())]
-    pub(crate) model: Option<ModelChoice>,
-    /// The initial value of registers [default: null, or in a Jepsen test the value that all reads
-    /// before the first write return, if no client had tried to write it]
-    #[arg(long, value_name = "VALUE", conflicts_with = "certificate")]
-    pub(crate) initial: Option<String>,
-    /// Limit the search of each history by time instead of by steps
-    ///
-    /// The time counts from when the history is read. Without this option each search may take a
-    /// million steps, about a second, so that the verdict is the same on every machine.
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
-    pub(crate) timeout: Option<Duration>,
-    /// How much memory the search of each history may use [default: 256MiB]
-    #[arg(long, value_name = "BYTES", value_parser = parse_bytes)]
-    pub(crate) memory: Option<u64>,
     /// Reduce an invalid history to few operations whose answers contradict each other
     ///
     /// The outcome of all other operations then counts as unknown, so that the listed answers
@@ -81,15 +61,38 @@ pub struct CheckArgs {
     /// have taken effect.
     #[arg(long)]
     pub(crate) minimize: bool,
+    /// Draw the first invalid history as a page, as 'quorate view' does
+    #[arg(long, value_name = "FILE")]
+    pub(crate) page: Option<PathBuf>,
     /// Write a proof of each verdict, for 'quorate verify'
     ///
     /// The proof of a valid history is an order in which everything may have taken effect. The
     /// proof of an invalid one is the few operations whose answers contradict each other.
     #[arg(long, value_name = "FILE")]
     pub(crate) certificate: Option<PathBuf>,
-    /// Draw the first invalid history as a page, as 'quorate view' does
-    #[arg(long, value_name = "FILE")]
-    pub(crate) page: Option<PathBuf>,
+    /// Limit the search of each history by time instead of by steps
+    ///
+    /// The time counts from when the history is read. Without this option each search may take a
+    /// million steps, about a second, so that the verdict is the same on every machine.
+    #[arg(long = "for", alias = "timeout", value_name = "DURATION", value_parser = parse_duration)]
+    pub(crate) time_limit: Option<Duration>,
+    /// How much memory the search of each history may use [default: 256MiB]
+    #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
+    pub(crate) memory: Option<u64>,
+    /// The format of the histories [default: recognized by their content]
+    #[arg(long, alias = "from", value_enum, value_name = "FORMAT")]
+    #[arg(help_heading = "If a history is not recognized")]
+    pub(crate) input_format: Option<FormatName>,
+    /// The workload of a Jepsen test [default: recognized by its operations]; register, kv and etcd
+    /// refuse histories of any other model
+    #[arg(long, value_name = "MODEL", value_parser = ModelChoice::parser())]
+    #[arg(help_heading = "If a history is not recognized")]
+    pub(crate) model: Option<ModelChoice>,
+    /// The initial value of registers [default: null, or in a Jepsen test the value that all reads
+    /// before the first write return, if no client had tried to write it]
+    #[arg(long, value_name = "VALUE", conflicts_with = "certificate")]
+    #[arg(help_heading = "If a history is not recognized")]
+    pub(crate) initial: Option<String>,
 }
 
 /// Checks every file, and goes on after a bad one.
@@ -126,7 +129,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
                     && matches!(judgement.verdict(), Verdict::Invalid(_))
                     && !std::mem::replace(&mut is_drawn, true)
                 {
-                    drawn = render_history::draw(file, args.from, judgement, page, output);
+                    drawn = render_history::draw(file, args.input_format, judgement, page, output);
                 }
                 if certificates.is_some() && judgement.proof().is_none() {
                     let why = match judgement.verdict() {
@@ -168,12 +171,12 @@ impl CheckArgs {
         // Anything that is not JSON is a string.
         let value = |text: &str| serde_json::from_str(text).unwrap_or(Value::Data(text.into()));
         Judge::new()
-            .format(self.from.map(FileFormat::from))
+            .format(self.input_format.map(FileFormat::from))
             .consistency(self.consistency)
             .model(self.model.and_then(|chosen| chosen.model))
             .workload(self.model.and_then(|chosen| chosen.workload))
             .initial(self.initial.as_deref().map(value))
-            .timeout(self.timeout, clock)
+            .timeout(self.time_limit, clock)
             .memory(self.memory)
             .minimize(self.minimize)
             .witness(self.minimize && output.is_json())

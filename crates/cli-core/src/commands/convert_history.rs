@@ -28,8 +28,8 @@ pub struct ConvertArgs {
     #[arg(value_name = "FILE")]
     file: PathBuf,
     /// The format of the history [default: recognized by its content]
-    #[arg(long, value_enum, value_name = "FORMAT")]
-    from: Option<FormatName>,
+    #[arg(long, alias = "from", value_enum, value_name = "FORMAT")]
+    input_format: Option<FormatName>,
     /// The workload of a Jepsen test [default: recognized by its operations]
     #[arg(long, value_name = "MODEL", value_parser = workload_parser())]
     model: Option<WorkloadKind>,
@@ -40,7 +40,7 @@ pub struct ConvertArgs {
 
 pub(crate) fn run(args: &ConvertArgs, output: &Output) -> Result<Exit, Error> {
     let (history, notes) =
-        input::read_with_notes(&args.file, args.from.map(Into::into), args.model)?;
+        input::read_with_notes(&args.file, args.input_format.map(Into::into), args.model)?;
     notes.iter().for_each(|note| output.message(note));
     let Some(out) = &args.out else {
         let mut text = Vec::new();

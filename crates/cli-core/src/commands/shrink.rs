@@ -23,7 +23,7 @@ use crate::progress::Progress;
 pub const EXAMPLES: &str = "\
 Examples:
   quorate shrink out/swarm-42/repro-full.toml
-  quorate shrink out/swarm-42/repro.toml --reruns 20000 --for 10m";
+  quorate shrink out/swarm-42/repro.toml --runs 20000 --for 10m";
 
 #[derive(Debug, Args)]
 #[group(skip)]
@@ -32,8 +32,9 @@ pub struct ShrinkArgs {
     #[arg(value_name = "REPRO")]
     pub repro: PathBuf,
     /// How many smaller schedules to try at most
-    #[arg(long, value_name = "N", default_value = "2000", value_parser = parse_count::<NonZeroU32>)]
-    pub reruns: NonZeroU32,
+    #[arg(long, alias = "reruns", value_name = "N", default_value = "2000")]
+    #[arg(value_parser = parse_count::<NonZeroU32>)]
+    pub runs: NonZeroU32,
     /// Stop trying after this time
     #[arg(long = "for", alias = "shrink-for", value_name = "DURATION", value_parser = parse_duration)]
     pub time_limit: Option<Duration>,
@@ -72,7 +73,7 @@ pub fn run<S: Schedule>(
     output.message(format_args!("{}\n  in {name}; shrinking its schedule", failure.headline()));
     let progress = Progress::new(None);
     progress.update(0, format!("shrinking {name}"));
-    let limits = ShrinkLimits { reruns: args.reruns.get(), steps: u64::MAX, time: args.time_limit };
+    let limits = ShrinkLimits { reruns: args.runs.get(), steps: u64::MAX, time: args.time_limit };
     let found = Found::new(schedule, failure);
     let watch = Stopwatch::start();
     let written = interrupt

@@ -22,7 +22,7 @@ use quorate_cli_core::flag_value_parsers::{
     plural,
 };
 use quorate_cli_core::interrupt::Interrupt;
-use quorate_cli_core::output::{Output, Paint};
+use quorate_cli_core::output::{Output, Paint, wrapped};
 use quorate_cli_core::progress::Progress;
 use quorate_engine::Seed;
 use quorate_history::Error;
@@ -39,11 +39,15 @@ use self::counterexample::{CounterexampleFile, name_of};
 /// More states do not fit in the memory of many machines.
 const DEFAULT_MAX_STATES: u64 = 10_000_000;
 
+const SIZE: &str = "Size of the model";
+/// The columns of the list of models.
+const WIDTH: usize = 100;
+
 const EXAMPLES: &str = "\
 Examples:
   quorate model
   quorate model election --servers 5 --for 10m --jobs 2
-  quorate model election --explore localhost:3000
+  quorate model election --serve localhost:3000
   quorate model core-rivals --elections 2 --out counterexample.toml";
 
 #[derive(Debug, Args)]
@@ -54,28 +58,34 @@ pub struct ModelArgs {
     pub(crate) name: Option<String>,
     /// Servers of the modelled cluster
     #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    #[arg(help_heading = SIZE)]
     pub(crate) servers: Option<u8>,
     /// Terms in which members may hold elections
     #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    #[arg(help_heading = SIZE)]
     pub(crate) terms: Option<u8>,
     /// How often members may stand for election
     #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    #[arg(help_heading = SIZE)]
     pub(crate) elections: Option<u8>,
     /// Entries that a log may hold
     #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    #[arg(help_heading = SIZE)]
     pub(crate) entries: Option<u8>,
     /// Crashes that a behaviour may contain
     #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    #[arg(help_heading = SIZE)]
     pub(crate) crashes: Option<u8>,
     /// Snapshots that members may take
     #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    #[arg(help_heading = SIZE)]
     pub(crate) snapshots: Option<u8>,
     /// Plant this mistake in the protocol, for the search to find
-    #[arg(long, value_name = "MISTAKE", requires = "name")]
+    #[arg(long, value_name = "NAME", requires = "name")]
     pub(crate) mistake: Option<String>,
     /// Walk through the states at random from this seed, instead of searching them all, until ^C,
     /// --for or --states ends the walk
-    #[arg(long, value_name = "SEED", value_parser = parse_seed, requires = "name")]
+    #[arg(long, value_name = "S", value_parser = parse_seed, requires = "name")]
     pub(crate) walk: Option<Seed>,
     /// Stop after this time; the outcome is undecided if nothing was violated by then
     #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration, requires = "name")]
@@ -92,14 +102,18 @@ pub struct ModelArgs {
     #[arg(long, value_name = "FILE", requires = "name")]
     pub(crate) out: Option<PathBuf>,
     /// Serve the model as a web page to step through, on HOST:PORT or a port of localhost
+    /// [default: a free port of this machine]
     #[arg(
         long,
-        value_name = "ADDR",
+        alias = "explore",
+        value_name = "ADDRESS",
+        num_args = 0..=1,
+        default_missing_value = "127.0.0.1:0",
         value_parser = parse_address,
         requires = "name",
         conflicts_with_all = ["time_limit", "states", "jobs", "walk", "out"]
     )]
-    pub(crate) explore: Option<SocketAddr>,
+    pub(crate) serve: Option<SocketAddr>,
 }
 
 /// Lists the models, searches one, or serves the Explorer.
@@ -129,7 +143,7 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
         },
         stop: None,
     };
-    if let Some(address) = args.explore {
+    if let Some(address) = args.serve {
         // For port 0 the system picks a port, and the message has to name it.
         let bound = TcpListener::bind(address).and_then(|listener| listener.local_addr());
         let address = bound.unwrap_or(address);
@@ -184,20 +198,28 @@ fn list(output: &Output) {
     }
     let paint = output.paint();
     for model in registry() {
-        output.data(format_args!("{}  {}", paint.bold(model.name), model.summary));
+        output.data(paint.bold(model.name));
+        output.data(hanging("  ", model.summary));
         for (parameter, Bounds { default, min, max }) in model.sizes {
             let values = if min == max {
-                format!("{min}")
+                format!("always {min}")
             } else {
                 format!("{min} to {max}, default {default}")
             };
             output.data(format_args!("  --{parameter:<11}{values}"));
         }
         if !model.mistakes.is_empty() {
-            output.data(format_args!("  --mistake    {}", names(model).join(", ")));
+            output.data(hanging("  --mistake    ", &names(model).join(", ")));
         }
+        output.data("\n");
     }
-    output.message(format_args!("\nsearch one with: {} model NAME", quorate()));
+    output.message(format_args!("search one with: {} model NAME", quorate()));
+}
+
+/// A text beside a label, with its further lines indented as far.
+fn hanging(label: &str, text: &str) -> String {
+    let line_break = format!("\n{}", " ".repeat(label.len()));
+    label.to_owned() + &wrapped(text, WIDTH - label.len()).join(&line_break)
 }
 
 fn names(model: &ModelInfo) -> Vec<&'static str> {

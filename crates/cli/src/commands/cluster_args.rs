@@ -3,34 +3,61 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_cli_core::help::heading;
+use quorate_cli_core::output::Output;
 use quorate_engine::files;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run::{Cluster, ComposeFiles, ImageSources};
+
+use super::known_failures::KnownFailureArgs;
 
 /// A campaign stores one name for each cluster. That of several Compose files has this between
 /// their paths.
 const SEPARATOR: &str = " + ";
 
 #[derive(Debug, Default, Args)]
-pub(crate) struct ClusterArgs {
+pub(crate) struct ImageArgs {
     /// Look for images in this archive, OCI layout, or folder of archives and layouts before asking
     /// docker or podman; may be given several times
-    #[arg(long, value_name = "PATH", conflicts_with = "merge")]
-    images: Vec<PathBuf>,
+    #[arg(long, value_name = "PATH", help_heading = heading::PROGRAMS)]
+    pub(crate) images: Vec<PathBuf>,
+}
+
+impl ImageArgs {
+    /// The options as a command line has them, each after a space.
+    pub(crate) fn to_words(&self) -> String {
+        self.images.iter().map(|it| format!(" --images {}", shell_word(it))).collect()
+    }
+}
+
+/// The options that decide which run a seed stands for.
+#[derive(Debug, Default, Args)]
+pub(crate) struct ClusterArgs {
     /// Enable this profile of the Compose files; may be given several times
-    #[arg(long, value_name = "NAME", conflicts_with = "merge")]
+    #[arg(long, value_name = "NAME", help_heading = heading::PROGRAMS)]
     profile: Vec<String>,
     /// Read the Compose files' variables from this file instead of .env; may be given
     /// several times
-    #[arg(long, value_name = "FILE", conflicts_with = "merge")]
+    #[arg(long, value_name = "FILE", help_heading = heading::PROGRAMS)]
     env_file: Vec<PathBuf>,
+    /// Set a placeholder from the 'vary' table to this value; may be given several times
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting)]
+    #[arg(help_heading = heading::PROGRAMS)]
+    set: Vec<(String, String)>,
+    #[command(flatten)]
+    known_failures: KnownFailureArgs,
 }
 
 impl ClusterArgs {
     /// Reads a cluster, if this machine can run it.
-    pub(crate) fn read(&self, name: &Path, progress: &dyn Fn(&str)) -> Result<Cluster, Error> {
-        let images = ImageSources { paths: &self.images, progress };
+    pub(crate) fn read(
+        &self,
+        name: &Path,
+        images: &ImageArgs,
+        output: &Output,
+    ) -> Result<Cluster, Error> {
+        let images = ImageSources { paths: &images.images, progress: &|line| output.message(line) };
         let paths = match name.to_str().filter(|_| !name.exists()) {
             Some(names) => names.split(SEPARATOR).map(PathBuf::from).collect(),
             None => vec![name.to_owned()],
@@ -47,13 +74,47 @@ impl ClusterArgs {
         Ok(cluster)
     }
 
-    /// The options that `--resume` needs again, each after a space.
-    pub(crate) fn repeated(&self) -> String {
-        let images = self.images.iter().map(|it| format!(" --images {}", shell_word(it)));
-        let profiles = self.profile.iter().map(|it| format!(" --profile {}", shell_word(it)));
-        let files = self.env_file.iter().map(|it| format!(" --env-file {}", shell_word(it)));
-        images.chain(profiles).chain(files).collect()
+    /// Fails if `--set` names a placeholder that none of the clusters in these files has.
+    pub(crate) fn check_placeholders(
+        &self,
+        clusters: &[Cluster],
+        files: &str,
+    ) -> Result<(), Error> {
+        for (name, value) in &self.set {
+            if !clusters.iter().any(|cluster| cluster.clone().set(name, value)) {
+                return Err(Error::with_remedy(
+                    format!("there is no placeholder '{name}' to set in {files}"),
+                    "name one of the table [vary]",
+                ));
+            }
+        }
+        Ok(())
     }
+
+    /// Gives a cluster its placeholders' values and its known failures.
+    pub(crate) fn apply(&self, cluster: &mut Cluster, resumed: Option<&Path>) -> Result<(), Error> {
+        for (name, value) in &self.set {
+            cluster.set(name, value);
+        }
+        self.known_failures.apply(cluster, resumed)
+    }
+
+    /// The options as a command line has them, each after a space.
+    pub(crate) fn to_words(&self) -> String {
+        let mut words = String::new();
+        words.extend(self.profile.iter().map(|it| format!(" --profile {}", shell_word(it))));
+        words.extend(self.env_file.iter().map(|it| format!(" --env-file {}", shell_word(it))));
+        words += &self.known_failures.repeated();
+        for (name, value) in &self.set {
+            words += &format!(" --set {}", shell_word(format!("{name}={value}")));
+        }
+        words
+    }
+}
+
+fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
 }
 
 /// Each cluster file is a cluster, and all Compose files together are one.
@@ -65,8 +126,8 @@ pub(crate) fn cluster_names(files: impl Iterator<Item = String>) -> Vec<String> 
 }
 
 /// Reads a cluster without any options.
-pub(crate) fn read_cluster(path: &Path) -> Result<Cluster, Error> {
-    ClusterArgs::default().read(path, &|_| {})
+pub(crate) fn read_cluster(path: &Path, output: &Output) -> Result<Cluster, Error> {
+    ClusterArgs::default().read(path, &ImageArgs::default(), output)
 }
 
 /// Whether a file describes a cluster rather than a scenario.

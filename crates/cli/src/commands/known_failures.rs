@@ -1,14 +1,16 @@
-//! `--known-failure`, which `run` and `maelstrom test` share.
+//! `--known-failure`, which the commands that run programs share.
+
+use std::path::Path;
 
 use clap::Args;
-use quorate_cli_core::campaign::CampaignArgs;
+use quorate_cli_core::help::heading;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{KNOWN_FAILURE_PREFIX, Record};
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run::Cluster;
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(crate) struct KnownFailureArgs {
     /// Count failures with this name instead of reporting them, so that they do not hide others;
     /// may be given several times
@@ -16,18 +18,14 @@ pub(crate) struct KnownFailureArgs {
     /// Each failure's report prints the name to use. It is an assertion's message, a violation, an
     /// anomaly, or a whole line of a program's output, in which # stands for a number and * for any
     /// text.
-    #[arg(long = "known-failure", value_name = "NAME", conflicts_with = "merge")]
+    #[arg(long = "known-failure", value_name = "NAME", help_heading = heading::FAILURES)]
     names: Vec<String>,
 }
 
 impl KnownFailureArgs {
     /// Gives a cluster these names. A campaign that is resumed keeps its own.
-    pub(crate) fn apply(
-        &self,
-        cluster: &mut Cluster,
-        campaign: &CampaignArgs,
-    ) -> Result<(), Error> {
-        let recorded = recorded_names(cluster, campaign)?;
+    pub(crate) fn apply(&self, cluster: &mut Cluster, resumed: Option<&Path>) -> Result<(), Error> {
+        let recorded = recorded_names(cluster, resumed)?;
         let is_new = |name: &&String| recorded.as_ref().is_some_and(|all| !all.contains(name));
         if let Some(name) = self.names.iter().find(is_new) {
             return Err(Error::with_remedy(
@@ -39,18 +37,15 @@ impl KnownFailureArgs {
         names.try_for_each(|name| cluster.add_known_failure(name))
     }
 
-    /// The flags for a command that resumes the campaign, each after a space.
+    /// The flags for a command that resumes the campaign or repeats a seed, each after a space.
     pub(crate) fn repeated(&self) -> String {
         self.names.iter().map(|name| format!(" --known-failure={}", shell_word(name))).collect()
     }
 }
 
 /// The names that a cluster's runs have had, if a campaign with such runs is resumed.
-fn recorded_names(
-    cluster: &Cluster,
-    campaign: &CampaignArgs,
-) -> Result<Option<Vec<String>>, Error> {
-    let Some(path) = &campaign.resume else { return Ok(None) };
+fn recorded_names(cluster: &Cluster, resumed: Option<&Path>) -> Result<Option<Vec<String>>, Error> {
+    let Some(path) = resumed else { return Ok(None) };
     let scenarios = Record::read(&Record::find(path)?)?.report.scenarios;
     let own = scenarios.iter().find(|it| it.name == cluster.name() && it.runs.seeds > 0);
     let names = own.map(|it| it.runs.runs_by_name(KNOWN_FAILURE_PREFIX).into_keys());

@@ -2,6 +2,7 @@
 //! Those that need the feature `store` are in [`store`].
 
 mod cluster_args;
+mod coverage_args;
 mod known_failures;
 pub(crate) mod maelstrom;
 pub(crate) mod pack;

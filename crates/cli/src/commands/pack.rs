@@ -61,7 +61,7 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
         _ => {}
     }
     let (mut plan, expected) = repro::load::<Plan>(&file)?;
-    args.project.apply(&mut plan, output);
+    args.project.apply(&mut plan, output)?;
     args.env.iter().try_for_each(|name| plan.keep_variable(name))?;
     let archive = args.out.clone().unwrap_or_else(|| default_name(&args.what));
     if archive.symlink_metadata().is_ok() {

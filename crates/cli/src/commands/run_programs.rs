@@ -1,20 +1,21 @@
 //! `quorate run`: campaigns of unchanged programs.
 
 use std::cell::RefCell;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clap::Args;
-use quorate_cli_core::campaign::{self, CampaignArgs, ClusterDetail};
+use quorate_cli_core::campaign::{self, CampaignArgs, ClusterDetail, junit};
 use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Report;
 use quorate_history::Error;
-use quorate_history::user_text::{shell_path, shell_word};
+use quorate_history::user_text::shell_path;
 use quorate_run::Cluster;
 use quorate_run::test_command::NODE_WAS_A_TEST;
 
-use super::cluster_args::{ClusterArgs, cluster_names};
-use super::known_failures::KnownFailureArgs;
+use super::cluster_args::{ClusterArgs, ImageArgs, cluster_names};
+use super::coverage_args::CoverageArgs;
 
 const DEFAULT_SEEDS: u64 = 100;
 
@@ -47,35 +48,25 @@ Examples:
 #[command(after_help = EXAMPLES, mut_arg("seeds", |seeds| seeds
     .help("The number of runs for each cluster [default: 100; with --for, no limit]")
     .long_help(None)),
-    mut_arg("seed", |seed| seed.help(SEED_HELP)))]
+    mut_arg("seed", |seed| seed.help(SEED_HELP)),
+    mut_arg("merge", |merge| merge
+        .conflicts_with_all(["images", "profile", "env_file", "set", "names"])))]
 pub(crate) struct RunArgs {
     /// Cluster files, Compose files, or a folder with a compose.yaml. Several Compose files are merged
     #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge", "file"])]
     clusters: Vec<String>,
     /// A Compose file, as with 'docker compose -f'
     #[arg(short, long, value_name = "FILE", conflicts_with_all = ["resume", "merge"])]
+    #[arg(help_heading = heading::PROGRAMS)]
     file: Vec<String>,
     #[command(flatten)]
-    reading: ClusterArgs,
-    /// Set a placeholder from the 'vary' table to this value in all runs; repeat it with --resume
-    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting, conflicts_with = "merge")]
-    set: Vec<(String, String)>,
-    /// Start the search from the corpus of the campaign in DIR, such as another shard; may be
-    /// given several times
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["merge", "seed"])]
-    pool: Vec<PathBuf>,
-    /// Write the project's line and function coverage to this file, in LCOV format
-    #[arg(long, value_name = "FILE", conflicts_with = "shared")]
-    lcov: Option<PathBuf>,
+    images: ImageArgs,
     #[command(flatten)]
-    known_failures: KnownFailureArgs,
+    cluster: ClusterArgs,
     #[command(flatten)]
     campaign: CampaignArgs,
-}
-
-fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
-    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
-    Ok((name.to_owned(), value.to_owned()))
+    #[command(flatten)]
+    coverage: CoverageArgs,
 }
 
 /// Whether quorate adds this coverage point itself, as it does for each script of a test template.
@@ -84,19 +75,18 @@ fn is_built_in(mark: &str) -> bool {
 }
 
 pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
+    junit::recording_errors(args.campaign.junit.as_deref(), "run", || run_campaign(args, output))
+}
+
+fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
+    let RunArgs { campaign, coverage: CoverageArgs { lcov, pool }, .. } = args;
     let names = cluster_names(args.clusters.iter().chain(&args.file).cloned());
-    let read = |name: &str| args.reading.read(name.as_ref(), &|line| output.message(line));
+    let read = |name: &str| args.cluster.read(name.as_ref(), &args.images, output);
     let clusters = names.iter().map(|name| read(name)).collect::<Result<Vec<_>, _>>()?;
     clusters.iter().flat_map(Cluster::warnings).for_each(|warning| output.warning(warning));
-    for (name, value) in &args.set {
-        // `--resume` names no cluster files.
-        if !clusters.is_empty() && !clusters.iter().any(|cluster| cluster.clone().set(name, value))
-        {
-            return Err(Error::with_remedy(
-                format!("there is no placeholder '{name}' to set in {}", names.join(", ")),
-                "name one of the table [vary]",
-            ));
-        }
+    // `--resume` names no cluster files.
+    if !clusters.is_empty() {
+        args.cluster.check_placeholders(&clusters, &names.join(", "))?;
     }
     let scopes = RefCell::new(Vec::new());
     let find = |file: &str, out: &Path| {
@@ -104,27 +94,17 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         let known = names.iter().position(|name| name == file);
         let mut cluster = known.map_or_else(|| read(file), |it| Ok(clusters[it].clone()))?;
         scopes.borrow_mut().extend(cluster.scope().map(str::to_owned));
-        for (name, value) in &args.set {
-            cluster.set(name, value);
-        }
-        args.known_failures.apply(&mut cluster, &args.campaign)?;
-        if let Some(file) = &args.lcov {
+        args.cluster.apply(&mut cluster, campaign.resume.as_deref())?;
+        for file in campaign.junit.iter().chain(lcov) {
             cluster = cluster.without_listing_file(file);
         }
         Ok(cluster.without_listing(out))
     };
-    let words = args.set.iter().map(|(name, value)| shell_word(format!("{name}={value}")));
-    let mut repeated = words
-        .fold(args.reading.repeated() + &args.known_failures.repeated(), |text, word| {
-            text + " --set " + &word
-        });
-    // `quorate replay` takes none of the options that change a run.
-    let can_replay = names.len() == 1 && repeated.is_empty() && args.pool.is_empty();
-    let replay_name = can_replay.then(|| names[0].as_str());
-    let cluster = Some(ClusterDetail { replay_name, is_built_in });
-    repeated.extend(args.lcov.iter().map(|it| format!(" --lcov {}", shell_path(it))));
-    let lcov_file = args.lcov.as_deref();
-    let RunArgs { campaign, pool, .. } = args;
+    let repeated = args.images.to_words() + &args.cluster.to_words();
+    // With a pool, the first run depends on more than its seed.
+    let can_replay = names.len() == 1 && pool.is_empty();
+    let replay_words = can_replay.then(|| format!("{}{repeated}", shell_path(&names[0])));
+    let cluster = Some(ClusterDetail { replay_words: replay_words.as_deref(), is_built_in });
     let show = &|report: &Report| {
         scopes.borrow().iter().for_each(|scope| output.message(scope));
         if report.total().reached.contains_key(NODE_WAS_A_TEST) {
@@ -139,7 +119,7 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         repeated: &repeated,
         show,
         pool,
-        lcov_file,
+        lcov_file: lcov.as_deref(),
         cluster,
         ..Default::default()
     };

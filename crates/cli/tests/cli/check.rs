@@ -92,8 +92,8 @@ fn an_invalid_history_exits_with_1_and_names_line_client_and_key() {
 #[test]
 fn an_undecided_history_exits_with_3_and_says_which_limit() {
     let workdir = Workdir::with("a.jsonl", &hard(6));
-    assert_snapshot!(workdir.run("check a.jsonl --memory 1kB --timeout 10m").expect_code(3), @r#"
-    $ quorate check a.jsonl --memory 1kB --timeout 10m
+    assert_snapshot!(workdir.run("check a.jsonl --memory 1kB --for 10m").expect_code(3), @r#"
+    $ quorate check a.jsonl --memory 1kB --for 10m
     unknown  a.jsonl  (register, 32 operations, [TIME])
       the limit of 1000 bytes of memory was reached; key "x" is explained up to operation 27's completion
       outcomes:   cas 30 ok; read 1 ok; write 1 ok
@@ -104,7 +104,7 @@ fn an_undecided_history_exits_with_3_and_says_which_limit() {
 #[test]
 fn time_that_is_up_leaves_a_history_undecided() {
     let workdir = Workdir::with("a.jsonl", &hard(7));
-    let run = workdir.run("check a.jsonl --timeout 50ms --memory 4GiB").expect_code(3);
+    let run = workdir.run("check a.jsonl --for 50ms --memory 4GiB").expect_code(3);
     // The report goes on with how far the search came, which depends on the machine.
     assert!(run.stdout.contains("\n  the time was up"), "{run}");
 }
@@ -277,7 +277,7 @@ fn a_bad_file_exits_with_2_names_its_line_and_does_not_keep_the_others_from_bein
     6 files: 1 valid, 1 invalid, 4 unreadable
     --- stderr
     error: garbage.jsonl:1: the history's format is unknown: it has neither a header like {"format":"quorate-history","version":1,"model":"etcd","source":{}}, nor lines like 'jepsen.util - 0 :invoke :read nil' (Jepsen's log), nor maps like {:process 0, :type :invoke, :f :read, :value nil} (Jepsen's history.edn, Porcupine's kv)
-    help:  if it is one of them, say which with --from
+    help:  if it is one of them, say which with --input-format
     error: empty.jsonl:1: the input is empty: a history starts with a header line, {"format":"quorate-history","version":1,"model":"etcd","source":{}}
     error: cut.jsonl:5:52: the file ends in the middle of this line: copy it again, or remove the line
     error: broken.jsonl:3:1: expected value
@@ -363,7 +363,7 @@ fn standard_input_is_read_for_a_dash() {
     $ quorate check -
     --- stderr
     error: standard input:1: the history's format is unknown: it has neither a header like {"format":"quorate-history","version":1,"model":"etcd","source":{}}, nor lines like 'jepsen.util - 0 :invoke :read nil' (Jepsen's log), nor maps like {:process 0, :type :invoke, :f :read, :value nil} (Jepsen's history.edn, Porcupine's kv)
-    help:  if it is one of them, say which with --from
+    help:  if it is one of them, say which with --input-format
     --- exit code 2
     "#);
 }
@@ -455,11 +455,11 @@ fn a_certificate_never_takes_the_place_of_its_history() {
 #[test]
 fn a_file_without_an_operation_in_the_format_that_was_named_is_refused() {
     let workdir = Workdir::with("prose.txt", "nothing\nto see\n");
-    assert_snapshot!(workdir.run("check prose.txt --from jepsen-log").expect_refusal(), @"
-    $ quorate check prose.txt --from jepsen-log
+    assert_snapshot!(workdir.run("check prose.txt --input-format jepsen-log").expect_refusal(), @"
+    $ quorate check prose.txt --input-format jepsen-log
     --- stderr
     error: prose.txt holds no operation, read as jepsen-log
-    help:  leave --from out, and the content shows the format
+    help:  leave --input-format out, and the content shows the format
     --- exit code 2
     ");
 }

@@ -332,13 +332,13 @@ fn a_second_header_is_named() {
 #[test]
 fn verify_and_convert_read_a_history_as_check_does() {
     let text = with_field(&edn("0 write 1; 0 write 2; :b read nil > 1"), "time", "1 2 7 8 4 5");
-    // The first line would pass for a header, so only `--from` tells the format.
+    // The first line would pass for a header, so only `--input-format` tells the format.
     let text = format!("{{:process :nemesis :type :info :value \"format\"}}\n{text}");
     let workdir = Workdir::with("history.edn", &text);
     let commands = [
-        "check history.edn --from jepsen-edn --certificate proof.jsonl",
+        "check history.edn --input-format jepsen-edn --certificate proof.jsonl",
         "verify proof.jsonl",
-        "convert history.edn --from jepsen-edn",
+        "convert history.edn --input-format jepsen-edn",
     ];
     assert_snapshot!(transcript(commands.map(|args| workdir.run(args).expect_code(0))));
 }

@@ -51,8 +51,8 @@ fn a_converted_history_names_its_source_and_keeps_its_verdict() {
         let (file, out) = (foreign(name), dir.path().join("out.jsonl").display().to_string());
         let to_file = run(["convert", &file, "--out", &out]).expect_code(0);
         assert_eq!(to_file.stdout, "", "{name}");
-        run(["check", "--from", "quorate", &out]).expect_code(code);
-        let printed = run(["convert", &file, "--from", format]).expect_code(0);
+        run(["check", "--input-format", "quorate", &out]).expect_code(code);
+        let printed = run(["convert", &file, "--input-format", format]).expect_code(0);
         let mut source = json!({"file": file, "format": format});
         if name.ends_with("lists.edn") {
             source["workload"] = json!("list-append");
@@ -74,9 +74,9 @@ fn foreign_input_that_is_bad_exits_with_2_and_names_line_and_column() {
     let commands = [
         "check a.log",
         "convert notes.txt",
-        "check --from jepsen-edn notes.txt",
+        "check --input-format jepsen-edn notes.txt",
         "check samples/etcd-report/client-2",
-        "check --from quorate samples/etcd-report/client-2",
+        "check --input-format quorate samples/etcd-report/client-2",
     ];
     assert_snapshot!(refusals(&workdir, &commands));
 }

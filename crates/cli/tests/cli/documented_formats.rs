@@ -272,7 +272,7 @@ fn campaign_reports_and_files_have_the_fields_of_the_page() {
     hold("Campaigns", 0, [&serde_json::from_str(&campaign).expect("it is JSON")]);
 
     let repro = "out/storm-1/repro.toml";
-    let shrunk = workdir.run(&format!("shrink {repro} --reruns 1 --format json")).expect_code(1);
+    let shrunk = workdir.run(&format!("shrink {repro} --runs 1 --format json")).expect_code(1);
     let mut shrunk = shrunk.json_lines().remove(0);
     shrunk["like"] = json!({ "scenario": "", "seed": "" });
     hold("quorate sim", 0, [&shrunk]);
@@ -362,8 +362,15 @@ fn checks_and_certificates_have_the_fields_of_the_page() {
     let proof = folder.path().join("proof.jsonl");
     run(["check", &valid, &invalid, &skew, "--certificate", text_of(&proof)]).expect_code(1);
     let text = read(&proof);
-    run(["check", text_of(&joined), "--from", "jepsen-edn", "--certificate", text_of(&proof)])
-        .expect_code(0);
+    run([
+        "check",
+        text_of(&joined),
+        "--input-format",
+        "jepsen-edn",
+        "--certificate",
+        text_of(&proof),
+    ])
+    .expect_code(0);
     let text = text + &read(&proof);
     let lines: Vec<Value> =
         text.lines().map(|line| serde_json::from_str(line).expect("it is JSON")).collect();

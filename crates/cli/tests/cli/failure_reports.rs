@@ -17,7 +17,7 @@ fn every_command_begins_a_failure_with_the_same_two_lines() {
     let workdir = storm();
     let found = workdir.run("sim storm.toml --seed 5 --no-shrink").expect_code(1);
     let replayed = workdir.run("replay out/storm-5").expect_code(1);
-    let shrunk = workdir.run("shrink out/storm-5 --reruns 2").expect_code(1);
+    let shrunk = workdir.run("shrink out/storm-5 --runs 2").expect_code(1);
     assert_snapshot!(outline([found, replayed, shrunk]));
 
     workdir.run("view out/storm-5 --as mermaid --out run.mmd").expect_code(0);

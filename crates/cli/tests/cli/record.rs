@@ -59,7 +59,7 @@ impl Store {
         let mut command = quorate();
         command.args(["record", "--endpoints", endpoints]);
         command.args(["--clients", "3", "--think", "2ms", "--out"]).arg(self.history()).args(args);
-        for (option, usual) in [("--timeout", TIMEOUT), ("--duration", "1500ms")] {
+        for (option, usual) in [("--request-timeout", TIMEOUT), ("--for", "1500ms")] {
             if !args.contains(&option) {
                 command.args([option, usual]);
             }
@@ -73,7 +73,7 @@ impl Store {
 
     /// Starts a long recording, and returns once it has keys in the store.
     fn keep_recording(&self, args: &[&str]) -> Child {
-        let mut command = self.command(&self.url, &[args, &["--duration", "5m"]].concat());
+        let mut command = self.command(&self.url, &[args, &["--for", "5m"]].concat());
         let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
         let mut child = child.expect("the binary starts");
         while self.keys("quorate-record/", 0).is_empty() {
@@ -118,7 +118,7 @@ impl ClientProcess {
             endpoints,
             "--think",
             "2ms",
-            "--timeout",
+            "--request-timeout",
             TIMEOUT,
         ]);
         let command =
@@ -310,7 +310,7 @@ fn a_wrong_value_in_an_answer_is_a_violation() {
 #[test]
 fn a_cluster_that_stops_answering_is_no_pass() {
     let store = Store::start();
-    let recording = store.keep_recording(&["--timeout", "2s", "--seed", "1"]);
+    let recording = store.keep_recording(&["--request-timeout", "2s", "--seed", "1"]);
     store.serving.stop(Signal::KILL);
     kill_process(Pid::from_child(&recording), Signal::INT).expect("it can be told");
     let output = recording.wait_with_output().expect("it ends");
@@ -322,7 +322,7 @@ fn a_cluster_that_stops_answering_is_no_pass() {
 
 #[test]
 fn a_recording_without_any_answer_is_no_pass() {
-    let run = Store::start().record(&["--seed", "1", "--duration", "1ns"]).expect_code(3);
+    let run = Store::start().record(&["--seed", "1", "--for", "1ns"]).expect_code(3);
     assert!(run.stdout.contains("no request was answered"), "{run:#?}");
 }
 
@@ -354,8 +354,15 @@ fn bad_input_is_named_and_changes_nothing() {
     }
     assert_eq!(fs::read_to_string(earlier).unwrap(), "an earlier history");
     let unwritable = store.folder.path().join("no/history.jsonl");
-    let args =
-        ["record", "--timeout", TIMEOUT, "--endpoints", url, "--out", unwritable.to_str().unwrap()];
+    let args = [
+        "record",
+        "--request-timeout",
+        TIMEOUT,
+        "--endpoints",
+        url,
+        "--out",
+        unwritable.to_str().unwrap(),
+    ];
     assert!(run(args).expect_code(2).stderr.contains("there is no folder"));
     assert_eq!(store.keys("\0", 0), []);
 }

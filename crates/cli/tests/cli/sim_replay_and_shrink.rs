@@ -378,7 +378,7 @@ fn shrinking_keeps_the_violation_and_the_original() {
     workdir.run("sim storm.toml --seed 5 --no-shrink").expect_code(1);
     let full = "out/storm-5/repro-full.toml";
     let before = workdir.read(full);
-    let shrunk = workdir.run(&format!("shrink {full} --reruns 40 --format json"));
+    let shrunk = workdir.run(&format!("shrink {full} --runs 40 --format json"));
     let line = shrunk.expect_code(1).json_lines().remove(0);
     assert_eq!(line["violation"], json!("EventBudget"), "{line}");
     assert_eq!(line["repro"], json!("out/shrunk/storm-5/repro.toml"), "{line}");

@@ -169,7 +169,7 @@ fn judge(history: &History, folder: &Path) {
         .and_then(|()| std::io::Write::flush(&mut text))
         .expect("there is room");
     let judged = Command::new(PROGRAM)
-        .args(["check", "--model", "etcd", "--timeout", "2m"])
+        .args(["check", "--model", "etcd", "--for", "2m"])
         .arg(&file)
         .output()
         .expect("the binary starts");

@@ -42,13 +42,15 @@ pub struct ViewArgs {
     #[arg(value_name = "FILE|DIR")]
     run: PathBuf,
     /// The format of the history [default: recognized by its content]
-    #[arg(long, value_enum, value_name = "FORMAT")]
-    from: Option<FormatName>,
+    #[arg(long, alias = "from", value_enum, value_name = "FORMAT")]
+    #[arg(help_heading = "If a history is not recognized")]
+    input_format: Option<FormatName>,
     /// The consistency level to check, as for 'quorate check'
     #[arg(long, value_name = "LEVEL", conflicts_with = "serve")]
     consistency: Option<Consistency>,
     /// The workload of a Jepsen test [default: recognized by its operations]
     #[arg(long, value_name = "MODEL", value_parser = workload_parser())]
+    #[arg(help_heading = "If a history is not recognized")]
     model: Option<WorkloadKind>,
     /// The kind of output
     #[arg(long = "as", value_enum, value_name = "KIND", default_value = "page")]
@@ -140,7 +142,7 @@ pub(crate) fn run(
     let run = RunFiles::beside(file)?;
     let interrupt = Interrupt::listen()?;
     let judge = Judge::new()
-        .format(args.from.map(Into::into))
+        .format(args.input_format.map(Into::into))
         .workload(args.model)
         .consistency(args.consistency)
         .interrupt(interrupt.flag());
@@ -151,6 +153,6 @@ pub(crate) fn run(
         // Another program has written this trace.
         false => judge.file(file).ok(),
     };
-    draw_as(args.kind, file, run, args.from, judgement.as_ref(), out, output)?;
+    draw_as(args.kind, file, run, args.input_format, judgement.as_ref(), out, output)?;
     Ok(Exit::Success)
 }

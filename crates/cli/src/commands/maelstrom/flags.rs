@@ -64,9 +64,10 @@ pub(super) struct Flags {
     node_count: Option<u32>,
     /// Run a node for each of these names; the nodes are still called n0, n1 and so on
     #[arg(short, long, visible_alias = "node", value_name = "NAMES", value_delimiter = ',')]
+    #[arg(help_heading = "Nodes and network")]
     nodes: Vec<String>,
     /// Like --nodes, with a name on each line
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Nodes and network")]
     nodes_file: Option<PathBuf>,
     /// How many clients to run; 2n is two for each node
     #[arg(long, value_name = "N", default_value = "1n")]
@@ -79,33 +80,40 @@ pub(super) struct Flags {
     rate: f64,
     /// The mean latency between servers
     #[arg(long, value_name = "MILLISECONDS", default_value = "0", value_parser = number(0.0, 3_600_000.0))]
+    #[arg(help_heading = "Nodes and network")]
     latency: f64,
     /// The distribution of latencies
     #[arg(long, value_name = "NAME", default_value = "constant", value_parser = ["constant", "uniform", "exponential"])]
+    #[arg(help_heading = "Nodes and network")]
     latency_dist: String,
     /// The kinds of faults; a node that was killed starts again, and gets its first messages again
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = NEMESES)]
     nemesis: Vec<String>,
     /// The mean time from a fault's beginning to its end, and from there to the next
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = number(0.01, SECONDS_A_DAY))]
+    #[arg(help_heading = "Nodes and network")]
     nemesis_interval: f64,
     /// The neighbours that broadcast suggests to the nodes [default: grid]
     #[arg(long, value_name = "NAME", value_parser = ["grid", "line", "total", "tree", "tree2", "tree3", "tree4"])]
+    #[arg(help_heading = "Workload")]
     topology: Option<String>,
     /// The consistency levels that transactions must satisfy [default: strict-serializable]
-    #[arg(long, value_name = "LEVELS", value_delimiter = ',')]
+    #[arg(long, value_name = "LEVELS", value_delimiter = ',', help_heading = "Workload")]
     consistency_models: Vec<Consistency>,
     /// The share of the operations that have to succeed: from 0 to 1, or total
-    #[arg(long, value_name = "SHARE", value_parser = share)]
+    #[arg(long, value_name = "SHARE", value_parser = share, help_heading = "Workload")]
     availability: Option<f64>,
     /// How many keys of transactions or logs are in use at a time [default: 10]
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=10_000))]
+    #[arg(help_heading = "Workload")]
     key_count: Option<u32>,
     /// How many operations a transaction has at most [default: 4]
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1_000))]
+    #[arg(help_heading = "Workload")]
     max_txn_length: Option<u32>,
     /// After how many writes a new key takes a key's place [default: 16]
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..))]
+    #[arg(help_heading = "Workload")]
     max_writes_per_key: Option<u32>,
     #[command(flatten)]
     remote: RemoteFlags,

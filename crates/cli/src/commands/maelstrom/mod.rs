@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::path::Path;
 
 use clap::{Args, Subcommand};
-use quorate_cli_core::campaign::{self, CampaignArgs};
+use quorate_cli_core::campaign::{self, CampaignArgs, junit};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Report;
@@ -53,21 +53,26 @@ enum Command {
         .visible_alias("test-count")
         .help("The number of runs [default: 1; with --for, no limit]")
         .long_help(None)),
+    mut_arg("merge", |merge| merge.conflicts_with("names")),
     mut_arg("seed", |seed| seed.help("Run this one seed, decimal or 0x…")))]
 struct TestArgs {
     #[command(flatten)]
     flags: Flags,
+    #[command(flatten, next_help_heading = "Campaign")]
+    campaign: CampaignArgs,
     #[command(flatten)]
     logs: Logs,
     #[command(flatten)]
     known_failures: KnownFailureArgs,
-    #[command(flatten, next_help_heading = "Campaign")]
-    campaign: CampaignArgs,
 }
 
 pub(crate) fn run(args: &MaelstromArgs, output: &Output) -> Result<Exit, Error> {
     match &args.command {
-        Command::Test(args) => test(args, output),
+        Command::Test(args) => {
+            junit::recording_errors(args.campaign.junit.as_deref(), "maelstrom", || {
+                test(args, output)
+            })
+        }
         Command::Serve { .. } => {
             output.message(
                 "quorate needs no server: open the file index.html in a failure's folder below out. \
@@ -93,16 +98,21 @@ fn test(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     }
     let found = RefCell::new(None::<(String, Cluster)>);
     let find = |file: &str, out: &Path| {
-        let mut cluster = read_cluster(file.as_ref())?.without_listing(out);
-        args.known_failures.apply(&mut cluster, &args.campaign)?;
+        let mut cluster = read_cluster(file.as_ref(), output)?.without_listing(out);
+        if let Some(file) = &args.campaign.junit {
+            cluster = cluster.without_listing_file(file);
+        }
+        args.known_failures.apply(&mut cluster, args.campaign.resume.as_deref())?;
         found.replace(Some((file.to_owned(), cluster.clone())));
         Ok(cluster)
     };
+    let repeated = args.known_failures.repeated();
     let show = |campaign: &Report| match &*found.borrow() {
-        Some((file, cluster)) => report::show(campaign, file, cluster, args.logs, output),
+        Some((file, cluster)) => {
+            report::show(campaign, file, &repeated, cluster, args.logs, output)
+        }
         None => Ok(()),
     };
-    let repeated = args.known_failures.repeated();
     let extras = campaign::Extras { show: &show, repeated: &repeated, ..Default::default() };
     let exit = campaign::run(names, 1, &find, &args.campaign, extras, output)?;
     // Maelstrom has one code for all failures.

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use clap::Args;
+use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_engine::campaign::{Ended, Report};
@@ -18,19 +19,21 @@ use serde_json::json;
 #[derive(Clone, Copy, Debug, Args)]
 pub(super) struct Logs {
     /// Print the nodes' standard error in the first failing run, or in the first run if none fails
-    #[arg(long)]
+    #[arg(long, help_heading = heading::REPORTING)]
     log_stderr: bool,
     /// Print that run's messages as they are sent
-    #[arg(long)]
+    #[arg(long, help_heading = heading::REPORTING)]
     log_net_send: bool,
     /// Print that run's messages as they arrive
-    #[arg(long)]
+    #[arg(long, help_heading = heading::REPORTING)]
     log_net_recv: bool,
 }
 
+/// A replay of the cluster in `file` needs the `options`, each after a space.
 pub(super) fn show(
     report: &Report,
     file: &str,
+    options: &str,
     cluster: &Cluster,
     logs: Logs,
     output: &Output,
@@ -55,8 +58,11 @@ pub(super) fn show(
     if report.failures.is_empty() {
         let folder =
             shell_path(Path::new(file).with_file_name(format!("{}-{seed}", cluster.name())));
-        let command =
-            format!("{} replay {} --seed {seed} --out {folder}", quorate(), shell_word(file));
+        let command = format!(
+            "{} replay {}{options} --seed {seed} --out {folder}",
+            quorate(),
+            shell_word(file)
+        );
         lines.push(("for a page", command));
     }
     for (label, text) in lines {

@@ -19,7 +19,7 @@ pub(super) fn open(
     let name = args.run.what.display();
     if args.run.seed.is_some() || args.project.is_given() {
         let what = format!("{name} is an archive, and has its own schedule and programs");
-        return Err(Error::with_remedy(what, "leave out --seed, --directory and --path"));
+        return Err(Error::with_remedy(what, "leave out --seed, --directory, --path and --images"));
     }
     let parent = kept_in.map_or_else(std::env::temp_dir, Path::to_owned);
     let create = |()| tempfile::Builder::new().prefix("archive-").tempdir_in(&parent);

@@ -31,12 +31,14 @@ pub(super) struct SearchArgs {
     /// long [default: 200 runs, or 5 minutes]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     #[arg(conflicts_with_all = ["no_search", "seed", "until", "gdb", "strace"])]
+    #[arg(help_heading = "If the failure does not repeat")]
     search_for: Option<Duration>,
     /// Do not search variants of the stored schedule
-    #[arg(long)]
+    #[arg(long, help_heading = "If the failure does not repeat")]
     no_search: bool,
     /// Run variant N of the stored schedule, as reported by an earlier search
     #[arg(long, value_name = "N", conflicts_with_all = ["seed", "search_for"])]
+    #[arg(help_heading = "If the failure does not repeat")]
     pub(super) variant: Option<u32>,
 }
 

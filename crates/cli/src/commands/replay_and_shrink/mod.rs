@@ -4,6 +4,7 @@
 mod archive;
 mod divergence;
 mod project_args;
+mod seed_args;
 mod serve_gdb;
 mod stop_for_debugger;
 mod strace;
@@ -32,7 +33,8 @@ use serde_json::json;
 pub(super) use self::archive::refuse_archive;
 use self::divergence::{Divergence, SearchArgs, Stored};
 pub(super) use self::project_args::ProjectArgs;
-use crate::commands::cluster_args::{is_cluster_file, read_cluster};
+use self::seed_args::SeedArgs;
+use crate::commands::cluster_args::is_cluster_file;
 use crate::commands::store;
 use crate::commands::test_command::failure_text::{self, Cause};
 
@@ -57,23 +59,27 @@ pub(crate) struct ReplayArgs {
     mistake: store::MistakeArg,
     /// Stop the programs at this simulated time, and save each node's data directory and a core
     /// dump of each process in --out (by default out/stopped)
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = "Debugging")]
     pub(crate) until: Option<Duration>,
     /// Stop at --until or at the end of the run, and wait for gdb, which can step forwards and
     /// backwards. PROCESS is a NODE (its busiest program), a NODE/PROGRAM or a process ID [default:
     /// the first node]
-    #[arg(long, value_name = "PROCESS", conflicts_with = "out")]
+    #[arg(long, value_name = "PROCESS", conflicts_with = "out", help_heading = "Debugging")]
     pub(crate) gdb: Option<Option<String>>,
     /// Print the system calls of a NODE, a NODE/PROGRAM or a process ID, with its threads and
     /// children, up to --until or the end [default: all processes]
     #[arg(long, value_name = "PROCESS", conflicts_with_all = ["out", "gdb"])]
+    #[arg(help_heading = "Debugging")]
     strace: Option<Option<String>>,
     /// How many bytes of each string --strace shows
     #[arg(long, value_name = "N", default_value = "32", requires = "strace")]
     #[arg(value_parser = clap::value_parser!(u32).range(..=MAX_STRING_LIMIT))]
+    #[arg(help_heading = "Debugging")]
     string_limit: u32,
     #[command(flatten)]
     project: ProjectArgs,
+    #[command(flatten)]
+    drawing: SeedArgs,
     #[command(flatten)]
     search: SearchArgs,
 }
@@ -88,6 +94,11 @@ impl ReplayArgs {
             ("--variant", self.search.variant.is_some()),
         ];
         flags.into_iter().find_map(|(flag, is_given)| is_given.then_some(flag))
+    }
+
+    /// The options that `quorate run` takes too, each after a space.
+    fn options_of_run(&self) -> String {
+        self.project.sources.to_words() + &self.drawing.to_words()
     }
 
     fn observes_processes(&self) -> bool {
@@ -123,10 +134,13 @@ fn runs_programs(name: &Path) -> Result<bool, Error> {
 /// Runs a schedule again, and reports whether the outcome is the same.
 pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     let path = &args.run.what;
+    if args.run.seed.is_none() {
+        args.drawing.refuse()?;
+    }
     if is_archive(path) {
         args.mistake.refuse()?;
         return replay_programs(args, output);
-    } else if is_extracted(&repro_file(path)) {
+    } else if args.run.seed.is_none() && is_extracted(&repro_file(path)) {
         let what = format!("{} was taken out of an archive", path.display());
         return Err(Error::with_remedy(what, "name the archive itself"));
     }
@@ -146,6 +160,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         ));
     }
     if !is_missing {
+        args.drawing.refuse()?;
         args.project.refuse()?;
     }
     store::replay(&args.run, &args.mistake, output)
@@ -220,8 +235,11 @@ impl Loaded {
 }
 
 fn load(args: &ReplayArgs, output: &Output) -> Result<Loaded, Error> {
-    let (mut schedule, expected) = args.run.load(read_cluster, "")?;
-    let directory = Some(args.project.apply(&mut schedule, output));
+    let (mut schedule, expected) = args.run.load(
+        |path| args.drawing.read(path, &args.project.sources, output),
+        &args.options_of_run(),
+    )?;
+    let directory = Some(args.project.apply(&mut schedule, output)?);
     let head = Head::read(&repro_file(&args.run.what));
     let recording = head.and_then(|head| Recording::from_table(head.recorded));
     Ok(Loaded { schedule, expected, directory, recording })
@@ -276,7 +294,7 @@ fn compare(
         let saved_binary = recording.and_then(|it| it.saved_binary(plan));
         output.message(failure_text::note_on_build(saved_binary.as_deref()));
     }
-    replay.explain_seed("", output);
+    replay.explain_seed(&args.options_of_run(), output);
     Ok(exit)
 }
 
@@ -304,7 +322,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> 
         return store::shrink(&args.file, output);
     }
     let (mut plan, expected) = repro::load::<Plan>(&repro_file(path))?;
-    args.project.apply(&mut plan, output);
+    args.project.apply(&mut plan, output)?;
     shrink::run(&args.file, plan, expected, describe, output)
 }
 

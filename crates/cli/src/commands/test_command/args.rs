@@ -1,7 +1,6 @@
 //! The arguments of `quorate test`.
 
 use std::num::{NonZeroU64, NonZeroUsize};
-use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
@@ -10,9 +9,10 @@ use quorate_cli_core::campaign::CampaignArgs;
 use quorate_cli_core::flag_value_parsers::{parse_bytes, parse_duration};
 use quorate_engine::Nanos;
 use quorate_history::Error;
-use quorate_history::user_text::{shell_path, shell_word};
+use quorate_history::user_text::shell_word;
 use quorate_run::test_command::Settings;
 
+use crate::commands::coverage_args::CoverageArgs;
 use crate::commands::known_failures::KnownFailureArgs;
 
 /// Without a limit of the user's, a campaign ends at the first of these two.
@@ -25,6 +25,8 @@ const DEFAULT_PROCESSORS: u32 = 4;
 const DEFAULT_MEMORY: &str = "4GiB";
 /// Times of a run are nanoseconds in 64 bits, and some are multiples of the timeout.
 const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 24 * 3600);
+
+const EACH_RUN: &str = "Each run";
 
 const EXAMPLES: &str = "\
 The command gets this folder, your environment and localhost. What the tests write stays in memory.
@@ -49,11 +51,11 @@ Exit codes: 0 if all runs pass, 1 if a test fails or hangs, 2 if the command can
     mut_arg("seed", |arg| arg.help("Run this one seed of each test program, decimal or 0x…")),
     mut_arg("max_failures", |arg| arg.help("Stop after this many different failures [default: 1]")),
     mut_arg("verbose", |arg| arg.help("Print the detailed statistics and summary that 'quorate run --verbose' prints")),
-    mut_arg("out", |arg| arg.help("The directory for failures, and for the results of the campaign")),
     mut_arg("names", |arg| arg
         .help("Count this test's failures instead of reporting them, so that they do not hide \
             others; may be given several times")
         .long_help(None)),
+    mut_arg("merge", |arg| arg.conflicts_with("names")),
     // A campaign does not store the command, so `--resume` needs it again.
     mut_arg("resume", |arg| arg
         .conflicts_with(Resettable::Reset)
@@ -68,40 +70,37 @@ pub(crate) struct TestArgs {
         required_unless_present = "merge"
     )]
     pub(super) command: Vec<String>,
-    /// Also write the results to this file, as JUnit XML
-    #[arg(long, value_name = "FILE", conflicts_with = "shared")]
-    pub(super) junit: Option<PathBuf>,
-    /// Write the project's line and function coverage to this file, in LCOV format
-    #[arg(long, value_name = "FILE", conflicts_with = "shared")]
-    pub(super) lcov: Option<PathBuf>,
-    /// Start the search from the corpus of the campaign in DIR; may be given several times
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["merge", "seed"])]
-    pub(super) pool: Vec<PathBuf>,
     /// Store this environment variable in repro files, with the given or the current value; may be
     /// given several times
     ///
     /// The test gets your other variables too, but a repro file has only their names.
-    #[arg(long, value_name = "NAME[=VALUE]")]
+    #[arg(long, value_name = "NAME[=VALUE]", help_heading = EACH_RUN)]
     env: Vec<String>,
     /// Report a hang if the command has not finished after this much simulated time
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_TIMEOUT, value_parser = parse_timeout)]
+    #[arg(help_heading = EACH_RUN)]
     timeout: Duration,
     /// Assume an endless loop if a thread computes for this much real time without a system call
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_SPIN_LIMIT, value_parser = parse_timeout)]
+    #[arg(help_heading = EACH_RUN)]
     spin_limit: Duration,
     /// How many processors the tests see
     #[arg(long, value_name = "N", default_value_t = DEFAULT_PROCESSORS, value_parser = clap::value_parser!(u32).range(1..=64))]
+    #[arg(help_heading = EACH_RUN)]
     processors: u32,
     /// How much memory the processes of a run may use together
     #[arg(long, value_name = "SIZE", default_value = DEFAULT_MEMORY, value_parser = parse_bytes)]
+    #[arg(help_heading = EACH_RUN)]
     memory: u64,
     /// Switch Java and Python threads only at system calls, which speeds up compute-heavy tests
-    #[arg(long)]
+    #[arg(long, help_heading = EACH_RUN)]
     no_hooks: bool,
     #[command(flatten)]
     pub(super) known_failures: KnownFailureArgs,
     #[command(flatten)]
     campaign: CampaignArgs,
+    #[command(flatten)]
+    pub(super) coverage: CoverageArgs,
 }
 
 impl TestArgs {
@@ -133,8 +132,6 @@ impl TestArgs {
     pub(super) fn repeated(&self) -> String {
         let mut text = self.known_failures.repeated();
         text.extend(self.env.iter().map(|it| format!(" --env {}", shell_word(it))));
-        text.extend(self.junit.iter().map(|it| format!(" --junit {}", shell_path(it))));
-        text.extend(self.lcov.iter().map(|it| format!(" --lcov {}", shell_path(it))));
         if parse_timeout(DEFAULT_TIMEOUT) != Ok(self.timeout) {
             text += &format!(" --timeout {}ms", self.timeout.as_millis());
         }

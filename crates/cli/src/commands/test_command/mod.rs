@@ -2,39 +2,31 @@
 
 mod args;
 pub(super) mod failure_text;
-mod junit;
 mod reporter;
 mod source_excerpts;
 
 use std::cell::Cell;
 use std::path::Path;
 
-use quorate_cli_core::campaign::{self, CampaignArgs, Extras};
+use quorate_cli_core::campaign::{self, CampaignArgs, Extras, junit};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::subject::Subject as _;
-use quorate_engine::campaign::{Ended, Record, Report};
+use quorate_engine::campaign::{Record, Report};
 use quorate_history::Error;
 use quorate_run::Cluster;
 use quorate_run::test_command::{Verdict, no_tests, prepare};
 
 use self::args::DEFAULT_RUNS;
 pub(crate) use self::args::TestArgs;
-use self::junit::Suite;
 use self::reporter::{TestReporter, gap};
 
 pub(crate) fn run(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     let command = args.command.join(" ");
-    // A wrong path shows at once, and a job that is killed leaves no earlier result behind.
-    write_junit(args, &[Suite::of_error(&command, "the campaign has not ended".to_owned())])?;
-    run_campaign(args, output).or_else(|error| {
-        write_junit(args, &[Suite::of_error(&command, error.to_string())]).and(Err(error))
+    junit::recording_errors(args.campaign().junit.as_deref(), &command, || {
+        run_campaign(args, output)
     })
-}
-
-fn write_junit(args: &TestArgs, suites: &[Suite]) -> Result<(), Error> {
-    args.junit.as_ref().map_or(Ok(()), |file| junit::write(file, suites))
 }
 
 fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
@@ -59,20 +51,15 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
         } else if gap(report).is_some() {
             own_exit.set(Exit::Undecided);
         }
-        let suites = report.scenarios.iter().map(|it| Suite::of(it, report, &reporter));
-        let lacks_shards =
-            !options.merge.is_empty() && matches!(report.ended, Ended::InPart | Ended::Stopped);
-        let missing = lacks_shards
-            .then(|| Suite::of_error("shards", "some shards have not ended".to_owned()));
-        write_junit(args, &Vec::from_iter(suites.chain(missing)))
+        Ok(())
     };
     let names = clusters.iter().map(|it| it.name().to_owned()).collect();
     let repeated = args.repeated();
     let extras = Extras {
         repeated: &repeated,
         show: &conclude,
-        pool: &args.pool,
-        lcov_file: args.lcov.as_deref(),
+        pool: &args.coverage.pool,
+        lcov_file: args.coverage.lcov.as_deref(),
         ..Default::default()
     };
     let exit =
@@ -96,10 +83,10 @@ fn clusters(
     for target in prepare(&args.command, &settings.environment, out, &|text| output.message(text))?
     {
         let mut cluster = Cluster::of_test(&target, &settings).without_listing(out);
-        for file in args.junit.iter().chain(&args.lcov) {
+        for file in options.junit.iter().chain(&args.coverage.lcov) {
             cluster = cluster.without_listing(file);
         }
-        args.known_failures.apply(&mut cluster, options)?;
+        args.known_failures.apply(&mut cluster, options.resume.as_deref())?;
         if !(target.may_have_no_tests && cluster.has_no_tests()) {
             clusters.push(cluster);
         }

@@ -4,16 +4,18 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use quorate_cli_core::campaign::coverage::Covered;
+use quorate_cli_core::campaign::junit::{Element, Problem, Suite};
 use quorate_cli_core::campaign::{Reporter, list_lines};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::Nanos;
 use quorate_engine::campaign::{
-    Ended, Finding, Investigation, KNOWN_FAILURE_PREFIX, MarkList, NO_CHECK, Report, Tally,
+    Ended, Finding, Investigation, KNOWN_FAILURE_PREFIX, MarkList, NO_CHECK, Report,
+    ScenarioReport, Tally,
 };
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};
-use quorate_run::test_command::{Rate, Verdict, test_of};
+use quorate_run::test_command::{FAILED_PREFIX, PASSED_PREFIX, Rate, Verdict, test_of};
 use quorate_run::{Cluster, Plan, Switch, SwitchSide};
 use serde_json::{Value, json};
 
@@ -51,12 +53,44 @@ impl TestReporter {
     }
 
     /// The report of a failure, as far as it is known.
-    pub(super) fn text(&self, finding: &Finding) -> String {
+    fn text(&self, finding: &Finding) -> String {
         self.examined
             .borrow()
             .get(&finding.signature)
             .map_or(&finding.message, |it| &it.text)
             .clone()
+    }
+
+    /// A case for each test that a program's output names. One that names none is a case itself.
+    fn junit_suite(&self, program: &ScenarioReport, report: &Report) -> Suite {
+        let ScenarioReport { name, runs, .. } = program;
+        let passed = runs.runs_by_name(PASSED_PREFIX).into_keys();
+        let mut cases = BTreeMap::from_iter(passed.map(|test| (test.to_owned(), None)));
+        let known = runs.runs_by_name(KNOWN_FAILURE_PREFIX);
+        let findings = report.failures.iter().filter(|it| it.runs().any(|(of, _)| of == name));
+        let has_findings = findings.clone().next().is_some();
+        for (test, failed) in runs.runs_by_name(FAILED_PREFIX) {
+            let element = if has_findings && !known.contains_key(test) {
+                Element::Failure
+            } else {
+                Element::Skipped
+            };
+            let text = format!("it failed in {failed} of {} runs", runs.seeds);
+            cases.insert(test.to_owned(), Some(Problem { element, text }));
+        }
+        for finding in findings {
+            let cannot_run = self.rate(report, finding).verdict() == Verdict::CannotRun;
+            let element = if cannot_run { Element::Error } else { Element::Failure };
+            let problem = Problem { element, text: self.text(finding) };
+            cases.insert(test_of(finding).unwrap_or(name).to_owned(), Some(problem));
+        }
+        if cases.is_empty() {
+            let is_untested = runs.seeds == 0 || runs.empty.contains_key(NO_CHECK);
+            let skipped =
+                Problem { element: Element::Skipped, text: "no test of it has run".to_owned() };
+            cases.insert(name.clone(), is_untested.then_some(skipped));
+        }
+        Suite::new(program, cases)
     }
 
     /// The command that replays a failure, unless this process has printed it with the report.
@@ -126,6 +160,10 @@ impl Reporter<Cluster> for TestReporter {
             is_restored: true,
         };
         self.examined.borrow_mut().insert(signature.to_owned(), examined);
+    }
+
+    fn junit_suites(&self, report: &Report) -> Vec<Suite> {
+        report.scenarios.iter().map(|program| self.junit_suite(program, report)).collect()
     }
 
     fn summary(&self, report: &Report, covered: &Covered, resume: Option<&str>) -> String {

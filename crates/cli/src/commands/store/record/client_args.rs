@@ -23,8 +23,9 @@ pub(crate) struct AccessArgs {
     #[arg(long, required = true, value_name = "HOST:PORT", value_delimiter = ',')]
     endpoints: Vec<Endpoint>,
     /// Give up on a request, and on its connection, after this time
-    #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
-    timeout: Duration,
+    #[arg(long, alias = "timeout", value_name = "DURATION", default_value = "2s")]
+    #[arg(value_parser = parse_duration)]
+    request_timeout: Duration,
     /// The CA certificates that verify the members [default: the system's]
     #[arg(long, value_name = "FILE")]
     cacert: Option<PathBuf>,
@@ -47,7 +48,7 @@ pub(crate) struct AccessArgs {
 
 impl AccessArgs {
     pub(crate) fn access(&self) -> Result<Access, Error> {
-        let mut access = Access::new(self.endpoints.clone(), self.timeout);
+        let mut access = Access::new(self.endpoints.clone(), self.request_timeout);
         access.cacert.clone_from(&self.cacert);
         access.identity = self.cert.clone().zip(self.key.clone());
         access.insecure_skip_tls_verify = self.insecure_skip_tls_verify;

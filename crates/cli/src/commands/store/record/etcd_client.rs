@@ -32,7 +32,7 @@ pub(crate) struct EtcdClientArgs {
     #[arg(long, value_name = "P", default_value = "")]
     prefix: String,
     /// The same as --without compaction
-    #[arg(long)]
+    #[arg(long, hide = true)]
     no_compaction: bool,
     /// End the final round once one endpoint has answered, instead of each
     #[arg(long)]

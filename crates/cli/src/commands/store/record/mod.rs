@@ -31,14 +31,15 @@ const DEFAULT_FOLDER: &str = "out";
 const EXAMPLES: &str = "\
 Examples:
   quorate record --endpoints localhost:2379
-  quorate record --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379 --duration 5m --compact
+  quorate record --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379 --for 5m --compact
   quorate record --endpoints https://etcd:2379 --cacert ca.pem --user ann --prefix /ann/";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct RecordArgs {
     /// How long the clients work
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_duration)]
+    #[arg(long = "for", alias = "duration", value_name = "DURATION", default_value = "30s")]
+    #[arg(value_parser = parse_duration)]
     duration: Duration,
     /// How many clients there are
     #[arg(long, value_name = "N", default_value = "6")]
@@ -60,12 +61,12 @@ pub(crate) struct RecordArgs {
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// The same as --format json
-    #[arg(long)]
+    #[arg(long, hide = true)]
     pub(crate) json: bool,
     #[command(flatten)]
-    workload: WorkloadArgs,
-    #[command(flatten)]
     access: AccessArgs,
+    #[command(flatten)]
+    workload: WorkloadArgs,
 }
 
 pub(crate) fn run(args: &RecordArgs, output: &Output) -> Result<Exit, Error> {

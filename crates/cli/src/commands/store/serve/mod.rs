@@ -131,89 +131,106 @@ pub(crate) struct ServeArgs {
     initial_cluster_state: ClusterState,
     /// How often a leader sends heartbeats, in milliseconds
     #[arg(long, value_name = "MS", default_value = "100", value_parser = parse_number::<u32>)]
+    #[arg(help_heading = "Timing")]
     heartbeat_interval: u32,
     /// How long members wait for a heartbeat before they elect a leader, in milliseconds; the same
     /// for all members
     #[arg(long, value_name = "MS", default_value = "1000", value_parser = parse_number::<u32>)]
+    #[arg(help_heading = "Timing")]
     election_timeout: u32,
     /// Take a snapshot, which shortens the log, after this many writes
     #[arg(long, value_name = "N", default_value = "10000", value_parser = parse_count::<NonZeroU64>)]
+    #[arg(help_heading = "Storage")]
     snapshot_count: NonZeroU64,
     /// The quota for the keys, values, history, leases and users; beyond it the member refuses
     /// writes and raises an alarm [0: 2 GiB; below 0: no limit]
     #[arg(long, value_name = "BYTES", default_value = "0", allow_negative_numbers = true,
           value_parser = parse_quota)]
+    #[arg(help_heading = "Storage")]
     quota_backend_bytes: i64,
     /// The maximum size of one response, at least 2 MiB; a request for more is refused [default:
     /// 256 MiB for writes, no limit for reads]
-    #[arg(long, value_name = "BYTES", value_parser = parse_answer_bytes)]
+    #[arg(long, value_name = "BYTES", value_parser = parse_answer_bytes, help_heading = "Limits")]
     max_answer_bytes: Option<u64>,
     /// The memory budget of all large read responses together, at least 2 MiB; they are streamed,
     /// so each may be larger
     #[arg(long, value_name = "BYTES", default_value = "268435456", value_parser = parse_answer_bytes)]
+    #[arg(help_heading = "Limits")]
     list_memory_bytes: u64,
     /// Compact automatically, and keep this much history: a number of hours (24), a duration (30m),
     /// or a number of revisions [0: never compact automatically]
-    #[arg(long, value_name = "LENGTH", default_value = "0")]
+    #[arg(long, value_name = "LENGTH", default_value = "0", help_heading = "Storage")]
     auto_compaction_retention: String,
     /// What --auto-compaction-retention counts: time or revisions
-    #[arg(long, value_name = "MODE", default_value = "periodic")]
+    #[arg(long, value_name = "MODE", default_value = "periodic", help_heading = "Storage")]
     auto_compaction_mode: CompactionMode,
     /// The largest request that a client may send
     #[arg(long, value_name = "BYTES", default_value = "1572864", value_parser = parse_bytes)]
+    #[arg(help_heading = "Limits")]
     max_request_bytes: u64,
     /// How many operations each branch of a transaction may have
     #[arg(long, value_name = "N", default_value = "128", value_parser = parse_number::<usize>)]
+    #[arg(help_heading = "Limits")]
     max_txn_ops: usize,
     /// How many learners, which are members without a vote, the cluster may have
     #[arg(long, value_name = "N", default_value = "1", value_parser = parse_number::<usize>)]
+    #[arg(help_heading = "Limits")]
     max_learners: usize,
     /// The tokens that clients get when they log in: `simple`, or
     /// `jwt,pub-key=FILE,priv-key=FILE,sign-method=RS256,ttl=10m`
-    #[arg(long, value_name = "KIND", default_value = "simple")]
+    #[arg(long, value_name = "KIND", default_value = "simple", help_heading = "Authentication")]
     auth_token: LoginTokens,
     /// How long an unused simple token stays valid, in seconds
     #[arg(long, value_name = "SECONDS", default_value = "300", value_parser = parse_count::<NonZeroU32>)]
+    #[arg(help_heading = "Authentication")]
     auth_token_ttl: NonZeroU32,
     /// How often a watch without events is notified of its progress
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = parse_duration)]
+    #[arg(help_heading = "Timing")]
     watch_progress_notify_interval: Duration,
     /// How often members compare their data
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = parse_duration)]
+    #[arg(help_heading = "Storage")]
     compact_hash_check_time: Duration,
     /// How often the member reads all of its files from the disk, to find damage [0: never]
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = parse_interval)]
+    #[arg(help_heading = "Storage")]
     scrub_interval: Duration,
     /// The size of each file of the log, from 4 KiB to 1 GiB
     #[arg(long, value_name = "BYTES", default_value = "64MiB", value_parser = parse_segment_bytes)]
+    #[arg(help_heading = "Storage")]
     wal_segment_bytes: u64,
     /// How many log entries to keep before a snapshot's index, for members that lag a little
     /// [default: half of --snapshot-count]
-    #[arg(long, value_name = "N", value_parser = parse_number::<u64>)]
+    #[arg(long, value_name = "N", value_parser = parse_number::<u64>, help_heading = "Storage")]
     snapshot_catchup_entries: Option<u64>,
     /// Log events of this level and above
-    #[arg(long, value_name = "LEVEL", default_value = "info")]
+    #[arg(long, value_name = "LEVEL", default_value = "info", help_heading = "Logging")]
     log_level: LogLevel,
     /// The format of the log: lines for people, or JSON with etcd's fields
-    #[arg(long, value_name = "FORMAT", default_value = "console")]
+    #[arg(long, value_name = "FORMAT", default_value = "console", help_heading = "Logging")]
     log_format: LogFormat,
     /// Log each request that takes longer than this, with its keys and its client
     #[arg(long, value_name = "DURATION", default_value = "300ms", value_parser = parse_duration)]
+    #[arg(help_heading = "Logging")]
     warning_unary_request_duration: Duration,
     /// Log each read of keys, and each step of the member, that takes longer than this
     #[arg(long, value_name = "DURATION", default_value = "100ms", value_parser = parse_duration)]
+    #[arg(help_heading = "Logging")]
     warning_apply_duration: Duration,
     /// The cost of the hashes of new passwords, from 4 to 31
     #[arg(long, value_name = "N", default_value = "10", value_parser = parse_number::<u32>)]
+    #[arg(help_heading = "Authentication")]
     bcrypt_cost: u32,
     /// Refuse a membership change that may leave the cluster without a quorum
     #[arg(long, value_name = "BOOL", default_value = "true", action = ArgAction::Set)]
+    #[arg(help_heading = "Unsafe")]
     strict_reconfig_check: bool,
     /// Make this member the only one of its cluster, after a majority is lost for good
-    #[arg(long)]
+    #[arg(long, help_heading = "Unsafe")]
     force_new_cluster: bool,
     /// Acknowledge writes without waiting for the disk: a crash of the machine loses them
-    #[arg(long)]
+    #[arg(long, help_heading = "Unsafe")]
     unsafe_no_fsync: bool,
     #[command(flatten)]
     connections: ConnectionArgs,

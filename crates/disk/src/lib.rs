@@ -13,6 +13,7 @@
 mod memory_overlay;
 mod page_cache;
 mod shared_mem_disk;
+mod short_reads;
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -347,15 +348,7 @@ impl ReadDisk for FsDisk {
                 len = len.min(usize::try_from(left).unwrap_or(usize::MAX));
             }
             let mut bytes = vec![0; len];
-            let mut filled = 0;
-            while filled < len {
-                match real.read_at(&mut bytes[filled..], offset + filled as u64) {
-                    Ok(0) => break,
-                    Ok(read) => filled += read,
-                    Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                    Err(error) => return Err(error),
-                }
-            }
+            let filled = short_reads::read_at_least(real, offset, &mut bytes, len)?;
             bytes.truncate(filled);
             Ok(Bytes::from(bytes))
         })

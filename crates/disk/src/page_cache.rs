@@ -2,10 +2,11 @@
 
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use bytes::Bytes;
+
+use crate::short_reads::read_at_least;
 
 /// A direct read needs its offset, length and buffer aligned to the device's logical block, which
 /// is this large at most on nearly all devices.
@@ -49,15 +50,7 @@ fn read_aligned(file: &File, offset: u64, len: usize) -> io::Result<Bytes> {
     let mut buffer = vec![0; blocks_len + DIRECT_ALIGNMENT];
     let start = buffer.as_ptr().addr().wrapping_neg() % DIRECT_ALIGNMENT;
     let blocks = &mut buffer[start..start + blocks_len];
-    let mut filled = 0;
-    while filled < wanted {
-        match file.read_at(&mut blocks[filled..], first_block + filled as u64) {
-            Ok(0) => break,
-            Ok(read) => filled += read,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
-    }
+    let filled = read_at_least(file, first_block, blocks, wanted)?;
     Ok(Bytes::from(buffer).slice(start + skipped..start + filled.clamp(skipped, wanted)))
 }
 

@@ -121,3 +121,15 @@ fn misdirected_writes_between_log_store_and_snapshots_are_repaired() {
         assert_eq!(outcome.refusals, BTreeMap::new(), "{files} into {into}");
     }
 }
+
+#[test]
+fn a_deadline_that_waits_for_a_slowed_batch_is_counted_as_an_exception() {
+    for (factor, uses) in [(2, None), (20_000, Some(&1))] {
+        let mut schedule = quiet();
+        let slow = |node| Fault::SlowDisk { node, factor, lasts: Nanos::from_millis(200) };
+        schedule.faults = (0..3).map(|node| at(1_700, slow(NodeId(node)))).collect();
+        let outcome = lived(schedule);
+        assert_eq!(outcome.failure, None);
+        assert_eq!(outcome.marks.get("exception:SlowedDiskBatch"), uses, "{factor}");
+    }
+}

@@ -42,6 +42,8 @@ pub enum Entity {
     File(String),
     /// Text that is not quorate's: a key, a value, a payload, or a line that a program printed.
     Text(String),
+    /// The code with which a program has exited.
+    ExitCode(i32),
 }
 
 /// What one of a step's notes is about.
@@ -86,6 +88,7 @@ impl Entity {
             Entity::Term(term) => format!("term {term}").into(),
             Entity::Revision(revision) => format!("revision {revision}").into(),
             Entity::Lease(lease) => format!("lease {lease}").into(),
+            Entity::ExitCode(code) => format!("exit code {code}").into(),
             Entity::Number(number) => number.to_string().into(),
         }
     }

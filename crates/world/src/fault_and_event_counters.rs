@@ -6,21 +6,21 @@
 use std::collections::BTreeMap;
 
 macro_rules! counts {
-    ($($(#[doc = $doc:literal])+ $variant:ident => $name:literal,)+) => {
-        /// Something that is counted.
+    ($(#[doc = $about:literal])+ enum $counts:ident; $($(#[doc = $doc:literal])+ $variant:ident => $name:literal,)+) => {
+        $(#[doc = $about])+
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Count {
+        pub enum $counts {
             $($(#[doc = $doc])+ $variant,)+
         }
 
-        impl Count {
+        impl $counts {
             /// All counts there are.
-            pub const ALL: &[Count] = &[$(Count::$variant),+];
+            pub const ALL: &[Self] = &[$(Self::$variant),+];
 
             /// The count's name, as in summaries.
             pub fn name(self) -> &'static str {
                 match self {
-                    $(Count::$variant => $name,)+
+                    $(Self::$variant => $name,)+
                 }
             }
         }
@@ -28,6 +28,8 @@ macro_rules! counts {
 }
 
 counts! {
+    /// Something that is counted.
+    enum Count;
     /// Faults: a running process was killed.
     Crash => "crash",
     /// Faults: machines lost power (once a fault, however many machines).
@@ -109,7 +111,26 @@ counts! {
     DiskBatch => "disk_batch",
 }
 
+counts! {
+    /// What only the runs of whole programs count, beside each [`Count`].
+    enum ProgramCount;
+    /// A program was killed on a machine that stayed up.
+    Kill => "kill",
+    /// A node was told to stop, and to start again.
+    Stop => "stop",
+    /// A connection was reset.
+    ConnectionReset => "connection_reset",
+    /// A read of a disk has failed.
+    ReadError => "read_error",
+}
+
 impl Count {
+    /// Whether it counts the faults of one kind, and not their effects or the run's volume.
+    #[doc(hidden)]
+    pub fn is_kind_of_fault(self) -> bool {
+        self <= Count::Intercept
+    }
+
     /// Whether it counts a fault or an effect of one, rather than the run's volume.
     pub fn is_fault(self) -> bool {
         self < Count::Sent

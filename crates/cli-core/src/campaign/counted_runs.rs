@@ -1,7 +1,7 @@
 //! The part of a summary about the failures that were set aside, the SDKs' errors, and the lists
 //! of marks.
 
-use quorate_engine::campaign::{KNOWN_FAILURE_PREFIX, MarkList, SDK_ERROR_PREFIX, Tally};
+use quorate_engine::campaign::{MarkKind, Tally};
 use quorate_history::user_text::printable;
 use serde_json::{Value, json};
 
@@ -10,13 +10,50 @@ use crate::flag_value_parsers::{count, plural};
 /// How many entries of a list a summary has without `--verbose`.
 const MAX_ENTRIES_LISTED: usize = 8;
 
+/// A list in the summary of a campaign.
+#[derive(Clone, Copy, Debug)]
+pub struct SummaryList {
+    kind: MarkKind,
+    /// Its field in JSON.
+    field: &'static str,
+    /// The word in the summary's margin.
+    pub label: &'static str,
+    heading: &'static str,
+}
+
+/// The lists, in the order of the summary.
+pub const LISTS: [SummaryList; MarkKind::LISTED.len()] = [
+    SummaryList {
+        kind: MarkKind::UnknownHost,
+        field: "unknown_hosts",
+        label: "outside",
+        heading: "hosts that could not be reached, and may need a mock",
+    },
+    SummaryList {
+        kind: MarkKind::UnsimulatedCall,
+        field: "unsimulated_calls",
+        label: "refused",
+        heading: "calls that failed because they are not simulated",
+    },
+    SummaryList {
+        kind: MarkKind::RestartedService,
+        field: "restarted_services",
+        label: "restarted",
+        heading: "services that ended by themselves and were restarted",
+    },
+    SummaryList {
+        kind: MarkKind::UncheckedService,
+        field: "unchecked_services",
+        label: "unchecked",
+        heading: "services that may not work, since they have no health check",
+    },
+];
+
 /// Adds the fields that have any entries to the summary's line.
 pub(super) fn add_to_json(total: &Tally, line: &mut Value) {
-    let own = [("known_failures", KNOWN_FAILURE_PREFIX), ("sdk_errors", SDK_ERROR_PREFIX)];
-    for (field, prefix) in
-        own.into_iter().chain(MarkList::ALL.iter().map(|it| (it.field, it.prefix)))
-    {
-        let runs = total.runs_by_name(prefix);
+    let own = [("known_failures", MarkKind::KnownFailure), ("sdk_errors", MarkKind::SdkError)];
+    for (field, kind) in own.into_iter().chain(LISTS.map(|it| (it.field, it.kind))) {
+        let runs = total.marks_of(kind);
         if !runs.is_empty() {
             line[field] = json!(runs);
         }
@@ -25,8 +62,8 @@ pub(super) fn add_to_json(total: &Tally, line: &mut Value) {
 
 /// The heading of a list and a line for each entry, the most frequent first. An empty one has no
 /// lines.
-pub fn list_lines(total: &Tally, list: MarkList, is_verbose: bool) -> Vec<String> {
-    let mut entries = Vec::from_iter(total.runs_by_name(list.prefix));
+pub fn list_lines(total: &Tally, list: SummaryList, is_verbose: bool) -> Vec<String> {
+    let mut entries = Vec::from_iter(total.marks_of(list.kind));
     if entries.is_empty() {
         return Vec::new();
     }
@@ -44,8 +81,7 @@ pub fn list_lines(total: &Tally, list: MarkList, is_verbose: bool) -> Vec<String
 
 /// A line for each known failure that has occurred.
 pub(super) fn known_failures(total: &Tally) -> Vec<String> {
-    let occurred =
-        total.runs_by_name(KNOWN_FAILURE_PREFIX).into_iter().filter(|(_, runs)| *runs > 0);
+    let occurred = total.marks_of(MarkKind::KnownFailure).into_iter().filter(|(_, runs)| *runs > 0);
     let line = |(name, runs)| {
         format!("\"{}\" in {} of {}", printable(name), count(runs), plural(total.seeds, "run"))
     };
@@ -54,10 +90,9 @@ pub(super) fn known_failures(total: &Tally) -> Vec<String> {
 
 /// One warning about the known failures that have not occurred, and one about the SDKs' errors.
 pub(super) fn warnings(total: &Tally) -> Vec<String> {
-    let missing =
-        total.runs_by_name(KNOWN_FAILURE_PREFIX).into_iter().filter(|(_, runs)| *runs == 0);
+    let missing = total.marks_of(MarkKind::KnownFailure).into_iter().filter(|(_, runs)| *runs == 0);
     let missing = Vec::from_iter(missing.map(|(name, _)| format!("\"{}\"", printable(name))));
-    let errors = total.runs_by_name(SDK_ERROR_PREFIX).into_iter();
+    let errors = total.marks_of(MarkKind::SdkError).into_iter();
     let errors =
         errors.map(|(error, runs)| format!("{} ({})", printable(error), plural(runs, "run")));
     let errors = Vec::from_iter(errors);

@@ -3,23 +3,27 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::Count;
+use quorate_engine::{Count, ProgramCount};
 use quorate_engine::campaign::Tally;
 use quorate_judge::text::wrapped;
 
 use crate::flag_value_parsers::{count, plural};
 
-/// The kinds of fault that a cluster has in addition to those of the engine.
-const CLUSTER_KINDS: [&str; 3] = ["restart", "kill", "reset"];
+/// The kinds of fault that only a cluster has, each with its name in a cluster file.
+const CLUSTER_KINDS: [(ProgramCount, &str); 3] = [
+    (ProgramCount::Stop, "restart"),
+    (ProgramCount::Kill, "kill"),
+    (ProgramCount::ConnectionReset, "reset"),
+];
 
 /// The counts, with each fault named as in a cluster file. JSON keeps the counters' own names.
 pub(super) fn renamed(total: &Tally) -> BTreeMap<String, u64> {
     let counts = total.faults.iter().map(|(counter, times)| {
-        let name = match counter.as_str() {
-            "stop" => "restart",
-            "restart" => "node_started_again",
-            "connection_reset" => "reset",
-            other => other,
+        let name = match kind_counted_by(counter) {
+            Some(kind) => kind,
+            // Its own name is that of a fault in a cluster file.
+            None if counter == Count::Restart.name() => "node_started_again",
+            None => counter,
         };
         (name.to_owned(), *times)
     });
@@ -28,7 +32,9 @@ pub(super) fn renamed(total: &Tally) -> BTreeMap<String, u64> {
 
 /// The summary's lines about faults.
 pub(super) fn lines(total: &Tally, width: usize) -> Vec<String> {
-    let faults = renamed(total).into_iter().filter(|(name, times)| *times > 0 && is_kind(name));
+    let counts = total.faults.iter().filter(|(_, times)| **times > 0);
+    let faults = counts.filter_map(|(counter, times)| Some((kind_counted_by(counter)?, *times)));
+    let faults = BTreeMap::from_iter(faults).into_iter();
     // The `=` keeps a name and its number on one line.
     let entries = Vec::from_iter(faults.map(|(name, times)| format!("{name}={}", count(times))));
     let list = if entries.is_empty() { "none".to_owned() } else { entries.join(", ") };
@@ -36,10 +42,11 @@ pub(super) fn lines(total: &Tally, width: usize) -> Vec<String> {
     lines.iter().map(|line| line.replace('=', " ")).chain(lost_data(total)).collect()
 }
 
-/// Whether a name is that of a kind of fault, rather than of an effect.
-fn is_kind(name: &str) -> bool {
-    let mut of_engine = Count::ALL.iter().take_while(|it| **it != Count::FaultTriggered);
-    CLUSTER_KINDS.contains(&name) || of_engine.any(|it| it.name() == name)
+/// The kind of fault that a counter counts, as a cluster file names it. `None` for an effect.
+fn kind_counted_by(counter: &str) -> Option<&'static str> {
+    let of_engine = Count::ALL.iter().filter(|it| it.is_kind_of_fault()).map(|it| (it.name(), it.name()));
+    let of_cluster = CLUSTER_KINDS.map(|(count, kind)| (count.name(), kind));
+    of_engine.chain(of_cluster).find(|(own, _)| *own == counter).map(|(_, kind)| kind)
 }
 
 /// What the power losses discarded, if there were any.

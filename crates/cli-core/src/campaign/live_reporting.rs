@@ -249,7 +249,7 @@ impl<'a, S: Subject> Observer<'a, S> {
                 && scenario.falls_short()
                 && self.announced.insert(batch)
             {
-                let (name, why) = match &scenario.unreached[..] {
+                let (name, why) = match &scenario.unreached_names()[..] {
                     [] => (&scenario.name, "since many runs were vacuous".to_owned()),
                     marks => (&scenario.name, format!("to reach {}", marks.join(", "))),
                 };

@@ -33,7 +33,7 @@ use quorate_engine::campaign::{
     self, Batch, CampaignOptions, Ended, Plan, Record, Report, Searches, Shard, ShardError,
 };
 
-pub use self::counted_runs::list_lines;
+pub use self::counted_runs::{LISTS, SummaryList, list_lines};
 use self::coverage::Covered;
 use self::live_reporting::{Campaign, Observer, Sharing};
 pub use self::live_reporting::{format_failure, shrink_further};

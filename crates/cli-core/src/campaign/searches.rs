@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use quorate_engine::Seed;
 use quorate_engine::campaign::{
-    Coverage, Finding, NEW_FAULT_NS, NEW_START, Record, Report, RunName, Search, Searches,
+    Counter, Coverage, Finding, Record, Report, RunName, Search, Searches,
 };
 use serde_json::{Value, json};
 
@@ -90,11 +90,10 @@ pub(super) fn to_json(report: &Report, searches: &ByScenario) -> Value {
     let program = |it: &Coverage| json!({ "program": it.program, "functions": it.functions, "reached": it.reached() });
     let of_search = |name: &str, search: &Search| {
         let scenario = report.scenarios.iter().find(|it| it.name == name);
-        let counted =
-            |name: &str| scenario.and_then(|it| it.runs.runs_with.get(name)).unwrap_or(&0);
+        let counted = |counter| scenario.and_then(|it| it.runs.counted(counter)).unwrap_or(0);
         json!({
-            "starts": counted(NEW_START),
-            "fault_ns": counted(NEW_FAULT_NS),
+            "starts": counted(Counter::NewStarts),
+            "fault_ns": counted(Counter::NewFaultNs),
             "features": search.features(),
             "runs_since_discovery": search.runs_since_discovery(),
             "coverage": Vec::from_iter(search.coverage().iter().map(program)),

@@ -3,10 +3,8 @@
 
 use std::fmt::Write;
 
-use quorate_engine::campaign::{
-    ABRIDGED, ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, MarkList, NEW_FAULT_NS, NEW_START,
-    NO_CHECK, Report, STAYED_DOWN, Shard, Shortcoming, Tally, only_counts_runs,
-};
+use quorate_engine::campaign::{MarkKind, Counter, 
+    Ended, Finding, NO_CHECK, Report, Shard, Shortcoming, Tally, };
 use quorate_engine::trace::excerpt;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path};
@@ -47,8 +45,6 @@ pub(crate) struct Detail<'a> {
 pub struct ClusterDetail<'a> {
     /// The arguments with which `quorate replay --seed` repeats the first run, if it can.
     pub replay_words: Option<&'a str>,
-    /// Whether a coverage point comes from quorate rather than from the user's assertions.
-    pub is_built_in: fn(&str) -> bool,
 }
 
 /// Prints a JSON line for each run that failed earlier or on another machine. The text summary
@@ -150,14 +146,14 @@ impl Summary<'_> {
         );
         let mut lines = wrapped(&work, WIDTH - LABEL_WIDTH);
         lines.push(time);
-        if let Some(fault_ns) = self.total.runs_with.get(NEW_FAULT_NS).filter(|_| self.is_verbose) {
-            lines.push(format!("{} of the simulated time had faults", RoundedNanos(*fault_ns)));
+        if let Some(fault_ns) = self.total.counted(Counter::NewFaultNs).filter(|_| self.is_verbose) {
+            lines.push(format!("{} of the simulated time had faults", RoundedNanos(fault_ns)));
         }
-        if let Some(starts) = self.total.runs_with.get(NEW_START).filter(|it| **it < seeds)
+        if let Some(starts) = self.total.counted(Counter::NewStarts).filter(|it| *it < seeds)
             && self.is_verbose
         {
             let others = "the other runs began from a copy of a running cluster";
-            lines.push(format!("{} of the cluster; {others}", plural(*starts, "start")));
+            lines.push(format!("{} of the cluster; {others}", plural(starts, "start")));
         }
         self.add("ran", Paint::bold, lines);
     }
@@ -189,10 +185,10 @@ impl Summary<'_> {
         }
         let lines = texts.iter().flat_map(|text| self.abridged(&printable(text), 1));
         self.add("covered", Paint::bold, lines.collect());
-        if let Some(runs) = self.total.runs_with.get(CHECKPOINT_DIFFERED) {
+        if let Some(runs) = self.total.counted(Counter::CheckpointDiffered) {
             let text = format!(
                 "{} diverged after a checkpoint; the results of full reruns were used",
-                plural(*runs, "run")
+                plural(runs, "run")
             );
             self.add("warning", Paint::yellow, vec![text]);
         }
@@ -203,12 +199,12 @@ impl Summary<'_> {
         // A single run is not expected to reach every coverage point.
         let several = self.report.scenarios.iter().filter(|scenario| scenario.runs.seeds > 1);
         let missing = several.filter(|scenario| !scenario.unreached.is_empty());
-        let missing = missing.map(|it| format!("{}: {}", it.name, it.unreached.join(", ")));
+        let missing = missing.map(|it| format!("{}: {}", it.name, it.unreached_names().join(", ")));
         let missing = Vec::from_iter(missing).join("; ");
         if !missing.is_empty() {
             self.add("not reached", Paint::yellow, self.abridged(&missing, MAX_MISSING_LINES));
         } else if self.report.scenarios.iter().all(|scenario| scenario.unreached.is_empty())
-            && self.total.reached.keys().any(|mark| self.is_required_by_user(mark))
+            && !self.total.marks_of(MarkKind::Named).is_empty()
         {
             self.add("reached", Paint::bold, vec!["all required coverage points".to_owned()]);
         }
@@ -222,16 +218,11 @@ impl Summary<'_> {
         }
     }
 
-    fn is_required_by_user(&self, mark: &str) -> bool {
-        let is_built_in = self.cluster.is_some_and(|it| (it.is_built_in)(mark));
-        mark != ANSWERED && !only_counts_runs(mark) && !is_built_in
-    }
-
     /// The runs whose pass says little, although they are too few to fail the campaign.
     fn weak_passes(&self) -> Option<String> {
         let Tally { seeds, empty, runs_with, failed_with, .. } = &self.total;
         let [all, failed] =
-            [runs_with, failed_with].map(|runs| *runs.get(STAYED_DOWN).unwrap_or(&0));
+            [runs_with, failed_with].map(|runs| *runs.get(Counter::StayedDown.key()).unwrap_or(&0));
         let down = ("a node stayed down", all.saturating_sub(failed));
         let empty = empty.iter().map(|(why, runs)| (why.as_str(), *runs));
         let weak = empty.filter(|(_, runs)| *runs > seeds / NOTABLE_SHARE).chain([down]);
@@ -249,7 +240,7 @@ impl Summary<'_> {
         for text in counted_runs::warnings(&self.total) {
             self.add("warning", Paint::yellow, self.abridged(&text, MAX_MISSING_LINES));
         }
-        for &list in MarkList::ALL {
+        for list in counted_runs::LISTS {
             let lines = counted_runs::list_lines(&self.total, list, self.is_verbose);
             self.add(list.label, Paint::yellow, lines);
         }
@@ -309,7 +300,7 @@ impl Summary<'_> {
             let tables = if self.is_verbose { "" } else { "; --verbose prints statistics" };
             steps.push(format!("{step}{tables}"));
             steps.extend(self.step_for_output());
-            if self.total.runs_with.contains_key(ABRIDGED) {
+            if self.total.counted(Counter::Abridged).is_some() {
                 steps.push(
                     "runs end soon after the faults; for bugs that show later, set `settle`"
                         .to_owned(),

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use quorate_engine::campaign::{
-    Finding, PAIR_PREFIX, Report, ScenarioReport, Tally, only_counts_runs,
-};
+use quorate_engine::campaign::{Finding, MarkKind, Report, ScenarioReport, Tally};
 use quorate_judge::text::wrapped;
 
 use super::fault_counts;
@@ -42,12 +40,13 @@ pub(super) fn format(report: &Report, pairs: Pairs, is_cluster: bool, paint: Pai
     let faults = "Faults that took effect, and their effects";
     let renamed = is_cluster.then(|| fault_counts::renamed(&total));
     section(&mut text, &paint.bold(faults), &counts(renamed.as_ref().unwrap_or(&total.faults)));
-    let (mut marks, mut exceptions) = (Vec::new(), Vec::new());
-    for (mark, count) in counts(&total.reached) {
-        match mark.strip_prefix("exception:") {
-            Some(name) => exceptions.push((name.to_owned(), count)),
-            None if mark.starts_with(PAIR_PREFIX) || only_counts_runs(&mark) => {}
-            None => marks.push((mark, count)),
+    let mut marks = Vec::new();
+    let mut exceptions = Vec::new();
+    for (mark, times) in total.marks().filter(|(_, times)| *times > 0) {
+        match mark.kind {
+            MarkKind::Exception => exceptions.push((mark.name.to_owned(), count(times))),
+            kind if kind == MarkKind::Pair || kind.only_counts_runs() => {}
+            _ => marks.push((mark.to_string(), count(times))),
         }
     }
     section(&mut text, &paint.bold("Coverage points reached"), &marks);

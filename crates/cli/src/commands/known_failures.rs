@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::Args;
 use quorate_cli_core::help::heading;
 use quorate_engine::campaign::subject::Subject as _;
-use quorate_engine::campaign::{KNOWN_FAILURE_PREFIX, Record};
+use quorate_engine::campaign::{MarkKind, Record};
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run::Cluster;
@@ -48,6 +48,6 @@ fn recorded_names(cluster: &Cluster, resumed: Option<&Path>) -> Result<Option<Ve
     let Some(path) = resumed else { return Ok(None) };
     let scenarios = Record::read(&Record::find(path)?)?.report.scenarios;
     let own = scenarios.iter().find(|it| it.name == cluster.name() && it.runs.seeds > 0);
-    let names = own.map(|it| it.runs.runs_by_name(KNOWN_FAILURE_PREFIX).into_keys());
+    let names = own.map(|it| it.runs.marks_of(MarkKind::KnownFailure).into_keys());
     Ok(names.map(|names| names.map(str::to_owned).collect()))
 }

@@ -8,11 +8,10 @@ use quorate_cli_core::campaign::{self, CampaignArgs, ClusterDetail, junit};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
-use quorate_engine::campaign::Report;
+use quorate_engine::campaign::{MarkKind, Report};
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_run::Cluster;
-use quorate_run::test_command::NODE_WAS_A_TEST;
 
 use super::cluster_args::{ClusterArgs, ImageArgs, cluster_names};
 use super::coverage_args::CoverageArgs;
@@ -69,11 +68,6 @@ pub(crate) struct RunArgs {
     coverage: CoverageArgs,
 }
 
-/// Whether quorate adds this coverage point itself, as it does for each script of a test template.
-fn is_built_in(mark: &str) -> bool {
-    mark == NODE_WAS_A_TEST || mark.strip_suffix(" succeeds").is_some_and(|it| it.contains('/'))
-}
-
 pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     junit::recording_errors(args.campaign.junit.as_deref(), "run", || run_campaign(args, output))
 }
@@ -104,10 +98,10 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     // With a pool, the first run depends on more than its seed.
     let can_replay = names.len() == 1 && pool.is_empty();
     let replay_words = can_replay.then(|| format!("{}{repeated}", shell_path(&names[0])));
-    let cluster = Some(ClusterDetail { replay_words: replay_words.as_deref(), is_built_in });
+    let cluster = Some(ClusterDetail { replay_words: replay_words.as_deref() });
     let show = &|report: &Report| {
         scopes.borrow().iter().for_each(|scope| output.message(scope));
-        if report.total().reached.contains_key(NODE_WAS_A_TEST) {
+        if report.total().reached.contains_key(&MarkKind::NodeWasATest.key()) {
             output.warning(
                 "the node's command ends without serving, so it met no faults, and only its exit code \
                  was judged; a test gets a better search from: quorate test -- COMMAND",
@@ -124,15 +118,4 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         ..Default::default()
     };
     campaign::run(names.clone(), DEFAULT_SEEDS, &find, campaign, extras, output)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_success_of_a_script_is_no_coverage_point_of_the_user() {
-        assert!(is_built_in("tests/eventually_kept.py succeeds"));
-        assert!(!is_built_in("a retry succeeds"));
-    }
 }

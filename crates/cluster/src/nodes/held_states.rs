@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use quorate_engine::campaign::{Mark, MarkKind};
 use quorate_engine::quantity::Within;
 use quorate_engine::{Cause, Input, Nanos, TimerId};
 use quorate_member::{Request, Timer};
@@ -22,7 +23,7 @@ use crate::schedule::syntax::named_enum;
 const PAUSES_PER_STEP: u64 = 2;
 const PAUSE: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_millis(60));
 /// The beginning of the marks that name a state and an input.
-pub const PAIR_PREFIX: &str = quorate_engine::campaign::PAIR_PREFIX;
+pub const PAIR_PREFIX: &str = "during:";
 
 fn each(mut states: u32) -> impl Iterator<Item = (&'static str, End)> {
     std::iter::from_fn(move || {
@@ -164,7 +165,9 @@ static MARKS: LazyLock<BTreeMap<String, (usize, usize)>> = LazyLock::new(|| {
     let inputs = Met::ALL.map(Met::name).into_iter().chain(MessageKind::ALL.map(MessageKind::name));
     let pairs = inputs.take(Met::ALL.len() + PEER_MESSAGES).zip(0..).flat_map(|(input, number)| {
         let states = STATES.iter().map(|it| it.0).zip(0..);
-        states.map(move |(state, bit)| (format!("{PAIR_PREFIX}{state}:{input}"), (number, bit)))
+        states.map(move |(state, bit)| {
+            (MarkKind::Pair.key_of(&format!("{state}:{input}")), (number, bit))
+        })
     });
     pairs.collect()
 });
@@ -175,7 +178,7 @@ pub fn pairs(
     reached: &BTreeMap<String, u64>,
 ) -> impl Iterator<Item = (&'static str, &'static str, u64)> {
     MARKS.keys().filter_map(|mark| {
-        let (state, input) = mark.strip_prefix(PAIR_PREFIX)?.split_once(':')?;
+        let (state, input) = Mark::of_key(mark).name.split_once(':')?;
         Some((state, input, reached.get(mark).copied().unwrap_or(0)))
     })
 }

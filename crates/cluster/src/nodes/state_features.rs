@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use quorate_engine::Fault;
-use quorate_engine::campaign::PAIR_PREFIX;
+use quorate_engine::campaign::MarkKind;
 use quorate_member::Member;
 
 use crate::schedule::Schedule;
@@ -83,7 +83,8 @@ static SITUATIONS: LazyLock<Vec<Situation>> = LazyLock::new(|| {
     for (number, (state, ..)) in STATES.iter().enumerate() {
         for role in Role::ALL {
             let name = format!("{state}/{}", role.name());
-            let marks = Feature::ALL.map(|it| format!("{PAIR_PREFIX}{name}:{}", it.name()));
+            let marks =
+                Feature::ALL.map(|it| MarkKind::Pair.key_of(&format!("{name}:{}", it.name())));
             all.push(Situation { name, role, state_bit: 1 << number, marks });
         }
     }

@@ -47,10 +47,6 @@ pub use main_loop::Observer;
 pub use options::{Batch, CampaignOptions};
 #[doc(hidden)]
 pub use outcome::classified_failure::ClassifiedFailure;
-#[doc(hidden)]
-pub use outcome::counted_runs::{
-    KNOWN_FAILURE_PREFIX, MarkList, SDK_ERROR_PREFIX, only_counts_runs,
-};
 pub use outcome::failure::{Failure, FailureKind};
 pub use outcome::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork, MAX_VALUES};
 #[doc(hidden)]
@@ -58,15 +54,19 @@ pub use outcome::foreign_text::Source;
 #[doc(hidden)]
 pub use outcome::inherited::Inherited;
 #[doc(hidden)]
+pub use outcome::mark::{Mark, MarkKind};
+#[doc(hidden)]
 pub use outcome::signature::{Case, Signature};
 #[doc(hidden)]
 pub use outcome::source_coverage::{FileCoverage, LineHits, SourceCoverage, SourceFile};
 pub use outcome::{
-    ABRIDGED, ANSWERED, CHECKPOINT_DIFFERED, NEW_FAULT_NS, NEW_START, NO_ANSWER, NO_CHECK,
-    NO_SERVER, Outcome, PAIR_PREFIX, RunOptions, STAYED_DOWN, UNDECIDED, owned_names,
+    ANSWERED, CHECKPOINT_DIFFERED, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, RunOptions,
+    STAYED_DOWN, UNDECIDED, owned_names,
 };
 pub use report::merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use report::resume_file::{Plan, Record, RecordError};
+#[doc(hidden)]
+pub use report::run_tally::Counter;
 pub use report::run_tally::Tally;
 pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};
 pub use repro::{Expected, Program};

@@ -30,13 +30,6 @@ const SIGNALS: [(i32, &str); 6] = [
 const NUMBERS: &str = r"(?:\b(?:0x)?[0-9a-f]*\d[0-9a-f]*\b|\d+)(?:[-:.][0-9a-f]*\d[0-9a-f]*)*";
 /// The programs of nodes and clients have these names unless the cluster file gives them others.
 const UNNAMED_PROGRAMS: [&str; 2] = ["node", "client"];
-const EXIT_CODE_TOPIC: &str = "exit code ";
-
-/// The entity by which a failure's name gets the exit code of its program.
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-pub(crate) fn exit_code_topic(status: quorate_linux::kernel::ExitStatus) -> Option<Entity> {
-    status.code().map(|code| Entity::Topic(format!("{EXIT_CODE_TOPIC}{code}")))
-}
 
 /// The error says what is wrong with a name, and its remedy.
 pub(crate) fn check_name(name: &str) -> Result<(), [&'static str; 2]> {
@@ -83,7 +76,7 @@ impl FailureNames {
             Case::Foreign(_) => names.add_text(&[], printed.unwrap_or_default()),
             Case::Exit { program, signal, .. } => {
                 let code = failure.about.iter().find_map(|entity| match entity {
-                    Entity::Topic(name) if name.starts_with(EXIT_CODE_TOPIC) => Some(name.clone()),
+                    Entity::ExitCode(code) => Some(format!("exit code {code}")),
                     _ => None,
                 });
                 names.add_exit(program, code, *signal, printed.unwrap_or_default());

@@ -6,11 +6,10 @@
 //! | `known_failures` | the names by which a user sets them aside |
 //! | `headline` | the first line of a message |
 //! | `printed_errors` | finds the errors in a program's output |
-//! | `test_output`, `test_marks` | read what test frameworks print, and tell a campaign of it |
+//! | `test_output` | reads what test frameworks print |
 
 pub(crate) mod early_exit;
 pub(crate) mod headline;
 pub(crate) mod known_failures;
 pub(crate) mod printed_errors;
-pub(crate) mod test_marks;
 pub(crate) mod test_output;

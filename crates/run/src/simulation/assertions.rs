@@ -1,6 +1,6 @@
 //! The messages of Antithesis' SDKs: assertions, the end of the setup, and events.
 
-use quorate_engine::campaign::{Case, FeatureKind, SDK_ERROR_PREFIX};
+use quorate_engine::campaign::{MarkKind, Case, FeatureKind, };
 use quorate_engine::trace::{Entity, Kind};
 use quorate_engine::{Nanos, NodeId};
 use quorate_history::user_text::printable;
@@ -153,7 +153,7 @@ pub(super) fn handle_line(
 /// to blame, but the user has to know that something is missing.
 fn note_error(cx: &mut Context<'_>, node: NodeId, fields: &Value) {
     let text = message_in(fields);
-    cx.checks.marks.insert(format!("{SDK_ERROR_PREFIX}{text}"), 1);
+    cx.checks.marks.insert(MarkKind::SdkError.key_of(&text), 1);
     cx.note_step(node, format!("its SDK has failed: {text}"), vec![Entity::Text(text)]);
 }
 
@@ -207,7 +207,7 @@ fn judge(cx: &mut Context<'_>, node: NodeId, assertion: Assertion, fields: &Valu
         cx.kernel.world.note_with_faults(FeatureKind::Assertions, name_of(&message));
     }
     if is_required {
-        let count = cx.checks.marks.entry(message.clone()).or_default();
+        let count = cx.checks.marks.entry(MarkKind::Named.key_of(&message)).or_default();
         *count += u64::from(is_satisfied);
         if is_satisfied && *count == 1 {
             cx.trace_step(node, Kind::Run, |step| step.marks.push(message));

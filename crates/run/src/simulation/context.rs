@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::campaign::KNOWN_FAILURE_PREFIX;
+use quorate_engine::campaign::{MarkKind};
 use quorate_engine::trace::{Entity, Kind, TraceEvent};
 use quorate_engine::{EventQueue, Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{JobId, Kernel};
@@ -46,11 +46,6 @@ pub(crate) struct Checks {
     pub(crate) marks: BTreeMap<String, u64>,
 }
 
-/// The mark that counts the runs with a known failure. Each run declares it, so that a campaign also
-/// learns of the names that never occur.
-pub(super) fn known_mark(name: &str) -> String {
-    format!("{KNOWN_FAILURE_PREFIX}{name}")
-}
 
 impl Checks {
     pub(super) fn new(plan: &Plan) -> Checks {
@@ -58,7 +53,7 @@ impl Checks {
             fails_on: plan.criteria.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
             has_checked: plan.criteria.fails_on.is_some(),
             marks: BTreeMap::from_iter(
-                plan.criteria.known_failures.iter().map(|name| (known_mark(name), 0)),
+                plan.criteria.known_failures.iter().map(|name| (MarkKind::KnownFailure.key_of(name), 0)),
             ),
         }
     }

@@ -17,7 +17,6 @@ use super::phases::Phases;
 use super::timeline::Planned;
 use super::{assertions, features, output_lines, quiet_periods};
 use crate::failures::early_exit::{EarlyExit, Symptom};
-use crate::failures::known_failures::exit_code_topic;
 
 pub(super) struct Dispatcher<'a> {
     pub(super) cx: Context<'a>,
@@ -263,7 +262,7 @@ fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunRe
             let ended = format!("`setup` has ended with {status}");
             let text = job.explain_failure(&ended, status, cx.now());
             let mut symptom = Symptom::of_exit(text, "setup", status.signal(), &job.last_lines);
-            symptom.about.extend(exit_code_topic(status));
+            symptom.about.extend(status.code().map(Entity::ExitCode));
             Err(EarlyExit::CommandFailed(symptom))
         }
         Role::Setup => Err(fails("`setup`")),

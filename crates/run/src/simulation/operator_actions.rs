@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use nix::sys::signal::Signal;
-use quorate_engine::{Nanos, NodeId};
+use quorate_engine::{ProgramCount, Nanos, NodeId};
 use quorate_linux::kernel::ExitStatus;
 
 use super::agenda::{ActionEvent, StepId};
@@ -106,7 +106,7 @@ impl Actions {
         record(cx, id, at, true);
         if step.resets {
             let connections = cx.kernel.with_network(|net, world| net.reset_connections(world, at));
-            cx.count("connection_reset", connections as u64);
+            cx.count(ProgramCount::ConnectionReset.name(), connections as u64);
         }
         if let Some(number) = step.fails_read.filter(|_| cx.may_disrupt()) {
             cx.kernel.storage.disk_mut(at).fail_read(number);
@@ -118,7 +118,7 @@ impl Actions {
             return self.run_command(cx, nodes, id, at);
         }
         nodes.begin_stop(at);
-        cx.count("stop", 1);
+        cx.count(ProgramCount::Stop.name(), 1);
         if cx.plan.nodes[at.index()].service.is_some() {
             return nodes.stop_service(cx, at);
         }

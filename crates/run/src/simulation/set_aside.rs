@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::campaign::{ClassifiedFailure, FailureKind, Outcome};
+use quorate_engine::campaign::{MarkKind, ClassifiedFailure, FailureKind, Outcome};
 
 use super::agenda::Phase;
-use super::context::{Context, RunResult, known_mark};
+use super::context::{Context, RunResult, };
 use super::rules::Rules;
 use crate::failures::early_exit::EarlyExit;
 use crate::failures::known_failures::FailureNames;
@@ -22,7 +22,7 @@ pub(super) fn count(plan: &Plan, marks: &mut Marks, failure: &ClassifiedFailure)
     let names = FailureNames::of(failure);
     let known =
         Vec::from_iter(plan.criteria.known_failures.iter().filter(|name| names.include(name)));
-    marks.extend(known.iter().map(|name| (known_mark(name), 1)));
+    marks.extend(known.iter().map(|name| (MarkKind::KnownFailure.key_of(name), 1)));
     !known.is_empty()
 }
 
@@ -35,7 +35,7 @@ impl Context<'_> {
                 .criteria
                 .known_failures
                 .iter()
-                .filter(|name| marks[&known_mark(name)] > 0)
+                .filter(|name| marks[&MarkKind::KnownFailure.key_of(name)] > 0)
                 .count()
         };
         let before = occurred(&self.checks.marks);

@@ -1,7 +1,7 @@
 //! Tells the user of the hosts and system calls that programs have asked for in vain.
 
+use quorate_engine::campaign::{MarkKind};
 use quorate_engine::NodeId;
-use quorate_engine::campaign::MarkList;
 use quorate_linux::kernel::{RequestKind, UnmetRequest};
 
 use super::rules::Rules;
@@ -16,11 +16,11 @@ pub(super) fn marks(plan: &Plan, rules: &Rules, requests: &[UnmetRequest]) -> Ve
     let mut marks = Vec::new();
     for UnmetRequest { kind, what, node, program } in requests {
         let list = match kind {
-            RequestKind::Host => MarkList::UNKNOWN_HOSTS,
-            RequestKind::Call => MarkList::UNSIMULATED_CALLS,
+            RequestKind::Host => MarkKind::UnknownHost,
+            RequestKind::Call => MarkKind::UnsimulatedCall,
         };
         let entry = format!("{what} ({program}{})", place(plan, rules, *node));
-        marks.push((list.mark(&quote(&entry)), 1));
+        marks.push((list.key_of(&quote(&entry)), 1));
     }
     marks
 }

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use quorate_engine::campaign::{MarkKind};
 use quorate_engine::Stream;
 use quorate_history::closest;
 
@@ -52,7 +53,7 @@ impl CommandKind {
 /// The mark that a command reaches by succeeding.
 pub(crate) fn success_mark(path: &str) -> String {
     let names = Vec::from_iter(path.rsplit('/').take(2));
-    format!("{}/{} succeeds", names[names.len() - 1], names[0])
+    MarkKind::CommandSucceeded.key_of(&format!("{}/{}", names[names.len() - 1], names[0]))
 }
 
 /// Removes one of a run's commands, if [`Template::draw`] might have left it out as well.

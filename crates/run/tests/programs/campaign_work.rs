@@ -2,7 +2,7 @@
 
 use libtest_mimic::Trial;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
-use quorate_engine::campaign::{ANSWERED, FailureKind, NEW_FAULT_NS, NEW_START, RunName};
+use quorate_engine::campaign::{ANSWERED, Counter, FailureKind, RunName};
 use quorate_engine::{Nanos, Seed};
 use quorate_run::Cluster;
 
@@ -94,8 +94,8 @@ fn a_fork_does_not_count_the_start_that_it_inherits() {
     );
     assert!(run(&cluster, 1).unwrap().lived > Nanos::from_secs(50));
     let total = search(&cluster, 4, 1).1.total();
-    assert_eq!(total.runs_with[NEW_START], 1);
-    assert_eq!(total.runs_with[NEW_FAULT_NS], 4_000_000_000);
+    assert_eq!(total.runs_with[Counter::NewStarts.key()], 1);
+    assert_eq!(total.runs_with[Counter::NewFaultNs.key()], 4_000_000_000);
     assert!((54..70).contains(&(total.virtual_ns / 1_000_000_000)), "{total:?}");
     assert!(total.reached[ANSWERED] > 0);
 }

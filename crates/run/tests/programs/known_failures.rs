@@ -1,7 +1,7 @@
 //! A failure that is set aside is counted, and hides no other.
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::{KNOWN_FAILURE_PREFIX, Outcome};
+use quorate_engine::campaign::{MarkKind, Outcome};
 
 use crate::{cluster, output, run, tests};
 
@@ -29,7 +29,7 @@ fn run_node(known: &[&str], script: &str, more: &str) -> Outcome {
 }
 
 fn count(outcome: &Outcome, name: &str) -> u64 {
-    outcome.marks[&format!("{KNOWN_FAILURE_PREFIX}{name}")]
+    outcome.marks[&MarkKind::KnownFailure.key_of(name)]
 }
 
 /// The name that a failure's report gives.

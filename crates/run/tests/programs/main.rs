@@ -55,7 +55,7 @@ use std::sync::Arc;
 use libtest_mimic::{Arguments, Trial};
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
-use quorate_engine::campaign::{MarkList, Outcome, Shrunk, repro};
+use quorate_engine::campaign::{Mark, MarkKind, Outcome, Shrunk, repro};
 use quorate_run::{Cluster, Plan};
 use quorate_testing::need;
 
@@ -167,6 +167,7 @@ fn output(outcome: &Outcome) -> Vec<&str> {
 }
 
 /// What a run adds to a list of the summary.
-fn entries(outcome: &Outcome, list: MarkList) -> Vec<&str> {
-    outcome.marks.keys().filter_map(|mark| mark.strip_prefix(list.prefix)).collect()
+fn entries(outcome: &Outcome, list: MarkKind) -> Vec<&str> {
+    let marks = outcome.marks.keys().map(|key| Mark::of_key(key));
+    marks.filter(|mark| mark.kind == list).map(|mark| mark.name).collect()
 }

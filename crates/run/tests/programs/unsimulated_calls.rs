@@ -1,7 +1,8 @@
 //! A call that is not simulated fails, the run goes on, and the user learns of it.
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::MarkList;
+
+use quorate_engine::campaign::MarkKind;
 
 use crate::simulated_linux::script;
 use crate::{entries, output, run, tests};
@@ -18,7 +19,7 @@ fn an_unsimulated_call_fails_and_is_listed_without_the_usual_probes() {
         run(&script("{quorate} @probe steals; {quorate} @probe waits-by-spinning"), 1).unwrap();
     assert_eq!(outcome.failure, None);
     assert_eq!(output(&outcome)[1], "PermissionDenied");
-    let calls = entries(&outcome, MarkList::UNSIMULATED_CALLS);
+    let calls = entries(&outcome, MarkKind::UnsimulatedCall);
     assert!(matches!(calls[..], [only] if only.starts_with("pidfd_getfd (programs-")), "{calls:?}");
 }
 

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use crate::campaign::coverage::Covered;
 use crate::flag_value_parsers::{RoundedNanos, count, plural};
-use quorate_engine::campaign::Search;
 use quorate_engine::campaign::{Finding, Record, Tally};
+use quorate_engine::campaign::{MarkKind, Search};
 use quorate_history::user_text::shell_path;
 
 use super::html::escaped;
@@ -60,7 +60,7 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
     let mut all_reached = true;
     for scenario in report.scenarios.iter().filter(|scenario| !scenario.unreached.is_empty()) {
         all_reached = false;
-        let marks = escaped(&scenario.unreached.join(", "));
+        let marks = escaped(&scenario.unreached_names().join(", "));
         let _ = write!(
             text,
             "<p class=never>Never reached in {}: {marks}</p>",
@@ -76,7 +76,8 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
         }
     }
     text += "<h2>Reached</h2><p>Bars grow by the same length each time a number is ten times as large.</p>";
-    bars(&mut text, &total.reached);
+    let marks = total.marks().filter(|(mark, _)| mark.kind != MarkKind::Pair);
+    bars(&mut text, &marks.map(|(mark, count)| (mark.to_string(), count)).collect());
     text += "<h2>Faults that took effect</h2>";
     faults(&mut text, &total, report.failed());
     pace(&mut text, &report.pace);
@@ -193,8 +194,7 @@ fn pace(text: &mut String, pace: &[(u64, u64)]) {
 /// Draws a bar chart, largest count first. The scale is logarithmic, since small counts matter as
 /// much as large ones.
 fn bars(text: &mut String, counts: &std::collections::BTreeMap<String, u64>) {
-    let is_pair = |name: &str| name.starts_with(quorate_engine::campaign::PAIR_PREFIX);
-    let mut sorted: Vec<_> = counts.iter().filter(|(name, _)| !is_pair(name)).collect();
+    let mut sorted = Vec::from_iter(counts);
     sorted.sort_by_key(|(_, number)| std::cmp::Reverse(**number));
     *text += "<table>";
     for (name, number) in sorted {

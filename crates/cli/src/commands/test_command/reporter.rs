@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 
 use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::junit::{Element, Problem, Suite};
-use quorate_cli_core::campaign::{Reporter, list_lines};
+use quorate_cli_core::campaign::{Reporter, list_lines, LISTS};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::Nanos;
-use quorate_engine::campaign::{
-    Ended, Finding, Investigation, KNOWN_FAILURE_PREFIX, MarkList, NO_CHECK, Report,
+use quorate_engine::campaign::{MarkKind, 
+    Ended, Finding, Investigation, NO_CHECK, Report,
     ScenarioReport, Tally,
 };
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};
-use quorate_run::test_command::{FAILED_PREFIX, PASSED_PREFIX, Rate, Verdict, test_of};
+use quorate_run::test_command::{Rate, Verdict, test_of};
 use quorate_run::{Cluster, Plan, Switch, SwitchSide};
 use serde_json::{Value, json};
 
@@ -64,12 +64,12 @@ impl TestReporter {
     /// A case for each test that a program's output names. One that names none is a case itself.
     fn junit_suite(&self, program: &ScenarioReport, report: &Report) -> Suite {
         let ScenarioReport { name, runs, .. } = program;
-        let passed = runs.runs_by_name(PASSED_PREFIX).into_keys();
+        let passed = runs.marks_of(MarkKind::TestPassed).into_keys();
         let mut cases = BTreeMap::from_iter(passed.map(|test| (test.to_owned(), None)));
-        let known = runs.runs_by_name(KNOWN_FAILURE_PREFIX);
+        let known = runs.marks_of(MarkKind::KnownFailure);
         let findings = report.failures.iter().filter(|it| it.runs().any(|(of, _)| of == name));
         let has_findings = findings.clone().next().is_some();
-        for (test, failed) in runs.runs_by_name(FAILED_PREFIX) {
+        for (test, failed) in runs.marks_of(MarkKind::TestFailed) {
             let element = if has_findings && !known.contains_key(test) {
                 Element::Failure
             } else {
@@ -179,10 +179,10 @@ impl Reporter<Cluster> for TestReporter {
             Vec::from_iter(covered.total())
         };
         rows.extend(["covered"].into_iter().chain(std::iter::repeat("")).zip(coverage));
-        for (name, runs) in total.runs_by_name(KNOWN_FAILURE_PREFIX) {
+        for (name, runs) in total.marks_of(MarkKind::KnownFailure) {
             rows.push(("known", format!("{} failed in {}", printable(name), plural(runs, "run"))));
         }
-        for &list in MarkList::ALL {
+        for list in LISTS {
             let labels = [list.label].into_iter().chain(std::iter::repeat(""));
             rows.extend(labels.zip(list_lines(&total, list, false)));
         }

@@ -9,11 +9,14 @@ mod campaigns;
 mod failures;
 mod for_callers;
 mod for_implementors;
+mod mark_keys;
 mod traits;
 
 pub use campaigns::{resume, run, try_resume, try_run, try_search, until_failure};
 pub use failures::{FailureReport, investigate, shrink, try_shrink, write, write_repro};
 pub(super) use for_implementors::Adapter;
+#[doc(hidden)]
+pub use mark_keys::*;
 pub use traits::{Schedule, Subject};
 
 /// The former name of [`BranchPoint`](super::BranchPoint).

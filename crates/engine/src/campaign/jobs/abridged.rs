@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_history::Error;
 
 use crate::campaign::subject::{RunFor, Schedule};
-use crate::campaign::{FailureKind, KNOWN_FAILURE_PREFIX, NO_CHECK, Outcome};
+use crate::campaign::{FailureKind, Mark, MarkKind, NO_CHECK, Outcome};
 
 /// Returns the schedule that counts, and its outcome. A check may fail only because the run was
 /// abridged, so a failure has to show in the whole run. The exception is a crash, which nothing excuses.
@@ -39,7 +39,7 @@ pub(super) fn run_abridged_first<S: Schedule>(
 fn is_clear_pass(outcome: &Outcome) -> bool {
     let mut marks = outcome.marks.iter();
     let has_known_failure =
-        marks.any(|(name, count)| *count > 0 && name.starts_with(KNOWN_FAILURE_PREFIX));
+        marks.any(|(name, count)| *count > 0 && Mark::of_key(name).kind == MarkKind::KnownFailure);
     outcome.failure.is_none()
         && outcome.empty.is_none_or(|why| why == NO_CHECK)
         && !has_known_failure

@@ -10,7 +10,7 @@ use crate::campaign::report::run_tally;
 use crate::campaign::search::corpus::Lineage;
 use crate::campaign::seeds::seed_queue::Task;
 use crate::campaign::subject::{Schedule as _, Subject};
-use crate::campaign::{NEW_START, Searches};
+use crate::campaign::{Counter, Searches};
 use crate::stopwatch::CpuStopwatch;
 
 /// It has to stay on one thread, since checkpoints belong to their thread.
@@ -51,7 +51,7 @@ impl<S: Subject> Job<S> {
         let mut counted = elsewhere.unwrap_or_else(|| self.runner.run(&schedule, request))?;
         counted.tally.cpu_ns = counted.tally.cpu_ns.saturating_add(drawing_ns);
         if lineage.as_ref().is_some_and(Lineage::is_new_start) {
-            counted.tally.runs_with.insert(NEW_START.to_owned(), 1);
+            counted.tally.runs_with.insert(Counter::NewStarts.key().to_owned(), 1);
         }
         if let Some((log, lineage)) = self.log.as_mut().zip(lineage) {
             log.add(&lineage, &counted)?;

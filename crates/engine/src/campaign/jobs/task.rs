@@ -12,7 +12,7 @@ use crate::campaign::investigation::nondeterminism;
 use crate::campaign::search::Observed;
 use crate::campaign::search::corpus::Lineage;
 use crate::campaign::subject::{RunFor, Schedule, Subject};
-use crate::campaign::{ABRIDGED, BranchPoint, CHECKPOINT_DIFFERED, Case, Failure, Tally};
+use crate::campaign::{BranchPoint, CHECKPOINT_DIFFERED, Case, Counter, Failure, Tally};
 use crate::stopwatch::CpuStopwatch;
 use crate::{NoiseSeed, Seed, Stream};
 
@@ -129,7 +129,7 @@ fn run_task<S: Schedule>(
     let observed = Observed::take(&mut outcome, failure.is_some());
     let mut tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
     let is_abridged = !Arc::ptr_eq(&schedule, whole);
-    tally.runs_with.extend(is_abridged.then(|| (ABRIDGED.to_owned(), 1)));
+    tally.runs_with.extend(is_abridged.then(|| (Counter::Abridged.key().to_owned(), 1)));
     let fails_abridged = is_abridged && failure.is_some();
     let checkpoints = schedule.checkpoints();
     Ok(Counted { tally, failure, group, fails_abridged, observed, checkpoints })

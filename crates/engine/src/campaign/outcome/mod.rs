@@ -2,11 +2,11 @@
 
 pub(super) mod blame;
 pub(super) mod classified_failure;
-pub(super) mod counted_runs;
 pub(super) mod failure;
 pub(super) mod features;
 pub(super) mod foreign_text;
 pub(super) mod inherited;
+pub(super) mod mark;
 pub(super) mod signature;
 pub(super) mod source_coverage;
 
@@ -20,9 +20,6 @@ use crate::{Nanos, System, TraceHash, World, WorldTime};
 
 /// The mark that counts the operations which were answered.
 pub const ANSWERED: &str = "operation-answered";
-/// The beginning of the marks that name a transient state and a kind of input that met it.
-#[doc(hidden)]
-pub const PAIR_PREFIX: &str = "during:";
 /// [`Outcome::empty`] of a run in which no server has started.
 pub const NO_SERVER: &str = "no server booted";
 /// [`Outcome::empty`] of a run whose clients never heard from the system again.
@@ -34,17 +31,6 @@ pub const STAYED_DOWN: &str = "stayed_down";
 /// The entry of [`Outcome::faults`] for a run that went otherwise from a checkpoint than from the
 /// start.
 pub const CHECKPOINT_DIFFERED: &str = "checkpoint_differed";
-/// The entry of a [tally's](super::Tally) `runs_with` that counts the runs of a search which have
-/// started the system anew.
-#[doc(hidden)]
-pub const NEW_START: &str = "new_start";
-/// The entry there that counts the runs which were [abridged](super::subject::Schedule::abridged).
-#[doc(hidden)]
-pub const ABRIDGED: &str = "abridged";
-/// The entry there that has the sum of [`Outcome::new_fault_time`]. A tally can get no new field,
-/// since programs may build one.
-#[doc(hidden)]
-pub const NEW_FAULT_NS: &str = "new_fault_ns";
 /// [`Outcome::empty`] of a run whose history the checker could not decide.
 pub const UNDECIDED: &str = "the history stayed undecided";
 

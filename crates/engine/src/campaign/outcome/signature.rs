@@ -62,6 +62,13 @@ impl Case {
     }
 }
 
+impl Signature {
+    /// The case within the stored form of a signature of this violation, unless it is [`Case::Any`].
+    pub(crate) fn stored_case<'a>(stored: &'a str, violation: &str) -> Option<&'a str> {
+        stored.strip_prefix(violation)?.strip_prefix(": ")
+    }
+}
+
 /// The form in which records of campaigns store a signature.
 impl fmt::Display for Signature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use self::run_tally::nanos;
 use super::seeds::seed_queue::Task;
 use super::subject::Subject;
-use super::{ANSWERED, NO_ANSWER, NO_CHECK, NO_SERVER, UNDECIDED};
+use super::{ANSWERED, Mark, MarkKind, NO_ANSWER, NO_CHECK, NO_SERVER, UNDECIDED};
 use super::{CampaignOptions, Failure, FailureKind, Shard, Tally};
 use crate::{Count, Seed};
 
@@ -173,15 +173,37 @@ impl ScenarioReport {
 
     /// Adds runs, with the marks that they reach or declare.
     pub(crate) fn add(&mut self, runs: &Tally) {
-        let is_new =
-            |(mark, count): &(&String, &u64)| **count == 0 && !self.unreached.contains(mark);
-        let declared = Vec::from_iter(runs.reached.iter().filter(is_new).map(|it| it.0.clone()));
-        self.unreached.extend(declared.into_iter().filter(|mark| !super::only_counts_runs(mark)));
+        for (key, _) in runs.reached.iter().filter(|(_, count)| **count == 0) {
+            if !self.unreached.contains(key) && !Mark::of_key(key).kind.only_counts_runs() {
+                self.unreached.push(key.clone());
+            }
+        }
         self.runs.add(runs);
         let Tally { reached, faults, .. } = &self.runs;
-        self.unreached.retain(|mark| {
-            reached.get(mark).is_none_or(|it| *it == 0) && !faults.contains_key(mark)
+        // A subject may require a fault. But what a run declares is a mark, whatever its name.
+        self.unreached.retain(|key| match reached.get(key) {
+            Some(count) => *count == 0,
+            None => !faults.contains_key(key),
         });
+    }
+
+    /// The required marks that no run has reached, as a summary shows them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unreached_names(&self) -> Vec<String> {
+        self.unreached.iter().map(|key| Mark::of_key(key).to_string()).collect()
+    }
+
+    /// Up to release 0.5.0 the key of an assertion was its name, even one that looks like a mark of
+    /// ours. Only assertions are both declared by runs and required.
+    fn migrate_unreached_assertions(&mut self) {
+        for key in &mut self.unreached {
+            if self.runs.reached.get(key) == Some(&0) && Mark::of_key(key).kind != MarkKind::Named {
+                self.runs.reached.remove(key);
+                *key = MarkKind::Named.key_of(key);
+                self.runs.reached.insert(key.clone(), 0);
+            }
+        }
     }
 
     /// Whether many runs are empty, but the `planned` ones are too few for that to be judged.
@@ -307,19 +329,16 @@ impl Report {
         if nothing_run && self.ended != Ended::Stopped {
             found.push(Shortcoming::NothingRun);
         }
-        for report @ ScenarioReport { name, runs, unreached, .. } in &self.scenarios {
+        for report @ ScenarioReport { name, runs, .. } in &self.scenarios {
             let (seeds, empty) = (runs.seeds, runs.empty_runs());
             if report.has_too_many_empty() {
                 let (scenario, floors) = (name.clone(), runs.empty.clone());
                 found.push(Shortcoming::TooManyEmpty { scenario, empty, seeds, floors });
             }
             if seeds >= MAX_RUNS_FOR_MARKS {
-                let (scenario, marks) = (name, unreached.iter());
-                found.extend(marks.map(|mark| Shortcoming::Unreached {
-                    scenario: scenario.clone(),
-                    mark: mark.clone(),
-                    seeds,
-                }));
+                for mark in report.unreached_names() {
+                    found.push(Shortcoming::Unreached { scenario: name.clone(), mark, seeds });
+                }
             }
         }
         found
@@ -336,7 +355,7 @@ impl Report {
         let Tally { seeds, compared, events, operations, faults, reached, empty, .. } =
             self.total();
         let is_kind = |name: &str| {
-            Count::ALL.iter().any(|count| *count < Count::FaultTriggered && count.name() == name)
+            Count::ALL.iter().any(|count| count.is_kind_of_fault() && count.name() == name)
         };
         let faults = faults.iter().filter(|(name, _)| is_kind(name));
         let faults: Vec<String> = faults.map(|(name, count)| format!("{name} {count}")).collect();
@@ -383,10 +402,11 @@ impl Report {
 
     /// The summary line of the JSON format.
     pub fn to_json(&self) -> Value {
-        let mut total = self.total();
-        total.reached.retain(|_, count| *count > 0);
-        let unreached: BTreeSet<&String> =
-            self.scenarios.iter().flat_map(|scenario| &scenario.unreached).collect();
+        let total = self.total();
+        let reached = total.marks().filter(|(_, count)| *count > 0);
+        let reached = BTreeMap::from_iter(reached.map(|(mark, count)| (mark.to_string(), count)));
+        let unreached =
+            BTreeSet::from_iter(self.scenarios.iter().flat_map(ScenarioReport::unreached_names));
         json!({
             "summary": true,
             "seeds": total.seeds,
@@ -398,7 +418,7 @@ impl Report {
             "wall_ns": self.wall_ns,
             "cpu_ns": total.cpu_ns,
             "faults": total.faults,
-            "reached": total.reached,
+            "reached": reached,
             "unreached": unreached,
             "from": self.from,
             "empty": total.empty_runs(),
@@ -411,6 +431,13 @@ impl Report {
 }
 
 impl Finding {
+    /// The case of its signature, as that is stored.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn case(&self) -> Option<&str> {
+        super::Signature::stored_case(&self.signature, &self.violation)
+    }
+
     /// The failure of the first run, without its time.
     pub fn failure(&self) -> Failure {
         Failure::new(self.kind, &self.violation, &self.guarantee, self.message.clone())
@@ -446,7 +473,7 @@ impl Finding {
 
 #[cfg(test)]
 mod tests {
-    use super::too_many_empty;
+    use super::*;
 
     #[test]
     fn more_than_two_percent_of_empty_runs_are_too_many_unless_by_chance() {
@@ -455,5 +482,41 @@ mod tests {
         assert_eq!(max(340), Some(14));
         assert_eq!(max(100), Some(6));
         assert_eq!(max(20_000), Some(459));
+    }
+
+    fn reaching(key: &str, count: u64) -> Tally {
+        Tally { reached: [(key.to_owned(), count)].into(), ..Tally::default() }
+    }
+
+    fn declaring(key: &str) -> ScenarioReport {
+        let mut report = ScenarioReport {
+            name: String::new(),
+            digest: String::new(),
+            runs: Tally::default(),
+            unreached: Vec::new(),
+        };
+        report.add(&reaching(key, 0));
+        report
+    }
+
+    #[test]
+    fn nothing_of_ours_reaches_an_assertion_of_the_same_name() {
+        for name in ["crash", ANSWERED, "sdk-error: none", "POST /orders succeeds"] {
+            let key = MarkKind::Named.key_of(name);
+            let mut report = declaring(&key);
+            report
+                .add(&Tally { faults: [("crash".to_owned(), 1)].into(), ..reaching(ANSWERED, 1) });
+            assert_eq!(report.unreached_names(), [name]);
+            report.add(&reaching(&key, 1));
+            assert!(report.unreached.is_empty(), "{name}");
+        }
+    }
+
+    #[test]
+    fn an_assertion_that_an_older_campaign_has_missed_can_still_be_reached() {
+        let mut report = declaring("POST /orders succeeds");
+        report.migrate_unreached_assertions();
+        report.add(&reaching(&MarkKind::Named.key_of("POST /orders succeeds"), 1));
+        assert!(report.unreached.is_empty());
     }
 }

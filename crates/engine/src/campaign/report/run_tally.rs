@@ -5,7 +5,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::campaign::{NEW_FAULT_NS, Outcome};
+use crate::campaign::{CHECKPOINT_DIFFERED, Mark, MarkKind, Outcome, STAYED_DOWN};
+
+/// A campaign keeps this many marks of each [listed](MarkKind::LISTED) kind, since programs may make
+/// up names.
+const MAX_LISTED_MARKS: usize = 200;
 
 /// The sum of some runs; a single run is such a sum as well.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +40,36 @@ pub struct Tally {
     pub failed_with: BTreeMap<String, u64>,
 }
 
+/// What a campaign counts about its own work. Programs may build a [`Tally`], so it can get no new
+/// fields, and these are entries of [`Tally::runs_with`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Counter {
+    /// The runs of a search that have started the system anew.
+    NewStarts,
+    /// The runs that have passed without their costly end.
+    Abridged,
+    /// The sum of [`Outcome::new_fault_time`].
+    NewFaultNs,
+    /// The runs at whose end a node was down.
+    StayedDown,
+    /// The runs that went otherwise from a checkpoint than from the start.
+    CheckpointDiffered,
+}
+
+impl Counter {
+    /// Its name in a campaign's file.
+    #[must_use]
+    pub const fn key(self) -> &'static str {
+        match self {
+            Counter::NewStarts => "new_start",
+            Counter::Abridged => "abridged",
+            Counter::NewFaultNs => "new_fault_ns",
+            Counter::StayedDown => STAYED_DOWN,
+            Counter::CheckpointDiffered => CHECKPOINT_DIFFERED,
+        }
+    }
+}
+
 impl Tally {
     /// A run that has not ended within this time.
     pub(crate) fn of_hang(took: Duration) -> Tally {
@@ -48,7 +82,7 @@ impl Tally {
             outcome.faults.keys().map(|name| (name.clone(), 1)).collect();
         let failed_with = if failed { runs_with.clone() } else { BTreeMap::new() };
         let fault_ns = outcome.new_fault_time.as_nanos();
-        runs_with.extend((fault_ns > 0).then(|| (NEW_FAULT_NS.to_owned(), fault_ns)));
+        runs_with.extend((fault_ns > 0).then(|| (Counter::NewFaultNs.key().to_owned(), fault_ns)));
         let inherited = outcome.inherited;
         // A run that failed was cut short; it has tested enough.
         let empty = outcome.empty.filter(|_| !failed);
@@ -96,6 +130,39 @@ impl Tally {
         self.shorten_lists();
     }
 
+    /// Keeps the alphabetically first marks of each listed kind. Neither they nor their counts
+    /// depend on the order in which runs are added.
+    fn shorten_lists(&mut self) {
+        for kind in MarkKind::LISTED {
+            let keys = self.reached.range(kind.key_of("")..).map(|(key, _)| key);
+            let own = keys.take_while(|key| Mark::of_key(key).kind == kind);
+            for surplus in Vec::from_iter(own.skip(MAX_LISTED_MARKS).cloned()) {
+                self.reached.remove(&surplus);
+            }
+        }
+    }
+
+    /// The value of a counter, if anything was counted.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn counted(&self, counter: Counter) -> Option<u64> {
+        self.runs_with.get(counter.key()).copied()
+    }
+
+    /// The marks that were reached or declared, each with its count.
+    #[doc(hidden)]
+    pub fn marks(&self) -> impl Iterator<Item = (Mark<'_>, u64)> {
+        self.reached.iter().map(|(key, count)| (Mark::of_key(key), *count))
+    }
+
+    /// The counts of one kind's marks, by their names.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn marks_of(&self, kind: MarkKind) -> BTreeMap<&str, u64> {
+        let own = self.marks().filter(|(mark, _)| mark.kind == kind);
+        own.map(|(mark, count)| (mark.name, count)).collect()
+    }
+
     /// Runs that tested too little.
     pub fn empty_runs(&self) -> u64 {
         self.empty.values().fold(0, |sum, number| sum.saturating_add(*number))
@@ -105,4 +172,28 @@ impl Tally {
 /// A duration in nanoseconds, saturating at 584 years.
 pub(crate) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn total_of(hosts: impl Iterator<Item = usize>) -> Tally {
+        let mut total = Tally::default();
+        for host in hosts {
+            let key = MarkKind::UnknownHost.key_of(&host.to_string());
+            let reached = [(key, 1), ("written".to_owned(), 1)].into();
+            total.add(&Tally { reached, ..Tally::default() });
+        }
+        total
+    }
+
+    #[test]
+    fn a_list_is_bounded_and_the_same_in_any_order_of_runs() {
+        let hosts = (0..300).chain(0..300);
+        let total = total_of(hosts.clone());
+        assert_eq!(total.marks_of(MarkKind::UnknownHost).len(), MAX_LISTED_MARKS);
+        assert_eq!(total.reached["written"], 600);
+        assert_eq!(total.reached, total_of(hosts.rev()).reached);
+    }
 }

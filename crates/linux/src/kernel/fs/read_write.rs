@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use nix::errno::Errno;
+use quorate_engine::ProgramCount;
 use nix::libc;
 use quorate_engine::trace::{DiskAction, DiskOperation};
 use quorate_vfs::SECTOR_BYTES;
@@ -52,7 +53,7 @@ impl Storage {
             read
         };
         if inode.is_on_disk && self.disks[self.node].next_read_fails(world.now) {
-            world.faults.count_name("read_error", 1);
+            world.faults.count_name(ProgramCount::ReadError.name(), 1);
             self.trace_operation(world, id, |path| read_of(path, len), Some(Errno::EIO));
             return Err(Errno::EIO);
         }

@@ -44,7 +44,7 @@ fn named_by(about: &[Entity]) -> impl Iterator<Item = NamedValue> {
     let mut seen = BTreeSet::new();
     about
         .iter()
-        .filter(|it| !matches!(it, Entity::Topic(_) | Entity::Node(_)))
+        .filter(|it| !matches!(it, Entity::Topic(_) | Entity::Node(_) | Entity::ExitCode(_)))
         .flat_map(|it| NamedValue::all_in(&log_message(&it.to_text())))
         .filter(move |it| seen.insert(it.value.clone()))
 }

@@ -2,10 +2,10 @@
 
 use std::ops::ControlFlow;
 
+use quorate_engine::campaign::{MarkKind};
 use quorate_linux::kernel::ExitStatus;
 
 use super::PlainCluster;
-use crate::failures::test_marks::NODE_WAS_A_TEST;
 use crate::plan::Plan;
 use crate::simulation::{Context, Job, Lifecycle, Phase, Role, RunResult, RunSetup};
 
@@ -26,7 +26,7 @@ impl Lifecycle for PlainCluster {
     ) -> RunResult<ControlFlow<()>> {
         if matches!(job.role, Role::Program(_)) && status.is_success() && is_only_command(cx) {
             cx.checks.has_checked = true;
-            cx.checks.marks.insert(NODE_WAS_A_TEST.to_owned(), 1);
+            cx.checks.marks.insert(MarkKind::NodeWasATest.key(), 1);
             return Ok(ControlFlow::Break(()));
         }
         Ok(ControlFlow::Continue(()))

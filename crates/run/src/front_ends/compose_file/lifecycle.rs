@@ -6,10 +6,10 @@
 
 use std::sync::Arc;
 
+use quorate_engine::campaign::{MarkKind};
 use quorate_engine::{DiskConfig, NetworkConfig};
 
 use super::ComposeProject;
-use crate::failures::test_marks::NODE_WAS_A_TEST;
 use crate::plan::Plan;
 use crate::simulation::{
     Context, Lifecycle, Nodes, Parts, Phase, RunResult, RunSetup, ScheduledEvent,
@@ -51,7 +51,7 @@ impl Lifecycle for ComposeProject {
             nodes.note_unchecked_services(cx);
         }
         if cx.plan.node_ids().all(|id| nodes[id].has_finished()) {
-            cx.checks.marks.insert(NODE_WAS_A_TEST.to_owned(), 1);
+            cx.checks.marks.insert(MarkKind::NodeWasATest.key(), 1);
         }
     }
 }

@@ -6,14 +6,13 @@
 use std::sync::Arc;
 
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
-use quorate_engine::campaign::{Case, Finding, NO_CHECK, Signature, Tally};
+use quorate_engine::campaign::{MarkKind, Finding, NO_CHECK, Tally};
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
 use serde::{Deserialize, Serialize};
 
 use super::interleaving;
 use super::planner::TestPlanner;
 use crate::failures::early_exit::{TEST_FAILED, TEST_HANGS};
-use crate::failures::test_marks::{FAILED_PREFIX, WANTED_NETWORK, WANTED_UNSIMULATED_CALL};
 use crate::{Cluster, Plan};
 
 /// A sample ends at the first of these limits. The steps take a second or two.
@@ -61,8 +60,8 @@ impl Rate {
         Rate {
             runs: runs.seeds,
             failed: failure_mark(finding).map_or(failed, |mark| count(&mark)),
-            offline: count(WANTED_NETWORK),
-            unsimulated: count(WANTED_UNSIMULATED_CALL),
+            offline: count(&MarkKind::WantedNetwork.key()),
+            unsimulated: count(&MarkKind::WantedUnsimulatedCall.key()),
         }
     }
 
@@ -98,14 +97,12 @@ impl Rate {
 /// The name of the test that has failed, if the command's output or its stacks have one.
 #[must_use]
 pub fn test_of(finding: &Finding) -> Option<&str> {
-    let unnamed =
-        Signature { violation: finding.violation.clone(), case: Case::Assertion(String::new()) };
     let is_of_test = [TEST_FAILED, TEST_HANGS].contains(&finding.violation.as_str());
-    finding.signature.strip_prefix(&unnamed.to_string()).filter(|_| is_of_test)
+    finding.case().filter(|_| is_of_test)
 }
 
 fn failure_mark(finding: &Finding) -> Option<String> {
-    test_of(finding).map(|name| format!("{FAILED_PREFIX}{name}"))
+    test_of(finding).map(|name| MarkKind::TestFailed.key_of(name))
 }
 
 impl Cluster {
@@ -135,8 +132,8 @@ impl Cluster {
             steps += outcome.events;
             sample.runs += 1;
             sample.failed += u64::from(mark.as_deref().map_or(outcome.failure.is_some(), has));
-            sample.offline += u64::from(has(WANTED_NETWORK));
-            sample.unsimulated += u64::from(has(WANTED_UNSIMULATED_CALL));
+            sample.offline += u64::from(has(&MarkKind::WantedNetwork.key()));
+            sample.unsimulated += u64::from(has(&MarkKind::WantedUnsimulatedCall.key()));
         }
         Plan::drop_checkpoints();
         sample

@@ -4,6 +4,7 @@
 //! is a [`Target`], and a subject of the campaign. Its `planner` searches the orders of threads
 //! (`interleaving`), and its `lifecycle` judges a run by the exit code.
 
+mod deprecated;
 mod diagnosis;
 mod front_end;
 pub(crate) mod interleaving;
@@ -20,6 +21,8 @@ use std::sync::Arc;
 use quorate_engine::Nanos;
 use quorate_engine::quantity::Choices;
 
+#[expect(deprecated, reason = "the released names stay")]
+pub use self::deprecated::{FAILED_PREFIX, NODE_WAS_A_TEST, PASSED_PREFIX};
 pub use self::diagnosis::{Rate, Verdict, test_of};
 pub(super) use self::front_end::TestPlan;
 use self::planner::TestPlanner;
@@ -27,7 +30,6 @@ use self::runners::is_saved_binary;
 pub use self::runners::{no_tests, prepare};
 pub use self::target::Target;
 use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};
-pub use crate::failures::test_marks::{FAILED_PREFIX, NODE_WAS_A_TEST, PASSED_PREFIX};
 use crate::plan::Plan;
 use crate::plan::inherited_variables::InheritedVariables;
 use crate::reruns::recording::Recording;

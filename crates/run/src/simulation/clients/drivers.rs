@@ -1,6 +1,7 @@
 //! Clients without a model: a command of the user's own, or the commands of a test template. Each
 //! has to end with the exit code 0.
 
+use quorate_engine::trace::Entity;
 use quorate_engine::trace::Kind;
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_linux::kernel::{ExitStatus, JobId};
@@ -8,7 +9,6 @@ use quorate_linux::kernel::{ExitStatus, JobId};
 use super::entrypoints::{self, PREPARING};
 use super::{Clients, FINISH, Report};
 use crate::failures::early_exit::{EarlyExit, Symptom};
-use crate::failures::known_failures::exit_code_topic;
 use crate::plan::{Branch, Plan};
 use crate::simulation::agenda::{ClientEvent, Phase};
 use crate::simulation::context::{Context, RunResult};
@@ -232,7 +232,7 @@ impl Clients for Drivers {
             };
             let text = job.explain_failure(&text, status, cx.now());
             let mut symptom = Symptom::of_exit(text, command, status.signal(), &job.last_lines);
-            symptom.about.extend(exit_code_topic(status));
+            symptom.about.extend(status.code().map(Entity::ExitCode));
             let exit = EarlyExit::CommandFailed(symptom.on([job.node]));
             // The other commands count on what those before the faults have prepared.
             if cx.phase() < Phase::Faults {

@@ -12,7 +12,6 @@ use quorate_linux::kernel::{Execution, ExitStatus, JobId, ProcessEnd, Service};
 
 use super::Nodes;
 use crate::failures::early_exit::{EarlyExit, LastLines, Symptom};
-use crate::failures::known_failures::exit_code_topic;
 use crate::simulation::agenda::{Phase, ScheduledEvent};
 use crate::simulation::context::{Context, RunResult};
 
@@ -104,7 +103,7 @@ impl FailedProcess {
         let name = cx.plan.within_group(node, &program.name.replace(char::is_numeric, ""));
         let mut symptom = Symptom::of_exit(text, &name, status.signal(), last_lines);
         symptom.about.extend(entities_of_end(program));
-        symptom.about.extend(exit_code_topic(*status));
+        symptom.about.extend(status.code().map(Entity::ExitCode));
         EarlyExit::NodeEnded(symptom.on([node]))
     }
 }

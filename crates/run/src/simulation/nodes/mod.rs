@@ -9,8 +9,9 @@ use std::collections::BTreeSet;
 use std::ops::Index;
 use std::sync::Arc;
 
+use quorate_engine::trace::Entity;
 use quorate_engine::trace::Kind;
-use quorate_engine::{Count, Nanos, NodeId, WorldTime};
+use quorate_engine::{ProgramCount, Count, Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{Execution, ExitStatus, JobId};
 use regex_lite::Regex;
 
@@ -22,7 +23,6 @@ use super::clients::Clients;
 use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
 use crate::failures::early_exit::{EarlyExit, Symptom};
-use crate::failures::known_failures::exit_code_topic;
 use crate::plan::{Kill, NodePlan, NodeProgram, Plan};
 
 /// How long a service manager waits before it starts a node again whose disk has failed.
@@ -263,7 +263,7 @@ impl Nodes {
             if let Some(service) = service {
                 service.handle_stop(cx, id);
             }
-            cx.count("kill", 1);
+            cx.count(ProgramCount::Kill.name(), 1);
             self.hold_program(cx, id, number, kill.down);
         }
     }
@@ -367,7 +367,7 @@ impl Node {
         if !has_reason {
             symptom.about.clear();
         }
-        symptom.about.extend(exit_code_topic(status));
+        symptom.about.extend(status.code().map(Entity::ExitCode));
         symptom.on([id])
     }
 }

@@ -1,7 +1,8 @@
 //! Names and networks, as programs see them through the C library.
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::MarkList;
+
+use quorate_engine::campaign::MarkKind;
 
 use super::{assert_fails, output_of};
 use crate::simulated_linux::script;
@@ -70,12 +71,12 @@ fn a_group_can_mock_a_dotted_host() {
         output(&outcome)[..2],
         ["10.0.0.1 to 10.0.0.1:70", "payments.shop.test. {a.b.name}"]
     );
-    assert!(entries(&outcome, MarkList::UNKNOWN_HOSTS).is_empty());
+    assert!(entries(&outcome, MarkKind::UnknownHost).is_empty());
 }
 
 fn unknown_hosts_are_listed_up_to_a_limit() {
     let outcome = run(&script("! getent hosts n0 $(seq -f host%g.test 70)"), 1).unwrap();
     assert_eq!(outcome.failure, None);
-    let hosts = entries(&outcome, MarkList::UNKNOWN_HOSTS);
+    let hosts = entries(&outcome, MarkKind::UnknownHost);
     assert_eq!((hosts.len(), hosts[0]), (64, "host1.test (getent on n0)"));
 }

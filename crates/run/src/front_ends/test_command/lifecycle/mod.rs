@@ -5,14 +5,13 @@ mod verdict;
 
 use std::ops::ControlFlow;
 
-use quorate_engine::campaign::Outcome;
+use quorate_engine::campaign::{MarkKind, Outcome};
 use quorate_engine::{NodeId, WorldTime};
 use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::kernel::{Concurrency, ExitStatus, RequestKind};
 
 use super::TestPlan;
 use crate::failures::early_exit::{EarlyExit, Symptom, TEST_HANGS};
-use crate::failures::test_marks::{FAILED_PREFIX, WANTED_NETWORK, WANTED_UNSIMULATED_CALL};
 use crate::plan::Plan;
 use crate::simulation::{
     Context, Job, Jobs, Lifecycle, Parts, RecordedRun, Role, Rules, RunResult, RunSetup,
@@ -97,14 +96,14 @@ impl Lifecycle for TestPlan {
         // By these the diagnosis tells a test that cannot run here from one that always fails.
         for request in &kernel.world.unmet_requests {
             let mark = match request.kind {
-                RequestKind::Host => WANTED_NETWORK,
-                RequestKind::Call => WANTED_UNSIMULATED_CALL,
+                RequestKind::Host => MarkKind::WantedNetwork,
+                RequestKind::Call => MarkKind::WantedUnsimulatedCall,
             };
-            marks.insert(mark.to_owned(), 1);
+            marks.insert(mark.key(), 1);
         }
         if let Some(failure) = failure.filter(|it| it.failure.violation == TEST_HANGS) {
             let test = hang::examine(plan, supervisor, kernel, &jobs.kept_output, failure);
-            marks.extend(test.map(|name| (format!("{FAILED_PREFIX}{name}"), 1)));
+            marks.extend(test.map(|name| (MarkKind::TestFailed.key_of(&name), 1)));
         }
     }
 

@@ -1,13 +1,11 @@
 //! Judges the command of a test that has ended, and says which test has failed and why.
 
-use quorate_engine::campaign::Case;
+use quorate_engine::campaign::{MarkKind, Case};
 use quorate_engine::trace::Entity;
 use quorate_linux::kernel::ExitStatus;
 
 use crate::failures::early_exit::{EarlyExit, Symptom, quote};
 use crate::failures::headline;
-use crate::failures::known_failures::exit_code_topic;
-use crate::failures::test_marks::{FAILED_PREFIX, PASSED_PREFIX};
 use crate::failures::test_output::{self, FailedTest};
 use crate::plan::Plan;
 use crate::simulation::{Context, RunResult};
@@ -21,7 +19,7 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
     let results = test_output::read(&lines);
     let has_no_tests = results.passed.is_empty() && test_output::has_no_tests(&lines);
     cx.checks.has_checked = !has_no_tests;
-    cx.checks.marks.extend(results.passed.iter().map(|name| (format!("{PASSED_PREFIX}{name}"), 1)));
+    cx.checks.marks.extend(results.passed.iter().map(|name| (MarkKind::TestPassed.key_of(name), 1)));
     if status.is_success() {
         return Ok(());
     }
@@ -43,7 +41,7 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
         });
         is_unexplained = false;
     }
-    cx.checks.marks.extend(failed.iter().map(|it| (format!("{FAILED_PREFIX}{}", it.name), 1)));
+    cx.checks.marks.extend(failed.iter().map(|it| (MarkKind::TestFailed.key_of(&it.name), 1)));
     for (at, test) in failed.iter().enumerate() {
         cx.fail_unless_known(EarlyExit::TestFailed(of_test(cx.plan, test, &failed[at + 1..])))?;
     }
@@ -72,7 +70,7 @@ fn of_command(plan: &Plan, status: ExitStatus, lines: &[String]) -> Symptom {
         may_be_transient: false,
         message: explain(plan, format!("{} ends with {status}", plan.origin.scenario), lines),
         case: Case::of_exit(&plan.origin.scenario, status.signal(), &error),
-        about: [Entity::Text(error)].into_iter().chain(exit_code_topic(status)).collect(),
+        about: [Entity::Text(error)].into_iter().chain(status.code().map(Entity::ExitCode)).collect(),
     }
 }
 

@@ -1,8 +1,8 @@
 //! What follows when a service ends by itself: it is done, it starts again, or the run fails.
 
 use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV};
+use quorate_engine::campaign::{MarkKind};
 use quorate_engine::Nanos;
-use quorate_engine::campaign::MarkList;
 use quorate_linux::kernel::ExitStatus;
 
 use super::{STABLE_TIME, Service, plan_of};
@@ -78,7 +78,7 @@ impl Service {
         self.last_failure =
             (!self.has_completed).then(|| job.last_lines.explain(&status.to_string()));
         let entry = format!("{} ({status})", cx.plan.name_of(job.node));
-        cx.checks.marks.insert(MarkList::RESTARTED_SERVICES.mark(&entry), 1);
+        cx.checks.marks.insert(MarkKind::RestartedService.key_of(&entry), 1);
         self.backoff
     }
 }

@@ -4,7 +4,7 @@
 //! it takes almost no time. So a service also waits a little for its dependencies to listen, which
 //! is one of the orders that Docker allows.
 
-use quorate_engine::campaign::MarkList;
+use quorate_engine::campaign::{MarkKind};
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::Service::Public;
 
@@ -107,7 +107,7 @@ impl Nodes {
                 None => "runs".to_owned(),
             };
             let entry = format!("{} ({what})", cx.plan.name_of(id));
-            cx.checks.marks.insert(MarkList::UNCHECKED_SERVICES.mark(&entry), 1);
+            cx.checks.marks.insert(MarkKind::UncheckedService.key_of(&entry), 1);
         }
     }
 

@@ -1,13 +1,9 @@
-//! What a campaign counts in its runs without failing or requiring it: the failures that the user
-//! has set aside as known, the errors of Antithesis' SDKs, and the lists of its summary.
-//!
-//! Programs construct a [`Tally`], so it cannot get another field. These counts are therefore marks
-//! with a prefix, which a run reaches once or not at all. As marks they are saved, resumed and
-//! merged.
+//! The keys of marks and counters as texts.
+#![deprecated(note = "use `Mark`, `MarkKind` and `Counter`")]
 
 use std::collections::BTreeMap;
 
-use crate::campaign::Tally;
+use crate::campaign::{Counter, Mark, Tally};
 
 /// The beginning of the mark of a known failure, before its name. Each run has that mark, if only
 /// with a count of 0.
@@ -15,8 +11,14 @@ pub const KNOWN_FAILURE_PREFIX: &str = "known-failure:";
 /// The beginning of the mark of an error that an SDK has reported, before its message.
 pub const SDK_ERROR_PREFIX: &str = "sdk-error:";
 
-/// A campaign keeps this many entries of each [`MarkList`], since programs may make up names.
-const MAX_LIST_ENTRIES: usize = 200;
+/// The beginning of the marks that name a transient state and a kind of input that met it.
+pub const PAIR_PREFIX: &str = "during:";
+/// The key of [`Counter::NewStarts`].
+pub const NEW_START: &str = Counter::NewStarts.key();
+/// The key of [`Counter::Abridged`].
+pub const ABRIDGED: &str = Counter::Abridged.key();
+/// The key of [`Counter::NewFaultNs`].
+pub const NEW_FAULT_NS: &str = Counter::NewFaultNs.key();
 
 /// A list in the summary of a campaign. A run adds an entry by reaching its mark once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,8 +80,7 @@ impl MarkList {
 /// Whether a mark is one of these, which no run has to reach.
 #[must_use]
 pub fn only_counts_runs(mark: &str) -> bool {
-    [KNOWN_FAILURE_PREFIX, SDK_ERROR_PREFIX].iter().any(|prefix| mark.starts_with(prefix))
-        || MarkList::ALL.iter().any(|list| mark.starts_with(list.prefix))
+    Mark::of_key(mark).kind.only_counts_runs()
 }
 
 impl Tally {
@@ -89,41 +90,5 @@ impl Tally {
     pub fn runs_by_name(&self, prefix: &str) -> BTreeMap<&str, u64> {
         let marks = self.reached.iter();
         marks.filter_map(|(mark, runs)| Some((mark.strip_prefix(prefix)?, *runs))).collect()
-    }
-
-    /// Keeps the alphabetically first entries of each list. Neither they nor their counts depend on
-    /// the order in which runs are added.
-    pub(crate) fn shorten_lists(&mut self) {
-        for list in MarkList::ALL {
-            let marks = self.reached.range(list.prefix.to_owned()..).map(|(mark, _)| mark);
-            let own = marks.take_while(|mark| mark.starts_with(list.prefix));
-            let surplus = Vec::from_iter(own.skip(MAX_LIST_ENTRIES).cloned());
-            for mark in &surplus {
-                self.reached.remove(mark);
-            }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_list_is_bounded_and_the_same_in_any_order_of_runs() {
-        let list = MarkList::UNKNOWN_HOSTS;
-        let total_of = |hosts: Vec<usize>| {
-            let mut total = Tally::default();
-            for host in hosts {
-                let reached = [(list.mark(&host.to_string()), 1), ("written".to_owned(), 1)].into();
-                total.add(&Tally { reached, ..Tally::default() });
-            }
-            total
-        };
-        let hosts = (0..300).chain(0..300);
-        let total = total_of(hosts.clone().collect());
-        assert_eq!(total.runs_by_name(list.prefix).len(), MAX_LIST_ENTRIES);
-        assert_eq!(total.reached["written"], 600);
-        assert_eq!(total.reached, total_of(hosts.rev().collect()).reached);
     }
 }

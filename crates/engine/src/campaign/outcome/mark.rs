@@ -1,0 +1,176 @@
+//! Marks, which the manual calls coverage points: all that a campaign counts in its runs by name.
+//!
+//! [`Outcome::marks`](super::Outcome::marks), a [`Tally`](crate::campaign::Tally) and a campaign's
+//! file have a text as the key of each mark. Only this module knows how a key is made, and no two
+//! marks have the same.
+
+use std::fmt;
+
+use super::ANSWERED;
+
+/// Begins the key of a [`MarkKind::Named`] mark whose name alone would be the key of another.
+const ESCAPE: &str = "named:";
+
+/// Something that a run can reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Mark<'a> {
+    /// What reaching it means.
+    pub kind: MarkKind,
+    /// Any text. It is empty if the kind has only one mark.
+    pub name: &'a str,
+}
+
+/// What a [`Mark`] counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MarkKind {
+    /// A point that the tested system has named, as in an assertion.
+    Named,
+    /// An operation was answered.
+    Answered,
+    /// The command with this path in a test template has succeeded.
+    CommandSucceeded,
+    /// A check has made this exception.
+    Exception,
+    /// A transient state has met a kind of input, or a feature.
+    Pair,
+    /// The test of this name has passed.
+    TestPassed,
+    /// The test of this name has failed or hung.
+    TestFailed,
+    /// A test has asked for a host outside the simulation.
+    WantedNetwork,
+    /// A test has made a system call that is not simulated.
+    WantedUnsimulatedCall,
+    /// The only command of a cluster has succeeded without ever serving, as a test does.
+    NodeWasATest,
+    /// A failure that the user has set aside. Each run has the mark, if only with a count of 0.
+    KnownFailure,
+    /// An SDK of Antithesis has reported this error.
+    SdkError,
+    /// A program has asked for this name or address, which no machine in its reach has.
+    UnknownHost,
+    /// This system call has failed for lack of a simulation.
+    UnsimulatedCall,
+    /// This service's restart policy has taken effect.
+    RestartedService,
+    /// This service has no sign of its health.
+    UncheckedService,
+}
+
+/// How a kind makes the key of a name.
+#[derive(Clone, Copy)]
+enum KeyForm {
+    Fixed(&'static str),
+    Prefix(&'static str),
+    AfterPath(&'static str),
+}
+
+/// These are part of the format of campaigns. The first that fits a key tells its kind.
+const KEY_FORMS: [(MarkKind, KeyForm); 16] = [
+    (MarkKind::Named, KeyForm::Prefix(ESCAPE)),
+    (MarkKind::Answered, KeyForm::Fixed(ANSWERED)),
+    (MarkKind::Exception, KeyForm::Prefix("exception:")),
+    (MarkKind::Pair, KeyForm::Prefix("during:")),
+    (MarkKind::TestPassed, KeyForm::Prefix("test-passed:")),
+    (MarkKind::TestFailed, KeyForm::Prefix("test-failed:")),
+    (MarkKind::WantedNetwork, KeyForm::Fixed("outside-network-wanted")),
+    (MarkKind::WantedUnsimulatedCall, KeyForm::Fixed("unsimulated-call-wanted")),
+    (MarkKind::NodeWasATest, KeyForm::Fixed("node-was-a-test")),
+    (MarkKind::KnownFailure, KeyForm::Prefix("known-failure:")),
+    (MarkKind::SdkError, KeyForm::Prefix("sdk-error:")),
+    (MarkKind::UnknownHost, KeyForm::Prefix("unknown-host:")),
+    (MarkKind::UnsimulatedCall, KeyForm::Prefix("unsimulated-call:")),
+    (MarkKind::RestartedService, KeyForm::Prefix("restarted-service:")),
+    (MarkKind::UncheckedService, KeyForm::Prefix("unchecked-service:")),
+    (MarkKind::CommandSucceeded, KeyForm::AfterPath(" succeeds")),
+];
+
+impl MarkKind {
+    /// The kinds whose names a summary lists. A run reaches each of their marks at most once.
+    pub const LISTED: [MarkKind; 4] = [
+        MarkKind::UnknownHost,
+        MarkKind::UnsimulatedCall,
+        MarkKind::RestartedService,
+        MarkKind::UncheckedService,
+    ];
+
+    /// The key of the mark with this name.
+    #[must_use]
+    pub fn key_of(self, name: &str) -> String {
+        if Mark::of_key(name) == (Mark { kind: self, name }) {
+            return name.to_owned();
+        }
+        let form = KEY_FORMS.iter().find(|(kind, _)| *kind == self).expect("each kind has a form");
+        match form.1 {
+            KeyForm::Fixed(key) => key.to_owned(),
+            KeyForm::Prefix(prefix) => format!("{prefix}{name}"),
+            KeyForm::AfterPath(suffix) => format!("{name}{suffix}"),
+        }
+    }
+
+    /// The key of a kind that has only one mark.
+    #[must_use]
+    pub fn key(self) -> String {
+        self.key_of("")
+    }
+
+    /// Whether its marks only tell in how many runs something has happened. None has to be reached.
+    #[must_use]
+    pub fn only_counts_runs(self) -> bool {
+        matches!(self, MarkKind::KnownFailure | MarkKind::SdkError) || Self::LISTED.contains(&self)
+    }
+}
+
+impl Mark<'_> {
+    /// The mark that has this key.
+    #[must_use]
+    pub fn of_key(key: &str) -> Mark<'_> {
+        let mut marks = KEY_FORMS
+            .iter()
+            .filter_map(|&(kind, form)| Some(Mark { kind, name: form.name_in(key)? }));
+        marks.next().unwrap_or(Mark { kind: MarkKind::Named, name: key })
+    }
+}
+
+impl KeyForm {
+    fn name_in(self, key: &str) -> Option<&str> {
+        match self {
+            KeyForm::Fixed(own) => (key == own).then_some(""),
+            KeyForm::Prefix(prefix) => key.strip_prefix(prefix),
+            KeyForm::AfterPath(suffix) => key.strip_suffix(suffix).filter(|it| it.contains('/')),
+        }
+    }
+}
+
+/// A mark as a summary shows it.
+impl fmt::Display for Mark<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.kind {
+            MarkKind::Named => f.write_str(self.name),
+            kind => f.write_str(&kind.key_of(self.name)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_name_of_a_user_is_taken_for_a_mark_of_ours() {
+        for (kind, _) in KEY_FORMS {
+            let ours = kind.key_of("POST /orders");
+            assert_eq!(Mark::of_key(&ours).kind, kind);
+            for name in [&ours, &MarkKind::Named.key_of(&ours)] {
+                let key = MarkKind::Named.key_of(name);
+                assert_eq!(Mark::of_key(&key), Mark { kind: MarkKind::Named, name });
+                assert_eq!(Mark::of_key(&key).to_string(), *name);
+            }
+        }
+    }
+
+    #[test]
+    fn an_ordinary_name_is_its_own_key() {
+        assert_eq!(MarkKind::Named.key_of("a retry succeeds"), "a retry succeeds");
+    }
+}

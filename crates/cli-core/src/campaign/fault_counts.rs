@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::{Count, ProgramCount};
 use quorate_engine::campaign::Tally;
+use quorate_engine::{Count, ProgramCount};
 use quorate_judge::text::wrapped;
 
 use crate::flag_value_parsers::{count, plural};
@@ -44,7 +44,8 @@ pub(super) fn lines(total: &Tally, width: usize) -> Vec<String> {
 
 /// The kind of fault that a counter counts, as a cluster file names it. `None` for an effect.
 fn kind_counted_by(counter: &str) -> Option<&'static str> {
-    let of_engine = Count::ALL.iter().filter(|it| it.is_kind_of_fault()).map(|it| (it.name(), it.name()));
+    let of_engine =
+        Count::ALL.iter().filter(|it| it.is_kind_of_fault()).map(|it| (it.name(), it.name()));
     let of_cluster = CLUSTER_KINDS.map(|(count, kind)| (count.name(), kind));
     of_engine.chain(of_cluster).find(|(own, _)| *own == counter).map(|(_, kind)| kind)
 }

@@ -3,8 +3,9 @@
 
 use std::fmt::Write;
 
-use quorate_engine::campaign::{MarkKind, Counter, 
-    Ended, Finding, NO_CHECK, Report, Shard, Shortcoming, Tally, };
+use quorate_engine::campaign::{
+    Counter, Ended, Finding, MarkKind, NO_CHECK, Report, Shard, Shortcoming, Tally,
+};
 use quorate_engine::trace::excerpt;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path};
@@ -146,7 +147,8 @@ impl Summary<'_> {
         );
         let mut lines = wrapped(&work, WIDTH - LABEL_WIDTH);
         lines.push(time);
-        if let Some(fault_ns) = self.total.counted(Counter::NewFaultNs).filter(|_| self.is_verbose) {
+        if let Some(fault_ns) = self.total.counted(Counter::NewFaultNs).filter(|_| self.is_verbose)
+        {
             lines.push(format!("{} of the simulated time had faults", RoundedNanos(fault_ns)));
         }
         if let Some(starts) = self.total.counted(Counter::NewStarts).filter(|it| *it < seeds)

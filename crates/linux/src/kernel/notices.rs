@@ -18,6 +18,8 @@ pub enum Notice {
         job: JobId,
         stream: OutputStream,
         line: String,
+        /// The program that has written its end, unless it is an assertion.
+        writer: Option<Arc<Execution>>,
     },
     /// A job has printed the beginning of a line.
     LineBegun {

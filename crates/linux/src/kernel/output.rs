@@ -1,12 +1,13 @@
 //! Cuts what a job prints into lines.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use quorate_engine::WorldTime;
 use serde::de::IgnoredAny;
 
 use super::ids::{JobId, ProcessId, ThreadId};
-use super::notices::{Notice, OutputStream};
+use super::notices::{Execution, Notice, OutputStream};
 
 /// A longer line is reported in parts.
 pub(crate) const MAX_LINE_BYTES: usize = 64 << 20;
@@ -44,6 +45,8 @@ pub(crate) struct Output {
     line: Vec<u8>,
     /// When that has last grown.
     written: WorldTime,
+    /// The program that has written last.
+    pub(crate) writer: Option<Arc<Execution>>,
     /// Whether a process that might have completed it has been killed since.
     pub(super) is_cut: bool,
 }
@@ -56,11 +59,19 @@ pub struct UnfinishedLine {
     pub text: String,
     /// When it has last grown.
     pub written: WorldTime,
+    pub writer: Option<Arc<Execution>>,
 }
 
 impl Output {
     pub(crate) fn new(job: JobId, stream: OutputStream) -> Output {
-        Output { job, stream, line: Vec::new(), written: WorldTime::ZERO, is_cut: false }
+        Output {
+            job,
+            stream,
+            line: Vec::new(),
+            written: WorldTime::ZERO,
+            writer: None,
+            is_cut: false,
+        }
     }
 
     pub(crate) fn write(
@@ -85,15 +96,21 @@ impl Output {
     pub(super) fn unfinished_line(&self) -> Option<UnfinishedLine> {
         let Output { job, stream, written, .. } = *self;
         let text = || String::from_utf8_lossy(&self.line).trim_end_matches(['\n', '\r']).to_owned();
-        (!self.line.is_empty()).then(|| UnfinishedLine { job, stream, text: text(), written })
+        (!self.line.is_empty()).then(|| UnfinishedLine {
+            job,
+            stream,
+            text: text(),
+            written,
+            writer: self.writer.clone(),
+        })
     }
 
     pub(crate) fn flush(&mut self) -> Option<Notice> {
-        let UnfinishedLine { job, stream, text: line, .. } = self.unfinished_line()?;
+        let UnfinishedLine { job, stream, text: line, writer, .. } = self.unfinished_line()?;
         self.line = Vec::new();
         Some(match self.is_cut {
             true => Notice::CutLine { job, stream, line },
-            false => Notice::Output { job, stream, line },
+            false => Notice::Output { job, stream, line, writer },
         })
     }
 }
@@ -136,7 +153,7 @@ mod tests {
             output.write(part.as_bytes(), WorldTime::ZERO, &mut notices);
         }
         notices.extend(output.flush());
-        let line = |line: &str| Notice::Output { job, stream, line: line.to_owned() };
+        let line = |line: &str| Notice::Output { job, stream, line: line.to_owned(), writer: None };
         let begun = || Notice::LineBegun { job };
         assert_eq!(notices, [begun(), line("one"), line("two"), begun(), line("three")]);
     }

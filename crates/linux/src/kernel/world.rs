@@ -11,7 +11,7 @@ use super::clocks::{ClockKind, Clocks};
 use super::config::Config;
 use super::faults::Faults;
 use super::ids::{FileId, ThreadId, TimerId};
-use super::notices::{Concurrency, Execution, Notice, UnmetRequest};
+use super::notices::{Concurrency, Notice, UnmetRequest};
 use super::output::Printed;
 use crate::machine_settings::Moment;
 use crate::trace::Trace;
@@ -31,8 +31,6 @@ pub struct World {
     /// Each once, with the one that was made last at the end.
     pub unmet_requests: Vec<UnmetRequest>,
     pub(crate) printed: Printed,
-    /// The program that has last written to the output of a job.
-    pub last_printer: Option<Arc<Execution>>,
     pub trace: Trace,
     pub features: Features,
     /// The hash of all system calls so far, and of the bytes that they wrote.
@@ -129,7 +127,6 @@ impl World {
             awaited_concurrency: None,
             unmet_requests: Vec::new(),
             printed: Printed::default(),
-            last_printer: None,
             trace: Trace::new(config.is_traced),
             hash: TraceHash::EMPTY,
             last_id: 0,

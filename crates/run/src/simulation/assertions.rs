@@ -1,6 +1,6 @@
 //! The messages of Antithesis' SDKs: assertions, the end of the setup, and events.
 
-use quorate_engine::campaign::{MarkKind, Case, FeatureKind, };
+use quorate_engine::campaign::{Case, FeatureKind, MarkKind};
 use quorate_engine::trace::{Entity, Kind};
 use quorate_engine::{Nanos, NodeId};
 use quorate_history::user_text::printable;

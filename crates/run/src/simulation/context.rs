@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::campaign::{MarkKind};
+use quorate_engine::campaign::MarkKind;
 use quorate_engine::trace::{Entity, Kind, TraceEvent};
 use quorate_engine::{EventQueue, Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{JobId, Kernel};
@@ -46,14 +46,16 @@ pub(crate) struct Checks {
     pub(crate) marks: BTreeMap<String, u64>,
 }
 
-
 impl Checks {
     pub(super) fn new(plan: &Plan) -> Checks {
         Checks {
             fails_on: plan.criteria.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
             has_checked: plan.criteria.fails_on.is_some(),
             marks: BTreeMap::from_iter(
-                plan.criteria.known_failures.iter().map(|name| (MarkKind::KnownFailure.key_of(name), 0)),
+                plan.criteria
+                    .known_failures
+                    .iter()
+                    .map(|name| (MarkKind::KnownFailure.key_of(name), 0)),
             ),
         }
     }

@@ -1,8 +1,10 @@
 //! Hands each event of a run to the part that it is for: the kernel's notices, the plan's entries,
 //! and what the parts have scheduled.
 
+use std::sync::Arc;
+
 use quorate_engine::trace::Entity;
-use quorate_linux::kernel::{ExitStatus, JobId, Notice, OutputStream};
+use quorate_linux::kernel::{Execution, ExitStatus, JobId, Notice, OutputStream};
 use quorate_linux::machine_settings::Moment;
 
 use super::agenda::{Phase, ScheduledEvent};
@@ -32,7 +34,9 @@ impl Dispatcher<'_> {
     pub(super) fn handle_notice(&mut self, notice: Notice) -> RunResult {
         let Dispatcher { cx, parts, phases } = self;
         match notice {
-            Notice::Output { job, stream, line } => self.handle_output(job, stream, &line),
+            Notice::Output { job, stream, line, writer } => {
+                self.handle_output(job, stream, &line, writer)
+            }
             Notice::LineBegun { job } => {
                 output_lines::watch_for_readiness(cx, parts, job);
                 Ok(())
@@ -161,7 +165,13 @@ impl Dispatcher<'_> {
         Ok(())
     }
 
-    fn handle_output(&mut self, id: JobId, stream: OutputStream, line: &str) -> RunResult {
+    fn handle_output(
+        &mut self,
+        id: JobId,
+        stream: OutputStream,
+        line: &str,
+        writer: Option<Arc<Execution>>,
+    ) -> RunResult {
         let Dispatcher { cx, parts, phases } = self;
         let Some(job) = cx.jobs.get_mut(id) else {
             return output_lines::log_last_line(cx, parts, id, stream, line, Extent::Whole);
@@ -190,9 +200,8 @@ impl Dispatcher<'_> {
             _ => {
                 output_lines::log_line(cx, id, node, stream, line, Extent::Whole)?;
                 if let Role::Program(number) = role
-                    && parts.nodes.handle_line(node, number, line, Extent::Whole, cx.now())
+                    && parts.nodes.handle_line(node, number, line, writer, Extent::Whole, cx.now())
                 {
-                    parts.nodes.note_announcer(cx, node, number);
                     phases.go_on_if_ready(cx, parts)?;
                 }
                 parts.reach(cx, node, |it| it.is_for_line(line))

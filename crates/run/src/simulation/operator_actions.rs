@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use nix::sys::signal::Signal;
-use quorate_engine::{ProgramCount, Nanos, NodeId};
+use quorate_engine::{Nanos, NodeId, ProgramCount};
 use quorate_linux::kernel::ExitStatus;
 
 use super::agenda::{ActionEvent, StepId};

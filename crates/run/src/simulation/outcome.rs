@@ -211,7 +211,7 @@ fn finish_stack_trace(
     while jobs.output.is_within_error(machine)
         && let Some(notice) = supervisor.run_until(kernel, end, last_step)
     {
-        if let Notice::Output { job, stream, line } = notice
+        if let Notice::Output { job, stream, line, .. } = notice
             && stream != OutputStream::Assertions
             && jobs.get(job).is_some_and(|job| job.node == machine)
         {

@@ -77,7 +77,8 @@ pub(super) fn check_readiness(cx: &mut Context<'_>, parts: &mut Parts, id: JobId
     let Some((node, number)) = cx.jobs.program_of(id) else { return false };
     cx.jobs.get_mut(id).into_iter().for_each(|job| job.is_watched = false);
     for line in Vec::from_iter(cx.kernel.unfinished_lines().filter(|it| it.job == id)) {
-        if parts.nodes.handle_line(node, number, &line.text, extent_of(cx, &line), cx.now()) {
+        let extent = extent_of(cx, &line);
+        if parts.nodes.handle_line(node, number, &line.text, line.writer, extent, cx.now()) {
             return true;
         }
         watch_for_readiness(cx, parts, id);
@@ -127,7 +128,7 @@ pub(super) fn finish_output(cx: &mut Context<'_>, parts: &Parts, ended: RunResul
 
 fn log_notice(cx: &mut Context<'_>, parts: &Parts, notice: &Notice) -> RunResult {
     match notice {
-        Notice::Output { job, stream, line } => {
+        Notice::Output { job, stream, line, .. } => {
             log_last_line(cx, parts, *job, *stream, line, Extent::Whole)
         }
         Notice::CutLine { job, stream, line } => {

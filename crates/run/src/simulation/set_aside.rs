@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::campaign::{MarkKind, ClassifiedFailure, FailureKind, Outcome};
+use quorate_engine::campaign::{ClassifiedFailure, FailureKind, MarkKind, Outcome};
 
 use super::agenda::Phase;
-use super::context::{Context, RunResult, };
+use super::context::{Context, RunResult};
 use super::rules::Rules;
 use crate::failures::early_exit::EarlyExit;
 use crate::failures::known_failures::FailureNames;

@@ -1,7 +1,7 @@
 //! Tells the user of the hosts and system calls that programs have asked for in vain.
 
-use quorate_engine::campaign::{MarkKind};
 use quorate_engine::NodeId;
+use quorate_engine::campaign::MarkKind;
 use quorate_linux::kernel::{RequestKind, UnmetRequest};
 
 use super::rules::Rules;

@@ -3,8 +3,8 @@
 use std::io;
 use std::path::Path;
 
-use quorate_engine::campaign::{MarkKind};
 use quorate_engine::Stream;
+use quorate_engine::campaign::MarkKind;
 use quorate_history::closest;
 
 /// The prefix of a command's name.

@@ -33,6 +33,8 @@ pub(crate) fn listen(port: &str, seconds: &str, manner: &str) {
     };
     if manner == "says-up" {
         println!("up");
+    } else if manner == "says-up-within-a-line" {
+        eprint!("up and running");
     }
     let with_socket = |seconds| {
         Command::new("sleep").arg(seconds).stdin(socket.try_clone().unwrap()).spawn().unwrap()
@@ -114,8 +116,13 @@ fn a_server_for_its_own_machine_has_ended_too() {
 
 fn a_server_that_has_said_ready_is_no_helper() {
     let failure = |command| failure(command, "ready = 'up'");
-    let ended = failure("listen 71 999 tcp & listen 70 2 says-up; wait").expect("it fails");
-    assert!(ended.contains("of n0 has ended with exit code 0"), "{ended}");
+    for command in [
+        "listen 71 999 tcp & listen 70 2 says-up; wait",
+        "listen 71 999 tcp & listen 70 2 says-up-within-a-line; wait",
+    ] {
+        let ended = failure(command).expect(command);
+        assert!(ended.contains("of n0 has ended with exit code 0"), "{ended}");
+    }
     assert_eq!(failure("listen 71 2 tcp & listen 70 999 says-up"), None);
     assert_eq!(failure("listen 70 1 says-up; exec listen 70 999 tcp"), None);
 }

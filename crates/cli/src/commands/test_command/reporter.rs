@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 
 use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::junit::{Element, Problem, Suite};
-use quorate_cli_core::campaign::{Reporter, list_lines, LISTS};
+use quorate_cli_core::campaign::{LISTS, Reporter, list_lines};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::Nanos;
-use quorate_engine::campaign::{MarkKind, 
-    Ended, Finding, Investigation, NO_CHECK, Report,
-    ScenarioReport, Tally,
+use quorate_engine::campaign::{
+    Ended, Finding, Investigation, MarkKind, NO_CHECK, Report, ScenarioReport, Tally,
 };
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};

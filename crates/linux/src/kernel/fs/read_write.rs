@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use nix::errno::Errno;
-use quorate_engine::ProgramCount;
 use nix::libc;
+use quorate_engine::ProgramCount;
 use quorate_engine::trace::{DiskAction, DiskOperation};
 use quorate_vfs::SECTOR_BYTES;
 

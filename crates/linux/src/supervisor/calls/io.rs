@@ -60,9 +60,8 @@ pub(super) fn write(
         FileKind::Inode => files::write(call, id, offset, from),
         FileKind::Socket => transfer::send(call, id, from, Sending::default()),
         FileKind::Output(output) => {
-            let printed = print(&mut call.kernel.world, output, &from.read_all()?);
-            call.kernel.world.last_printer = Some(call.caller().execution.clone());
-            printed
+            output.writer = Some(call.kernel.processes[call.process].execution.clone());
+            print(&mut call.kernel.world, output, &from.read_all()?)
         }
         FileKind::Event { count, .. } => {
             let added = from.read(0, 8)?.try_into().map_err(|_| Errno::EINVAL)?;

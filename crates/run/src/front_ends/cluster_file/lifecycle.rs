@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use quorate_engine::campaign::{MarkKind};
+use quorate_engine::campaign::MarkKind;
 use quorate_linux::kernel::ExitStatus;
 
 use super::PlainCluster;

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use quorate_engine::campaign::{MarkKind};
+use quorate_engine::campaign::MarkKind;
 use quorate_engine::{DiskConfig, NetworkConfig};
 
 use super::ComposeProject;

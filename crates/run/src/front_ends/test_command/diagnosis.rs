@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
-use quorate_engine::campaign::{MarkKind, Finding, NO_CHECK, Tally};
+use quorate_engine::campaign::{Finding, MarkKind, NO_CHECK, Tally};
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
 use serde::{Deserialize, Serialize};
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use quorate_engine::trace::Entity;
 use quorate_engine::trace::Kind;
-use quorate_engine::{ProgramCount, Count, Nanos, NodeId, WorldTime};
+use quorate_engine::{Count, Nanos, NodeId, ProgramCount, WorldTime};
 use quorate_linux::kernel::{Execution, ExitStatus, JobId};
 use regex_lite::Regex;
 

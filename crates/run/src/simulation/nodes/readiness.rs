@@ -1,5 +1,7 @@
 //! When nodes are ready: at their first start, and again after the faults.
 
+use std::sync::Arc;
+
 use quorate_engine::{NodeId, WorldTime};
 use quorate_linux::kernel::Execution;
 use regex_lite::Regex;
@@ -84,6 +86,7 @@ impl Nodes {
         id: NodeId,
         number: usize,
         line: &str,
+        writer: Option<Arc<Execution>>,
         extent: Extent,
         now: WorldTime,
     ) -> bool {
@@ -93,19 +96,10 @@ impl Nodes {
         let is_awaited = awaited.is_some_and(|pattern| extent.matches(pattern, line));
         if is_awaited {
             program.ready_at = Some(now);
+            program.announcer = writer;
             node.note_readiness();
         }
         is_awaited
-    }
-
-    /// The line by which the program at this position is ready has just been printed.
-    pub(in crate::simulation) fn note_announcer(
-        &mut self,
-        cx: &Context<'_>,
-        id: NodeId,
-        number: usize,
-    ) {
-        self.all[id.index()].programs[number].announcer.clone_from(&cx.kernel.world.last_printer);
     }
 
     /// One node has said for all that the setup is complete.

@@ -1,6 +1,6 @@
 //! Judges the command of a test that has ended, and says which test has failed and why.
 
-use quorate_engine::campaign::{MarkKind, Case};
+use quorate_engine::campaign::{Case, MarkKind};
 use quorate_engine::trace::Entity;
 use quorate_linux::kernel::ExitStatus;
 
@@ -19,7 +19,9 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
     let results = test_output::read(&lines);
     let has_no_tests = results.passed.is_empty() && test_output::has_no_tests(&lines);
     cx.checks.has_checked = !has_no_tests;
-    cx.checks.marks.extend(results.passed.iter().map(|name| (MarkKind::TestPassed.key_of(name), 1)));
+    cx.checks
+        .marks
+        .extend(results.passed.iter().map(|name| (MarkKind::TestPassed.key_of(name), 1)));
     if status.is_success() {
         return Ok(());
     }
@@ -70,7 +72,10 @@ fn of_command(plan: &Plan, status: ExitStatus, lines: &[String]) -> Symptom {
         may_be_transient: false,
         message: explain(plan, format!("{} ends with {status}", plan.origin.scenario), lines),
         case: Case::of_exit(&plan.origin.scenario, status.signal(), &error),
-        about: [Entity::Text(error)].into_iter().chain(status.code().map(Entity::ExitCode)).collect(),
+        about: [Entity::Text(error)]
+            .into_iter()
+            .chain(status.code().map(Entity::ExitCode))
+            .collect(),
     }
 }
 

@@ -1,8 +1,8 @@
 //! What follows when a service ends by itself: it is done, it starts again, or the run fails.
 
 use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV};
-use quorate_engine::campaign::{MarkKind};
 use quorate_engine::Nanos;
+use quorate_engine::campaign::MarkKind;
 use quorate_linux::kernel::ExitStatus;
 
 use super::{STABLE_TIME, Service, plan_of};

@@ -4,7 +4,7 @@
 //! it takes almost no time. So a service also waits a little for its dependencies to listen, which
 //! is one of the orders that Docker allows.
 
-use quorate_engine::campaign::{MarkKind};
+use quorate_engine::campaign::MarkKind;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::Service::Public;
 

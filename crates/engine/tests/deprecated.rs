@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use quorate_engine::campaign::*;
 use quorate_engine::{Fault, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
+use quorate_history::Error;
 use serde::{Deserialize, Serialize};
 
 static CALLED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
@@ -82,6 +83,19 @@ impl Schedule for ToyRun {
         self.run(RunOptions::default())
     }
 
+    fn run_in_job_process(
+        self: &Arc<Self>,
+        request: &RunRequest,
+        _: usize,
+    ) -> Option<Result<Counted, Error>> {
+        note("run_in_job_process");
+        Some(Runner::default().run(self, request.clone()))
+    }
+
+    fn run_until_error(self: &Arc<Self>) -> Option<Outcome> {
+        Some(Outcome::default())
+    }
+
     fn faults(&self) -> &[ScheduledFault] {
         &self.faults
     }
@@ -124,5 +138,16 @@ fn a_released_subject_is_searched_shrunk_and_saved_by_its_own_methods() {
     assert_eq!(report.to_json()["name"], "toy-3");
     let (saved, _) = repro::read::<ToyRun>(&out.path().join("toy-3/toy.toml")).unwrap();
     assert_eq!(saved, *report.schedule);
-    assert_eq!(*CALLED.lock().unwrap(), ["explore", "fork", "rerun", "run_candidate"].into());
+    let expected = ["explore", "fork", "rerun", "run_candidate", "run_in_job_process"];
+    assert_eq!(*CALLED.lock().unwrap(), expected.into());
+}
+
+#[test]
+fn the_aborted_run_of_a_released_schedule_is_saved() {
+    let out = tempfile::tempdir().unwrap();
+    let schedule = Arc::new(Toy.schedule(Seed(1)));
+    let error = write_aborted(Error::new("no disk"), &schedule, out.path(), &Program::default());
+    assert!(error.what.contains("The run is saved in"), "{error}");
+    let (saved, _) = repro::read::<ToyRun>(&out.path().join("toy.toml")).unwrap();
+    assert_eq!(saved, *schedule);
 }

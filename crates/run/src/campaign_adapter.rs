@@ -85,14 +85,6 @@ impl Subject for Cluster {
     fn guide(&self) -> Option<&dyn Guide<Plan>> {
         self.planner.is_guided().then_some(self)
     }
-
-    fn delegate(
-        plan: &Arc<Plan>,
-        request: &RunRequest,
-        jobs: usize,
-    ) -> Option<Result<Counted, Error>> {
-        simulation::run_in_job_process(plan, request, jobs)
-    }
 }
 
 impl Guide<Plan> for Cluster {
@@ -143,6 +135,14 @@ impl Schedule for Plan {
 
     fn abridged(&self) -> Option<Plan> {
         self.with_short_settling()
+    }
+
+    fn delegate(
+        self: &Arc<Self>,
+        request: &RunRequest,
+        jobs: usize,
+    ) -> Option<Result<Counted, Error>> {
+        simulation::run_in_job_process(self, request, jobs)
     }
 
     fn checkpoints(&self) -> Vec<(Seed, BranchPoint)> {

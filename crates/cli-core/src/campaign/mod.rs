@@ -294,8 +294,9 @@ pub fn run_with<S: Subject + 'static>(
     let ran = ran.map_err(|error| {
         let program = build_info::current();
         let out = &campaign.out;
-        interrupt
-            .cancelling(|| campaign::save_aborted(error, &report, searches, options, out, &program))
+        interrupt.cancelling(|| {
+            campaign::save_aborted_run(error, &report, searches, options, out, &program)
+        })
     });
     let repeated = report_flags(args.junit.as_deref(), lcov_file) + repeated;
     let (written, resume) = observer.finish(&mut report, ran.as_ref().err(), &repeated);

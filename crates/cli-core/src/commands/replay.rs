@@ -107,7 +107,7 @@ impl<'a, S: Schedule> Replay<'a, S> {
         let program = build_info::current();
         let run = |trace| {
             run_schedule(&schedule, &args.what, trace).map_err(|error| match &args.out {
-                Some(out) => campaign::write_aborted(error, &schedule, out, &program),
+                Some(out) => campaign::write_aborted_run(error, &schedule, out, &program),
                 None => error,
             })
         };

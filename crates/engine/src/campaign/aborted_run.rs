@@ -13,7 +13,7 @@ use super::{CampaignOptions, Program, Report, Searches, write_run};
 
 /// Writes the run at which a campaign has ended with `error` into a folder below
 /// `out`. Returns the error with the name of that folder.
-pub fn save_aborted<S: Subject>(
+pub fn save_aborted_run<S: Subject>(
     error: Error,
     report: &Report,
     searches: &Searches,
@@ -28,12 +28,12 @@ pub fn save_aborted<S: Subject>(
     let name = options.name_of_next_run(task, searches);
     let schedule = Arc::new(schedule_of(subject, lineage.as_ref(), task.seed).with_run_name(name));
     let folder = out.join(name.file_name(subject.name()));
-    write_aborted(error, &schedule, &folder, program)
+    write_aborted_run(error, &schedule, &folder, program)
 }
 
 /// Writes the run of a schedule that has ended with `error` into a folder. Returns the error with
 /// the name of that folder, or as it is if the run has not begun.
-pub fn write_aborted<S: Schedule>(
+pub fn write_aborted_run<S: Schedule>(
     mut error: Error,
     schedule: &Arc<S>,
     folder: &Path,

@@ -33,7 +33,7 @@ pub mod subject;
 mod tests;
 
 #[doc(hidden)]
-pub use aborted_run::{save_aborted, write_aborted};
+pub use aborted_run::{save_aborted_run, write_aborted_run};
 pub use deprecated::*;
 pub use first_failure::find_failure;
 pub use investigation::failure_files::{Artifacts, investigate_failure, write_run, write_schedule};

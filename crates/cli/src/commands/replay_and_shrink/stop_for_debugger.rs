@@ -31,7 +31,7 @@ pub(super) fn run(
     output: &Output,
 ) -> Result<Exit, Error> {
     let (outcome, cores) = plan.try_run_until(time, folder).map_err(|error| {
-        engine::write_aborted(error, &Arc::new(plan.clone()), folder, &build_info::current())
+        engine::write_aborted_run(error, &Arc::new(plan.clone()), folder, &build_info::current())
     })?;
     engine::write_run(folder, plan, &outcome, &build_info::current())
         .map_err(|error| Error::unwritable(folder, &error))?;

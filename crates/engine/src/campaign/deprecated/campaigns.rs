@@ -1,5 +1,6 @@
 //! The released functions that run campaigns.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -7,10 +8,11 @@ use std::time::Duration;
 use quorate_history::Error;
 
 use super::for_implementors::{Adapter, SubjectAdapter};
-use super::traits::Subject;
+use super::traits::{Schedule, Subject};
 use crate::Seed;
 use crate::campaign::{
-    Batch, CampaignOptions, Failed, Found, Observer, Report, Searches, find_failure,
+    Batch, CampaignOptions, Counted, Failed, Found, Observer, Program, Report, RunRequest, Runner,
+    Searches, find_failure, save_aborted_run,
 };
 
 /// Like [`CampaignOptions::run`], but panics if a schedule cannot be run.
@@ -93,6 +95,32 @@ pub fn until_failure<S: Subject>(
 ) -> (Report, Option<Found<S::Schedule>>) {
     let (report, found) = find_failure(SubjectAdapter(&subject), from, seeds, within);
     (report, found.map(unwrapped))
+}
+
+/// Like [`save_aborted_run`].
+#[doc(hidden)]
+#[deprecated(note = "use `save_aborted_run`")]
+pub fn save_aborted<S: Subject>(
+    error: Error,
+    report: &Report,
+    searches: &Searches,
+    options: &CampaignOptions<S>,
+    out: &Path,
+    program: &Program,
+) -> Error {
+    save_aborted_run(error, report, searches, &adapted(options), out, program)
+}
+
+impl Runner {
+    /// Like [`Runner::execute`].
+    #[deprecated(note = "use `Runner::execute`")]
+    pub fn run<S: Schedule>(
+        &mut self,
+        schedule: &Arc<S>,
+        request: RunRequest,
+    ) -> Result<Counted, Error> {
+        self.execute(&Arc::new(Adapter(Arc::clone(schedule))), request)
+    }
 }
 
 impl Report {

@@ -11,7 +11,7 @@ use super::for_implementors::Adapter;
 use super::traits::Schedule;
 use crate::campaign::{
     Artifacts, Failure, Found, Happening, Investigation, Outcome, Program, ShrinkLimits, Shrunk,
-    Size, investigate_failure, shrink_schedule, write_run, write_schedule,
+    Size, investigate_failure, shrink_schedule, write_aborted_run, write_run, write_schedule,
 };
 
 /// Like [`investigate_failure`].
@@ -56,6 +56,18 @@ pub fn write<S: Schedule>(
     program: &Program,
 ) -> io::Result<Vec<Happening>> {
     write_run(directory, &Adapter::new(schedule.clone()), outcome, program)
+}
+
+/// Like [`write_aborted_run`].
+#[doc(hidden)]
+#[deprecated(note = "use `write_aborted_run`")]
+pub fn write_aborted<S: Schedule>(
+    error: Error,
+    schedule: &Arc<S>,
+    folder: &Path,
+    program: &Program,
+) -> Error {
+    write_aborted_run(error, &Arc::new(Adapter(Arc::clone(schedule))), folder, program)
 }
 
 /// Like [`shrink_schedule`].
@@ -127,6 +139,12 @@ impl<S: Schedule> FailureReport<S> {
     /// The line of the JSON format.
     pub fn to_json(&self) -> Value {
         self.adapted().to_json()
+    }
+
+    /// The steps that led to the failure, and those of the run that passes.
+    #[doc(hidden)]
+    pub fn steps_to_text(&self) -> String {
+        self.adapted().steps_to_text()
     }
 
     fn adapted(&self) -> Investigation<Adapter<S>> {

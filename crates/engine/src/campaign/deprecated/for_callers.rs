@@ -12,8 +12,8 @@ use quorate_history::Error;
 use super::traits as old;
 use crate::campaign::subject::{Describe, RunFor, Schedule, Shrink, Store, Subject};
 use crate::campaign::{
-    BranchPoint, Coverage, Expected, Failure, Fork, Happening, Limits, LineHits, Outcome, Program,
-    RunName, RunOptions, ShrinkLimits, Shrinker, Size, SourceCoverage,
+    BranchPoint, Counted, Coverage, Expected, Failure, Fork, Happening, Limits, LineHits, Outcome,
+    Program, RunName, RunOptions, RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage,
 };
 use crate::trace::TraceEvent;
 use crate::{NodeId, ScheduledFault, Seed};
@@ -105,6 +105,14 @@ impl<S: Schedule> old::Schedule for S {
 
     fn try_explore_shared(self: &Arc<Self>, common: &Arc<BTreeSet<u64>>) -> Result<Outcome, Error> {
         Schedule::run(self, RunFor::Search { common })
+    }
+
+    fn run_in_job_process(
+        self: &Arc<Self>,
+        request: &RunRequest,
+        jobs: usize,
+    ) -> Option<Result<Counted, Error>> {
+        self.delegate(request, jobs)
     }
 
     fn checkpoints(&self) -> Vec<(Seed, BranchPoint)> {

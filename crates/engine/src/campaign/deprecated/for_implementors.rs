@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use super::traits as old;
 use crate::campaign::subject::{Describe, Guide, RunFor, Schedule, Shrink, Store, Subject};
 use crate::campaign::{
-    BranchPoint, Coverage, Expected, Failure, Fork, Happening, Limits, LineHits, Outcome, Program,
-    RunName, ShrinkLimits, Shrinker, Size, SourceCoverage,
+    BranchPoint, Counted, Coverage, Expected, Failure, Fork, Happening, Limits, LineHits, Outcome,
+    Program, RunName, RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage,
 };
 use crate::trace::TraceEvent;
 use crate::{NodeId, ScheduledFault, Seed};
@@ -112,6 +112,14 @@ impl<S: old::Schedule> Schedule for Adapter<S> {
 
     fn abridged(&self) -> Option<Self> {
         S::abridged(&self.0).map(Adapter::new)
+    }
+
+    fn delegate(
+        self: &Arc<Self>,
+        request: &RunRequest,
+        jobs: usize,
+    ) -> Option<Result<Counted, Error>> {
+        S::run_in_job_process(&self.0, request, jobs)
     }
 
     fn checkpoints(&self) -> Vec<(Seed, BranchPoint)> {

@@ -12,8 +12,10 @@ mod for_implementors;
 mod mark_keys;
 mod traits;
 
-pub use campaigns::{resume, run, try_resume, try_run, try_search, until_failure};
-pub use failures::{FailureReport, investigate, shrink, try_shrink, write, write_repro};
+pub use campaigns::{resume, run, save_aborted, try_resume, try_run, try_search, until_failure};
+pub use failures::{
+    FailureReport, investigate, shrink, try_shrink, write, write_aborted, write_repro,
+};
 pub(super) use for_implementors::Adapter;
 #[doc(hidden)]
 pub use mark_keys::*;

@@ -11,8 +11,8 @@ use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 
 use crate::campaign::{
-    BranchPoint, Coverage, Expected, Failure, Fork, Happening, Limits, LineHits, Outcome, Program,
-    RunName, RunOptions, ShrinkLimits, Shrinker, Size, SourceCoverage,
+    BranchPoint, Counted, Coverage, Expected, Failure, Fork, Happening, Limits, LineHits, Outcome,
+    Program, RunName, RunOptions, RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage,
 };
 use crate::trace::TraceEvent;
 use crate::{NodeId, ScheduledFault, Seed};
@@ -156,6 +156,18 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     #[doc(hidden)]
     fn try_explore_shared(self: &Arc<Self>, common: &Arc<BTreeSet<u64>>) -> Result<Outcome, Error> {
         self.try_explore(BTreeSet::clone(common))
+    }
+
+    /// Hands a task of this thread, which is one of so many `jobs`, to a
+    /// [`Runner`](crate::campaign::Runner) in another process. `None` if the thread has to do it.
+    /// [`Schedule::drop_checkpoints`] ends that process.
+    #[doc(hidden)]
+    fn run_in_job_process(
+        self: &Arc<Self>,
+        _request: &RunRequest,
+        _jobs: usize,
+    ) -> Option<Result<Counted, Error>> {
+        None
     }
 
     /// This thread's checkpoints of the schedule's subject, each with the seed of the run that has

@@ -47,8 +47,8 @@ impl<S: Subject> Job<S> {
             newly_common: subject.guide().map(|_| self.newly_common(task.batch)),
         };
         let drawing_ns = run_tally::nanos(cpu.elapsed());
-        let elsewhere = S::delegate(&schedule, &request, self.jobs);
-        let mut counted = elsewhere.unwrap_or_else(|| self.runner.run(&schedule, request))?;
+        let elsewhere = schedule.delegate(&request, self.jobs);
+        let mut counted = elsewhere.unwrap_or_else(|| self.runner.execute(&schedule, request))?;
         counted.tally.cpu_ns = counted.tally.cpu_ns.saturating_add(drawing_ns);
         if lineage.as_ref().is_some_and(Lineage::is_new_start) {
             counted.tally.runs_with.insert(Counter::NewStarts.key().to_owned(), 1);

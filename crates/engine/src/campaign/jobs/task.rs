@@ -61,7 +61,7 @@ impl Runner {
     ///
     /// # Errors
     /// Like [`Schedule::run`].
-    pub fn run<S: Schedule>(
+    pub fn execute<S: Schedule>(
         &mut self,
         schedule: &Arc<S>,
         request: RunRequest,

@@ -14,16 +14,13 @@ mod schedule;
 mod shrink;
 mod store;
 
-use std::sync::Arc;
 use std::time::Duration;
-
-use quorate_history::Error;
 
 pub use self::describe::Describe;
 pub use self::schedule::{RunFor, Schedule};
 pub use self::shrink::Shrink;
 pub use self::store::Store;
-use super::{Counted, Coverage, Fork, LineHits, RunRequest, ShrinkLimits, SourceCoverage, Weight};
+use super::{Coverage, Fork, LineHits, ShrinkLimits, SourceCoverage, Weight};
 use crate::Seed;
 
 /// A source of schedules: a scenario, a fuzzed system, a cluster of programs.
@@ -68,18 +65,6 @@ pub trait Subject: Send + Sync {
 
     /// The subject's part in a [search](super::Search). Without one, each run is that of a fresh seed.
     fn guide(&self) -> Option<&dyn Guide<Self::Schedule>> {
-        None
-    }
-
-    /// Hands a task of this thread, which is one of so many `jobs`, to a [`Runner`](super::Runner) in
-    /// another process. `None` if the thread has to do it. [`Schedule::drop_checkpoints`] ends that
-    /// process.
-    #[doc(hidden)]
-    fn delegate(
-        _schedule: &Arc<Self::Schedule>,
-        _request: &RunRequest,
-        _jobs: usize,
-    ) -> Option<Result<Counted, Error>> {
         None
     }
 }

@@ -7,7 +7,7 @@ use quorate_history::Error;
 
 use super::{Describe, Shrink, Store};
 use crate::Seed;
-use crate::campaign::{BranchPoint, Failure, Outcome, RunOptions};
+use crate::campaign::{BranchPoint, Counted, Failure, Outcome, RunOptions, RunRequest};
 
 /// One run as data, which can be run, shrunk and saved without its [`Subject`](super::Subject).
 pub trait Schedule: Store + Shrink + Describe + Send + Sync {
@@ -29,6 +29,18 @@ pub trait Schedule: Store + Shrink + Describe + Send + Sync {
     /// whole only if it does not pass.
     #[doc(hidden)]
     fn abridged(&self) -> Option<Self> {
+        None
+    }
+
+    /// Hands a task of this thread, which is one of so many `jobs`, to a
+    /// [`Runner`](crate::campaign::Runner) in another process. `None` if the thread has to do it.
+    /// [`Schedule::drop_checkpoints`] ends that process.
+    #[doc(hidden)]
+    fn delegate(
+        self: &Arc<Self>,
+        _request: &RunRequest,
+        _jobs: usize,
+    ) -> Option<Result<Counted, Error>> {
         None
     }
 

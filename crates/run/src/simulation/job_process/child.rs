@@ -69,7 +69,7 @@ fn read_in_background(socket: UnixStream) -> io::Result<(mpsc::Receiver<String>,
 fn answer(runner: &mut Runner, Request { plan, run, jobs, processor }: Request) -> Reply {
     share_among_jobs(jobs);
     ProcessorClaim::prefer(processor);
-    let result = runner.run(&plan, run).map_err(|error| (error.what, error.remedy));
+    let result = runner.execute(&plan, run).map_err(|error| (error.what, error.remedy));
     let figures = plan.front_end.figures().map(|log| log.by_seed()).unwrap_or_default();
     Reply { result, figures, process_time: process_time() }
 }

@@ -53,11 +53,8 @@ pub(crate) struct Options {
 
 /// Keeps the controls, and one part of the mistakes.
 pub(crate) fn keep_shard(chosen: &mut Vec<Canary>, shard: Shard) {
-    let mut mistakes = 0;
-    chosen.retain(|canary| {
-        mistakes += usize::from(!canary.is_control());
-        canary.is_control() || shard.has(mistakes - 1)
-    });
+    let mut takes_next = shard.selector();
+    chosen.retain(|canary| canary.is_control() || takes_next());
 }
 
 /// True if campaigns have reported every mistake and no control.

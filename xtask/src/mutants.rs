@@ -93,7 +93,9 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         let built = building::plant_what_compiles(&root, &work, &files, &mutants, planted)?;
         chosen.retain(|number| built.contains(number));
         let count = options.sample.unwrap_or(usize::MAX);
-        let hunted = options.shard.part(selection::sample(&mutants, chosen, count, options.seed));
+        let mut hunted = selection::sample(&mutants, chosen, count, options.seed);
+        let mut takes_next = options.shard.selector();
+        hunted.retain(|_| takes_next());
         let results = work.join("results").join(simulator_digest(&files, &built, options.seeds));
         eprintln!("keeps its results in {}", results.display());
         judged = hunt(options, &files, &mutants, &hunted, &work, &results)?;

@@ -27,8 +27,6 @@ pub(crate) struct Program {
     pub(crate) tree: PathBuf,
     /// The folder for its campaigns' files.
     pub(crate) out: PathBuf,
-    /// The environment variable that chooses its mistake.
-    pub(crate) choice: &'static str,
 }
 
 impl Program {
@@ -59,14 +57,17 @@ impl Program {
         if !cargo.status().map_err(Error::io("start cargo in", &tree))?.success() {
             return Err(Error::Build(": see cargo's messages above".to_owned()));
         }
-        let (binary, out) = (work.join("release").join(name), work.join("out"));
-        Ok(Program { binary, tree, out, choice: plant_canaries::CHOICE_VARIABLE })
+        let binary = work.join("release").join(name);
+        Ok(Program { binary, tree, out: work.join("out") })
     }
 
     /// The command that runs it with a mistake, or with none for an empty name.
     pub(crate) fn command(&self, mistake: &str, arguments: &[String]) -> Command {
         let mut command = Command::new(&self.binary);
-        command.args(arguments).current_dir(&self.tree).env(self.choice, mistake);
+        command
+            .args(arguments)
+            .current_dir(&self.tree)
+            .env(plant_canaries::CHOICE_VARIABLE, mistake);
         command
     }
 

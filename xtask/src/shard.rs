@@ -23,12 +23,10 @@ impl FromStr for Shard {
 }
 
 impl Shard {
-    pub(crate) fn has(self, position: usize) -> bool {
-        position % self.count == self.number - 1
-    }
-
-    pub(crate) fn part<T>(self, all: Vec<T>) -> Vec<T> {
-        all.into_iter().skip(self.number - 1).step_by(self.count).collect()
+    /// Says for each item of a list in turn whether it is in this part.
+    pub(crate) fn selector(self) -> impl FnMut() -> bool {
+        let mut owners = (1..=self.count).cycle();
+        move || owners.next() == Some(self.number)
     }
 
     pub(crate) fn file_name(self) -> String {

@@ -25,6 +25,8 @@ const MIN_WORDS_OF_SENTENCE: usize = 3;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum EarlyExit {
     NodeEnded(Symptom),
+    /// A server has ended and is not back yet. With more time, a loop around it may start it again.
+    ServerMissing(Symptom),
     ServiceEnded(Symptom),
     NotReady(Symptom),
     NoRecovery(Symptom),
@@ -49,14 +51,12 @@ pub(crate) struct Symptom {
     pub(crate) message: String,
     pub(crate) case: Case,
     pub(crate) about: Vec<Entity>,
-    /// Whether it is only that a server is not back yet, which more time may change.
-    pub(crate) may_be_transient: bool,
 }
 
 impl Symptom {
     /// A symptom that counts as the same bug as all others of its kind of exit.
     pub(crate) fn new(message: String) -> Symptom {
-        Symptom { message, case: Case::Any, about: Vec::new(), may_be_transient: false }
+        Symptom { message, case: Case::Any, about: Vec::new() }
     }
 
     /// The end of a program, which its name, its signal and its last error tell from others.
@@ -71,7 +71,6 @@ impl Symptom {
             message,
             case: Case::of_exit(program, signal, &error),
             about: vec![Entity::Text(error)],
-            may_be_transient: false,
         }
     }
 
@@ -87,22 +86,14 @@ impl EarlyExit {
         EarlyExit::CannotRun(Error::with_remedy(what, remedy))
     }
 
-    /// The same end of a server, which a loop around it may still start again.
-    pub(crate) fn maybe_transient(mut self) -> EarlyExit {
-        if let EarlyExit::NodeEnded(it) | EarlyExit::ServiceEnded(it) = &mut self {
-            it.may_be_transient = true;
-        }
-        self
-    }
-
     pub(crate) fn is_crash(&self) -> bool {
-        matches!(self, EarlyExit::NodeEnded(it) | EarlyExit::ServiceEnded(it) if !it.may_be_transient)
+        matches!(self, EarlyExit::NodeEnded(_) | EarlyExit::ServiceEnded(_))
     }
 
     /// The error is why the plan cannot be run.
     pub(crate) fn into_failure(self) -> Result<Option<ClassifiedFailure>, Error> {
         let (kind, violation, statement, symptom) = match self {
-            EarlyExit::NodeEnded(symptom) => (
+            EarlyExit::NodeEnded(symptom) | EarlyExit::ServerMissing(symptom) => (
                 FailureKind::Panic,
                 NODE_ENDED,
                 "a node exits only right after a disk error, with no restart in between",
@@ -159,7 +150,7 @@ impl EarlyExit {
             EarlyExit::Storm(text) => return Ok(Some(Failure::of_storm(text).in_case(Case::Any))),
             EarlyExit::CannotRun(error) => return Err(error),
         };
-        let Symptom { message, case, about, .. } = symptom;
+        let Symptom { message, case, about } = symptom;
         Ok(Some(Failure::new(kind, violation, statement, message).in_case(case).about(about)))
     }
 }

@@ -51,7 +51,6 @@ pub(super) fn log_line(
         let message = headline::ending_in(&printed, &line) + &job.last_lines.brief();
         let line = quote(&line);
         let symptom = Symptom {
-            may_be_transient: false,
             message,
             case: Case::of_foreign_text(&cx.plan.within_group(node, &line), Source::Output),
             about: vec![Entity::Text(line)],

@@ -91,7 +91,7 @@ impl FailedProcess {
         !alike.any(|it| it.began >= self.at) && self.is_missed(cx, nodes, node)
     }
 
-    fn fail_run(&self, cx: &Context<'_>, node: NodeId) -> EarlyExit {
+    fn symptom(&self, cx: &Context<'_>, node: NodeId) -> Symptom {
         let FailedProcess { program, status, at, last_lines, .. } = self;
         let machine = cx.plan.name_of(node);
         let ended = format!("the process `{}` of {machine} has ended with {status}", program.name);
@@ -104,7 +104,7 @@ impl FailedProcess {
         let mut symptom = Symptom::of_exit(text, &name, status.signal(), last_lines);
         symptom.about.extend(entities_of_end(program));
         symptom.about.extend(status.code().map(Entity::ExitCode));
-        EarlyExit::NodeEnded(symptom.on([node]))
+        symptom.on([node])
     }
 }
 
@@ -225,7 +225,7 @@ impl Nodes {
         let is_certain = failed.is_failed_server
             || failed.is_wanted && !failed.is_passing && cx.phase() > Phase::Starting;
         if is_server && is_certain && !may_recover {
-            Err(failed.fail_run(cx, node))
+            Err(EarlyExit::NodeEnded(failed.symptom(cx, node)))
         } else {
             Ok(None)
         }
@@ -242,7 +242,7 @@ impl Nodes {
             }
             missing.retain(|it| it.is_server(cx, self, node) && !it.is_excused);
             if let Some(failed) = missing.first() {
-                return Err(failed.fail_run(cx, job.node).maybe_transient());
+                return Err(EarlyExit::ServerMissing(failed.symptom(cx, job.node)));
             }
         }
         Ok(())

@@ -69,7 +69,6 @@ fn of_test(plan: &Plan, test: &FailedTest, others: &[FailedTest]) -> Symptom {
 fn of_command(plan: &Plan, status: ExitStatus, lines: &[String]) -> Symptom {
     let error = lines.first().map(|line| shown(plan, line)).unwrap_or_default();
     Symptom {
-        may_be_transient: false,
         message: explain(plan, format!("{} ends with {status}", plan.origin.scenario), lines),
         case: Case::of_exit(&plan.origin.scenario, status.signal(), &error),
         about: [Entity::Text(error)]

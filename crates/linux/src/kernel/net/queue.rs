@@ -105,22 +105,31 @@ impl Queue {
         self.messages.is_empty()
     }
 
-    /// Up to `limit` bytes. They end with a packet, with descriptors, and if asked for, where those
-    /// of another process begin.
+    /// The messages that one read can reach. They end with a packet, with descriptors, and if asked
+    /// for, where those of another process begin.
+    fn next_read(&self, separates_senders: bool) -> impl Iterator<Item = &Message> {
+        let mut messages = self.messages.iter();
+        std::iter::successors(messages.next(), move |previous| {
+            let Envelope { process, files, is_packet, .. } = &previous.envelope;
+            if *is_packet || !files.is_empty() {
+                return None;
+            }
+            messages.next().filter(|next| !separates_senders || next.envelope.process == *process)
+        })
+    }
+
+    /// What a read of up to `limit` bytes would get.
     pub(super) fn peek(&self, limit: usize, separates_senders: bool) -> Option<Incoming> {
         let envelope = self.messages.front()?.envelope.clone();
         let mut incoming = Incoming { bytes: Vec::new(), whole_len: 0, envelope };
-        for message in &self.messages {
-            let (Envelope { process, files, is_packet, .. }, unread) =
-                (&message.envelope, message.unread());
-            if separates_senders && *process != incoming.envelope.process {
-                break;
-            }
+        for message in self.next_read(separates_senders) {
+            let Envelope { files, is_packet, .. } = &message.envelope;
+            let unread = message.unread();
             let len = unread.len().min(limit - incoming.bytes.len());
             incoming.bytes.extend(&unread[..len]);
             incoming.whole_len += if *is_packet { unread.len() } else { len };
             incoming.envelope.files.clone_from(files);
-            if *is_packet || !files.is_empty() || incoming.bytes.len() == limit {
+            if incoming.bytes.len() == limit {
                 break;
             }
         }
@@ -129,13 +138,8 @@ impl Queue {
 
     /// The descriptors that a read without a limit would get.
     pub(super) fn next_files(&self, separates_senders: bool) -> Vec<PassedFile> {
-        let sender = self.messages.front().and_then(|first| first.envelope.process);
-        self.messages
-            .iter()
-            .map(|message| &message.envelope)
-            .take_while(|envelope| !separates_senders || envelope.process == sender)
-            .find(|envelope| !envelope.files.is_empty())
-            .map_or_else(Vec::new, |envelope| envelope.files.clone())
+        let last = self.next_read(separates_senders).last();
+        last.map_or_else(Vec::new, |message| message.envelope.files.clone())
     }
 
     /// Drops what [`Queue::peek`] has shown. Returns the messages that are gone, and an empty one

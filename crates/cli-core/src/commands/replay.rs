@@ -7,7 +7,7 @@ use std::sync::Arc;
 use clap::Args;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Schedule, Subject};
-use quorate_engine::campaign::{self, Expected, Failure, Outcome, RunOptions, repro};
+use quorate_engine::campaign::{self, Expected, Failure, Outcome, RunName, RunOptions, repro};
 use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
@@ -87,12 +87,21 @@ pub struct Replay<'a, S> {
 }
 
 /// What only runs of programs change in the text of a replay.
-#[derive(Default)]
 pub struct Wording {
-    /// The heading of a failure, if the run is of a test program.
-    pub test_heading: Option<fn(&Failure) -> String>,
+    /// What the tested thing is called.
+    pub subject: &'static str,
+    pub heading: Heading,
     /// What has changed on the host, if the replay has diverged from the stored run.
     pub changes: Option<String>,
+}
+
+/// Writes the heading of a failure, given the names of its subject and its run.
+pub type Heading = fn(&Failure, &str, RunName) -> String;
+
+impl Default for Wording {
+    fn default() -> Wording {
+        Wording { subject: "scenario", heading: Failure::heading_of_run, changes: None }
+    }
 }
 
 impl<'a, S: Schedule> Replay<'a, S> {
@@ -189,7 +198,7 @@ impl<'a, S: Schedule> Replay<'a, S> {
     fn format_verdict(&self, wording: &Wording, paint: Paint) -> String {
         let (scenario, _) = self.schedule.origin();
         let name = self.schedule.run_name();
-        let subject = if wording.test_heading.is_some() { "test program" } else { "scenario" };
+        let subject = wording.subject;
         let size = format!(
             "{subject} {scenario}, {name}: {} in {} of simulated time",
             plural(self.outcome.events, "event"),
@@ -197,10 +206,7 @@ impl<'a, S: Schedule> Replay<'a, S> {
         );
         match &self.outcome.failure {
             Some(failure) => {
-                let heading = match wording.test_heading {
-                    Some(heading) => heading(failure),
-                    None => failure.heading_of_run(scenario, name),
-                };
+                let heading = (wording.heading)(failure, scenario, name);
                 let (first, rest) = heading.split_once('\n').unwrap_or((&heading, ""));
                 format!("{}\n{rest}\n{size}\n", paint.bold_red(first))
             }

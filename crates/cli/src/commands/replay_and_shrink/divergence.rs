@@ -16,7 +16,7 @@ use quorate_history::user_text::{printable, shell_word};
 use quorate_run::{Change, Nearby, Plan, Recording, search_variants};
 use serde_json::{Value, json};
 
-use crate::commands::test_command::failure_text;
+use super::texts::Texts;
 
 /// Without `--search-for`, a search ends after this many runs or this time. So a small program gets
 /// its answer within seconds, and one as slow as Kafka still has some dozen runs.
@@ -47,6 +47,7 @@ pub(super) struct Stored<'a> {
     pub(super) plan: &'a Plan,
     pub(super) expected: &'a Expected,
     pub(super) recording: Option<&'a Recording>,
+    pub(super) texts: &'a Texts,
 }
 
 /// Why a replay was not the stored run, and what has become of its failure.
@@ -129,8 +130,8 @@ impl<'a> Divergence<'a> {
             lines.push("nothing in the recorded files or the machine".into());
             lines.push("perhaps quorate, the schedule, or a file that the run did not read".into());
         }
-        if self.stored.plan.is_test() && !matches!(changes, [Change::Contents { .. }, ..]) {
-            lines.push("perhaps the value of a variable, which only --env stores".into());
+        if !matches!(changes, [Change::Contents { .. }, ..]) {
+            lines.extend(self.stored.texts.unrecorded_change.map(str::to_owned));
         }
         format!("differs  {}\n", lines.join("\n         "))
     }
@@ -149,10 +150,7 @@ impl<'a> Divergence<'a> {
             let (scenario, _) = self.stored.plan.origin();
             let name = RunName::Variant(*number);
             let folder = shell_word(format!("out/{}", name.file_name(scenario)));
-            let heading = match self.stored.plan.is_test() {
-                true => failure_text::replay_heading(failure),
-                false => failure.heading_of_run(scenario, name),
-            };
+            let heading = (self.stored.texts.heading)(failure, scenario, name);
             return format!(
                 "search   {}: {effort}\n\n{heading}\n\n\
                  next     to save it: {replay} --variant {number} --out {folder}\n",

@@ -8,6 +8,7 @@ mod seed_args;
 mod serve_gdb;
 mod stop_for_debugger;
 mod strace;
+mod texts;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -22,7 +23,7 @@ use quorate_cli_core::output::Output;
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::repro::{self, Head};
 use quorate_engine::campaign::subject::Store as _;
-use quorate_engine::campaign::{Expected, Investigation, Outcome};
+use quorate_engine::campaign::{Expected, Outcome};
 use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
@@ -34,9 +35,9 @@ pub(super) use self::archive::refuse_archive;
 use self::divergence::{Divergence, SearchArgs, Stored};
 pub(super) use self::project_args::ProjectArgs;
 use self::seed_args::SeedArgs;
+use self::texts::Texts;
 use crate::commands::cluster_args::is_cluster_file;
 use crate::commands::store;
-use crate::commands::test_command::failure_text::{self, Cause};
 
 /// Each string takes a buffer of the limit's size.
 const MAX_STRING_LIMIT: i64 = 1 << 20;
@@ -258,12 +259,14 @@ fn compare(
     let replay = Replay::run(&args.run, schedule, expected, outcome)?;
     let Replay { schedule: plan, outcome, expected, .. } = &replay;
     let recording = recording.as_ref();
-    let stored = is_stored.then_some(Stored { plan, expected, recording });
+    let texts = Texts::of(plan);
+    let stored = is_stored.then_some(Stored { plan, expected, recording, texts });
     let mut divergence = stored.and_then(|stored| Divergence::of(stored, outcome));
     let mut exit = replay.exit();
     if !output.is_json() {
         let wording = Wording {
-            test_heading: plan.is_test().then_some(failure_text::replay_heading),
+            subject: texts.subject,
+            heading: texts.heading,
             changes: divergence.as_ref().map(Divergence::format_changes),
         };
         output.data(replay.to_text(&wording, output.paint()));
@@ -290,9 +293,9 @@ fn compare(
         }
         divergence.iter().for_each(|it| it.add_to_json(&mut line));
         output.json(&line);
-    } else if is_stored && plan.is_test() {
+    } else if is_stored && let Some(note_on_build) = texts.note_on_build {
         let saved_binary = recording.and_then(|it| it.saved_binary(plan));
-        output.message(failure_text::note_on_build(saved_binary.as_deref()));
+        output.message(note_on_build(saved_binary.as_deref()));
     }
     replay.explain_seed(&args.options_of_run(), output);
     Ok(exit)
@@ -323,13 +326,6 @@ pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> 
     }
     let (mut plan, expected) = repro::load::<Plan>(&repro_file(path))?;
     args.project.apply(&mut plan, output)?;
+    let describe = Texts::of(&plan).shrunk_failure;
     shrink::run(&args.file, plan, expected, describe, output)
-}
-
-/// The text of a shrunk failure.
-fn describe(report: &Investigation<Plan>) -> String {
-    match report.schedule.is_test() {
-        true => failure_text::format(report, None, &Cause::of(report)),
-        false => report.to_string(),
-    }
 }

@@ -3,7 +3,6 @@
 Both folders hold rustdoc's JSON of all crates. An API has offers, which have to stay: paths, signatures, fields and
 implemented traits. It also has demands, which must not grow: the fields of a literal, the arms of a match, and the
 items of a trait's implementation. An item may move or get a new name, if its old path still leads to it.
-What the release hid with #[doc(hidden)] was no offer.
 """
 
 import json
@@ -38,10 +37,6 @@ def kind_and_body(item: Json) -> tuple[str, Json]:
     return kind, body
 
 
-def is_hidden(item: Json) -> bool:
-    return {"other": "#[doc(hidden)]"} in item["attrs"]
-
-
 class Api:
     def __init__(self, folder: str, released: "Api | None" = None) -> None:
         files = [file for file in sorted(Path(folder).glob("quorate_*.json")) if file.stem not in INTERNAL_CRATES]
@@ -54,10 +49,7 @@ class Api:
             for id, summary in crate["paths"].items()
             if summary["crate_id"] == 0 and id in crate["index"]
         }
-        self.is_release = released is None
         self.offers: set[str] = set()
-        # The paths that the release hid, each with `::` at its end.
-        self.hidden: tuple[str, ...] = ()
         self.demands: dict[str, set[str]] = {}
         self.paths = [
             found for name, crate in self.crates.items() for found in self.walk(name, (name, crate["root"]), ())
@@ -97,8 +89,6 @@ class Api:
             use = child["inner"].get("use")
             target = self.resolve(key[0], use["id"] if use else id)
             name = f"{path}::{use['name'] if use else child['name']}"
-            if self.is_release and is_hidden(child):
-                self.hidden += (f"{name}::",)
             if target is None:
                 self.offers.add(f"use {path}::{use['source']}::*" if use["is_glob"] else f"use {name}")
             elif use and use["is_glob"]:
@@ -135,8 +125,6 @@ class Api:
         """Notes the offers and demands of an item. `owner` is the type that `Self` means."""
         crate = key[0]
         item = self.item(key)
-        if self.is_release and (is_hidden(item) or f"{path}::".startswith(self.hidden)):
-            return
         kind, body = kind_and_body(item)
         is_exhaustive = "non_exhaustive" not in item["attrs"]
 

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 macro_rules! counts {
-    ($(#[doc = $about:literal])+ enum $counts:ident; $($(#[doc = $doc:literal])+ $variant:ident => $name:literal,)+) => {
-        $(#[doc = $about])+
+    ($(#[$about:meta])+ enum $counts:ident; $($(#[doc = $doc:literal])+ $variant:ident => $name:literal,)+) => {
+        $(#[$about])+
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum $counts {
             $($(#[doc = $doc])+ $variant,)+
@@ -113,6 +113,7 @@ counts! {
 
 counts! {
     /// What only the runs of whole programs count, beside each [`Count`].
+    #[non_exhaustive]
     enum ProgramCount;
     /// A program was killed on a machine that stayed up.
     Kill => "kill",

@@ -2,7 +2,7 @@
 //!
 //! Each is a folder, which makes a [`Cluster`](crate::Cluster) of its user's input. That has a
 //! [`Planner`](crate::cluster::Planner), which gives each plan its [`FrontEnd`], and that gives each
-//! run its `Lifecycle`. `test_command` has a file for each of the three, and is the one to copy.
+//! run its `Lifecycle`. `test_command` has a file for each of the three.
 //!
 //! `stored_plan` lists the front ends by their tables in a repro file. `containers` combines an
 //! image with the settings of a service, for cluster files and Compose files alike.

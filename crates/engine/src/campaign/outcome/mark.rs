@@ -22,6 +22,7 @@ pub struct Mark<'a> {
 
 /// What a [`Mark`] counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum MarkKind {
     /// A point that the tested system has named, as in an assertion.
     Named,

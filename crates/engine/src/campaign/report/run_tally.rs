@@ -43,6 +43,7 @@ pub struct Tally {
 /// What a campaign counts about its own work. Programs may build a [`Tally`], so it can get no new
 /// fields, and these are entries of [`Tally::runs_with`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Counter {
     /// The runs of a search that have started the system anew.
     NewStarts,

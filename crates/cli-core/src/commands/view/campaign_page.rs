@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::campaign::coverage::Covered;
 use crate::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_engine::campaign::{Finding, Record, Tally};
-use quorate_engine::campaign::{MarkKind, Search};
+use quorate_engine::campaign::{Mark, MarkKind, Search};
 use quorate_history::user_text::shell_path;
 
 use super::html::escaped;
@@ -77,7 +77,7 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
     }
     text += "<h2>Reached</h2><p>Bars grow by the same length each time a number is ten times as large.</p>";
     let marks = total.marks().filter(|(mark, _)| mark.kind != MarkKind::Pair);
-    bars(&mut text, &marks.map(|(mark, count)| (mark.to_string(), count)).collect());
+    bars(&mut text, &Mark::sum_as_shown(marks));
     text += "<h2>Faults that took effect</h2>";
     faults(&mut text, &total, report.failed());
     pace(&mut text, &report.pace);

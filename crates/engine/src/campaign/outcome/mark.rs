@@ -4,6 +4,7 @@
 //! file have a text as the key of each mark. Only this module knows how a key is made, and no two
 //! marks have the same.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use super::ANSWERED;
@@ -131,6 +132,17 @@ impl Mark<'_> {
             .filter_map(|&(kind, form)| Some(Mark { kind, name: form.name_in(key)? }));
         marks.next().unwrap_or(Mark { kind: MarkKind::Named, name: key })
     }
+
+    /// Counts by the words that a summary has for their marks. Two marks can have the same, as the
+    /// old and the new key of an assertion do.
+    pub fn sum_as_shown(counts: impl Iterator<Item = (Self, u64)>) -> BTreeMap<String, u64> {
+        let mut sums = BTreeMap::<String, u64>::new();
+        for (mark, count) in counts {
+            let sum = sums.entry(mark.to_string()).or_default();
+            *sum = sum.saturating_add(count);
+        }
+        sums
+    }
 }
 
 impl KeyForm {
@@ -168,6 +180,12 @@ mod tests {
                 assert_eq!(Mark::of_key(&key).to_string(), *name);
             }
         }
+    }
+
+    #[test]
+    fn marks_with_the_same_words_are_added_up() {
+        let counts = ["a/b succeeds", "named:a/b succeeds"].map(|key| (Mark::of_key(key), 1));
+        assert_eq!(Mark::sum_as_shown(counts.into_iter())["a/b succeeds"], 2);
     }
 
     #[test]

@@ -182,7 +182,7 @@ impl ScenarioReport {
         let Tally { reached, faults, .. } = &self.runs;
         // A subject may require a fault. But what a run declares is a mark, whatever its name.
         self.unreached.retain(|key| match reached.get(key) {
-            Some(count) => *count == 0,
+            Some(count) => *count == 0 && !is_superseded(key, &self.runs),
             None => !faults.contains_key(key),
         });
     }
@@ -192,18 +192,6 @@ impl ScenarioReport {
     #[must_use]
     pub fn unreached_names(&self) -> Vec<String> {
         self.unreached.iter().map(|key| Mark::of_key(key).to_string()).collect()
-    }
-
-    /// Up to release 0.5.0 the key of an assertion was its name, even one that looks like a mark of
-    /// ours. Only assertions are both declared by runs and required.
-    fn migrate_unreached_assertions(&mut self) {
-        for key in &mut self.unreached {
-            if self.runs.reached.get(key) == Some(&0) && Mark::of_key(key).kind != MarkKind::Named {
-                self.runs.reached.remove(key);
-                *key = MarkKind::Named.key_of(key);
-                self.runs.reached.insert(key.clone(), 0);
-            }
-        }
     }
 
     /// Whether many runs are empty, but the `planned` ones are too few for that to be judged.
@@ -223,6 +211,13 @@ impl ScenarioReport {
         runs.into_iter().flatten().map(|runs| u128::from(*runs) * 2).sum::<u128>()
             > self.runs.seeds.into()
     }
+}
+
+/// Up to release 0.5.0 the key of an assertion was its name, even one that looks like a mark of
+/// ours. Such a key of an older campaign gives way once a run has declared the present one.
+fn is_superseded(key: &str, runs: &Tally) -> bool {
+    Mark::of_key(key).kind != MarkKind::Named
+        && runs.reached.contains_key(&MarkKind::Named.key_of(key))
 }
 
 impl Report {
@@ -403,8 +398,7 @@ impl Report {
     /// The summary line of the JSON format.
     pub fn to_json(&self) -> Value {
         let total = self.total();
-        let reached = total.marks().filter(|(_, count)| *count > 0);
-        let reached = BTreeMap::from_iter(reached.map(|(mark, count)| (mark.to_string(), count)));
+        let reached = Mark::sum_as_shown(total.marks().filter(|(_, count)| *count > 0));
         let unreached =
             BTreeSet::from_iter(self.scenarios.iter().flat_map(ScenarioReport::unreached_names));
         json!({
@@ -514,9 +508,14 @@ mod tests {
 
     #[test]
     fn an_assertion_that_an_older_campaign_has_missed_can_still_be_reached() {
-        let mut report = declaring("POST /orders succeeds");
-        report.migrate_unreached_assertions();
-        report.add(&reaching(&MarkKind::Named.key_of("POST /orders succeeds"), 1));
-        assert!(report.unreached.is_empty());
+        let name = "POST /orders succeeds";
+        // A subject that fills in its marks itself goes on with the plain name.
+        for key in [&MarkKind::Named.key_of(name), name] {
+            let mut report = declaring(name);
+            report.add(&reaching(key, 0));
+            assert_eq!(report.unreached_names(), [name]);
+            report.add(&reaching(key, 1));
+            assert!(report.unreached.is_empty());
+        }
     }
 }

@@ -206,7 +206,6 @@ impl Record {
                 "its plan and its report have other scenarios".to_owned()
             }
             Ok(mut record) => {
-                record.report.scenarios.iter_mut().for_each(|it| it.migrate_unreached_assertions());
                 let directory = path.parent().unwrap_or(Path::new(""));
                 record.repros().for_each(|repro| *repro = directory.join(&repro));
                 return Ok(record);

@@ -5,12 +5,7 @@ use quorate_engine::Nanos;
 use quorate_engine::quantity::Within;
 use serde::Deserialize;
 
-use crate::plan::{ScheduledAction, StepNodes};
-
-/// The kinds of faults that are carried out as actions.
-pub(super) const RESET: &str = "reset";
-pub(super) const RESTART: &str = "restart";
-pub(super) const KILL: &str = "kill";
+use crate::plan::{KILL, RESET, RESTART, ScheduledAction, StepNodes};
 
 impl ScheduledAction {
     /// Whether it carries out a fault. Its name then begins with the kind, as in `kill main in db`.

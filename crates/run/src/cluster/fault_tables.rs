@@ -9,7 +9,7 @@ use quorate_engine::nemesis::{
 use quorate_engine::quantity::Within;
 use serde::Deserialize;
 
-use super::disruptions::{KILL, RESET, RESTART};
+use crate::plan::{KILL, RESET, RESTART};
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

@@ -5,10 +5,9 @@ use quorate_engine::{Fault, NodeId, NoiseSeed, ScheduledFault, Seed, Stream};
 use quorate_linux::machine_settings::Stall;
 
 use super::description::Description;
-use super::disruptions::{KILL, RESET, RESTART};
 use super::fault_tables::FaultTables;
-use crate::plan::NodePlan;
 use crate::plan::containers::ServicePlan;
+use crate::plan::{KILL, NodePlan, RESET, RESTART};
 
 /// The faults that name the nodes whose links they strike.
 pub(crate) const LINK_FAULTS: [&str; 3] = ["partition", "one_way", "slow_link"];

@@ -8,9 +8,9 @@ use quorate_engine::quantity::{Choices, Within};
 use quorate_linux::machine_settings::Moment;
 
 use super::description::Description;
-use super::disruptions::{ActionSpec, KILL, RESET, RESTART};
+use super::disruptions::ActionSpec;
 use super::fault_tables::{ActionFaults, FaultTables};
-use crate::plan::NodePlan;
+use crate::plan::{KILL, NodePlan, RESET, RESTART, name_in_group};
 use crate::plan::{OUTPUT, output_pattern};
 
 impl Description {
@@ -71,9 +71,7 @@ impl Description {
             for faults in group.faults.iter().flat_map(FaultTables::of_actions) {
                 let actions = self.actions_for(faults, &nodes, |node| node.group == group.name);
                 let group = group.name.as_deref().unwrap_or_default();
-                all.extend(
-                    actions.into_iter().map(|(name, it)| (format!("{name} in {group}"), it)),
-                );
+                all.extend(actions.into_iter().map(|(name, it)| (name_in_group(&name, group), it)));
             }
         }
         all

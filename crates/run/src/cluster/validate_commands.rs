@@ -9,6 +9,14 @@ use super::description::Description;
 use super::validate::{Checked, require};
 use crate::plan::placeholders::{NAMES, is_name};
 
+/// What a text with placeholders becomes.
+#[derive(Clone, Copy)]
+pub(super) enum TextKind {
+    Command,
+    /// The value of a variable, which no shell reads.
+    Variable,
+}
+
 impl Description {
     pub(super) fn check_commands(&self) -> Checked {
         for (name, values) in &self.vary {
@@ -38,14 +46,14 @@ impl Description {
                 )?;
             }
         }
-        for (path, text) in self.texts() {
+        for (path, text, kind) in self.texts() {
             require(
                 !text.contains('\0'),
                 &path,
                 "a command cannot hold a zero byte",
                 "take it out",
             )?;
-            check_characters(&path, text)?;
+            check_characters(&path, text, kind)?;
         }
         self.check_placeholders().map(drop)
     }
@@ -62,7 +70,18 @@ impl Description {
     }
 
     /// All texts with placeholders, each with its path.
-    pub(super) fn texts(&self) -> Vec<(String, &String)> {
+    pub(super) fn texts(&self) -> Vec<(String, &String, TextKind)> {
+        let commands = self.texts_of_commands().into_iter();
+        let mut all = Vec::from_iter(commands.map(|(path, text)| (path, text, TextKind::Command)));
+        for (table, environment) in self.environments() {
+            for (name, value) in environment {
+                all.push((format!("{table}.environment.{name}"), value, TextKind::Variable));
+            }
+        }
+        all
+    }
+
+    fn texts_of_commands(&self) -> Vec<(String, &String)> {
         let mut all = Vec::new();
         for (name, values) in &self.vary {
             all.extend(values.iter().map(|value| (format!("vary.{name}"), value)));
@@ -98,24 +117,17 @@ impl Description {
             }
         }
         all.extend(texts.into_iter().filter_map(|(path, text)| Some((path, text?))));
-        for (table, environment) in self.environments() {
-            let path = |name| format!("{table}.environment.{name}");
-            all.extend(environment.iter().map(|(name, value)| (path(name), value)));
-        }
         all
     }
 }
 
-/// Whether the text at a path is the value of a variable, which no shell reads.
-pub(super) fn is_of_variable(path: &str) -> bool {
-    path.contains(".environment.")
-}
-
 /// Refuses characters that would make a command differ from what its reader sees.
-fn check_characters(path: &str, text: &str) -> Checked {
-    let (found, how) = match is_of_variable(path) {
-        true => (Lookalike::unseen_in(text), "set the variable in the command, in straight quotes"),
-        false => (Lookalike::as_syntax(text), "put it in straight quotes"),
+fn check_characters(path: &str, text: &str, kind: TextKind) -> Checked {
+    let (found, how) = match kind {
+        TextKind::Variable => {
+            (Lookalike::unseen_in(text), "set the variable in the command, in straight quotes")
+        }
+        TextKind::Command => (Lookalike::as_syntax(text), "put it in straight quotes"),
     };
     let Some(found) = found else { return Ok(()) };
     let what = format!("this string has {}, which a program treats as a letter", found.name());

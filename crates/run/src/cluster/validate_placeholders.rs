@@ -10,7 +10,7 @@ use quorate_history::closest;
 
 use super::description::Description;
 use super::validate::require_known;
-use super::validate_commands::is_of_variable;
+use super::validate_commands::TextKind;
 use crate::plan::Machine;
 use crate::plan::placeholders::{Braces, LITERAL_PREFIX, NAMES, Values, is_name, is_variable_in};
 
@@ -43,7 +43,7 @@ impl Description {
             expands_variables: true,
         };
         let mut warnings = Vec::new();
-        for (path, text) in self.texts() {
+        for (path, text, kind) in self.texts() {
             if let Err(name) = values.expand(text) {
                 let what = format!("the placeholder '{name}' is part of its own value");
                 misfit::<()>(&format!("vary.{name}"), what, "take it out")?;
@@ -52,7 +52,7 @@ impl Description {
                 let doubt = match values.knows(braces.inside) {
                     true => self.doubt_about_known(braces).or_else(|| doubt_about_owner(braces)),
                     false if values.literal(braces.inside).is_some() => None,
-                    false => self.check_unknown(&path, braces, values)?,
+                    false => self.check_unknown(&path, kind, braces, values)?,
                 };
                 let warning =
                     doubt.and_then(|[what, remedy]| misfit::<()>(&path, what, remedy).err());
@@ -84,6 +84,7 @@ impl Description {
     fn check_unknown(
         &self,
         path: &str,
+        kind: TextKind,
         braces: Braces<'_>,
         values: Values<'_>,
     ) -> Result<Option<[String; 2]>, Misfit> {
@@ -91,8 +92,10 @@ impl Description {
         // Git, Ruby and Perl have these before braces of their own.
         let is_foreign =
             braces.is_the_commands() || braces.before().ends_with(['@', '^', '#', '\\']);
-        let quoting =
-            if is_of_variable(path) { Quoting::Text } else { quoting_after(braces.before()) };
+        let quoting = match kind {
+            TextKind::Command => quoting_after(braces.before()),
+            TextKind::Variable => Quoting::Text,
+        };
         if is_foreign || braces.is_doubled() || quoting == Quoting::Comment {
             return Ok(None);
         }

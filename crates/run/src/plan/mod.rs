@@ -37,6 +37,11 @@ use self::images::ImageRef;
 pub(crate) use self::project_folder::Project;
 use crate::workloads::maelstrom::{ClientWorkload, Workload};
 
+/// The kinds of faults that are carried out as actions.
+pub(crate) const RESET: &str = "reset";
+pub(crate) const RESTART: &str = "restart";
+pub(crate) const KILL: &str = "kill";
+
 /// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
 pub(crate) const KERNEL_REVISION: u32 = 3;
 
@@ -618,10 +623,27 @@ impl ScheduledAction {
         }
     }
 
-    /// Such as `reset of db`. A group's own action is named after it, as a single node is too.
+    /// Such as `reset of db`. A group's own fault is named after it, as a single node is too.
     pub(crate) fn title(&self, node: &str) -> String {
-        let name = self.name.strip_suffix(&format!(" in {node}")).unwrap_or(&self.name);
-        format!("{name} of {node}")
+        let fault = self.steps.first().and_then(ActionStep::fault_name);
+        let own = fault.filter(|fault| self.name == name_in_group(fault, node));
+        format!("{} of {node}", own.as_ref().unwrap_or(&self.name))
+    }
+}
+
+/// The name of the action by which a group's own table of faults strikes it.
+pub(crate) fn name_in_group(fault: &str, group: &str) -> String {
+    format!("{fault} in {group}")
+}
+
+impl ActionStep {
+    /// The name of the fault that has such a step.
+    fn fault_name(&self) -> Option<String> {
+        match &self.kills {
+            Some(kill) => Some(format!("{KILL} {}", kill.program)),
+            None if self.resets => Some(RESET.to_owned()),
+            None => self.down.map(|_| RESTART.to_owned()),
+        }
     }
 }
 

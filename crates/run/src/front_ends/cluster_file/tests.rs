@@ -181,6 +181,17 @@ fn restarts_resets_and_kills_have_tables_in_a_cluster_and_in_a_group() {
 }
 
 #[test]
+fn a_name_of_the_user_is_not_taken_for_words_of_ours() {
+    let text = "[group.db]|command = 'x'|[faults]|[actions.'log in db']|count = 1|command = 'y'";
+    let cluster = read(text).unwrap();
+    let action = (0..20).find_map(|seed| cluster.plan(Seed(seed)).actions.pop()).unwrap();
+    assert_eq!(action.title("db"), "log in db of db");
+
+    let error = read("[group.environment]|command = 'x \u{2013}port'").unwrap_err();
+    assert!(error.what.contains("treats as a letter"), "{error}");
+}
+
+#[test]
 fn a_trigger_point_is_described_by_what_the_node_does() {
     for (on, event) in [
         ("write", "writes to a file"),

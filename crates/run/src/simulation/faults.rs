@@ -107,9 +107,11 @@ impl Faults {
         is_for_it: impl Fn(&PendingTrigger) -> bool,
     ) -> RunResult {
         let plan = cx.plan;
-        let is_awaited =
-            self.waiting.iter().any(&is_for_it) && !cx.is_quiet() && !self.spared.contains(&node);
-        let Some(own) = plan.nodes.get(node.index()).filter(|_| is_awaited) else { return Ok(()) };
+        // No fault waits for a client, so its many lines need not be matched.
+        let Some(own) = plan.nodes.get(node.index()) else { return Ok(()) };
+        if !self.waiting.iter().any(&is_for_it) || cx.is_quiet() || self.spared.contains(&node) {
+            return Ok(());
+        }
         let is_due = |waiting: &mut PendingTrigger| {
             let counts = is_for_it(waiting)
                 && !own.is_spared(plan.world.faults[waiting.number].fault.kind());

@@ -123,8 +123,10 @@ impl Cluster {
             let seed = Seed(seeds.next_u64() >> 16);
             let has_passed = known.and(sample).verdict() == Verdict::Flaky;
             let may_share_start = has_passed && sample.runs % NEW_START_ONE_IN != 0;
-            let plan = match start.as_ref().filter(|_| may_share_start) {
-                Some(start) => interleaving::fork(start, Nanos::ZERO, seed, &planner.profile(self)),
+            let plan = match start.as_ref().filter(|_| may_share_start).zip(planner) {
+                Some((start, planner)) => {
+                    interleaving::fork(start, Nanos::ZERO, seed, &planner.profile(self))
+                }
                 None => start.insert(self.plan(seed)).clone(),
             };
             let Ok(outcome) = Arc::new(plan).run(RunFor::QuickVerdict) else { break };
@@ -145,7 +147,8 @@ impl Cluster {
     #[doc(hidden)]
     #[must_use]
     pub fn has_no_tests(&self) -> bool {
-        let mut plan = TestPlanner::of(self).plain_plan(self, Seed(0));
+        let Some(planner) = TestPlanner::of(self) else { return false };
+        let mut plan = planner.plain_plan(self, Seed(0));
         plan.threads.preemption = None;
         let outcome = Arc::new(plan).run(RunFor::Verdict);
         outcome.is_ok_and(|it| it.failure.is_none() && it.empty == Some(NO_CHECK))

@@ -44,8 +44,8 @@ impl TestPlanner {
         TestPlanner { test, profile: Mutex::default() }
     }
 
-    pub(super) fn of(cluster: &Cluster) -> &TestPlanner {
-        (&*cluster.planner as &dyn Any).downcast_ref().expect("the cluster is that of a test")
+    pub(super) fn of(cluster: &Cluster) -> Option<&TestPlanner> {
+        (&*cluster.planner as &dyn Any).downcast_ref()
     }
 
     /// A plan that needs no earlier runs.

@@ -317,10 +317,8 @@ impl Plan {
 
     /// The last stalls and the unusual paces of clients in words, each with its time.
     fn stalls_and_pauses(&self) -> Vec<(WorldTime, String)> {
-        let (earlier, last) = self
-            .threads
-            .stalls
-            .split_at(self.threads.stalls.len().saturating_sub(MAX_LISTED_STALLS));
+        let stalls = &self.threads.stalls;
+        let (earlier, last) = stalls.split_at(stalls.len().saturating_sub(MAX_LISTED_STALLS));
         let mut entries =
             Vec::from_iter(last.iter().map(|it| (it.from, it.describe(&self.name_of(it.node)))));
         entries.extend(

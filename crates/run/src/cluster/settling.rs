@@ -23,9 +23,8 @@ impl Cluster {
     /// gives a whole run.
     pub(crate) fn draw_settling(&self, plan: &mut Plan) {
         // If the file names the time, no check comes early.
-        plan.settling.may_be_skipped = !plan.needs_whole_run()
-            && self.description.settle.is_none()
-            && !self.is_drawn_to_settle(plan);
+        plan.settling.may_be_skipped =
+            self.description.settle.is_none() && !self.is_drawn_to_settle(plan);
     }
 
     /// Decides about the future of a fork, once that has its length.

@@ -99,6 +99,8 @@ impl FailureNames {
             self.exact.extend(names_of_command(program).map(str::to_owned));
         }
         let status = code.or(signal_name).or(signal.map(|number| format!("signal {number}")));
+        // This goes by the signature, which is the same for a program that is really called `node`.
+        // Repro files and users' settings hold the resulting names.
         let who = program.strip_suffix("/node").unwrap_or(program);
         let who = Some(who).filter(|_| !UNNAMED_PROGRAMS.contains(&program));
         // The last line before a crash is just any line.

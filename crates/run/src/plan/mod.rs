@@ -116,7 +116,7 @@ pub(crate) struct Settling {
 /// What the user adds to the verdict, and takes from it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Criteria {
-    /// The command that runs there after the clients have ended, and has to succeed.
+    /// The command that runs on the machine of `setup` after the clients have ended, and has to succeed.
     pub(crate) check: Option<String>,
     /// A regular expression for the lines of output that fail the run.
     pub(crate) fails_on: Option<String>,
@@ -570,11 +570,6 @@ impl Plan {
 
     pub(crate) fn container_of(&self, node: NodeId) -> Option<&ContainerPlan> {
         self.nodes.get(node.index()).map_or(&self.clients.container, |it| &it.container).as_ref()
-    }
-
-    /// Figures are those of whole runs, so such a run shares no past and skips no settling.
-    pub(crate) fn needs_whole_run(&self) -> bool {
-        self.front_end.figures().is_some()
     }
 
     /// Where `setup` and `check` run.

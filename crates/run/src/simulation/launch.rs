@@ -33,15 +33,17 @@ pub(super) type SharedTurns = Rc<RefCell<EndlessTurns>>;
 /// Runs a plan. The error says why it cannot be run.
 pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
     let plan = Arc::clone(plan);
+    // Figures are those of whole runs, so such runs have no past in common.
+    let may_share_past = plan.front_end.figures().is_none();
     let result = match mode {
-        RunMode::FromCheckpoint { common } if !plan.needs_whole_run() => {
+        RunMode::FromCheckpoint { common } if may_share_past => {
             with_checkpoints(move |checkpoints| {
                 attempts_with(checkpoints, &plan, |checkpoints, turns| {
                     from_checkpoint(&plan, common.clone(), checkpoints, turns)
                 })
             })
         }
-        RunMode::Candidate { best, last_stage } if !plan.needs_whole_run() => {
+        RunMode::Candidate { best, last_stage } if may_share_past => {
             with_checkpoints(move |checkpoints| {
                 checkpoints.keep_only_for([&best, &plan]);
                 attempts_with(checkpoints, &plan, |checkpoints, turns| {
@@ -52,7 +54,7 @@ pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
         RunMode::FromCheckpoint { .. } | RunMode::Candidate { .. } => {
             on_own_thread(move || from_start(&plan, false, None))
         }
-        RunMode::Traced { checkpoint_times } if !plan.needs_whole_run() => {
+        RunMode::Traced { checkpoint_times } if may_share_past => {
             with_checkpoints(move |checkpoints| traced(&plan, &checkpoint_times, checkpoints))
         }
         RunMode::Traced { .. } => on_own_thread(move || from_start(&plan, true, None)),

@@ -224,31 +224,20 @@ impl<'a> Simulation<'a> {
     }
 
     fn dispatcher(&mut self) -> Dispatcher<'_> {
-        let State {
-            rules,
-            kernel,
-            phase,
-            quiet_until,
-            agenda,
-            jobs,
-            history,
-            checks,
-            parts,
-            phases,
-        } = &mut self.state;
+        let state = &mut self.state;
         let cx = Context {
             plan: self.plan,
-            rules,
+            rules: &state.rules,
             supervisor: &mut self.supervisor,
-            kernel,
-            phase,
-            quiet_until,
-            agenda,
-            jobs,
-            history,
-            checks,
+            kernel: &mut state.kernel,
+            phase: &mut state.phase,
+            quiet_until: &mut state.quiet_until,
+            agenda: &mut state.agenda,
+            jobs: &mut state.jobs,
+            history: &mut state.history,
+            checks: &mut state.checks,
         };
-        Dispatcher { cx, parts, phases }
+        Dispatcher { cx, parts: &mut state.parts, phases: &mut state.phases }
     }
 }
 

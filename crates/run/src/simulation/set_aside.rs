@@ -27,23 +27,20 @@ pub(super) fn count(plan: &Plan, marks: &mut Marks, failure: &ClassifiedFailure)
 }
 
 impl Context<'_> {
+    fn known_failures_so_far(&self) -> usize {
+        let names = self.plan.criteria.known_failures.iter();
+        names.filter(|name| self.checks.marks[&MarkKind::KnownFailure.key_of(name)] > 0).count()
+    }
+
     /// Ends the run, unless the failure is a known one.
     pub(crate) fn fail_unless_known(&mut self, exit: EarlyExit) -> RunResult {
         let Ok(Some(failure)) = exit.clone().into_failure() else { return Err(exit) };
-        let occurred = |marks: &Marks| {
-            self.plan
-                .criteria
-                .known_failures
-                .iter()
-                .filter(|name| marks[&MarkKind::KnownFailure.key_of(name)] > 0)
-                .count()
-        };
-        let before = occurred(&self.checks.marks);
+        let before = self.known_failures_so_far();
         if !count(self.plan, &mut self.checks.marks, &failure) {
             return Err(exit);
         }
         // An assertion may be false a million times.
-        if occurred(&self.checks.marks) > before {
+        if self.known_failures_so_far() > before {
             self.note(|| format!("a known failure is set aside: {}", failure.failure.headline()));
         }
         Ok(())

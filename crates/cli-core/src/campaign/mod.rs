@@ -10,6 +10,7 @@ pub mod lcov;
 mod live_reporting;
 mod merge;
 mod pooling;
+mod report_file;
 mod reporter;
 mod searches;
 mod shared_directory;

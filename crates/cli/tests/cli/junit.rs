@@ -38,3 +38,13 @@ fn a_campaign_that_cannot_begin_is_an_error() {
         assert_report(&Workdir::new(), command, 2, &[r#"errors="1""#, "missing"]);
     }
 }
+
+#[test]
+fn a_report_does_not_replace_the_input() {
+    for (command, file) in [("sim --junit", "own.toml"), ("run --junit", "compose.yaml")] {
+        let folder = Workdir::with(file, "# the user's work");
+        let run = folder.run(&format!("{command} {file} {file}")).expect_refusal();
+        assert!(run.stderr.contains("would overwrite"), "{run}");
+        assert_eq!(folder.read(file), "# the user's work");
+    }
+}

@@ -145,7 +145,8 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         let what = format!("{} was taken out of an archive", path.display());
         return Err(Error::with_remedy(what, "name the archive itself"));
     }
-    let is_missing = args.run.seed.is_none() && !path.exists();
+    // With a seed, a bare word may be the name of a built-in scenario.
+    let is_missing = (args.run.seed.is_none() || path.extension().is_some()) && !path.exists();
     let flag = args.flag_for_programs().filter(|_| !is_missing);
     if runs_programs(path)? {
         args.mistake.refuse()?;

@@ -87,11 +87,7 @@ impl Error {
             "a boolean" => "true or false, without quotes",
             "f32" | "f64" => "a number",
             "a string" | "path string" => "a string in quotes",
-            "a sequence" => {
-                let remedy =
-                    "give a list in [brackets], or tables with headers in [[double brackets]]";
-                return Error::new(what, remedy).with_plain_remedy("give a list");
-            }
+            "a sequence" => "a list in [brackets]",
             other => other,
         };
         Error::new(what, format!("give {expected}"))
@@ -249,6 +245,19 @@ impl Value {
         }
     }
 
+    /// Only the type of a list's items knows their forms, so the value is offered to it as one.
+    fn refuse_as_list<'de>(self, visitor: impl Visitor<'de>) -> Error {
+        let mut error = self.is_not(&visitor);
+        if matches!(self.kind, Kind::Table(_)) {
+            error.0.remedy += ", or tables with headers in [[double brackets]]";
+            return error.with_plain_remedy("give a list");
+        }
+        if let Err(item) = visitor.visit_seq(Items(vec![self].into_iter())) {
+            error.0.remedy += &format!("; for each item, {}", item.without_toml().0.remedy);
+        }
+        error
+    }
+
     fn is_not(&self, expected: &dyn Expected) -> Error {
         let found = match &self.kind {
             Kind::Boolean(value) => Unexpected::Bool(*value),
@@ -307,7 +316,7 @@ impl<'de> de::Deserializer<'de> for Value {
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self.kind {
             Kind::List(values) => visitor.visit_seq(Items(values.into_iter())),
-            _ => Err(self.is_not(&visitor)),
+            _ => Err(self.refuse_as_list(visitor)),
         }
     }
 

@@ -59,7 +59,7 @@ pub trait Quantity: Copy + Ord {
 }
 
 impl Quantity for Nanos {
-    const HOW: &'static str = "a duration in ns, us, ms, s, min or h, like 150ms";
+    const HOW: &'static str = "a duration in ns, us, ms, s, min or h, like \"150ms\"";
     const RANGE: &'static str = "100ms..2s";
 
     /// A microsecond, so that people can read the drawn values.
@@ -80,7 +80,7 @@ impl Quantity for Nanos {
 }
 
 impl Quantity for Ppm {
-    const HOW: &'static str = "a share in % or ppm, at most 100%, like 1.5% or 200ppm";
+    const HOW: &'static str = "a share in % or ppm, at most 100%, like \"1.5%\" or \"200ppm\"";
     const RANGE: &'static str = "1%..5%";
 
     fn read(text: &str) -> Option<Ppm> {
@@ -97,7 +97,7 @@ impl Quantity for Ppm {
 }
 
 impl Quantity for Bytes {
-    const HOW: &'static str = "a size in B, KiB, MiB or GiB, like 64KiB";
+    const HOW: &'static str = "a size in B, KiB, MiB or GiB, like \"64KiB\"";
     const RANGE: &'static str = "4KiB..1MiB";
 
     fn read(text: &str) -> Option<Bytes> {

@@ -30,7 +30,6 @@ fn a_fault_of_a_cluster_needs_no_field() {
     let folder = require!(folder_with(&text));
     let run = folder.run("run cluster.toml --from 1 --seeds 3").expect_code(0);
     assert!(run.stdout.contains("power_loss "), "{run}");
-    assert!(run.stderr.contains("this noise changes no packet"), "{run}");
 }
 
 fn answer(file: &str, text: &str, mistake: &str) -> String {
@@ -51,6 +50,7 @@ fn a_wrong_value_is_answered_with_all_the_forms_of_its_field_and_no_other() {
         "swarm.intensity = 0.5",
         "clients.workload = ['kafka']",
         "user = 0",
+        "known_failures = 3",
     ];
     let of_compose = [
         "x-quorate: {faults: {pause: {lasts: long}}}",

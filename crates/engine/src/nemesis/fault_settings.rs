@@ -73,7 +73,7 @@ kinds! {
     one_way, OneWay: OneWaySpec;
     /// Slows down one direction of one link.
     slow_link, SlowLink: SlowLinkSpec;
-    /// Degrades the whole network for a while. Set at least one of its shares, or `delay`.
+    /// Degrades the whole network for a while.
     noise, Noise: NoiseSpec;
     /// Sets a node's clock forward or back.
     clock_jump, ClockJump: ClockJumpSpec;
@@ -425,8 +425,8 @@ pub struct InterceptSpec {
 
 /// `[faults.noise]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema), schemars(!from))]
+#[serde(deny_unknown_fields, from = "NoiseTable")]
 #[non_exhaustive]
 pub struct NoiseSpec {
     /// How many of these faults a run has.
@@ -441,7 +441,7 @@ pub struct NoiseSpec {
     pub lasts: Within<Nanos>,
     /// The share of messages that are lost, on top of `network.loss`.
     ///
-    /// Default: `"0%"`.
+    /// Default: none if the noise has another effect, and otherwise 5 to 20 %.
     #[serde(default = "never")]
     pub loss: Within<Ppm>,
     /// The share of messages that arrive twice, on top of `network.duplicate`.
@@ -464,6 +464,41 @@ pub struct NoiseSpec {
     /// Default: `"0s"`.
     #[serde(default = "no_time")]
     pub delay: Within<Nanos>,
+}
+
+/// A [`NoiseSpec`] as it is written, since the default of `loss` depends on the other fields.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NoiseTable {
+    count: Option<Within<u32>>,
+    lasts: Option<Within<Nanos>>,
+    loss: Option<Within<Ppm>>,
+    duplicate: Option<Within<Ppm>>,
+    reorder: Option<Within<Ppm>>,
+    replay: Option<Within<Ppm>>,
+    delay: Option<Within<Nanos>>,
+}
+
+impl From<NoiseTable> for NoiseSpec {
+    fn from(table: NoiseTable) -> NoiseSpec {
+        /// Enough to cause retries in each run, and at most what the default mixture has.
+        const USUAL_LOSS: Within<Ppm> = Within::new(Ppm(50_000), Ppm(200_000));
+
+        let duplicate = table.duplicate.unwrap_or_else(never);
+        let reorder = table.reorder.unwrap_or_else(never);
+        let replay = table.replay.unwrap_or_else(never);
+        let delay = table.delay.unwrap_or_else(no_time);
+        let has_effect = [duplicate, reorder, replay] != [never(); 3] || delay != no_time();
+        NoiseSpec {
+            count: table.count.unwrap_or_else(few),
+            lasts: table.lasts.unwrap_or_else(usual_duration),
+            loss: table.loss.unwrap_or(if has_effect { never() } else { USUAL_LOSS }),
+            duplicate,
+            reorder,
+            replay,
+            delay,
+        }
+    }
 }
 
 fn never() -> Within<Ppm> {

@@ -93,3 +93,13 @@ fn connections_lose_nothing_by_chance() {
         }
     }
 }
+
+#[test]
+fn noise_loses_messages_unless_it_is_told_what_to_do() {
+    for (table, loses) in
+        [("", true), ("count = 2", true), ("delay = '1ms'", false), ("loss = '0%'", false)]
+    {
+        let noise: NoiseSpec = crate::document::read("noise.toml", table).expect(table);
+        assert_eq!(noise.loss.most.0 > 0, loses, "{table}");
+    }
+}

@@ -38,8 +38,7 @@ pub(crate) struct FaultTables {
     /// Slows down one direction of one link, so that messages arrive when they are out of date. It
     /// needs at least two nodes.
     slow_link: Option<SlowLinkSpec>,
-    /// Degrades the whole network for a while. This tests timeouts and retries. Set at least one of
-    /// its shares, or `delay`.
+    /// Degrades the whole network for a while. This tests timeouts and retries.
     noise: Option<NoiseSpec>,
     /// Resets all connections of a node. This tests reconnection, and retries of requests that may
     /// already have taken effect.

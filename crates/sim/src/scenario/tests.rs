@@ -38,12 +38,12 @@ fn an_error_names_file_line_column_and_remedy() {
         (
             "about = ''\n[phases]\nfault_time = '8x'",
             "dir/x.toml:3:14: '8x' is not what belongs here; write a duration in ns, us, ms, s, \
-             min or h, like 150ms",
+             min or h, like \"150ms\"",
         ),
         (
             "about = ''\n[phases]\nfault_time = 8",
             "dir/x.toml:3:14: 8 is not what belongs here; write a duration in ns, us, ms, s, min \
-             or h, like 150ms",
+             or h, like \"150ms\"",
         ),
         (
             "about = ''\n[cluster]\n  members = [3, 0]",

@@ -12,7 +12,7 @@ use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path};
 
-use super::report_file::refuse_input;
+use super::report_file::JUNIT;
 use crate::exit_codes::{Exit, shortcomings};
 use crate::flag_value_parsers::plural;
 
@@ -25,7 +25,7 @@ pub fn recording_errors(
     name: &str,
     command: impl FnOnce() -> Result<Exit, Error>,
 ) -> Result<Exit, Error> {
-    file.map(|file| refuse_input("--junit", file)).transpose()?;
+    JUNIT.refuse_input(file)?;
     // A wrong path shows at once, and a job that is killed leaves no earlier result behind.
     write(file, &[Suite::of_error(name, NOT_ENDED)])?;
     command()

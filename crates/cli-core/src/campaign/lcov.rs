@@ -8,7 +8,6 @@ use quorate_engine::files;
 use quorate_history::Error;
 
 use super::coverage::{Covered, Share};
-use super::report_file::refuse_input;
 use crate::output::Output;
 
 /// A count is 1 for all that was reached, since runs do not count how often.
@@ -25,7 +24,6 @@ pub fn local_path(file: &SourceFile) -> &str {
 
 /// Empties the file. So a wrong path shows at once, and a killed job leaves no earlier result behind.
 pub(super) fn clear(path: &Path) -> Result<(), Error> {
-    refuse_input("--lcov", path)?;
     files::write(path, b"").map_err(|error| Error::unwritable(path, &error))
 }
 

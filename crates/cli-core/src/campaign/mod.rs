@@ -242,6 +242,7 @@ pub fn run_with<S: Subject + 'static>(
         let suites = reporter.map_or_else(|| junit::suites(report), |it| it.junit_suites(report));
         junit::write_results(args.junit.as_deref(), suites, report.ended, merged_by.is_some())
     };
+    report_file::LCOV.refuse_input(lcov_file)?;
     if !args.merge.is_empty() {
         let launch = args.launch.as_deref();
         if let Some(max_idle) = args.wait {

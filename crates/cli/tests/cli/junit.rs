@@ -41,9 +41,13 @@ fn a_campaign_that_cannot_begin_is_an_error() {
 
 #[test]
 fn a_report_does_not_replace_the_input() {
-    for (command, file) in [("sim --junit", "own.toml"), ("run --junit", "compose.yaml")] {
+    for (command, file) in [
+        ("sim --junit own.toml", "own.toml"),
+        ("test --junit own.py -- true", "own.py"),
+        ("run --merge out --lcov compose.yaml", "compose.yaml"),
+    ] {
         let folder = Workdir::with(file, "# the user's work");
-        let run = folder.run(&format!("{command} {file} {file}")).expect_refusal();
+        let run = folder.run(command).expect_refusal();
         assert!(run.stderr.contains("would overwrite"), "{run}");
         assert_eq!(folder.read(file), "# the user's work");
     }

@@ -32,6 +32,13 @@ fn a_fault_of_a_cluster_needs_no_field() {
     assert!(run.stdout.contains("power_loss "), "{run}");
 }
 
+#[test]
+fn noise_that_is_told_to_do_nothing_gets_a_warning() {
+    let text = format!("check = 'true'\n{NODES}[faults.noise]\nloss = '0%'");
+    let run = require!(folder_with(&text)).run("run cluster.toml --seed 1").expect_code(0);
+    assert!(run.stderr.contains("this noise changes no packet"), "{run}");
+}
+
 fn answer(file: &str, text: &str, mistake: &str) -> String {
     let run = Workdir::with(file, text).run(&format!("run {file}")).expect_refusal();
     format!("{mistake}\n{}", run.stderr)

@@ -95,7 +95,7 @@ fn connections_lose_nothing_by_chance() {
 }
 
 #[test]
-fn noise_loses_messages_unless_it_is_told_what_to_do() {
+fn noise_without_another_effect_loses_messages_by_default() {
     for (table, loses) in
         [("", true), ("count = 2", true), ("delay = '1ms'", false), ("loss = '0%'", false)]
     {

@@ -1,7 +1,7 @@
 //! Finds what is valid in a description, but probably not meant.
 
 use quorate_engine::document::Misfit;
-use quorate_engine::nemesis::FaultKind;
+use quorate_engine::nemesis::{FaultKind, NoiseSpec};
 
 use super::description::Description;
 use super::fault_tables::FaultTables;
@@ -30,6 +30,19 @@ impl Description {
             );
             warnings.extend(strikes.err());
         }
+        let noise = self.faults.as_ref().and_then(|faults| faults.of_engine().noise);
+        let strikes = require(
+            noise.as_ref().is_none_or(has_effect),
+            "faults.noise",
+            "this noise changes no packet",
+            "set `loss`, `duplicate`, `reorder`, `replay` or `delay`",
+        );
+        warnings.extend(strikes.err());
         warnings
     }
+}
+
+fn has_effect(noise: &NoiseSpec) -> bool {
+    let shares = [noise.loss, noise.duplicate, noise.reorder, noise.replay];
+    shares.iter().any(|share| share.most.0 > 0) || noise.delay.most.as_nanos() > 0
 }

@@ -47,7 +47,7 @@ exceptions! {
     /// state.
     RenewalJudgedLocally,
     /// RefusalHasCause: a follower seems fit again, but has reported lost entries in this term, or
-    /// was silent, which a leader whose clock was set back remembers longer.
+    /// was silent, which a leader whose clock was set back remembers longer. Or a voter only lags.
     ChangeRefused,
     /// AsDocumented: the member's disk is busy, and the model does not count the bytes that wait for it.
     QueueMayBeFull,

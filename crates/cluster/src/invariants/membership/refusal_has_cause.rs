@@ -9,7 +9,7 @@ use quorate_member::{Error, PeerMessage, Timer};
 use quorate_oracle::consensus::quorum::Members;
 use quorate_oracle::consensus::{GroupId, slot_at};
 use quorate_oracle::follower_contacts::{Contact, Contacts};
-use quorate_raft::{ChangeError, LogIndex, Role};
+use quorate_raft::{ChangeError, Role};
 use quorate_spec::trace::Event;
 
 use crate::check_exceptions::Exception;
@@ -95,10 +95,9 @@ fn has_cause(
     };
     let excuse = |applies| run.shadow.exceptions.allow(Exception::ChangeRefused, applies);
     // A leader may weigh both silence and lag, in a learner as in a voter.
-    let any_is_unfit = |members: Members, needed: LogIndex| {
+    let any_is_unfit = |members: Members| {
         let config = member_settings::config(run.schedule, run.step.node, false, 0);
         any(members, &|it| !it.is_healthy(change.activity.now, config.health_interval_ns))
-            || any(members, &|it| it.is_far_behind(needed.0))
             || excuse(any(members, &|it| it.has_lost_entries || it.silent_at.is_some()))
     };
     match refusal {
@@ -113,9 +112,15 @@ fn has_cause(
         Error::LearnerNotReady => {
             let learners = in_force.group.learners;
             // A learner that leads to finish a change has not acknowledged its own log.
-            learners.contains(member) || any_is_unfit(learners, after.last_index)
+            learners.contains(member)
+                || any(learners, &|it| it.is_far_behind(after.last_index.0))
+                || any_is_unfit(learners)
         }
-        Error::Unhealthy => any_is_unfit(in_force.group.voters, after.commit),
+        Error::Unhealthy => {
+            let voters = in_force.group.voters;
+            // In a short log one entry is far, so a voter's lag may hide a refusal without a cause.
+            any_is_unfit(voters) || excuse(any(voters, &|it| it.is_far_behind(after.commit.0)))
+        }
         _ => true,
     }
 }

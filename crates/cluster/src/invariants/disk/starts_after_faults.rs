@@ -108,7 +108,9 @@ pub(crate) fn check_log_is_lost(
     disk: &MemDisk,
 ) -> Checked {
     let has_peer = has_permanent_peer(shadow, member);
-    let may_refuse = !has_peer || Wal::read(disk, directory(FileKind::Log)).is_err();
+    // With all its seals damaged, a log can read as a bare header, which has no vote.
+    let has_vote = Wal::read(disk, directory(FileKind::Log)).is_ok_and(|log| log.is_sealed());
+    let may_refuse = !has_peer || !has_vote;
     ensure(may_refuse, NAME, "refuses-readable-log", &[&member], || {
         format!("n{member} does not start, though it has a peer and knows its vote\n  {reason}")
     })

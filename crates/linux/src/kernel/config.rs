@@ -31,6 +31,9 @@ pub struct Config {
     /// Whether all machines have what a container engine provides: a name server, and the usual
     /// files of `/proc`, `/sys` and `/dev`.
     pub like_containers: bool,
+    /// Whether quorate decides what the host's kernel and processor otherwise would: addresses, the
+    /// frames of signals, and the answers of calls about memory.
+    pub hides_host: bool,
     pub user: User,
     /// How many processors each machine says that it has.
     pub processors: u32,
@@ -117,6 +120,7 @@ impl Config {
             computing_threads: Vec::new(),
             polling_takes_time: true,
             like_containers: true,
+            hides_host: true,
             user: User::default(),
             processors: 2,
             start_date: 1_700_000_000,

@@ -109,6 +109,7 @@ impl Cluster {
                 coverage: description.machines.coverage,
                 polling_takes_time: true,
                 like_containers: true,
+                hides_host: true,
                 start_date: start_of_year(description.machines.year),
                 spin_limit: description.spin_limit,
                 start_timeout: description.start_timeout,

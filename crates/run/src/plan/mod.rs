@@ -222,6 +222,10 @@ pub(crate) struct Machines {
     /// `/proc`, `/sys` and `/dev`. Those of older plans have not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) like_containers: bool,
+    /// Whether quorate decides addresses, the frames of signals, and the answers of calls about
+    /// memory. Up to 0.5.0 the host did.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) hides_host: bool,
     /// In seconds since 1970.
     pub(crate) start_date: u64,
     #[serde(rename = "spin_limit_ns")]

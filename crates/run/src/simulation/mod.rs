@@ -283,6 +283,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         computing_threads: plan.threads.computing.clone(),
         polling_takes_time: plan.machines.polling_takes_time,
         like_containers: plan.machines.like_containers,
+        hides_host: plan.machines.hides_host,
         processors: plan.machines.processors,
         start_date: plan.machines.start_date,
         has_hooks: plan.machines.hooks,

@@ -1,4 +1,4 @@
-//! Compiles this crate again, as the two shared libraries that it embeds.
+//! Compiles this crate again, as the shared libraries that it embeds.
 //!
 //! A library is a part of each run that loads it. So its flags are fixed: a failure that a debug
 //! build has found has to replay in a release build.
@@ -23,20 +23,26 @@ fn main() {
     if variable("CARGO_CFG_TARGET_OS") != "linux" || variable("CARGO_CFG_TARGET_ARCH") != "x86_64" {
         return;
     }
-    build(&["--crate-name=quorate_hooks", "--cfg=without_coverage"]);
-    build(&["--crate-name=quorate_coverage"]);
+    build_both("current", &[]);
+    build_both("without_carrier", &["--cfg=without_carrier"]);
+}
+
+fn build_both(folder: &str, options: &[&str]) {
+    let folder = format!("{}/{folder}", variable("OUT_DIR"));
+    build(&folder, &[options, &["--crate-name=quorate_hooks", "--cfg=without_coverage"]].concat());
+    build(&folder, &[options, &["--crate-name=quorate_coverage"]].concat());
 }
 
 fn variable(name: &str) -> String {
     env::var(name).expect("cargo sets it")
 }
 
-fn build(options: &[&str]) {
+fn build(folder: &str, options: &[&str]) {
     let status = Command::new(variable("RUSTC"))
         .args(["src/lib.rs", "--crate-type=cdylib"])
         .args(options)
         .args(["--edition=2024", "--cfg=injected"])
-        .args(["--target", &variable("TARGET"), "--out-dir", &variable("OUT_DIR")])
+        .args(["--target", &variable("TARGET"), "--out-dir", folder])
         .args(CODEGEN_OPTIONS.map(|option| format!("-C{option}")))
         .args(env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")))
         .status()

@@ -68,6 +68,8 @@ pub(crate) fn report(call: u64, [first, second, third, fourth]: [u64; 4]) -> Rep
 /// A buffer among the arguments has to be writable.
 pub(crate) unsafe fn call_supervisor(call: u64, arguments: [u64; 6]) -> u64 {
     let [first, second, third, fourth, fifth, sixth] = arguments;
+    #[cfg(not(without_carrier))]
+    let call = crate::protocol::in_carrier(call);
     // SAFETY: The caller answers for the arguments.
     unsafe { syscall(call, first, second, third, fourth, fifth, sixth) }
 }

@@ -4,9 +4,8 @@
 //! could switch threads. The hook counts these events, and reports some to the supervisor, which
 //! may let the thread stall.
 //!
-//! The build script compiles these sources with `--cfg injected`, and the results are [`LIBRARY`]
-//! and [`COVERAGE_LIBRARY`]. quorate itself uses only those and the [`protocol`]. Stored runs depend
-//! on the addresses within the first, so it leaves out all that serves coverage.
+//! The build script compiles these sources with `--cfg injected`, and the results are the
+//! [`Libraries`]. quorate itself uses only those and the [`protocol`].
 #![cfg_attr(not(test), no_std)]
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #![doc(hidden)]
@@ -18,14 +17,29 @@ mod java;
 pub mod protocol;
 mod python;
 
-/// The contents of the shared library's file.
+/// The contents of the shared libraries' files.
 #[cfg(not(injected))]
-pub static LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libquorate_hooks.so"));
+#[derive(Clone, Copy, Debug)]
+pub struct Libraries {
+    /// Stored runs depend on the addresses within it, so it leaves out all that serves coverage.
+    pub hooks: &'static [u8],
+    /// The same with the code that reports which lines run.
+    pub coverage: &'static [u8],
+}
 
-/// The same with the code that reports which lines run.
+/// Their messages travel in [`protocol::CARRIER`].
 #[cfg(not(injected))]
-pub static COVERAGE_LIBRARY: &[u8] =
-    include_bytes!(concat!(env!("OUT_DIR"), "/libquorate_coverage.so"));
+pub static LIBRARIES: Libraries = Libraries {
+    hooks: include_bytes!(concat!(env!("OUT_DIR"), "/current/libquorate_hooks.so")),
+    coverage: include_bytes!(concat!(env!("OUT_DIR"), "/current/libquorate_coverage.so")),
+};
+
+/// For the runs that older releases have stored. The number of a message is that of its call.
+#[cfg(not(injected))]
+pub static LIBRARIES_WITHOUT_CARRIER: Libraries = Libraries {
+    hooks: include_bytes!(concat!(env!("OUT_DIR"), "/without_carrier/libquorate_hooks.so")),
+    coverage: include_bytes!(concat!(env!("OUT_DIR"), "/without_carrier/libquorate_coverage.so")),
+};
 
 #[cfg(injected)]
 #[panic_handler]

@@ -1,4 +1,4 @@
-//! The system calls from a hook to the supervisor. Linux has none of these numbers.
+//! The messages from a hook to the supervisor. No system call of Linux has one of these numbers.
 
 use core::ffi::CStr;
 
@@ -34,6 +34,23 @@ pub const PYTHON_REACHED: u64 = 0x510a;
 pub const PYTHON_UNTRACED: u64 = 0x510b;
 /// A JVM has reached the probe whose number is the argument.
 pub const JAVA_REACHED: u64 = 0x510c;
+
+/// The system call in which messages travel: `getpid`. The seccomp profile of a container or a
+/// service refuses calls that it does not know, but every profile allows this one.
+pub const CARRIER: u64 = 39;
+
+/// What `rax` holds when a message is sent. A seccomp filter sees only the lower half of that
+/// register and a tracer sees both, so all six arguments are left for the message.
+#[cfg(not(without_carrier))]
+pub const fn in_carrier(message: u64) -> u64 {
+    message << u32::BITS | CARRIER
+}
+
+/// The inverse of [`in_carrier`]. It is `None` for an ordinary system call.
+#[cfg(not(injected))]
+pub fn message_in(rax: u64) -> Option<u64> {
+    Some(rax >> u32::BITS).filter(|message| *message != 0 && in_carrier(*message) == rax)
+}
 
 /// A file's number has to fit into 16 bits.
 pub const MAX_PYTHON_FILES: usize = u16::MAX as usize;

@@ -15,6 +15,7 @@
 //! | `binary` | the functions, instructions and symbols of programs and libraries |
 //! | `bytecode` | inserts calls of hooks into Java's classes |
 //! | `project_files` | finds the tested project's source files |
+//! | `own_libraries` | the libraries that each machine gets from quorate |
 //! | `sdk_library` | the library that Antithesis' SDKs load |
 //! | `trace` | collects the events of a run |
 //! | `capture` | keeps the payloads of a traced run's packets |
@@ -51,6 +52,7 @@ cfg_if::cfg_if! {
         mod capture;
         pub mod debugger;
         pub mod kernel;
+        mod own_libraries;
         mod project_files;
         mod sdk_library;
         pub mod strace;

@@ -20,7 +20,7 @@ use gdbstub::target::ext::host_io::{
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::remote_target::{RemoteTarget, copy_part};
-use crate::{COVERAGE_LIBRARY, HOOK_LIBRARY, sdk_library};
+use crate::own_libraries;
 
 /// A file in memory.
 fn file_with(contents: &[u8]) -> io::Result<File> {
@@ -91,14 +91,9 @@ impl HostIoOpen for RemoteTarget {
         _: HostIoOpenMode,
     ) -> HostIoResult<u32, Self> {
         let path = Path::new(OsStr::from_bytes(name));
-        let file = if sdk_library::is_at(path) {
-            file_with(&sdk_library::IMAGE)?
-        } else if path == Path::new(HOOK_LIBRARY) {
-            file_with(quorate_hooks::LIBRARY)?
-        } else if path == Path::new(COVERAGE_LIBRARY) {
-            file_with(quorate_hooks::COVERAGE_LIBRARY)?
-        } else {
-            File::open(self.real(path))?
+        let file = match own_libraries::contents(path, self.state.hides_host) {
+            Some(library) => file_with(library)?,
+            None => File::open(self.real(path))?,
         };
         let fd = self.files.last_key_value().map_or(0, |(last, _)| last + 1);
         self.files.insert(fd, file);

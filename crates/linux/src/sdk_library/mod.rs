@@ -16,11 +16,21 @@ use std::sync::LazyLock;
 /// linked with the library, and `/lib` is mostly a link to `/usr/lib`.
 const PATHS: [&str; 2] = ["/usr/lib/libvoidstar.so", "/lib/libvoidstar.so"];
 
-/// The system call that takes the address and the length of a message. Linux has none of this number.
+/// The number of its messages, beside those of [`quorate_hooks::protocol`]. The arguments are the
+/// address and the length of a text.
 pub(crate) const SEND_MESSAGE: u64 = 0x5100;
 
 /// The contents of the library's file.
-pub(crate) static IMAGE: LazyLock<Vec<u8>> =
+pub(crate) static IMAGE: LazyLock<Vec<u8>> = LazyLock::new(|| {
+    let functions = FUNCTIONS.map(|(name, offset)| match name {
+        "fuzz_json_data" => (name, CODE.len() as u64),
+        _ => (name, offset),
+    });
+    shared_object::write("libvoidstar.so", &[&CODE[..], &SEND_IN_CARRIER].concat(), &functions)
+});
+
+/// The same for the runs that older releases have stored.
+pub(crate) static IMAGE_WITHOUT_CARRIER: LazyLock<Vec<u8>> =
     LazyLock::new(|| shared_object::write("libvoidstar.so", &CODE, &FUNCTIONS));
 
 /// Where the code has a function that only returns 0. To the callers of `notify_coverage` that
@@ -73,7 +83,7 @@ const CODE: [u8; 0x42] = [
     0x31, 0xd2,                    // xor  edx, edx
     0xb8, 0x3e, 0x01, 0x00, 0x00,  // mov  eax, SYS_getrandom
     0x0f, 0x05, 0xc3,              // syscall; ret
-    // fuzz_json_data(message, length)
+    // fuzz_json_data(message, length), without a carrier
     0xb8, 0x00, 0x51, 0x00, 0x00,  // mov  eax, SEND_MESSAGE
     0x0f, 0x05,                    // syscall
     // RETURN_ZERO
@@ -81,6 +91,14 @@ const CODE: [u8; 0x42] = [
     // fuzz_exit(code)
     0xb8, 0xe7, 0x00, 0x00, 0x00,  // mov  eax, SYS_exit_group
     0x0f, 0x05,                    // syscall
+];
+
+/// `fuzz_json_data(message, length)`.
+#[rustfmt::skip]
+const SEND_IN_CARRIER: [u8; 15] = [
+    0x48, 0xb8, 0x27, 0x00, 0x00, 0x00, 0x00, 0x51, 0x00, 0x00,  // mov  rax, in_carrier(SEND_MESSAGE)
+    0x0f, 0x05,                                                  // syscall
+    0x31, 0xc0, 0xc3,                                            // xor  eax, eax; ret
 ];
 
 pub(crate) fn is_at(path: &Path) -> bool {

@@ -59,6 +59,11 @@ impl<'a> Call<'a> {
         &mut self.kernel.processes[self.process]
     }
 
+    /// Whether the plan lets no answer depend on the host. Those of older releases do not.
+    pub(super) fn hides_host(&self) -> bool {
+        self.kernel.world.config.hides_host
+    }
+
     pub(super) fn credentials(&self) -> &Credentials {
         &self.kernel.processes[self.process].credentials
     }

@@ -85,6 +85,7 @@ pub(crate) struct ProcessState {
     /// Each with its [vector registers](Tracee::vector_registers).
     pub(crate) threads: BTreeMap<ThreadId, (Tracee, Option<Vec<u8>>)>,
     pub(crate) mounts: Mounts,
+    pub(crate) hides_host: bool,
 }
 
 /// The turns as far as the run has ever got.
@@ -285,5 +286,9 @@ fn inspect(kernel: &Kernel, tracees: &Tracees, image: Image) -> Option<ProcessSt
     image_of(kernel, image.0).filter(|it| *it == image)?;
     let threads = kernel.processes[image.0].threads.iter().map(|id| (*id, &tracees[*id].tracee));
     let threads = threads.map(|(id, it)| (id, (it.clone(), it.vector_registers()))).collect();
-    Some(ProcessState { threads, mounts: kernel.mounts[kernel.processes[image.0].node].clone() })
+    Some(ProcessState {
+        threads,
+        mounts: kernel.mounts[kernel.processes[image.0].node].clone(),
+        hides_host: kernel.world.config.hides_host,
+    })
 }

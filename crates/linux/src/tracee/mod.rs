@@ -32,6 +32,7 @@ use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
+use quorate_hooks::protocol::message_in;
 use syscalls::Sysno;
 
 pub(crate) use self::breakpoints::INT3;
@@ -100,10 +101,10 @@ impl Tracee {
         Memory::of(self.tid)
     }
 
-    /// The number and the arguments of the system call at which it has stopped.
+    /// The number and the arguments of the system call or message at which it has stopped.
     pub(crate) fn call(&self) -> (u64, [u64; 6]) {
         let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = self.registers;
-        (self.number, [rdi, rsi, rdx, r10, r8, r9])
+        (message_in(self.number).unwrap_or(self.number), [rdi, rsi, rdx, r10, r8, r9])
     }
 
     /// Whether Linux would carry out a system call if the thread went on.

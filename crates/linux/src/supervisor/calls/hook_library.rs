@@ -14,7 +14,7 @@ use crate::kernel::fs::{Contents, InodeKind};
 use crate::supervisor::answer::Answer;
 use crate::supervisor::call::Call;
 use crate::tracee::Tracee;
-use crate::{COVERAGE_LIBRARY, HOOK_LIBRARY};
+use crate::{COVERAGE_LIBRARY, HOOK_LIBRARY, own_libraries};
 
 /// glibc's dynamic linker first loads the libraries that this file names.
 const PRELOAD_LIST: &str = "/etc/ld.so.preload";
@@ -41,8 +41,7 @@ fn library_of(call: &Call<'_>) -> Option<&'static str> {
 /// The library, and for CPython the list that names it.
 pub(super) fn find(call: &Call<'_>, path: &Path) -> Option<InodeKind> {
     let bytes = match path.to_str()? {
-        HOOK_LIBRARY => quorate_hooks::LIBRARY,
-        COVERAGE_LIBRARY => quorate_hooks::COVERAGE_LIBRARY,
+        HOOK_LIBRARY | COVERAGE_LIBRARY => own_libraries::contents(path, call.hides_host())?,
         PRELOAD_LIST if is_python(&call.tracees[call.thread].tracee) => {
             library_of(call)?.as_bytes()
         }

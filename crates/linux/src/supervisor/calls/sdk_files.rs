@@ -13,7 +13,7 @@ use crate::kernel::fs::{Contents, InodeKind};
 use crate::kernel::output::{MAX_LINE_BYTES, Output};
 use crate::supervisor::answer::{Answer, NoResult};
 use crate::supervisor::call::Call;
-use crate::{PAGE_BYTES, STOP_FAULTS_PROGRAM, sdk_library};
+use crate::{PAGE_BYTES, STOP_FAULTS_PROGRAM, own_libraries, sdk_library};
 
 /// The note `NT_GNU_ABI_TAG`, which each program that was linked with glibc has in its first page.
 const GLIBC_NOTE: &[u8] = b"\x04\0\0\0\x10\0\0\0\x01\0\0\0GNU\0";
@@ -22,7 +22,8 @@ const GLIBC_NOTE: &[u8] = b"\x04\0\0\0\x10\0\0\0\x01\0\0\0GNU\0";
 pub(super) fn find(call: &mut Call<'_>, path: &Path) -> Option<Target> {
     let files = call.kernel.world.config.sdk_files.as_ref()?;
     let contents = if sdk_library::is_at(path) {
-        can_load_libraries(call).then(|| Contents::of(&sdk_library::IMAGE))
+        let library = own_libraries::contents(path, call.hides_host())?;
+        can_load_libraries(call).then(|| Contents::of(library))
     } else if path == Path::new(STOP_FAULTS_PROGRAM) {
         Some(Contents::of(files.stop_faults_script.as_bytes()))
     } else {

@@ -67,6 +67,13 @@ impl Profile {
         self.with(call, vec![all_of([argument(index, Eq, value)])], error)
     }
 
+    /// Kills a process that makes one of these calls, as a `SystemCallFilter` of systemd does.
+    pub fn killing(mut self, numbers: impl IntoIterator<Item = i32>) -> Profile {
+        let rules = numbers.into_iter().map(|number| (number.into(), Vec::new())).collect();
+        self.0.push(compile(rules, SeccompAction::KillProcess, SeccompAction::Allow));
+        self
+    }
+
     fn with(mut self, call: Sysno, rules: Vec<SeccompRule>, error: Errno) -> Profile {
         let rules = Rules::from([(call.id().into(), rules)]);
         self.0.push(compile(rules, failure(error), SeccompAction::Allow));

@@ -59,7 +59,9 @@ use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice, RequestKind};
 use crate::strace::Strace;
 pub use crate::tracee::{ProcessorClaim, Program, adopt_orphans, try_tracing};
-use crate::tracee::{Stop, Stuck, core_dump, host_limit, launch, launch_without_program};
+use crate::tracee::{
+    Stop, Stuck, can_reach_host, core_dump, host_limit, launch, launch_without_program,
+};
 
 /// It must stay on the thread that made it, and that thread must have no other children.
 #[derive(Debug)]
@@ -325,6 +327,7 @@ impl Supervisor {
         if let Err(NoResult::Passed) = answer
             && let Some(name) = syscalls::Sysno::new(number as usize)
         {
+            debug_assert!(can_reach_host(name), "HOST_CALLS lacks {name}");
             call.hide_spares_from(name, &registers);
         }
         if let Some(strace) = &mut call.tracees.strace {
@@ -409,6 +412,10 @@ fn refuse_stuck(kernel: &mut Kernel, process: ProcessId, stuck: Stuck) {
         Stuck::Asleep => (
             "waits for something outside of the simulation".to_owned(),
             "let it use no pipe, terminal or network drive of the host",
+        ),
+        Stuck::Forbidden => (
+            "makes a system call for which the host's seccomp profile kills it".to_owned(),
+            "have the profile return an error instead, as systemd does with SystemCallErrorNumber=EPERM",
         ),
         Stuck::Growing => (
             format!(

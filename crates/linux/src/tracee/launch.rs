@@ -101,6 +101,9 @@ fn start_shell(tracer: &mut Tracer, directory: &Path) -> io::Result<Tracee> {
     let mut tracee = attach(tracer, tid)?;
     prepare(&mut tracee, tracer)?;
     tracee.is_filtered = true;
+    if tracer.has_outer_profile {
+        tracee.outrank_profile(tracer)?;
+    }
     Ok(tracee)
 }
 

@@ -14,6 +14,7 @@ mod launch;
 mod limits;
 mod memory;
 mod memory_map;
+mod outer_profile;
 mod processors;
 mod registers;
 mod remapping;
@@ -46,6 +47,7 @@ pub(crate) use self::launch::{launch, launch_without_program};
 pub(crate) use self::limits::host_limit;
 pub(crate) use self::memory::Memory;
 pub(crate) use self::memory_map::{Mapping, create_code_copy};
+pub(crate) use self::outer_profile::{NAMESPACE_FLAGS, can_reach_host};
 pub use self::processors::ProcessorClaim;
 pub(crate) use self::registers::general_register;
 pub(crate) use self::shared_memory::MemoryCopies;
@@ -201,8 +203,11 @@ impl Tracee {
             let _ = ptrace::setregs(self.tid, self.registers);
         }
         let _ = how(self.tid);
-        let stop = tracer.wait_only_for(self.tid);
+        let mut stop = tracer.wait_only_for(self.tid);
         self.registers = ptrace::getregs(self.tid).unwrap_or(self.registers);
+        if self.is_trapped_call(stop) {
+            stop = self.enter_trapped_call(tracer);
+        }
         self.is_before_call = stop == Stop::Call;
         if self.is_before_call {
             self.number = self.registers.orig_rax;
@@ -233,6 +238,7 @@ impl Tracee {
     /// Like [`Tracee::execute`], but returns early if the call creates a thread or replaces the
     /// program.
     pub(crate) fn begin(&mut self, tracer: &mut Tracer, call: Sysno, arguments: &[u64]) -> Stop {
+        debug_assert!(!self.is_filtered || can_reach_host(call), "HOST_CALLS lacks {call}");
         let mut changed = self.registers;
         let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = &mut changed;
         for (register, argument) in [rdi, rsi, rdx, r10, r8, r9].into_iter().zip(arguments) {

@@ -14,7 +14,7 @@ use rustix::process::{WaitOptions, wait, waitpid};
 
 use super::processors::ProcessorClaim;
 use super::watchdog::{Stuck, Watchdog, is_first_of_its_process, state_of};
-use super::{Counter, UntracedCall};
+use super::{Counter, UntracedCall, outer_profile};
 
 /// Why a thread has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +76,10 @@ pub(crate) struct Tracer {
     pub(crate) counter: Option<Counter>,
     /// While there is a list, it gets the calls that the filter lets pass.
     pub(crate) untraced_calls: Option<Vec<UntracedCall>>,
+    /// Whether quorate itself runs under a seccomp filter, which the tracees inherit.
+    pub(super) has_outer_profile: bool,
+    /// Whether that filter has killed a thread.
+    has_profile_killed: bool,
     _processor: Option<ProcessorClaim>,
 }
 
@@ -92,13 +96,15 @@ impl Tracer {
             watchdog,
             counter: None,
             untraced_calls: None,
+            has_outer_profile: outer_profile::is_present(),
+            has_profile_killed: false,
             _processor: ProcessorClaim::least_used(),
         })
     }
 
-    /// Why the watchdog has killed a thread, if it has.
+    /// Why the watchdog or the host has killed a thread, if one has.
     pub(crate) fn stuck(&self) -> Option<Stuck> {
-        self.watchdog.stuck()
+        self.watchdog.stuck().or(self.has_profile_killed.then_some(Stuck::Forbidden))
     }
 
     /// True about ten times in a real second.
@@ -187,6 +193,9 @@ impl Tracer {
         let (tid, status) = rustix::io::retry_on_intr(wait).ok()??;
         let (tid, status) = (Pid::from_raw(tid.as_raw_nonzero().get()), status.as_raw());
         if !libc::WIFSTOPPED(status) {
+            // The signals of programs are simulated, so only a filter ends a thread with this one.
+            self.has_profile_killed |=
+                self.has_outer_profile && libc::WTERMSIG(status) == libc::SIGSYS;
             self.alive.remove(&tid);
             for reaped in self.watchdog.take_reaped() {
                 self.alive.remove(&reaped);

@@ -28,7 +28,10 @@ impl Tracee {
             let result = self.registers.rax as i64;
             if std::mem::take(&mut is_in_call) {
                 let call = UntracedCall { number, arguments: self.call().1, result };
-                tracer.untraced_calls.get_or_insert_default().push(call);
+                // A trap leaves the call's number as its result, and its stop is still to come.
+                if result as u64 != number {
+                    tracer.untraced_calls.get_or_insert_default().push(call);
+                }
             } else {
                 // The first stop may be the end of an answered call. Each call begins with this error.
                 is_in_call = number != NO_CALL && result == -i64::from(libc::ENOSYS);

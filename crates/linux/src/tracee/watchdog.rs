@@ -41,6 +41,8 @@ pub(crate) enum Stuck {
     Asleep,
     /// Its process took too much memory.
     Growing,
+    /// The seccomp profile around quorate has killed it.
+    Forbidden,
 }
 
 #[derive(Debug)]

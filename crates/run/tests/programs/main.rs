@@ -30,6 +30,8 @@ mod last_reads;
 mod maelstrom;
 mod maelstrom_node;
 mod operator_procedures;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod outer_profiles;
 #[cfg(unix)]
 mod own_workloads;
 mod planted_mistakes;
@@ -111,6 +113,8 @@ fn main() {
                 assertions::tests(),
                 sdk_library::tests(),
                 hooks::tests(),
+                #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+                outer_profiles::tests(),
                 coverage::tests(),
                 quiet_periods::tests(),
                 known_failures::tests(),

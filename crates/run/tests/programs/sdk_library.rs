@@ -15,7 +15,8 @@ use crate::search::search;
 use crate::{assert_replays_from_its_file, cluster, output, run, test, tests};
 
 const FOLDER: &str = env!("CARGO_TARGET_TMPDIR");
-static PROGRAM: LazyLock<String> = LazyLock::new(|| compile("sdk_library", FOLDER.as_ref()));
+pub(crate) static PROGRAM: LazyLock<String> =
+    LazyLock::new(|| compile("sdk_library", FOLDER.as_ref()));
 
 pub(crate) fn tests() -> Vec<Trial> {
     let mut tests = tests![
@@ -36,7 +37,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     tests
 }
 
-fn node(command: &str) -> Cluster {
+pub(crate) fn node(command: &str) -> Cluster {
     cluster(&format!(
         "length = '500ms'\nsettle = '0s'\nleave_out = ['stall']\nfails_on = 'never'\n[faults]\n\
          [nodes]\ncommand = 'exec {command}'\nready = 'up'"

@@ -60,7 +60,7 @@ pub(super) fn wait(
     limit: i32,
     timeout: Option<u64>,
 ) -> Answer {
-    let epoll = call.file(fd)?;
+    let Ok(epoll) = call.file(fd) else { return call.answer_for_host(fd, fail(Errno::EINVAL)) };
     require(limit > 0, Errno::EINVAL)?;
     call.set_timeout(timeout);
     call.fail_after_stop()?;

@@ -23,7 +23,7 @@ use crate::supervisor::answer::{
 };
 use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
-use crate::tracee::{SharedPages, Stop};
+use crate::tracee::{NAMESPACE_FLAGS, SharedPages, Stop};
 
 /// For all machines together. Each is a real thread of the host.
 const MAX_THREADS: usize = 2048;
@@ -35,13 +35,6 @@ const SIMULATED_FLAGS: i32 = libc::CLONE_PARENT_SETTID
     | libc::CLONE_PIDFD
     | libc::CLONE_VFORK
     | libc::CLONE_UNTRACED;
-const NAMESPACE_FLAGS: i32 = libc::CLONE_NEWNS
-    | libc::CLONE_NEWCGROUP
-    | libc::CLONE_NEWUTS
-    | libc::CLONE_NEWIPC
-    | libc::CLONE_NEWUSER
-    | libc::CLONE_NEWPID
-    | libc::CLONE_NEWNET;
 
 pub(super) fn fork(call: &mut Call<'_>, flags: CloneFlags) -> Answer {
     clone(call, flags | CloneFlags::from_bits_retain(libc::SIGCHLD), 0, Ptr::at(0), Ptr::at(0), 0)

@@ -17,7 +17,7 @@ const JAVA_SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs/h
 const PYTHON_SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs/hooks/races.py");
 const FOLDER: &str = env!("CARGO_TARGET_TMPDIR");
 
-struct Program {
+pub(crate) struct Program {
     source: &'static str,
     /// All but the last, which names the race.
     words: Vec<String>,
@@ -37,7 +37,7 @@ fn java() -> Result<Program, NotRun> {
     Ok(Program { source: JAVA_SOURCE, words })
 }
 
-fn python() -> Result<Program, NotRun> {
+pub(crate) fn python() -> Result<Program, NotRun> {
     need_programs(&["python3"])?;
     let question = "import sys; assert sys.version_info >= (3, 8); print(sys.executable, end='')";
     let answer = Command::new("python3").args(["-c", question]).output().unwrap();
@@ -73,7 +73,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     tests
 }
 
-fn test_of(program: &Program, race: &str) -> Cluster {
+pub(crate) fn test_of(program: &Program, race: &str) -> Cluster {
     interleavings::test_of(&Vec::from_iter(program.words.iter().map(String::as_str).chain([race])))
 }
 

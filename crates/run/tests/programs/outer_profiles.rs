@@ -1,0 +1,91 @@
+//! A run is the same under the seccomp profile of a container or a service as without one.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use libtest_mimic::Trial;
+use quorate_engine::Seed;
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
+use quorate_engine::campaign::{Outcome, repro};
+use quorate_run::{Cluster, Plan};
+use quorate_testing::require;
+use quorate_testing::seccomp::{Errno, Profile, Sysno};
+
+use crate::processes_and_processor::compile;
+use crate::search::search;
+use crate::simulated_linux::script;
+use crate::{hooks, output, run, sdk_library, tests};
+
+/// Linux has no such calls. The messages of older releases had these numbers.
+const INVENTED_NUMBERS: Range<i32> = 0x5100..0x5120;
+
+pub(crate) fn tests() -> Vec<Trial> {
+    tests![
+        calls_that_a_profile_refuses_keep_their_answers_and_steps,
+        assertions_are_heard_under_a_profile_that_kills_for_unknown_calls,
+        hooks_find_the_same_race_under_a_profile,
+        a_profile_that_kills_a_program_ends_the_run_with_an_error,
+        a_profile_that_would_lose_messages_lets_no_run_start,
+    ]
+}
+
+fn container() -> Profile {
+    let calls = [Sysno::io_uring_setup, Sysno::unshare, Sysno::get_mempolicy, Sysno::socket];
+    let base = Profile::default().refusing(Sysno::clone3, Errno::ENOSYS);
+    calls.into_iter().fold(base, |profile, call| profile.refusing(call, Errno::EPERM))
+}
+
+/// Runs the plan as an older release has stored it.
+fn run_as_stored(cluster: &Cluster) -> Result<Outcome, String> {
+    let expected = repro::Expected::new(None, Default::default(), &repro::Program::default());
+    let text = cluster.schedule(Seed(1)).to_text(&expected).replace("hides_host = true", "");
+    let (plan, _) = repro::decode::<Plan>("repro.toml", &text).unwrap();
+    Arc::new(plan).run(RunFor::Trace).map_err(|error| error.to_string())
+}
+
+pub(crate) fn assert_same_under(profile: &Profile, cluster: &Cluster) -> Outcome {
+    let free = run(cluster, 1).unwrap();
+    let confined = profile.confine(|| run(cluster, 1)).unwrap();
+    assert_eq!(output(&confined), output(&free));
+    assert_eq!(confined.marks, free.marks);
+    assert_eq!(confined.trace_hash, free.trace_hash);
+    confined
+}
+
+fn calls_that_a_profile_refuses_keep_their_answers_and_steps() {
+    let folder = tempfile::tempdir().unwrap();
+    let program = compile("outer_profiles", folder.path());
+    let cluster = script(&format!("{program}; {{quorate}} @probe children"));
+    let outcome = assert_same_under(&container(), &cluster);
+    assert!(output(&outcome).contains(&"SYS_get_mempolicy, 0: -38"), "{:?}", output(&outcome));
+}
+
+fn assertions_are_heard_under_a_profile_that_kills_for_unknown_calls() {
+    let profile = Profile::default().killing(INVENTED_NUMBERS);
+    let outcome = assert_same_under(&profile, &sdk_library::node(&sdk_library::PROGRAM));
+    assert_eq!(outcome.marks.len(), 4);
+}
+
+fn hooks_find_the_same_race_under_a_profile() {
+    let test = hooks::test_of(&require!(hooks::python()), "function");
+    let profile = container().killing(INVENTED_NUMBERS);
+    let found = profile.confine(|| search(&test, 400, 1).0).expect("a run fails");
+    let confined = profile.confine(|| found.schedule.run(RunFor::Verdict)).unwrap();
+    let free = found.schedule.run(RunFor::Verdict).unwrap();
+    assert_eq!(free.trace_hash, confined.trace_hash);
+    assert!(free.failure.unwrap().message.contains("an update was lost"));
+}
+
+fn a_profile_that_kills_a_program_ends_the_run_with_an_error() {
+    let cluster = sdk_library::node(&sdk_library::PROGRAM);
+    let profile = Profile::default().killing(INVENTED_NUMBERS);
+    let error = profile.confine(|| run_as_stored(&cluster)).unwrap_err();
+    assert!(error.contains("the host's seccomp profile kills it"), "{error}");
+}
+
+fn a_profile_that_would_lose_messages_lets_no_run_start() {
+    let cluster = script("true");
+    let profile = Profile::default().refusing(Sysno::getpid, Errno::EPERM);
+    let error = profile.confine(|| run(&cluster, 1)).unwrap_err();
+    assert!(error.contains("refuses getpid"), "{error}");
+}

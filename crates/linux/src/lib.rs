@@ -17,6 +17,8 @@
 //! | `project_files` | finds the tested project's source files |
 //! | `own_libraries` | the libraries that each machine gets from quorate |
 //! | `sdk_library` | the library that Antithesis' SDKs load |
+//! | `shared_object` | writes that library and the vDSO in ELF |
+//! | `ranges` | sets of blocks or of addresses |
 //! | `trace` | collects the events of a run |
 //! | `capture` | keeps the payloads of a traced run's packets |
 //! | `container` | what makes a machine a container |
@@ -54,7 +56,9 @@ cfg_if::cfg_if! {
         pub mod kernel;
         mod own_libraries;
         mod project_files;
+        mod ranges;
         mod sdk_library;
+        mod shared_object;
         pub mod strace;
         pub mod supervisor;
         mod trace;
@@ -65,7 +69,7 @@ cfg_if::cfg_if! {
 /// The size of a page of memory, and of a block of a simulated disk.
 pub const PAGE_BYTES: u64 = 4096;
 /// Commands start with these limits, unless the hard ones are lower. The size of the stack decides
-/// where Linux maps everything else.
+/// where everything else is mapped.
 pub const STACK_BYTES: u64 = 8 << 20;
 pub const MAX_OPEN_FILES: u64 = 16_384;
 /// The shell that runs command lines, on the host and in images.

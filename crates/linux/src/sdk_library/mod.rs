@@ -7,10 +7,10 @@
 //! The code has no state, and calls no other library. So it suits any C library, and needs no care
 //! in a checkpoint.
 
-mod shared_object;
-
 use std::path::Path;
 use std::sync::LazyLock;
+
+use crate::shared_object;
 
 /// The SDKs load the first. The dynamic linker tries the second before it, for a program that was
 /// linked with the library, and `/lib` is mostly a link to `/usr/lib`.
@@ -26,12 +26,12 @@ pub(crate) static IMAGE: LazyLock<Vec<u8>> = LazyLock::new(|| {
         "fuzz_json_data" => (name, CODE.len() as u64),
         _ => (name, offset),
     });
-    shared_object::write("libvoidstar.so", &[&CODE[..], &SEND_IN_CARRIER].concat(), &functions)
+    shared_object::library("libvoidstar.so", &[&CODE[..], &SEND_IN_CARRIER].concat(), &functions)
 });
 
 /// The same for the runs that older releases have stored.
 pub(crate) static IMAGE_WITHOUT_CARRIER: LazyLock<Vec<u8>> =
-    LazyLock::new(|| shared_object::write("libvoidstar.so", &CODE, &FUNCTIONS));
+    LazyLock::new(|| shared_object::library("libvoidstar.so", &CODE, &FUNCTIONS));
 
 /// Where the code has a function that only returns 0. To the callers of `notify_coverage` that
 /// means that they need not report the same edge again.

@@ -74,11 +74,12 @@ pub struct Supervisor {
 
 impl Supervisor {
     /// A thread that computes for `spin_limit` without a system call is taken to do so for ever. A
-    /// machine whose processes use more than `memory_bytes` ends the run.
-    pub fn new(spin_limit: Nanos, memory_bytes: u64) -> io::Result<Supervisor> {
+    /// machine whose processes use more than `memory_bytes` ends the run. `hides_host` has to be
+    /// as in the kernel's configuration.
+    pub fn new(spin_limit: Nanos, memory_bytes: u64, hides_host: bool) -> io::Result<Supervisor> {
         let spin_limit = Duration::from_nanos(spin_limit.as_nanos());
         Ok(Supervisor {
-            tracees: Tracees::new(spin_limit, memory_bytes)?,
+            tracees: Tracees::new(spin_limit, memory_bytes, hides_host)?,
             slices: TimeSlices::default(),
             endless_turns: Rc::default(),
             probe: None,

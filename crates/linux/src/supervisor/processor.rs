@@ -20,6 +20,8 @@ const STATUS_FLAGS: u64 = 0x8d5;
 const VENDOR: [u32; 3] =
     [u32::from_le_bytes(*b"Auth"), u32::from_le_bytes(*b"cAMD"), u32::from_le_bytes(*b"enti")];
 const NAME: &[u8; 16] = b"Simulated CPU\0\0\0";
+/// `edx` of leaf 1: up to SSE2, which every processor for 64 bits has.
+pub(super) const BASIC_FEATURES: u32 = 0x178b_fbff;
 /// Family 23, model 49.
 const SIGNATURE: u32 = 0x0083_0f10;
 /// The sizes of the areas into which `xsave` writes have to be the real ones.
@@ -125,7 +127,7 @@ fn cpuid(leaf: u32, subleaf: u32, processors: u32) -> [u32; 4] {
         (0, _) => [XSAVE_LEAF, b, c, d],
         (1, _) => {
             // SSE to SSE 4.2, PCLMUL, FMA, CMPXCHG16B, MOVBE, POPCNT, AES, XSAVE, AVX and F16C.
-            let [_, _, ecx, edx] = features([0, 0, 0x3ed8_3203, 0x178b_fbff]);
+            let [_, _, ecx, edx] = features([0, 0, 0x3ed8_3203, BASIC_FEATURES]);
             [SIGNATURE, processors << 16 | 8 << 8, ecx, edx]
         }
         // BMI1, AVX2 and BMI2.

@@ -16,12 +16,14 @@ use quorate_engine::NodeId;
 use super::breakpoints::{Breakpoints, Trap};
 use super::futex_words::release_robust_futexes;
 use super::hooks::Hooks;
+use super::processor;
 use crate::kernel::Kernel;
+use crate::kernel::credentials::Credentials;
 use crate::kernel::ids::{AddressSpace, IdMap, ProcessId, ThreadId};
 use crate::machine_settings::Stall;
 use crate::places::Place;
 use crate::strace::Strace;
-use crate::tracee::{SharedPages, Stop, Tracee, Tracer};
+use crate::tracee::{AuxiliaryValues, SharedPages, Stop, Tracee, Tracer};
 
 #[derive(Debug)]
 pub(super) struct Tracees {
@@ -56,8 +58,13 @@ impl RealThread {
 }
 
 impl Tracees {
-    pub(super) fn new(spin_limit: Duration, memory_bytes: u64) -> io::Result<Tracees> {
-        let (pages, tracer) = (SharedPages::new()?.into(), Tracer::new(spin_limit, memory_bytes)?);
+    pub(super) fn new(
+        spin_limit: Duration,
+        memory_bytes: u64,
+        hides_host: bool,
+    ) -> io::Result<Tracees> {
+        let pages = SharedPages::new(hides_host)?.into();
+        let tracer = Tracer::new(spin_limit, memory_bytes, hides_host)?;
         let (threads, segments, restored_memory, breakpoints) = Default::default();
         Ok(Tracees {
             threads,
@@ -194,14 +201,18 @@ impl Tracees {
         kernel: &mut Kernel,
         id: ProcessId,
     ) -> nix::Result<()> {
-        let (process, thread) = (&mut kernel.processes[id], &mut self.threads[id.first_thread()]);
+        let process = &mut kernel.processes[id];
         process.address_space = AddressSpace(kernel.world.new_id());
-        let random = kernel.world.random(process.node).next_u128().to_le_bytes();
-        thread.scratch = self.pages.install(&mut thread.tracee, &mut self.tracer, random)?;
+        let Credentials { user, group, .. } = process.credentials;
+        let values = AuxiliaryValues {
+            random: kernel.world.random(process.node).next_u128().to_le_bytes(),
+            ids: [user.real, user.effective, group.real, group.effective],
+            features: processor::BASIC_FEATURES,
+        };
+        let thread = &mut self.threads[id.first_thread()];
+        thread.scratch = thread.tracee.prepare_program(&mut self.tracer, &self.pages, &values)?;
         process.start_of_stack = thread.tracee.registers.rsp;
-        thread.tracee.replace_loaded_instructions();
-        let (user, group) = (process.credentials.user, process.credentials.group);
-        thread.tracee.replace_ids([user.real, user.effective, group.real, group.effective])
+        Ok(())
     }
 }
 

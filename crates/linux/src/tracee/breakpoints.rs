@@ -105,6 +105,7 @@ impl Tracee {
             match self.run_to_stop(tracer, |tid| ptrace::step(tid, None)) {
                 Stop::Signal(libc::SIGTRAP) if self.is_own_step(&before) => break,
                 Stop::Signal(libc::SIGSTOP) => {}
+                Stop::Call if self.call_to_place().is_some() => break self.complete_call(tracer),
                 stop => return Err(stop),
             }
         }

@@ -206,8 +206,13 @@ impl Tracee {
     /// enters the call too.
     pub(super) fn become_like(&mut self, other: &Tracee, tracer: &mut Tracer) {
         let is_in_call = self.is_before_call;
-        *self =
-            Tracee { tid: self.tid, is_dirty: true, is_before_call: is_in_call, ..other.clone() };
+        *self = Tracee {
+            tid: self.tid,
+            is_dirty: true,
+            is_before_call: is_in_call,
+            placement: self.placement.take(),
+            ..other.clone()
+        };
         if !is_in_call && other.is_before_call && other.registers.orig_rax != NO_CALL {
             self.repeat_call();
             while !matches!(

@@ -15,8 +15,8 @@ use memchr::memmem;
 use object::read::elf::ElfFile64;
 use object::{Object as _, ObjectSection as _, SectionKind};
 
-use super::Tracee;
 use super::breakpoints::INT3;
+use super::{Mapping, Tracee};
 use crate::binary::unwound_functions;
 
 /// No instruction begins with one of these, so no breakpoint of a program's own is taken for ours.
@@ -52,16 +52,14 @@ static KNOWN_FILES: Mutex<BTreeMap<[u64; 5], Breakpoints>> = Mutex::new(BTreeMap
 
 impl Tracee {
     /// Sets the breakpoints in the code that `execve` has loaded.
-    pub(crate) fn replace_loaded_instructions(&self) {
-        // The program's file may have no name.
+    pub(super) fn replace_loaded_instructions(&self, mappings: &[Mapping]) {
         let program = format!("/proc/{}/exe", self.tid);
-        let inode = std::fs::metadata(&program).map(|file| file.ino()).ok();
-        for code in self.mappings().into_iter().filter(|it| it.is_executable && !it.is_shared) {
-            let file =
-                if Some(code.inode) == inode { program.as_ref() } else { code.path.as_path() };
-            if file.is_absolute() {
-                self.replace_instructions(file, code.offset, code.addresses);
-            }
+        for code in mappings.iter().filter(|it| it.is_executable && it.path.is_absolute()) {
+            // The program's file may have no name. A loader on another file system may have its inode.
+            let is_nameless_program = !code.path.exists()
+                && std::fs::metadata(&program).is_ok_and(|file| file.ino() == code.inode);
+            let file = if is_nameless_program { program.as_ref() } else { code.path.as_path() };
+            self.replace_instructions(file, code.offset, code.addresses.clone());
         }
     }
 

@@ -16,27 +16,14 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::sys::ptrace::{self, Options};
 use nix::unistd::Pid;
-use seccompiler::{
-    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
-    SeccompRule, TargetArch,
-};
 use syscalls::Sysno;
 
-use super::vdso::{SCRATCH_BYTES, auxiliary_entry, auxiliary_value};
-use super::{Stop, Tracee, Tracer};
+use super::initial_stack::{auxiliary_entry, auxiliary_value};
+use super::vdso::SCRATCH_BYTES;
+use super::{Stop, Tracee, Tracer, filter};
 use crate::host_files::StandIn;
 use crate::{MAX_OPEN_FILES, SHELL, STACK_BYTES};
 
-/// Calls that concern only the caller's own memory, never wait, and have the same result each time.
-pub(crate) const UNTRACED_CALLS: [Sysno; 7] = [
-    Sysno::brk,
-    Sysno::munmap,
-    Sysno::mremap,
-    Sysno::madvise,
-    Sysno::sigaltstack,
-    Sysno::arch_prctl,
-    Sysno::membarrier,
-];
 /// The shell's stack is free this far below its pointer.
 const SCRATCH_BELOW_STACK: u64 = 4096;
 /// An interpreter may be a script itself, and each puts up to two arguments before the script's path.
@@ -184,9 +171,10 @@ pub fn try_tracing() -> io::Result<()> {
         shown_directory: "/".into(),
         environment: BTreeMap::new(),
     };
-    let mut tracer = Tracer::new(std::time::Duration::MAX, u64::MAX)?;
+    let mut tracer = Tracer::new(std::time::Duration::MAX, u64::MAX, true)?;
     let mut tracee = launch(&mut tracer, &program, None)?;
-    Ok(super::SharedPages::new()?.install(&mut tracee, &mut tracer, [0; 16]).map(drop)?)
+    let pages = super::SharedPages::new(true)?;
+    Ok(tracee.prepare_program(&mut tracer, &pages, &Default::default()).map(drop)?)
 }
 
 /// Stops the shell before its `read`.
@@ -221,7 +209,9 @@ fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
     tracee.set_limit(libc::RLIMIT_STACK, STACK_BYTES).ok_or(Errno::EPERM)?;
     tracee.set_limit(libc::RLIMIT_NOFILE, MAX_OPEN_FILES).ok_or(Errno::EPERM)?;
     tracee.forbid_core_files().ok_or(Errno::EPERM)?;
-    let (memory, scratch) = (tracee.memory(), tracee.registers.rsp - SCRATCH_BELOW_STACK);
+    let memory = tracee.memory();
+    let scratch = tracee.registers.rsp - SCRATCH_BELOW_STACK;
+    let hides_host = tracer.hides_host;
     let mut execute = |call, arguments: &[u64]| match tracee.execute(tracer, call, arguments) {
         failed @ ..0 => Err(Errno::from_raw(-failed as i32)),
         _ => Ok(()),
@@ -231,40 +221,12 @@ fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
     execute(Sysno::rt_sigprocmask, &[libc::SIG_SETMASK as u64, scratch, 0, 8])?;
     // Older kernels lack this call, and quorate itself leaves nothing open.
     let _ = execute(Sysno::close_range, &[3, u32::MAX.into(), 0]);
-    execute(Sysno::personality, &[libc::ADDR_NO_RANDOMIZE as u64])?;
+    if !hides_host {
+        execute(Sysno::personality, &[libc::ADDR_NO_RANDOMIZE as u64])?;
+    }
     execute(Sysno::prctl, &[libc::PR_SET_NO_NEW_PRIVS as u64, 1, 0, 0, 0])?;
-    let filter = filter();
+    let filter = filter::instructions(hides_host);
     memory.write_words(scratch, [filter.len() as u64 / 8, scratch + 16])?;
     memory.write(scratch + 16, &filter)?;
     execute(Sysno::prctl, &[libc::PR_SET_SECCOMP as u64, libc::SECCOMP_MODE_FILTER.into(), scratch])
-}
-
-/// Whether the filter stops a thread at this call, whatever the arguments.
-pub(super) fn is_always_traced(call: Sysno) -> bool {
-    !UNTRACED_CALLS.contains(&call) && !matches!(call, Sysno::mmap | Sysno::mprotect)
-}
-
-/// The filter's instructions. They stop a thread at every call but the untraced ones, anonymous
-/// mappings, and changes of protection that allow no writes.
-fn filter() -> Vec<u8> {
-    let anonymous = libc::MAP_ANONYMOUS as u64;
-    let compiled = || {
-        let (len, flag_is_set) = (SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(anonymous));
-        let rule = SeccompRule::new(vec![SeccompCondition::new(3, len, flag_is_set, anonymous)?])?;
-        let (len, writes) =
-            (SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(libc::PROT_WRITE as u64));
-        let read_only = SeccompRule::new(vec![SeccompCondition::new(2, len, writes, 0)?])?;
-        let rules = UNTRACED_CALLS
-            .map(|call| (call, vec![]))
-            .into_iter()
-            .chain([(Sysno::mmap, vec![rule]), (Sysno::mprotect, vec![read_only])]);
-        let rules = rules.map(|(call, rules)| (call.id().into(), rules)).collect();
-        let (stop, pass) = (SeccompAction::Trace(0), SeccompAction::Allow);
-        BpfProgram::try_from(SeccompFilter::new(rules, stop, pass, TargetArch::x86_64)?)
-    };
-    let program = compiled().expect("the filter is well formed");
-    let encode = |step: &seccompiler::sock_filter| {
-        [&step.code.to_le_bytes()[..], &[step.jt, step.jf], &step.k.to_le_bytes()].concat()
-    };
-    program.iter().flat_map(encode).collect()
 }

@@ -2,6 +2,7 @@
 //!
 //! Only the soft ones follow a program's wishes. So the tracer can always lift them again.
 
+use nix::errno::Errno;
 use nix::libc;
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 use syscalls::Sysno;
@@ -25,6 +26,13 @@ impl Tracee {
         let new = Rlimit { current: Some(soft.min(hard)), maximum: Some(hard) };
         let old = prlimit(Pid::from_raw(self.tid.as_raw()), enforced_by_linux(resource)?, new);
         Some(old.ok()?.current.unwrap_or(u64::MAX))
+    }
+
+    /// `rustix` reads another process's limit only by setting it.
+    pub(super) fn stack_limit(&self) -> nix::Result<u64> {
+        let resource = Resource::Stack as u32;
+        let limit = self.set_limit(resource, u64::MAX).ok_or(Errno::EPERM)?;
+        self.set_limit(resource, limit).and(Some(limit)).ok_or(Errno::EPERM)
     }
 
     pub(super) fn forbid_core_files(&self) -> Option<()> {

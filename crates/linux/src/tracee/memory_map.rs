@@ -34,6 +34,10 @@ pub(crate) struct Mapping {
 }
 
 impl Mapping {
+    pub(super) fn is_heap(&self) -> bool {
+        self.path.as_os_str() == "[heap]"
+    }
+
     pub(super) fn is_anonymous_and_shared(&self) -> bool {
         self.path.as_os_str().as_bytes().starts_with(ANONYMOUS_NAME.as_bytes())
     }

@@ -4,17 +4,23 @@
 //! This module knows nothing of the simulation. A thread runs only within [`Tracee::resume`] and
 //! [`Tracee::execute`], so at most one runs at a time.
 
+mod batch;
 mod breakpoints;
 pub(crate) mod core_dump;
 mod counting;
 mod data_flow;
+mod filter;
 mod fork;
+mod host_layout;
+mod initial_stack;
 mod instructions;
 mod launch;
+mod layout;
 mod limits;
 mod memory;
 mod memory_map;
 mod outer_profile;
+mod placement;
 mod processors;
 mod registers;
 mod remapping;
@@ -29,6 +35,7 @@ mod watchdog;
 use std::io;
 use std::time::Duration;
 
+use nix::errno::Errno;
 use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace;
 use nix::sys::signal::Signal;
@@ -38,16 +45,18 @@ use syscalls::Sysno;
 
 pub(crate) use self::breakpoints::INT3;
 pub(crate) use self::counting::{CodeCache, Counter};
-pub(crate) use self::fork::SavedProcess;
-pub(crate) use self::instructions::{Destination, Replaced};
 #[cfg(test)]
-pub(crate) use self::launch::UNTRACED_CALLS;
+pub(crate) use self::filter::UNTRACED_CALLS;
+pub(crate) use self::fork::SavedProcess;
+pub(crate) use self::initial_stack::AuxiliaryValues;
+pub(crate) use self::instructions::{Destination, Replaced};
 pub use self::launch::{Program, try_tracing};
 pub(crate) use self::launch::{launch, launch_without_program};
 pub(crate) use self::limits::host_limit;
 pub(crate) use self::memory::Memory;
 pub(crate) use self::memory_map::{Mapping, create_code_copy};
 pub(crate) use self::outer_profile::{NAMESPACE_FLAGS, can_reach_host};
+use self::placement::Placement;
 pub use self::processors::ProcessorClaim;
 pub(crate) use self::registers::general_register;
 pub(crate) use self::shared_memory::MemoryCopies;
@@ -81,6 +90,8 @@ pub(crate) struct Tracee {
     syscall_at: u64,
     /// Whether it has the seccomp filter yet.
     is_filtered: bool,
+    /// Without one, Linux chooses the addresses of its mappings.
+    placement: Option<Placement>,
 }
 
 impl Tracee {
@@ -96,6 +107,7 @@ impl Tracee {
             number,
             syscall_at,
             is_filtered: true,
+            placement: None,
         })
     }
 
@@ -171,6 +183,11 @@ impl Tracee {
             let computed = match (stop, tracer.watchdog.take_interruption()) {
                 (Stop::Signal(libc::SIGSTOP), Some(computed)) => computed,
                 (Stop::Signal(libc::SIGSTOP), None) => continue,
+                // If this swallows an interruption, the watchdog sends another.
+                (Stop::Call, _) if self.call_to_place().is_some() => {
+                    self.place_within_turn(tracer);
+                    continue;
+                }
                 (Stop::Call, Some(_)) => return self.discard_interruption(tracer),
                 _ => return stop,
             };
@@ -219,6 +236,11 @@ impl Tracee {
     /// Has Linux carry out a system call in this thread, and returns its result. The thread's own
     /// call is still to be answered afterwards.
     pub(crate) fn execute(&mut self, tracer: &mut Tracer, call: Sysno, arguments: &[u64]) -> i64 {
+        let placed = self.place(tracer, call, arguments);
+        placed.unwrap_or_else(|| self.execute_as_given(tracer, call, arguments))
+    }
+
+    fn execute_as_given(&mut self, tracer: &mut Tracer, call: Sysno, arguments: &[u64]) -> i64 {
         let stop = self.begin(tracer, call, arguments);
         self.result(stop)
     }
@@ -271,7 +293,7 @@ impl Tracee {
 
     /// Runs to the beginning of a call. If the filter stops the thread there, no other stop is needed.
     fn enter_call(&mut self, tracer: &mut Tracer, call: Sysno) -> Stop {
-        if !self.is_filtered || !launch::is_always_traced(call) {
+        if !self.is_filtered || !filter::is_always_traced(call) {
             return self.next_boundary(tracer, Tracer::wait_only_for);
         }
         loop {
@@ -314,7 +336,8 @@ impl Tracee {
     pub(crate) fn child(&self, tracer: &mut Tracer, tid: Pid) -> nix::Result<Tracee> {
         tracer.wait_only_for(tid);
         let mut child = Tracee::stopped(tid, self.syscall_at)?;
-        let user_regs_struct { rsp, fs_base, .. } = child.registers;
+        let user_regs_struct { rsp, fs_base, rdi: clone_flags, .. } = child.registers;
+        child.placement = self.placement.as_ref().map(|it| it.for_child(clone_flags));
         child.registers = user_regs_struct { rsp, fs_base, ..self.registers };
         child.answer(0);
         Ok(child)
@@ -322,9 +345,13 @@ impl Tracee {
 }
 
 /// Converts the result of a call that a thread was made to carry out.
-fn io_result(result: i64) -> io::Result<u64> {
+fn errno_result(result: i64) -> nix::Result<u64> {
     match result {
-        -4095..0 => Err(io::Error::from_raw_os_error(-result as i32)),
+        -4095..0 => Err(Errno::from_raw(-result as i32)),
         _ => Ok(result as u64),
     }
+}
+
+fn io_result(result: i64) -> io::Result<u64> {
+    Ok(errno_result(result)?)
 }

@@ -80,13 +80,19 @@ pub(crate) struct Tracer {
     pub(super) has_outer_profile: bool,
     /// Whether that filter has killed a thread.
     has_profile_killed: bool,
+    /// Whether it decides what the host otherwise would, such as addresses.
+    pub(crate) hides_host: bool,
     _processor: Option<ProcessorClaim>,
 }
 
 impl Tracer {
     /// A thread that computes for `spin_limit` without a system call is taken to do so for ever. One
     /// whose process takes more than `memory_bytes` is killed.
-    pub(crate) fn new(spin_limit: Duration, memory_bytes: u64) -> io::Result<Tracer> {
+    pub(crate) fn new(
+        spin_limit: Duration,
+        memory_bytes: u64,
+        hides_host: bool,
+    ) -> io::Result<Tracer> {
         let watchdog = Watchdog::start(spin_limit, memory_bytes)?;
         let (alive, unseen, zombies) = Default::default();
         Ok(Tracer {
@@ -98,6 +104,7 @@ impl Tracer {
             untraced_calls: None,
             has_outer_profile: outer_profile::is_present(),
             has_profile_killed: false,
+            hides_host,
             _processor: ProcessorClaim::least_used(),
         })
     }
@@ -115,6 +122,15 @@ impl Tracer {
     /// Whether the run's [`Cancellation`](quorate_engine::Cancellation) was found to be due.
     pub(crate) fn is_cancelled(&self) -> bool {
         self.watchdog.is_cancelled()
+    }
+
+    /// The calls that `work` has a thread carry out count as a part of its turn. Otherwise a loop with
+    /// such calls would never seem endless.
+    pub(super) fn within_turn<T>(&mut self, work: impl FnOnce(&mut Tracer) -> T) -> T {
+        self.watchdog.keeps_counting = true;
+        let result = work(self);
+        self.watchdog.keeps_counting = false;
+        result
     }
 
     pub(super) fn adopt(&mut self, tid: Pid) {

@@ -1,13 +1,14 @@
 //! Gives a program the simulation's clock without a stop for each reading.
 //!
 //! Programs read the clock through the vDSO, and two thirds of their calls would be such readings.
-//! So each function of the vDSO jumps to code of ours, in pages that all processes of a run share
-//! with the tracer. Only one thread runs at a time, and before it does, the tracer writes that
+//! So the vDSO's functions are code of ours, in pages that all processes of a run share with the
+//! tracer. Only one thread runs at a time, and before it does, the tracer writes that
 //! thread's time there. Each reading advances it by a step.
 //! After a number of readings the code makes the real system call, so that other threads run.
 //!
 //! | offset | contents |
 //! | --- | --- |
+//! | -4096 | the tables that make it a library, unless the host's vDSO jumps here |
 //! | 0 | the code |
 //! | 4096 | the monotonic time; the real-time clock's offset; the number of readings left; the step |
 //! | 8192 | arguments of the calls that the tracer makes a thread carry out |
@@ -21,34 +22,31 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::ptrace;
 use rustix::fs::{MemfdFlags, memfd_create};
-use syscalls::Sysno;
 use vm_memory::{FileOffset, MmapRegion, VolatileMemory as _};
 
-use super::{Mapping, Memory, Tracee, Tracer};
-use crate::PAGE_BYTES;
+use super::{Mapping, Tracee, Tracer, errno_result};
+use crate::{PAGE_BYTES, shared_object};
 
 /// The maximum number of readings between two stops.
 pub(crate) const MAX_CLOCK_READS: u64 = 400;
 
-const CLOCK_OFFSET: u64 = 4096;
+pub(super) const CLOCK_OFFSET: u64 = 4096;
 pub(super) const SCRATCH_OFFSET: u64 = 8192;
 pub(crate) const SCRATCH_BYTES: usize = 64 << 10;
 const SIZE: u64 = SCRATCH_OFFSET + SCRATCH_BYTES as u64;
-/// The vDSO has at least these bytes, among them its symbols and a `syscall`.
-const VDSO_BYTES: usize = 4096;
 
 /// The functions of the vDSO, and where the code has each.
-const FUNCTIONS: [(&str, u64); 5] = [
+pub(super) const FUNCTIONS: [(&str, u64); 4] = [
     ("__vdso_clock_gettime", 0x00),
     ("__vdso_gettimeofday", 0x51),
     ("__vdso_time", 0x75),
     ("__vdso_getcpu", 0x90),
-    ("__vdso_getrandom", 0xa1),
 ];
+/// Only the vDSO of a host from Linux 6.11 on has this one.
+pub(super) const GETRANDOM: (&str, u64) = ("__vdso_getrandom", 0xa1);
 /// Where the code has an instruction `syscall`.
-const SYSCALL_OFFSET: u64 = 0x4e;
+pub(super) const SYSCALL_OFFSET: u64 = 0x4e;
 /// Where it saves the vector registers at `r10`, or restores them, and then calls `sigaltstack`.
 pub(super) const SAVE_OFFSET: u64 = 0xa9;
 pub(super) const RESTORE_OFFSET: u64 = 0xbb;
@@ -120,18 +118,23 @@ const CODE: [u8; 0xe0] = [
 #[derive(Debug)]
 pub(crate) struct SharedPages {
     file: Arc<File>,
+    code_offset: u64,
     /// The tracer maps the clock's page too, which saves two system calls in each turn.
     clock: MmapRegion,
 }
 
 impl SharedPages {
-    pub(crate) fn new() -> io::Result<SharedPages> {
+    pub(crate) fn new(hides_host: bool) -> io::Result<SharedPages> {
         let file = Arc::new(File::from(memfd_create(NAME, MemfdFlags::CLOEXEC)?));
-        file.set_len(SIZE)?;
-        file.write_all_at(&CODE, 0)?;
-        let start = FileOffset::from_arc(Arc::clone(&file), CLOCK_OFFSET);
+        let (code_offset, contents) = match hides_host {
+            true => (PAGE_BYTES, shared_object::vdso(&CODE, &FUNCTIONS)),
+            false => (0, CODE.to_vec()),
+        };
+        file.set_len(code_offset + SIZE)?;
+        file.write_all_at(&contents, 0)?;
+        let start = FileOffset::from_arc(Arc::clone(&file), code_offset + CLOCK_OFFSET);
         let clock = MmapRegion::from_file(start, PAGE_BYTES as usize).map_err(io::Error::other)?;
-        Ok(SharedPages { file, clock })
+        Ok(SharedPages { file, code_offset, clock })
     }
 
     pub(crate) fn is_mapped_by(mapping: &Mapping) -> bool {
@@ -162,115 +165,26 @@ impl SharedPages {
         self.clock.get_atomic_ref(index * size_of::<u64>()).expect("the word is in the page")
     }
 
-    /// Prepares a thread whose `execve` has just loaded a program: its vDSO, its time stamp
-    /// counter, and the random bytes with which it seeds its hash tables. Returns the address of
-    /// the scratch memory.
-    pub(crate) fn install(
-        &self,
-        tracee: &mut Tracee,
-        tracer: &mut Tracer,
-        random: [u8; 16],
-    ) -> nix::Result<u64> {
-        tracee.finish(tracer);
-        *tracee = Tracee::stopped(tracee.tid, 0)?;
-        let (memory, stack) = (tracee.memory(), tracee.registers.rsp);
-        memory.write(auxiliary_value(memory, stack, libc::AT_RANDOM)?, &random)?;
-        let vdso = auxiliary_value(memory, stack, libc::AT_SYSINFO_EHDR)?;
-        let image = memory.read(vdso, 2 * VDSO_BYTES).or_else(|_| memory.read(vdso, VDSO_BYTES))?;
-        let syscall = image.windows(2).position(|bytes| bytes == [0x0f, 0x05]);
-        tracee.syscall_at = vdso + syscall.ok_or(Errno::ENOEXEC)? as u64;
-        let pages = self.map(tracee, tracer)?;
-        tracee.syscall_at = pages + SYSCALL_OFFSET;
-        for (name, offset) in FUNCTIONS {
-            if let Some(entry) = symbol(&image, name) {
-                jump(tracee, vdso + entry, pages + offset)?;
-            }
-        }
-        let trap = [libc::PR_SET_TSC as u64, libc::PR_TSC_SIGSEGV as u64];
-        tracee.execute(tracer, Sysno::prctl, &trap);
-        tracee.answer(0);
-        Ok(pages + SCRATCH_OFFSET)
+    /// The length of all pages, and where the code begins in them.
+    pub(super) fn len_and_code_offset(&self) -> (u64, u64) {
+        (self.code_offset + SIZE, self.code_offset)
     }
 
-    fn map(&self, tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<u64> {
-        let (memory, mut path) = (tracee.memory(), SharedPages::path_of(&self.file));
+    pub(super) fn write_scratch(&self, bytes: &[u8]) -> nix::Result<()> {
+        if bytes.len() > SCRATCH_BYTES {
+            return Err(Errno::E2BIG);
+        }
+        self.file.write_all_at(bytes, self.code_offset + SCRATCH_OFFSET).or(Err(Errno::ENOMEM))
+    }
+
+    /// Has a thread that has not begun its program open the pages. Returns the descriptor.
+    pub(super) fn open_in(&self, tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<u64> {
+        let mut path = SharedPages::path_of(&self.file);
         let on_stack = tracee.registers.rsp - 256;
-        memory.write(on_stack, &path)?;
-        let checked = |result: i64| match result {
-            -4095..0 => Err(Errno::from_raw(-result as i32)),
-            _ => Ok(result as u64),
-        };
-        let file = checked(tracee.open_beyond_limit(tracer, on_stack, libc::O_RDWR))?;
-        let mut execute =
-            |call, arguments: &[u64]| checked(tracee.execute(tracer, call, arguments));
-        let (read_write, shared) =
-            ((libc::PROT_READ | libc::PROT_WRITE) as u64, libc::MAP_SHARED as u64);
-        let pages = execute(Sysno::mmap, &[0, SIZE, read_write, shared, file, 0])?;
-        execute(
-            Sysno::mprotect,
-            &[pages, CLOCK_OFFSET, (libc::PROT_READ | libc::PROT_EXEC) as u64],
-        )?;
-        execute(Sysno::close, &[file])?;
+        tracee.memory().write(on_stack, &path)?;
+        let file = errno_result(tracee.open_beyond_limit(tracer, on_stack, libc::O_RDWR))?;
         // The path has the tracer's process id, which a program might find in uninitialised memory.
         path.fill(0);
-        memory.write(on_stack, &path)?;
-        Ok(pages)
+        tracee.memory().write(on_stack, &path).map(|()| file)
     }
-}
-
-pub(super) fn auxiliary_value(memory: Memory, stack: u64, kind: u64) -> nix::Result<u64> {
-    memory.read_words(auxiliary_entry(memory, stack, kind)?).map(|[_, value]| value)
-}
-
-/// The address of an entry of the auxiliary vector, which lies on a new stack after the arguments
-/// and the environment.
-pub(super) fn auxiliary_entry(memory: Memory, stack: u64, kind: u64) -> nix::Result<u64> {
-    let [arguments] = memory.read_words(stack)?;
-    let environment = words_from(memory, stack + 8 * (arguments + 2));
-    let vector = environment.skip_while(|(_, word)| *word != 0).skip(1);
-    let mut kinds = vector.step_by(2).take_while(|(_, found)| *found != libc::AT_NULL);
-    kinds.find(|(_, found)| *found == kind).map(|(address, _)| address).ok_or(Errno::ENOEXEC)
-}
-
-/// The addresses and values of the words up to the end of a mapping. It reads many at once.
-fn words_from(memory: Memory, start: u64) -> impl Iterator<Item = (u64, u64)> {
-    /// Enough for the auxiliary vector and 80 variables.
-    const CHUNK_BYTES: usize = 1024;
-    let read = move |address| memory.read_mapped(&[(address, CHUNK_BYTES)]).ok();
-    let chunks = (start..).step_by(CHUNK_BYTES).map_while(read);
-    let words = chunks.flat_map(|bytes| bytes.as_chunks().0.to_vec()).map(u64::from_le_bytes);
-    (start..).step_by(8).zip(words)
-}
-
-/// The offset of a function in the image of the vDSO, by the ELF file's dynamic section.
-fn symbol(image: &[u8], name: &str) -> Option<u64> {
-    const DYNAMIC: u32 = 2;
-    const STRINGS: u64 = 5;
-    const SYMBOLS: u64 = 6;
-    const SYMBOL_BYTES: usize = 24;
-    let word = |at: u64| Some(u64::from_le_bytes(*image.get(at as usize..)?.first_chunk()?));
-    let mut segments = (0..u64::from(word(56)? as u16)).map(|number| Some(word(32)? + 56 * number));
-    let dynamic =
-        segments.find(|at| at.and_then(word).map(|kind| kind as u32) == Some(DYNAMIC))??;
-    let table = |tag| {
-        let mut entries = (word(dynamic + 8)?..).step_by(16).take_while(|at| word(*at) > Some(0));
-        word(entries.find(|at| word(*at) == Some(tag))? + 8)
-    };
-    let (symbols, strings) = (table(SYMBOLS)?, table(STRINGS)?);
-    let wanted = [name.as_bytes(), &[0]].concat();
-    let is_named = |at: &u64| {
-        let text =
-            word(*at).and_then(|name| image.get((strings + (name & 0xffff_ffff)) as usize..));
-        text.is_some_and(|text| text.starts_with(&wanted))
-    };
-    // The strings follow the symbols.
-    word((symbols..strings).step_by(SYMBOL_BYTES).find(is_named)? + 8)
-}
-
-/// Overwrites the first five bytes of a function with a jump.
-fn jump(tracee: &Tracee, from: u64, to: u64) -> nix::Result<()> {
-    let distance = i32::try_from(to.wrapping_sub(from + 5) as i64).map_err(|_| Errno::ERANGE)?;
-    let [old] = tracee.memory().read_words(from)?;
-    let new = old & !0xff_ffff_ffff | u64::from(distance as u32) << 8 | 0xe9;
-    ptrace::write(tracee.tid, from as ptrace::AddressType, new as i64)
 }

@@ -50,6 +50,8 @@ pub(super) struct Watchdog {
     shared: Arc<Shared>,
     /// Counts the threads' turns, and the calls that they make for the tracer.
     waits: u32,
+    /// Whether [`Watchdog::restart`] has no effect.
+    pub(super) keeps_counting: bool,
     /// The watchdog's thread ends when this is dropped.
     _running: mpsc::Sender<()>,
 }
@@ -190,12 +192,14 @@ impl Watchdog {
             }
         };
         std::thread::Builder::new().name("watchdog".to_owned()).spawn(watch)?;
-        Ok(Watchdog { shared, waits: 0, _running: running })
+        Ok(Watchdog { shared, waits: 0, keeps_counting: false, _running: running })
     }
 
     /// Counts the processor time from zero again.
     pub(super) fn restart(&mut self) {
-        self.waits = self.waits.wrapping_add(1);
+        if !self.keeps_counting {
+            self.waits = self.waits.wrapping_add(1);
+        }
     }
 
     /// Makes the looks frequent again, since a thread that has spun is likely to spin again soon.

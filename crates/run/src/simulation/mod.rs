@@ -144,7 +144,11 @@ impl<'a> Simulation<'a> {
 
     /// Its supervisor has no processes yet.
     fn with_state(plan: &'a Plan, state: State) -> io::Result<Simulation<'a>> {
-        let supervisor = Supervisor::new(plan.machines.spin_limit, plan.machines.memory_bytes)?;
+        let supervisor = Supervisor::new(
+            plan.machines.spin_limit,
+            plan.machines.memory_bytes,
+            plan.machines.hides_host,
+        )?;
         Ok(Simulation {
             plan,
             supervisor,

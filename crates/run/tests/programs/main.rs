@@ -27,6 +27,7 @@ mod isolation_levels;
 mod killed_writes;
 mod known_failures;
 mod last_reads;
+mod layout;
 mod maelstrom;
 mod maelstrom_node;
 mod operator_procedures;
@@ -100,6 +101,7 @@ fn main() {
                 printed_errors::tests(),
                 killed_writes::tests(),
                 last_reads::tests(),
+                layout::tests(),
                 campaign_work::tests(),
                 traffic::tests(),
                 unfinished_lines::tests(),

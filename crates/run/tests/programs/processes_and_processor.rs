@@ -21,12 +21,17 @@ pub(crate) fn tests() -> Vec<Trial> {
 
 /// Builds a C program of this folder into another one, and returns its path.
 pub(crate) fn compile(name: &str, folder: &Path) -> String {
+    compile_with(name, folder, &[])
+}
+
+pub(crate) fn compile_with(name: &str, folder: &Path, flags: &[&str]) -> String {
     let program = folder.join(name).display().to_string();
     let source = format!("{}/tests/programs/{name}.c", env!("CARGO_MANIFEST_DIR"));
     let lints =
         std::env::var_os("CI").map(|_| ["-Wall", "-Wextra", "-Werror"]).into_iter().flatten();
     let built = Command::new("cc")
         .args(["-O1", "-g", "-pthread", "-o", &program, &source])
+        .args(flags)
         .args(lints)
         .status();
     assert!(built.unwrap().success());

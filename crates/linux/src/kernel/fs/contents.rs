@@ -9,9 +9,9 @@ use std::sync::Arc;
 use rustix::fs::{FallocateFlags, MemfdFlags, SeekFrom, fallocate, memfd_create, seek};
 
 use super::pages::{Pages, WHOLE_FILE, ZEROS, covered_pages, touched_pages};
-use super::ranges::Ranges;
 use super::stored::Stored;
 use crate::PAGE_BYTES;
+use crate::ranges::Ranges;
 
 /// How many pages of a mapped file are compared with the cache at once.
 const COMPARED_PAGES: u64 = 32;

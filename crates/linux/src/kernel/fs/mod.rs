@@ -21,7 +21,6 @@ mod pages;
 mod paths;
 mod permissions;
 mod power_loss;
-mod ranges;
 mod read_write;
 mod space;
 mod storages;

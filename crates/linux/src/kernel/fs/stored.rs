@@ -8,8 +8,8 @@ use quorate_vfs::SECTOR_BYTES;
 
 use super::manner::{Manner, Sectors};
 use super::pages::{Page, Pages, WHOLE_FILE, covered_pages, touched_pages, zero_part};
-use super::ranges::Ranges;
 use crate::PAGE_BYTES;
+use crate::ranges::Ranges;
 
 /// A dirty page has its first version and its latest ones, up to this many in all.
 const MAX_VERSIONS: usize = 4;

@@ -39,8 +39,10 @@ pub(super) fn map(
     offset: u64,
 ) -> Answer {
     let is_of_host = call.file_or_place(fd).is_err();
+    let hides_host = call.kernel.world.config.hides_host;
+    let is_large = len >= HUGE_PAGE_BYTES;
     // Some file systems align a large mapping. An archive may have been unpacked on another one.
-    if is_of_host && address == 0 && len >= HUGE_PAGE_BYTES && !flags.intersects(PLACING_FLAGS) {
+    if is_of_host && is_large && !hides_host && address == 0 && !flags.intersects(PLACING_FLAGS) {
         let anonymous = (MapFlags::MAP_PRIVATE | MapFlags::MAP_ANONYMOUS).bits() as u64;
         let start = call.execute(Sysno::mmap, &[0, len, 0, anonymous, u64::MAX, 0])?;
         let mapped =
@@ -65,7 +67,7 @@ pub(super) fn map(
         let (start, library) = (map(call, flags, fd.into(), offset)?, call.host_link(fd));
         call.tracees[call.thread].tracee.replace_instructions(&library, offset, start..start + len);
         return Ok(start);
-    } else if is_of_host && len >= HUGE_PAGE_BYTES {
+    } else if is_of_host && (is_large || hides_host && !flags.contains(MapFlags::MAP_FIXED)) {
         let (protection, flags) = (protection.bits() as u64, flags.bits() as u32);
         return call
             .execute(Sysno::mmap, &[address, len, protection, flags.into(), fd.into(), offset]);

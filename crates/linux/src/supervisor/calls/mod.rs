@@ -19,6 +19,7 @@ mod ipc;
 mod listing;
 mod locks;
 mod machine_files;
+mod memory_map;
 mod messages;
 mod minimal_files;
 mod mmap;

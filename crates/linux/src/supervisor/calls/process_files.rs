@@ -1,8 +1,6 @@
 //! The folders of processes and threads in `/proc`.
 
 use std::ffi::OsStr;
-use std::fmt::Write as _;
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
@@ -10,7 +8,7 @@ use nix::libc::{S_IFDIR, S_IFLNK, S_IFREG, S_IWUSR};
 
 use super::target::{PseudoLookup, Target};
 use super::task_files::{self, DOCKER_INIT, Make, Task};
-use super::{minimal_files, mount_table};
+use super::{memory_map, minimal_files, mount_table};
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Contents, InodeKind};
 use crate::kernel::ids::ProcessId;
@@ -132,7 +130,7 @@ fn text_of(call: &mut Call<'_>, task: Task, names: &[&str]) -> Option<String> {
         ["comm"] => format!("{}\n", process.name),
         ["cmdline" | "maps"] if !process.is_alive() => String::new(),
         _ if !process.is_alive() => return None,
-        ["maps"] => memory_map(call, id),
+        ["maps"] => memory_map::text(call, id),
         ["limits"] => process.limits.table(),
         ["mounts"] => mount_table::mounts(call),
         ["mountinfo"] => mount_table::mountinfo(call),
@@ -219,34 +217,4 @@ fn descriptor_info(call: &mut Call<'_>, id: ProcessId, number: u32) -> Option<St
     };
     let position = call.storage().0.opened(file).map_or(0, |open| open.offset);
     Some(format!("pos:\t{position}\nflags:\t0{:o}\n", call.kernel.descriptors[file].flags.bits()))
-}
-
-/// A process's memory map, without the devices, inodes and paths of the host.
-fn memory_map(call: &Call<'_>, id: ProcessId) -> String {
-    let mut text = String::new();
-    for mapping in call.tracees[call.kernel.processes.running_thread(id)].tracee.mappings() {
-        let (Range { start, end }, offset) = (mapping.addresses, mapping.offset);
-        let modes = String::from_iter([
-            if mapping.is_readable { 'r' } else { '-' },
-            if mapping.is_writable { 'w' } else { '-' },
-            if mapping.is_executable { 'x' } else { '-' },
-            if mapping.is_shared { 's' } else { 'p' },
-        ]);
-        let inode = u8::from(mapping.inode != 0);
-        let path = copied_file(call, id, &mapping.path)
-            .unwrap_or_else(|| call.mounts().shown(&mapping.path));
-        let path = path.display();
-        let _ = writeln!(text, "{start:08x}-{end:08x} {modes} {offset:08x} 00:00 {inode} {path}");
-    }
-    text
-}
-
-/// The path of the file of a container whose copy has this name in a memory map.
-fn copied_file(call: &Call<'_>, id: ProcessId, name: &Path) -> Option<PathBuf> {
-    let storage = &call.kernel.storage[call.mounts().container?.index()];
-    let inode = match name.to_str()? {
-        "/memfd:program (deleted)" => call.kernel.processes[id].program?,
-        name => storage.mapped_file(name)?.0,
-    };
-    storage.tree.path_on(call.node, inode).map(|path| call.mounts().shown(&path))
 }

@@ -78,7 +78,7 @@ fn calls_without_handler() -> impl Iterator<Item = Row> {
 fn row_of_fixed_answer(call: Sysno) -> Row {
     let row = |status, note: &str| Row { call, status, note: note.to_owned() };
     if UNTRACED_CALLS.contains(&call) {
-        return row(Status::Passed, "Not intercepted, so threads never switch here.");
+        return row(Status::Passed, "Threads never switch here.");
     }
     match unsimulated::answer(call) {
         Ok(result) => row(Status::Partial, &format!("Returns {result} and has no effect.")),

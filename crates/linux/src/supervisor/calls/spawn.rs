@@ -233,13 +233,17 @@ fn load_program(call: &mut Call<'_>, how: Sysno, arguments: &[u64], name: String
     let reserved = Vec::from_iter(call.kernel.reserved_descriptors(call.process));
     go_on_as_first_thread(call, name);
     call.kernel.set_program(call.process, None);
-    if call.tracees.prepare_program(call.kernel, call.process).is_err() {
-        // The caller's old program is gone, so there is nobody to get an error.
-        return Err(NoResult::Refused {
+    // The caller's old program is gone, so there is nobody to get an error.
+    call.tracees.prepare_program(call.kernel, call.process).map_err(|errno| match errno {
+        Errno::ENOEXEC => NoResult::Refused {
             action: "uses a program that is not made for 64-bit x86".to_owned(),
             remedy: "build it for x86-64",
-        });
-    }
+        },
+        _ => NoResult::Refused {
+            action: format!("starts a program that cannot be placed in memory ({errno})"),
+            remedy: "raise its limits of memory, and run 'quorate doctor'",
+        },
+    })?;
     // The calls that have set these numbers aside have ended with their threads.
     for number in reserved {
         let _ = call.execute(Sysno::close, &[number.into()]);

@@ -299,7 +299,7 @@ table! { c:
     #[status(Partial)]
     fallocate(fd, mode, offset, len) => files::fallocate(c, fd, mode, offset, len),
     flock(fd, operation) => locks::flock(c, fd, operation),
-    /// Anonymous mappings are passed to the host.
+    /// quorate chooses the address. Threads never switch at an anonymous mapping.
     mmap(address, len, protection, flags, fd, offset) =>
         mmap::map(c, address, len, protection, flags, fd, offset),
     /// quorate only notes when a mapped file becomes writable.

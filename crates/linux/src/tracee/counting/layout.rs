@@ -6,7 +6,7 @@ use iced_x86::Register::{self, RAX, RCX, RDX};
 
 use crate::PAGE_BYTES;
 
-/// Linux hands out addresses from the top down, and gets here after 1.5 TiB. So the program's own
+/// Mappings get their addresses from the top down, and reach this after 1.5 TiB. So the program's own
 /// mappings stay where they were. The sanitizers allow mappings from here on.
 pub(super) const START: u64 = 0x7e80_0000_0000;
 /// The address at which the program goes on, and what it may still spend.

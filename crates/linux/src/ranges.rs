@@ -4,33 +4,45 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ranges {
+pub(crate) struct Ranges {
     /// The end of each run, by its start. No two runs touch.
     runs: BTreeMap<u64, u64>,
     count: u64,
 }
 
 impl Ranges {
-    pub(super) fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         self.count
     }
 
-    pub(super) fn contains(&self, number: u64) -> bool {
+    pub(crate) fn contains(&self, number: u64) -> bool {
         self.runs.range(..=number).next_back().is_some_and(|(_, end)| number < *end)
     }
 
     /// How many numbers of a range are not in the set.
-    pub(super) fn missing(&self, range: Range<u64>) -> u64 {
+    pub(crate) fn missing(&self, range: Range<u64>) -> u64 {
         let overlap = |run: Range<u64>| run.end.min(range.end) - run.start.max(range.start);
         range.end - range.start - self.touching(&range).map(overlap).sum::<u64>()
     }
 
-    pub(super) fn insert(&mut self, range: Range<u64>) {
+    /// The start of the last `len` numbers in a row that lie within a range, and not in the set.
+    pub(crate) fn last_gap(&self, within: Range<u64>, len: u64) -> Option<u64> {
+        let mut start = within.end.checked_sub(len)?;
+        for (run_start, run_end) in self.runs.range(..within.end).rev() {
+            if *run_end <= start {
+                break;
+            }
+            start = run_start.checked_sub(len)?;
+        }
+        (start >= within.start).then_some(start)
+    }
+
+    pub(crate) fn insert(&mut self, range: Range<u64>) {
         let all = self.take_touching(&range);
         self.add_run(all);
     }
 
-    pub(super) fn remove(&mut self, range: Range<u64>) {
+    pub(crate) fn remove(&mut self, range: Range<u64>) {
         if !range.is_empty() {
             let all = self.take_touching(&range);
             self.add_run(all.start..range.start);
@@ -78,6 +90,9 @@ mod tests {
             let missing = range.clone().filter(|number| !set.contains(number)).count();
             assert_eq!(ranges.missing(range.clone()), missing as u64);
             assert_eq!(ranges.contains(start), set.contains(&start));
+            let len = 1 + chance.below(4);
+            let is_free = |at: &u64| at + len <= start && set.range(*at..at + len).count() == 0;
+            assert_eq!(ranges.last_gap(3..start, len), (3..start).rfind(is_free));
             if chance.chance(500_000) {
                 set.extend(range.clone());
                 ranges.insert(range);

@@ -9,6 +9,7 @@ mod breakpoints;
 pub(crate) mod core_dump;
 mod counting;
 mod data_flow;
+mod executable_memfd;
 mod filter;
 mod fork;
 mod host_layout;
@@ -45,6 +46,7 @@ use syscalls::Sysno;
 
 pub(crate) use self::breakpoints::INT3;
 pub(crate) use self::counting::{CodeCache, Counter};
+pub(crate) use self::executable_memfd::executable_memfd;
 #[cfg(test)]
 pub(crate) use self::filter::UNTRACED_CALLS;
 pub(crate) use self::fork::SavedProcess;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::libc;
 use quorate_image::Image;
-use rustix::fs::{Access, MemfdFlags};
+use rustix::fs::Access;
 
 use super::copy_up::copy_up;
 use super::paths::{At, resolve, resolve_from, resolve_path, same_path_on_host};
@@ -24,7 +24,7 @@ use crate::kernel::fs::{EXECUTE, Entry, Follow, HostPath, InodeId, Lookup, Lower
 use crate::supervisor::answer::{Answer, NoResult, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
-use crate::tracee::SCRATCH_BYTES;
+use crate::tracee::{SCRATCH_BYTES, executable_memfd};
 
 /// New arguments lie in the scratch memory, after the space for a path, if they fit there.
 const ARGUMENTS_OFFSET: usize = 3 * libc::PATH_MAX as usize;
@@ -324,9 +324,14 @@ pub(super) fn needed_by(call: &mut Call<'_>, entry: &Entry) -> Option<(&'static 
 }
 
 fn copy(call: &mut Call<'_>, entry: &Entry) -> Answer<File> {
-    let (inode, flags) = (entry.inode()?, MemfdFlags::CLOEXEC);
-    let file =
-        File::from(rustix::fs::memfd_create("program", flags).map_err(std::io::Error::from)?);
+    let inode = entry.inode()?;
+    let file = executable_memfd("program").map_err(|error| match error.kind() {
+std::io::ErrorKind::PermissionDenied => NoResult::Refused {
+action: format!("executes {}, which exists only in the simulation, and the host lets no file in memory be executed", entry.path.display()),
+remedy: "set vm.memfd_noexec to 0 or 1, or build the program before the run",
+},
+_ => error.into(),
+})?;
     // A linker writes its output through a mapping.
     call.tree()[inode].contents().ok_or(Errno::EACCES)?.snapshot().export(&file)?;
     Ok(file)

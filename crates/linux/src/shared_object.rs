@@ -1,4 +1,4 @@
-//! Writes a shared library in ELF around code that needs no relocation.
+//! Writes a shared library or a program in ELF around code that needs no relocation.
 
 use bytemuck::{Pod, Zeroable, bytes_of, cast_slice};
 
@@ -152,6 +152,14 @@ pub(crate) fn vdso(code: &[u8], functions: &[(&str, u64)]) -> Vec<u8> {
     [&file, code].concat()
 }
 
+/// The file of a program that begins at the start of `code`, and needs no loader.
+pub(crate) fn program(code: &[u8]) -> Vec<u8> {
+    let mut file = Writer::<1>::new();
+    let text = *file.append(".text", SHT_PROGBITS, SHF_ALLOC | SHF_EXECINSTR, code);
+    file.entry = text.address;
+    file.finish([Segment::of_code(text.offset + text.bytes)])
+}
+
 impl Segment {
     fn of_code(bytes: u64) -> Segment {
         Segment {
@@ -182,6 +190,7 @@ struct Writer<const SEGMENTS: usize> {
     bytes: Vec<u8>,
     sections: Vec<Section>,
     section_names: String,
+    entry: u64,
 }
 
 impl<const SEGMENTS: usize> Writer<SEGMENTS> {
@@ -195,6 +204,7 @@ impl<const SEGMENTS: usize> Writer<SEGMENTS> {
             bytes: vec![0; size_of::<Header>() + SEGMENTS * size_of::<Segment>()],
             sections: vec![Section::default()],
             section_names: "\0".to_owned(),
+            entry: 0,
         }
     }
 
@@ -304,6 +314,7 @@ impl<const SEGMENTS: usize> Writer<SEGMENTS> {
             kind: ET_DYN,
             machine: EM_X86_64,
             version: 1,
+            entry: self.entry,
             segments_offset: size_of::<Header>() as u64,
             sections_offset: self.bytes.len() as u64,
             header_bytes: size_of::<Header>() as u16,

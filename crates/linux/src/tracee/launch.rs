@@ -1,30 +1,22 @@
 //! Starts a program under ptrace and a seccomp filter.
-//!
-//! A child that prepares itself between `fork` and `exec` would take unsafe code. So the child is a
-//! shell that waits for a line. The tracer attaches to it, and makes it carry out the preparing
-//! calls and the `execve`.
 
 use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::ptrace::{self, Options};
-use nix::unistd::Pid;
 use syscalls::Sysno;
 
 use super::initial_stack::{auxiliary_entry, auxiliary_value};
 use super::vdso::SCRATCH_BYTES;
-use super::{Stop, Tracee, Tracer, filter};
+use super::{Stop, Tracee, Tracer, filter, first_child};
 use crate::host_files::StandIn;
 use crate::{MAX_OPEN_FILES, SHELL, STACK_BYTES};
 
-/// The shell's stack is free this far below its pointer.
+/// The first child's stack is free this far below its pointer.
 const SCRATCH_BELOW_STACK: u64 = 4096;
 /// An interpreter may be a script itself, and each puts up to two arguments before the script's path.
 const MAX_INTERPRETER_ARGUMENTS: u64 = 12;
@@ -46,7 +38,7 @@ pub(crate) fn launch(
     program: &Program,
     shell: Option<&StandIn>,
 ) -> io::Result<Tracee> {
-    let mut tracee = start_shell(tracer, shell.map_or(&program.directory, |it| &it.folder))?;
+    let mut tracee = start_child(tracer, shell.map_or(&program.directory, |it| &it.folder))?;
     let variables = program.environment.iter().filter(|(name, _)| *name != "PWD");
     let variables = variables.map(|(name, value)| format!("{name}={value}").into_bytes());
     let directory = [b"PWD=", program.shown_directory.as_os_str().as_bytes()].concat();
@@ -65,27 +57,14 @@ pub(crate) fn launch(
 /// Returns a thread that may only be made to execute a program, and the address of its scratch
 /// memory.
 pub(crate) fn launch_without_program(tracer: &mut Tracer) -> io::Result<(Tracee, u64)> {
-    let mut tracee = start_shell(tracer, Path::new("/"))?;
+    let mut tracee = start_child(tracer, Path::new("/"))?;
     let scratch = tracee.allocate(tracer, SCRATCH_BYTES as u64)?;
     Ok((tracee, scratch))
 }
 
-fn start_shell(tracer: &mut Tracer, directory: &Path) -> io::Result<Tracee> {
-    let mut waiting = Command::new(SHELL)
-        .args(["-c", "exec >/dev/null; read -r line"])
-        .env_clear()
-        .current_dir(directory)
-        // ^C at the terminal is for the campaign alone.
-        .process_group(0)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn()?;
-    let tid = Pid::from_raw(waiting.id() as i32);
-    tracer.adopt(tid);
-    // The shell closes its output once it is loaded. Tracing it until then would take some 70 stops.
-    io::copy(waiting.stdout.as_mut().expect("it is a pipe"), &mut io::sink())?;
-    let mut tracee = attach(tracer, tid)?;
+fn start_child(tracer: &mut Tracer, directory: &Path) -> io::Result<Tracee> {
+    let child = first_child::spawn(tracer, directory)?;
+    let mut tracee = first_child::attach(tracer, &child)?;
     prepare(&mut tracee, tracer)?;
     tracee.is_filtered = true;
     if tracer.has_outer_profile {
@@ -175,33 +154,6 @@ pub fn try_tracing() -> io::Result<()> {
     let mut tracee = launch(&mut tracer, &program, None)?;
     let pages = super::SharedPages::new(true)?;
     Ok(tracee.prepare_program(&mut tracer, &pages, &Default::default()).map(drop)?)
-}
-
-/// Stops the shell before its `read`.
-fn attach(tracer: &mut Tracer, tid: Pid) -> nix::Result<Tracee> {
-    let options = Options::PTRACE_O_TRACESECCOMP
-        | Options::PTRACE_O_TRACESYSGOOD
-        | Options::PTRACE_O_TRACECLONE
-        | Options::PTRACE_O_TRACEFORK
-        | Options::PTRACE_O_TRACEVFORK
-        | Options::PTRACE_O_TRACEEXEC
-        // Whatever ends the tracer ends the programs.
-        | Options::PTRACE_O_EXITKILL;
-    ptrace::seize(tid, options)?;
-    ptrace::interrupt(tid)?;
-    loop {
-        let stop = tracer.wait_for(tid);
-        let mut tracee = Tracee::stopped(tid, 0)?;
-        let (number, [file, ..]) = tracee.call();
-        let begins = tracee.registers.rax as i64 == -i64::from(libc::ENOSYS);
-        if stop == Stop::CallBoundary && begins && (number, file) == (Sysno::read.id() as u64, 0) {
-            tracee.is_before_call = true;
-            tracee.is_filtered = false;
-            tracee.syscall_at = tracee.registers.rip - super::SYSCALL_BYTES;
-            return Ok(tracee);
-        }
-        ptrace::syscall(tid, None)?;
-    }
 }
 
 /// Removes sources of nondeterminism, and installs the filter.

@@ -11,6 +11,7 @@ mod counting;
 mod data_flow;
 mod executable_memfd;
 mod filter;
+mod first_child;
 mod fork;
 mod host_layout;
 mod initial_stack;

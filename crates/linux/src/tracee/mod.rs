@@ -260,6 +260,21 @@ impl Tracee {
         self.become_like(&before, tracer);
     }
 
+    /// Like [`Tracee::execute`], but afterwards the thread stands at the same signal as before.
+    pub(crate) fn execute_before_signal(
+        &mut self,
+        tracer: &mut Tracer,
+        call: Sysno,
+        arguments: &[u64],
+    ) {
+        // If a request fails, the thread was killed, which its next turn reports.
+        let Ok(info) = ptrace::getsiginfo(self.tid) else { return };
+        self.execute(tracer, call, arguments);
+        self.execute(tracer, Sysno::tkill, &[self.tid.as_raw() as u64, info.si_signo as u64]);
+        self.run_to_stop(tracer, |tid| ptrace::cont(tid, None));
+        let _ = ptrace::setsiginfo(self.tid, &info);
+    }
+
     /// Like [`Tracee::execute`], but returns early if the call creates a thread or replaces the
     /// program.
     pub(crate) fn begin(&mut self, tracer: &mut Tracer, call: Sysno, arguments: &[u64]) -> Stop {

@@ -3,12 +3,10 @@
 //! Until then Linux reads and maps the file for the programs, which is much quicker. Their
 //! descriptors become the placeholders of simulated files, so that they see what is written later.
 
-use std::fs::File;
-use std::io::{Seek as _, SeekFrom};
 use std::path::Path;
 
 use nix::fcntl::OFlag;
-use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
+use nix::libc;
 use syscalls::Sysno;
 
 use super::target::Target;
@@ -79,7 +77,7 @@ fn take_over_readers(call: &mut Call<'_>, inode: InodeId) {
             open.mount = mount;
         }
         call.kernel.set_descriptor(first.0, first.1, Some(file));
-        for copy in copies_of(call, first, offset, &descriptors).unwrap_or_default() {
+        for copy in copies_of(call, first, offset, &descriptors) {
             descriptors.retain(|other| *other != copy);
             call.kernel.descriptors.retain(file);
             call.kernel.set_descriptor(copy.0, copy.1, Some(file));
@@ -118,21 +116,30 @@ fn state_of(call: &Call<'_>, (process, number): Descriptor) -> Option<(u64, OFla
 }
 
 /// Those of `others` that share an open file with `first`, by `dup` or `fork`: their offsets move
-/// with its. `kcmp` would tell that directly, but needs unsafe code.
+/// with its. `kcmp` or `pidfd_getfd` would tell that too, but containers refuse both.
 fn copies_of(
-    call: &Call<'_>,
+    call: &mut Call<'_>,
     first: Descriptor,
     offset: u64,
     others: &[Descriptor],
-) -> Option<Vec<Descriptor>> {
-    let is_at_offset = |it: &Descriptor| state_of(call, *it).is_some_and(|(at, _)| at == offset);
-    let mut copies = Vec::from_iter(others.iter().copied().filter(is_at_offset));
+) -> Vec<Descriptor> {
+    let mut copies = others.to_vec();
+    copies.retain(|other| is_at(call, *other, offset));
     if !copies.is_empty() {
-        let tid = call.tracees[call.kernel.processes.running_thread(first.0)].tracee.tid;
-        let process = pidfd_open(Pid::from_raw(tid.as_raw())?, PidfdFlags::empty()).ok()?;
-        let file = pidfd_getfd(process, first.1 as i32, PidfdGetfdFlags::empty()).ok()?;
-        File::from(file).seek(SeekFrom::Start(offset ^ 1)).ok()?;
-        copies.retain(|it| !is_at_offset(it));
+        let (process, number) = first;
+        let thread = call.kernel.processes.running_thread(process);
+        let arguments = [number.into(), offset ^ 1, libc::SEEK_SET as u64];
+        let fault = call.tracees[thread].fault_signal;
+        let (tracee, tracer) = call.tracees.get(thread);
+        match fault {
+            Some(_) => tracee.execute_before_signal(tracer, Sysno::lseek, &arguments),
+            None => tracee.execute_before_own_call(tracer, Sysno::lseek, &arguments),
+        }
+        copies.retain(|other| !is_at(call, *other, offset));
     }
-    Some(copies)
+    copies
+}
+
+fn is_at(call: &Call<'_>, descriptor: Descriptor, offset: u64) -> bool {
+    state_of(call, descriptor).is_some_and(|(at, _)| at == offset)
 }

@@ -2,11 +2,20 @@
 
 use std::path::Path;
 
+use crate::host_files::{HostFiles, Use};
 use crate::{COVERAGE_LIBRARY, HOOK_LIBRARY, sdk_library};
 
-/// The contents of the library at a path. The trace of a stored run depends on their code, so a
-/// plan without `hides_host` gets those of its time.
-pub(crate) fn contents(path: &Path, hides_host: bool) -> Option<&'static [u8]> {
+/// The contents of the library at a path. They depend on the compiler that has built quorate, so an
+/// archive brings its own.
+pub(crate) fn contents<'a>(host: &'a HostFiles, path: &Path, hides_host: bool) -> Option<&'a [u8]> {
+    let own = built_in(path, hides_host)?;
+    host.note(path, Use::OwnLibrary(own));
+    Some(host.copied().and_then(|it| it.libraries.get(path)).map_or(own, Vec::as_slice))
+}
+
+/// That of this build. The trace of a stored run depends on its code, so a plan without `hides_host`
+/// gets the one of its time.
+fn built_in(path: &Path, hides_host: bool) -> Option<&'static [u8]> {
     let (of_sdks, of_runtimes) = match hides_host {
         true => (&sdk_library::IMAGE, quorate_hooks::LIBRARIES),
         false => (&sdk_library::IMAGE_WITHOUT_CARRIER, quorate_hooks::LIBRARIES_WITHOUT_CARRIER),

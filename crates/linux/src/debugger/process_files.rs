@@ -91,10 +91,11 @@ impl HostIoOpen for RemoteTarget {
         _: HostIoOpenMode,
     ) -> HostIoResult<u32, Self> {
         let path = Path::new(OsStr::from_bytes(name));
-        let file = match own_libraries::contents(path, self.state.hides_host) {
-            Some(library) => file_with(library)?,
-            None => File::open(self.real(path))?,
-        };
+        let file =
+            match own_libraries::contents(&self.state.mounts.host, path, self.state.hides_host) {
+                Some(library) => file_with(library)?,
+                None => File::open(self.real(path))?,
+            };
         let fd = self.files.last_key_value().map_or(0, |(last, _)| last + 1);
         self.files.insert(fd, file);
         Ok(fd)

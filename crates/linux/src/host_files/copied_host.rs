@@ -24,6 +24,8 @@ pub struct CopiedHost {
     pub links: BTreeMap<PathBuf, PathBuf>,
     /// The real paths of those files of the archive's images whose contents it lacks.
     pub unread: BTreeSet<PathBuf>,
+    /// The contents of quorate's own libraries, as the build that has packed the archive had them.
+    pub libraries: BTreeMap<PathBuf, Vec<u8>>,
 }
 
 impl CopiedHost {

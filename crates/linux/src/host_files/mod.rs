@@ -42,6 +42,8 @@ pub enum Use {
     LookedUp,
     Listed,
     Read,
+    /// quorate has put a library with these contents in the place of the host's file.
+    OwnLibrary(&'static [u8]),
 }
 
 /// A run is the same wherever its files lie.

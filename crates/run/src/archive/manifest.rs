@@ -27,6 +27,9 @@ pub(super) struct Manifest {
     pub(super) files: Vec<Entry>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) images: Vec<PackedImage>,
+    /// The paths of those of quorate's own libraries that the run has used.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) libraries: Vec<PathBuf>,
 }
 
 /// A file, folder or link that the run has read, or has only looked at.

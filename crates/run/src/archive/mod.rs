@@ -1,7 +1,7 @@
 //! A run with all that it has read of the host, as one file that replays on another machine.
 //!
 //! An archive is a `tar.gz` with a manifest, the repro file, and the contents of the files below
-//! `root`. Those of images follow below `images`.
+//! `root`. Those of images follow below `images`, and quorate's own libraries below `libraries`.
 
 pub(crate) mod machine;
 mod manifest;
@@ -24,6 +24,7 @@ const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 const MANIFEST: &str = "manifest.json";
 const REPRO: &str = "repro.toml";
 const CONTENTS: &str = "root";
+const LIBRARIES: &str = "libraries";
 
 /// Whether a file begins as archives do, or has the name of one. It may be cut short, or empty.
 #[must_use]

@@ -18,7 +18,7 @@ use super::machine::Machine;
 use super::manifest::{Entry, FORMAT, FORMAT_WITH_IMAGES, Manifest};
 use super::masked_variables::with_masks;
 use super::packed_image::{Member, PackedImage};
-use super::{CONTENTS, MANIFEST, REPRO, try_unpack};
+use super::{CONTENTS, LIBRARIES, MANIFEST, REPRO, try_unpack};
 use crate::Plan;
 use crate::plan::images::split_uses;
 
@@ -69,11 +69,13 @@ pub fn try_pack(
         ));
     }
     let images = plan.images()?;
-    let Contents { manifest, members, listed } = contents(&plan, &images).map_err(cannot)?;
+    let Contents { manifest, members, libraries, listed } =
+        contents(&plan, &images).map_err(cannot)?;
     // The file gets its name only when it is known to be good, and only its owner can read it.
     let folder = to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let file = tempfile::NamedTempFile::new_in(folder).map_err(cannot)?;
-    write(file.as_file(), &manifest, &plan.to_text(&expected), &members).map_err(cannot)?;
+    write(file.as_file(), &manifest, &plan.to_text(&expected), &members, &libraries)
+        .map_err(cannot)?;
     let trial = tempfile::tempdir().map_err(|it| {
         Error::with_remedy(format!("cannot try the archive: {it}"), "check TMPDIR")
     })?;
@@ -117,6 +119,8 @@ pub fn pack(
 struct Contents {
     manifest: Manifest,
     members: Vec<Member>,
+    /// The contents of the manifest's libraries.
+    libraries: Vec<&'static [u8]>,
     /// The host's folders that the run has listed.
     listed: Vec<PathBuf>,
 }
@@ -124,6 +128,13 @@ struct Contents {
 /// For a plan that has just run.
 fn contents(plan: &Plan, images: &[(&str, Arc<Image>)]) -> io::Result<Contents> {
     let (of_images, of_host) = split_uses(plan.project.host.take_uses(), images);
+    let (library_paths, libraries) = of_host
+        .iter()
+        .filter_map(|(path, how)| match how {
+            Use::OwnLibrary(contents) => Some((path.clone(), *contents)),
+            _ => None,
+        })
+        .unzip();
     let (entries, listed) = entries(of_host);
     let mut view = plan.host_view()?;
     // Those that the run has not met may be parts of the values of variables.
@@ -149,14 +160,15 @@ fn contents(plan: &Plan, images: &[(&str, Arc<Image>)]) -> io::Result<Contents> 
         view,
         files: entries.into_values().collect(),
         images: packed_images,
+        libraries: library_paths,
     };
-    Ok(Contents { manifest, members, listed })
+    Ok(Contents { manifest, members, libraries, listed })
 }
 
 /// All that lies on the way to the paths that were used, and the folders that were listed.
 fn entries(uses: BTreeMap<PathBuf, Use>) -> (BTreeMap<PathBuf, Entry>, Vec<PathBuf>) {
     let (mut entries, mut listed) = (BTreeMap::new(), Vec::new());
-    for (path, how) in uses {
+    for (path, how) in uses.into_iter().filter(|(_, how)| !matches!(how, Use::OwnLibrary(_))) {
         let Some(path) = walk(&path, &mut entries, MAX_LINKS) else { continue };
         match (how, entries.get_mut(&path)) {
             (Use::Read, Some(entry)) if path.is_file() => {
@@ -209,7 +221,13 @@ fn add<'a>(path: &Path, entries: &'a mut BTreeMap<PathBuf, Entry>) -> Option<&'a
     entries.get(path)
 }
 
-fn write(file: &File, manifest: &Manifest, repro: &str, members: &[Member]) -> io::Result<()> {
+fn write(
+    file: &File,
+    manifest: &Manifest,
+    repro: &str,
+    members: &[Member],
+    libraries: &[&[u8]],
+) -> io::Result<()> {
     let mut tar = tar::Builder::new(GzEncoder::new(BufWriter::new(file), Compression::new(3)));
     let mut append = |name: &Path, len: u64, contents: &mut dyn Read| {
         let mut header = tar::Header::new_gnu();
@@ -222,6 +240,9 @@ fn write(file: &File, manifest: &Manifest, repro: &str, members: &[Member]) -> i
     }
     for member in members {
         append(&member.name, member.len, &mut File::open(&member.real)?)?;
+    }
+    for (position, mut library) in libraries.iter().copied().enumerate() {
+        append(format!("{LIBRARIES}/{position}").as_ref(), library.len() as u64, &mut library)?;
     }
     tar.into_inner()?.finish()?.flush()
 }

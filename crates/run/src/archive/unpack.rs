@@ -19,11 +19,13 @@ use serde::Deserialize;
 
 use super::machine::{Difference, Machine};
 use super::manifest::{FORMAT, FORMAT_WITH_IMAGES, Manifest};
-use super::{CONTENTS, GZIP_MAGIC, MANIFEST, REPRO};
+use super::{CONTENTS, GZIP_MAGIC, LIBRARIES, MANIFEST, REPRO};
 use crate::plan::{Plan, Project};
 
 const BLOCK_BYTES: usize = 512;
 const MAX_TEXT_BYTES: u64 = 256 << 20;
+/// The largest has 60 kB.
+const MAX_LIBRARY_BYTES: u64 = 4 << 20;
 
 /// An archive that is ready to run.
 #[derive(Debug)]
@@ -116,6 +118,12 @@ fn extract(archive: &Path, folder: &Path) -> io::Result<Extracted> {
         host.unread.extend(packed.unread(&image));
         images.push(Arc::new(image));
     }
+    for (position, path) in manifest.libraries.iter().enumerate() {
+        let member = next(format!("{LIBRARIES}/{position}").as_ref())?;
+        member
+            .take(MAX_LIBRARY_BYTES)
+            .read_to_end(host.libraries.entry(path.clone()).or_default())?;
+    }
     // The members end at a block of zeros, and a second one follows.
     members.try_for_each(|member| member.map(drop))?;
     let mut rest = tar.into_inner();
@@ -138,6 +146,7 @@ fn extract_host<R: Read>(
         files: BTreeMap::new(),
         links: BTreeMap::new(),
         unread: BTreeSet::new(),
+        libraries: BTreeMap::new(),
     };
     for entry in &manifest.files {
         let path = entry.path.path();

@@ -124,7 +124,7 @@ impl Recording {
                 Use::Listed => {
                     recording.folders.extend(listing(&unlisted, &path).map(|it| (name, it)))
                 }
-                Use::LookedUp => {}
+                Use::LookedUp | Use::OwnLibrary(_) => {}
             }
         }
         recording

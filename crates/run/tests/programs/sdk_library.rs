@@ -1,5 +1,6 @@
 //! Machines have the library through which Antithesis' SDKs draw numbers and send assertions.
 
+use std::io::Read as _;
 use std::process::Command;
 use std::sync::{Arc, LazyLock};
 
@@ -7,6 +8,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
 use quorate_engine::campaign::{repro, shrink_schedule};
+use quorate_run::archive::{try_pack, try_unpack};
 use quorate_run::{Cluster, Plan};
 use quorate_testing::{need, require};
 
@@ -24,6 +26,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         a_failure_behind_a_draw_is_found_and_replays,
         each_message_of_the_library_is_heard_once,
         a_plan_of_an_older_release_has_no_library,
+        an_archive_replays_with_the_libraries_that_it_brings,
     ];
     let builds = [
         ("cc", "-static", "up"),
@@ -75,6 +78,26 @@ fn a_plan_of_an_older_release_has_no_library() {
         repro::decode::<Plan>("repro.toml", &text.replace("sdk_files = true", "")).unwrap();
     let outcome = Arc::new(plan).run(RunFor::Trace).unwrap();
     assert_eq!(output(&outcome), ["unset", "up, without the library"]);
+}
+
+/// A changed name within the archive's library stands for another build of quorate.
+fn an_archive_replays_with_the_libraries_that_it_brings() {
+    let command = "sh -c \"grep -ao fuzz_coin_.... /usr/lib/libvoidstar.so; echo up; sleep 9\"";
+    let [folder, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let archive = folder.path().join("run.tar");
+    try_pack(&node(command).schedule(Seed(1)), None, &Default::default(), &archive).unwrap();
+
+    let mut bytes = Vec::new();
+    flate2::read::GzDecoder::new(&*std::fs::read(&archive).unwrap())
+        .read_to_end(&mut bytes)
+        .unwrap();
+    let name = b"fuzz_coin_flip";
+    let at = bytes.windows(name.len()).rposition(|it| it == name).unwrap();
+    bytes[at..][..name.len()].copy_from_slice(b"fuzz_coin_toss");
+    std::fs::write(&archive, bytes).unwrap();
+
+    let plan = Arc::new(try_unpack(&archive, elsewhere.path()).unwrap().plan);
+    assert_eq!(output(&plan.run(RunFor::Trace).unwrap()), ["fuzz_coin_toss", "up"]);
 }
 
 fn another_build_says(compiler: &str, flag: &str, says: &str) {

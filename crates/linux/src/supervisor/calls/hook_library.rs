@@ -41,7 +41,9 @@ fn library_of(call: &Call<'_>) -> Option<&'static str> {
 /// The library, and for CPython the list that names it.
 pub(super) fn find(call: &Call<'_>, path: &Path) -> Option<InodeKind> {
     let bytes = match path.to_str()? {
-        HOOK_LIBRARY | COVERAGE_LIBRARY => own_libraries::contents(path, call.hides_host())?,
+        HOOK_LIBRARY | COVERAGE_LIBRARY => {
+            own_libraries::contents(&call.mounts().host, path, call.hides_host())?
+        }
         PRELOAD_LIST if is_python(&call.tracees[call.thread].tracee) => {
             library_of(call)?.as_bytes()
         }

@@ -22,7 +22,7 @@ const GLIBC_NOTE: &[u8] = b"\x04\0\0\0\x10\0\0\0\x01\0\0\0GNU\0";
 pub(super) fn find(call: &mut Call<'_>, path: &Path) -> Option<Target> {
     let files = call.kernel.world.config.sdk_files.as_ref()?;
     let contents = if sdk_library::is_at(path) {
-        let library = own_libraries::contents(path, call.hides_host())?;
+        let library = own_libraries::contents(&call.mounts().host, path, call.hides_host())?;
         can_load_libraries(call).then(|| Contents::of(library))
     } else if path == Path::new(STOP_FAULTS_PROGRAM) {
         Some(Contents::of(files.stop_faults_script.as_bytes()))

@@ -175,6 +175,11 @@ impl Call<'_> {
         linux_answer(tracee.execute(tracer, call, arguments))
     }
 
+    /// Leaves the call to Linux, unless the plan hides the host.
+    pub(super) fn pass_in_older_plan(&self) -> Answer<()> {
+        if self.hides_host() { Ok(()) } else { Err(NoResult::Passed) }
+    }
+
     /// Opens a file that the supervisor needs in the caller for a moment, whatever its limit.
     pub(super) fn open_beyond_limit(&mut self, path: &[u8], flags: i32) -> Answer {
         let path = self.write_scratch(path)?;
@@ -401,12 +406,7 @@ impl Call<'_> {
         let placeholders = &mut self.caller().placeholders;
         let spares = placeholders.spares();
         let could_notice = match call {
-            Sysno::open
-            | Sysno::openat
-            | Sysno::dup
-            | Sysno::dup2
-            | Sysno::dup3
-            | Sysno::close_range => true,
+            Sysno::open | Sysno::openat | Sysno::dup | Sysno::dup2 | Sysno::dup3 => true,
             Sysno::fcntl if matches!(command as i32, libc::F_DUPFD | libc::F_DUPFD_CLOEXEC) => true,
             Sysno::eventfd2 => !spares.is_empty(),
             // These are frequent, and have small numbers among their arguments.

@@ -5,21 +5,36 @@ use std::collections::BTreeMap;
 use nix::libc;
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
-    SeccompRule, TargetArch,
+    SeccompRule, TargetArch, sock_filter,
 };
 use syscalls::Sysno;
 
+use crate::PAGE_BYTES;
+
 /// Calls that concern only the caller's own memory, never wait, and have the same result each time.
 /// None of them ends a thread's turn.
-pub(crate) const UNTRACED_CALLS: [Sysno; 7] = [
-    Sysno::brk,
-    Sysno::munmap,
-    Sysno::mremap,
-    Sysno::madvise,
-    Sysno::sigaltstack,
-    Sysno::arch_prctl,
-    Sysno::membarrier,
+pub(crate) const UNTRACED_CALLS: [Sysno; 5] =
+    [Sysno::brk, Sysno::munmap, Sysno::mremap, Sysno::sigaltstack, Sysno::arch_prctl];
+/// Without `hides_host` these pass too, although their answers depend on the host.
+const FORMERLY_UNTRACED_CALLS: [Sysno; 2] = [Sysno::madvise, Sysno::membarrier];
+/// The advice that every kernel takes in the same way.
+const PASSED_ADVICE: [i32; 11] = [
+    libc::MADV_DONTNEED,
+    libc::MADV_NORMAL,
+    libc::MADV_RANDOM,
+    libc::MADV_SEQUENTIAL,
+    libc::MADV_REMOVE,
+    libc::MADV_DONTFORK,
+    libc::MADV_DOFORK,
+    libc::MADV_DONTDUMP,
+    libc::MADV_DODUMP,
+    libc::MADV_WIPEONFORK,
+    libc::MADV_KEEPONFORK,
 ];
+/// Linux is free to ignore these, and what it does depends on its configuration and its free memory.
+/// Allocators give them often, so the filter itself answers 0.
+const IGNORED_ADVICE: [i32; 4] =
+    [libc::MADV_FREE, libc::MADV_WILLNEED, libc::MADV_HUGEPAGE, libc::MADV_NOHUGEPAGE];
 /// These have no sixth argument. In a [batch](super::batch) they pass by having [`BATCH_MARK`] there.
 pub(super) const BATCH_CALLS: [Sysno; 5] =
     [Sysno::munmap, Sysno::mremap, Sysno::mprotect, Sysno::prctl, Sysno::close];
@@ -27,24 +42,53 @@ pub(super) const BATCH_CALLS: [Sysno; 5] =
 pub(super) const BATCH_MARK: u64 = 0x9d3f_61c7_b2e8_054b;
 
 /// A call passes if one of its rules holds, or if it is listed without any.
-type Rules = BTreeMap<Sysno, Vec<SeccompRule>>;
+pub(super) type Rules = BTreeMap<Sysno, Vec<SeccompRule>>;
 
 /// Whether the filter stops a thread at this call, whatever the program's arguments.
 pub(super) fn is_always_traced(call: Sysno) -> bool {
-    !UNTRACED_CALLS.contains(&call) && !matches!(call, Sysno::mmap | Sysno::mprotect)
+    !UNTRACED_CALLS.contains(&call)
+        && !FORMERLY_UNTRACED_CALLS.contains(&call)
+        && !matches!(call, Sysno::mmap | Sysno::mprotect)
 }
 
 pub(super) fn instructions(hides_host: bool) -> Vec<u8> {
-    let rules = rules(hides_host).into_iter().map(|(call, rules)| (call.id().into(), rules));
-    let stop = SeccompAction::Trace(0);
-    let program =
-        SeccompFilter::new(rules.collect(), stop, SeccompAction::Allow, TargetArch::x86_64)
-            .and_then(BpfProgram::try_from)
-            .expect("the filter is well formed");
-    let encode = |step: &seccompiler::sock_filter| {
+    let mut program = compile(rules(hides_host), SeccompAction::Allow, SeccompAction::Trace(0));
+    if hides_host {
+        let ignored = Rules::from([(Sysno::madvise, IGNORED_ADVICE.map(is_aligned_advice).into())]);
+        program = prepend(ignored, SeccompAction::Errno(0), program);
+    }
+    encode(&program)
+}
+
+pub(super) fn compile(
+    rules: Rules,
+    on_match: SeccompAction,
+    otherwise: SeccompAction,
+) -> BpfProgram {
+    let rules = rules.into_iter().map(|(call, rules)| (call.id().into(), rules));
+    SeccompFilter::new(rules.collect(), otherwise, on_match, TargetArch::x86_64)
+        .and_then(BpfProgram::try_from)
+        .expect("the filter is well formed")
+}
+
+/// A filter of `seccompiler` has one action for all its rules. So the rules of another action become
+/// a program of their own, which jumps to the `rest` where it would allow a call.
+fn prepend(rules: Rules, on_match: SeccompAction, rest: BpfProgram) -> BpfProgram {
+    let mut first = compile(rules, on_match, SeccompAction::Allow);
+    for (distance, step) in (0..).zip(first.iter_mut().rev()) {
+        if u32::from(step.code) == libc::BPF_RET && step.k == libc::SECCOMP_RET_ALLOW {
+            step.code = (libc::BPF_JMP | libc::BPF_JA) as u16;
+            step.k = distance;
+        }
+    }
+    [first, rest].concat()
+}
+
+pub(super) fn encode(program: &[sock_filter]) -> Vec<u8> {
+    let steps = program.iter().flat_map(|step| {
         [&step.code.to_le_bytes()[..], &[step.jt, step.jf], &step.k.to_le_bytes()].concat()
-    };
-    program.iter().flat_map(encode).collect()
+    });
+    steps.collect()
 }
 
 fn rules(hides_host: bool) -> Rules {
@@ -57,13 +101,25 @@ fn rules(hides_host: bool) -> Rules {
         for call in BATCH_CALLS {
             rules.entry(call).or_default().push(equals(5, BATCH_MARK));
         }
+        rules.insert(Sysno::madvise, PASSED_ADVICE.map(|advice| has_bits(2, !0, advice)).into());
+    } else {
+        rules.extend(FORMERLY_UNTRACED_CALLS.map(|call| (call, Vec::new())));
     }
     rules.insert(Sysno::mmap, vec![has_bits(3, passing_flags, passing_flags)]);
     rules
 }
 
-fn has_bits(argument: u8, mask: i32, bits: i32) -> SeccompRule {
+pub(super) fn has_bits(argument: u8, mask: i32, bits: i32) -> SeccompRule {
     rule(argument, SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(mask as u64), bits as u64)
+}
+
+fn is_aligned_advice(advice: i32) -> SeccompRule {
+    let tests =
+        [(0, SeccompCmpOp::MaskedEq(PAGE_BYTES - 1), 0), (2, SeccompCmpOp::Eq, advice as u64)];
+    let conditions = tests.map(|(argument, test, value)| {
+        SeccompCondition::new(argument, SeccompCmpArgLen::Dword, test, value)
+    });
+    Result::from_iter(conditions).and_then(SeccompRule::new).expect("a call has six arguments")
 }
 
 fn equals(argument: u8, value: u64) -> SeccompRule {

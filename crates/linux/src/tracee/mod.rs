@@ -118,6 +118,14 @@ impl Tracee {
         Memory::of(self.tid)
     }
 
+    /// The descriptors that its process has in Linux.
+    pub(crate) fn descriptors(&self) -> io::Result<Vec<u32>> {
+        let links = std::fs::read_dir(format!("/proc/{}/fd", self.tid))?;
+        links
+            .map(|link| link?.file_name().to_string_lossy().parse().map_err(io::Error::other))
+            .collect()
+    }
+
     /// The number and the arguments of the system call or message at which it has stopped.
     pub(crate) fn call(&self) -> (u64, [u64; 6]) {
         let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = self.registers;

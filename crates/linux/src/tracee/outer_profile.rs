@@ -12,12 +12,10 @@ use std::io;
 use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace;
 use quorate_hooks::protocol::{CARRIER, HAS_HOOKS, in_carrier};
-use seccompiler::{
-    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
-    SeccompRule, TargetArch,
-};
+use seccompiler::SeccompAction;
 use syscalls::Sysno;
 
+use super::filter::{self, Rules};
 use super::{NO_CALL, SYSCALL_BYTES, Stop, Tracee, Tracer};
 
 /// The `si_code` of a filter's trap.
@@ -52,9 +50,13 @@ const HOST_CALLS: &[Sysno] = {
         getsockname, getsockopt, inotify_add_watch, inotify_rm_watch, listen, pwrite64, pwritev,
         pwritev2, recvfrom, recvmmsg, recvmsg, sendmmsg, sendmsg, sendto, setsockopt, shutdown,
         signalfd, signalfd4, sync_file_range, timerfd_gettime, timerfd_settime, write, writev,
-        close_range, membarrier, mincore, pkey_mprotect, sched_get_priority_max,
-        sched_get_priority_min,
     ]
+};
+
+/// Without `hides_host` it carries out these too.
+const FORMER_HOST_CALLS: &[Sysno] = {
+    use Sysno::*;
+    &[membarrier, mincore, pkey_mprotect, sched_get_priority_max, sched_get_priority_min]
 };
 
 /// A trap costs a second stop. These calls are frequent, and so basic that every profile allows them.
@@ -76,36 +78,24 @@ pub(super) fn is_present() -> bool {
 
 /// Whether Linux can carry out this call under a profile too.
 pub(crate) fn can_reach_host(call: Sysno) -> bool {
-    HOST_CALLS.contains(&call)
+    HOST_CALLS.contains(&call) || FORMER_HOST_CALLS.contains(&call)
 }
 
-fn trapping_filter() -> Result<BpfProgram, seccompiler::BackendError> {
-    let namespaces = SeccompCmpOp::MaskedEq(NAMESPACE_FLAGS as u64);
-    let has_none = SeccompCondition::new(0, SeccompCmpArgLen::Dword, namespaces, 0)?;
-    let plain_clone = SeccompRule::new(vec![has_none])?;
-    let rules = HOST_CALLS.iter().chain(FREQUENT_CALLS).map(|call| match call {
-        Sysno::clone => (call.id().into(), vec![plain_clone.clone()]),
-        _ => (call.id().into(), Vec::new()),
-    });
-    SeccompFilter::new(
-        rules.collect(),
-        SeccompAction::Trap,
-        SeccompAction::Allow,
-        TargetArch::x86_64,
-    )?
-    .try_into()
+fn trapping_filter(hides_host: bool) -> Vec<u8> {
+    let former = if hides_host { &[] } else { FORMER_HOST_CALLS };
+    let untrapped = [HOST_CALLS, FREQUENT_CALLS, former].concat();
+    let mut rules = Rules::from_iter(untrapped.into_iter().map(|call| (call, Vec::new())));
+    rules.insert(Sysno::clone, vec![filter::has_bits(0, NAMESPACE_FLAGS, 0)]);
+    filter::encode(&filter::compile(rules, SeccompAction::Allow, SeccompAction::Trap))
 }
 
 impl Tracee {
     /// Adds the trapping filter to a thread that has the usual one.
     pub(super) fn outrank_profile(&mut self, tracer: &mut Tracer) -> io::Result<()> {
         self.try_message(tracer)?;
-        let filter = trapping_filter().expect("the filter is well formed");
-        let bytes = Vec::from_iter(filter.iter().flat_map(|step| {
-            [&step.code.to_le_bytes()[..], &[step.jt, step.jf], &step.k.to_le_bytes()].concat()
-        }));
+        let bytes = trapping_filter(tracer.hides_host);
         let header = self.allocate(tracer, 16 + bytes.len() as u64)?;
-        self.memory().write_words(header, [filter.len() as u64, header + 16])?;
+        self.memory().write_words(header, [bytes.len() as u64 / 8, header + 16])?;
         self.memory().write(header + 16, &bytes)?;
         let arguments = [libc::PR_SET_SECCOMP as u64, libc::SECCOMP_MODE_FILTER.into(), header];
         self.try_execute(tracer, Sysno::prctl, &arguments).map(drop)

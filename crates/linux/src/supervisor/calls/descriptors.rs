@@ -17,19 +17,19 @@ pub(super) fn close(call: &mut Call<'_>, fd: Fd) -> Answer {
     call.close_placeholder(fd)
 }
 
+/// Older kernels and some profiles lack this call, so Linux gets the descriptors one by one.
 pub(super) fn close_range(call: &mut Call<'_>, first: Fd, last: Fd, flags: u32) -> Answer {
     let flags = flags & !libc::CLOSE_RANGE_UNSHARE;
-    let mut reserved = Vec::from_iter(call.kernel.reserved_descriptors(call.process));
-    reserved.retain(|number| (first.0..=last.0).contains(number));
-    reserved.sort_unstable();
-    // Linux must not close the placeholders of those numbers, so it gets the ranges between them.
-    let mut start = u64::from(first);
     require(first.0 <= last.0 && flags & !libc::CLOSE_RANGE_CLOEXEC == 0, Errno::EINVAL)?;
-    for end in reserved.into_iter().map(u64::from).chain([u64::from(last) + 1]) {
-        if start < end {
-            call.execute(Sysno::close_range, &[start, end - 1, flags.into()])?;
-        }
-        start = end + 1;
+    call.close_spares();
+    let mut numbers = call.tracees[call.thread].tracee.descriptors()?;
+    numbers.retain(|number| (first.0..=last.0).contains(number) && !call.is_reserved(Fd(*number)));
+    for number in numbers.into_iter().map(u64::from) {
+        match flags {
+            0 => call.execute(Sysno::close, &[number])?,
+            _ => call
+                .execute(Sysno::fcntl, &[number, libc::F_SETFD as u64, libc::FD_CLOEXEC as u64])?,
+        };
     }
     forget_closed(call);
     Ok(0)

@@ -19,6 +19,7 @@ mod ipc;
 mod listing;
 mod locks;
 mod machine_files;
+mod memory_advice;
 mod memory_map;
 mod messages;
 mod minimal_files;
@@ -65,5 +66,5 @@ pub(super) use self::spawn::chdir_in_linux;
 pub(super) use self::table::dispatch;
 
 /// The calls that have a handler, or a fixed answer on which programs rely.
-pub(super) const SIMULATED_CALLS: [&[syscalls::Sysno]; 4] =
-    [table::HANDLED_CALLS, unsimulated::PASSED, unsimulated::IGNORED, unsimulated::PROBED];
+pub(super) const SIMULATED_CALLS: [&[syscalls::Sysno]; 3] =
+    [table::HANDLED_CALLS, unsimulated::IGNORED, unsimulated::PROBED];

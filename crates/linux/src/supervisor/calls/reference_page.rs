@@ -82,7 +82,6 @@ fn row_of_fixed_answer(call: Sysno) -> Row {
     }
     match unsimulated::answer(call) {
         Ok(result) => row(Status::Partial, &format!("Returns {result} and has no effect.")),
-        Err(NoResult::Passed) => row(Status::Passed, ""),
         Err(NoResult::Failed(errno)) => {
             row(Status::Refused, &format!("Fails with `{errno:?}`. Not reported."))
         }

@@ -1,5 +1,7 @@
 //! The calls about priorities and processors. None changes which thread runs.
 
+use std::ops::RangeInclusive;
+
 use nix::errno::Errno;
 use nix::libc;
 
@@ -45,6 +47,17 @@ pub(super) fn set_policy(
     match (policy & !libc::SCHED_RESET_ON_FORK, priority) {
         (libc::SCHED_OTHER | libc::SCHED_BATCH | libc::SCHED_IDLE, 0) => Ok(0),
         (libc::SCHED_FIFO | libc::SCHED_RR, 1..100) => fail(Errno::EPERM),
+        _ => fail(Errno::EINVAL),
+    }
+}
+
+pub(super) fn priorities(call: &Call<'_>, policy: i32) -> Answer<RangeInclusive<u64>> {
+    call.pass_in_older_plan()?;
+    match policy {
+        libc::SCHED_OTHER | libc::SCHED_BATCH | libc::SCHED_IDLE | libc::SCHED_DEADLINE => {
+            Ok(0..=0)
+        }
+        libc::SCHED_FIFO | libc::SCHED_RR => Ok(1..=99),
         _ => fail(Errno::EINVAL),
     }
 }

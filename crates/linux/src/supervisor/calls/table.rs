@@ -10,9 +10,10 @@ use syscalls::Sysno;
 use super::paths::At;
 use super::users::{self, Kind::Group, Kind::User};
 use super::{
-    attributes, descriptors, epoll, exit, files, futex, inotify, io, ipc, listing, locks, messages,
-    mmap, names, offsets, open, paths, pidfd, pipes, poll, prctl, scheduling, signals,
-    socket_options, sockets, spawn, splice, stat, syncs, system, time, timers, unsimulated,
+    attributes, descriptors, epoll, exit, files, futex, inotify, io, ipc, listing, locks,
+    memory_advice, messages, mmap, names, offsets, open, paths, pidfd, pipes, poll, prctl,
+    scheduling, signals, socket_options, sockets, spawn, splice, stat, syncs, system, time, timers,
+    unsimulated,
 };
 use crate::kernel::fs::SyncKind;
 use crate::supervisor::abi::{Timespec, Timeval};
@@ -287,6 +288,7 @@ table! { c:
     memfd_create(_name: u64, flags) => open::memfd_create(c, flags),
     /// Entries are always sorted by name.
     getdents64(fd, entries, len) => listing::getdents(c, fd, entries, len),
+    /// A host file that the run has not modified has no holes.
     lseek(fd, offset, from) => files::seek(c, fd, offset, from),
     fsync(fd) => syncs::fsync(c, fd, SyncKind::Full),
     fdatasync(fd) => syncs::fsync(c, fd, SyncKind::Data),
@@ -304,7 +306,22 @@ table! { c:
         mmap::map(c, address, len, protection, flags, fd, offset),
     /// quorate only notes when a mapped file becomes writable.
     #[status(Passed)]
-    mprotect | pkey_mprotect(address, len, protection) => mmap::protect(c, address, len, protection),
+    mprotect(address, len, protection) => mmap::protect(c, address, len, protection),
+    /// There are no protection keys, so any key but -1 fails with `EINVAL`.
+    #[status(Partial)]
+    pkey_mprotect(address, len, protection, key) =>
+        memory_advice::pkey_mprotect(c, address, len, protection, key),
+    /// Advice that discards pages, or concerns `fork` or core files, works. Hints have no effect, and
+    /// `MADV_FREE`, `MADV_WILLNEED` and those for huge pages succeed for any aligned address.
+    /// `MADV_COLLAPSE`, the poisoning of pages and advice newer than Linux 6.1 fail with `EINVAL`.
+    #[status(Partial)]
+    madvise(address, len, advice) => memory_advice::madvise(c, address, len, advice),
+    /// Every mapped page counts as resident.
+    #[status(Partial)]
+    mincore(address, len, to) => memory_advice::mincore(c, address, len, to),
+    /// No command needs a registration. Those for `rseq` fail with `EINVAL`.
+    #[status(Partial)]
+    membarrier(command, flags) => memory_advice::membarrier(command, flags),
     msync(address, len, flags) => mmap::sync(c, address, len, flags),
     /// As on Linux, it does not make data durable.
     sync_file_range(fd, offset, len, flags) => syncs::sync_file_range(c, fd, offset, len, flags),
@@ -533,6 +550,8 @@ table! { c:
     /// Checks its arguments, but has no effect.
     #[status(Partial)]
     sched_setparam(id, priority) => scheduling::set_policy(c, id, libc::SCHED_OTHER, priority),
+    sched_get_priority_min(policy) => scheduling::priorities(c, policy).map(|all| *all.start()),
+    sched_get_priority_max(policy) => scheduling::priorities(c, policy).map(|all| *all.end()),
     sched_rr_get_interval(id, to: Ptr<Timespec>) =>
         scheduling::process(c, id).and_then(|_| c.store(to, Timespec::of(scheduling::TIME_SLICE))),
     /// Always returns processor 0.

@@ -4,7 +4,7 @@ use nix::errno::Errno;
 use syscalls::Sysno;
 
 use crate::kernel::descriptors::FileKind;
-use crate::supervisor::answer::{Answer, NoResult, fail, unsupported};
+use crate::supervisor::answer::{Answer, fail, unsupported};
 use crate::supervisor::call::Call;
 
 /// The last call of the release that `uname` shows. Programs only probe for later ones.
@@ -30,9 +30,6 @@ const FORBIDDEN: &[Sysno] = {
     ]
 };
 
-pub(super) const PASSED: &[Sysno] =
-    &[Sysno::mincore, Sysno::sched_get_priority_min, Sysno::sched_get_priority_max];
-
 /// These concern only how fast the real machine is.
 pub(super) const IGNORED: &[Sysno] = {
     use Sysno::*;
@@ -52,7 +49,6 @@ pub(super) const PROBED: &[Sysno] = {
 /// A call that containers may make fails as on a kernel that was built without it.
 pub(super) fn answer(name: Sysno) -> Answer {
     match name {
-        _ if PASSED.contains(&name) => Err(NoResult::Passed),
         _ if IGNORED.contains(&name) => Ok(0),
         _ if PROBED.contains(&name) || name.id() > LAST_OF_RELEASE.id() => fail(Errno::ENOSYS),
         _ if FORBIDDEN.contains(&name) => unsupported(name.name(), Errno::EPERM),

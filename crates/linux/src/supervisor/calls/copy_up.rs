@@ -27,6 +27,9 @@ const DESCRIPTOR_CALLS: [Sysno; 7] = [
     Sysno::lseek,
 ];
 
+/// Whether Linux allows these depends on the host's file system, and on who runs quorate.
+pub(super) const HOST_DEPENDENT_FLAGS: OFlag = OFlag::O_DIRECT.union(OFlag::O_NOATIME);
+
 type Descriptor = (ProcessId, u32);
 
 /// Brings the first bytes of a file into the layer, if they are still on the host.
@@ -43,6 +46,13 @@ pub(super) fn take_over(call: &mut Call<'_>, fd: Fd) {
         && let Some(inode) = entry.node
     {
         take_over_readers(call, inode);
+    }
+}
+
+/// Comes before a rare call that the host's kernel or file system would answer in its own way.
+pub(super) fn take_over_to_hide_host(call: &mut Call<'_>, fd: Fd) {
+    if call.hides_host() {
+        take_over(call, fd);
     }
 }
 

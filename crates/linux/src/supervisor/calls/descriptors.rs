@@ -5,6 +5,7 @@ use nix::fcntl::OFlag;
 use nix::libc;
 use syscalls::Sysno;
 
+use super::copy_up::{HOST_DEPENDENT_FLAGS, take_over_to_hide_host};
 use super::{files, locks, pipes, socket_options};
 use crate::kernel::descriptors::FileKind;
 use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
@@ -71,6 +72,9 @@ pub(super) fn fcntl(call: &mut Call<'_>, fd: Fd, command: i32, argument: Variant
         }
         libc::F_GETFL => Ok(call.kernel.descriptors[call.file_or_place(fd)?].flags.bits() as u64),
         libc::F_SETFL => {
+            if HOST_DEPENDENT_FLAGS.intersects(argument.get()) {
+                take_over_to_hide_host(call, fd);
+            }
             let file = call.file(fd)?;
             call.kernel.descriptors[file].change_flags(argument.get());
             Ok(0)

@@ -4,8 +4,9 @@ use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
 use quorate_vfs::SECTOR_BYTES;
+use syscalls::Sysno;
 
-use super::copy_up::copy_up;
+use super::copy_up::{copy_up, take_over_to_hide_host};
 use super::paths::{At, resolve};
 use super::pseudo_files;
 use super::syncs::{self, usable};
@@ -22,6 +23,8 @@ use crate::supervisor::call::Call;
 
 /// A large transfer passes through the supervisor's memory in parts of this size.
 const PART_BYTES: usize = 4 << 20;
+/// File systems differ in their largest offset. That of ext4 is 16 TiB, or 4 with small blocks.
+const MAX_PORTABLE_OFFSET: i64 = 1 << 40;
 
 /// `otherwise` is the error for a file of another kind.
 pub(super) fn opened<'a>(
@@ -149,8 +152,25 @@ pub(super) fn write_as(
 }
 
 pub(super) fn seek(call: &mut Call<'_>, fd: Fd, offset: i64, from: i32) -> Answer {
-    let (file, _) = usable(call, fd)?;
-    Ok(call.storage().0.seek(file, offset, from)?)
+    if offset > MAX_PORTABLE_OFFSET {
+        take_over_to_hide_host(call, fd);
+    }
+    match usable(call, fd) {
+        Err(NoResult::Passed) if matches!(from, libc::SEEK_DATA | libc::SEEK_HOLE) => {
+            seek_without_holes(call, fd, offset as u64, from)
+        }
+        file => Ok(call.storage().0.seek(file?.0, offset, from)?),
+    }
+}
+
+/// Where a file of the host has holes depends on its file system, and an archive keeps none. `grep`
+/// and `cp` ask for them, which is too common to take the file over.
+fn seek_without_holes(call: &mut Call<'_>, fd: Fd, offset: u64, from: i32) -> Answer {
+    call.pass_in_older_plan()?;
+    let len = call.host_link(fd).metadata().map_err(|_| Errno::EBADF)?.len();
+    require(offset < len, Errno::ENXIO)?;
+    let position = if from == libc::SEEK_DATA { offset } else { len };
+    call.execute(Sysno::lseek, &[fd.into(), position, libc::SEEK_SET as u64])
 }
 
 pub(super) fn set_len(call: &mut Call<'_>, inode: InodeId, len: u64) -> Answer {
@@ -186,6 +206,7 @@ pub(super) fn ftruncate(call: &mut Call<'_>, fd: Fd, len: u64) -> Answer {
 }
 
 pub(super) fn fallocate(call: &mut Call<'_>, fd: Fd, mode: i32, offset: i64, len: i64) -> Answer {
+    take_over_to_hide_host(call, fd);
     let (file, inode) = usable(call, fd)?;
     require(offset >= 0 && len > 0, Errno::EINVAL)?;
     let extends = mode & libc::FALLOC_FL_KEEP_SIZE == 0;

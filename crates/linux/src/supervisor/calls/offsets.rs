@@ -4,6 +4,7 @@ use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
 
+use super::copy_up::take_over_to_hide_host;
 use super::syncs::usable;
 use super::{files, io};
 use crate::supervisor::answer::{Answer, require};
@@ -42,7 +43,11 @@ pub(super) fn read(
     offset: Option<i64>,
     flags: i32,
 ) -> Answer {
-    let (offset, file) = (check_offset(call, fd, offset)?, call.file(fd)?);
+    if flags != 0 {
+        take_over_to_hide_host(call, fd);
+    }
+    let offset = check_offset(call, fd, offset)?;
+    let file = call.file(fd)?;
     require(call.kernel.descriptors[file].is_readable(), Errno::EBADF)?;
     // A read of a file never waits.
     let is_file = call.storage().0.inode_of(file).is_some();

@@ -9,7 +9,7 @@ use nix::fcntl::{AtFlags, OFlag};
 use nix::libc;
 use syscalls::Sysno;
 
-use super::copy_up::copy_up;
+use super::copy_up::{HOST_DEPENDENT_FLAGS, copy_up};
 use super::paths::{At, resolve_with, same_path_on_host};
 use super::target::Target;
 use super::{files, named_pipes, names, scripts};
@@ -178,6 +178,7 @@ fn open_existing(call: &mut Call<'_>, entry: &Entry, given: At, flags: OFlag) ->
         Some(_) if flags.intersects(WRITES) => copy_up(call, id, len)?,
         Some(lower)
             if call.tree()[id].readers != Readers::Simulated
+                && !(call.hides_host() && flags.intersects(HOST_DEPENDENT_FLAGS))
                 && call.kernel.mounts[call.node].claim(&lower.real, id) =>
         {
             return open_on_host(call, entry, &lower, given, flags);

@@ -13,6 +13,7 @@ use std::process::{Child, Command, Stdio};
 use nix::libc;
 use nix::sys::ptrace::{self, Options};
 use nix::unistd::Pid;
+use syscalls::Sysno;
 
 use super::{SYSCALL_BYTES, Stop, Tracee, Tracer, executable_memfd};
 use crate::{SHELL, shared_object};
@@ -80,4 +81,32 @@ pub(super) fn attach(tracer: &mut Tracer, child: &Child) -> nix::Result<Tracee> 
         }
         ptrace::syscall(tid, None)?;
     }
+}
+
+/// Takes from the child what it has from quorate's caller, and what a program could notice. Its
+/// umask, priority and ignored signals can stay, since programs see only simulated ones.
+pub(super) fn reset_inherited_state(child: &mut Tracee, tracer: &mut Tracer) -> io::Result<()> {
+    for number in child.descriptors()? {
+        if number > libc::STDERR_FILENO as u32 {
+            child.try_execute(tracer, Sysno::close, &[number.into()])?;
+        }
+    }
+    if !tracer.hides_host {
+        return Ok(());
+    }
+    for resource in [libc::RLIMIT_AS, libc::RLIMIT_DATA] {
+        child.set_limit(resource as _, u64::MAX).ok_or(io::ErrorKind::PermissionDenied)?;
+    }
+    // These two may be refused. A profile that locks the personality locks the usual one, and huge
+    // pages only change how much memory a machine takes.
+    if has_personality(child) {
+        child.execute(tracer, Sysno::personality, &[0]);
+    }
+    child.execute(tracer, Sysno::prctl, &[libc::PR_SET_THP_DISABLE as u64, 1, 0, 0, 0]);
+    Ok(())
+}
+
+fn has_personality(child: &Tracee) -> bool {
+    let flags = std::fs::read_to_string(format!("/proc/{}/personality", child.tid));
+    !flags.is_ok_and(|it| it.trim() == "00000000")
 }

@@ -65,6 +65,7 @@ pub(crate) fn launch_without_program(tracer: &mut Tracer) -> io::Result<(Tracee,
 fn start_child(tracer: &mut Tracer, directory: &Path) -> io::Result<Tracee> {
     let child = first_child::spawn(tracer, directory)?;
     let mut tracee = first_child::attach(tracer, &child)?;
+    first_child::reset_inherited_state(&mut tracee, tracer)?;
     prepare(&mut tracee, tracer)?;
     tracee.is_filtered = true;
     if tracer.has_outer_profile {
@@ -171,8 +172,6 @@ fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
     // Linux would change the action of a blocked signal to report a breakpoint.
     memory.write_words(scratch, [0])?;
     execute(Sysno::rt_sigprocmask, &[libc::SIG_SETMASK as u64, scratch, 0, 8])?;
-    // Older kernels lack this call, and quorate itself leaves nothing open.
-    let _ = execute(Sysno::close_range, &[3, u32::MAX.into(), 0]);
     if !hides_host {
         execute(Sysno::personality, &[libc::ADDR_NO_RANDOMIZE as u64])?;
     }

@@ -48,10 +48,20 @@ impl From<Errno> for NoResult {
     }
 }
 
-/// The error of a file of the host.
+/// The error of a file of the host. A program must not take quorate's lack of descriptors for its own.
 impl From<std::io::Error> for NoResult {
     fn from(error: std::io::Error) -> NoResult {
-        NoResult::Failed(error.raw_os_error().map_or(Errno::EINVAL, Errno::from_raw))
+        match error.raw_os_error().map_or(Errno::EINVAL, Errno::from_raw) {
+            Errno::EMFILE | Errno::ENFILE => out_of_host_descriptors(),
+            errno => NoResult::Failed(errno),
+        }
+    }
+}
+
+pub(super) fn out_of_host_descriptors() -> NoResult {
+    NoResult::Refused {
+        action: "needs more open files than the host allows".to_owned(),
+        remedy: "raise ulimit -n and ulimit -Hn",
     }
 }
 

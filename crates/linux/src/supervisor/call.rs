@@ -12,7 +12,9 @@ use quorate_engine::NodeId;
 use syscalls::Sysno;
 
 use super::abi::Time;
-use super::answer::{Answer, NoResult, OnSignal, block, fail, linux_answer, require};
+use super::answer::{
+    Answer, NoResult, OnSignal, block, fail, linux_answer, out_of_host_descriptors, require,
+};
 use super::arguments::{Fd, Ptr, Text};
 use super::tracees::Tracees;
 use crate::kernel::Kernel;
@@ -27,7 +29,7 @@ use crate::kernel::processes::{INIT_PID, Process};
 use crate::kernel::scheduler::WaitKey;
 use crate::kernel::signals::{Recipient, SignalInfo};
 use crate::kernel::world::World;
-use crate::tracee::Memory;
+use crate::tracee::{Memory, host_limit};
 
 /// No process has a descriptor of this number.
 const NO_DESCRIPTOR: u32 = u32::MAX;
@@ -172,7 +174,11 @@ impl Call<'_> {
     pub(super) fn execute(&mut self, call: Sysno, arguments: &[u64]) -> Answer {
         self.hide_spares_from(call, arguments);
         let (tracee, tracer) = self.tracees.get(self.thread);
-        linux_answer(tracee.execute(tracer, call, arguments))
+        let answer = linux_answer(tracee.execute(tracer, call, arguments));
+        if let Err(NoResult::Failed(Errno::EMFILE)) = answer {
+            self.require_host_allows(self.limit(limits::NOFILE).saturating_sub(1))?;
+        }
+        answer
     }
 
     /// Leaves the call to Linux, unless the plan hides the host.
@@ -184,7 +190,12 @@ impl Call<'_> {
     pub(super) fn open_beyond_limit(&mut self, path: &[u8], flags: i32) -> Answer {
         let path = self.write_scratch(path)?;
         let (tracee, tracer) = self.tracees.get(self.thread);
-        linux_answer(tracee.open_beyond_limit(tracer, path, flags))
+        match linux_answer(tracee.open_beyond_limit(tracer, path, flags)) {
+            Err(NoResult::Failed(Errno::EMFILE)) if self.hides_host() => {
+                Err(out_of_host_descriptors())
+            }
+            answer => answer,
+        }
     }
 
     /// Puts an argument for [`Call::execute`] into the caller's memory, and returns its address.
@@ -326,8 +337,22 @@ impl Call<'_> {
             self.kernel.descriptors.get(self.process, *number).is_none()
                 && self.host_link(Fd(*number)).symlink_metadata().is_err()
         };
+        let on_host = if self.hides_host() { host_limit(limits::NOFILE) } else { u64::MAX };
+        let end = on_host.min(limit.into());
         // The highest numbers are the last to be taken.
-        require((0..limit).rev().filter(is_free).take(count).count() == count, Errno::EMFILE)
+        if (0..end as u32).rev().filter(is_free).take(count).count() == count {
+            return Ok(());
+        }
+        self.require_host_allows(end).and(fail(Errno::EMFILE))
+    }
+
+    /// Ends the run if the caller's limit allows a descriptor of this number, and the host's does not.
+    pub(super) fn require_host_allows(&self, number: u64) -> Answer<()> {
+        let lacking = host_limit(limits::NOFILE)..self.limit(limits::NOFILE);
+        match self.hides_host() && lacking.contains(&number) {
+            true => Err(out_of_host_descriptors()),
+            false => Ok(()),
+        }
     }
 
     /// Sets the lowest free number aside for the next [`Call::add_descriptor`], which has these flags.

@@ -56,7 +56,7 @@ use crate::container::ContainerProcess;
 use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
-use crate::kernel::{ExitStatus, JobId, Kernel, Notice, RequestKind};
+use crate::kernel::{ExitStatus, JobId, Kernel, Notice, RequestKind, limits};
 use crate::strace::Strace;
 pub use crate::tracee::{ProcessorClaim, Program, adopt_orphans, try_tracing};
 use crate::tracee::{
@@ -166,7 +166,7 @@ impl Supervisor {
         let directory = host.locate(program.directory.clone());
         let tracee = launch(&mut self.tracees.tracer, program, shell.as_ref())?;
         let process = kernel.start_job(node, program.shown_directory.clone(), has_input);
-        kernel.processes[process].limits.lower_to(host_limit);
+        lower_limits_to_host(kernel, process);
         self.tracees.add(process.first_thread(), tracee, 0);
         self.tracees.prepare_program(kernel, process)?;
         if let Some(shell) = &shell {
@@ -193,7 +193,7 @@ impl Supervisor {
         kernel.prepare_files(node, command)?;
         let (tracee, scratch) = launch_without_program(&mut self.tracees.tracer)?;
         let process = kernel.start_job(node, Path::new("/").join(&command.directory), has_input);
-        kernel.processes[process].limits.lower_to(host_limit);
+        lower_limits_to_host(kernel, process);
         kernel.enter_container(process, &command.identity, command.role);
         for (resource, soft) in kernel.processes[process].limits.soft() {
             tracee.set_limit(resource, soft);
@@ -407,6 +407,16 @@ pub fn is_system_call(name: &str) -> bool {
     name.parse::<syscalls::Sysno>().is_ok()
 }
 
+/// Runtimes size their heaps by the limits of memory, so they have to see those. That of open files
+/// differs between ordinary hosts, and matters only to a program that reaches it.
+fn lower_limits_to_host(kernel: &mut Kernel, process: ProcessId) {
+    let hides_host = kernel.world.config.hides_host;
+    kernel.processes[process].limits.lower_to(|resource| match resource {
+        limits::NOFILE if hides_host => u64::MAX,
+        _ => host_limit(resource),
+    });
+}
+
 fn refuse_stuck(kernel: &mut Kernel, process: ProcessId, stuck: Stuck) {
     let (action, remedy) = match stuck {
         Stuck::Cancelled => return,
@@ -417,6 +427,10 @@ fn refuse_stuck(kernel: &mut Kernel, process: ProcessId, stuck: Stuck) {
         Stuck::Forbidden => (
             "makes a system call for which the host's seccomp profile kills it".to_owned(),
             "have the profile return an error instead, as systemd does with SystemCallErrorNumber=EPERM",
+        ),
+        Stuck::Killed => (
+            "was killed from outside of the simulation".to_owned(),
+            "look for a lack of memory in the kernel's log, and use fewer --jobs",
         ),
         Stuck::Growing => (
             format!(

@@ -78,8 +78,7 @@ pub(crate) struct Tracer {
     pub(crate) untraced_calls: Option<Vec<UntracedCall>>,
     /// Whether quorate itself runs under a seccomp filter, which the tracees inherit.
     pub(super) has_outer_profile: bool,
-    /// Whether that filter has killed a thread.
-    has_profile_killed: bool,
+    killed_by_host: Option<Stuck>,
     /// Whether it decides what the host otherwise would, such as addresses.
     pub(crate) hides_host: bool,
     _processor: Option<ProcessorClaim>,
@@ -103,7 +102,7 @@ impl Tracer {
             counter: None,
             untraced_calls: None,
             has_outer_profile: outer_profile::is_present(),
-            has_profile_killed: false,
+            killed_by_host: None,
             hides_host,
             _processor: ProcessorClaim::least_used(),
         })
@@ -111,7 +110,7 @@ impl Tracer {
 
     /// Why the watchdog or the host has killed a thread, if one has.
     pub(crate) fn stuck(&self) -> Option<Stuck> {
-        self.watchdog.stuck().or(self.has_profile_killed.then_some(Stuck::Forbidden))
+        self.watchdog.stuck().or(self.killed_by_host)
     }
 
     /// True about ten times in a real second.
@@ -209,9 +208,14 @@ impl Tracer {
         let (tid, status) = rustix::io::retry_on_intr(wait).ok()??;
         let (tid, status) = (Pid::from_raw(tid.as_raw_nonzero().get()), status.as_raw());
         if !libc::WIFSTOPPED(status) {
-            // The signals of programs are simulated, so only a filter ends a thread with this one.
-            self.has_profile_killed |=
-                self.has_outer_profile && libc::WTERMSIG(status) == libc::SIGSYS;
+            // The signals of programs are simulated. After its own kills the tracer waits for any thread.
+            match libc::WTERMSIG(status) {
+                libc::SIGSYS if self.has_outer_profile => {
+                    self.killed_by_host = Some(Stuck::Forbidden)
+                }
+                libc::SIGKILL if of.is_some() => self.killed_by_host = Some(Stuck::Killed),
+                _ => {}
+            }
             self.alive.remove(&tid);
             for reaped in self.watchdog.take_reaped() {
                 self.alive.remove(&reaped);

@@ -43,6 +43,8 @@ pub(crate) enum Stuck {
     Growing,
     /// The seccomp profile around quorate has killed it.
     Forbidden,
+    /// Something else on the host has, such as Linux for lack of memory.
+    Killed,
 }
 
 #[derive(Debug)]

@@ -51,6 +51,10 @@ pub(super) fn duplicate(call: &mut Call<'_>, name: Sysno, fd: Fd, others: &[u64]
     if let (Sysno::dup2 | Sysno::dup3, [new, ..]) = (name, others) {
         require(!(call.is_reserved(Fd(*new as u32)) && call.is_open(fd)), Errno::EBUSY)?;
     }
+    if let (Sysno::dup2 | Sysno::dup3, [lowest, ..]) | (Sysno::fcntl, [_, lowest]) = (name, others)
+    {
+        call.require_host_allows(*lowest)?;
+    }
     let copy = call.execute(name, &[&[fd.into()], others].concat())?;
     if Fd(copy as u32) != fd {
         let file = call.file_or_place(fd).ok();

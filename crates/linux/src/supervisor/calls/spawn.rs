@@ -80,7 +80,7 @@ pub(super) fn clone(
     let (parent, tracer) = call.tracees.get(call.thread);
     let tid = match parent.begin(tracer, Sysno::clone, &[real_flags.into(), stack, 0, 0, tls]) {
         Stop::Spawned(tid) => tid,
-        stop => return linux_answer(parent.result(stop)),
+        stop => return failure_of_clone(parent.result(stop)),
     };
     parent.finish(tracer);
     let mut tracee = parent.child(tracer, tid)?;
@@ -131,6 +131,17 @@ fn wait_in_vfork(call: &mut Call<'_>) -> Answer {
     match call.kernel.processes.get(ProcessId(child)).is_some_and(|child| child.suspends_parent) {
         true => block([WaitKey::Child(call.process)], OnSignal::Ignore),
         false => Ok(child.into()),
+    }
+}
+
+/// The caller is within its own limits, so a lack of room is the host's.
+fn failure_of_clone(result: i64) -> Answer {
+    match linux_answer(result) {
+        Err(NoResult::Failed(errno @ (Errno::EAGAIN | Errno::ENOMEM))) => Err(NoResult::Refused {
+            action: format!("starts a thread or process for which the host has no room ({errno})"),
+            remedy: "raise ulimit -u or the cgroup's pids.max, free some memory, or use fewer --jobs",
+        }),
+        answer => answer,
     }
 }
 

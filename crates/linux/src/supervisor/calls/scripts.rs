@@ -27,6 +27,11 @@ pub(super) fn check_interpreter_line(path: &Path, head: &[u8]) -> Answer<()> {
 pub(super) fn check_shell_script(call: &Call<'_>, path: &Path, given: At) -> Answer<()> {
     let process = call.host_proc();
     let program = process.join("exe").read_link().unwrap_or_default();
+    // BusyBox is the program by whose name it was started.
+    let program = match call.hides_host() && program.ends_with("busybox") {
+        true => Path::new(&call.kernel.processes[call.process].execution.name),
+        false => &program,
+    };
     if !SHELLS.iter().any(|shell| program.ends_with(shell)) {
         return Ok(());
     }

@@ -50,11 +50,16 @@ pub struct Profile(Vec<BpfProgram>);
 impl Profile {
     /// Answers 64-bit calls as a container of Docker with the default profile and capabilities does.
     pub fn docker() -> Profile {
-        let known = (0..=HIGHEST_CALL.id()).map(|number| (number.into(), Vec::new())).collect();
-        let unknown = compile(known, SeccompAction::Allow, failure(Errno::ENOSYS));
         let refused = compile(refused_by_docker(), failure(Errno::EPERM), SeccompAction::Allow);
         // A filter cannot read the flags of `clone3`. This error makes C libraries use `clone`.
-        Profile(vec![unknown, refused]).refusing(Sysno::clone3, Errno::ENOSYS)
+        Profile(vec![refused]).refusing_unknown_calls().refusing(Sysno::clone3, Errno::ENOSYS)
+    }
+
+    /// Lets the calls fail whose numbers are beyond those that Docker's profile names.
+    pub fn refusing_unknown_calls(mut self) -> Profile {
+        let known = (0..=HIGHEST_CALL.id()).map(|number| (number.into(), Vec::new())).collect();
+        self.0.push(compile(known, SeccompAction::Allow, failure(Errno::ENOSYS)));
+        self
     }
 
     /// Lets a call fail too. With the error 0 it seems to succeed, and does nothing.

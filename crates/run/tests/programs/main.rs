@@ -22,6 +22,8 @@ mod ended_servers;
 mod ext4_reruns;
 mod groups_and_programs;
 mod hooks;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod host_answers;
 mod interleavings;
 mod isolation_levels;
 mod killed_writes;
@@ -78,6 +80,8 @@ fn main() {
         ["@caller", port, times, manner] => ended_servers::call(port, times, manner),
         ["@web-server"] => traffic::serve(),
         ["@web-client", host] => traffic::call(host),
+        #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+        ["@simulate", script] => host_answers::simulate(script),
         ["@probe", name] => syscall_probes::run(name),
         #[cfg(unix)]
         _ if std::env::var_os("QUORATE_CACHE").is_none() => {
@@ -115,6 +119,8 @@ fn main() {
                 assertions::tests(),
                 sdk_library::tests(),
                 hooks::tests(),
+                #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+                host_answers::tests(),
                 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
                 outer_profiles::tests(),
                 coverage::tests(),

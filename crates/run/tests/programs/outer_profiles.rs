@@ -23,16 +23,11 @@ pub(crate) fn tests() -> Vec<Trial> {
     tests![
         calls_that_a_profile_refuses_keep_their_answers_and_steps,
         assertions_are_heard_under_a_profile_that_kills_for_unknown_calls,
+        a_stored_run_keeps_its_assertions_under_a_profile,
         hooks_find_the_same_race_under_a_profile,
         a_profile_that_kills_a_program_ends_the_run_with_an_error,
         a_profile_that_would_lose_messages_lets_no_run_start,
     ]
-}
-
-fn container() -> Profile {
-    let calls = [Sysno::io_uring_setup, Sysno::unshare, Sysno::get_mempolicy, Sysno::socket];
-    let base = Profile::default().refusing(Sysno::clone3, Errno::ENOSYS);
-    calls.into_iter().fold(base, |profile, call| profile.refusing(call, Errno::EPERM))
 }
 
 /// Runs the plan as an older release has stored it.
@@ -56,7 +51,7 @@ fn calls_that_a_profile_refuses_keep_their_answers_and_steps() {
     let folder = tempfile::tempdir().unwrap();
     let program = compile("outer_profiles", folder.path());
     let cluster = script(&format!("{program}; {{quorate}} @probe children"));
-    let outcome = assert_same_under(&container(), &cluster);
+    let outcome = assert_same_under(&Profile::docker(), &cluster);
     assert!(output(&outcome).contains(&"SYS_get_mempolicy, 0: -38"), "{:?}", output(&outcome));
 }
 
@@ -66,9 +61,18 @@ fn assertions_are_heard_under_a_profile_that_kills_for_unknown_calls() {
     assert_eq!(outcome.marks.len(), 4);
 }
 
+fn a_stored_run_keeps_its_assertions_under_a_profile() {
+    let cluster = sdk_library::node(&sdk_library::PROGRAM);
+    let free = run_as_stored(&cluster).unwrap();
+    let confined =
+        Profile::default().refusing_unknown_calls().confine(|| run_as_stored(&cluster)).unwrap();
+    assert_eq!(confined.marks.len(), 4);
+    assert_eq!(confined.trace_hash, free.trace_hash);
+}
+
 fn hooks_find_the_same_race_under_a_profile() {
     let test = hooks::test_of(&require!(hooks::python()), "function");
-    let profile = container().killing(INVENTED_NUMBERS);
+    let profile = Profile::docker().killing(INVENTED_NUMBERS);
     let found = profile.confine(|| search(&test, 400, 1).0).expect("a run fails");
     let confined = profile.confine(|| found.schedule.run(RunFor::Verdict)).unwrap();
     let free = found.schedule.run(RunFor::Verdict).unwrap();

@@ -62,6 +62,8 @@ pub enum Notice {
     Concurrent,
     /// These threads wait for each other's locks.
     Deadlock(Vec<ThreadId>),
+    /// Code that a thread ran for the supervisor has faulted, as this text says.
+    InjectedFault(String),
     /// The run cannot go on.
     Refused(Refusal),
 }

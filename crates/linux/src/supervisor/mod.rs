@@ -214,6 +214,10 @@ impl Supervisor {
         steps: u64,
     ) -> Option<Notice> {
         loop {
+            // It comes before the end of the killed process, which is no failure of the program.
+            if let Some(fault) = self.tracees.tracer.fault.take() {
+                return Some(Notice::InjectedFault(fault.to_string()));
+            }
             self.tracees.kill_ended(kernel);
             if let Some(probe) = &mut self.probe {
                 probe.between_turns(kernel, &self.tracees);

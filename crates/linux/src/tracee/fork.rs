@@ -148,7 +148,9 @@ impl Tracee {
         call: Sysno,
         arguments: &[u64],
     ) -> io::Result<u64> {
-        io_result(self.execute(tracer, call, arguments))
+        let result = self.execute(tracer, call, arguments);
+        tracer.check_for_fault()?;
+        io_result(result)
     }
 
     fn duplicate(&mut self, tracer: &mut Tracer, flags: i32) -> io::Result<Tracee> {
@@ -191,6 +193,7 @@ impl Tracee {
         self.memory().write(scratch, &[0; STATE_BYTES])?;
         self.try_execute(tracer, Sysno::prctl, &[libc::PR_GET_NAME as u64, scratch + NAME])?;
         self.run_state_code(tracer, SAVE_OFFSET, scratch, [0, scratch + SIGNAL_STACK]);
+        tracer.check_for_fault()?;
         Ok(self.memory().read(scratch, STATE_BYTES)?)
     }
 
@@ -199,7 +202,7 @@ impl Tracee {
         self.try_execute(tracer, Sysno::prctl, &[libc::PR_SET_NAME as u64, scratch + NAME])?;
         // This fails for a first thread that is on its signal stack, which it has inherited.
         self.run_state_code(tracer, RESTORE_OFFSET, scratch, [scratch + SIGNAL_STACK, 0]);
-        Ok(())
+        tracer.check_for_fault()
     }
 
     /// Takes the registers of a thread. If Linux may yet carry out that one's system call, this one
@@ -215,10 +218,12 @@ impl Tracee {
         };
         if !is_in_call && other.is_before_call && other.registers.orig_rax != NO_CALL {
             self.repeat_call();
-            while !matches!(
-                self.run_to_stop(tracer, |tid| ptrace::cont(tid, None)),
-                Stop::Call | Stop::Gone(_)
-            ) {}
+            loop {
+                let stop = self.run_to_stop(tracer, |tid| ptrace::cont(tid, None));
+                if matches!(self.end_at_fault(tracer, stop), Stop::Call | Stop::Gone(_)) {
+                    break;
+                }
+            }
             (self.registers, self.is_dirty) = (other.registers, true);
         }
     }

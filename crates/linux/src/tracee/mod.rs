@@ -10,6 +10,7 @@ pub(crate) mod core_dump;
 mod counting;
 mod data_flow;
 mod executable_memfd;
+mod faults;
 mod filter;
 mod first_child;
 mod fork;
@@ -48,6 +49,7 @@ use syscalls::Sysno;
 pub(crate) use self::breakpoints::INT3;
 pub(crate) use self::counting::{CodeCache, Counter};
 pub(crate) use self::executable_memfd::executable_memfd;
+use self::faults::InjectedFault;
 #[cfg(test)]
 pub(crate) use self::filter::UNTRACED_CALLS;
 pub(crate) use self::fork::SavedProcess;
@@ -324,7 +326,8 @@ impl Tracee {
         }
         loop {
             let _ = ptrace::cont(self.tid, None);
-            if let stop @ (Stop::Call | Stop::Gone(_)) = tracer.wait_only_for(self.tid) {
+            let stop = tracer.wait_only_for(self.tid);
+            if let stop @ (Stop::Call | Stop::Gone(_)) = self.end_at_fault(tracer, stop) {
                 return stop;
             }
         }
@@ -346,7 +349,8 @@ impl Tracee {
     fn next_boundary(&mut self, tracer: &mut Tracer, wait: fn(&mut Tracer, Pid) -> Stop) -> Stop {
         loop {
             let _ = ptrace::syscall(self.tid, None);
-            match wait(tracer, self.tid) {
+            let stop = wait(tracer, self.tid);
+            match self.end_at_fault(tracer, stop) {
                 // No signal of the simulation is under way now.
                 Stop::Call | Stop::Signal(_) | Stop::Interrupted => {}
                 Stop::Exec(leader) => {

@@ -14,7 +14,7 @@ use rustix::process::{WaitOptions, wait, waitpid};
 
 use super::processors::ProcessorClaim;
 use super::watchdog::{Stuck, Watchdog, is_first_of_its_process, state_of};
-use super::{Counter, UntracedCall, outer_profile};
+use super::{Counter, InjectedFault, UntracedCall, outer_profile};
 
 /// Why a thread has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +81,8 @@ pub(crate) struct Tracer {
     killed_by_host: Option<Stuck>,
     /// Whether it decides what the host otherwise would, such as addresses.
     pub(crate) hides_host: bool,
+    /// It stays here until the supervisor reports it.
+    pub(crate) fault: Option<InjectedFault>,
     _processor: Option<ProcessorClaim>,
 }
 
@@ -104,6 +106,7 @@ impl Tracer {
             has_outer_profile: outer_profile::is_present(),
             killed_by_host: None,
             hides_host,
+            fault: None,
             _processor: ProcessorClaim::least_used(),
         })
     }
@@ -111,6 +114,10 @@ impl Tracer {
     /// Why the watchdog or the host has killed a thread, if one has.
     pub(crate) fn stuck(&self) -> Option<Stuck> {
         self.watchdog.stuck().or(self.killed_by_host)
+    }
+
+    pub(super) fn check_for_fault(&self) -> io::Result<()> {
+        self.fault.clone().map_or(Ok(()), |fault| Err(io::Error::other(fault)))
     }
 
     /// True about ten times in a real second.

@@ -69,6 +69,11 @@ impl Dispatcher<'_> {
             }
             Notice::Deadlock(threads) => Err(phases.lifecycle.judge_deadlock(cx, &threads)),
             Notice::Moment { node, moment } => parts.reach(cx, node, |it| it.is_for(moment)),
+            Notice::InjectedFault(what) => Err(EarlyExit::cannot_run(
+                what,
+                "if the program unmaps or protects that address, have it leave it alone; otherwise \
+                 report this as a bug, with the output of 'quorate doctor'",
+            )),
             Notice::Refused(refusal) => {
                 let name = cx.plan.name_of(refusal.node);
                 let lines = cx.jobs.output.last_lines_of(cx.plan, refusal.node);

@@ -89,14 +89,19 @@ impl Tracee {
         let gone = |_| Stop::Gone(libc::SIGKILL);
         memory.write_words(NEXT, [self.registers.rip, counter.budget]).map_err(gone)?;
         self.registers_mut().rip = ENTER;
+        let mut is_leaving = false;
         let fault = loop {
             match self.run_to_stop(tracer, |tid| ptrace::cont(tid, None)) {
                 Stop::Signal(libc::SIGTRAP) if self.registers.rip < COPIES => break None,
-                Stop::Signal(libc::SIGSEGV | libc::SIGBUS | libc::SIGFPE | libc::SIGILL) => {
+                stop @ Stop::Signal(libc::SIGSEGV | libc::SIGBUS | libc::SIGFPE | libc::SIGILL) => {
                     match counter.cache.origin(self.registers.rip) {
                         Some(origin) => break Some(origin),
+                        None if is_leaving => return Err(self.end_at_fault(tracer, stop)),
                         // The original is no longer mapped.
-                        None => self.registers_mut().rip = EXIT,
+                        None => {
+                            is_leaving = true;
+                            self.registers_mut().rip = EXIT;
+                        }
                     }
                 }
                 gone @ Stop::Gone(_) => return Err(gone),

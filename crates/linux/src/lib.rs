@@ -25,9 +25,10 @@
 //! | `host_files` | the host's files as a run sees them |
 //! | `machine_settings` | file systems, users, scheduling and stalls |
 //! | `places` | where threads can stall, and the log of what they do there |
+//! | `processor_features` | what the simulated processor has only if the real one does |
 //! | `strace_line` | what `strace` hands out |
 //!
-//! The last five exist on every platform, so that a stored run can be read anywhere. The others need
+//! The last six exist on every platform, so that a stored run can be read anywhere. The others need
 //! Linux on x86-64.
 #![doc(hidden)]
 #![allow(missing_docs, reason = "its items are public only for `quorate-run`")]
@@ -45,6 +46,7 @@ pub mod container;
 pub mod host_files;
 pub mod machine_settings;
 pub mod places;
+pub mod processor_features;
 pub mod strace_line;
 
 cfg_if::cfg_if! {
@@ -72,6 +74,9 @@ pub const PAGE_BYTES: u64 = 4096;
 /// where everything else is mapped.
 pub const STACK_BYTES: u64 = 8 << 20;
 pub const MAX_OPEN_FILES: u64 = 16_384;
+/// `AT_MINSIGSTKSZ`. A signal's frame takes less than 1,500 bytes, but about 3,400 for a thread that
+/// uses the real processor's AVX-512.
+const MIN_SIGNAL_STACK_BYTES: u64 = 3584;
 /// The shell that runs command lines, on the host and in images.
 pub const SHELL: &str = "/bin/sh";
 /// The data directory, whose files lie on a simulated disk. Each machine has its own.

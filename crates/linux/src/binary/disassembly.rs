@@ -43,8 +43,15 @@ fn decode(code: &[u8], start: u32) -> Option<(Vec<Instruction>, Vec<u64>)> {
 
 /// The supervisor has other uses for some instructions.
 fn is_free(instruction: &Instruction) -> bool {
-    use Mnemonic::{Cpuid, Int3, Rdpid, Rdrand, Rdseed, Syscall};
-    !matches!(instruction.mnemonic(), Cpuid | Int3 | Rdpid | Rdrand | Rdseed | Syscall)
+    use Mnemonic::{Cpuid, Int3, Rdpid, Rdrand, Rdseed, Syscall, Xgetbv};
+    !matches!(instruction.mnemonic(), Cpuid | Int3 | Rdpid | Rdrand | Rdseed | Syscall | Xgetbv)
+        && !is_xsave(instruction)
+}
+
+/// Whether it saves or restores the registers that a mask in `eax` selects.
+pub(crate) fn is_xsave(instruction: &Instruction) -> bool {
+    use Mnemonic::{Xrstor, Xrstor64, Xsave, Xsave64};
+    matches!(instruction.mnemonic(), Xsave | Xsave64 | Xrstor | Xrstor64)
 }
 
 pub(super) fn can_take_breakpoint(code: &[u8]) -> bool {
@@ -149,6 +156,9 @@ pub(super) fn address(code: &[u8], ip: u64, registers: [u64; 16]) -> Option<u64>
 }
 
 fn access(instruction: &Instruction) -> Option<Access> {
+    if is_xsave(instruction) {
+        return None;
+    }
     let is_of_thread = match instruction.memory_base() {
         Register::RBP => (instruction.memory_displacement64() as i64) < 0,
         base => base == Register::RSP || instruction.segment_prefix() == Register::FS,

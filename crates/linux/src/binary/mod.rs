@@ -24,6 +24,7 @@ use quorate_engine::DigestHasher;
 use quorate_frames::{files, native};
 
 pub(crate) use self::disassembly::Access;
+pub(crate) use self::disassembly::is_xsave;
 use self::go_table::GoTable;
 pub(crate) use self::own_lines::OwnLines;
 pub(crate) use self::symbols::Frame;

@@ -9,6 +9,7 @@ use quorate_image::Image;
 use crate::container::{Attachment, Container};
 use crate::host_files::{HostFiles, HostView};
 use crate::machine_settings::{ComputingThreads, FileSystem, Scheduling, User};
+use crate::processor_features::ProcessorFeatures;
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -34,6 +35,8 @@ pub struct Config {
     /// Whether quorate decides what the host's kernel and processor otherwise would: addresses, the
     /// frames of signals, and the answers of calls about memory.
     pub hides_host: bool,
+    /// What the simulated processor lacks, if the host is hidden.
+    pub missing_features: ProcessorFeatures,
     pub user: User,
     /// How many processors each machine says that it has.
     pub processors: u32,
@@ -121,6 +124,7 @@ impl Config {
             polling_takes_time: true,
             like_containers: true,
             hides_host: true,
+            missing_features: ProcessorFeatures::missing_on_host(),
             user: User::default(),
             processors: 2,
             start_date: 1_700_000_000,

@@ -43,7 +43,7 @@ impl<const UNIT: u64> Time<UNIT> {
 #[derive(Clone, Copy, Debug, Default, Pod, Zeroable)]
 #[repr(C)]
 pub(super) struct Siginfo {
-    signal: i32,
+    pub(super) signal: i32,
     errno: i32,
     pub(super) code: i32,
     padding: u32,

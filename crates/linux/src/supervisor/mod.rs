@@ -26,9 +26,11 @@ mod line_coverage;
 pub(crate) mod probe;
 mod processor;
 mod signal_delivery;
+mod signal_frames;
 mod stalls;
 mod time_slices;
 mod tracees;
+mod xsave_area;
 
 use std::cell::RefCell;
 use std::io;
@@ -288,11 +290,9 @@ impl Supervisor {
         }
         match stop {
             Stop::Signal(signal) => {
-                let thread = &mut self.tracees[id];
-                if processor::emulate(&mut thread.tracee, signal, &mut kernel.world, node).is_none()
-                {
-                    thread.fault_signal = signal_delivery::as_trap(signal);
-                }
+                let left =
+                    processor::emulate(self.tracees.get(id), signal, &mut kernel.world, node);
+                self.tracees[id].fault_signal = left.and_then(signal_delivery::as_trap);
             }
             Stop::Gone(status) => match self.tracees.tracer.stuck() {
                 None => kernel.end_process(process, ExitStatus(status & !0x80)),

@@ -1,16 +1,15 @@
 //! Carries out the instructions that would tell of the real processor. Programs see an AMD one of
-//! the level x86-64-v3 with AES, less what the host lacks.
-
-use std::cell::RefCell;
-use std::collections::BTreeMap;
+//! the level x86-64-v3 with AES, less the features that the plan names as missing.
 
 use nix::libc::{self, user_regs_struct};
 use quorate_engine::NodeId;
-use raw_cpuid::native_cpuid::cpuid_count;
 
+use super::xsave_area::{self, X87_AND_SSE, XSAVE_LEAF};
+use crate::kernel::Config;
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::world::World;
-use crate::tracee::{Destination, Replaced, Tracee, general_register};
+use crate::processor_features::host_cpuid;
+use crate::tracee::{Destination, Replaced, Stop, Tracee, Tracer, general_register};
 
 const RDTSC: &[u8] = &[0x0f, 0x31];
 const RDTSCP: &[u8] = &[0x0f, 0x01, 0xf9];
@@ -24,26 +23,29 @@ const NAME: &[u8; 16] = b"Simulated CPU\0\0\0";
 pub(super) const BASIC_FEATURES: u32 = 0x178b_fbff;
 /// Family 23, model 49.
 const SIGNATURE: u32 = 0x0083_0f10;
-/// The sizes of the areas into which `xsave` writes have to be the real ones.
-const XSAVE_LEAF: u32 = 0xd;
 const LAST_EXTENDED_LEAF: u32 = 0x8000_0008;
 
 /// If the signal at which a thread has stopped comes from such an instruction, carries that out.
+/// Returns the signal that is left for the program.
 pub(super) fn emulate(
-    tracee: &mut Tracee,
+    (tracee, tracer): (&mut Tracee, &mut Tracer),
     signal: i32,
     world: &mut World,
     node: NodeId,
-) -> Option<()> {
+) -> Option<i32> {
     if signal == libc::SIGSEGV {
-        return read_counter(tracee, world.read_clock(node, ClockKind::Monotonic));
+        let ticks = world.read_clock(node, ClockKind::Monotonic);
+        return read_counter(tracee, ticks).is_none().then_some(signal);
     }
-    let replaced =
-        (signal == libc::SIGTRAP && tracee.is_after_int3()).then(|| tracee.skip_replaced())??;
+    let is_breakpoint = signal == libc::SIGTRAP && tracee.is_after_int3();
+    let Some(replaced) = is_breakpoint.then(|| tracee.skip_replaced()).flatten() else {
+        return Some(signal);
+    };
+    let components = xsave_area::components(&world.config).unwrap_or(X87_AND_SSE);
     let registers = tracee.registers_mut();
     match replaced {
         Replaced::Cpuid => {
-            let answer = cpuid(registers.rax as u32, registers.rcx as u32, world.config.processors);
+            let answer = cpuid(registers.rax as u32, registers.rcx as u32, &world.config);
             [registers.rax, registers.rbx, registers.rcx, registers.rdx] = answer.map(u64::from);
         }
         Replaced::Random(to) => {
@@ -51,8 +53,17 @@ pub(super) fn emulate(
             registers.eflags = registers.eflags & !STATUS_FLAGS | CARRY_FLAG;
         }
         Replaced::ProcessorId(to) => assign(registers, to, 0),
+        Replaced::Xgetbv => {
+            registers.rax = components;
+            registers.rdx = 0;
+        }
+        Replaced::Xsave(original) => {
+            if let Err(Stop::Signal(signal)) = tracee.step_xsave(tracer, original, components) {
+                return Some(signal);
+            }
+        }
     }
-    Some(())
+    None
 }
 
 /// The thread's next instruction, if that reads the time stamp counter.
@@ -82,7 +93,7 @@ fn assign(registers: &mut user_regs_struct, to: Destination, value: u64) {
 }
 
 /// The features that [`cpuid`] reports, by their names in `/proc/cpuinfo`.
-pub(super) fn flags() -> String {
+pub(super) fn flags(config: &Config) -> String {
     /// A leaf, a register, and the name of each of its bits that can be set.
     const NAMES: [(u32, usize, &str); 6] = [
         (
@@ -108,7 +119,7 @@ pub(super) fn flags() -> String {
     ];
     let mut flags = Vec::new();
     for (leaf, register, names) in NAMES {
-        let bits = cpuid(leaf, 0, 1)[register];
+        let bits = cpuid(leaf, 0, config)[register];
         let set = names.split(' ').enumerate().filter(|(bit, _)| bits >> bit & 1 != 0);
         flags.extend(set.map(|(_, name)| name).filter(|name| *name != "-"));
     }
@@ -116,12 +127,9 @@ pub(super) fn flags() -> String {
 }
 
 /// `eax`, `ebx`, `ecx` and `edx`.
-fn cpuid(leaf: u32, subleaf: u32, processors: u32) -> [u32; 4] {
-    let real = || real_cpuid(leaf, subleaf);
-    let features = |wanted: [u32; 4]| {
-        let real = real();
-        std::array::from_fn(|register| real[register] & wanted[register])
-    };
+fn cpuid(leaf: u32, subleaf: u32, config: &Config) -> [u32; 4] {
+    let processors = config.processors;
+    let features = |wanted| available_features(leaf, wanted, config);
     let [b, c, d] = VENDOR;
     match (leaf, subleaf) {
         (0, _) => [XSAVE_LEAF, b, c, d],
@@ -132,7 +140,8 @@ fn cpuid(leaf: u32, subleaf: u32, processors: u32) -> [u32; 4] {
         }
         // BMI1, AVX2 and BMI2.
         (7, 0) => features([0, 0x128, 0, 0]),
-        (XSAVE_LEAF, _) => real(),
+        (XSAVE_LEAF, _) if config.hides_host => xsave_area::cpuid(config, subleaf),
+        (XSAVE_LEAF, _) => host_cpuid(leaf, subleaf),
         (0x8000_0000, _) => [LAST_EXTENDED_LEAF, b, c, d],
         // LAHF, LZCNT, SYSCALL, NX, RDTSCP and long mode.
         (0x8000_0001, _) => features([0, 0, 0x21, 0x2810_0800]),
@@ -148,16 +157,11 @@ fn cpuid(leaf: u32, subleaf: u32, processors: u32) -> [u32; 4] {
     }
 }
 
-/// In a virtual machine the instruction traps to the hypervisor, and each program's start asks again.
-fn real_cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
-    thread_local! {
-        static KNOWN: RefCell<BTreeMap<[u32; 2], [u32; 4]>> = RefCell::default();
-    }
-    // For the other leaves, programs leave any value in `ecx`.
-    let subleaf = if leaf == XSAVE_LEAF { subleaf } else { 0 };
-    let ask = || {
-        let answer = cpuid_count(leaf, subleaf);
-        [answer.eax, answer.ebx, answer.ecx, answer.edx]
+/// Those of a leaf's `wanted` bits that programs see.
+fn available_features(leaf: u32, wanted: [u32; 4], config: &Config) -> [u32; 4] {
+    let available = match config.hides_host {
+        true => config.missing_features.bits_in(leaf).map(|missing| !missing),
+        false => host_cpuid(leaf, 0),
     };
-    KNOWN.with_borrow_mut(|known| *known.entry([leaf, subleaf]).or_insert_with(ask))
+    std::array::from_fn(|register| available[register] & wanted[register])
 }

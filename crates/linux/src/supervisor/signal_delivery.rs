@@ -9,6 +9,7 @@
 //! cause, since only it has their details. ptrace can pass on only some signals without unsafe code,
 //! so one signal that no program uses stands in for all others: it gets the action of the signal
 //! that is meant, and before the handler's first instruction its arguments are corrected.
+//! If the host is hidden, [`signal_frames`] then replaces the frame.
 
 use nix::libc;
 use nix::sys::signal::Signal;
@@ -17,6 +18,7 @@ use syscalls::Sysno;
 use super::abi::Siginfo;
 use super::answer::OnSignal;
 use super::call::Call;
+use super::signal_frames::{self, Interrupted, LAST_TRAP_OFFSET, SA_RESTORER, SAVED_MASK_OFFSET};
 use super::tracees::Tracees;
 use crate::kernel::ids::ThreadId;
 use crate::kernel::processes::Thread;
@@ -29,10 +31,30 @@ const CARRIER_SIGNAL: Signal = Signal::SIGSTKFLT;
 const TRAPS: [Signal; 5] =
     [Signal::SIGSEGV, Signal::SIGBUS, Signal::SIGFPE, Signal::SIGILL, Signal::SIGTRAP];
 const SET_BYTES: u64 = 8;
-/// Where a `ucontext` has four words with details of the thread's last trap.
-const LAST_TRAP_OFFSET: u64 = 192;
-/// Where it has the mask that the return from a handler restores.
-pub(super) const SAVED_MASK_OFFSET: u64 = 296;
+
+/// Why a thread has stopped at a real signal.
+#[derive(Clone, Copy)]
+enum Cause<'a> {
+    Trap(Signal),
+    /// The carrier stands for this signal of the simulation.
+    Carrier(&'a Siginfo),
+}
+
+impl Cause<'_> {
+    fn real_signal(self) -> Signal {
+        match self {
+            Cause::Trap(trap) => trap,
+            Cause::Carrier(_) => CARRIER_SIGNAL,
+        }
+    }
+
+    fn signal(self) -> i32 {
+        match self {
+            Cause::Trap(trap) => trap as i32,
+            Cause::Carrier(info) => info.signal,
+        }
+    }
+}
 
 fn has_pending_signals(kernel: &Kernel, id: ThreadId) -> bool {
     kernel.processes.thread(id).is_some_and(|it| kernel.signals.pending(id, it.process) != 0)
@@ -40,6 +62,9 @@ fn has_pending_signals(kernel: &Kernel, id: ThreadId) -> bool {
 
 /// Delivers the pending signals to a thread that is about to run. One may end the thread's process.
 pub(super) fn deliver(kernel: &mut Kernel, tracees: &mut Tracees, id: ThreadId) {
+    if kernel.world.config.hides_host {
+        signal_frames::prepare_return(&mut tracees[id]);
+    }
     if let Some(signal) = tracees[id].fault_signal.take() {
         deliver_trap(kernel, tracees, id, signal);
     }
@@ -126,12 +151,16 @@ fn deliver_trap(kernel: &mut Kernel, tracees: &mut Tracees, id: ThreadId, trap: 
         let info = SignalInfo::new(signal, tracees[id].tracee.signal_code(), 0, 0);
         report(kernel, tracees, id, info);
     }
-    let is_handled = kernel.signals.disposition(process, signal) == Disposition::Handle;
-    if is_handled && mask & bit(signal) == 0 {
-        enter_handler(kernel, tracees, id, trap, signal, mask);
+    if can_handle_trap(kernel, id, signal) {
+        enter_handler(kernel, tracees, id, Cause::Trap(trap), mask);
     } else {
         kernel.end_process(process, ExitStatus(signal));
     }
+}
+
+fn can_handle_trap(kernel: &Kernel, id: ThreadId, signal: i32) -> bool {
+    let Thread { process, mask, .. } = kernel.processes[id];
+    kernel.signals.disposition(process, signal) == Disposition::Handle && mask & bit(signal) == 0
 }
 
 /// Delivers a signal of the simulation. `mask` is what the thread blocks meanwhile.
@@ -145,61 +174,122 @@ fn deliver_by_carrier(
     let carrier = CARRIER_SIGNAL as i32;
     let process = kernel.processes[id].process;
     let user = kernel.processes[process].credentials.user.real;
-    set_real_handler(tracees, id, carrier, kernel.signals.action(process, info.signal));
+    set_real_handler(kernel, tracees, id, carrier, kernel.signals.action(process, info.signal));
     let (tracee, tracer) = tracees.get(id);
     tracee.execute(tracer, Sysno::tkill, &[tracee.tid.as_raw() as u64, carrier as u64]);
-    if tracee.resume(tracer, &mut |_| 0) == Stop::Signal(carrier)
-        && enter_handler(kernel, tracees, id, CARRIER_SIGNAL, info.signal, mask)
-    {
-        let tracee = &mut tracees[id].tracee;
-        let memory = tracee.memory();
-        tracee.registers_mut().rdi = info.signal as u64;
-        let _ = memory.write(tracee.registers.rsi, bytemuck::bytes_of(&Siginfo::new(info, user)));
-        // The last trap may have been a breakpoint.
-        let _ = memory.write_words(tracee.registers.rdx + LAST_TRAP_OFFSET, [0; 4]);
+    if tracee.resume(tracer, &mut |_| 0) == Stop::Signal(carrier) {
+        enter_handler(kernel, tracees, id, Cause::Carrier(&Siginfo::new(info, user)), mask);
     }
 }
 
-/// Passes on the `real` signal at which the thread has stopped, and leaves the thread before the
-/// first instruction of the handler of `signal`. Returns false if the frame has no room.
+/// Passes on the signal at which the thread has stopped, and leaves the thread before the first
+/// instruction of the handler. If the frame has no room, the thread gets `SIGSEGV` instead.
 fn enter_handler(
     kernel: &mut Kernel,
     tracees: &mut Tracees,
     id: ThreadId,
-    real: Signal,
+    cause: Cause<'_>,
+    mask: SignalSet,
+) {
+    let config = &kernel.world.config;
+    if !config.hides_host {
+        return enter_on_host_frame(kernel, tracees, id, cause, mask);
+    }
+    let scratch = tracees[id].scratch;
+    let entered = Interrupted::capture(tracees.get(id), scratch, cause.real_signal(), config)
+        .and_then(|mut state| {
+            if let Cause::Carrier(info) = cause {
+                state.replace_signal(*info);
+            }
+            enter_on_own_frame(kernel, tracees, id, state, cause.signal(), mask)
+        });
+    if entered.is_err() {
+        kernel.end_process(kernel.processes[id].process, ExitStatus(libc::SIGSEGV));
+    }
+}
+
+fn enter_on_own_frame(
+    kernel: &mut Kernel,
+    tracees: &mut Tracees,
+    id: ThreadId,
+    mut state: Interrupted,
     signal: i32,
     mask: SignalSet,
-) -> bool {
-    let Thread { process, mask: saved_mask, .. } = kernel.processes[id];
-    let action = kernel.signals.action(process, signal);
-    if action.has(libc::SA_RESETHAND) {
-        kernel.signals.reset_handler(process, signal);
+) -> nix::Result<()> {
+    let saved_mask = kernel.processes[id].mask;
+    let action = take_action(kernel, id, signal);
+    let Err(error) = state.enter_handler(tracees.get(id), action, saved_mask) else {
+        kernel.set_mask(id, mask | blocked_by(action, signal));
+        return Ok(());
+    };
+    let overflow = SignalInfo::new(libc::SIGSEGV, libc::SI_KERNEL, 0, 0);
+    report(kernel, tracees, id, overflow);
+    if signal == libc::SIGSEGV || !can_handle_trap(kernel, id, libc::SIGSEGV) {
+        return Err(error);
     }
+    state.replace_signal(Siginfo::new(overflow, 0));
+    enter_on_own_frame(kernel, tracees, id, state, libc::SIGSEGV, saved_mask)
+}
+
+/// In older plans the handler runs on the frame that Linux has built.
+fn enter_on_host_frame(
+    kernel: &mut Kernel,
+    tracees: &mut Tracees,
+    id: ThreadId,
+    cause: Cause<'_>,
+    mask: SignalSet,
+) {
+    let Thread { process, mask: saved_mask, .. } = kernel.processes[id];
+    let signal = cause.signal();
+    let action = take_action(kernel, id, signal);
     let (tracee, tracer) = tracees.get(id);
-    match tracee.enter_handler(tracer, real) {
+    match tracee.enter_handler(tracer, cause.real_signal()) {
         Stop::Signal(libc::SIGTRAP) => {
-            let saved_at = tracee.registers.rdx + SAVED_MASK_OFFSET;
-            let _ = tracee.memory().write_words(saved_at, [saved_mask]);
-            let own = if action.has(libc::SA_NODEFER) { 0 } else { bit(signal) };
-            kernel.set_mask(id, mask | action.mask | own);
-            return true;
+            let memory = tracee.memory();
+            let _ = memory.write_words(tracee.registers.rdx + SAVED_MASK_OFFSET, [saved_mask]);
+            if let Cause::Carrier(info) = cause {
+                tracee.registers_mut().rdi = signal as u64;
+                let _ = memory.write(tracee.registers.rsi, bytemuck::bytes_of(info));
+                // The last trap may have been a breakpoint.
+                let _ = memory.write_words(tracee.registers.rdx + LAST_TRAP_OFFSET, [0; 4]);
+            }
+            kernel.set_mask(id, mask | blocked_by(action, signal));
         }
         Stop::Signal(libc::SIGSEGV) if signal != libc::SIGSEGV => {
             deliver_trap(kernel, tracees, id, Signal::SIGSEGV);
         }
         _ => kernel.end_process(process, ExitStatus(libc::SIGSEGV)),
     }
-    false
+}
+
+/// The action of a signal that is being delivered. It may apply only once.
+fn take_action(kernel: &mut Kernel, id: ThreadId, signal: i32) -> SignalAction {
+    let process = kernel.processes[id].process;
+    let action = kernel.signals.action(process, signal);
+    if action.has(libc::SA_RESETHAND) {
+        kernel.signals.reset_handler(process, signal);
+    }
+    action
+}
+
+/// The further signals that a thread blocks in a handler.
+fn blocked_by(action: SignalAction, signal: i32) -> SignalSet {
+    action.mask | if action.has(libc::SA_NODEFER) { 0 } else { bit(signal) }
 }
 
 /// Gives Linux the handler of an action, without anything that would block a signal or reset it.
 pub(super) fn set_real_handler(
+    kernel: &Kernel,
     tracees: &mut Tracees,
     id: ThreadId,
     signal: i32,
     action: SignalAction,
 ) {
-    let flags = (action.flags as i32 | libc::SA_NODEFER) & !libc::SA_RESETHAND;
+    let flags = match kernel.world.config.hides_host {
+        // Linux has to write a whole frame, and to keep off the program's signal stack.
+        true => libc::SA_NODEFER | libc::SA_SIGINFO | SA_RESTORER,
+        false => (action.flags as i32 | libc::SA_NODEFER) & !libc::SA_RESETHAND,
+    };
     let action = SignalAction { flags: flags as u64, mask: 0, ..action };
     let scratch = tracees[id].scratch;
     let (tracee, tracer) = tracees.get(id);

@@ -10,7 +10,7 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::Memory;
-use crate::PAGE_BYTES;
+use crate::{MIN_SIGNAL_STACK_BYTES, PAGE_BYTES};
 
 const PLATFORM: &CStr = c"x86_64";
 /// The ABI asks for this alignment of the stack's pointer.
@@ -99,6 +99,7 @@ impl InitialStack {
         let [user, effective_user, group, effective_group] = values.ids.map(u64::from);
         let auxiliary_vector = vec![
             [libc::AT_SYSINFO_EHDR, vdso],
+            [libc::AT_MINSIGSTKSZ, MIN_SIGNAL_STACK_BYTES],
             [libc::AT_HWCAP, values.features.into()],
             [libc::AT_PAGESZ, PAGE_BYTES],
             [libc::AT_CLKTCK, TICKS_PER_SECOND],

@@ -60,7 +60,7 @@ impl Tracee {
             return Err(Errno::ENOEXEC);
         }
         let mappings = self.mappings();
-        self.replace_loaded_instructions(&mappings);
+        self.replace_loaded_instructions(&mappings, tracer.hides_host);
         let vdso = HostVdso::of(self)?;
         self.syscall_at = vdso.syscall_address()?;
         let code = match tracer.hides_host {

@@ -139,6 +139,10 @@ impl Tracee {
         self.is_before_call && self.registers.orig_rax != NO_CALL
     }
 
+    pub(crate) fn is_returning_from_handler(&self) -> bool {
+        self.has_unanswered_call() && self.number == Sysno::rt_sigreturn.id() as u64
+    }
+
     /// Has Linux carry out the thread's own system call, if it stands before one that is not
     /// answered.
     pub(crate) fn complete_call(&mut self, tracer: &mut Tracer) {

@@ -7,6 +7,7 @@ use quorate_engine::{
 };
 use quorate_history::Model;
 use quorate_linux::machine_settings::{Preemption, Scheduling, Stall};
+use quorate_linux::processor_features::ProcessorFeatures;
 
 use super::Cluster;
 use super::clients::{ClientsSpec, HistorySpec};
@@ -110,6 +111,7 @@ impl Cluster {
                 polling_takes_time: true,
                 like_containers: true,
                 hides_host: true,
+                missing_features: ProcessorFeatures::missing_on_host(),
                 start_date: start_of_year(description.machines.year),
                 spin_limit: description.spin_limit,
                 start_timeout: description.start_timeout,

@@ -29,6 +29,7 @@ use quorate_linux::machine_settings::{
     ComputingThreads, FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes,
     default_memory_bytes,
 };
+use quorate_linux::processor_features::ProcessorFeatures;
 use serde::{Deserialize, Serialize};
 
 use self::containers::{ContainerPlan, ServicePlan, command_line};
@@ -226,6 +227,9 @@ pub(crate) struct Machines {
     /// memory. Up to 0.5.0 the host did.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) hides_host: bool,
+    /// What the processor lacked on which the plan was drawn. Programs see all other features.
+    #[serde(default, skip_serializing_if = "ProcessorFeatures::is_empty")]
+    pub(crate) missing_features: ProcessorFeatures,
     /// In seconds since 1970.
     pub(crate) start_date: u64,
     #[serde(rename = "spin_limit_ns")]

@@ -61,6 +61,7 @@ use std::sync::Arc;
 use quorate_engine::{EventQueue, NodeConfig, NodeId, NoiseSeed, WorldTime};
 use quorate_history::Error;
 use quorate_linux::kernel::{Config, Kernel, MachineConfig};
+use quorate_linux::processor_features::ProcessorFeatures;
 use quorate_linux::supervisor::Supervisor;
 pub(crate) use quorate_linux::supervisor::{coverage_of, source_coverage};
 
@@ -124,6 +125,7 @@ struct State {
 
 impl<'a> Simulation<'a> {
     fn new(plan: &'a Plan, is_traced: bool) -> io::Result<Simulation<'a>> {
+        check_processor(plan).map_err(io::Error::other)?;
         let RunSetup { lifecycle, clients, rules } = plan.front_end.set_up(plan);
         let mut kernel = Kernel::new(kernel_config(plan, &rules, is_traced)?);
         kernel.world.trace.has_all_files = rules.traces_all_files;
@@ -252,6 +254,20 @@ impl State {
     }
 }
 
+/// Programs would use the features that they saw when the plan was drawn, and die of `SIGILL`.
+fn check_processor(plan: &Plan) -> Result<(), Error> {
+    let lacking = ProcessorFeatures::missing_on_host().without(plan.machines.missing_features);
+    if lacking.is_empty() || !plan.machines.hides_host {
+        return Ok(());
+    }
+    let names = lacking.names().join(", ");
+    Err(Error::with_remedy(
+        format!("this machine's processor lacks features that the stored run had: {names}"),
+        "use another machine, give a virtual one a newer processor model (QEMU has -cpu max), \
+         or look for the failure here with a new campaign",
+    ))
+}
+
 fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Config> {
     let machine = |(clock, node): (&NodeConfig, NodeId)| {
         let image = plan.image_of(node).map(|image| image.open(&plan.project.directory));
@@ -288,6 +304,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         polling_takes_time: plan.machines.polling_takes_time,
         like_containers: plan.machines.like_containers,
         hides_host: plan.machines.hides_host,
+        missing_features: plan.machines.missing_features,
         processors: plan.machines.processors,
         start_date: plan.machines.start_date,
         has_hooks: plan.machines.hooks,

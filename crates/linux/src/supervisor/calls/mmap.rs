@@ -65,7 +65,12 @@ pub(super) fn map(
     // The host's libraries may have instructions that tell of the real processor.
     if protection.contains(ProtFlags::PROT_EXEC) && !is_shared && is_of_host {
         let (start, library) = (map(call, flags, fd.into(), offset)?, call.host_link(fd));
-        call.tracees[call.thread].tracee.replace_instructions(&library, offset, start..start + len);
+        call.tracees[call.thread].tracee.replace_instructions(
+            &library,
+            offset,
+            start..start + len,
+            call.kernel.world.config.hides_host,
+        );
         return Ok(start);
     } else if is_of_host && (is_large || hides_host && !flags.contains(MapFlags::MAP_FIXED)) {
         let (protection, flags) = (protection.bits() as u64, flags.bits() as u32);
@@ -98,7 +103,12 @@ pub(super) fn map(
         && is_patched
     {
         let library = call.host_link(Fd(copy as u32));
-        call.tracees[call.thread].tracee.replace_instructions(&library, offset, start..start + len);
+        call.tracees[call.thread].tracee.replace_instructions(
+            &library,
+            offset,
+            start..start + len,
+            call.kernel.world.config.hides_host,
+        );
     }
     call.execute(Sysno::close, &[copy])?;
     if mapped.is_ok() && stores {

@@ -15,7 +15,8 @@ use crate::supervisor::abi::{Siginfo, Timespec};
 use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, fail, require};
 use crate::supervisor::arguments::{Argument as _, Fd, Ptr};
 use crate::supervisor::call::Call;
-use crate::supervisor::signal_delivery::{SAVED_MASK_OFFSET, as_trap, set_real_handler};
+use crate::supervisor::signal_delivery::{as_trap, set_real_handler};
+use crate::supervisor::signal_frames::SAVED_MASK_OFFSET;
 
 /// Linux's `UAPI_SA_FLAGS`. It drops all others, so that a program can ask which it has.
 const KNOWN_ACTION_FLAGS: u64 = 0xdc00_0807;
@@ -76,7 +77,7 @@ pub(super) fn set_action(
         action.mask &= !UNBLOCKABLE;
         call.kernel.set_action(call.process, signal, action);
         if as_trap(signal).is_some() && action.handler > libc::SIG_IGN {
-            set_real_handler(call.tracees, call.thread, signal, action);
+            set_real_handler(call.kernel, call.tracees, call.thread, signal, action);
         }
     }
     call.store(old, before)

@@ -49,7 +49,7 @@ fn cgroups(_: &Call<'_>) -> String {
 /// It agrees with `cpuid`, and with the time stamp counter, which counts nanoseconds.
 fn cpuinfo(call: &Call<'_>) -> String {
     let count = processors(call);
-    let flags = processor::flags();
+    let flags = processor::flags(&call.kernel.world.config);
     let describe = |id| {
         format!(
             "processor\t: {id}\nvendor_id\t: AuthenticAMD\ncpu family\t: 23\nmodel\t\t: 49\n\

@@ -119,6 +119,10 @@ impl From<ProcessorFeatures> for Vec<String> {
     }
 }
 
+pub(crate) fn host_has_xsave() -> bool {
+    !ProcessorFeatures::missing_on_host().contains("xsave")
+}
+
 /// The real processor's `eax`, `ebx`, `ecx` and `edx`. They are cached, since in a virtual machine
 /// the instruction traps to the hypervisor.
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -9,7 +9,7 @@ use std::ops::Range;
 use bytemuck::{Pod, Zeroable};
 
 use crate::kernel::Config;
-use crate::processor_features::{ProcessorFeatures, host_cpuid};
+use crate::processor_features::{host_cpuid, host_has_xsave};
 use crate::tracee::Memory;
 
 /// The leaf of `cpuid` that describes the area.
@@ -156,8 +156,5 @@ impl XsaveArea {
 
 /// The size of the real processor's area.
 fn host_bytes() -> usize {
-    match ProcessorFeatures::missing_on_host().contains("xsave") {
-        true => LEGACY_BYTES,
-        false => host_cpuid(XSAVE_LEAF, 0)[1] as usize,
-    }
+    if host_has_xsave() { host_cpuid(XSAVE_LEAF, 0)[1] as usize } else { LEGACY_BYTES }
 }

@@ -15,8 +15,11 @@ use syscalls::Sysno;
 
 use super::shared_memory::{MemoryCopies, SharedMapping};
 use super::tracer::Parked;
-use super::vdso::{RESTORE_OFFSET, SAVE_OFFSET, SCRATCH_OFFSET};
+use super::vdso::{
+    LEGACY_RESTORE_OFFSET, LEGACY_SAVE_OFFSET, RESTORE_OFFSET, SAVE_OFFSET, SCRATCH_OFFSET,
+};
 use super::{NO_CALL, Stop, Tracee, Tracer, io_result};
+use crate::processor_features::host_has_xsave;
 
 /// A thread's state beside its registers: the area of `xsave`, and then these.
 const SIGNAL_STACK: u64 = 4096;
@@ -189,10 +192,11 @@ impl Tracee {
         result
     }
 
-    fn save_state(&mut self, tracer: &mut Tracer, scratch: u64) -> io::Result<Vec<u8>> {
+    pub(super) fn save_state(&mut self, tracer: &mut Tracer, scratch: u64) -> io::Result<Vec<u8>> {
         self.memory().write(scratch, &[0; STATE_BYTES])?;
         self.try_execute(tracer, Sysno::prctl, &[libc::PR_GET_NAME as u64, scratch + NAME])?;
-        self.run_state_code(tracer, SAVE_OFFSET, scratch, [0, scratch + SIGNAL_STACK]);
+        let code = if host_has_xsave() { SAVE_OFFSET } else { LEGACY_SAVE_OFFSET };
+        self.run_state_code(tracer, code, scratch, [0, scratch + SIGNAL_STACK]);
         tracer.check_for_fault()?;
         Ok(self.memory().read(scratch, STATE_BYTES)?)
     }
@@ -200,8 +204,9 @@ impl Tracee {
     fn restore_state(&mut self, tracer: &mut Tracer, scratch: u64, state: &[u8]) -> io::Result<()> {
         self.memory().write(scratch, state)?;
         self.try_execute(tracer, Sysno::prctl, &[libc::PR_SET_NAME as u64, scratch + NAME])?;
+        let code = if host_has_xsave() { RESTORE_OFFSET } else { LEGACY_RESTORE_OFFSET };
         // This fails for a first thread that is on its signal stack, which it has inherited.
-        self.run_state_code(tracer, RESTORE_OFFSET, scratch, [scratch + SIGNAL_STACK, 0]);
+        self.run_state_code(tracer, code, scratch, [scratch + SIGNAL_STACK, 0]);
         tracer.check_for_fault()
     }
 

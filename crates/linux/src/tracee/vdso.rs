@@ -50,10 +50,13 @@ pub(super) const SYSCALL_OFFSET: u64 = 0x4e;
 /// Where it saves the vector registers at `r10`, or restores them, and then calls `sigaltstack`.
 pub(super) const SAVE_OFFSET: u64 = 0xa9;
 pub(super) const RESTORE_OFFSET: u64 = 0xbb;
+/// The same for a processor without `xsave`.
+pub(super) const LEGACY_SAVE_OFFSET: u64 = 0xe0;
+pub(super) const LEGACY_RESTORE_OFFSET: u64 = 0xeb;
 const NAME: &str = "quorate";
 
 #[rustfmt::skip]
-const CODE: [u8; 0xe0] = [
+const CODE: [u8; 0xf6] = [
     // clock_gettime(clock, time)
     0x83, 0xff, 0x07,                          // cmp  edi, 7
     0x77, 0x44,                                // ja   call
@@ -108,10 +111,16 @@ const CODE: [u8; 0xe0] = [
     0xb8, 0xe7, 0x00, 0x00, 0x00, 0x31, 0xd2,
     0x49, 0x0f, 0xae, 0x2a,                    // xrstor64 [r10]
     0xb8, 0x83, 0x00, 0x00, 0x00, 0x0f, 0x05,
-    // advance: it comes last, since the hashes of recorded runs have the addresses above
+    // advance: it comes here, since the hashes of recorded runs have the addresses above
     0x48, 0x8b, 0x05, 0x44, 0x0f, 0x00, 0x00,  // mov  rax, [step]
     0x48, 0x01, 0x05, 0x25, 0x0f, 0x00, 0x00,  // add  [monotonic], rax
     0xe9, 0x3d, 0xff, 0xff, 0xff,              // jmp  read
+    // save without xsave
+    0x49, 0x0f, 0xae, 0x02,                    // fxsave64 [r10]
+    0xb8, 0x83, 0x00, 0x00, 0x00, 0x0f, 0x05,
+    // restore without xsave
+    0x49, 0x0f, 0xae, 0x0a,                    // fxrstor64 [r10]
+    0xb8, 0x83, 0x00, 0x00, 0x00, 0x0f, 0x05,
 ];
 
 /// The pages that the tracer shares with all processes of a run.

@@ -40,11 +40,25 @@ impl Registers {
         let bytes = [
             known(bytemuck::bytes_of(&general)),
             known(bytemuck::bytes_of(&short)),
-            vector.map_or(vec![None; VECTOR_BYTES], known),
+            vector.map_or(vec![None; VECTOR_BYTES], |it| known(&from_fxsave(it))),
             known(bytemuck::bytes_of(&[r.orig_rax, r.fs_base, r.gs_base])),
         ];
         Registers { pc: r.rip, bytes: bytes.concat() }
     }
+}
+
+/// Converts the area that `fxsave` writes to the order and the sizes of gdb's protocol.
+fn from_fxsave(area: &[u8]) -> Vec<u8> {
+    let [control, status, used, opcode] =
+        bytemuck::pod_read_unaligned::<[u16; 4]>(&area[..8]).map(u32::from);
+    let [code_low, code_high, data_low, data_high, mxcsr]: [u32; 5] =
+        bytemuck::pod_read_unaligned(&area[8..28]);
+    let (stack, xmm) = area[32..416].split_at(8 * 16);
+    // The processor keeps one bit for each tag, and gdb wants 3 for an empty register.
+    let tags = (0..8).filter(|at| used >> at & 1 == 0).map(|at| 3 << (2 * at)).sum();
+    let x87 = [control, status, tags, code_high, code_low, data_high, data_low, opcode];
+    let stack = Vec::from_iter(stack.chunks(16).flat_map(|register| &register[..10]).copied());
+    [&stack, bytemuck::bytes_of(&x87), xmm, &mxcsr.to_le_bytes()].concat()
 }
 
 impl arch::Registers for Registers {

@@ -222,7 +222,7 @@ impl Supervisor {
             }
             self.tracees.kill_ended(kernel);
             if let Some(probe) = &mut self.probe {
-                probe.between_turns(kernel, &self.tracees);
+                probe.between_turns(kernel, &mut self.tracees);
             }
             if let Some(notice) = kernel.take_notice() {
                 return Some(notice);

@@ -171,7 +171,7 @@ impl Probe {
         }
     }
 
-    pub(super) fn between_turns(&mut self, kernel: &Kernel, tracees: &Tracees) {
+    pub(super) fn between_turns(&mut self, kernel: &Kernel, tracees: &mut Tracees) {
         while let Some(reason) = self.reason_between_turns(kernel, tracees) {
             self.halt(kernel, tracees, reason);
         }
@@ -261,7 +261,7 @@ impl Probe {
     }
 
     /// Answers the debugger until it lets the run go on.
-    fn halt(&mut self, kernel: &Kernel, tracees: &Tracees, reason: StopReason) {
+    fn halt(&mut self, kernel: &Kernel, tracees: &mut Tracees, reason: StopReason) {
         let mut reply =
             Reply::Halted(Halt { step: kernel.world.steps, time: kernel.now(), reason });
         loop {
@@ -282,10 +282,15 @@ impl Probe {
     }
 }
 
-fn inspect(kernel: &Kernel, tracees: &Tracees, image: Image) -> Option<ProcessState> {
+fn inspect(kernel: &Kernel, tracees: &mut Tracees, image: Image) -> Option<ProcessState> {
     image_of(kernel, image.0).filter(|it| *it == image)?;
-    let threads = kernel.processes[image.0].threads.iter().map(|id| (*id, &tracees[*id].tracee));
-    let threads = threads.map(|(id, it)| (id, (it.clone(), it.vector_registers()))).collect();
+    let mut threads = BTreeMap::new();
+    for id in kernel.processes[image.0].threads.iter().copied() {
+        let scratch = tracees[id].scratch;
+        let is_at_trap = tracees[id].fault_signal.is_some();
+        let (tracee, tracer) = tracees.get(id);
+        threads.insert(id, (tracee.clone(), tracee.vector_registers(tracer, scratch, is_at_trap)));
+    }
     Some(ProcessState {
         threads,
         mounts: kernel.mounts[kernel.processes[image.0].node].clone(),

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use iced_x86::{Decoder, DecoderOptions, Instruction};
 use nix::libc;
+use nix::sys::ptrace;
 use syscalls::Sysno;
 
 use super::breakpoints::INT3;
@@ -82,27 +83,29 @@ impl Tracee {
         Decoder::with_ip(64, &code, at, DecoderOptions::NONE).decode()
     }
 
-    /// The registers of the x87 and of SSE, in the order and the sizes of gdb's protocol.
-    #[cfg(target_env = "gnu")]
-    pub(crate) fn vector_registers(&self) -> Option<Vec<u8>> {
-        use nix::sys::ptrace::{getregset, regset::NT_PRFPREG};
-
-        let all = getregset::<NT_PRFPREG>(self.tid).ok()?;
-        let stack =
-            bytemuck::cast_slice::<u32, u8>(&all.st_space).chunks(16).flat_map(|it| &it[..10]);
-        // The processor keeps one bit for each tag, and gdb wants 3 for an empty register.
-        let tags = (0..8).filter(|at| all.ftw >> at & 1 == 0).map(|at| 3 << (2 * at)).sum();
-        let (rip, rdp) = (all.rip, all.rdp);
-        let control =
-            [all.cwd.into(), all.swd.into(), tags, rip >> 32, rip, rdp >> 32, rdp, all.fop.into()];
-        let words =
-            control.map(|it: u64| it as u32).into_iter().chain(all.xmm_space).chain([all.mxcsr]);
-        Some(stack.copied().chain(words.flat_map(u32::to_le_bytes)).collect())
+    /// The registers of the x87 and of SSE, as `fxsave` stores them. The thread saves them itself,
+    /// since with musl `nix` has no safe way to read them. `is_at_trap` says that it has stopped at
+    /// a signal which it has yet to get.
+    pub(crate) fn vector_registers(
+        &mut self,
+        tracer: &mut Tracer,
+        scratch: u64,
+        is_at_trap: bool,
+    ) -> Option<Vec<u8>> {
+        let before = self.clone();
+        let trap = ptrace::getsiginfo(self.tid).ok().filter(|_| is_at_trap);
+        let state = self.save_state(tracer, scratch);
+        if let Some(trap) = trap {
+            self.stop_at_signal(tracer, &trap);
+        }
+        self.become_like(&before, tracer);
+        state.ok()
     }
 
-    /// With this C library, `nix` has no safe way to read them.
-    #[cfg(not(target_env = "gnu"))]
-    pub(crate) fn vector_registers(&self) -> Option<Vec<u8>> {
-        None
+    /// Brings the thread back to a signal that it has lost by running.
+    fn stop_at_signal(&mut self, tracer: &mut Tracer, info: &libc::siginfo_t) {
+        self.execute(tracer, Sysno::tkill, &[self.tid.as_raw() as u64, info.si_signo as u64]);
+        self.run_to_stop(tracer, |tid| ptrace::cont(tid, None));
+        let _ = ptrace::setsiginfo(self.tid, info);
     }
 }

@@ -159,12 +159,19 @@ fn with_manifest(folder: &Path, change: impl Fn(&mut Value)) {
 }
 
 #[test]
-fn another_kernel_is_named_and_a_bad_archive_writes_nothing_outside_of_its_folder() {
+fn only_a_difference_that_matters_is_named_and_a_bad_archive_writes_nothing_outside_of_its_folder()
+{
     let folder = require!(folder_with(FORGETFUL));
     pack(&folder);
-    with_manifest(folder.path(), |it| it["machine"]["kernel"] = json!("2.6.32"));
+    with_manifest(folder.path(), |it| {
+        it["machine"]["kernel"] = json!("2.6.32");
+        it["machine"]["limit of open files"] = json!("77");
+    });
     let said = folder.run("replay b.tar.gz").expect_code(1).stderr;
-    assert!(said.contains("differs in its kernel") && said.contains("2.6.32"), "{said}");
+    assert!(
+        said.contains("differs in its limit of open files") && !said.contains("2.6.32"),
+        "{said}"
+    );
 
     shell(folder.path(), "gunzip <a.tar.gz >a.tar; mkdir taken; tar -xf a.tar -C taken");
     assert!(folder.run("replay a.tar").expect_code(1).stdout.contains("trace    the same"));

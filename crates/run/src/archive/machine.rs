@@ -1,4 +1,7 @@
 //! What a run takes from the processor and the kernel, and no archive can bring along.
+//!
+//! A plan that hides the host takes only its limits. The rest is then no reason for a warning, but
+//! still a suspect once a replay has diverged.
 
 use std::collections::BTreeMap;
 
@@ -13,9 +16,11 @@ const FEATURES: [&str; 22] = [
     "lahf_lm", "movbe", "ospke", "pclmulqdq", "pni", "popcnt", "rdtscp", "sse4_1", "sse4_2", "ssse3",
     "xsave",
 ];
+const STACK_LIMIT: &str = "limit of the stack";
+const FILE_LIMIT: &str = "limit of open files";
 
 /// Each property by its name.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Machine(pub(crate) BTreeMap<String, String>);
 
 /// A property in which this machine differs from the one on which an archive was packed.
@@ -28,6 +33,13 @@ pub struct Difference {
     pub here: String,
     /// Its value on the other one.
     pub packed: String,
+}
+
+impl Difference {
+    /// Whether programs see it even in a plan that hides the host.
+    pub(crate) fn is_always_visible(&self) -> bool {
+        [STACK_LIMIT, FILE_LIMIT].contains(&self.name.as_str())
+    }
 }
 
 impl Machine {
@@ -47,8 +59,8 @@ impl Machine {
             ("processor's features", Vec::from_iter(FEATURES.into_iter().filter(has)).join(" ")),
             ("kernel", read("/proc/sys/kernel/osrelease").trim().to_owned()),
             ("kernel's layout of a process", layout(&read("/proc/self/maps"))),
-            ("limit of the stack", limit(Resource::Stack, STACK_BYTES)),
-            ("limit of open files", limit(Resource::Nofile, MAX_OPEN_FILES)),
+            (STACK_LIMIT, limit(Resource::Stack, STACK_BYTES)),
+            (FILE_LIMIT, limit(Resource::Nofile, MAX_OPEN_FILES)),
         ];
         Machine(properties.map(|(name, value)| (name.to_owned(), value)).into())
     }

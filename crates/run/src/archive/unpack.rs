@@ -37,6 +37,8 @@ pub struct Unpacked {
     pub expected: Expected,
     /// What may give another outcome here.
     pub differences: Vec<Difference>,
+    /// The one on which it was packed.
+    pub(crate) machine: Machine,
 }
 
 /// `folder` has to be empty, and to stay for as long as the plan runs.
@@ -67,7 +69,10 @@ pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
         wanted.packed = Some(Arc::clone(image.ok_or_else(lacking)?));
     }
     let host = HostFiles::Copied(Arc::new(host));
-    let differences = Machine::this().differences_from(&manifest.machine);
+    let mut differences = Machine::this().differences_from(&manifest.machine);
+    if plan.machines.hides_host {
+        differences.retain(Difference::is_always_visible);
+    }
     Ok(Unpacked {
         plan: Plan {
             project: Project { host, directory: manifest.directory, ..plan.project },
@@ -75,6 +80,7 @@ pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
         },
         expected,
         differences,
+        machine: manifest.machine,
     })
 }
 

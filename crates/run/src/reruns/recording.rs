@@ -154,8 +154,7 @@ impl Recording {
     /// An archive brings its files along, so only its machine can differ.
     #[must_use]
     pub fn of_archive(unpacked: &Unpacked) -> Recording {
-        let properties = unpacked.differences.iter().map(|it| (it.name.clone(), it.packed.clone()));
-        Recording { machine: Machine(properties.collect()), ..Recording::default() }
+        Recording { machine: unpacked.machine.clone(), ..Recording::default() }
     }
 
     pub(crate) fn to_table(&self) -> toml::Table {

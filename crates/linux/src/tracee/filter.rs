@@ -13,10 +13,10 @@ use crate::PAGE_BYTES;
 
 /// Calls that concern only the caller's own memory, never wait, and have the same result each time.
 /// None of them ends a thread's turn.
-pub(crate) const UNTRACED_CALLS: [Sysno; 5] =
-    [Sysno::brk, Sysno::munmap, Sysno::mremap, Sysno::sigaltstack, Sysno::arch_prctl];
+pub(crate) const UNTRACED_CALLS: [Sysno; 4] =
+    [Sysno::brk, Sysno::munmap, Sysno::mremap, Sysno::sigaltstack];
 /// Without `hides_host` these pass too, although their answers depend on the host.
-const FORMERLY_UNTRACED_CALLS: [Sysno; 2] = [Sysno::madvise, Sysno::membarrier];
+const FORMERLY_UNTRACED_CALLS: [Sysno; 3] = [Sysno::arch_prctl, Sysno::madvise, Sysno::membarrier];
 /// The advice that every kernel takes in the same way.
 const PASSED_ADVICE: [i32; 11] = [
     libc::MADV_DONTNEED,
@@ -40,6 +40,9 @@ pub(super) const BATCH_CALLS: [Sysno; 5] =
     [Sysno::munmap, Sysno::mremap, Sysno::mprotect, Sysno::prctl, Sysno::close];
 /// A random number, which no program has in a register by chance.
 pub(super) const BATCH_MARK: u64 = 0x9d3f_61c7_b2e8_054b;
+/// The options of `arch_prctl` for `fs` and `gs`, and one with which some builds of glibc begin each
+/// program, although no released Linux knows it.
+const UNTRACED_ARCH_OPTIONS: [i32; 5] = [0x1001, 0x1002, 0x1003, 0x1004, 0x3001];
 
 /// A call passes if one of its rules holds, or if it is listed without any.
 pub(super) type Rules = BTreeMap<Sysno, Vec<SeccompRule>>;
@@ -96,6 +99,7 @@ fn rules(hides_host: bool) -> Rules {
     rules.insert(Sysno::mprotect, vec![has_bits(2, libc::PROT_WRITE, 0)]);
     let mut passing_flags = libc::MAP_ANONYMOUS;
     if hides_host {
+        rules.insert(Sysno::arch_prctl, UNTRACED_ARCH_OPTIONS.map(|it| has_bits(0, !0, it)).into());
         // The tracer chooses all other addresses, and for that has to learn which become free.
         passing_flags |= libc::MAP_FIXED;
         for call in BATCH_CALLS {

@@ -2,6 +2,7 @@
 //! call.
 
 mod ancillary;
+mod arch_prctl;
 mod attributes;
 mod container_commands;
 mod copy_up;

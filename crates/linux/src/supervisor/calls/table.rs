@@ -10,8 +10,8 @@ use syscalls::Sysno;
 use super::paths::At;
 use super::users::{self, Kind::Group, Kind::User};
 use super::{
-    attributes, descriptors, epoll, exit, files, futex, inotify, io, ipc, listing, locks,
-    memory_advice, messages, mmap, names, offsets, open, paths, pidfd, pipes, poll, prctl,
+    arch_prctl, attributes, descriptors, epoll, exit, files, futex, inotify, io, ipc, listing,
+    locks, memory_advice, messages, mmap, names, offsets, open, paths, pidfd, pipes, poll, prctl,
     scheduling, signals, socket_options, sockets, spawn, splice, stat, syncs, system, time, timers,
     unsimulated,
 };
@@ -525,6 +525,10 @@ table! { c:
     #[status(Partial)]
     prctl(option, first, second, third, fourth) =>
         prctl::prctl(c, option, [first, second, third, fourth]),
+    /// The host gets and sets `fs` and `gs`, and threads never switch there. The processor has no
+    /// AMX, no shadow stacks, no tagged addresses, and cannot trap `cpuid`.
+    #[status(Partial)]
+    arch_prctl(option, argument) => arch_prctl::arch_prctl(c, option, argument),
     /// See `setrlimit`.
     #[status(Partial)]
     prlimit64(id, resource, new, old) => system::prlimit(c, id, resource, new, old),

@@ -12,6 +12,8 @@ pub(super) const CALLS: &[(Result<(), Errno>, &[Sysno])] = &[
     (Ok(()), &[sync]),
     // Linux has it only since 6.6. It is `fchmodat` with flags, and gets no path here.
     (Err(Errno::EFAULT), &[fchmodat2]),
+    // It tells of the simulated processor, and gets no option here.
+    (Err(Errno::EINVAL), &[arch_prctl]),
     // Older kernels lack them.
     (
         Err(Errno::ENOSYS),

@@ -48,9 +48,13 @@ int main(void) {
 const CLUSTER: &str = "length = '9s'\n[faults]\n[nodes]\nready = 'up'\ncommand = './server'";
 
 fn project() -> Result<Workdir, NotRun> {
+    project_of(SERVER)
+}
+
+fn project_of(source: &str) -> Result<Workdir, NotRun> {
     need_programs(&["cc", "gdb"])?;
     let folder = folder_with(CLUSTER)?;
-    folder.write("server.c", SERVER);
+    folder.write("server.c", source);
     let compile = ["-g", "-pthread", "server.c", "-o", "server"];
     finish(Command::new("cc").current_dir(folder.path()).args(compile), "").expect_code(0);
     folder.run("replay cluster.toml --seed 1 --out failure").expect_code(1);
@@ -124,6 +128,33 @@ fn gdb_goes_forward_and_back_and_the_run_stays_the_same() {
     assert!(said.matches(" in work (").count() >= 2 && said.contains("Thread 2"), "{said}");
     assert!(said.contains("Cannot access memory") && said.contains("SIGSEGV"), "{said}");
     assert_eq!(lines[0]["process"], "n0/server");
+    assert_eq!(lines[1]["same_trace"], true, "{}", lines[1]);
+}
+
+/// Its handler leaves unless it gets the details of the bad access.
+const RECOVERING_SERVER: &str = r#"
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+void handle(int number, siginfo_t *info, void *context) {
+    if (info->si_addr != (void *)24 || info->si_code != SEGV_MAPERR) _exit(3);
+    abort();
+}
+void store(double *address, double share) { *address = share; }
+int main(void) {
+    sigaction(SIGSEGV, &(struct sigaction){.sa_sigaction = handle, .sa_flags = SA_SIGINFO}, 0);
+    write(1, "up\n", 3);
+    sleep(2);
+    store((double *)24, 0.5);
+}
+"#;
+
+#[test]
+fn a_thread_still_gets_its_trap_after_gdb_has_read_its_vector_registers() {
+    let folder = require!(project_of(RECOVERING_SERVER));
+    let commands = ["continue", "print $xmm0.v2_double[0]", "print/x $mxcsr", "print/x $fctrl"];
+    let (said, lines) = debug(&folder, "failure --until 1s --gdb n0/server", &commands);
+    assert_eq!(values(&said), ["0.5", "0x1f80", "0x37f"], "{said}");
     assert_eq!(lines[1]["same_trace"], true, "{}", lines[1]);
 }
 

@@ -46,6 +46,7 @@ mod sample_store;
 mod sdk_library;
 mod search;
 mod shipped_files;
+mod signal_frames;
 mod simulated_linux;
 mod strace;
 mod syscall_probes;
@@ -112,6 +113,7 @@ fn main() {
                 unsimulated_calls::tests(),
                 writable_layer::tests(),
                 search::tests(),
+                signal_frames::tests(),
                 strace::tests(),
                 preemption::tests(),
                 interleavings::tests(),

@@ -1,7 +1,7 @@
 //! Has a thread carry out many system calls with one stop. One by one, each would take two or three.
 
 use nix::errno::Errno;
-use nix::libc::{self, user_regs_struct};
+use nix::libc::user_regs_struct;
 use nix::sys::ptrace;
 use syscalls::Sysno;
 
@@ -51,12 +51,10 @@ impl Tracee {
         *self.registers_mut() =
             user_regs_struct { rip: address, rsp, orig_rax: NO_CALL, ..self.registers };
         loop {
-            match self.run_to_stop(tracer, |tid| ptrace::cont(tid, None)) {
+            let stop = self.run_to_stop(tracer, |tid| ptrace::cont(tid, None));
+            match self.end_at_fault(tracer, stop) {
                 Stop::Call => return errno_result(self.registers.rdi as i64).map(drop),
-                Stop::Signal(libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGSYS) => {
-                    return Err(Errno::EFAULT);
-                }
-                Stop::Gone(_) => return Err(Errno::ESRCH),
+                Stop::Gone(_) => return Err(Errno::EFAULT),
                 // A late signal of the watchdog, or one from outside.
                 _ => {}
             }

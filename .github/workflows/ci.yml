@@ -25,6 +25,7 @@ jobs:
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }
           - { cache: canaries, steps: canaries mutants models debug-equals-release }
           - { cache: canaries, steps: programs antithesis postgres debian pages }
+          - { cache: canaries, steps: guests }
           - { cache: peers, steps: peers }
     uses: ./.github/workflows/steps.yml
     with:

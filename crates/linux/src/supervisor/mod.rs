@@ -332,7 +332,7 @@ impl Supervisor {
         if let Err(NoResult::Passed) = answer
             && let Some(name) = syscalls::Sysno::new(number as usize)
         {
-            debug_assert!(can_reach_host(name), "HOST_CALLS lacks {name}");
+            assert!(can_reach_host(name), "HOST_CALLS lacks {name}");
             call.hide_spares_from(name, &registers);
         }
         if let Some(strace) = &mut call.tracees.strace {

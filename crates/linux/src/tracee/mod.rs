@@ -292,7 +292,7 @@ impl Tracee {
     /// Like [`Tracee::execute`], but returns early if the call creates a thread or replaces the
     /// program.
     pub(crate) fn begin(&mut self, tracer: &mut Tracer, call: Sysno, arguments: &[u64]) -> Stop {
-        debug_assert!(!self.is_filtered || can_reach_host(call), "HOST_CALLS lacks {call}");
+        assert!(!self.is_filtered || can_reach_host(call), "HOST_CALLS lacks {call}");
         let mut changed = self.registers;
         let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = &mut changed;
         for (register, argument) in [rdi, rsi, rdx, r10, r8, r9].into_iter().zip(arguments) {

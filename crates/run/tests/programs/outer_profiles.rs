@@ -22,6 +22,7 @@ const INVENTED_NUMBERS: Range<i32> = 0x5100..0x5120;
 pub(crate) fn tests() -> Vec<Trial> {
     tests![
         calls_that_a_profile_refuses_keep_their_answers_and_steps,
+        every_call_on_a_file_of_the_host_is_the_same_under_a_profile,
         assertions_are_heard_under_a_profile_that_kills_for_unknown_calls,
         a_stored_run_keeps_its_assertions_under_a_profile,
         hooks_find_the_same_race_under_a_profile,
@@ -53,6 +54,13 @@ fn calls_that_a_profile_refuses_keep_their_answers_and_steps() {
     let cluster = script(&format!("{program}; {{quorate}} @probe children"));
     let outcome = assert_same_under(&Profile::docker(), &cluster);
     assert!(output(&outcome).contains(&"SYS_get_mempolicy, 0: -38"), "{:?}", output(&outcome));
+}
+
+fn every_call_on_a_file_of_the_host_is_the_same_under_a_profile() {
+    let folder = tempfile::tempdir().unwrap();
+    let program = compile("outer_profiles", folder.path());
+    let outcome = assert_same_under(&Profile::docker(), &script(&format!("{program} {program}")));
+    assert_eq!(output(&outcome).last(), Some(&"call 479: 2600"), "{:?}", outcome.failure);
 }
 
 fn assertions_are_heard_under_a_profile_that_kills_for_unknown_calls() {

@@ -21,6 +21,7 @@
 //! | `ranges` | sets of blocks or of addresses |
 //! | `trace` | collects the events of a run |
 //! | `capture` | keeps the payloads of a traced run's packets |
+//! | `host_check` | tries what runs need of the host, and names what it lacks |
 //! | `container` | what makes a machine a container |
 //! | `host_files` | the host's files as a run sees them |
 //! | `machine_settings` | file systems, users, scheduling and stalls |
@@ -43,6 +44,7 @@
 )]
 
 pub mod container;
+pub mod host_check;
 pub mod host_files;
 pub mod machine_settings;
 pub mod places;

@@ -69,6 +69,15 @@ pub use simulation::{serve_as_job, try_strace, use_job_processes};
 pub use simulation::{try_check_machine, try_debug};
 pub use workloads::maelstrom::{FiguresLog, RunFigures};
 
+/// What `quorate doctor` lists, and what commands warn of.
+#[doc(hidden)]
+pub mod host_check {
+    pub use quorate_linux::host_check::{
+        Finding, Status, findings, kernel_release, processor_name, require_executable_folder,
+        warnings,
+    };
+}
+
 /// The names of the system calls that the supervisor answers, for the tests that compare them with
 /// Linux.
 #[doc(hidden)]

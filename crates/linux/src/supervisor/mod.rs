@@ -60,7 +60,7 @@ use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice, RequestKind, limits};
 use crate::strace::Strace;
-pub use crate::tracee::{ProcessorClaim, Program, adopt_orphans, try_tracing};
+pub use crate::tracee::{ProcessorClaim, Program, adopt_orphans};
 use crate::tracee::{
     Stop, Stuck, can_reach_host, core_dump, host_limit, launch, launch_without_program,
 };

@@ -157,9 +157,9 @@ impl Tracee {
     }
 
     fn duplicate(&mut self, tracer: &mut Tracer, flags: i32) -> io::Result<Tracee> {
-        let Stop::Spawned(tid) = self.begin(tracer, Sysno::clone, &[flags as u64, 0, 0, 0, 0])
-        else {
-            return Err(io::ErrorKind::OutOfMemory.into());
+        let tid = match self.begin(tracer, Sysno::clone, &[flags as u64, 0, 0, 0, 0]) {
+            Stop::Spawned(tid) => tid,
+            stop => return Err(io::Error::from_raw_os_error(-self.result(stop) as i32)),
         };
         self.finish(tracer);
         Ok(self.child(tracer, tid)?)

@@ -17,7 +17,7 @@ use crate::host_files::StandIn;
 use crate::{MAX_OPEN_FILES, SHELL, STACK_BYTES};
 
 /// The first child's stack is free this far below its pointer.
-const SCRATCH_BELOW_STACK: u64 = 4096;
+pub(super) const SCRATCH_BELOW_STACK: u64 = 4096;
 /// An interpreter may be a script itself, and each puts up to two arguments before the script's path.
 const MAX_INTERPRETER_ARGUMENTS: u64 = 12;
 
@@ -141,20 +141,6 @@ impl Tracee {
         addresses.retain(|address| memory.read_c_string(*address).is_ok_and(|text| text == old));
         addresses.into_iter().try_for_each(|address| memory.write(address, new))
     }
-}
-
-/// Checks that this machine allows all that a launch takes.
-pub fn try_tracing() -> io::Result<()> {
-    let program = Program {
-        command: String::new(),
-        directory: "/".into(),
-        shown_directory: "/".into(),
-        environment: BTreeMap::new(),
-    };
-    let mut tracer = Tracer::new(std::time::Duration::MAX, u64::MAX, true)?;
-    let mut tracee = launch(&mut tracer, &program, None)?;
-    let pages = super::SharedPages::new(true)?;
-    Ok(tracee.prepare_program(&mut tracer, &pages, &Default::default()).map(drop)?)
 }
 
 /// Removes sources of nondeterminism, and installs the filter.

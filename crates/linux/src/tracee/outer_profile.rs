@@ -81,9 +81,14 @@ pub(crate) fn can_reach_host(call: Sysno) -> bool {
     HOST_CALLS.contains(&call) || FORMER_HOST_CALLS.contains(&call)
 }
 
-fn trapping_filter(hides_host: bool) -> Vec<u8> {
+/// The calls that a profile has to allow.
+pub(super) fn untrapped_calls(hides_host: bool) -> Vec<Sysno> {
     let former = if hides_host { &[] } else { FORMER_HOST_CALLS };
-    let untrapped = [HOST_CALLS, FREQUENT_CALLS, former].concat();
+    [HOST_CALLS, FREQUENT_CALLS, former].concat()
+}
+
+fn trapping_filter(hides_host: bool) -> Vec<u8> {
+    let untrapped = untrapped_calls(hides_host);
     let mut rules = Rules::from_iter(untrapped.into_iter().map(|call| (call, Vec::new())));
     rules.insert(Sysno::clone, vec![filter::has_bits(0, NAMESPACE_FLAGS, 0)]);
     filter::encode(&filter::compile(rules, SeccompAction::Allow, SeccompAction::Trap))
@@ -103,22 +108,27 @@ impl Tracee {
 
     /// Makes the thread send a message as a hook does, and fails unless that arrives.
     pub(crate) fn try_message(&mut self, tracer: &mut Tracer) -> io::Result<()> {
-        self.leave_call(tracer);
-        let own = self.registers;
-        self.registers.rip = self.syscall_at;
-        self.answer(in_carrier(HAS_HOOKS) as i64);
-        // The first stop is the call's beginning. The second is its end, if it was not heard.
-        let mut stops =
-            std::iter::repeat_with(|| self.run_to_stop(tracer, |tid| ptrace::syscall(tid, None)))
-                .filter(|stop| *stop != Stop::Signal(libc::SIGSTOP));
-        let is_heard = stops.nth(1) == Some(Stop::Call) && self.call().0 == HAS_HOOKS;
-        *self.registers_mut() = user_regs_struct { orig_rax: NO_CALL, ..own };
-        match is_heard {
+        match self.is_heard(tracer, in_carrier(HAS_HOOKS)) {
             true => Ok(()),
             false => Err(io::Error::other(
                 "a seccomp profile refuses getpid, in which hooks and assertions send their messages",
             )),
         }
+    }
+
+    /// Makes the thread enter a call, and says whether the filter stops it there with all of `rax`.
+    pub(super) fn is_heard(&mut self, tracer: &mut Tracer, rax: u64) -> bool {
+        self.leave_call(tracer);
+        let own = self.registers;
+        self.registers.rip = self.syscall_at;
+        self.answer(rax as i64);
+        // The first stop is the call's beginning. The second is its end, if it was not heard.
+        let mut stops =
+            std::iter::repeat_with(|| self.run_to_stop(tracer, |tid| ptrace::syscall(tid, None)))
+                .filter(|stop| *stop != Stop::Signal(libc::SIGSTOP));
+        let is_heard = stops.nth(1) == Some(Stop::Call) && self.number == rax;
+        *self.registers_mut() = user_regs_struct { orig_rax: NO_CALL, ..own };
+        is_heard
     }
 
     pub(super) fn is_trapped_call(&self, stop: Stop) -> bool {

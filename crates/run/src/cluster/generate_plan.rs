@@ -6,6 +6,7 @@ use quorate_engine::{
     DriftPpm, Fault, Nanos, NodeId, NoiseSeed, ScheduledFault, Seed, Stream, Trigger, WorldTime,
 };
 use quorate_history::Model;
+use quorate_linux::host_check::new_plans_hide_host;
 use quorate_linux::machine_settings::{Preemption, Scheduling, Stall};
 use quorate_linux::processor_features::ProcessorFeatures;
 
@@ -110,7 +111,7 @@ impl Cluster {
                 coverage: description.machines.coverage,
                 polling_takes_time: true,
                 like_containers: true,
-                hides_host: true,
+                hides_host: new_plans_hide_host(),
                 missing_features: ProcessorFeatures::missing_on_host(),
                 start_date: start_of_year(description.machines.year),
                 spin_limit: description.spin_limit,

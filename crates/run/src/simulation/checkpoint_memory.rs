@@ -1,4 +1,4 @@
-//! How much memory the checkpoints of one thread may take.
+//! How much memory the checkpoints of one thread may take, and how many processes.
 //!
 //! Checkpoints share the pages that have not changed between them, so the sum of their sizes is
 //! several times too high. Linux knows what they really take, but is slow to tell. So that is
@@ -8,18 +8,18 @@ use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
-/// All checkpoints together take at most one part in this many of the machine's memory.
-const MEMORY_SHARE: u64 = 4;
+use quorate_linux::host_check;
+
+/// All checkpoints together take at most one part in this many of the host's memory, and of the
+/// processes that it allows. The programs need the rest.
+const HOST_SHARE: u64 = 4;
+/// Each is a child of the tracer, and slows some of its waits down.
+const MAX_PROCESSES: u64 = 200;
 /// A measurement holds for this many times as long as it took, so measuring costs 2 % at most.
 const MEASURING_INTERVAL_FACTOR: u32 = 50;
 
-static MEMORY_BYTES: LazyLock<u64> = LazyLock::new(|| {
-    let read = |path| std::fs::read_to_string(path).unwrap_or_default();
-    let machine =
-        read("/proc/meminfo").split_whitespace().nth(1).and_then(|it| it.parse::<u64>().ok());
-    let container = read("/sys/fs/cgroup/memory.max").trim().parse().ok();
-    [machine.map(|it| it << 10), container].into_iter().flatten().min().unwrap_or(0)
-});
+static MEMORY_BYTES: LazyLock<u64> = LazyLock::new(|| host_check::memory_bytes().unwrap_or(0));
+static PROCESSES: LazyLock<u64> = LazyLock::new(|| host_check::max_processes().unwrap_or(u64::MAX));
 /// The number of this process's threads that have checkpoints.
 static OWNERS: AtomicU64 = AtomicU64::new(0);
 /// The number of processes like this one.
@@ -28,6 +28,15 @@ static JOBS: AtomicU64 = AtomicU64::new(1);
 /// Says that this process is one of so many jobs.
 pub(super) fn share_among_jobs(jobs: usize) {
     JOBS.store(jobs as u64, Relaxed);
+}
+
+pub(super) fn max_processes() -> usize {
+    own_share(*PROCESSES).min(MAX_PROCESSES) as usize
+}
+
+fn own_share(of_host: u64) -> u64 {
+    let owners = OWNERS.load(Relaxed) * JOBS.load(Relaxed);
+    of_host / HOST_SHARE / owners.max(1)
 }
 
 pub(super) struct MemoryBudget {
@@ -44,8 +53,7 @@ impl MemoryBudget {
 
     /// The limit for the `sum` of the checkpoints' sizes. `measure` returns their real bytes.
     pub(super) fn limit(&mut self, sum: u64, measure: impl FnOnce() -> u64) -> u64 {
-        let owners = OWNERS.load(Relaxed) * JOBS.load(Relaxed);
-        let budget = *MEMORY_BYTES / MEMORY_SHARE / owners.max(1);
+        let budget = own_share(*MEMORY_BYTES);
         let began = Instant::now();
         if sum > budget && began >= self.valid_until {
             self.real_percent = (measure() * 100).div_ceil(sum).clamp(1, 100);

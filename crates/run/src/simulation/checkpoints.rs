@@ -8,14 +8,13 @@ use std::time::{Duration, Instant};
 
 use quorate_engine::campaign::BranchPoint;
 use quorate_engine::{Seed, WorldTime};
+use quorate_linux::host_check::has_checkpoints;
 use quorate_linux::supervisor::SavedSupervisor;
 
-use super::checkpoint_memory::MemoryBudget;
+use super::checkpoint_memory::{MemoryBudget, max_processes};
 use super::{Simulation, State};
 use crate::Plan;
 
-/// Each is a child of the tracer, and slows some of its waits down.
-const MAX_PROCESSES: usize = 200;
 /// Beside those that it is asked for, a run takes one after this many times the last one's cost.
 const INTERVAL_FACTOR: u32 = 20;
 /// The same at the entries of a shrinker's plan, where the next runs are likely to begin.
@@ -165,6 +164,9 @@ impl Checkpoints {
 
     /// Saves a run that has had its plan's entries before `until`.
     pub(super) fn save(&mut self, run: &mut Simulation<'_>, plan: &Arc<Plan>, until: WorldTime) {
+        if !has_checkpoints(plan.machines.hides_host) {
+            return;
+        }
         let saves = self.last.0.elapsed();
         let began = Instant::now();
         // A run may have been cancelled in the middle of a turn.
@@ -199,7 +201,7 @@ impl Checkpoints {
         let budget = self.memory.limit(sum, measure);
         self.all.sort_by_key(|it| std::cmp::Reverse(it.worth));
         while (self.all.iter().map(|it| it.bytes).sum::<u64>() > budget
-            || self.all.iter().map(|it| it.supervisor.processes()).sum::<usize>() > MAX_PROCESSES)
+            || self.all.iter().map(|it| it.supervisor.processes()).sum::<usize>() > max_processes())
             && let Some(dropped) = self.all.pop()
         {
             self.floor = self.floor.max(dropped.worth);

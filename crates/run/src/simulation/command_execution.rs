@@ -10,6 +10,7 @@ use quorate_history::user_text::shell_word;
 use quorate_linux::SHELL;
 use quorate_linux::STOP_FAULTS_PROGRAM;
 use quorate_linux::container::{ContainerProcess, ProcessRole};
+use quorate_linux::host_check::{remedy_for_limit, remedy_for_shell};
 use quorate_linux::kernel::{ExitStatus, JobId};
 use quorate_linux::supervisor::Program;
 
@@ -83,7 +84,9 @@ impl Context<'_> {
                         "cannot start a command in {}: {error}",
                         plan.project.directory.display()
                     ),
-                    "check the permissions of the folder, and the length of the command",
+                    remedy_for_limit(&error).or(remedy_for_shell()).unwrap_or(
+                        "check the permissions of the folder, and the length of the command",
+                    ),
                 )
             })?;
         self.add_job(job, node, role, &program.command, start);
@@ -133,7 +136,8 @@ impl Context<'_> {
                     ErrorKind::PermissionDenied => {
                         "run chmod +x on it; if it is bound, check that the host has the file"
                     }
-                    _ => "correct the command, or add what it lacks to the image",
+                    _ => remedy_for_limit(&error)
+                        .unwrap_or("correct the command, or add what it lacks to the image"),
                 },
             )
         })?;

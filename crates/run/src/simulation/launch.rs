@@ -13,6 +13,7 @@ use quorate_engine::campaign::Outcome;
 use quorate_engine::{Nanos, WorldTime};
 use quorate_history::Error;
 use quorate_linux::debugger::{self, Link};
+use quorate_linux::host_check;
 use quorate_linux::machine_settings::ComputingThreads;
 use quorate_linux::supervisor::{EndlessTurn, EndlessTurns};
 
@@ -63,7 +64,7 @@ pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
             on_own_thread(move || from_start(&plan, is_traced, until))
         }
     };
-    result.map_err(cannot_trace)?
+    result.map_err(cannot_begin)?
 }
 
 /// Runs a plan to see which threads reach its `spin_limit`. Unless it `goes_on`, it ends at the first.
@@ -127,8 +128,9 @@ fn resume_or_begin<'a>(
     is_traced: bool,
     turns: &SharedTurns,
 ) -> Result<Simulation<'a>, Error> {
+    host_check::require(plan.machines.hides_host)?;
     let mut run =
-        restored.map_or_else(|| Simulation::new(plan, is_traced), Ok).map_err(cannot_trace)?;
+        restored.map_or_else(|| Simulation::new(plan, is_traced), Ok).map_err(cannot_begin)?;
     run.supervisor.share_endless_turns(turns);
     Ok(run)
 }
@@ -275,24 +277,23 @@ fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
     }
 }
 
-/// Checks that this machine can run plans.
+/// Checks that this machine can run new plans, by trying each facility of Linux that they rely on.
+/// A run makes the same check itself, and a process pays for it only once.
 ///
 /// # Errors
 /// Why it cannot, and what to do.
 pub fn try_check_machine() -> Result<(), Error> {
-    on_own_thread(quorate_linux::supervisor::try_tracing)
-        .and_then(|tried| tried)
-        .map_err(cannot_trace)
+    host_check::require(host_check::new_plans_hide_host())
 }
 
-pub(super) fn cannot_trace(error: io::Error) -> Error {
-    // An image that cannot be opened has a remedy of its own.
+pub(super) fn cannot_begin(error: io::Error) -> Error {
+    // An image that cannot be opened has a remedy of its own, and so has an older processor.
     if let Some(own) = error.get_ref().and_then(|it| it.downcast_ref::<Error>()) {
         return own.clone();
     }
+    let remedy = host_check::remedy_for_limit(&error);
     Error::with_remedy(
-        format!("this machine does not let quorate trace its own child processes ({error})"),
-        "allow ptrace, seccomp and personality, in Docker with --security-opt seccomp=unconfined, \
-         and set kernel.yama.ptrace_scope to 0 or 1",
+        format!("cannot begin a run: {error}"),
+        remedy.unwrap_or("see whether 'quorate doctor' finds something missing"),
     )
 }

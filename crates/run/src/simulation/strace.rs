@@ -11,7 +11,7 @@ use quorate_linux::strace::Strace;
 use quorate_linux::strace_line::StraceLine;
 
 use super::agenda::Phase;
-use super::launch::{SharedTurns, attempts, begin, cannot_trace};
+use super::launch::{SharedTurns, attempts, begin, cannot_begin};
 use super::threads::on_own_thread;
 use crate::plan::Plan;
 use crate::plan::strace_options::StraceOptions;
@@ -39,7 +39,7 @@ pub fn try_strace(
         cancellation.scope(|| on_own_thread(move || simulate(&plan, &options, sender)))
     });
     let _ = lines.into_iter().try_for_each(print);
-    run.join().unwrap_or_else(|panic| resume_unwind(panic)).map_err(cannot_trace)?
+    run.join().unwrap_or_else(|panic| resume_unwind(panic)).map_err(cannot_begin)?
 }
 
 /// Only the run shows which programs and ids there are, but the plan has the machines.

@@ -8,6 +8,7 @@ use quorate_engine::campaign::{
 };
 use quorate_engine::{Nanos, Seed, WorldTime};
 use quorate_history::Error;
+use quorate_linux::host_check::unsupported;
 use quorate_linux::machine_settings::{ComputingThreads, Stall};
 use quorate_linux::places::LoggedHit;
 
@@ -31,15 +32,6 @@ impl Run {
     pub(crate) fn stalls(&self) -> Vec<Stall> {
         Vec::new()
     }
-}
-
-fn unsupported() -> Error {
-    use std::env::consts::{ARCH, OS};
-    let what = format!(
-        "programs run under a seed only in Linux on x86-64, whose system calls quorate simulates, \
-         and this is {OS} on {ARCH}"
-    );
-    Error::with_remedy(what, "use such a machine, real or virtual")
 }
 
 /// Checks that this machine can run plans.

@@ -14,6 +14,7 @@ use flate2::read::GzDecoder;
 use quorate_engine::campaign::{Expected, repro};
 use quorate_history::Error;
 use quorate_image::Image;
+use quorate_linux::host_check::require_executable_folder;
 use quorate_linux::host_files::{CopiedHost, HostFiles};
 use serde::Deserialize;
 
@@ -46,6 +47,7 @@ pub struct Unpacked {
 /// # Errors
 /// Why the archive cannot be unpacked, and what to do.
 pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
+    require_executable_folder(folder, "TMPDIR")?;
     let name = archive.display();
     let failed = |error: io::Error| {
         let remedy = match error.kind() {

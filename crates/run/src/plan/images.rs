@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_history::Error;
 use quorate_image::{Finder, Image, LocatedImage, Request};
+use quorate_linux::host_check::require_executable_folder;
 use quorate_linux::host_files::Use;
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +44,7 @@ impl ImageRef {
         request: &Request,
     ) -> Result<(ImageRef, Arc<Image>), Error> {
         let LocatedImage { image, path } = finder.find(request)?;
+        require_executable_folder(&image.folder, "QUORATE_CACHE")?;
         let digest = image.digest.clone();
         let mut opened = OPENED.lock().unwrap_or_else(PoisonError::into_inner);
         let image = Arc::clone(opened.entry(digest.clone()).or_insert(image));
@@ -65,6 +67,7 @@ impl ImageRef {
         }
         let finder = Finder::new(directory, &[paths, self.path.as_slice()].concat(), &|_| {})?;
         let image = finder.find_again(&self.name, &self.digest)?;
+        require_executable_folder(&image.folder, "QUORATE_CACHE")?;
         opened.insert(self.digest.clone(), Arc::clone(&image));
         Ok(image)
     }

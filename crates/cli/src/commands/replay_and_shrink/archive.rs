@@ -6,6 +6,7 @@ use std::path::Path;
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
 use quorate_run::archive::{Unpacked, is_archive, try_unpack};
+use quorate_run::host_check::require_executable_folder;
 use tempfile::TempDir;
 
 use super::ReplayArgs;
@@ -22,6 +23,7 @@ pub(super) fn open(
         return Err(Error::with_remedy(what, "leave out --seed, --directory, --path and --images"));
     }
     let parent = kept_in.map_or_else(std::env::temp_dir, Path::to_owned);
+    require_executable_folder(&parent, if kept_in.is_some() { "--out" } else { "TMPDIR" })?;
     let create = |()| tempfile::Builder::new().prefix("archive-").tempdir_in(&parent);
     let folder = kept_in.map_or(Ok(()), std::fs::create_dir_all).and_then(create);
     let mut folder = folder.map_err(|error| {

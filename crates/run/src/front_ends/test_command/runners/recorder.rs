@@ -7,6 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use quorate_history::Error;
+use quorate_linux::host_check::require_executable_folder;
 use tempfile::{NamedTempFile, TempDir};
 
 use super::PROGRAMS_FOLDER;
@@ -99,10 +100,17 @@ impl Call {
     }
 
     pub(super) fn into_target(self, name: String, build: &Build<'_>) -> Result<Target, Error> {
+        if self.is_program_removed() {
+            require_executable_folder(&build.programs, "--out")?;
+        }
         self.write_script(name, build).map_err(|error| {
             let what = format!("cannot write below {}: {error}", build.programs.display());
             Error::with_remedy(what, "name another folder with --out")
         })
+    }
+
+    fn is_program_removed(&self) -> bool {
+        !self.directory.join(&self.words[0]).exists()
     }
 
     /// The runner's variables stand in a script, since a repro file holds no values. Its folder is
@@ -112,7 +120,7 @@ impl Call {
         let assignments = String::from_iter(assignments.map(|it| format!("  {it} \\\n")));
         let program_name = file_name(&self.words[0]).to_owned();
         let identity = format!("{program_name} {}", shell_line(&self.words[1..]));
-        if !self.directory.join(&self.words[0]).exists() {
+        if self.is_program_removed() {
             let bytes = fs::read(&self.copy)?;
             let kept = build.programs.join(checksum(&bytes)).join(program_name);
             keep(&kept, &bytes)?;

@@ -30,7 +30,7 @@ pub const GROUPS: [(&str, &[&str]); 4] = [
     ),
     ("Check a history", &["check", "record", "view", "verify", "convert", "generate"]),
     ("Operate the store", &["serve", "restore", "migrate", "store", "wal"]),
-    ("Set up a shell or an editor", &["completions", "schema"]),
+    ("Set up a machine, a shell or an editor", &["doctor", "completions", "schema"]),
 ];
 
 /// The names of the commands in `--help`.

@@ -9,6 +9,7 @@ use quorate_cli_core::commands::HistoryCommand;
 use quorate_cli_core::help;
 use quorate_cli_core::output::{Format, GlobalArgs};
 
+use crate::commands::doctor::DoctorArgs;
 use crate::commands::maelstrom::MaelstromArgs;
 use crate::commands::pack::PackArgs;
 use crate::commands::replay_and_shrink::{ReplayArgs, ShrinkArgs};
@@ -65,6 +66,8 @@ pub(crate) enum Command {
     OfHistory(HistoryCommand),
     #[command(flatten)]
     OfStore(store::Command),
+    /// Try what quorate needs of this machine, and list the results
+    Doctor(DoctorArgs),
     /// Print a completion script for a shell
     Completions(CompletionsArgs),
     /// Print the JSON Schema of a configuration file, for an editor

@@ -104,6 +104,7 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
         Command::Pack(args) => commands::pack::run(args, output),
         Command::OfHistory(command) => command.run(store::step_through, output),
         Command::OfStore(command) => command.run(output),
+        Command::Doctor(_) => Ok(commands::doctor::run(output)),
         Command::Completions(args) => Ok(completions(args, output)),
         Command::Schema(args) => Ok(commands::schema::run(args, output)),
         Command::ManualMarkdown => {

@@ -10,6 +10,7 @@ use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run::{Cluster, ComposeFiles, ImageSources};
 
+use super::doctor::warn_of_host;
 use super::known_failures::KnownFailureArgs;
 
 /// A campaign stores one name for each cluster. That of several Compose files has this between
@@ -71,6 +72,7 @@ impl ClusterArgs {
             Cluster::from_text_with(name, &text, images)?
         };
         quorate_run::try_check_machine()?;
+        warn_of_host(output);
         Ok(cluster)
     }
 

@@ -3,6 +3,7 @@
 
 mod cluster_args;
 mod coverage_args;
+pub(crate) mod doctor;
 mod known_failures;
 pub(crate) mod maelstrom;
 pub(crate) mod pack;

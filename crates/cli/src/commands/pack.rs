@@ -18,6 +18,7 @@ use quorate_run::Plan;
 use quorate_run::archive::{Packed, try_pack};
 use serde_json::json;
 
+use super::doctor::warn_of_host;
 use super::replay_and_shrink::{ProjectArgs, refuse_archive};
 
 const EXAMPLES: &str = "\
@@ -68,6 +69,7 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
         let what = format!("{} exists", archive.display());
         return Err(Error::with_remedy(what, "remove it, or name another file with --out"));
     }
+    warn_of_host(output);
     let work = || try_pack(&plan, expected.violation.as_deref(), &build_info::current(), &archive);
     let packed = Interrupt::listen()?.cancelling(work)?;
     let bytes = archive.metadata().map_err(|error| Error::unreadable(&archive, &error))?.len();

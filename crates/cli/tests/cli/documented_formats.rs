@@ -132,6 +132,12 @@ fn exit_codes_are_those_of_the_page() {
     hasty().run("sim hasty.toml --seed 1").expect_code(4);
 }
 
+#[test]
+fn the_fields_of_doctor_are_those_of_the_page() {
+    let code = if quorate_run::try_check_machine().is_ok() { 0 } else { 2 };
+    hold("quorate doctor", 0, &json_lines(&["doctor"], code));
+}
+
 /// Passes an operation and its answer through the reader, which drops unknown fields.
 fn read_again(model: &str, op: &Value, result: &Value) -> [Value; 2] {
     let header = json!({ "format": "quorate-history", "version": 1, "model": model, "source": {} });

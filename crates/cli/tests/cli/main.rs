@@ -14,6 +14,8 @@ mod failure_reports;
 mod field_forms;
 mod gdb;
 mod generate_history;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod hosts;
 mod inspect_store;
 mod job_processes;
 mod json_logs;

@@ -26,6 +26,10 @@ const BUILD_AND_REAL_TIME: &Filters = &[
 /// On a slow or busy machine, a command says how far it has got.
 const PROGRESS: &Filters = &[(r"(?m)^after \d+ s: .*\n", "")];
 
+/// The host of the tests may have a low limit, or lack a facility that has a fallback.
+const HOST: &Filters =
+    &[(r"(?m)^warning: (this machine does not let|ulimit -|vm\.overcommit).*\n", "")];
+
 /// What depends on the course of a simulated run. For `sim` that changes with the core, and for
 /// `run` with the host's shell and libraries.
 const COURSE_OF_A_RUN: &Filters = &[
@@ -51,7 +55,7 @@ impl fmt::Display for Run {
             |word: &String| if word.contains(' ') { format!("'{word}'") } else { word.clone() };
         let command = Vec::from_iter(self.words.iter().map(quoted)).join(" ");
         let mut text = format!("$ {command}\n{}", self.stdout);
-        let stderr = filtered(self.stderr.clone(), PROGRESS);
+        let stderr = filtered(filtered(self.stderr.clone(), PROGRESS), HOST);
         if !stderr.is_empty() {
             write!(text, "--- stderr\n{stderr}")?;
         }

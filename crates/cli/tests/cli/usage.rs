@@ -29,6 +29,7 @@ const COMMANDS: &[&str] = &[
     "migrate",
     "store",
     "wal",
+    "doctor",
     "completions",
     "schema",
 ];

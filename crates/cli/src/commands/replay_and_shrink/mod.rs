@@ -36,6 +36,7 @@ use self::divergence::{Divergence, SearchArgs, Stored};
 pub(super) use self::project_args::ProjectArgs;
 use self::seed_args::SeedArgs;
 use self::texts::Texts;
+use super::doctor::warn_of_host;
 use crate::commands::cluster_args::is_cluster_file;
 use crate::commands::store;
 
@@ -140,6 +141,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     }
     if is_archive(path) {
         args.mistake.refuse()?;
+        warn_of_host(output);
         return replay_programs(args, output);
     } else if args.run.seed.is_none() && is_extracted(&repro_file(path)) {
         let what = format!("{} was taken out of an archive", path.display());
@@ -150,6 +152,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     let flag = args.flag_for_programs().filter(|_| !is_missing);
     if runs_programs(path)? {
         args.mistake.refuse()?;
+        warn_of_host(output);
         return match flag {
             Some(_) => replay_programs(args, output),
             None => compare(args, load(args, output)?, None, None, output),
@@ -327,6 +330,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> 
     }
     let (mut plan, expected) = repro::load::<Plan>(&repro_file(path))?;
     args.project.apply(&mut plan, output)?;
+    warn_of_host(output);
     let describe = Texts::of(&plan).shrunk_failure;
     shrink::run(&args.file, plan, expected, describe, output)
 }

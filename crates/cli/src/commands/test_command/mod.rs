@@ -21,6 +21,7 @@ use quorate_run::test_command::{Verdict, no_tests, prepare};
 use self::args::DEFAULT_RUNS;
 pub(crate) use self::args::TestArgs;
 use self::reporter::{TestReporter, gap};
+use super::doctor::warn_of_host;
 
 pub(crate) fn run(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     let command = args.command.join(" ");
@@ -74,6 +75,7 @@ fn clusters(
     output: &Output,
 ) -> Result<Vec<Cluster>, Error> {
     quorate_run::try_check_machine()?;
+    warn_of_host(output);
     let settings = args.settings()?;
     let record = options.resume.as_deref().map(Record::find).transpose()?;
     let out = record.as_deref().and_then(Path::parent).unwrap_or(&options.out);

@@ -4,8 +4,8 @@
 #     sed "s/LAUNCH: ''/LAUNCH: '$(date +%s)'/" kubernetes.yaml | kubectl apply -f -
 #     kubectl logs --follow job/quorate-merge
 #
-# Set the image (the Dockerfile beside this file makes one), COMMAND and its args. For 'run' and 'test',
-# change the shards' seccompProfile too. Shards whose pods are lost go on where they were. To go on with a
+# Set the image (the Dockerfile beside this file makes one), COMMAND and its args.
+# Shards whose pods are lost go on where they were. To go on with a
 # campaign whose Jobs have ended, delete these, and not the volume, add --continue to the args, and apply
 # the file in the same way. For a new campaign, as after a rebuild, delete the volume too.
 #
@@ -59,7 +59,6 @@ spec:
         runAsUser: 1000
         fsGroup: 1000
         seccompProfile:
-          # 'run' and 'test' need Unconfined: they trace programs, and turn off random addresses.
           type: RuntimeDefault
       containers:
         - name: quorate

@@ -41,13 +41,19 @@ not_run() {
     exit 0
 }
 
+# Ends as `not_run` does, if $quorate cannot run programs on this machine.
+need_host_for_programs() {
+    local said
+    said=$("$quorate" doctor) || not_run "this machine lacks something:"$'\n'"$said"
+}
+
 # expect STATUS PATTERN ARGUMENT…: runs $quorate, which has to end with the status and to print the pattern.
 expect() {
     local said status=0
     said=$("$quorate" "${@:3}" 2>&1) || status=$?
-    [[ $said != *'does not let quorate trace'* ]] || not_run "this machine forbids ptrace"
     if [ "$status" != "$1" ] || ! grep -qE "$2" <<<"$said"; then
         echo "$said"
+        need_host_for_programs
         echo "expected the status $1 and '$2' of: quorate ${*:3}" >&2
         exit 1
     fi

@@ -34,6 +34,11 @@ source "$SCRATCH/block.sh" </dev/null >"$SCRATCH/block.log" 2>&1
 echo "${failed_with[*]}:$PWD"
 "#;
 
+/// The repository, or the copy in `QUORATE_REPOSITORY` for a user who may not read it.
+pub(crate) fn readers_repository() -> PathBuf {
+    env::var_os("QUORATE_REPOSITORY").map_or(repository().to_owned(), PathBuf::from)
+}
+
 /// A shell in an empty folder. Dropping it ends all that it has started.
 pub(crate) struct Terminal {
     bash: Child,
@@ -55,7 +60,7 @@ impl Terminal {
         let mut bash = Command::new("bash")
             .current_dir(&folder)
             .env("SCRATCH", scratch.path())
-            .env("REPOSITORY", repository())
+            .env("REPOSITORY", readers_repository())
             .env("QUORATE_CACHE", scratch.path().join("cache"))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

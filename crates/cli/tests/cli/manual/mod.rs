@@ -13,8 +13,9 @@ use quorate_testing::{repository, require};
 
 /// The folders whose pages are followed. `operators_guide` has the pages on the store.
 const FOLDERS: [&str; 3] = ["docs/tutorials", "docs/guides", "docs/concepts"];
-const SINGLE_PAGES: [&str; 4] = [
+const SINGLE_PAGES: [&str; 5] = [
     "README.md",
+    "docs/hosts.md",
     "docs/install.md",
     "docs/internals/debugging-a-seed.md",
     "sim-scenarios/README.md",
@@ -55,6 +56,16 @@ fn every_page_does_what_it_shows() {
         Err(_) => all_pages(),
     };
     assert_all_pass(&pages, reader::follow);
+}
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[test]
+#[ignore = "it downloads packages; `.ci/run containers` runs it as an ordinary user"]
+fn the_tutorials_on_programs_work_in_a_default_container() {
+    let folder = crate::terminal::readers_repository().join("docs/tutorials");
+    let names = ["flaky-test.md", "missing-fsync.md", "partition.md", "compose.md"];
+    let pages = names.map(|name| folder.join(name));
+    quorate_testing::seccomp::Profile::docker().confine(|| assert_all_pass(&pages, reader::follow));
 }
 
 #[test]

@@ -112,6 +112,15 @@ static long sleep_with_vector(long number) {
     return number;
 }
 
+/* The same for a processor without AVX. */
+static long sleep_with_sse(long number) {
+    struct timespec time = {0, 70000000};
+    long call = SYS_nanosleep;
+    __asm__ volatile("movq %0, %%xmm1\n syscall\n movq %%xmm1, %0"
+                     : "+r"(number), "+a"(call) : "D"(&time), "S"(0L) : "rcx", "r11", "xmm1", "memory");
+    return number;
+}
+
 static void *keep_thread_state(void *unused) {
     stack_t stack = {.ss_sp = signal_stack, .ss_size = sizeof signal_stack};
     sigset_t mask;
@@ -120,7 +129,7 @@ static void *keep_thread_state(void *unused) {
     sigemptyset(&mask), sigaddset(&mask, SIGUSR2), pthread_sigmask(SIG_BLOCK, &mask, NULL);
     prctl(PR_SET_NAME, "keeper");
     for (long round = 1;; round++) {
-        long kept = __builtin_cpu_supports("avx") ? sleep_with_vector(round) : usleep(70000);
+        long kept = __builtin_cpu_supports("avx") ? sleep_with_vector(round) : sleep_with_sse(round);
         pthread_sigmask(SIG_BLOCK, NULL, &mask), prctl(PR_GET_NAME, name), raise(SIGUSR1);
         dprintf(1, "%s %ld %d\n", name, kept, sigismember(&mask, SIGUSR2));
     }

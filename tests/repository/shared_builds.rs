@@ -14,11 +14,15 @@ const CARGO_TEST: &[&str] = &[];
 const ALL_TESTS: &[&str] = &["--workspace"];
 /// What the program of `cargo run` has cargo build for its other commands.
 const HANDOVER: &[&str] = &["--edges=no-dev", "--workspace"];
+/// The hosted workflow runs the README's commands on these, and some dependencies differ between them.
+const TARGETS: [&str; 3] =
+    ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu", "aarch64-apple-darwin"];
 
 /// Each package of a build, with its version and its features.
-fn packages(build: &[&str]) -> BTreeSet<String> {
+fn packages(build: &[&str], target: &str) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))
-        .args(["tree", "--offline", "--prefix", "none"])
+        // In a fresh clone, `cargo test` has not downloaded what only the other builds need.
+        .args(["tree", "--locked", "--target", target, "--prefix", "none"])
         .args(["--format", "{p} with [{f}]"])
         .args(build)
         .current_dir(repository())
@@ -31,14 +35,17 @@ fn packages(build: &[&str]) -> BTreeSet<String> {
 
 #[track_caller]
 fn assert_is_part_of(part: &[&str], whole: &[&str], manifest: &str) {
-    let whole = packages(whole);
-    let mut others = packages(part);
-    assert!(others.len() > 50, "{others:?}");
-    others.retain(|package| !whole.contains(package) && !package.starts_with("quorate-cli v"));
-    assert!(
-        others.is_empty(),
-        "the larger build gives these other features; ask for those in {manifest}: {others:#?}"
-    );
+    for target in TARGETS {
+        let whole = packages(whole, target);
+        let mut others = packages(part, target);
+        assert!(others.len() > 50, "{others:?}");
+        others.retain(|package| !whole.contains(package) && !package.starts_with("quorate-cli v"));
+        assert!(
+            others.is_empty(),
+            "the larger build for {target} gives these other features; \
+             ask for those in {manifest}: {others:#?}"
+        );
+    }
 }
 
 #[test]
@@ -55,5 +62,7 @@ fn tests_and_the_whole_program_reuse_what_cargo_run_has_built() {
 
 #[test]
 fn the_workbench_builds_without_tokio() {
-    assert!(!packages(WORKBENCH).iter().any(|package| package.starts_with("tokio ")));
+    for target in TARGETS {
+        assert!(!packages(WORKBENCH, target).iter().any(|package| package.starts_with("tokio ")));
+    }
 }

@@ -19,7 +19,7 @@ jobs:
         include:
           - { cache: lints, steps: fmt lock-files clippy docs book scripts }
           - { cache: tests, steps: test sim manual }
-          - { cache: workbench, steps: workbench all-scripts rust-version mac }
+          - { cache: workbench, steps: workbench all-scripts rust-version mac arm }
           - { cache: full-size, steps: full-size }
           - { cache: tests, steps: public-histories kill-nine upgrade packages schemas test-runners containers }
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }

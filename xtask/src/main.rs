@@ -27,6 +27,7 @@ mod resource_limits;
 mod results;
 mod shard;
 mod source_tree_copy;
+mod subprocess;
 
 #[cfg(test)]
 mod tests;
@@ -64,7 +65,7 @@ enum Task {
     Reach(reach::Options),
     /// Compares the simulated kernel with this Linux, by random sequences of system calls
     Differential(differential::Options),
-    /// Builds the packages: a static binary, an archive, and a Debian package
+    /// Builds a static binary, and packs it as an archive, a wheel, and packages for npm and Debian
     Dist(dist::Options),
     /// Builds target/pgo/quorate, which is optimised for campaigns by their profile
     Pgo(pgo::Options),

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use clap::Args;
 
-use crate::dist::called;
+use crate::subprocess::{called, text_of};
 use crate::{Error, cargo_build, root};
 
 /// The oldest processor that the program needs. On x86-64 that is one with AVX2, from about 2013 on.
@@ -95,6 +95,5 @@ fn profdata(host: &str) -> Result<PathBuf, Error> {
 }
 
 fn rustc_print(what: &str) -> Result<String, Error> {
-    let said = called(Command::new("rustc").args(["--print", what]))?;
-    Ok(String::from_utf8_lossy(&said).trim().to_owned())
+    text_of(Command::new("rustc").args(["--print", what]))
 }

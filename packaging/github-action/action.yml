@@ -1,0 +1,51 @@
+name: quorate
+description: Installs quorate by its checksum, runs a campaign, and keeps its reports and failures
+
+inputs:
+  archive:
+    description: The path or URL of quorate-VERSION-x86_64-linux.tar.gz
+    required: true
+  sha256:
+    description: The archive's checksum, from SHA256SUMS
+    required: true
+  arguments:
+    description: What follows `quorate`, quoted as for a shell. Without it, the action only installs
+    default: ""
+  working-directory:
+    description: Where the campaign runs
+    default: "."
+  pack-env:
+    description: The environment variables whose values a packed failure may contain
+    default: PATH HOME LANG
+  artifact-name:
+    description: The name of the artifact with the failures, which must be unique in the workflow's run
+    default: quorate-failures
+
+outputs:
+  exit-code:
+    description: The exit code of quorate
+    value: ${{ steps.campaign.outputs.exit-code }}
+
+# Inputs travel in variables, so that no shell takes them for code.
+runs:
+  using: composite
+  steps:
+    - id: install
+      shell: sh
+      env:
+        INPUT_ARCHIVE: ${{ inputs.archive }}
+        INPUT_SHA256: ${{ inputs.sha256 }}
+      run: exec python3 -I "$GITHUB_ACTION_PATH/install.py"
+    - id: campaign
+      if: inputs.arguments != ''
+      shell: sh
+      working-directory: ${{ inputs.working-directory }}
+      env:
+        INPUT_ARGUMENTS: ${{ inputs.arguments }}
+        INPUT_PACK_ENV: ${{ inputs.pack-env }}
+      run: exec python3 -I "$GITHUB_ACTION_PATH/campaign.py"
+    - if: always() && steps.campaign.outputs.failures != ''
+      uses: actions/upload-artifact@v4
+      with:
+        name: ${{ inputs.artifact-name }}
+        path: ${{ steps.campaign.outputs.failures }}

@@ -24,7 +24,7 @@ jobs:
           - { cache: tests, steps: public-histories kill-nine upgrade packages schemas test-runners containers }
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }
           - { cache: canaries, steps: canaries mutants models debug-equals-release }
-          - { cache: canaries, steps: programs antithesis postgres debian pages }
+          - { cache: canaries, steps: programs antithesis postgres dist pages }
           - { cache: canaries, steps: guests }
           - { cache: peers, steps: peers }
     uses: ./.github/workflows/steps.yml

@@ -46,7 +46,8 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { cache: tests, steps: test kill-nine }
+          - { cache: runner, steps: test }
+          - { cache: tests, steps: kill-nine }
           - { cache: full-size, steps: full-size }
           - { cache: canaries, steps: programs antithesis postgres }
     uses: ./.github/workflows/steps.yml

@@ -9,13 +9,14 @@ permissions:
   contents: read
 
 jobs:
+  # Its job `dist` builds the packages, runs tests/dist/run on them, and uploads them.
   ci:
     uses: ./.github/workflows/ci.yml
 
-  packages:
+  draft:
     needs: ci
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 15
     permissions:
       contents: write
     steps:
@@ -26,14 +27,14 @@ jobs:
           grep -Fx "version = \"$version\"" Cargo.toml
           awk -v version="$version" '/^## / { found = $2 == version; next } found' CHANGELOG.md >"$RUNNER_TEMP/notes.md"
           test -s "$RUNNER_TEMP/notes.md"
-      - name: Build the archive and the Debian package
-        run: |
-          rustup target add x86_64-unknown-linux-musl
-          cargo run --locked --package xtask -- dist --out target/packages
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages
+          path: target/packages
       - name: Draft the release
         working-directory: target/packages
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
-          sha256sum -- *.tar.gz *.deb >SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file "$RUNNER_TEMP/notes.md" ./*.tar.gz ./*.deb SHA256SUMS
+          sha256sum --check SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file "$RUNNER_TEMP/notes.md" ./*

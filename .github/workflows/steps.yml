@@ -22,12 +22,13 @@ permissions:
 
 jobs:
   run:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 120
-    # The scripts install the packages of Debian 12, and `quorate run` needs ptrace and `personality`.
+    # The scripts install the packages of Debian 12. But the step `test` runs on the runner itself: it makes mount
+    # namespaces, and compares what works with and without Docker's seccomp profile.
     container:
-      image: rust:1.95-bookworm
-      options: --init --security-opt seccomp=unconfined
+      image: ${{ inputs.steps != 'test' && 'rust:1.95-bookworm' || '' }}
+      options: --init
     env:
       QUORATE_BASE: ${{ github.ref == 'refs/heads/main' && github.event.before || '' }}
       QUORATE_PORCUPINE_DATA: target/porcupine/test_data
@@ -38,6 +39,8 @@ jobs:
         with:
           # The upgrade, the public API and the linters start from earlier releases.
           fetch-depth: 0
+      - if: inputs.steps == 'test'
+        run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - uses: Swatinem/rust-cache@v2
         with:
           shared-key: ${{ inputs.cache }}
@@ -61,7 +64,13 @@ jobs:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
-      - run: echo "$STEPS" | xargs .ci/run
+      - if: inputs.steps != 'test'
+        run: echo "$STEPS" | xargs .ci/run
+      - if: inputs.steps == 'test'
+        name: Run the tests as root, which a few of them need
+        run: |
+          trap 'sudo chown -R "$USER" target ~/.cargo' EXIT
+          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run test
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

@@ -15,7 +15,9 @@ fn each_step_is_in_one_job() {
     let workflow = read(".github/workflows/ci.yml");
     let jobs =
         workflow.lines().filter_map(|line| line.split_once(", steps: ")?.1.strip_suffix(" }"));
-    let mut hosted = Vec::from_iter(jobs.flat_map(str::split_whitespace));
+    let outside_containers =
+        workflow.lines().filter_map(|line| line.trim().strip_prefix("- run: .ci/run "));
+    let mut hosted = Vec::from_iter(jobs.chain(outside_containers).flat_map(str::split_whitespace));
 
     steps.sort_unstable();
     hosted.sort_unstable();

@@ -107,11 +107,10 @@ fn an_archive_replays_in_another_folder_as_another_user_with_other_libraries() {
     // Where there is a file system in memory, it aligns mappings in another way.
     let other = TempDir::new_in("/dev/shm").ok().filter(|it| may_execute_in(it.path()));
     let other = other.unwrap_or_else(|| TempDir::new().expect("a folder"));
-    for (from, name) in
-        [(project.join("a.tar.gz"), "a.tar.gz"), (env!("CARGO_BIN_EXE_quorate").into(), "quorate")]
-    {
-        fs::copy(from, other.path().join(name)).expect("a copy");
-    }
+    // A child of another test would inherit a descriptor of ours, and so keep the copy from starting.
+    let mut copy = Command::new("cp");
+    copy.arg(project.join("a.tar.gz")).arg(env!("CARGO_BIN_EXE_quorate")).arg(other.path());
+    finish(&mut copy, "").expect_code(0);
     shell(other.path(), "chmod -R a+rwX .");
     drop(project);
     shell(installed.path(), &format!("{}; rm loader server tool", library(2)));

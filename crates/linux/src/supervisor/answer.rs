@@ -44,7 +44,10 @@ pub(super) enum OnSignal {
 
 impl From<Errno> for NoResult {
     fn from(errno: Errno) -> NoResult {
-        NoResult::Failed(errno)
+        match errno {
+            Errno::ENFILE => out_of_host_descriptors(),
+            _ => NoResult::Failed(errno),
+        }
     }
 }
 

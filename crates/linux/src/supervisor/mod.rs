@@ -432,6 +432,10 @@ fn refuse_stuck(kernel: &mut Kernel, process: ProcessId, stuck: Stuck) {
             "makes a system call for which the host's seccomp profile kills it".to_owned(),
             "have the profile return an error instead, as systemd does with SystemCallErrorNumber=EPERM",
         ),
+        Stuck::Unreadable => (
+            "maps memory, and quorate cannot read its mappings in /proc".to_owned(),
+            "raise ulimit -n, and run 'quorate doctor'",
+        ),
         Stuck::Killed => (
             "was killed from outside of the simulation".to_owned(),
             "look for a lack of memory in the kernel's log, and use fewer --jobs",

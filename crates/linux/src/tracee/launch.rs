@@ -12,7 +12,7 @@ use syscalls::Sysno;
 
 use super::initial_stack::{auxiliary_entry, auxiliary_value};
 use super::vdso::SCRATCH_BYTES;
-use super::{Stop, Tracee, Tracer, filter, first_child};
+use super::{Stop, Tracee, Tracer, errno_result, filter, first_child};
 use crate::host_files::StandIn;
 use crate::{MAX_OPEN_FILES, SHELL, STACK_BYTES};
 
@@ -80,6 +80,19 @@ impl Tracee {
         let protection = (libc::PROT_READ | libc::PROT_WRITE) as u64;
         let flags = (libc::MAP_PRIVATE | libc::MAP_ANONYMOUS) as u64;
         self.try_execute(tracer, Sysno::mmap, &[0, len, protection, flags, u64::MAX, 0])
+    }
+
+    /// `scratch` needs room for the instructions, and for two words before them.
+    pub(super) fn add_filter(
+        &mut self,
+        tracer: &mut Tracer,
+        scratch: u64,
+        instructions: &[u8],
+    ) -> nix::Result<()> {
+        self.memory().write_words(scratch, [instructions.len() as u64 / 8, scratch + 16])?;
+        self.memory().write(scratch + 16, instructions)?;
+        let arguments = [libc::PR_SET_SECCOMP as u64, libc::SECCOMP_MODE_FILTER.into(), scratch];
+        errno_result(self.execute(tracer, Sysno::prctl, &arguments)).map(drop)
     }
 
     /// Returns the three arguments of an `execve`.
@@ -151,10 +164,8 @@ fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
     let memory = tracee.memory();
     let scratch = tracee.registers.rsp - SCRATCH_BELOW_STACK;
     let hides_host = tracer.hides_host;
-    let mut execute = |call, arguments: &[u64]| match tracee.execute(tracer, call, arguments) {
-        failed @ ..0 => Err(Errno::from_raw(-failed as i32)),
-        _ => Ok(()),
-    };
+    let mut execute =
+        |call, arguments: &[u64]| errno_result(tracee.execute(tracer, call, arguments));
     // Linux would change the action of a blocked signal to report a breakpoint.
     memory.write_words(scratch, [0])?;
     execute(Sysno::rt_sigprocmask, &[libc::SIG_SETMASK as u64, scratch, 0, 8])?;
@@ -162,8 +173,5 @@ fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
         execute(Sysno::personality, &[libc::ADDR_NO_RANDOMIZE as u64])?;
     }
     execute(Sysno::prctl, &[libc::PR_SET_NO_NEW_PRIVS as u64, 1, 0, 0, 0])?;
-    let filter = filter::instructions(hides_host);
-    memory.write_words(scratch, [filter.len() as u64 / 8, scratch + 16])?;
-    memory.write(scratch + 16, &filter)?;
-    execute(Sysno::prctl, &[libc::PR_SET_SECCOMP as u64, libc::SECCOMP_MODE_FILTER.into(), scratch])
+    tracee.add_filter(tracer, scratch, &filter::instructions(hides_host))
 }

@@ -21,7 +21,7 @@ use syscalls::Sysno;
 use super::batch::Batch;
 use super::host_layout::{self, HostVdso};
 use super::initial_stack::{AuxiliaryValues, InitialStack, StackImage};
-use super::placement::{END_OF_MEMORY, Placement};
+use super::placement::{END_OF_MEMORY, MIN_STACK_ROOM, Placement};
 use super::vdso::{CLOCK_OFFSET, SCRATCH_OFFSET, SYSCALL_OFFSET};
 use super::{Mapping, Memory, SharedPages, Tracee, Tracer, errno_result};
 use crate::PAGE_BYTES;
@@ -29,9 +29,8 @@ use crate::shared_object::Segment;
 
 /// Linux's `ELF_ET_DYN_BASE`.
 const PROGRAM_BASE: u64 = 0x5555_5555_4000;
-/// Linux's `stack_guard_gap`, its bounds on the room for a stack, and what it maps of that at once.
+/// Linux's `stack_guard_gap`, the most room that it leaves for a stack, and what it maps of that at once.
 const STACK_GUARD_BYTES: u64 = 1 << 20;
-const MIN_STACK_ROOM: u64 = 128 << 20;
 const MAX_STACK_ROOM: u64 = END_OF_MEMORY / 6 * 5;
 const FIRST_STACK_BYTES: u64 = 128 << 10;
 /// Neither Linux nor we put anything of a new process here, so the code that moves all else can.
@@ -134,6 +133,7 @@ struct Layout {
     replaced: Vec<Range<u64>>,
     vdso: u64,
     stack: StackImage,
+    stack_limit: u64,
     is_stack_executable: bool,
     first_instruction: u64,
 }
@@ -152,7 +152,8 @@ impl Layout {
 
         let [mut program, mut loader] = loaded_files(mappings, stack.loader);
         program.new_start = start_of_program(tracee.memory(), &stack, program.old_range().start);
-        loader.new_start = end_of_mappings(tracee.stack_limit()?) - loader.len();
+        let stack_limit = tracee.stack_limit()?;
+        loader.new_start = end_of_mappings(stack_limit) - loader.len();
         let vdso = loader.new_start - pages.len_and_code_offset().0;
 
         stack.entry = program.new_address(stack.entry);
@@ -169,6 +170,7 @@ impl Layout {
             replaced: of_linux.filter(|it| it.end <= END_OF_MEMORY).collect(),
             vdso,
             stack: stack.image(END_OF_MEMORY, vdso, values),
+            stack_limit,
             is_stack_executable: old_stack.is_executable,
             first_instruction,
         })
@@ -240,7 +242,9 @@ impl Layout {
         let data_offset = code_offset + CLOCK_OFFSET;
         batch.push(Sysno::mprotect, &[self.vdso + data_offset, len - data_offset, READ_WRITE]);
 
-        let start = self.stack.pointer / PAGE_BYTES * PAGE_BYTES - FIRST_STACK_BYTES;
+        let pointer = self.stack.pointer;
+        let lowest = END_OF_MEMORY.saturating_sub(self.stack_limit);
+        let start = lowest.clamp(pointer - FIRST_STACK_BYTES, pointer) / PAGE_BYTES * PAGE_BYTES;
         let protection = READ_WRITE | if self.is_stack_executable { READ_EXECUTE } else { 0 };
         let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED | libc::MAP_GROWSDOWN;
         batch

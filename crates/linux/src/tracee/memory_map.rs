@@ -67,8 +67,12 @@ impl Tracee {
     }
 
     pub(crate) fn mappings(&self) -> Vec<Mapping> {
-        let text = std::fs::read(format!("/proc/{}/maps", self.tid)).unwrap_or_default();
-        text.split(|byte| *byte == b'\n').filter_map(parse).collect()
+        self.try_mappings().unwrap_or_default()
+    }
+
+    pub(crate) fn try_mappings(&self) -> io::Result<Vec<Mapping>> {
+        let text = std::fs::read(format!("/proc/{}/maps", self.tid))?;
+        Ok(text.split(|byte| *byte == b'\n').filter_map(parse).collect())
     }
 }
 

@@ -286,9 +286,7 @@ impl Tracee {
         // If a request fails, the thread was killed, which its next turn reports.
         let Ok(info) = ptrace::getsiginfo(self.tid) else { return };
         self.execute(tracer, call, arguments);
-        self.execute(tracer, Sysno::tkill, &[self.tid.as_raw() as u64, info.si_signo as u64]);
-        self.run_to_stop(tracer, |tid| ptrace::cont(tid, None));
-        let _ = ptrace::setsiginfo(self.tid, &info);
+        self.stop_at_signal(tracer, &info);
     }
 
     /// Like [`Tracee::execute`], but returns early if the call creates a thread or replaces the

@@ -99,11 +99,8 @@ impl Tracee {
     pub(super) fn outrank_profile(&mut self, tracer: &mut Tracer) -> io::Result<()> {
         self.try_message(tracer)?;
         let bytes = trapping_filter(tracer.hides_host);
-        let header = self.allocate(tracer, 16 + bytes.len() as u64)?;
-        self.memory().write_words(header, [bytes.len() as u64 / 8, header + 16])?;
-        self.memory().write(header + 16, &bytes)?;
-        let arguments = [libc::PR_SET_SECCOMP as u64, libc::SECCOMP_MODE_FILTER.into(), header];
-        self.try_execute(tracer, Sysno::prctl, &arguments).map(drop)
+        let scratch = self.allocate(tracer, 16 + bytes.len() as u64)?;
+        Ok(self.add_filter(tracer, scratch, &bytes)?)
     }
 
     /// Makes the thread send a message as a hook does, and fails unless that arrives.

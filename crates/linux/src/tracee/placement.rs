@@ -13,16 +13,22 @@ use nix::errno::Errno;
 use nix::libc;
 use syscalls::Sysno;
 
-use super::{Tracee, Tracer, UntracedCall, errno_result};
+use super::{Stuck, Tracee, Tracer, UntracedCall, errno_result};
 use crate::PAGE_BYTES;
 use crate::ranges::Ranges;
 
 /// Linux's `TASK_SIZE`, with four levels of page tables.
 pub(super) const END_OF_MEMORY: u64 = (1 << 47) - PAGE_BYTES;
+/// Linux keeps at least this much free for the stack.
+pub(super) const MIN_STACK_ROOM: u64 = 128 << 20;
 /// The usual `vm.mmap_min_addr`.
 const START_OF_MEMORY: u64 = 64 << 10;
 /// Where Linux puts mappings with `MAP_32BIT`.
 const SECOND_GIGABYTE: Range<u64> = 1 << 30..2 << 30;
+/// Linux refuses a writable mapping that is larger than the host's memory. Every host has the first
+/// of these sizes, and programs see one with the second.
+const MIN_HOST_BYTES: u64 = 512 << 20;
+const MAX_WRITABLE_BYTES: u64 = 256 << 30;
 const FIXED_FLAGS: i32 = libc::MAP_FIXED | libc::MAP_FIXED_NOREPLACE;
 
 /// A clone is for a thread with the same memory.
@@ -54,7 +60,7 @@ impl Placement {
 
     fn choose(&self, taken: &Ranges, hint: u64, len: u64, flags: i32) -> nix::Result<u64> {
         let (window, limit) = match flags & libc::MAP_32BIT {
-            0 => (START_OF_MEMORY..self.end, END_OF_MEMORY),
+            0 => (START_OF_MEMORY..self.end, END_OF_MEMORY - MIN_STACK_ROOM),
             _ => (SECOND_GIGABYTE, SECOND_GIGABYTE.end),
         };
         let len = len.checked_next_multiple_of(PAGE_BYTES).ok_or(Errno::ENOMEM)?;
@@ -66,8 +72,11 @@ impl Placement {
     }
 
     /// All addresses that are taken.
-    fn ask_linux(&self, tracee: &Tracee) -> nix::Result<Ranges> {
-        let mappings = Some(tracee.mappings()).filter(|it| !it.is_empty()).ok_or(Errno::ENOMEM)?;
+    fn ask_linux(&self, tracee: &Tracee, tracer: &mut Tracer) -> nix::Result<Ranges> {
+        let mappings = tracee.try_mappings().map_err(|_| {
+            tracer.end(tracee.tid, Stuck::Unreadable);
+            Errno::ESRCH
+        })?;
         let mut all = Ranges::default();
         mappings.iter().for_each(|it| all.insert(it.addresses.clone()));
         let mut taken = self.taken();
@@ -79,25 +88,22 @@ impl Placement {
 
     fn map(&self, tracee: &mut Tracee, tracer: &mut Tracer, call: [u64; 6]) -> nix::Result<u64> {
         let [hint, len, protection, flags, file, offset] = call;
-        let flags = flags as i32;
-        let mut map_at = |tracee: &mut Tracee, address, fixed: i32| {
+        let flags = flags_for_any_host(len, protection as i32, flags as i32)?;
+        let map_at = |tracee: &mut Tracee, tracer: &mut Tracer, address, fixed: i32| {
             let flags = (flags | fixed) as u32;
             let arguments = [address, len, protection, flags.into(), file, offset];
             errno_result(tracee.execute_as_given(tracer, Sysno::mmap, &arguments))
                 .inspect(|start| self.taken().insert(pages(*start, len)))
         };
         if flags & FIXED_FLAGS != 0 || len == 0 {
-            return map_at(tracee, hint, 0);
-        } else if flags & libc::MAP_HUGETLB != 0 && flags & libc::MAP_ANONYMOUS != 0 {
-            // No machine has set huge pages aside.
-            return Err(Errno::ENOMEM);
+            return map_at(tracee, tracer, hint, 0);
         }
         let guess = self.choose(&self.taken(), hint, len, flags)?;
-        match map_at(tracee, guess, libc::MAP_FIXED_NOREPLACE) {
+        match map_at(tracee, tracer, guess, libc::MAP_FIXED_NOREPLACE) {
             // `MAP_SHARED_VALIDATE` does not know that flag.
             Err(Errno::EEXIST | Errno::EOPNOTSUPP) => {
-                let free = self.choose(&self.ask_linux(tracee)?, hint, len, flags)?;
-                map_at(tracee, free, libc::MAP_FIXED)
+                let free = self.choose(&self.ask_linux(tracee, tracer)?, hint, len, flags)?;
+                map_at(tracee, tracer, free, libc::MAP_FIXED)
             }
             result => result,
         }
@@ -105,7 +111,7 @@ impl Placement {
 
     fn remap(&self, tracee: &mut Tracee, tracer: &mut Tracer, call: [u64; 6]) -> nix::Result<u64> {
         let [old, old_len, len, flags, target, _] = call;
-        let mut remap = |tracee: &mut Tracee, flags, target| {
+        let remap = |tracee: &mut Tracee, tracer: &mut Tracer, flags, target| {
             let arguments = [old, old_len, len, flags, target];
             let new = errno_result(tracee.execute_as_given(tracer, Sysno::mremap, &arguments))?;
             self.taken().remove(pages(old, old_len));
@@ -114,16 +120,22 @@ impl Placement {
         };
         let [may_move, fixed] = [libc::MREMAP_MAYMOVE, libc::MREMAP_FIXED].map(|it| it as u64);
         if flags & (may_move | fixed) != may_move {
-            return remap(tracee, flags, target);
+            return remap(tracee, tracer, flags, target);
         } else if flags == may_move {
-            match remap(tracee, 0, 0) {
+            match remap(tracee, tracer, 0, 0) {
                 Err(Errno::ENOMEM) => {}
                 in_place => return in_place,
             }
         }
-        // This call would replace what is in its way, so a guess will not do.
-        let free = self.choose(&self.ask_linux(tracee)?, 0, len, 0)?;
-        remap(tracee, flags | fixed, free)
+        // This call replaces what is in its way, so its target is reserved first.
+        let anonymous = (libc::MAP_PRIVATE | libc::MAP_ANONYMOUS) as u64;
+        let Ok(reserved) = self.map(tracee, tracer, [0, len, 0, anonymous, u64::MAX, 0]) else {
+            // `RLIMIT_AS` may allow the new size, though not both at once.
+            let free = self.choose(&self.ask_linux(tracee, tracer)?, 0, len, 0)?;
+            return remap(tracee, tracer, flags | fixed, free);
+        };
+        remap(tracee, tracer, flags | fixed, reserved)
+            .inspect_err(|_| _ = tracee.execute(tracer, Sysno::munmap, &[reserved, len]))
     }
 }
 
@@ -167,6 +179,22 @@ impl Tracee {
         if let Some(calls) = &mut tracer.untraced_calls {
             calls.push(UntracedCall { number, arguments, result });
         }
+    }
+}
+
+/// The flags with which an anonymous mapping fares alike, whatever the host's version and memory.
+fn flags_for_any_host(len: u64, protection: i32, flags: i32) -> nix::Result<i32> {
+    let has = |flag| flags & flag != 0;
+    let is_counted = protection & libc::PROT_WRITE != 0 && !has(libc::MAP_NORESERVE);
+    if !has(libc::MAP_ANONYMOUS) {
+        Ok(flags)
+    } else if flags & libc::MAP_TYPE > libc::MAP_SHARED_VALIDATE {
+        Err(Errno::EINVAL)
+    } else if has(libc::MAP_HUGETLB) || is_counted && len > MAX_WRITABLE_BYTES {
+        Err(Errno::ENOMEM)
+    } else {
+        let uncounted = (MIN_HOST_BYTES..=MAX_WRITABLE_BYTES).contains(&len);
+        Ok(flags & !libc::MAP_LOCKED | if uncounted { libc::MAP_NORESERVE } else { 0 })
     }
 }
 

@@ -103,7 +103,7 @@ impl Tracee {
     }
 
     /// Brings the thread back to a signal that it has lost by running.
-    fn stop_at_signal(&mut self, tracer: &mut Tracer, info: &libc::siginfo_t) {
+    pub(super) fn stop_at_signal(&mut self, tracer: &mut Tracer, info: &libc::siginfo_t) {
         self.execute(tracer, Sysno::tkill, &[self.tid.as_raw() as u64, info.si_signo as u64]);
         self.run_to_stop(tracer, |tid| ptrace::cont(tid, None));
         let _ = ptrace::setsiginfo(self.tid, info);

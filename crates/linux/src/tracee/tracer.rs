@@ -139,6 +139,12 @@ impl Tracer {
         result
     }
 
+    /// Kills a thread that cannot go on. Its next stop tells of that.
+    pub(super) fn end(&mut self, thread: Pid, why: Stuck) {
+        self.kill(&[thread]);
+        self.killed_by_host = Some(why);
+    }
+
     pub(super) fn adopt(&mut self, tid: Pid) {
         self.alive.insert(tid);
     }

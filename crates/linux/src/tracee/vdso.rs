@@ -188,12 +188,12 @@ impl SharedPages {
 
     /// Has a thread that has not begun its program open the pages. Returns the descriptor.
     pub(super) fn open_in(&self, tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<u64> {
-        let mut path = SharedPages::path_of(&self.file);
-        let on_stack = tracee.registers.rsp - 256;
+        let path = SharedPages::path_of(&self.file);
+        // With very many arguments, Linux has mapped nothing below the stack's pointer.
+        let on_stack = tracee.registers.rsp;
+        let hidden = tracee.memory().read(on_stack, path.len())?;
         tracee.memory().write(on_stack, &path)?;
         let file = errno_result(tracee.open_beyond_limit(tracer, on_stack, libc::O_RDWR))?;
-        // The path has the tracer's process id, which a program might find in uninitialised memory.
-        path.fill(0);
-        tracee.memory().write(on_stack, &path).map(|()| file)
+        tracee.memory().write(on_stack, &hidden).map(|()| file)
     }
 }

@@ -45,6 +45,8 @@ pub(crate) enum Stuck {
     Forbidden,
     /// Something else on the host has, such as Linux for lack of memory.
     Killed,
+    /// The tracer could not read its mappings.
+    Unreadable,
 }
 
 #[derive(Debug)]

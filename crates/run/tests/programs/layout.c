@@ -91,6 +91,8 @@ static void behaviour(char **arguments) {
     SHOW(*(char *)mremap(pages, 2 * PAGE, 8 * PAGE, MREMAP_MAYMOVE));
     SHOW_ERROR(mremap(pages, PAGE, 8 * PAGE, MREMAP_MAYMOVE));
     SHOW((size_t)map(0, PAGE, MAP_32BIT) >> 31);
+    char *below_stack = (char *)((size_t)&pages / PAGE * PAGE - 1100 * PAGE);
+    SHOW(map(below_stack, PAGE, 0) == below_stack);
     SHOW_ERROR(map(0, 0, 0));
     SHOW_ERROR(map(0, -1, 0));
     SHOW_ERROR(map(0, 1UL << 60, 0));
@@ -159,9 +161,28 @@ static void endless(void) {
     puts("ended");
 }
 
+// Linux's own stack then ends at a random place just below the arguments.
+static void many_arguments(char *program) {
+    static char *arguments[20000];
+    for (int at = 0; at < 19999; at++) arguments[at] = "a";
+    for (int round = 0; round < 40; round++) {
+        if (fork() == 0) _exit(execv(program, arguments));
+        int status;
+        assert(wait(&status) > 0 && status == 0);
+    }
+    puts("started");
+}
+
+static void sizes(void) {
+    SHOW_ERROR(map(0, 200UL << 30, 0));
+    SHOW_ERROR(map(0, 300UL << 30, 0));
+}
+
 int main(int count, char **arguments) {
-    assert(count == 2);
-    if (strcmp(arguments[1], "addresses") == 0) addresses();
+    if (count != 2) return count != 19999;
+    if (strcmp(arguments[1], "many-arguments") == 0) many_arguments(arguments[0]);
+    else if (strcmp(arguments[1], "sizes") == 0) sizes();
+    else if (strcmp(arguments[1], "addresses") == 0) addresses();
     else if (strcmp(arguments[1], "behaviour") == 0) behaviour(arguments);
     else if (strcmp(arguments[1], "gaps") == 0) gaps();
     else endless();

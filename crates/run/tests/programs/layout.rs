@@ -15,6 +15,8 @@ pub(crate) fn tests() -> Vec<Trial> {
         addresses_repeat_for_each_kind_of_program_and_limit_of_the_stack,
         a_moved_process_behaves_as_in_linux,
         each_mapping_gets_the_highest_gap,
+        a_program_starts_with_very_many_arguments,
+        the_hosts_memory_does_not_limit_a_mapping,
         a_loop_that_only_maps_memory_is_preempted,
     ]
 }
@@ -45,14 +47,24 @@ fn a_moved_process_behaves_as_in_linux() {
     }
 }
 
-fn each_mapping_gets_the_highest_gap() {
+fn probe(name: &str) -> Vec<String> {
     let folder = tempfile::tempdir().unwrap();
-    let program = compile("layout", folder.path());
-    assert_eq!(printed(&format!("{program} gaps"), 0), ["highest", "highest"]);
+    printed(&format!("{} {name}", compile("layout", folder.path())), 0)
+}
+
+fn each_mapping_gets_the_highest_gap() {
+    assert_eq!(probe("gaps"), ["highest", "highest"]);
+}
+
+fn a_program_starts_with_very_many_arguments() {
+    assert_eq!(probe("many-arguments"), ["started"]);
+}
+
+fn the_hosts_memory_does_not_limit_a_mapping() {
+    let are_mapped = Vec::from_iter(probe("sizes").iter().map(|line| line.ends_with("mapped")));
+    assert_eq!(are_mapped, [true, false]);
 }
 
 fn a_loop_that_only_maps_memory_is_preempted() {
-    let folder = tempfile::tempdir().unwrap();
-    let program = compile("layout", folder.path());
-    assert_eq!(printed(&format!("{program} endless"), 0), ["ended"]);
+    assert_eq!(probe("endless"), ["ended"]);
 }

@@ -36,8 +36,12 @@ use crate::kernel::credentials::ORDINARY;
 const DIRECTORY_SECONDS: i64 = 946_684_800;
 const COPIED_PART_BYTES: usize = 64 << 10;
 
+/// `ENFILE` stands for quorate's own lack of descriptors. No simulated machine has that error.
 pub(super) fn errno_of(error: io::Error) -> Errno {
-    error.raw_os_error().map_or(Errno::EIO, Errno::from_raw)
+    match error.raw_os_error().map_or(Errno::EIO, Errno::from_raw) {
+        Errno::EMFILE => Errno::ENFILE,
+        errno => errno,
+    }
 }
 
 impl Tree {

@@ -326,12 +326,16 @@ pub(super) fn needed_by(call: &mut Call<'_>, entry: &Entry) -> Option<(&'static 
 fn copy(call: &mut Call<'_>, entry: &Entry) -> Answer<File> {
     let inode = entry.inode()?;
     let file = executable_memfd("program").map_err(|error| match error.kind() {
-std::io::ErrorKind::PermissionDenied => NoResult::Refused {
-action: format!("executes {}, which exists only in the simulation, and the host lets no file in memory be executed", entry.path.display()),
-remedy: "set vm.memfd_noexec to 0 or 1, or build the program before the run",
-},
-_ => error.into(),
-})?;
+        std::io::ErrorKind::PermissionDenied => NoResult::Refused {
+            action: format!(
+                "executes {}, which exists only in the simulation, \
+                 and the host lets no file in memory be executed",
+                entry.path.display()
+            ),
+            remedy: "set vm.memfd_noexec to 0 or 1, or build the program before the run",
+        },
+        _ => error.into(),
+    })?;
     // A linker writes its output through a mapping.
     call.tree()[inode].contents().ok_or(Errno::EACCES)?.snapshot().export(&file)?;
     Ok(file)

@@ -83,7 +83,7 @@ fn pages(address: u64, len: u64) -> Option<Range<u64>> {
 
 /// Fails at the first page that has no mapping, or an unsuitable one.
 fn check_mapped(call: &Call<'_>, mut pages: Range<u64>, suits: fn(&Mapping) -> bool) -> Answer {
-    for mapping in call.tracees[call.thread].tracee.mappings() {
+    for mapping in call.tracees[call.thread].tracee.try_mappings()? {
         if !pages.is_empty() && mapping.addresses.contains(&pages.start) {
             require(suits(&mapping), Errno::EINVAL)?;
             pages.start = mapping.addresses.end;

@@ -10,7 +10,7 @@ use crate::tracee::{Mapping, SharedPages};
 
 pub(super) fn text(call: &Call<'_>, id: ProcessId) -> String {
     let mut mappings = call.tracees[call.kernel.processes.running_thread(id)].tracee.mappings();
-    if call.kernel.world.config.hides_host {
+    if call.hides_host() {
         hide_host(&mut mappings);
     }
     let mut text = String::new();

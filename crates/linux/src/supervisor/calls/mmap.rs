@@ -39,7 +39,7 @@ pub(super) fn map(
     offset: u64,
 ) -> Answer {
     let is_of_host = call.file_or_place(fd).is_err();
-    let hides_host = call.kernel.world.config.hides_host;
+    let hides_host = call.hides_host();
     let is_large = len >= HUGE_PAGE_BYTES;
     // Some file systems align a large mapping. An archive may have been unpacked on another one.
     if is_of_host && is_large && !hides_host && address == 0 && !flags.intersects(PLACING_FLAGS) {
@@ -69,7 +69,7 @@ pub(super) fn map(
             &library,
             offset,
             start..start + len,
-            call.kernel.world.config.hides_host,
+            hides_host,
         );
         return Ok(start);
     } else if is_of_host && (is_large || hides_host && !flags.contains(MapFlags::MAP_FIXED)) {
@@ -95,8 +95,9 @@ pub(super) fn map(
     let copy = call.open_beyond_limit(&path, access.bits())?;
     let mapped = map(call, flags, copy, offset);
     // Stored runs have loaded the libraries in a machine's own folders as they are.
-    let is_patched =
-        call.tree()[inode].layer_device.is_some() || call.mounts().view.caller.is_some();
+    let is_patched = hides_host
+        || call.tree()[inode].layer_device.is_some()
+        || call.mounts().view.caller.is_some();
     if let Ok(start) = mapped
         && protection.contains(ProtFlags::PROT_EXEC)
         && !is_shared
@@ -107,7 +108,7 @@ pub(super) fn map(
             &library,
             offset,
             start..start + len,
-            call.kernel.world.config.hides_host,
+            hides_host,
         );
     }
     call.execute(Sysno::close, &[copy])?;

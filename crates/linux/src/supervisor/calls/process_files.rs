@@ -180,9 +180,8 @@ fn descriptors(call: &Call<'_>, task: Task) -> Vec<u32> {
     } else if !call.kernel.processes[task.process].is_alive() {
         return Vec::new();
     }
-    let open =
-        call.host_proc_of(task.process).join("fd").read_dir().into_iter().flatten().flatten();
-    let numbers = open.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let tracee = &call.tracees[call.kernel.processes.running_thread(task.process)].tracee;
+    let numbers = tracee.descriptors().unwrap_or_default().into_iter();
     numbers.filter(|number| !call.is_spare(task.process, *number)).collect()
 }
 

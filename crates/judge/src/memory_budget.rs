@@ -5,6 +5,8 @@
 use std::fs;
 use std::io::{self, BufRead, ErrorKind, Read};
 
+use crate::cgroup::Cgroups;
+
 /// A history in memory, with its explanation, usually takes up to this many times the size of its
 /// text.
 const BYTES_PER_TEXT_BYTE: u64 = 8;
@@ -100,7 +102,7 @@ pub(crate) fn for_search() -> u64 {
 
 /// The number of bytes that are left; `None` if the system does not say.
 pub(crate) fn bytes_left() -> Option<u64> {
-    let limits = [address_space(), data_segment(), machine(), cgroup()];
+    let limits = [address_space(), data_segment(), machine(), Cgroups::own().memory_left()];
     limits.into_iter().flatten().min()
 }
 
@@ -139,18 +141,6 @@ fn mapped_files() -> Option<u64> {
 
 fn machine() -> Option<u64> {
     Some(number_after("/proc/meminfo", "MemAvailable:")? * 1024)
-}
-
-/// The bytes that the cgroup's limit leaves.
-fn cgroup() -> Option<u64> {
-    let read = |name: &str| fs::read_to_string(format!("/sys/fs/cgroup/memory.{name}")).ok();
-    // Without a limit, the file holds `max`.
-    let limit = first_number(&read("max")?)?;
-    // The kernel gives cached files up before it kills a process.
-    let cached = ["active_file", "inactive_file"]
-        .map(|kind| number_after("/sys/fs/cgroup/memory.stat", kind).unwrap_or(0));
-    let used = first_number(&read("current")?)?.saturating_sub(cached.iter().sum());
-    Some(limit.saturating_sub(used))
 }
 
 /// The first number in the line of `file` that starts with `beginning`.

@@ -1,6 +1,7 @@
 //! The host's limits and settings. They are read, since to try one would be to exhaust it.
 
 use quorate_base::Error;
+use quorate_engine::judge::cgroup::Cgroups;
 use rustix::process::{Resource, getrlimit};
 
 use super::finding::Finding;
@@ -20,13 +21,12 @@ const STRICT_OVERCOMMIT: &str = "2";
 pub fn memory_bytes() -> Option<u64> {
     let total = field("/proc/meminfo", "MemTotal");
     let kibibytes = total.and_then(|it| it.strip_suffix(" kB")?.parse::<u64>().ok());
-    let of_cgroup = std::fs::read_to_string("/sys/fs/cgroup/memory.max").unwrap_or_default();
-    [kibibytes.map(|it| it << 10), of_cgroup.trim().parse().ok()].into_iter().flatten().min()
+    [kibibytes.map(|it| it << 10), Cgroups::own().memory_limit()].into_iter().flatten().min()
 }
 
 /// The number of processes and threads that this user or this cgroup may have.
 pub fn max_processes() -> Option<u64> {
-    getrlimit(Resource::Nproc).current
+    [getrlimit(Resource::Nproc).current, Cgroups::own().process_limit()].into_iter().flatten().min()
 }
 
 /// Programs get soft limits of their own for memory and for files, so the hard ones count there.

@@ -1,5 +1,4 @@
 //! quorate on hosts that lack something: real seccomp filters, limits and mounts take it away.
-#![expect(clippy::disallowed_methods, reason = "it makes a mount point")]
 
 use std::process::Command;
 

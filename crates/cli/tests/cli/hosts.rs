@@ -250,8 +250,10 @@ fn a_low_limit_is_a_warning_and_one_that_stops_the_trial_is_named_in_the_remedy(
 }
 
 #[test]
-#[ignore = "it needs a mount namespace, which a container lacks; `.ci/run containers` runs it"]
 fn a_hardened_mount_gets_its_own_remedy() {
+    let unshare = ["unshare", "--map-root-user", "--mount"];
+    let tried = Command::new("env").args(unshare).arg("true").output();
+    require!(need("a mount namespace", tried.is_ok_and(|it| it.status.success())));
     let folder = require!(folder_with(FAILS_AT_ONCE));
     folder.run(CAMPAIGN).expect_code(1);
     folder.run("pack out/cluster-1 --out bug.tar.gz").expect_code(0);
@@ -271,7 +273,7 @@ fn a_hardened_mount_gets_its_own_remedy() {
             "only the programs of images",
         ),
     ] {
-        let run = run_after(&["unshare", "--map-root-user", "--mount"], setup, &folder, args);
+        let run = run_after(&unshare, setup, &folder, args);
         assert_says(&run.expect_code(code), &[words]);
     }
 }

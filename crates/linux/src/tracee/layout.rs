@@ -21,7 +21,7 @@ use syscalls::Sysno;
 use super::batch::Batch;
 use super::host_layout::{self, HostVdso};
 use super::initial_stack::{AuxiliaryValues, InitialStack, StackImage};
-use super::placement::{END_OF_MEMORY, MIN_STACK_ROOM, Placement};
+use super::placement::{END_OF_MEMORY, MIN_STACK_GAP, Placement};
 use super::vdso::{CLOCK_OFFSET, SCRATCH_OFFSET, SYSCALL_OFFSET};
 use super::{Mapping, Memory, SharedPages, Tracee, Tracer, errno_result};
 use crate::PAGE_BYTES;
@@ -31,7 +31,7 @@ use crate::shared_object::Segment;
 const PROGRAM_BASE: u64 = 0x5555_5555_4000;
 /// Linux's `stack_guard_gap`, the most room that it leaves for a stack, and what it maps of that at once.
 const STACK_GUARD_BYTES: u64 = 1 << 20;
-const MAX_STACK_ROOM: u64 = END_OF_MEMORY / 6 * 5;
+const MAX_STACK_GAP: u64 = END_OF_MEMORY / 6 * 5;
 const FIRST_STACK_BYTES: u64 = 128 << 10;
 /// Neither Linux nor we put anything of a new process here, so the code that moves all else can.
 const WORK_AREA: u64 = 0x5000_0000_0000;
@@ -314,6 +314,6 @@ fn start_of_program(memory: Memory, stack: &InitialStack, old_start: u64) -> u64
 
 /// Linux's `mmap_base`.
 fn end_of_mappings(stack_limit: u64) -> u64 {
-    let room = stack_limit.saturating_add(STACK_GUARD_BYTES).clamp(MIN_STACK_ROOM, MAX_STACK_ROOM);
-    (END_OF_MEMORY - room).next_multiple_of(PAGE_BYTES)
+    let gap = stack_limit.saturating_add(STACK_GUARD_BYTES).clamp(MIN_STACK_GAP, MAX_STACK_GAP);
+    (END_OF_MEMORY - gap).next_multiple_of(PAGE_BYTES)
 }

@@ -20,7 +20,7 @@ use crate::ranges::Ranges;
 /// Linux's `TASK_SIZE`, with four levels of page tables.
 pub(super) const END_OF_MEMORY: u64 = (1 << 47) - PAGE_BYTES;
 /// Linux keeps at least this much free for the stack.
-pub(super) const MIN_STACK_ROOM: u64 = 128 << 20;
+pub(super) const MIN_STACK_GAP: u64 = 128 << 20;
 /// The usual `vm.mmap_min_addr`.
 const START_OF_MEMORY: u64 = 64 << 10;
 /// Where Linux puts mappings with `MAP_32BIT`.
@@ -60,7 +60,7 @@ impl Placement {
 
     fn choose(&self, taken: &Ranges, hint: u64, len: u64, flags: i32) -> nix::Result<u64> {
         let (window, limit) = match flags & libc::MAP_32BIT {
-            0 => (START_OF_MEMORY..self.end, END_OF_MEMORY - MIN_STACK_ROOM),
+            0 => (START_OF_MEMORY..self.end, END_OF_MEMORY - MIN_STACK_GAP),
             _ => (SECOND_GIGABYTE, SECOND_GIGABYTE.end),
         };
         let len = len.checked_next_multiple_of(PAGE_BYTES).ok_or(Errno::ENOMEM)?;

@@ -46,12 +46,15 @@ impl Promise {
         if files.iter().any(Compared::may_deceive) {
             return None;
         }
-        let tail = unproven_change(files);
-        let durable = match tail {
-            Some((file, frame)) if file.may_look_torn(frame) && !has_later_save(file, frame) => {
-                durable_before(files, file.boundary(frame))?
-            }
-            _ => log.end(),
+        let tail = first_change(files, proven_end(files));
+        // A reader that finds the last sealed batch damaged goes on after its seal. What follows may
+        // still look torn.
+        let sealed_end = last_intact_seal(files).map(|(file, seal)| file.boundary(seal + 1));
+        let mut stops = tail.into_iter().chain(first_change(files, sealed_end));
+        let torn = stops.find(|(file, it)| file.may_look_torn(*it) && !has_later_save(file, *it));
+        let durable = match torn {
+            Some((file, frame)) => durable_before(files, file.boundary(frame))?,
+            None => log.end(),
         };
         let last = files.last()?;
         let is_corrected = files.iter().all(|file| is_corrected(file, is_alone));
@@ -130,17 +133,29 @@ pub(super) fn check_report(files: &[Compared<'_>], contents: &Contents) -> Check
     Ok(())
 }
 
-/// The first changed frame that no seal proves to have been written.
-fn unproven_change<'a>(files: &'a [Compared<'a>]) -> Option<(&'a Compared<'a>, usize)> {
-    let proven = files.iter().enumerate().rev().find_map(|(number, file)| {
+fn last_intact_seal<'a>(files: &'a [Compared<'a>]) -> Option<(&'a Compared<'a>, usize)> {
+    files.iter().rev().find_map(|file| {
         let seal = (0..file.segment.frames.len()).rfind(|frame| file.is_intact_seal(*frame))?;
-        let is_last = files[number + 1..].iter().all(|later| later.len.is_none());
-        let may_be_torn = is_last && file.has_lost_sectors(seal);
-        Some(file.boundary(if may_be_torn { file.segment.batch_of(seal) } else { seal + 1 }))
-    });
+        Some((file, seal))
+    })
+}
+
+/// The end of the frames that a seal proves to have been written.
+fn proven_end(files: &[Compared<'_>]) -> Option<FrameBoundary> {
+    let (file, seal) = last_intact_seal(files)?;
+    let last_file = files.iter().rfind(|file| file.len.is_some())?;
+    let is_last = file.segment.sequence == last_file.segment.sequence;
+    let may_be_torn = is_last && file.has_lost_sectors(seal);
+    Some(file.boundary(if may_be_torn { file.segment.batch_of(seal) } else { seal + 1 }))
+}
+
+/// The first frame that stops a reader who begins at `from`, or else at the log's beginning.
+fn first_change<'a>(
+    files: &'a [Compared<'a>],
+    from: Option<FrameBoundary>,
+) -> Option<(&'a Compared<'a>, usize)> {
     let mut changed = files.iter().flat_map(|file| file.changed.iter().map(move |it| (file, *it)));
-    changed
-        .find(|(file, it)| Some(file.boundary(*it)) >= proven && !file.is_seal_with_one_flip(*it))
+    changed.find(|(file, it)| Some(file.boundary(*it)) >= from && !file.is_seal_with_one_flip(*it))
 }
 
 /// Where a log may end that seems torn at a frame: after the last seal, or in etcd's log at the

@@ -323,3 +323,29 @@ fn damage_in_the_first_header_is_reported_as_such() {
     disk.set_len(&file, 0).expect("a shorter file");
     assert_eq!(corruption(&mut disk), (0, Corruption::NoHeader));
 }
+
+#[test]
+fn a_vote_that_is_cut_off_after_a_damaged_batch_has_the_bytes_of_a_torn_write() {
+    /// All but the last byte of its frame.
+    const LEFT_OF_THE_VOTE: usize = 23;
+    let (mut torn, mut wal) = created(SMALL_SEGMENTS);
+    let file = segments(&torn)[0].clone();
+    save(&mut torn, &mut wal, None, &[entry(1, 1, vec![1; 2000]), entry(2, 1, vec![2; 2000])]);
+    // With a larger size for segments, the next batch makes this file grow.
+    let mut wal = Wal::open(&mut torn, &dir(), WalOptions::default()).expect("a valid log").wal;
+    let end = wal.end().offset as usize;
+
+    let mut cut = torn.clone();
+    save(&mut cut, &mut wal, Some(state(1, 1, 0)), &[]);
+    overwrite(&mut torn, &file, end, &content(&cut, &file)[end..][..LEFT_OF_THE_VOTE]);
+    cut.set_len(&file, (end + LEFT_OF_THE_VOTE) as u64).expect("a segment");
+    for disk in [&mut torn, &mut cut] {
+        overwrite(disk, &file, 1000, &[0; 8]);
+        overwrite(disk, &file, 3072, &[0; 512]);
+    }
+    assert_eq!(content(&cut, &file), content(&torn, &file));
+
+    let recovered = read(&cut).start_over(&mut cut, None, SMALL_SEGMENTS).expect("a healthy disk");
+    assert_eq!((recovered.hard_state.vote, recovered.doubtful_up_to), (0, 2));
+    assert_eq!(recovered.repaired.expect("a torn tail").offset as usize, end);
+}

@@ -138,10 +138,14 @@ impl<'a> Compared<'a> {
         let format::Frame { at, padding_at, end, .. } = self.segment.frames[frame];
         let is_lost = |sector| is_zero(&self.held[at.max(sector * SECTOR)..(sector + 1) * SECTOR]);
         let has_record = frame > 0 && self.is_unchanged(at + WORD..padding_at);
+        // A record's first two words tell its length too, if the write has visibly gone past them.
+        let head = at + WORD..at + 3 * WORD;
+        let has_head =
+            head.end <= end && !is_zero(&self.held[head.end..]) && self.is_unchanged(head);
         self.len < Some(end)
             || (at / SECTOR..end.div_ceil(SECTOR)).any(is_lost)
             || is_zero(&self.held[at + WORD..])
-            || !has_record && !self.is_unchanged(at..at + WORD)
+            || !has_record && !has_head && !self.has_its_length(frame)
     }
 
     pub(super) fn has_its_length(&self, frame: usize) -> bool {

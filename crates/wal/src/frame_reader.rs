@@ -173,6 +173,10 @@ impl<'a> Reader<'a> {
         if limit.is_none() && is_one_bit(&data[position.min(data.len())..]) {
             return Ok(Tear::Explains);
         }
+        // A wrong length may reach into unwritten space, or beyond the file.
+        if has_damaged_head(&data, position) {
+            return Ok(Tear::RuledOut);
+        }
         // A truncated file has lost its end: nothing else cuts within a frame.
         let truncated = limit.is_none() && matches!(bad, Some(Corruption::Truncated { .. }));
         let frame_len = record::record_len(field).map_or(LENGTH_BYTES, record::frame_len);
@@ -272,6 +276,20 @@ fn length_field(data: &[u8], at: usize) -> u64 {
     let held = &held[..held.len().min(LENGTH_BYTES)];
     field[..held.len()].copy_from_slice(held);
     u64::from_le_bytes(field)
+}
+
+/// Whether the frame at `at` begins as no writer begins one, though those bytes were written. A
+/// frame has its length twice: in the length field, and in the head of its record.
+fn has_damaged_head(data: &[u8], at: usize) -> bool {
+    let end = at + LENGTH_BYTES + record::MAX_HEAD_BYTES;
+    // A write that fails can stop at any byte.
+    let has_later_bytes = data.iter().skip(end).any(|byte| *byte != 0);
+    if !has_later_bytes || has_lost_sector(data, at as u64, end as u64) {
+        return false;
+    }
+    let Some(len) = record::record_len(length_field(data, at)) else { return true };
+    let head = &data[at + LENGTH_BYTES..][..len.min(record::MAX_HEAD_BYTES)];
+    record::parse_head(head).is_none_or(|record| record.len != len)
 }
 
 /// Whether exactly one bit is set.

@@ -26,6 +26,9 @@ use bytes::{BufMut, BytesMut};
 /// Bytes of the length field, and the alignment of frames.
 pub(crate) const LENGTH_BYTES: usize = 8;
 
+/// The most bytes before a record's data: three keys, the type, and two varints of 32 bits.
+pub(crate) const MAX_HEAD_BYTES: usize = 3 + 1 + 2 * 5;
+
 /// What a record holds, with the numbers of etcd's format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
@@ -174,6 +177,11 @@ pub(crate) struct Record {
 /// Parses the record at the start of `bytes`, and ignores the rest. Returns `None` if fields are
 /// missing, out of order or truncated.
 pub(crate) fn parse(bytes: &[u8]) -> Option<Record> {
+    parse_head(bytes).filter(|record| record.len <= bytes.len())
+}
+
+/// Like [`parse`], but needs only the bytes before the record's data.
+pub(crate) fn parse_head(bytes: &[u8]) -> Option<Record> {
     let mut at = 0;
     let key = |at: &mut usize, key: u8| {
         let is = bytes.get(*at) == Some(&key);
@@ -190,7 +198,7 @@ pub(crate) fn parse(bytes: &[u8]) -> Option<Record> {
     let crc = u32::try_from(varint(bytes, &mut at)?).ok()?;
     let data = if key(&mut at, DATA_KEY) {
         let len = usize::try_from(varint(bytes, &mut at)?).ok()?;
-        let end = at.checked_add(len).filter(|end| *end <= bytes.len())?;
+        let end = at.checked_add(len)?;
         let start = std::mem::replace(&mut at, end);
         Some(start..end)
     } else {

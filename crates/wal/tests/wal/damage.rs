@@ -349,3 +349,27 @@ fn a_vote_that_is_cut_off_after_a_damaged_batch_has_the_bytes_of_a_torn_write() 
     assert_eq!((recovered.hard_state.vote, recovered.doubtful_up_to), (0, 2));
     assert_eq!(recovered.repaired.expect("a torn tail").offset as usize, end);
 }
+
+#[test]
+fn a_damaged_frame_with_a_wrong_length_is_no_torn_tail_even_if_no_later_seal_is_intact() {
+    const SEAL_BYTES: usize = 80;
+    let (whole, file, starts) = with_batches(2, 60);
+    let seals = Vec::from_iter(starts.iter().map(|end| end - SEAL_BYTES));
+    for frame in [starts[1], seals[1], starts[0], seals[0]] {
+        // The length reaches into unwritten space, or beyond the file.
+        for in_length in [1, 6] {
+            for in_record in 8..72 {
+                let mut disk = whole.clone();
+                let in_seals = seals.iter().filter(|seal| **seal > frame).map(|seal| seal + 40);
+                for byte in in_seals.chain([frame + in_length, frame + in_record]) {
+                    disk.flip_bit(&file, 8 * byte as u64 + 4);
+                }
+                let read = Wal::read(&disk, &dir()).map(|log| log.torn_tail().cloned());
+                assert!(
+                    matches!(read, Err(WalError::Corrupt { offset, .. }) if offset == frame as u64),
+                    "bytes {in_length} and {in_record} of the frame at {frame}: {read:?}"
+                );
+            }
+        }
+    }
+}

@@ -161,3 +161,16 @@ fn a_flipped_bit_before_etcds_last_save_is_refused_even_in_values_of_zeros() {
     }
     assert!(refused > last - 100 && torn > 1500, "{refused} {torn}");
 }
+
+#[test]
+fn a_log_of_real_etcd_may_be_torn_at_any_byte_after_its_header() {
+    /// The chain's value, the metadata and the empty snapshot.
+    const HEADER_BYTES: usize = 16 + 40 + 24;
+    for len in HEADER_BYTES..LOG.len() {
+        let mut disk = image();
+        let file = segments(&disk)[0].clone();
+        disk.set_len(&file, len as u64).expect("a segment");
+        let contents = read(&disk);
+        assert!(!contents.is_sealed() && contents.damage().is_empty(), "cut at {len}");
+    }
+}

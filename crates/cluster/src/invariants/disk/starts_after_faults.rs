@@ -108,9 +108,7 @@ pub(crate) fn check_log_is_lost(
     disk: &MemDisk,
 ) -> Checked {
     let has_peer = has_permanent_peer(shadow, member);
-    // With all its seals damaged, a log can read as a bare header, which has no vote.
-    let has_vote = Wal::read(disk, directory(FileKind::Log)).is_ok_and(|log| log.is_sealed());
-    let may_refuse = !has_peer || !has_vote;
+    let may_refuse = !has_peer || Wal::read(disk, directory(FileKind::Log)).is_err();
     ensure(may_refuse, NAME, "refuses-readable-log", &[&member], || {
         format!("n{member} does not start, though it has a peer and knows its vote\n  {reason}")
     })

@@ -145,7 +145,7 @@ fn proven_end(files: &[Compared<'_>]) -> Option<FrameBoundary> {
     let (file, seal) = last_intact_seal(files)?;
     let last_file = files.iter().rfind(|file| file.len.is_some())?;
     let is_last = file.segment.sequence == last_file.segment.sequence;
-    let may_be_torn = is_last && file.has_lost_sectors(seal);
+    let may_be_torn = is_last && file.has_lost_sectors(seal) && !file.is_intact(seal + 1);
     Some(file.boundary(if may_be_torn { file.segment.batch_of(seal) } else { seal + 1 }))
 }
 

@@ -38,7 +38,7 @@ pub(crate) enum Witness {
     Own,
     /// The seal ends the unreadable batch and counts all its zero sectors, so no write was lost.
     OwnComplete,
-    /// The seal ends a later batch.
+    /// The seal ends a later batch, or a later batch follows it.
     Later,
     /// There is no seal, but an intact entry that etcd wrote only after the unreadable bytes were
     /// durable.

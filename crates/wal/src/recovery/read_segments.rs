@@ -8,7 +8,7 @@ use quorate_proto::walpb;
 use crate::batch_reader::{HEADER, Item, Resume, Scan};
 use crate::disk::{DiskError, DiskPath, ReadDisk};
 use crate::error::{Corruption, Damage, WalError, corrupt};
-use crate::frame_reader::Reader;
+use crate::frame_reader::{Frame, Reader};
 use crate::record::seal::{Batch, LocatedSeal, Statement};
 use crate::recovery::{Contents, FlippedBit, TornTail};
 use crate::replay::{RecordError, Replay};
@@ -262,6 +262,7 @@ impl<'a> LogReader<'a> {
             Some(next) if next.is_later => Witness::Later,
             Some(next) => match scan.find_seal(next.found.end)? {
                 Some(_) => Witness::Later,
+                None if self.has_record_after(next)? => Witness::Later,
                 None if next.found.lacks_sectors => Witness::Own,
                 None => Witness::OwnComplete,
             },
@@ -276,6 +277,13 @@ impl<'a> LogReader<'a> {
         };
         let row = torn_tail_or_damage::judge(&Evidence { region, followed, rest, witness, tear });
         Ok((Stop { segment_index, file, scan, bad, rest, seal }, row))
+    }
+
+    /// Whether a record continues the chain after a seal, so that a later batch was begun.
+    fn has_record_after(&self, seal: &NextSeal) -> Result<bool, DiskError> {
+        let file = self.file(seal.segment_index);
+        let mut reader = Reader::open(self.disk, &file, self.segments[seal.segment_index])?;
+        Ok(matches!(reader.frame(seal.found.end, Some(seal.found.chain))?, Frame::Record { .. }))
     }
 
     /// Whether etcd wrote more records after the offset where a scan stopped. A batch that reaches

@@ -373,3 +373,11 @@ fn a_damaged_frame_with_a_wrong_length_is_no_torn_tail_even_if_no_later_seal_is_
         }
     }
 }
+
+#[test]
+fn a_lost_sector_before_a_torn_batch_is_damage() {
+    let (mut disk, file, starts) = with_batches(2, 1200);
+    overwrite(&mut disk, &file, 512, &[0; 512]);
+    disk.set_len(&file, starts[2] as u64 - 8).expect("a segment");
+    assert_eq!(corruption(&mut disk).0 as usize, starts[0]);
+}

@@ -13,7 +13,7 @@ use quorate_member::{
 };
 use quorate_mvcc::HistoryPart;
 use quorate_raft::{Body, List, Message, Term};
-use quorate_vfs::{Disk, DiskOp};
+use quorate_vfs::{Disk, DiskOp, ReadDisk};
 
 /// The number of bytes that are read at once.
 const READ_STEP_BYTES: usize = 1 << 20;
@@ -51,9 +51,7 @@ pub enum OfflineError {
 /// If the member could not start from the directory, or still runs.
 pub fn backup_of(data_dir: &Path) -> Result<Backup, OfflineError> {
     let mut disk = Overlay::over(ReadOnlyDisk::open(data_dir)?);
-    let (cluster_id, id) = Member::owner_of(&disk).ok_or(OfflineError::Nobody)?;
-    let config = Config::new(id, cluster_id, None, 0);
-    let (mut member, _) = Member::start(config, &mut disk, Time(0))?;
+    let mut member = trial_start(&mut disk)?.ok_or(OfflineError::Nobody)?;
     complete_disk_writes(&mut member, &mut disk);
     commit_everything(&mut member, &mut disk);
     let BackupStart { mut history, leases, auth, applied, voters } = member.backup();
@@ -68,6 +66,15 @@ pub fn backup_of(data_dir: &Path) -> Result<Backup, OfflineError> {
             return Ok(Backup::open(writer.finish()?)?);
         }
     }
+}
+
+/// Starts the member that has its data on a disk, if one has. Its repairs stay in the overlay.
+pub(crate) fn trial_start(
+    disk: &mut Overlay<impl ReadDisk>,
+) -> Result<Option<Member>, RecoveryError> {
+    let Some((cluster_id, id)) = Member::owner_of(disk) else { return Ok(None) };
+    let (member, _) = Member::start(Config::new(id, cluster_id, None, 0), disk, Time(0))?;
+    Ok(Some(member))
 }
 
 /// Makes the member commit its whole log, by an append that appears to come from a new leader.

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use quorate_disk::Overlay;
 use quorate_member::layout::Layout;
-use quorate_member::{Config, Member, RecoveryError, Time, membership};
+use quorate_member::{Member, RecoveryError, membership};
 use quorate_proto::raftpb::{
     ConfChangeSingle, ConfChangeType, ConfChangeV2, Entry, EntryType, HardState, SnapshotMetadata,
 };
@@ -30,6 +30,7 @@ use tracing::warn;
 
 use crate::error::StartError;
 use crate::net::Certificates;
+use crate::offline_backup::trial_start;
 use crate::options::Url;
 use crate::peer::first_to_listen;
 use crate::settings::Settings;
@@ -84,20 +85,13 @@ impl ForceError {
         let data_dir = settings.options.data_dir.display().to_string();
         match self {
             // The remedy of `CannotForce` copies what the member has, for which it has to start.
-            ForceError::Incomplete => match refusal_of_start(disk) {
-                Some(error) => StartError::Recovery { data_dir, error },
-                None => StartError::CannotForce { data_dir },
+            ForceError::Incomplete => match trial_start(&mut Overlay::over(Uncached(disk))) {
+                Err(error) => StartError::Recovery { data_dir, error },
+                Ok(_) => StartError::CannotForce { data_dir },
             },
             ForceError::Recovery(error) => StartError::Recovery { data_dir, error },
         }
     }
-}
-
-/// Why the member would not start without the flag either. The disk does not change.
-fn refusal_of_start(disk: &dyn Disk) -> Option<RecoveryError> {
-    let (cluster_id, id) = Member::owner_of(disk)?;
-    let config = Config::new(id, cluster_id, None, 0);
-    Member::start(config, &mut Overlay::over(Uncached(disk)), Time(0)).err()
 }
 
 /// Makes the member on this disk the only one of its cluster, if the settings ask for that and

@@ -1,3 +1,4 @@
+use quorate_member::{Config, Time};
 use quorate_raft::Change::{self, AddLearner, AddVoter, Remove};
 use quorate_vfs::{DiskFailure, MemDisk};
 

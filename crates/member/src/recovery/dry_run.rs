@@ -6,7 +6,7 @@ use quorate_proto::etcdserverpb::Metadata;
 use quorate_raft::{LogIndex, NodeId};
 use quorate_vfs::{Disk, DiskPath};
 use quorate_wal::snap::{self, Loaded};
-use quorate_wal::{Contents, SnapshotId, Wal, WalError};
+use quorate_wal::{Contents, SnapshotId, WalError};
 
 use super::error::{NothingLeft, RecoveryError};
 use super::known_peers::{Peers, last_members};
@@ -86,7 +86,7 @@ impl RecoveryPreview {
         layout: &Layout,
         decide: impl FnOnce(&Config, &Contents, &Loaded) -> Result<Decision, RecoveryError>,
     ) -> Result<RecoveryPreview, RecoveryError> {
-        let contents = match Wal::read(disk, &layout.wal) {
+        let contents = match plan::read_log(disk, layout) {
             Ok(contents) => contents,
             Err(error) => return Self::without_log(disk, layout, error),
         };

@@ -38,7 +38,9 @@ pub use self::dry_run::{RecoveryPreview, StartFrom};
 pub use self::error::{NothingLeft, RecoveryError};
 pub use self::known_peers::Peers;
 pub use self::operator_remedy::Remedy;
-use self::plan::{OpenedStore, Plan, check_is_new, correct_if_alone, is_written_by_etcd, plan};
+use self::plan::{
+    OpenedStore, Plan, check_is_new, correct_if_alone, is_written_by_etcd, plan, read_log,
+};
 use crate::codec::conf_change;
 use crate::config::Config;
 use crate::consensus::log_journal::{Entry, EntryKind, Journal, StoredSnapshot};
@@ -124,7 +126,7 @@ impl Member {
         let metadata = Metadata { node_id: config.id.0, cluster_id: config.cluster_id };
         // The disk stays unchanged until it is known to belong to this member.
         let contents = match Wal::exists(disk, &layout.wal)? {
-            true => Some(correct_if_alone(&config, disk, Wal::read(disk, &layout.wal)?, &layout)?),
+            true => Some(correct_if_alone(&config, disk, read_log(disk, &layout)?, &layout)?),
             false => None,
         };
         if let Some(contents) = &contents {

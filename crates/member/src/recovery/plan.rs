@@ -12,7 +12,7 @@ use quorate_proto::raftpb;
 use quorate_raft::LogIndex;
 use quorate_vfs::{Disk, DiskError, DiskPath};
 use quorate_wal::snap::{DamagedSnapshot, Loaded};
-use quorate_wal::{Contents, SnapshotId, Wal, snap};
+use quorate_wal::{Contents, Corruption, SnapshotId, Wal, WalError, inspect, snap};
 
 use super::error::{NothingLeft, RecoveryError};
 use super::known_peers::{is_alone, last_members, members_to_note};
@@ -109,6 +109,23 @@ pub(super) fn check_is_new(disk: &dyn Disk, layout: &Layout) -> Result<(), Recov
         }
     }
     Ok(())
+}
+
+/// Reads the log. One that has lost all from its first seal on has the bytes of a new log of
+/// etcd's. Only the store's directory, which etcd lacks, shows that it is ours and damaged.
+pub(super) fn read_log(disk: &dyn Disk, layout: &Layout) -> Result<Contents, WalError> {
+    let contents = Wal::read(disk, &layout.wal)?;
+    let is_bare_header = !contents.is_sealed() && contents.entries().next().is_none();
+    if !is_bare_header || disk.list(&layout.store).is_err() {
+        return Ok(contents);
+    }
+    let (segments, _) = inspect::segments(disk, &layout.wal)?;
+    Err(WalError::Corrupt {
+        segment: segments[0].file.clone(),
+        offset: 0,
+        found: Corruption::NoSeal,
+        because: "a log is created with a seal, so the seal was durable",
+    })
 }
 
 /// Reads a damaged log again with flipped bits corrected, if the member has no peer to repair it

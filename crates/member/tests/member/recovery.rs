@@ -4,7 +4,7 @@ use quorate_mvcc::Revision;
 use quorate_proto::raftpb::Entry;
 use quorate_raft::{NodeId, Role};
 use quorate_vfs::{Disk, DiskOp, DiskPath, MemDisk, ReadDisk};
-use quorate_wal::{Wal, WalOptions};
+use quorate_wal::{Wal, WalError, WalOptions};
 
 use super::cluster_harness::{Group, config, get, put, value};
 use quorate_member::{Member, RecoveryError, Time, Timer};
@@ -156,4 +156,22 @@ fn a_data_directory_of_etcd_is_refused_and_nothing_is_written_to_it() {
     Wal::open(&mut disk, &directory, WalOptions::default()).expect("its format is ours");
     let refused = Member::start(same, &mut disk, Time(0)).map(|_| ());
     assert_eq!(refused, Err(RecoveryError::OfEtcd));
+}
+
+#[test]
+fn a_log_that_ends_within_its_header_is_damaged_and_not_etcds() {
+    let mut whole = MemDisk::new();
+    // A member that joins writes nothing after the header.
+    let mut joiner = config(0, 3, 1);
+    joiner.founders = None;
+    Member::start(joiner.clone(), &mut whole, Time(0)).expect("an empty disk");
+    let file = DiskPath::new("member/wal/0000000000000000-0000000000000000.wal").unwrap();
+    let header_bytes = whole.data_end(&file).unwrap();
+    for len in 0..header_bytes {
+        let mut disk = whole.clone();
+        disk.set_len(&file, len).unwrap();
+        let refused = Member::start(joiner.clone(), &mut disk, Time(0)).map(|_| ());
+        let is_corrupt = matches!(refused, Err(RecoveryError::Wal(WalError::Corrupt { .. })));
+        assert!(is_corrupt, "cut at {len} of {header_bytes}: {refused:?}");
+    }
 }

@@ -69,7 +69,7 @@ enum Ignored {
 /// Why the log was not changed.
 #[derive(Debug)]
 enum ForceError {
-    /// The member lacks entries, which only the others have.
+    /// The log lacks its seals, or entries that only the others have.
     Incomplete,
     Recovery(RecoveryError),
 }
@@ -201,7 +201,8 @@ fn apply_once(is_set: bool, disk: &mut dyn Disk) -> Result<Flag, ForceError> {
 fn remove_others(own: NodeId, disk: &mut dyn Disk, directory: &DiskPath) -> Result<(), ForceError> {
     let contents = Wal::read_alone(disk, directory)?;
     if !contents.is_sealed() {
-        return Err(RecoveryError::OfEtcd.into());
+        // A start tells whether this log is etcd's or damaged.
+        return Err(ForceError::Incomplete);
     }
     let newest = contents.snapshots().iter().max_by_key(|noted| noted.index);
     let start = newest.map(|noted| SnapshotId { term: noted.term, index: noted.index });

@@ -8,8 +8,8 @@ use super::finding::Finding;
 use super::system::{field, kernel_release, sysctl};
 use crate::STACK_BYTES;
 
-/// The release that has brought `MAP_FIXED_NOREPLACE`, the newest feature that has no fallback.
-const MIN_KERNEL: [u32; 2] = [4, 17];
+/// `MAP_FIXED_NOREPLACE` is the newest feature without a fallback. Before this, it missed some overlaps.
+const MIN_KERNEL: [u32; 2] = [4, 19];
 /// Linux's usual soft limit, on which programs count.
 const MIN_OPEN_FILES: u64 = 1024;
 /// Threads count too, and a runtime such as the JVM has dozens on each node of each job.
@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn releases_are_compared_by_their_numbers() {
         for release in
-            ["4.17-rc1", "5.10.0-28-amd64", "6.6.87.2-microsoft-standard-WSL2", "unknown"]
+            ["4.19-rc1", "5.10.0-28-amd64", "6.6.87.2-microsoft-standard-WSL2", "unknown"]
         {
             assert_eq!(kernel(release).status, Status::Ok, "{release}");
         }

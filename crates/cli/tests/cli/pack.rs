@@ -164,11 +164,11 @@ fn only_a_difference_that_matters_is_named_and_a_bad_archive_writes_nothing_outs
     pack(&folder);
     with_manifest(folder.path(), |it| {
         it["machine"]["kernel"] = json!("2.6.32");
-        it["machine"]["limit of open files"] = json!("77");
+        it["machine"]["limit of the stack"] = json!("77");
     });
     let said = folder.run("replay b.tar.gz").expect_code(1).stderr;
     assert!(
-        said.contains("differs in its limit of open files") && !said.contains("2.6.32"),
+        said.contains("differs in its limit of the stack") && !said.contains("2.6.32"),
         "{said}"
     );
 

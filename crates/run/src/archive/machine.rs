@@ -1,7 +1,7 @@
 //! What a run takes from the processor and the kernel, and no archive can bring along.
 //!
-//! A plan that hides the host takes only its limits. The rest is then no reason for a warning, but
-//! still a suspect once a replay has diverged.
+//! A plan that hides the host takes only the limit of the stack. The rest is then no reason for a
+//! warning, but still a suspect once a replay has diverged.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,6 @@ const FEATURES: [&str; 22] = [
     "xsave",
 ];
 const STACK_LIMIT: &str = "limit of the stack";
-const FILE_LIMIT: &str = "limit of open files";
 
 /// Each property by its name.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -38,7 +37,7 @@ pub struct Difference {
 impl Difference {
     /// Whether programs see it even in a plan that hides the host.
     pub(crate) fn is_always_visible(&self) -> bool {
-        [STACK_LIMIT, FILE_LIMIT].contains(&self.name.as_str())
+        self.name == STACK_LIMIT
     }
 }
 
@@ -60,7 +59,7 @@ impl Machine {
             ("kernel", read("/proc/sys/kernel/osrelease").trim().to_owned()),
             ("kernel's layout of a process", layout(&read("/proc/self/maps"))),
             (STACK_LIMIT, limit(Resource::Stack, STACK_BYTES)),
-            (FILE_LIMIT, limit(Resource::Nofile, MAX_OPEN_FILES)),
+            ("limit of open files", limit(Resource::Nofile, MAX_OPEN_FILES)),
         ];
         Machine(properties.map(|(name, value)| (name.to_owned(), value)).into())
     }

@@ -18,6 +18,13 @@ const HANDOVER: &[&str] = &["--edges=no-dev", "--workspace"];
 const TARGETS: [&str; 3] =
     ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu", "aarch64-apple-darwin"];
 
+/// The others would have to download their dependencies, which is for a build server to do.
+fn targets() -> impl Iterator<Item = &'static str> {
+    let vendor = if cfg!(target_vendor = "apple") { "apple" } else { "unknown" };
+    let own = format!("{}-{vendor}", std::env::consts::ARCH);
+    TARGETS.into_iter().filter(move |it| it.starts_with(&own) || option_env!("CI").is_some())
+}
+
 /// Each package of a build, with its version and its features.
 fn packages(build: &[&str], target: &str) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))
@@ -35,7 +42,7 @@ fn packages(build: &[&str], target: &str) -> BTreeSet<String> {
 
 #[track_caller]
 fn assert_is_part_of(part: &[&str], whole: &[&str], manifest: &str) {
-    for target in TARGETS {
+    for target in targets() {
         let whole = packages(whole, target);
         let mut others = packages(part, target);
         assert!(others.len() > 50, "{others:?}");
@@ -62,7 +69,7 @@ fn tests_and_the_whole_program_reuse_what_cargo_run_has_built() {
 
 #[test]
 fn the_workbench_builds_without_tokio() {
-    for target in TARGETS {
+    for target in targets() {
         assert!(!packages(WORKBENCH, target).iter().any(|package| package.starts_with("tokio ")));
     }
 }

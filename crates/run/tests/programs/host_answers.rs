@@ -130,7 +130,8 @@ fn a_host_without_room_for_a_process_ends_the_run() {
 }
 
 fn the_hosts_limits_and_descriptors_do_not_show() {
-    require!(need_programs(&["setarch"]));
+    let trial = Command::new("setarch").args(["x86_64", "-L", "-Z", "true"]).output();
+    require!(need("setarch and personality", trial.is_ok_and(|it| it.status.success())));
     let text = "ulimit -a; ulimit -Ha; umask; nice; ls /proc/self/fd; cat /proc/self/status; \
         dd if=/dev/null bs=3G 2>&1; cut -c-30 /proc/self/maps";
     let caller = "ulimit -n 300; ulimit -Sd 2000000; umask 77; trap '' USR1 SEGV; exec 7</dev/null; \

@@ -106,14 +106,14 @@ fn main() {
                 printed_errors::tests(),
                 killed_writes::tests(),
                 last_reads::tests(),
-                layout::tests(),
+                with_own_layout(layout::tests()),
                 campaign_work::tests(),
                 traffic::tests(),
                 unfinished_lines::tests(),
                 unsimulated_calls::tests(),
                 writable_layer::tests(),
                 search::tests(),
-                signal_frames::tests(),
+                with_own_layout(signal_frames::tests()),
                 strace::tests(),
                 preemption::tests(),
                 interleavings::tests(),
@@ -122,9 +122,9 @@ fn main() {
                 sdk_library::tests(),
                 hooks::tests(),
                 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-                host_answers::tests(),
+                with_own_layout(host_answers::tests()),
                 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-                outer_profiles::tests(),
+                with_own_layout(outer_profiles::tests()),
                 coverage::tests(),
                 quiet_periods::tests(),
                 known_failures::tests(),
@@ -137,10 +137,22 @@ fn main() {
             ]
             .into_iter()
             .flatten();
-            let tests = tests.map(|test| test.with_ignored_flag(ptrace.is_err())).collect();
+            let tests = ignored_if(ptrace.is_err(), tests);
             libtest_mimic::run(&Arguments::from_args(), tests).exit();
         }
     }
+}
+
+fn ignored_if(is_lacking: bool, tests: impl IntoIterator<Item = Trial>) -> Vec<Trial> {
+    tests.into_iter().map(|it| if is_lacking { it.with_ignored_flag(true) } else { it }).collect()
+}
+
+/// Without it, plans do not hide the host.
+fn with_own_layout(tests: Vec<Trial>) -> Vec<Trial> {
+    ignored_if(
+        need("PR_SET_MM_MAP", quorate_linux::host_check::new_plans_hide_host()).is_err(),
+        tests,
+    )
 }
 
 fn test(name: &str, body: impl FnOnce() + Send + 'static) -> Trial {

@@ -7,9 +7,10 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
 use quorate_engine::campaign::{Outcome, repro};
+use quorate_linux::host_check;
 use quorate_run::{Cluster, Plan};
-use quorate_testing::require;
 use quorate_testing::seccomp::{Errno, Profile, Sysno};
+use quorate_testing::{need, require};
 
 use crate::processes_and_processor::compile;
 use crate::search::search;
@@ -70,6 +71,7 @@ fn assertions_are_heard_under_a_profile_that_kills_for_unknown_calls() {
 }
 
 fn a_stored_run_keeps_its_assertions_under_a_profile() {
+    require!(need("personality", host_check::require(false).is_ok()));
     let cluster = sdk_library::node(&sdk_library::PROGRAM);
     let free = run_as_stored(&cluster).unwrap();
     let confined =
@@ -89,6 +91,7 @@ fn hooks_find_the_same_race_under_a_profile() {
 }
 
 fn a_profile_that_kills_a_program_ends_the_run_with_an_error() {
+    require!(need("personality", host_check::require(false).is_ok()));
     let cluster = sdk_library::node(&sdk_library::PROGRAM);
     let profile = Profile::default().killing(INVENTED_NUMBERS);
     let error = profile.confine(|| run_as_stored(&cluster)).unwrap_err();

@@ -51,12 +51,17 @@ fn project() -> Result<Workdir, NotRun> {
     project_of(SERVER)
 }
 
-fn project_of(source: &str) -> Result<Workdir, NotRun> {
+fn built(source: &str) -> Result<Workdir, NotRun> {
     need_programs(&["cc", "gdb"])?;
     let folder = folder_with(CLUSTER)?;
     folder.write("server.c", source);
     let compile = ["-g", "-pthread", "server.c", "-o", "server"];
     finish(Command::new("cc").current_dir(folder.path()).args(compile), "").expect_code(0);
+    Ok(folder)
+}
+
+fn project_of(source: &str) -> Result<Workdir, NotRun> {
+    let folder = built(source)?;
     folder.run("replay cluster.toml --seed 1 --out failure").expect_code(1);
     Ok(folder)
 }
@@ -172,4 +177,34 @@ fn without_a_time_gdb_finds_an_archive_at_its_crash_and_goes_back_to_its_start()
 
     let said = folder.run("replay failure.tar.gz --gdb n7").expect_code(2).stderr;
     assert!(said.contains("n0/server"), "{said}");
+}
+
+/// It computes for so long before its first thread that a checkpoint is due when the stalls begin.
+const SLOW_STARTER: &str = r#"
+#include <pthread.h>
+#include <unistd.h>
+int count;
+void *add(void *unused) {
+    count++;
+    return 0;
+}
+int main(void) {
+    pthread_t thread;
+    for (int call = 0; call < 100; call++) getppid();
+    __asm__ volatile("mov $400000000, %%ecx; 1: dec %%ecx; jnz 1b" ::: "rcx");
+    pthread_create(&thread, 0, add, 0);
+    add(0);
+    pthread_join(thread, 0);
+    return count != 2;
+}
+"#;
+
+#[test]
+fn going_back_to_where_the_stalls_begin_keeps_them() {
+    let folder = require!(built(SLOW_STARTER));
+    let found = folder.run("test --from 1 --no-shrink -- ./server").expect_code(1).stdout;
+    let replay = found.lines().find_map(|line| line.split_once("quorate replay ")).expect(&found).1;
+    let (said, lines) = debug(&folder, &format!("{replay} --gdb"), &["print 'server.c'::count"]);
+    assert_eq!(values(&said), ["1"], "{said}");
+    assert_eq!(lines[1]["same_trace"], true, "{}", lines[1]);
 }

@@ -263,7 +263,11 @@ fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
         let restored = checkpoints.restore_at_step(plan, wanted);
         let result = resume_or_begin(restored, plan, false, &turns).and_then(|mut run| {
             run.supervisor.attach(Rc::clone(&link));
-            run.run(None, &mut |run, _| {
+            run.run(None, &mut |run, entry_time| {
+                // That entry has left the timeline already, so a run from here would lack it.
+                if entry_time.is_some() {
+                    return;
+                }
                 // Whoever goes back to a step is likely to go back a little further.
                 let steps = run.state.kernel.world.steps;
                 let is_near = link.heading_for().is_some_and(|it| it <= steps + 2 * PAUSE_STEPS);

@@ -19,7 +19,7 @@ pub struct Attributes {
     /// In seconds and nanoseconds.
     pub(crate) modified: [i64; 2],
     /// What `access` allows the packer. Only archives need it.
-    rights: u32,
+    pub(super) rights: u32,
 }
 
 impl Attributes {

@@ -5,6 +5,8 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 
+use rustix::process::getuid;
+
 use super::{Attributes, HostView};
 
 /// The copies lie in this folder, each at its original path.
@@ -70,6 +72,16 @@ impl CopiedHost {
 
     pub(super) fn entry(&self, real: &Path, follows: bool) -> Option<(Attributes, bool)> {
         self.files.get(&self.name_of(real, follows)?).copied()
+    }
+
+    /// What the packer saw of a file that has the attributes `here`. Those that no archive holds,
+    /// such as a process's in `/proc`, belong to whoever runs quorate, and so were the packer's.
+    pub(super) fn attributes(&self, real: &Path, follows: bool, here: Attributes) -> Attributes {
+        match self.entry(real, follows) {
+            Some((packed, _)) => packed,
+            None if here.owner == getuid().as_raw() => Attributes { owner: self.user, ..here },
+            None => here,
+        }
     }
 
     /// The original path without links and dots.

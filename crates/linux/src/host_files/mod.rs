@@ -97,8 +97,8 @@ impl HostFiles {
     /// `follows` is for a link at the end of the path.
     pub(crate) fn attributes(&self, real: &Path, follows: bool) -> io::Result<Attributes> {
         let own = if follows { real.metadata() } else { real.symlink_metadata() }?;
-        let packed = self.copied().and_then(|host| host.entry(real, follows));
-        Ok(packed.map_or_else(|| Attributes::of(&own), |(attributes, _)| attributes))
+        let own = Attributes::of(&own);
+        Ok(self.copied().map_or(own, |host| host.attributes(real, follows, own)))
     }
 
     pub(crate) fn read_link(&self, real: &Path) -> io::Result<PathBuf> {

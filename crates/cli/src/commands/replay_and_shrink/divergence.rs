@@ -24,6 +24,8 @@ const DEFAULT_RUNS: u32 = 200;
 const DEFAULT_TIME: Duration = Duration::from_secs(300);
 /// An update of the system can change hundreds of files.
 const MAX_CHANGES_LISTED: usize = 6;
+/// An archive lacks only a few values, but a repro file lacks those of a whole environment.
+const MAX_VARIABLES_LISTED: usize = 8;
 
 #[derive(Debug, Args)]
 pub(super) struct SearchArgs {
@@ -47,7 +49,6 @@ pub(super) struct Stored<'a> {
     pub(super) plan: &'a Plan,
     pub(super) expected: &'a Expected,
     pub(super) recording: Option<&'a Recording>,
-    pub(super) texts: &'a Texts,
 }
 
 /// Why a replay was not the stored run, and what has become of its failure.
@@ -131,7 +132,7 @@ impl<'a> Divergence<'a> {
             lines.push("perhaps quorate, the schedule, or a file that the run did not read".into());
         }
         if !matches!(changes, [Change::Contents { .. }, ..]) {
-            lines.extend(self.stored.texts.unrecorded_change.map(str::to_owned));
+            lines.extend(unstored_values(self.stored.plan));
         }
         format!("differs  {}\n", lines.join("\n         "))
     }
@@ -150,7 +151,7 @@ impl<'a> Divergence<'a> {
             let (scenario, _) = self.stored.plan.origin();
             let name = RunName::Variant(*number);
             let folder = shell_word(format!("out/{}", name.file_name(scenario)));
-            let heading = (self.stored.texts.heading)(failure, scenario, name);
+            let heading = (Texts::of(self.stored.plan).heading)(failure, scenario, name);
             return format!(
                 "search   {}: {effort}\n\n{heading}\n\n\
                  next     to save it: {replay} --variant {number} --out {folder}\n",
@@ -181,4 +182,15 @@ impl<'a> Divergence<'a> {
             });
         }
     }
+}
+
+/// Names the variables whose values come from whoever replays, so that no recording shows a change.
+fn unstored_values(plan: &Plan) -> Option<String> {
+    let names = plan.inherited_variables();
+    let which = match names.len() {
+        0 => return None,
+        1..=MAX_VARIABLES_LISTED => printable(&names.join(" or ")).into_owned(),
+        many => format!("one of {many} variables"),
+    };
+    Some(format!("perhaps the value of {which}, which the run takes from your environment"))
 }

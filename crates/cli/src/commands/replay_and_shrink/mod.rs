@@ -264,7 +264,7 @@ fn compare(
     let Replay { schedule: plan, outcome, expected, .. } = &replay;
     let recording = recording.as_ref();
     let texts = Texts::of(plan);
-    let stored = is_stored.then_some(Stored { plan, expected, recording, texts });
+    let stored = is_stored.then_some(Stored { plan, expected, recording });
     let mut divergence = stored.and_then(|stored| Divergence::of(stored, outcome));
     let mut exit = replay.exit();
     if !output.is_json() {

@@ -15,8 +15,6 @@ pub(super) struct Texts {
     pub(super) shrunk_failure: fn(&Investigation<Plan>) -> String,
     /// Says which build a stored run was replayed with, given the saved one.
     pub(super) note_on_build: Option<fn(Option<&Path>) -> String>,
-    /// A reason for a replay to diverge that no recording shows.
-    pub(super) unrecorded_change: Option<&'static str>,
 }
 
 const OF_CLUSTER: Texts = Texts {
@@ -24,7 +22,6 @@ const OF_CLUSTER: Texts = Texts {
     heading: Failure::heading_of_run,
     shrunk_failure: Investigation::to_string,
     note_on_build: None,
-    unrecorded_change: None,
 };
 
 const OF_TEST: Texts = Texts {
@@ -32,7 +29,6 @@ const OF_TEST: Texts = Texts {
     heading: |failure, _, _| failure_text::replay_heading(failure),
     shrunk_failure: |report| failure_text::format(report, None, &Cause::of(report)),
     note_on_build: Some(failure_text::note_on_build),
-    unrecorded_change: Some("perhaps the value of a variable, which only --env stores"),
 };
 
 impl Texts {

@@ -15,8 +15,8 @@ inputs:
     description: Where the campaign runs
     default: "."
   pack-env:
-    description: The environment variables whose values a packed failure may contain
-    default: PATH HOME LANG
+    description: Variables whose values a packed failure contains, besides those that describe the machine
+    default: ""
   artifact-name:
     description: The name of the artifact with the failures, which must be unique in the workflow's run
     default: quorate-failures

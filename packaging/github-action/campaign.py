@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import html
-import json
 import os
 import re
 import secrets
@@ -34,7 +33,7 @@ VERDICTS = {
 def main() -> int:
     restore_locale()
     # The tests inherit what remains of the environment.
-    allowed_variables = set(os.environ.pop("INPUT_PACK_ENV").split())
+    variables = os.environ.pop("INPUT_PACK_ENV").split()
     try:
         arguments = shlex.split(os.environ.pop("INPUT_ARGUMENTS").replace("\\\n", ""))
     except ValueError as error:
@@ -47,7 +46,8 @@ def main() -> int:
     if failures:
         artifact = Path(tempfile.mkdtemp(prefix="quorate-failures-", dir=os.environ["RUNNER_TEMP"]))
         append("GITHUB_OUTPUT", f"failures={artifact}")
-        notes = "\n".join(keep(failure, artifact, images, allowed_variables) for failure in failures)
+        pack_flags = [f"--images={path}" for path in images] + [f"--env={name}" for name in variables]
+        notes = "\n".join(keep(failure, artifact, pack_flags) for failure in failures)
         print(notes)
         summarize("Failures in the artifact", notes)
     return code
@@ -100,7 +100,7 @@ def copy_to_log(stream: IO[bytes] | None) -> str:
     return text.decode(errors="replace")
 
 
-def keep(failure: Path, artifact: Path, images: list[str], allowed_variables: set[str]) -> str:
+def keep(failure: Path, artifact: Path, pack_flags: list[str]) -> str:
     """Adds a failure to the artifact, and says how to replay it."""
     # upload-artifact refuses the characters that Windows does, and leaves out hidden folders.
     copy = artifact / re.sub(r'^\.|["*:<>?|\r\n]', "_", failure.name)
@@ -109,7 +109,7 @@ def keep(failure: Path, artifact: Path, images: list[str], allowed_variables: se
         # A run of the store's simulator has no programs to pack.
         if b'subject = "run"' not in (failure / "repro.toml").read_bytes().splitlines():
             return shlex.join(["quorate", "replay", copy.name])
-        warnings = pack(failure, copy / "repro.tar.gz", images, allowed_variables)
+        warnings = pack(failure, copy / "repro.tar.gz", pack_flags)
         return shlex.join(["quorate", "replay", f"{copy.name}/repro.tar.gz"]) + f"\n{warnings}"
     except subprocess.CalledProcessError as error:
         return f"{copy.name} could not be packed:\n{error.stderr}"
@@ -117,19 +117,11 @@ def keep(failure: Path, artifact: Path, images: list[str], allowed_variables: se
         return f"{copy.name} could not be copied: {error}"
 
 
-def pack(failure: Path, archive: Path, images: list[str], allowed_variables: set[str]) -> str:
-    """Returns the warnings of `quorate pack`. Only a first try tells which variables the run depends on."""
-    flags = [f"--images={path}" for path in images]
-    packed = run_pack(failure, archive, flags)
-    if variables := allowed_variables.intersection(json.loads(packed.stdout)["needed_variables"]):
-        packed = run_pack(failure, archive, flags + [f"--env={name}" for name in sorted(variables)])
-    return packed.stderr
-
-
-def run_pack(failure: Path, archive: Path, flags: list[str]) -> subprocess.CompletedProcess[str]:
+def pack(failure: Path, archive: Path, flags: list[str]) -> str:
+    """Returns the warnings of `quorate pack`."""
     archive.unlink(missing_ok=True)
-    command = ["quorate", "pack", "--format=json", f"--out={archive}", *flags, "--", str(failure)]
-    return subprocess.run(command, capture_output=True, check=True, encoding="utf-8", errors="replace")
+    command = ["quorate", "pack", "--machine-env", f"--out={archive}", *flags, "--", str(failure)]
+    return subprocess.run(command, capture_output=True, check=True, encoding="utf-8", errors="replace").stderr
 
 
 def summarize(title: str, text: str, is_open: bool = True) -> None:

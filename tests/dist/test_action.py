@@ -118,6 +118,11 @@ class Campaign(Job):
             for file in filter(None, map(files.extractfile, filter(tarfile.TarInfo.isfile, files))):
                 self.assertFalse(SECRET.encode() in file.read())
 
+    def test_pack_env_adds_a_variable_and_may_name_an_unset_one(self) -> None:
+        arguments = "test --from 1 --seeds 1 --no-shrink -- sh -c 'echo $PATH $TOKEN; exit 1'"
+        self.finish(self.start("campaign", arguments=arguments, **{"pack-env": "TOKEN UNSET"}), 1)
+        self.assert_artifact_replays(self.read("GITHUB_STEP_SUMMARY"))
+
     def test_a_failure_of_the_store_is_kept_by_its_own_step_only(self) -> None:
         self.assert_artifact_replays(self.campaign(1, "sim lease-reads --mistake stale-read --from 1 --no-shrink"))
         self.assertIn("found no failure", self.campaign(0, PASSING))

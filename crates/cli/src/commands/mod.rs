@@ -5,6 +5,7 @@ mod cluster_args;
 mod coverage_args;
 pub(crate) mod doctor;
 mod known_failures;
+mod machine_variables;
 pub(crate) mod maelstrom;
 pub(crate) mod pack;
 pub(crate) mod replay_and_shrink;

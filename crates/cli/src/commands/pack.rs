@@ -19,6 +19,7 @@ use quorate_run::archive::{Packed, try_pack};
 use serde_json::json;
 
 use super::doctor::warn_of_host;
+use super::machine_variables::describes_machine;
 use super::replay_and_shrink::{ProjectArgs, refuse_archive};
 
 const EXAMPLES: &str = "\
@@ -39,6 +40,10 @@ pub(crate) struct PackArgs {
     /// times
     #[arg(long, value_name = "NAME")]
     env: Vec<String>,
+    /// Include the values of well-known variables that describe the machine and hold no secrets,
+    /// such as PATH, HOME, TZ and LANG
+    #[arg(long)]
+    machine_env: bool,
     #[command(flatten)]
     project: ProjectArgs,
 }
@@ -63,7 +68,8 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
     }
     let (mut plan, expected) = repro::load::<Plan>(&file)?;
     args.project.apply(&mut plan, output)?;
-    args.env.iter().try_for_each(|name| plan.keep_variable(name))?;
+    let included = variables_to_include(args, &plan, output);
+    included.iter().try_for_each(|name| plan.keep_variable(name))?;
     let archive = args.out.clone().unwrap_or_else(|| default_name(&args.what));
     if archive.symlink_metadata().is_ok() {
         let what = format!("{} exists", archive.display());
@@ -82,7 +88,7 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
     warn_of_variables(&packed, output);
     warn_of_dot_files(&packed, output);
     if !output.is_json() {
-        output.data(describe(&packed, &archive, bytes));
+        output.data(describe(&packed, &included, &archive, bytes));
         return Ok(Exit::Success);
     }
     let files =
@@ -94,9 +100,24 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
         "files": Vec::from_iter(files),
         "listed": Vec::from_iter(packed.listed.iter().map(|it| it.to_string_lossy())),
         "names": packed.names,
+        "included_variables": included,
         "needed_variables": packed.needed_variables,
     }));
     Ok(Exit::Success)
+}
+
+/// A name that the run lacks is no error, since one script packs on machines that differ, and a CI
+/// job gets no second try.
+fn variables_to_include(args: &PackArgs, plan: &Plan, output: &Output) -> Vec<String> {
+    let mut names = plan.inherited_variables();
+    for name in args.env.iter().filter(|name| !names.contains(name)) {
+        output.warning(format_args!(
+            "--env {} has no effect, since the run takes no such variable from its caller",
+            shell_word(name)
+        ));
+    }
+    names.retain(|name| args.env.contains(name) || args.machine_env && describes_machine(name));
+    names
 }
 
 fn warn_of_variables(packed: &Packed, output: &Output) {
@@ -136,13 +157,16 @@ fn default_name(what: &Path) -> PathBuf {
     name.into()
 }
 
-fn describe(packed: &Packed, archive: &Path, bytes: u64) -> String {
+fn describe(packed: &Packed, variables: &[String], archive: &Path, bytes: u64) -> String {
     let mut text = String::new();
     for (path, len) in &packed.files {
         let _ = writeln!(text, "{len:>11}  {}", shell_path(path));
     }
     for folder in &packed.listed {
         let _ = writeln!(text, "{:>11}  {}", "names in", shell_path(folder));
+    }
+    for name in variables {
+        let _ = writeln!(text, "{:>11}  {}", "value of", shell_word(name));
     }
     let (files, archive) = (plural(packed.files.len() as u64, "file"), shell_path(archive));
     format!(

@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::common::{Workdir, finish, write};
+use crate::prerequisites::need_ptrace;
 use crate::run_programs::{FORGETFUL, folder_with};
 use crate::transcript::refusals;
 
@@ -43,6 +44,12 @@ int main(int count, char **arguments) {
         if (stat(arguments[at], &file) == 0)
             depend_on(file.st_ino + file.st_mtime + file.st_size + file.st_mode + file.st_uid);
         depend_on(access(arguments[at], W_OK));
+    }
+    const char *live[] = {"exe", "auxv", "cmdline", "comm", "environ"};
+    for (int at = 0; at < 5; at++) {
+        char path[32];
+        sprintf(path, "/proc/self/%s", live[at]);
+        if (lstat(path, &file) == 0) depend_on(file.st_uid + file.st_gid);
     }
     DIR *folder = opendir(".");
     for (struct dirent *entry; (entry = readdir(folder));) depend_on(entry->d_ino);
@@ -129,6 +136,55 @@ fn an_archive_replays_in_another_folder_as_another_user_with_other_libraries() {
     assert_eq!(said.stdout.matches("version 1").count(), 4, "{}", said.stdout);
     assert!(said.stderr.contains("holds programs") && !said.stderr.contains("differs"));
     assert_eq!(fs::read_dir(&other).expect("a folder").count(), 2, "the replay leaves nothing");
+}
+
+#[test]
+fn an_archive_has_only_the_values_that_were_asked_for_and_a_divergence_names_the_others() {
+    require!(need_ptrace());
+    let folder = Workdir::with(
+        "test.sh",
+        "echo $TZ $LD_LIBRARY_PATH $JAVA_OPTS; stat -c %a $0; echo error: no; exit 1",
+    );
+    let run_with = |variables: &[(&str, &str)], args: &str| {
+        finish(folder.command(args).env_clear().envs(variables.iter().copied()), "")
+    };
+    let in_ci = [
+        ("PATH", "/usr/bin:/bin"),
+        ("TZ", "UTC"),
+        ("LD_LIBRARY_PATH", "/opt/lib"),
+        ("JAVA_OPTS", "-Dkey=hunter2"),
+        ("LC_TOKEN", "hunter2"),
+    ];
+    run_with(&in_ci, "test --from 1 --seeds 1 --no-shrink -- sh test.sh").expect_code(1);
+    let pack = |flags: &str| run_with(&in_ci, &format!("pack out/sh-1 {flags}")).expect_code(0);
+    let replay = |name: &str| {
+        run_with(&[("TZ", "Asia/Tokyo")], &format!("replay {name}")).expect_code(1).stdout
+    };
+
+    let plain = pack("--format json").json_lines().remove(0);
+    assert_eq!(plain["included_variables"], json!([]));
+
+    let packed = pack("--machine-env --out most.tar.gz --format json").json_lines().remove(0);
+    assert_eq!(packed["included_variables"], json!(["LD_LIBRARY_PATH", "PATH", "TZ"]));
+    assert_eq!(packed["needed_variables"], json!(["JAVA_OPTS"]));
+    shell(folder.path(), "gunzip <most.tar.gz >most.tar; ! grep -q hunter2 most.tar");
+    let said = replay("most.tar.gz");
+    assert!(said.contains("perhaps the value of JAVA_OPTS, which"), "{said}");
+
+    let said = pack("--machine-env --env JAVA_OPTS --env LANG --out a.tar.gz");
+    assert!(said.stdout.contains("value of  TZ"), "{said}");
+    assert!(said.stderr.contains("--env LANG has no effect"), "{said}");
+    let said = replay("a.tar.gz");
+    assert!(said.contains("trace    the same"), "{said}");
+
+    // With a script of another mode the run diverges, and no variable is to blame.
+    with_manifest(folder.path(), |manifest| {
+        let mut files = manifest["files"].as_array_mut().expect("a list").iter_mut();
+        let script = files.find(|it| it["path"].to_string().contains("/test.sh"));
+        script.expect("it was read")["attributes"]["mode"] = json!(0o100_777);
+    });
+    let said = replay("b.tar.gz");
+    assert!(said.contains("differs  ") && !said.contains("the value of"), "{said}");
 }
 
 fn may_execute_in(folder: &Path) -> bool {

@@ -36,7 +36,8 @@ pub struct SavedSupervisor {
 
 impl Supervisor {
     /// `kernel` is a clone of the run's, and gets memory of its own. Some moments cannot be saved:
-    /// within `vfork`, between a bad access and its signal, and while the run depends on its future.
+    /// within `vfork`, between a bad access and its signal, while a real file of `/proc` is open, and
+    /// while the run depends on its future.
     pub fn save(&mut self, kernel: &mut Kernel) -> io::Result<SavedSupervisor> {
         if kernel.now() < self.slices.foreseen_until {
             return Err(io::ErrorKind::WouldBlock.into());

@@ -79,6 +79,7 @@ impl SavedProcess {
         let save = |thread: &mut Tracee| Ok((thread.clone(), thread.save_state(tracer, scratch)?));
         let states = threads.iter_mut().map(save).collect::<io::Result<_>>()?;
         let first = &mut threads[0];
+        let offsets = first.offsets(is_of_host)?;
         let (mappings, bytes) = first.mappings_with_flags()?;
         let mut advice = Vec::new();
         for (mapping, flags) in &mappings {
@@ -97,7 +98,6 @@ impl SavedProcess {
             let Range { start, end } = mapping.addresses;
             child.try_execute(tracer, Sysno::munmap, &[start, end - start])?;
         }
-        let offsets = first.offsets(is_of_host)?;
         let parked = tracer.park(child.tid);
         Ok(SavedProcess { child, parked, scratch, threads: states, advice, shared, offsets, bytes })
     }
@@ -239,6 +239,12 @@ impl Tracee {
             let entry = entry?;
             let descriptor = entry.file_name().to_str().and_then(|name| name.parse().ok());
             let Some(descriptor) = descriptor.filter(|it| is_of_host(*it)) else { continue };
+            // In a copy, a file such as `/proc/self/cmdline` would still be about this process.
+            if std::fs::read_link(format!("/proc/{}/fd/{descriptor}", self.tid))?
+                .starts_with("/proc")
+            {
+                return Err(io::ErrorKind::WouldBlock.into());
+            }
             let mut text = [0; 32];
             File::open(entry.path())?.read_at(&mut text, 0)?;
             let offset = String::from_utf8_lossy(&text)

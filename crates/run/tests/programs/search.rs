@@ -34,6 +34,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         stalls_end_with_the_faults,
         breakpoints_leave_the_signals_of_a_program_alone,
         a_run_from_a_checkpoint_is_the_run_from_the_start,
+        an_open_file_about_a_process_is_readable_in_each_run,
         shared_breakpoints_change_no_run_and_no_later_one,
         the_states_of_a_file_guide_to_a_deep_bug_at_any_number_of_jobs,
         an_idle_soak_run_lasts_for_hours,
@@ -169,6 +170,17 @@ fn a_run_from_a_checkpoint_is_the_run_from_the_start() {
         let expected =
             [false, true, true].map(|is_from_checkpoint| (is_from_checkpoint, whole.trace_hash));
         assert_eq!(runs.map(|run| (run.is_from_checkpoint, run.trace_hash)), expected);
+    }
+}
+
+fn an_open_file_about_a_process_is_readable_in_each_run() {
+    let cluster = cluster(
+        "length = '2s'\nsettle = '0s'\n[faults]\n[nodes]\nready = 'ready'\n\
+         command = 'exec </proc/self/cmdline; echo ready; sleep 1; grep -q sleep && sleep 999'",
+    );
+    let plan = Arc::new(cluster.schedule(Seed(1)));
+    for _ in 0..3 {
+        assert_eq!(plan.run(RunFor::QuickVerdict).unwrap().failure, None);
     }
 }
 

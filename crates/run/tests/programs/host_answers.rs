@@ -15,6 +15,8 @@ use crate::processes_and_processor::compile;
 use crate::simulated_linux::{printed, script};
 use crate::{output, run, tests};
 
+/// These are compared with Linux here. With random arguments, hosts would disagree among themselves.
+pub(crate) const COMPARED_CALLS: [Sysno; 2] = [Sysno::madvise, Sysno::membarrier];
 const WRITES_A_PROGRAM: &str = "cp /bin/sh sh && ./sh -c 'echo ran'; true";
 
 pub(crate) fn tests() -> Vec<Trial> {

@@ -108,8 +108,8 @@ fn each_simulated_call_is_tested() {
     let areas = AREAS.iter().map(|(_, area)| area()).chain([privileges::area()]);
     let described = areas.flat_map(|area| [area.first, area.then].concat()).flat_map(|it| it.names);
     let fixed = unlike_linux::CALLS.iter().flat_map(|(_, names)| *names).copied();
-    let tested =
-        BTreeSet::from_iter(described.chain(fixed).chain(OWN_CALLS).map(|call| call.name()));
+    let others = OWN_CALLS.into_iter().chain(crate::host_answers::COMPARED_CALLS);
+    let tested = BTreeSet::from_iter(described.chain(fixed).chain(others).map(|call| call.name()));
     let untested =
         Vec::from_iter(quorate_run::simulated_calls().filter(|name| !tested.contains(name)));
     assert!(untested.is_empty(), "no area describes {untested:?}");

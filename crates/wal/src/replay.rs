@@ -181,7 +181,8 @@ impl Replay {
     /// The index of the last entry, as far as it is known: 0 at first.
     pub(crate) fn last_known(&self) -> u64 {
         match self.range.is_unknown() {
-            true => self.stated_last.unwrap_or(0),
+            // A snapshot may follow the last seal.
+            true => self.stated_last.unwrap_or(0).max(self.range.snapshot_index()),
             false => self.range.last(),
         }
     }
@@ -196,7 +197,7 @@ impl Replay {
     /// The entries from a snapshot to the end of the log, if this replay has all of them.
     pub(crate) fn all_entries_after(&self, index: u64, term: u64) -> Option<&[Entry]> {
         if self.range.is_unknown() {
-            return (self.stated_last? <= index).then_some(&[]);
+            return (self.stated_last.is_some() && self.last_known() <= index).then_some(&[]);
         }
         self.entries_after(index, term).filter(|_| self.agrees && !self.may_be_replaced)
     }

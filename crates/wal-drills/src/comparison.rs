@@ -126,6 +126,18 @@ impl<'a> Compared<'a> {
         first.is_some_and(|frame| is_zero(&self.held[self.segment.offset(*frame)..]))
     }
 
+    /// Whether the file has all its records, and from some frame on no seals, as if etcd had gone on.
+    pub(super) fn lacks_only_seals(&self) -> bool {
+        let Some(&first) = self.changed.first() else { return false };
+        let mut records = self.segment.frames[first..].iter().filter(|frame| !frame.is_seal());
+        let held = &self.held[self.segment.offset(first)..];
+        records
+            .try_fold(held, |rest, frame| {
+                rest.strip_prefix(&self.segment.bytes[frame.at..frame.end])
+            })
+            .is_some_and(is_zero)
+    }
+
     /// Whether a seal's batch has more sectors of zeros than it was written with.
     pub(super) fn has_lost_sectors(&self, seal: usize) -> bool {
         let zero_sectors = |bytes| format::zero_sectors(bytes, self.segment.batch_before(seal));

@@ -72,11 +72,8 @@ pub(super) fn check_damaged(
         let may_pass = match files.get(number + 1) {
             None => file.changed.is_empty(),
             // A lost end shows in the next segment's chain, of which seals are no part.
-            Some(next) if file.is_cut_cleanly() => {
-                is_reported(next)
-                    || !next.is_whole()
-                    || file.changed.iter().all(|it| file.segment.frames[*it].is_seal())
-            }
+            Some(_) if file.lacks_only_seals() => true,
+            Some(next) if file.is_cut_cleanly() => is_reported(next) || !next.is_whole(),
             Some(_) => file.is_whole(),
         };
         require(is_reported(file) || may_pass || file.may_deceive(), "rot-missed", || {

@@ -5,7 +5,7 @@
 
 use quorate_drill::Checked;
 use quorate_drill::verdict::require;
-use quorate_member::{LeaseRequest, PeerMessage, Request, Timer};
+use quorate_member::{LeaseMessage, LeaseRequest, PeerMessage, Request, Timer};
 use quorate_mvcc::LeaseId;
 use quorate_oracle::etcd_model::{Kind, Model, Route};
 use quorate_raft::Body;
@@ -312,7 +312,14 @@ impl Judged for JudgedCluster {
 }
 
 fn calls_for_retry(step: &Step<'_>) -> bool {
+    let has_alarm = || !present(&step.facts.log.model).alarms.is_empty();
     let is_turned_away = match step.received() {
+        // It may wait until the alarm ends, and is repeated all that time.
+        Some(PeerMessage::Lease { message: LeaseMessage::Ask { renews: true, .. }, .. })
+            if has_alarm() =>
+        {
+            false
+        }
         Some(PeerMessage::Refuse { .. }) => true,
         Some(PeerMessage::Lease { .. }) => step.before.waiting >= step.config.max_waiting_requests,
         _ => false,

@@ -26,6 +26,8 @@ pub(super) fn build() -> Result<PathBuf, Error> {
         // rustc links with the C compiler, which takes a source file too. At this place of its
         // command, `-lc` would mean the shared library.
         .args(["--", "-Clink-arg=packaging/static_nss.c", "-Clink-arg=-l:libc.a"])
+        // Rust's library refers to this weakly, and without it starts each child by a slow `fork`.
+        .arg("-Clink-arg=-Wl,--undefined=posix_spawn_file_actions_addchdir_np")
         .current_dir(&root)
         .status()
         .map_err(Error::io("cannot start cargo in", &root))?;

@@ -81,15 +81,16 @@ fn an_archive_replays_in_another_folder_as_another_user_with_other_libraries() {
     let installed = TempDir::new().expect("a folder");
     let lib = installed.path().display();
     let cluster = format!(
-        "fails_on = 'done'\n[faults]\n[nodes]\nready = 'never'\ncommand = './server {lib} unread; \
-         ./script one; link/tool two; cp server {{data}}/copy; {{data}}/copy; cd /; \
-         ../bin/sh -c true; echo done; sleep 9'"
+        "fails_on = 'done'\n[faults]\n[nodes]\nready = 'never'\ncommand = '(./server {lib} unread; \
+         ./script one; link/tool two; cp server {{data}}/copy; {{data}}/copy; ./near; cd /; \
+         ../bin/sh -c true; cd {lib}; ../../../../../../../..{lib}/server) | uniq -c; echo done; sleep 9'"
     );
     require!(need_programs(&["cc"]));
     let project = require!(folder_with(&cluster));
     project.write("server.c", SERVER);
     project.write("unread", "a secret");
     project.write("script", &format!("#!{lib}/tool -x\n"));
+    project.write("near", "#!./server\n");
     write(installed.path(), "tool", &format!("#!{lib}/server\n"));
     write(installed.path(), "version.c", LIBRARY);
     // Linux stops at the root, however often a link climbs.
@@ -101,7 +102,7 @@ fn an_archive_replays_in_another_folder_as_another_user_with_other_libraries() {
         project.path(),
         &format!(
             "cc server.c -o server -L{lib} -lversion -Wl,-rpath={lib},--dynamic-linker={lib}/loader; \
-             cp server {lib}; chmod +x script {lib}/tool"
+             cp server {lib}; chmod +x near script {lib}/tool"
         ),
     );
     let packed = pack(&project);
@@ -133,7 +134,7 @@ fn an_archive_replays_in_another_folder_as_another_user_with_other_libraries() {
     let said = finish(replay.args(["replay", "a.tar.gz"]), "").expect_code(1);
     let same = format!("trace    the same: {}", packed["trace_hash"].as_str().expect("a hash"));
     assert!(said.stdout.contains(&same), "{}", said.stdout);
-    assert_eq!(said.stdout.matches("version 1").count(), 4, "{}", said.stdout);
+    assert!(said.stdout.contains("6 version 1"), "{}", said.stdout);
     assert!(said.stderr.contains("holds programs") && !said.stderr.contains("differs"));
     assert_eq!(fs::read_dir(&other).expect("a folder").count(), 2, "the replay leaves nothing");
 }

@@ -50,8 +50,14 @@ impl StandIn {
 }
 
 impl HostFiles {
-    /// Notes that a program is executed by the path `shown`. One of an archive needs a stand-in.
-    pub(crate) fn stand_in(&self, real: &Path, shown: &[u8]) -> io::Result<Option<StandIn>> {
+    /// Notes that a program is executed by the path `shown`, from the original `directory`. One
+    /// of an archive needs a stand-in.
+    pub(crate) fn stand_in(
+        &self,
+        real: &Path,
+        shown: &[u8],
+        directory: &Path,
+    ) -> io::Result<Option<StandIn>> {
         if let HostFiles::Own = self {
             return Ok(None);
         }
@@ -60,7 +66,7 @@ impl HostFiles {
             self.note(&program, Use::Read);
             let line = interpreter_line(&head_of(&program, FIRST_LINE_BYTES));
             let Some(interpreter) = line.first() else { break };
-            program = self.locate(Path::new("/").join(OsStr::from_bytes(interpreter)));
+            program = self.locate(directory.join(OsStr::from_bytes(interpreter)));
             arguments = [line, arguments].concat();
         }
         let loader = File::open(&program).ok().and_then(|file| Loader::of(&file));

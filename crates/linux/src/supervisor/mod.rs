@@ -164,7 +164,7 @@ impl Supervisor {
     ) -> io::Result<JobId> {
         self.tracees.kill_ended(kernel);
         let host = &kernel.mounts[node].host;
-        let shell = host.stand_in(&host.locate(SHELL.into()), SHELL.as_bytes())?;
+        let shell = host.stand_in(&host.locate(SHELL.into()), SHELL.as_bytes(), "/".as_ref())?;
         let directory = host.locate(program.directory.clone());
         let tracee = launch(&mut self.tracees.tracer, program, shell.as_ref())?;
         let process = kernel.start_job(node, program.shown_directory.clone(), has_input);

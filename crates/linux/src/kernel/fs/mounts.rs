@@ -56,6 +56,8 @@ pub(crate) struct HostPath {
     pub(crate) shown: PathBuf,
     /// Whether Linux would find it by the program's own arguments.
     pub(crate) is_as_given: bool,
+    /// The same without an archive. What a program learns of its own path has to depend on this.
+    pub(crate) is_original_as_given: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -87,6 +89,13 @@ pub(crate) struct Mounts {
     pub(crate) has_main_process: bool,
     /// Why the container cannot start.
     pub(crate) failure: Option<String>,
+}
+
+impl HostPath {
+    /// For a file that the program's own arguments do not name.
+    pub(crate) fn indirect(path: PathBuf, shown: PathBuf) -> HostPath {
+        HostPath { path, shown, is_as_given: false, is_original_as_given: false }
+    }
 }
 
 impl MountId {
@@ -263,8 +272,10 @@ impl Mounts {
 
     /// `in_linux` is the file that Linux would find by the program's own arguments.
     pub(crate) fn host_path(&self, shown: PathBuf, in_linux: Option<&Path>) -> HostPath {
-        let path = self.real(&shown);
-        HostPath { is_as_given: in_linux == Some(&path), path, shown }
+        let original = self.original(&shown);
+        let is_original_as_given = in_linux.is_some_and(|it| self.host.original(it) == original);
+        let path = self.host.locate(original);
+        HostPath { is_as_given: in_linux == Some(&path), is_original_as_given, path, shown }
     }
 
     /// The host's path for an absolute one of a program.

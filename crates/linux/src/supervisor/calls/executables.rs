@@ -85,12 +85,14 @@ pub(super) fn find(call: &mut Call<'_>, at: At, arguments: u64) -> Answer<Execut
         let next = line.first().map(|path| interpreter(call, &source, path)).transpose()?;
         // Linux opens an interpreter by itself, and knows nothing of the mounts.
         let is_for_linux = match &next {
-            Some(Source::Host(it)) if !line[0].starts_with(b"/") => it.is_as_given,
+            Some(Source::Host(it)) if !line[0].starts_with(b"/") => it.is_original_as_given,
             Some(Source::Host(it)) => call.mounts().original(&it.shown) == it.shown,
             _ => false,
         };
         let of_host = |call: &Call<'_>, mut host: HostPath| {
-            host.is_as_given &= first.is_empty();
+            if !first.is_empty() {
+                host = HostPath::indirect(host.path, host.shown);
+            }
             stand_in(call, &host, at).map(|stand_in| (Program::Host(host), stand_in))
         };
         let (program, stand_in) = match (source, next) {
@@ -173,7 +175,7 @@ fn source_of(call: &mut Call<'_>, target: Target, directory: Fd, path: &Path) ->
     }
     call.kernel.mounts[call.node].note_opened(&lower.real, &entry.path);
     if call.tree()[id].is_on_disk {
-        let host = HostPath { path: lower.real.clone(), shown: entry.path, is_as_given: false };
+        let host = HostPath::indirect(lower.real.clone(), entry.path);
         return Ok(Source::HostByOtherPath(host));
     }
     Ok(match same_path_on_host(call, directory, path, &lower) {
@@ -208,13 +210,20 @@ fn head_of(call: &mut Call<'_>, source: &Source) -> Answer<Vec<u8>> {
 
 /// The stand-in for a program of the host, unless Linux can be given the caller's own path.
 fn stand_in(call: &Call<'_>, host: &HostPath, at: At) -> Answer<Option<StandIn>> {
-    let shown = match host.is_as_given {
+    let shown = match host.is_original_as_given {
         true => at.text(call)?,
         false => host.shown.as_os_str().as_bytes().to_owned(),
     };
     let is_moved = !host.is_as_given && host.path != host.shown && host.path.is_file();
     let in_mount = || Some(StandIn::new(host.path.parent().filter(|_| is_moved)?.into(), &shown));
-    Ok(call.mounts().host.stand_in(&host.path, &shown)?.or_else(in_mount))
+    Ok(call.mounts().host.stand_in(&host.path, &shown, original_directory(call))?.or_else(in_mount))
+}
+
+/// The original path of the working directory, from which Linux finds a script's interpreter.
+fn original_directory<'a>(call: &'a Call<'_>) -> &'a Path {
+    let tree = &call.kernel.storage[call.node.index()].tree;
+    let inode = call.kernel.processes[call.process].directory.inode();
+    inode.and_then(|it| tree[it].lower.as_ref()).map_or(Path::new("/"), |it| &it.original)
 }
 
 /// The path by which an interpreter is to open the script.

@@ -22,6 +22,7 @@
 //! | `trace` | collects the events of a run |
 //! | `capture` | keeps the payloads of a traced run's packets |
 //! | `host_check` | tries what runs need of the host, and names what it lacks |
+//! | `conditions` | what differs between real machines, such as the order of listings |
 //! | `container` | what makes a machine a container |
 //! | `host_files` | the host's files as a run sees them |
 //! | `machine_settings` | file systems, users, scheduling and stalls |
@@ -29,7 +30,7 @@
 //! | `processor_features` | what the simulated processor has only if the real one does |
 //! | `strace_line` | what `strace` hands out |
 //!
-//! The last six exist on every platform, so that a stored run can be read anywhere. The others need
+//! The last seven exist on every platform, so that a stored run can be read anywhere. The others need
 //! Linux on x86-64.
 #![doc(hidden)]
 #![allow(missing_docs, reason = "its items are public only for `quorate-run`")]
@@ -43,6 +44,7 @@
     allow(dead_code, unused_imports)
 )]
 
+pub mod conditions;
 pub mod container;
 pub mod host_check;
 pub mod host_files;

@@ -52,10 +52,10 @@ pub use front_ends::compose_file::ComposeFiles;
 pub use front_ends::test_command;
 #[doc(hidden)]
 pub use front_ends::test_command::interleaving::{Switch, SwitchSide};
-pub use plan::Plan;
 pub use plan::project_folder::way_between;
 #[doc(hidden)]
 pub use plan::strace_options::StraceOptions;
+pub use plan::{Choice, Plan};
 #[doc(hidden)]
 pub use quorate_linux::places::{Access, SourceLine, WAKE_UP};
 #[doc(hidden)]

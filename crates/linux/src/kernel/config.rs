@@ -6,6 +6,7 @@ use std::sync::Arc;
 use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NodeId, NoiseSeed};
 use quorate_image::Image;
 
+use crate::conditions::Conditions;
 use crate::container::{Attachment, Container};
 use crate::host_files::{HostFiles, HostView};
 use crate::machine_settings::{ComputingThreads, FileSystem, Scheduling, User};
@@ -25,6 +26,7 @@ pub struct Config {
     pub memory_bytes: u64,
     /// Changes what losses of power take.
     pub loss_seed: u32,
+    pub conditions: Conditions,
     pub scheduling: Scheduling,
     pub computing_threads: Vec<ComputingThreads>,
     /// Whether many readings of any clock let time pass, and polling uses processor time.
@@ -110,6 +112,7 @@ impl Config {
             disk_bytes: 1 << 20,
             memory_bytes: 1 << 30,
             loss_seed: 0,
+            conditions: Conditions::default(),
             scheduling: Scheduling {
                 slice: 1,
                 stall_ppm: 0,

@@ -6,6 +6,7 @@ use quorate_engine::{
     DriftPpm, Fault, Nanos, NodeId, NoiseSeed, ScheduledFault, Seed, Stream, Trigger, WorldTime,
 };
 use quorate_history::Model;
+use quorate_linux::conditions::Conditions;
 use quorate_linux::host_check::new_plans_hide_host;
 use quorate_linux::machine_settings::{Preemption, Scheduling, Stall};
 use quorate_linux::processor_features::ProcessorFeatures;
@@ -73,6 +74,7 @@ impl Cluster {
             },
             front_end,
             project: self.project.clone(),
+            conditions: Conditions::default(),
             ready_at: None,
             workload: WorkloadPlan {
                 // A command may pass this seed to a program that reads 32 bits.

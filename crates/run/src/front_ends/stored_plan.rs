@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use quorate_engine::campaign::RunName;
 use quorate_engine::nemesis::WorldPlan;
 use quorate_engine::{Nanos, Seed};
+use quorate_linux::conditions::Conditions;
 use quorate_linux::host_files::HostFiles;
 use quorate_linux::machine_settings::{ComputingThreads, Preemption, Scheduling, Stall};
 use serde::de::Error as _;
@@ -64,6 +65,8 @@ macro_rules! stored_plan {
             #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
             variables: BTreeMap<String, String>,
             machines: Machines,
+            #[serde(default, skip_serializing_if = "Conditions::is_default")]
+            conditions: Conditions,
             scheduling: Scheduling,
             #[serde(default, skip_serializing_if = "Vec::is_empty")]
             computing_threads: Vec<ComputingThreads>,
@@ -105,6 +108,7 @@ macro_rules! stored_plan {
                     settles_only_if_valid: plan.settling.only_if_valid,
                     variables: plan.workload.variables,
                     machines: plan.machines,
+                    conditions: plan.conditions,
                     scheduling: plan.threads.scheduling,
                     computing_threads: plan.threads.computing,
                     preemption: plan.threads.preemption,
@@ -184,6 +188,7 @@ impl<'de> Deserialize<'de> for Plan {
                 known_failures: stored.known_failures,
             },
             machines: stored.machines,
+            conditions: stored.conditions,
             nodes: stored.nodes,
             clients: stored.clients,
             actions: stored.actions,

@@ -3,6 +3,7 @@
 
 mod caller_variables;
 mod caller_view;
+mod choice;
 pub(crate) mod containers;
 mod front_end;
 pub(crate) mod images;
@@ -25,6 +26,7 @@ use quorate_engine::{
 };
 use quorate_history::{Consistency, Error, Model};
 use quorate_image::Image;
+use quorate_linux::conditions::Conditions;
 use quorate_linux::machine_settings::{
     ComputingThreads, FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes,
     default_memory_bytes,
@@ -32,6 +34,7 @@ use quorate_linux::machine_settings::{
 use quorate_linux::processor_features::ProcessorFeatures;
 use serde::{Deserialize, Serialize};
 
+pub use self::choice::Choice;
 use self::containers::{ContainerPlan, ServicePlan, command_line};
 pub(crate) use self::front_end::{FrontEnd, Redraw, RunSetup, Simulated, SimulatedClients};
 use self::images::ImageRef;
@@ -54,6 +57,8 @@ pub struct Plan {
     pub(crate) front_end: Box<dyn FrontEnd>,
     pub(crate) project: Project,
     pub(crate) machines: Machines,
+    /// Those of the start. A branch has its own.
+    pub(crate) conditions: Conditions,
     pub(crate) nodes: Vec<NodePlan>,
     pub(crate) clients: ClientsPlan,
     pub(crate) workload: WorkloadPlan,
@@ -150,6 +155,8 @@ pub(crate) struct Branch {
     pub(crate) preemption: Option<Preemption>,
     pub(crate) network: NetworkConfig,
     pub(crate) disk: DiskConfig,
+    #[serde(default, skip_serializing_if = "Conditions::is_default")]
+    pub(crate) conditions: Conditions,
 }
 
 impl Branch {
@@ -167,6 +174,7 @@ impl Branch {
             preemption: plan.threads.preemption.clone(),
             network: plan.world.network.clone(),
             disk: plan.world.disk.clone(),
+            conditions: plan.latest_conditions().clone(),
         }
     }
 }
@@ -471,6 +479,21 @@ impl Plan {
     /// Whether threads stall at instructions, which another build of a program has elsewhere.
     pub fn has_stalls(&self) -> bool {
         self.draws_stalls() || !self.threads.stalls.is_empty()
+    }
+
+    /// Those from the last branch on.
+    pub(crate) fn latest_conditions(&self) -> &Conditions {
+        self.branches.last().map_or(&self.conditions, |it| &it.conditions)
+    }
+
+    pub(crate) fn latest_conditions_mut(&mut self) -> &mut Conditions {
+        self.branches.last_mut().map_or(&mut self.conditions, |it| &mut it.conditions)
+    }
+
+    /// Changes those of the start, and of each branch.
+    pub(crate) fn change_conditions(&mut self, change: impl FnMut(&mut Conditions)) {
+        let later = self.branches.iter_mut().map(|it| &mut it.conditions);
+        std::iter::once(&mut self.conditions).chain(later).for_each(change);
     }
 
     /// Gives it these stalls, and lets it draw no others.

@@ -304,6 +304,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         polling_takes_time: plan.machines.polling_takes_time,
         like_containers: plan.machines.like_containers,
         hides_host: plan.machines.hides_host,
+        conditions: plan.conditions.clone(),
         missing_features: plan.machines.missing_features,
         processors: plan.machines.processors,
         start_date: plan.machines.start_date,

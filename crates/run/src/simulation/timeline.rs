@@ -118,6 +118,7 @@ impl Timeline {
             config.scheduling = branch.scheduling;
             config.network = branch.network.clone();
             config.disk = branch.disk.clone();
+            config.conditions = branch.conditions.clone();
         });
         self.draw_stalls(cx, branch.preemption.as_ref(), branch.seed);
         self.last_step =

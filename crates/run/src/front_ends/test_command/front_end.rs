@@ -1,5 +1,7 @@
 //! What a plan stores of a test, and how such a plan is run, shrunk and shown.
 
+use std::collections::BTreeSet;
+
 use quorate_engine::Nanos;
 use quorate_engine::campaign::Shrinker;
 use quorate_engine::trace::{DiskAction, TraceEvent};
@@ -7,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::interleaving;
 use crate::plan::inherited_variables::InheritedVariables;
-use crate::plan::{FrontEnd, Plan, Redraw, RunSetup};
+use crate::plan::{Choice, FrontEnd, Plan, Redraw, RunSetup};
 use crate::shrinking;
 
 const MAX_REPORTED_STEPS: usize = 7;
@@ -23,6 +25,9 @@ pub(crate) struct TestPlan {
     /// Whether the command's first processes only launch an interpreter, and are no part of the test.
     pub(super) has_launcher: bool,
     pub(super) inherited: InheritedVariables,
+    /// What the user wants to be the same in all runs.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) left_out: BTreeSet<Choice>,
 }
 
 impl FrontEnd for TestPlan {

@@ -6,6 +6,7 @@
 
 mod deprecated;
 mod diagnosis;
+mod experiments;
 mod front_end;
 pub(crate) mod interleaving;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -13,8 +14,9 @@ mod lifecycle;
 mod planner;
 mod runners;
 mod target;
+mod variations;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -78,6 +80,7 @@ impl Cluster {
             timeout: settings.timeout,
             has_launcher: target.has_launcher,
             inherited: InheritedVariables::of_caller(&settings.environment),
+            left_out: BTreeSet::new(),
         }));
         // A resumed campaign compares this to detect a change. Shards differ in their folders.
         let source = format!("{} {settings:?}", target.identity);

@@ -6,10 +6,13 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_engine::campaign::Fork;
-use quorate_engine::{Cancellation, DiskConfig, Nanos, NetworkConfig, NodeConfig, Seed};
+use quorate_engine::{
+    Cancellation, DiskConfig, Nanos, NetworkConfig, NodeConfig, NoiseSeed, Seed, Stream, WorldTime,
+};
 
 use super::TestPlan;
 use super::interleaving::{self, Profile};
+use super::variations::{Draw, VARIATIONS};
 use crate::cluster::{Cluster, Planner};
 use crate::plan::{Plan, Project};
 
@@ -22,11 +25,13 @@ pub(super) struct TestPlanner {
 
 impl Planner for TestPlanner {
     fn draw(&self, cluster: &Cluster, seed: Seed) -> Plan {
-        interleaving::draw(self.plain_plan(cluster, seed), &self.profile(cluster))
+        let profile = self.profile(cluster);
+        self.vary(interleaving::draw(self.plain_plan(cluster, seed), &profile), &profile)
     }
 
     fn fork(&self, cluster: &Cluster, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
-        Some(interleaving::fork(parent, fork.moment.at, seed, &self.profile(cluster)))
+        let profile = self.profile(cluster);
+        Some(self.vary(interleaving::fork(parent, fork.moment.at, seed, &profile), &profile))
     }
 
     fn shares_any_start(&self) -> bool {
@@ -46,6 +51,23 @@ impl TestPlanner {
 
     pub(super) fn of(cluster: &Cluster) -> Option<&TestPlanner> {
         (&*cluster.planner as &dyn Any).downcast_ref()
+    }
+
+    /// Draws the choices of a new start, or of a fork. One that branches off later keeps its parent's.
+    fn vary(&self, mut plan: Plan, profile: &Profile) -> Plan {
+        let seed = plan.origin.seed;
+        let branch_time = plan.branches.last().map(|it| it.at);
+        for variation in VARIATIONS {
+            let choice = variation.choice();
+            if self.test.left_out.contains(&choice) {
+                variation.reset(&mut plan);
+            } else if branch_time <= Some(WorldTime::ZERO) {
+                let chance = Stream::new(NoiseSeed(seed.0), choice.name(), 0, 0);
+                let is_fork = branch_time.is_some();
+                variation.draw(&mut plan, &mut Draw { seed, chance, profile, is_fork });
+            }
+        }
+        plan
     }
 
     /// A plan that needs no earlier runs.

@@ -85,6 +85,8 @@ const MIN_SIGNAL_STACK_BYTES: u64 = 3584;
 pub const SHELL: &str = "/bin/sh";
 /// The data directory, whose files lie on a simulated disk. Each machine has its own.
 pub const DATA_DIRECTORY: &str = "/quorate/data";
+/// A test framework's adapter opens this file when its first test is about to begin.
+pub const TEST_ORDER_FILE: &str = "/quorate/tests/order";
 /// Here each machine can read the data directories of all, under their names.
 const MACHINES_DIRECTORY: &str = "/quorate/machines";
 /// Where machines have the library of the crate `quorate-hooks`.

@@ -20,9 +20,17 @@ impl Kernel {
         }
     }
 
+    pub(super) fn note_first_test(&mut self) {
+        if self.world.awaited_concurrency.is_some() {
+            self.announce_concurrency();
+        }
+    }
+
     /// A process has become a JVM with hooks.
     pub(crate) fn note_jvm(&mut self, process: ProcessId) {
-        if let Some(awaited) = &mut self.world.awaited_concurrency {
+        if let Some(awaited) = &mut self.world.awaited_concurrency
+            && *awaited != Concurrency::FirstTest
+        {
             // A build tool starts the tests' JVM through a shell.
             *awaited = Concurrency::Thread;
             self.jvms.insert(self.processes[process].address_space, None);

@@ -32,6 +32,7 @@ pub(crate) mod output;
 pub(crate) mod placeholders;
 pub(crate) mod processes;
 pub(crate) mod processor_time;
+mod provided_files;
 pub(crate) mod scheduler;
 mod signal_effects;
 pub(crate) mod signals;
@@ -85,6 +86,7 @@ pub struct Kernel {
     /// What programs write to simulated files at these paths is also an output of their jobs. So no
     /// line is lost to a truncation or to a loss of power.
     pub assertion_files: BTreeSet<PathBuf>,
+    provided_files: provided_files::ProvidedFiles,
     /// By machine.
     pub(crate) ipc: Vec<Ipc>,
     /// It is changed through [`Kernel::with_network`].
@@ -119,6 +121,7 @@ impl Kernel {
             storage: Storages::new(&config, &mut mounts),
             mounts,
             assertion_files: BTreeSet::new(),
+            provided_files: BTreeMap::new(),
             network: Network::new(config.machines.len(), config.containers().collect()),
             running: None,
             jvms: BTreeMap::new(),

@@ -75,6 +75,8 @@ pub enum Concurrency {
     Process,
     /// It starts a thread, or waits with a timeout.
     Thread,
+    /// It opens [`TEST_ORDER_FILE`](crate::TEST_ORDER_FILE).
+    FirstTest,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

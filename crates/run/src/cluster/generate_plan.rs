@@ -16,6 +16,7 @@ use super::clients::{ClientsSpec, HistorySpec};
 use super::description::Description;
 use super::disruptions::{StepSpec, TriggeredKind};
 use super::groups::spare;
+use crate::plan::test_control::TestControl;
 use crate::plan::{
     ActionStep, ClientsPlan, Criteria, FrontEnd, KERNEL_REVISION, Kill, Machines, Origin, Plan,
     ScheduledAction, Settling, Threads, WorkloadPlan,
@@ -75,6 +76,7 @@ impl Cluster {
             front_end,
             project: self.project.clone(),
             conditions: Conditions::default(),
+            tests: TestControl::default(),
             ready_at: None,
             workload: WorkloadPlan {
                 // A command may pass this seed to a program that reads 32 bits.

@@ -15,6 +15,7 @@ use quorate_linux::machine_settings::{ComputingThreads, Preemption, Scheduling, 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::plan::test_control::TestControl;
 use crate::plan::{
     Branch, ClientsPlan, Criteria, FrontEnd, Machines, NodePlan, Origin, Plan, Project,
     ScheduledAction, Settling, Threads, WorkloadPlan,
@@ -67,6 +68,8 @@ macro_rules! stored_plan {
             machines: Machines,
             #[serde(default, skip_serializing_if = "Conditions::is_default")]
             conditions: Conditions,
+            #[serde(default, skip_serializing_if = "TestControl::is_default")]
+            tests: TestControl,
             scheduling: Scheduling,
             #[serde(default, skip_serializing_if = "Vec::is_empty")]
             computing_threads: Vec<ComputingThreads>,
@@ -109,6 +112,7 @@ macro_rules! stored_plan {
                     variables: plan.workload.variables,
                     machines: plan.machines,
                     conditions: plan.conditions,
+                    tests: plan.tests,
                     scheduling: plan.threads.scheduling,
                     computing_threads: plan.threads.computing,
                     preemption: plan.threads.preemption,
@@ -189,6 +193,7 @@ impl<'de> Deserialize<'de> for Plan {
             },
             machines: stored.machines,
             conditions: stored.conditions,
+            tests: stored.tests,
             nodes: stored.nodes,
             clients: stored.clients,
             actions: stored.actions,

@@ -12,6 +12,7 @@ pub(crate) mod placeholders;
 pub(crate) mod project_folder;
 pub(crate) mod run_mode;
 pub(crate) mod strace_options;
+pub(crate) mod test_control;
 mod validate;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +40,7 @@ use self::containers::{ContainerPlan, ServicePlan, command_line};
 pub(crate) use self::front_end::{FrontEnd, Redraw, RunSetup, Simulated, SimulatedClients};
 use self::images::ImageRef;
 pub(crate) use self::project_folder::Project;
+use self::test_control::{TestControl, TestOrder};
 use crate::workloads::maelstrom::{ClientWorkload, Workload};
 
 /// The kinds of faults that are carried out as actions.
@@ -59,6 +61,7 @@ pub struct Plan {
     pub(crate) machines: Machines,
     /// Those of the start. A branch has its own.
     pub(crate) conditions: Conditions,
+    pub(crate) tests: TestControl,
     pub(crate) nodes: Vec<NodePlan>,
     pub(crate) clients: ClientsPlan,
     pub(crate) workload: WorkloadPlan,
@@ -530,6 +533,7 @@ impl Plan {
         start.settling.time = Nanos::ZERO;
         start.settling.may_be_skipped = false;
         start.clients.floor = 0;
+        start.tests.order = TestOrder::default();
         start
     }
 
@@ -546,6 +550,7 @@ impl Plan {
             && (self.machines.loss_seed == other.machines.loss_seed
                 || !self.world.faults.iter().any(cuts_power))
             && (self.threads.preemption == other.threads.preemption || end == WorldTime::ZERO)
+            && (self.tests.order == other.tests.order || end == WorldTime::ZERO)
             && agree([&self.branches, &other.branches], |it| it.at < end)
             && agree([&self.world.faults, &other.world.faults], |it| it.at < end)
             && agree([&self.actions, &other.actions], |it| it.at < end)

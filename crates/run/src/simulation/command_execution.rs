@@ -217,6 +217,7 @@ impl Context<'_> {
         environment.insert(FOLDER_VARIABLE.to_owned(), FOLDER.to_owned());
         environment.insert(FILE_VARIABLE.to_owned(), format!("{FOLDER}/{FILE_NAME}"));
         environment.extend(plan.caller_variables());
+        plan.tests.append_to(&mut environment);
         Program {
             command: command.to_owned(),
             directory: plan.project.directory.clone(),

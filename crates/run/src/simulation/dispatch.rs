@@ -98,6 +98,7 @@ impl Dispatcher<'_> {
                     plan.world.noise_seed,
                 );
                 features::note_start(cx);
+                phases.lifecycle.begin_plan(cx);
             }
             Planned::Branch(number) => {
                 phases.timeline.begin_branch(cx, &plan.branches[number]);

@@ -18,6 +18,7 @@ use super::parts::Parts;
 use super::rules::Rules;
 use super::timeline::Timeline;
 use crate::failures::early_exit::{EarlyExit, Symptom};
+use crate::plan::test_control::ObservedTests;
 use crate::plan::{Plan, Simulated};
 
 /// All that a front end brings to a run.
@@ -51,6 +52,9 @@ pub(crate) trait Lifecycle: DynClone {
 
     /// The programs have begun to run side by side, as `start` has told the kernel to report.
     fn handle_concurrency(&mut self, _: &mut Context<'_>, _: &mut Timeline) {}
+
+    /// It is the plan's time zero. The run may have come here by the checkpoint of another plan.
+    fn begin_plan(&mut self, _: &mut Context<'_>) {}
 
     /// Nodes and clients are ready.
     fn begin_faults(&mut self, _: &mut Context<'_>) {}
@@ -92,6 +96,10 @@ pub(crate) trait Lifecycle: DynClone {
         EarlyExit::Storm(format!(
             "the programs have made more than {steps} system calls, and the run is not over"
         ))
+    }
+
+    fn observed_tests(&self, _: &Plan, _: &Kernel, _: &Jobs) -> ObservedTests {
+        ObservedTests::default()
     }
 
     /// Looks at the programs before they are ended.

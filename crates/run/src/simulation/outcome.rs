@@ -22,6 +22,7 @@ use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::failures::known_failures::FailureNames;
 use crate::plan::Plan;
 use crate::plan::run_mode::Stage;
+use crate::plan::test_control::ObservedTests;
 
 /// What a program gets for the rest of a stack trace. Python reads a file for each of its frames.
 const STACK_TRACE_TIME: Nanos = Nanos::from_millis(100);
@@ -40,6 +41,7 @@ pub(crate) struct Run {
     stalled: Vec<(Stall, Place)>,
     /// The log of its hits, if its plan asks for one.
     pub(crate) hits: Vec<LoggedHit>,
+    pub(crate) tests: ObservedTests,
 }
 
 impl Run {
@@ -98,6 +100,7 @@ pub(super) fn conclude(
     kernel.world.faults.count_name(STAYED_DOWN, lost);
     record_kernel(plan, &mut kernel, &mut outcome);
     checks.marks.extend(unmet_requests::marks(plan, &rules, &kernel.world.unmet_requests));
+    let tests = phases.lifecycle.observed_tests(plan, &kernel, &jobs);
     phases.lifecycle.examine(RecordedRun {
         plan,
         supervisor: &mut supervisor,
@@ -161,7 +164,7 @@ pub(super) fn conclude(
     outcome.schedule_began = faults_began;
     phases.lifecycle.conclude(plan, &jobs, &mut outcome);
     outcome.add_to_message(&unmet);
-    Ok(Run { outcome, core_files, stage, faults_began, fault_time, stalled, hits })
+    Ok(Run { outcome, core_files, stage, faults_began, fault_time, stalled, hits, tests })
 }
 
 /// The time from the plan's last branch until the faults have ended. Soak runs have none.
@@ -191,6 +194,7 @@ pub(super) fn conclude_aborted(mut simulation: Simulation<'_>, ended: RunResult)
         fault_time: Nanos::ZERO,
         stalled: Vec::new(),
         hits: Vec::new(),
+        tests: ObservedTests::default(),
     }
 }
 

@@ -13,6 +13,7 @@ use quorate_linux::machine_settings::{ComputingThreads, Stall};
 use quorate_linux::places::LoggedHit;
 
 use crate::plan::run_mode::{RunMode, Stage};
+use crate::plan::test_control::ObservedTests;
 use crate::plan::{Plan, Simulated};
 
 impl Simulated for Plan {
@@ -26,6 +27,7 @@ pub(crate) struct Run {
     pub(crate) faults_began: WorldTime,
     pub(crate) fault_time: Nanos,
     pub(crate) hits: Vec<LoggedHit>,
+    pub(crate) tests: ObservedTests,
 }
 
 impl Run {

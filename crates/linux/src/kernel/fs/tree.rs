@@ -78,6 +78,16 @@ impl Tree {
         root
     }
 
+    /// Makes an empty file that all may write. Its inode stays even if a program removes it.
+    pub(in crate::kernel) fn add_own_file(&mut self, path: &Path) -> InodeId {
+        let root = self[SuperblockId::DATA].root.expect("a tree begins with it");
+        let directory = self.make_directories(root, path.parent().expect("it is not the root"));
+        let file = self.add_for(directory, InodeKind::File(Contents::default()), 0o666);
+        self.set_entry(directory, path.file_name().unwrap_or_default(), Some(file));
+        self.hold(file);
+        file
+    }
+
     fn make_directories(&mut self, root: InodeId, path: &Path) -> InodeId {
         path.iter().skip(1).fold(root, |directory, name| {
             self.entry(directory, name).unwrap_or_else(|| {

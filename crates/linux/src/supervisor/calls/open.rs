@@ -100,6 +100,7 @@ fn open_path(
         }
         let job = call.caller().job;
         call.kernel.tee_assertions(file, &entry.path, job);
+        call.kernel.note_opened(call.node, entry.path);
     }
     Ok(fd)
 }

@@ -40,6 +40,10 @@ impl FrontEnd for TestPlan {
         shrinking::shrink(shrinker, interleaving::shrink);
     }
 
+    fn validate(&self, plan: &Plan) -> Result<(), String> {
+        plan.tests.validate()
+    }
+
     /// It draws stalls from a profile of the present build, and favours the functions of listed ones.
     fn variants(&self, plan: &Plan) -> Option<Redraw> {
         let mut profile = interleaving::measure(plan);

@@ -7,6 +7,7 @@
 mod deprecated;
 mod diagnosis;
 mod experiments;
+mod frameworks;
 mod front_end;
 pub(crate) mod interleaving;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

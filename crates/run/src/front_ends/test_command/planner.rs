@@ -10,9 +10,9 @@ use quorate_engine::{
     Cancellation, DiskConfig, Nanos, NetworkConfig, NodeConfig, NoiseSeed, Seed, Stream, WorldTime,
 };
 
-use super::TestPlan;
 use super::interleaving::{self, Profile};
 use super::variations::{Draw, VARIATIONS};
+use super::{TestPlan, frameworks};
 use crate::cluster::{Cluster, Planner};
 use crate::plan::{Plan, Project};
 
@@ -88,7 +88,10 @@ impl TestPlanner {
     pub(super) fn profile(&self, cluster: &Cluster) -> Arc<Profile> {
         let mut known = self.profile.lock().unwrap_or_else(PoisonError::into_inner);
         known.clone().unwrap_or_else(|| {
-            let profile = Arc::new(interleaving::measure(&self.plain_plan(cluster, Seed(0))));
+            let mut plan = self.plain_plan(cluster, Seed(0));
+            plan.tests =
+                frameworks::first_guess(plan.nodes[0].command.as_deref().unwrap_or_default());
+            let profile = Arc::new(interleaving::measure(&plan));
             // One that was cut short serves only a run that is cancelled too.
             if !Cancellation::current().is_due() {
                 *known = Some(Arc::clone(&profile));

@@ -21,6 +21,7 @@ const LATE_FORK_ONE_IN: u64 = 4;
 /// or jobs, or on whether it was resumed. If the plan cannot be run, the campaign's runs will say why.
 pub(crate) fn measure(plan: &Plan) -> Profile {
     let mut profile = Profile::default();
+    profile.test_control.clone_from(&plan.tests);
     let mut start = draw(plan.clone(), &profile);
     let mut entries = 0;
     for seed in (0..MAX_PROFILE_RUNS).map(Seed) {
@@ -36,6 +37,14 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
             plan.run_with_log(LogRequest::default())
         };
         let Some(run) = run else { break };
+        if seed == Seed(0) {
+            profile.test_control.fit_to(&run.tests);
+            if profile.test_control.awaits_first_test != start.tests.awaits_first_test {
+                // Its log has begun at another time than those of later runs will.
+                return measure(&Plan { tests: profile.test_control, ..start });
+            }
+            profile.tests.clone_from(&run.tests.names);
+        }
         profile.learn(&run.hits);
         entries += run.hits.len();
         // A test that never becomes concurrent has an empty log.
@@ -52,6 +61,7 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
 pub(crate) fn draw(mut plan: Plan, profile: &Profile) -> Plan {
     let chance = &mut stream_of(plan.origin.seed);
     plan.threads.computing.clone_from(&profile.computing_threads);
+    plan.tests.clone_from(&profile.test_control);
     plan.threads.scheduling = draw_scheduling(chance);
     plan.threads.preemption = Some(draw_preemption(profile, plan.origin.seed, chance));
     plan

@@ -6,6 +6,8 @@ use quorate_engine::Nanos;
 use quorate_linux::machine_settings::ComputingThreads;
 use quorate_linux::places::{Access, Actor, Address, Hit, LoggedHit, Place, PlaceId, WAKE_UP};
 
+use crate::plan::test_control::TestControl;
+
 /// Calls by which a thread only sets itself up. A delay there is one at its next call.
 #[rustfmt::skip]
 const PRIVATE_CALLS: [&str; 14] = [
@@ -45,6 +47,10 @@ pub(super) struct KnownPlace {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Profile {
     pub(super) computing_threads: Vec<ComputingThreads>,
+    /// With the adapters that the command uses.
+    pub(super) test_control: TestControl,
+    /// The tests of the first run, in their order.
+    pub(crate) tests: Vec<String>,
     pub(super) places: BTreeMap<PlaceId, KnownPlace>,
     /// No class in it is empty.
     pub(super) by_class: BTreeMap<Class, Vec<PlaceId>>,

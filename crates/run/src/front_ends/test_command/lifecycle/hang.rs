@@ -7,8 +7,8 @@ use quorate_frames::{ThreadStack, threads_in_dump};
 use quorate_linux::kernel::{Kernel, Notice};
 use quorate_linux::supervisor::{LivingProcess, NativeStack, Supervisor};
 
+use super::adapter_files;
 use super::verdict::shown;
-use crate::failures::test_output;
 use crate::plan::Plan;
 
 /// What a runtime gets for printing its stacks. Go makes a system call for each word.
@@ -29,6 +29,7 @@ pub(super) fn examine(
     output: &[String],
     hang: &mut ClassifiedFailure,
 ) -> Option<String> {
+    let unfinished = adapter_files::results(kernel, output).unfinished.pop();
     supervisor.breakpoints().stalls.end();
     let computes = !supervisor.stacks_of_loops(kernel).is_empty();
     let mut stacks = Vec::new();
@@ -48,7 +49,7 @@ pub(super) fn examine(
     }
     stacks.sort_by_key(|stack| stack.frames.is_empty());
     let in_stack = || stacks.iter().find_map(ThreadStack::test).map(str::to_owned);
-    let test = test_output::read(output).unfinished.pop().or_else(in_stack);
+    let test = unfinished.or_else(in_stack);
     let subject = shown(plan, test.as_ref().unwrap_or(&plan.origin.scenario));
     let lines =
         String::from_iter(describe(&stacks).iter().map(|it| format!("\n  {}", shown(plan, it))));

@@ -1,5 +1,6 @@
 //! The run of a test: one command, with a limit on its time.
 
+mod adapter_files;
 mod hang;
 mod verdict;
 
@@ -8,11 +9,12 @@ use std::ops::ControlFlow;
 use quorate_engine::campaign::{MarkKind, Outcome};
 use quorate_engine::{NodeId, WorldTime};
 use quorate_linux::kernel::ids::ThreadId;
-use quorate_linux::kernel::{Concurrency, ExitStatus, RequestKind};
+use quorate_linux::kernel::{Concurrency, ExitStatus, Kernel, RequestKind};
 
 use super::TestPlan;
 use crate::failures::early_exit::{EarlyExit, Symptom, TEST_HANGS};
 use crate::plan::Plan;
+use crate::plan::test_control::ObservedTests;
 use crate::simulation::{
     Context, Job, Jobs, Lifecycle, Parts, RecordedRun, Role, Rules, RunResult, RunSetup,
     ScheduledEvent, Timeline, is_exec_failure, step_budget,
@@ -42,10 +44,17 @@ pub(super) fn set_up(test: &TestPlan, plan: &Plan) -> RunSetup {
 
 impl Lifecycle for TestPlan {
     fn start(&mut self, cx: &mut Context<'_>, _: &mut Parts) -> RunResult {
+        adapter_files::install(&cx.plan.tests, cx.kernel);
         let command = cx.plan.nodes[0].command.as_deref().unwrap_or_default();
         let job = cx.start_job(NodeId(0), Role::Own, command, 0)?;
         cx.kernel.processes.set_ends_with_first(job, true);
-        let awaited = if self.has_launcher { Concurrency::Thread } else { Concurrency::Process };
+        let awaited = if cx.plan.tests.awaits_first_test {
+            Concurrency::FirstTest
+        } else if self.has_launcher {
+            Concurrency::Thread
+        } else {
+            Concurrency::Process
+        };
         cx.kernel.world.awaited_concurrency = Some(awaited);
         cx.checks.has_checked = true;
         cx.after(self.timeout, ScheduledEvent::Timeout);
@@ -54,8 +63,16 @@ impl Lifecycle for TestPlan {
 
     /// From here on timing matters, so stalls begin, and other runs branch off.
     fn handle_concurrency(&mut self, cx: &mut Context<'_>, timeline: &mut Timeline) {
-        cx.note(|| "the test becomes concurrent: the times of stalls count from here".to_owned());
+        let event = match cx.plan.tests.awaits_first_test {
+            true => "the first test begins",
+            false => "the test becomes concurrent",
+        };
+        cx.note(|| format!("{event}: the times of stalls count from here"));
         timeline.begin(cx);
+    }
+
+    fn begin_plan(&mut self, cx: &mut Context<'_>) {
+        adapter_files::write_order(&cx.plan.tests, cx.kernel);
     }
 
     /// The command goes on without further stalls.
@@ -89,6 +106,10 @@ impl Lifecycle for TestPlan {
 
     fn judge_runaway(&self, steps: u64) -> EarlyExit {
         still_running(&format!("{steps} system calls"))
+    }
+
+    fn observed_tests(&self, plan: &Plan, kernel: &Kernel, _: &Jobs) -> ObservedTests {
+        adapter_files::observe(&plan.tests, kernel)
     }
 
     fn examine(&self, run: RecordedRun<'_>) {

@@ -4,6 +4,7 @@ use quorate_engine::campaign::{Case, MarkKind};
 use quorate_engine::trace::Entity;
 use quorate_linux::kernel::ExitStatus;
 
+use super::adapter_files;
 use crate::failures::early_exit::{EarlyExit, Symptom, quote};
 use crate::failures::headline;
 use crate::failures::test_output::{self, FailedTest};
@@ -16,7 +17,7 @@ const MAX_OTHER_TESTS_LISTED: usize = 5;
 /// failure, and a framework may have retried one.
 pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
     let lines = std::mem::take(&mut cx.jobs.kept_output);
-    let results = test_output::read(&lines);
+    let results = adapter_files::results(cx.kernel, &lines);
     let has_no_tests = results.passed.is_empty() && test_output::has_no_tests(&lines);
     cx.checks.has_checked = !has_no_tests;
     cx.checks

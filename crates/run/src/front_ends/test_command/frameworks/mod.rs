@@ -1,0 +1,32 @@
+//! The test frameworks whose tests a plan can select and order.
+//!
+//! Most get an adapter, which talks through the two files of `lifecycle/adapter_files.rs`. Variables
+//! switch it on, so it works below any wrapper.
+
+use crate::plan::test_control::{Adapter, TestControl};
+
+#[rustfmt::skip]
+const FRAMEWORKS: &[Framework] = &[
+];
+
+struct Framework {
+    /// The machine has its adapter's files in `/quorate/adapters/NAME`.
+    name: &'static str,
+    /// A command with one of these words is expected to use it. A wrong guess costs one more start.
+    programs: &'static [&'static str],
+    adapter: fn() -> Adapter,
+}
+
+/// What the first run of a command gets: the adapters that it names, or else all. That run shows
+/// which of them the later ones need.
+pub(super) fn first_guess(command: &str) -> TestControl {
+    let words = Vec::from_iter(command.split(|it: char| !it.is_alphanumeric() && it != '_'));
+    let is_named = |framework: &Framework| framework.programs.iter().any(|it| words.contains(it));
+    let names_any = FRAMEWORKS.iter().any(is_named);
+    let offered = FRAMEWORKS.iter().filter(|it| !names_any || is_named(it));
+    TestControl {
+        awaits_first_test: names_any,
+        adapters: offered.map(|it| (it.name.to_owned(), (it.adapter)())).collect(),
+        ..TestControl::default()
+    }
+}

@@ -2,8 +2,9 @@
 //! every half minute without one. It never carries data.
 
 use std::borrow::Cow;
-use std::cell::Cell;
 use std::io::{self, IsTerminal, Write as _};
+use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::thread;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -18,8 +19,8 @@ const LINE_INTERVAL: Duration = Duration::from_secs(30);
 /// A bar, or a spinner where the amount of work is not known, on standard error.
 pub struct Progress {
     bar: ProgressBar,
-    /// The time at which the next line is due; `None` on a terminal.
-    next_line: Cell<Option<Duration>>,
+    /// Dropping it ends the thread that prints the lines. A terminal has none.
+    _line_printer: Option<Sender<()>>,
 }
 
 impl Progress {
@@ -34,8 +35,8 @@ impl Progress {
         let bar = ProgressBar::with_draw_target(total, draw_target());
         bar.set_style(style.progress_chars("━╸ "));
         bar.enable_steady_tick(Duration::from_secs(1) / u32::from(DRAWS_PER_SECOND));
-        let next_line = Cell::new((!io::stderr().is_terminal()).then_some(LINE_INTERVAL));
-        Self { bar, next_line }
+        let _line_printer = (!io::stderr().is_terminal()).then(|| print_lines(bar.clone()));
+        Self { bar, _line_printer }
     }
 
     /// Sets how many pieces are done, and the text beside the bar.
@@ -43,14 +44,6 @@ impl Progress {
         self.bar.set_message(printable(&message.into()).into_owned());
         // A campaign may go on beyond its plan.
         self.bar.set_position(done.min(self.bar.length().unwrap_or(u64::MAX)));
-        let done = self.bar.position();
-        let elapsed = self.bar.elapsed();
-        if self.next_line.get().is_some_and(|due| elapsed >= due) {
-            self.next_line.set(Some(elapsed + LINE_INTERVAL));
-            let line = line(elapsed, done, self.bar.length(), &self.bar.message());
-            // Progress is optional, so a write error does not matter.
-            let _ = writeln!(io::stderr(), "{line}");
-        }
     }
 
     /// Hides the bar while `print` writes lines.
@@ -63,6 +56,19 @@ impl Drop for Progress {
     fn drop(&mut self) {
         self.bar.finish_and_clear();
     }
+}
+
+/// A thread prints them, since a build or a single run can take minutes without an update.
+fn print_lines(bar: ProgressBar) -> Sender<()> {
+    let (sender, receiver) = mpsc::channel();
+    // Progress is optional, so neither a lack of threads nor a write error matters.
+    let _ = thread::Builder::new().spawn(move || {
+        while receiver.recv_timeout(LINE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            let line = line(bar.elapsed(), bar.position(), bar.length(), &bar.message());
+            let _ = writeln!(io::stderr(), "{line}");
+        }
+    });
+    sender
 }
 
 /// The percentage comes first: after a number of failures, it would read as a failure rate.

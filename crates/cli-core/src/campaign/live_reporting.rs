@@ -117,6 +117,7 @@ impl<'a, S: Subject> Observer<'a, S> {
     /// Runs before the first seed. A shard saves its file at once, so that it can be resumed and
     /// merged even if it is killed.
     pub(crate) fn begin(&mut self, report: &Report) {
+        self.progress.update(0, self.reporter.map_or("starting", |it| it.first_activity()));
         for (signature, diagnosis) in &self.campaign.diagnoses {
             self.reporter.inspect(|reporter| reporter.restore(signature, diagnosis));
         }

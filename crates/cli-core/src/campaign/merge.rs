@@ -45,10 +45,7 @@ pub(crate) fn run<S: Subject>(
     show(&report)?;
     summary::failed_runs(&report, &learnt, output);
     let covered = Covered::of(learnt.values());
-    match reporter.filter(|_| !output.is_json() && !detail.is_verbose) {
-        Some(reporter) => output.data(reporter.summary(&report, &covered, None)),
-        None => summary::show(&report, &learnt, None, detail, output),
-    }
+    summary::show(&report, &learnt, &covered, None, detail, reporter, output);
     if let Some(path) = lcov_file {
         lcov::write(path, &covered, output)?;
     }

@@ -314,10 +314,8 @@ pub fn run_with<S: Subject + 'static>(
     if let Some(path) = lcov_file {
         lcov::write(path, &covered, output)?;
     }
-    match reporter.filter(|_| !output.is_json() && !args.verbose) {
-        Some(reporter) => output.data(reporter.summary(&report, &covered, resume.as_deref())),
-        None => searches.read(|all| summary::show(&report, all, resume.as_deref(), detail, output)),
-    }
+    let resume = resume.as_deref();
+    searches.read(|all| summary::show(&report, all, &covered, resume, detail, reporter, output));
     Ok(Exit::of_campaign(&report).and(written))
 }
 

@@ -19,6 +19,12 @@ pub trait Reporter<S: Subject> {
     /// Adds fields to the line of a failure's first run.
     fn add_to_json(&self, report: &Report, finding: &Finding, line: &mut Value);
 
+    /// An object with further fields for the line of the summary.
+    fn summary_fields(&self, report: &Report) -> Value;
+
+    /// What the progress says until the first run is counted.
+    fn first_activity(&self) -> &'static str;
+
     /// What it has found out about a failure, for the campaign's record.
     fn diagnosis(&self, finding: &Finding) -> Option<Value>;
 

@@ -3,6 +3,7 @@
 
 use std::fmt::Write;
 
+use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{
     Counter, Ended, Finding, MarkKind, NO_CHECK, Report, Shard, Shortcoming, Tally,
 };
@@ -10,10 +11,12 @@ use quorate_engine::trace::excerpt;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path};
 use quorate_judge::text::wrapped;
+use serde_json::Value;
 
 use super::counted_runs;
 use super::coverage::Covered;
 use super::fault_counts;
+use super::reporter::Reporter;
 use super::searches::{self, ByScenario};
 use super::tables::{self, Pairs};
 use crate::exit_codes::shortcomings;
@@ -59,11 +62,13 @@ pub(crate) fn failed_runs(report: &Report, searches: &ByScenario, output: &Outpu
 }
 
 /// Prints the summary at the end of a campaign. `resume` is the command that continues it.
-pub(crate) fn show(
+pub(crate) fn show<S: Subject>(
     report: &Report,
     searches: &ByScenario,
+    covered: &Covered,
     resume: Option<&str>,
     detail: Detail<'_>,
+    reporter: Option<&dyn Reporter<S>>,
     output: &Output,
 ) {
     if output.is_json() {
@@ -72,6 +77,9 @@ pub(crate) fn show(
             line["search"] = searches::to_json(report, searches);
         }
         counted_runs::add_to_json(&report.total(), &mut line);
+        if let Some(Value::Object(fields)) = reporter.map(|it| it.summary_fields(report)) {
+            fields.into_iter().for_each(|(name, value)| line[name] = value);
+        }
         return output.json(&line);
     }
     let paint = output.paint();
@@ -80,7 +88,13 @@ pub(crate) fn show(
     } else {
         String::new()
     };
-    output.data(tables + &format(report, searches, resume, detail, paint));
+    if reporter.is_none() || detail.is_verbose {
+        output.data(tables + &format(report, searches, resume, detail, paint));
+    }
+    // Its verdict has the last word.
+    if let Some(reporter) = reporter {
+        output.data(reporter.summary(report, covered, resume));
+    }
 }
 
 fn format(

@@ -46,6 +46,7 @@ mod strace;
 mod terminal;
 mod test_command;
 mod test_runners;
+mod test_verdicts;
 mod transcript;
 mod twin;
 mod usage;

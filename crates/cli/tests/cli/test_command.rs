@@ -20,7 +20,7 @@ exit 1
 "#;
 
 /// A folder with `test.sh`, if this machine can run it.
-fn script(text: &str) -> Result<Workdir, NotRun> {
+pub(crate) fn script(text: &str) -> Result<Workdir, NotRun> {
     need_ptrace()?;
     Ok(Workdir::with("test.sh", text))
 }

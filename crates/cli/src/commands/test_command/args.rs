@@ -17,7 +17,7 @@ use crate::commands::known_failures::KnownFailureArgs;
 
 /// Without a limit of the user's, a campaign ends at the first of these two.
 pub(super) const DEFAULT_RUNS: u64 = 1_000;
-const DEFAULT_TIME: Duration = Duration::from_secs(60);
+pub(super) const DEFAULT_TIME: Duration = Duration::from_secs(60);
 const DEFAULT_TIMEOUT: &str = "5m";
 const DEFAULT_SPIN_LIMIT: &str = "10s";
 /// With one, Go and Java would mostly run one task at a time.
@@ -39,7 +39,7 @@ Examples:
   quorate test -- ./a.out
 
 Exit codes: 0 if all runs pass, 1 if a test fails or hangs, 2 if the command cannot run here,
-3 if it is undecided: after ^C, or if a program had no run or no test.";
+3 if it is undecided: after ^C, or if a program had too few runs or no test.";
 
 #[derive(Debug, Args)]
 #[command(
@@ -95,6 +95,12 @@ pub(crate) struct TestArgs {
     /// Switch Java and Python threads only at system calls, which speeds up compute-heavy tests
     #[arg(long, help_heading = EACH_RUN)]
     no_hooks: bool,
+    /// First run the command once on the real machine, as a control
+    ///
+    /// A test that passes there and always fails here is not blamed. A command that fails there does
+    /// not pass.
+    #[arg(long, conflicts_with_all = ["merge", "shard"])]
+    pub(super) native: bool,
     #[command(flatten)]
     pub(super) known_failures: KnownFailureArgs,
     #[command(flatten)]
@@ -128,6 +134,10 @@ impl TestArgs {
         args
     }
 
+    pub(super) fn has_time_limit(&self) -> bool {
+        self.campaign.time_limit.is_some()
+    }
+
     /// What `--resume` needs again, each word after a space.
     pub(super) fn repeated(&self) -> String {
         let mut text = self.known_failures.repeated();
@@ -137,6 +147,9 @@ impl TestArgs {
         }
         if parse_timeout(DEFAULT_SPIN_LIMIT) != Ok(self.spin_limit) {
             text += &format!(" --spin-limit {}ms", self.spin_limit.as_millis());
+        }
+        if self.native {
+            text += " --native";
         }
         if self.no_hooks {
             text += " --no-hooks";

@@ -80,7 +80,13 @@ pub(super) fn verdict(rate: Rate) -> String {
         Verdict::CannotRun if rate.needs_unsimulated_call() => {
             format!("cannot run here: it makes a call that is not simulated, and failed in {runs}")
         }
-        Verdict::CannotRun => format!("cannot run here: it needs a network, and failed in {runs}"),
+        Verdict::CannotRun if rate.needs_network() => {
+            format!("cannot run here: it needs a network, and failed in {runs}")
+        }
+        Verdict::CannotRun if rate.passes_natively() => {
+            format!("cannot run here: it passes natively, and failed in {runs}")
+        }
+        Verdict::CannotRun => format!("cannot run here: it failed before any test in {runs}"),
         Verdict::Unknown => format!("it failed in {runs}, too few to tell whether it can pass"),
     }
 }
@@ -101,9 +107,14 @@ pub(crate) fn format(written: &Investigation<Plan>, rate: Option<Rate>, cause: &
         Some(Verdict::CannotRun) if rate.is_some_and(Rate::needs_unsimulated_call) => {
             "Switch off the feature that needs the refused call, or leave the test out.".to_owned()
         }
-        Some(Verdict::CannotRun) => "The command has tried to reach or look up another host, and \
+        Some(Verdict::CannotRun) if rate.is_some_and(Rate::needs_network) => "The command has tried to reach or look up another host, and \
             the simulated machine has only localhost.\nLet the test start what it needs, or leave it out."
             .to_owned(),
+        Some(Verdict::CannotRun) if rate.is_some_and(Rate::passes_natively) => {
+            "It needs something that the simulated machine lacks: see docs/guides/flaky-tests.md."
+                .to_owned()
+        }
+        Some(Verdict::CannotRun) => "Make the command work without quorate first.".to_owned(),
         _ => explanation(written, cause),
     });
     let folder = &written.artifacts.directory;

@@ -1,6 +1,7 @@
 //! `quorate test`: a campaign of the programs that a test command runs.
 
 mod args;
+mod conclusion;
 pub(super) mod failure_text;
 mod reporter;
 mod source_excerpts;
@@ -12,15 +13,17 @@ use quorate_cli_core::campaign::{self, CampaignArgs, Extras, junit};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::output::Output;
+use quorate_cli_core::progress::Progress;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Record, Report};
 use quorate_history::Error;
 use quorate_run::Cluster;
-use quorate_run::test_command::{Verdict, no_tests, prepare};
+use quorate_run::test_command::{NativeRun, Verdict, no_tests, prepare};
 
 use self::args::DEFAULT_RUNS;
 pub(crate) use self::args::TestArgs;
-use self::reporter::{TestReporter, gap};
+use self::conclusion::Circumstances;
+use self::reporter::TestReporter;
 use super::doctor::warn_of_host;
 
 pub(crate) fn run(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
@@ -32,6 +35,9 @@ pub(crate) fn run(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
 
 fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     let options = args.campaign();
+    // It comes before the build, whose files it might replace or remove.
+    let native = args.native.then(|| run_natively(args, output)).transpose()?;
+    let circumstances = Circumstances { native, has_own_time_limit: args.has_time_limit() };
     let clusters = match options.merge.is_empty() {
         true => clusters(args, &options, output)?,
         false => Vec::new(),
@@ -42,15 +48,15 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
             Error::with_remedy(what, "give the campaign's own command, or begin a new one")
         })
     };
-    let reporter = TestReporter::new(output.paint(), options.no_shrink);
+    let reporter = TestReporter::new(output.paint(), options.no_shrink, circumstances);
     let own_exit = Cell::new(Exit::Success);
     let conclude = |report: &Report| {
         let verdicts =
             Vec::from_iter(report.failures.iter().map(|it| reporter.rate(report, it).verdict()));
         if !verdicts.is_empty() && verdicts.iter().all(|it| *it == Verdict::CannotRun) {
             own_exit.set(Exit::Error);
-        } else if gap(report).is_some() {
-            own_exit.set(Exit::Undecided);
+        } else {
+            own_exit.set(reporter.conclusion(report).exit());
         }
         Ok(())
     };
@@ -68,6 +74,19 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     Ok(exit.and(own_exit.get()))
 }
 
+fn run_natively(args: &TestArgs, output: &Output) -> Result<NativeRun, Error> {
+    let settings = args.settings()?;
+    let progress = Progress::new(None);
+    announce("running the command natively, as a control", &progress, output);
+    NativeRun::of(&args.command, &settings.environment)
+}
+
+/// Says what happens now, and keeps showing it for as long as it takes.
+fn announce(activity: &str, progress: &Progress, output: &Output) {
+    progress.suspend(|| output.message(activity));
+    progress.update(0, activity.to_owned());
+}
+
 /// Builds the tests, and returns a cluster for each program that has any.
 fn clusters(
     args: &TestArgs,
@@ -82,8 +101,11 @@ fn clusters(
     // Shards continue each other's runs, so their programs need the same paths.
     let out = options.shared.as_deref().unwrap_or(out);
     let mut clusters = Vec::new();
-    for target in prepare(&args.command, &settings.environment, out, &|text| output.message(text))?
-    {
+    let progress = Progress::new(None);
+    progress.update(0, "looking for the test runner");
+    let say = |activity: &str| announce(activity, &progress, output);
+    for target in prepare(&args.command, &settings.environment, out, &say)? {
+        progress.update(0, format!("looking at the tests of {}", target.name));
         let mut cluster = Cluster::of_test(&target, &settings).without_listing(out);
         for file in options.junit.iter().chain(&args.coverage.lcov) {
             cluster = cluster.without_listing(file);
@@ -93,6 +115,7 @@ fn clusters(
             clusters.push(cluster);
         }
     }
+    drop(progress);
     if clusters.is_empty() {
         return Err(no_tests(&args.command));
     }

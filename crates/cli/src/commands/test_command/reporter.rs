@@ -10,7 +10,7 @@ use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::Nanos;
 use quorate_engine::campaign::{
-    Ended, Finding, Investigation, MarkKind, NO_CHECK, Report, ScenarioReport, Tally,
+    Finding, Investigation, MarkKind, NO_CHECK, Report, ScenarioReport, Tally,
 };
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};
@@ -18,12 +18,14 @@ use quorate_run::test_command::{Rate, Verdict, test_of};
 use quorate_run::{Cluster, Plan, Switch, SwitchSide};
 use serde_json::{Value, json};
 
+use super::conclusion::{Circumstances, Conclusion};
 use super::failure_text::{self, Cause};
 
 pub(super) struct TestReporter {
     paint: Paint,
     /// Whether the user wants no more runs than a verdict takes.
     is_quick: bool,
+    circumstances: Circumstances,
     /// By their signatures.
     examined: RefCell<BTreeMap<String, Examined>>,
 }
@@ -38,8 +40,12 @@ struct Examined {
 }
 
 impl TestReporter {
-    pub(super) fn new(paint: Paint, is_quick: bool) -> TestReporter {
-        TestReporter { paint, is_quick, examined: RefCell::default() }
+    pub(super) fn new(paint: Paint, is_quick: bool, circumstances: Circumstances) -> TestReporter {
+        TestReporter { paint, is_quick, circumstances, examined: RefCell::default() }
+    }
+
+    pub(super) fn conclusion<'a>(&'a self, report: &'a Report) -> Conclusion<'a> {
+        Conclusion::new(report, &self.circumstances)
     }
 
     pub(super) fn rate(&self, report: &Report, finding: &Finding) -> Rate {
@@ -48,7 +54,9 @@ impl TestReporter {
         let program = report.scenarios.iter().find(|it| it.name == finding.scenario);
         let rate = program.map(|it| Rate::in_campaign(finding, &it.runs, failed));
         let sample = self.examined.borrow().get(&finding.signature).map(|it| it.sample);
-        rate.unwrap_or_default().and(sample.unwrap_or_default())
+        let native = self.circumstances.native.as_ref();
+        let passes_natively = native.is_some_and(|it| it.has_passed(test_of(finding)));
+        rate.unwrap_or_default().with_native_pass(passes_natively).and(sample.unwrap_or_default())
     }
 
     /// The report of a failure, as far as it is known.
@@ -82,6 +90,11 @@ impl TestReporter {
             let element = if cannot_run { Element::Error } else { Element::Failure };
             let problem = Problem { element, text: self.text(finding) };
             cases.insert(test_of(finding).unwrap_or(name).to_owned(), Some(problem));
+        }
+        if report.scenarios[0].name == *name
+            && let Some(problem) = self.conclusion(report).problem()
+        {
+            cases.insert("the whole command".to_owned(), Some(problem));
         }
         if cases.is_empty() {
             let is_untested = runs.seeds == 0 || runs.empty.contains_key(NO_CHECK);
@@ -143,6 +156,14 @@ impl Reporter<Cluster> for TestReporter {
         }
     }
 
+    fn summary_fields(&self, report: &Report) -> Value {
+        self.conclusion(report).to_json()
+    }
+
+    fn first_activity(&self) -> &'static str {
+        "profiling the tests, in runs that are not counted"
+    }
+
     fn diagnosis(&self, finding: &Finding) -> Option<Value> {
         let examined = self.examined.borrow();
         let Examined { sample, cause, text, .. } = examined.get(&finding.signature)?;
@@ -185,8 +206,12 @@ impl Reporter<Cluster> for TestReporter {
             let labels = [list.label].into_iter().chain(std::iter::repeat(""));
             rows.extend(labels.zip(list_lines(&total, list, false)));
         }
-        let gap = gap(report);
-        rows.extend(gap.clone().map(|text| ("warning", text)));
+        let conclusion = self.conclusion(report);
+        rows.extend(conclusion.rows());
+        let mut verdicts = report.failures.iter().map(|it| self.rate(report, it).verdict());
+        if self.circumstances.native.is_none() && verdicts.any(|it| it == Verdict::FailsAlways) {
+            rows.push(("next", "to see whether it fails without quorate too, add --native".into()));
+        }
         let replays = report.failures.iter().filter_map(|it| self.unprinted_replay(it));
         rows.extend(replays.map(|command| ("replay", command)));
         match report.failures.iter().find_map(test_of) {
@@ -199,30 +224,9 @@ impl Reporter<Cluster> for TestReporter {
         let row = |(label, text): (&str, String)| self.paint.bold(format!("{label:<9}")) + &text;
         let mut lines = Vec::from_iter(rows.into_iter().map(row));
         lines.extend(report.failures.iter().map(|finding| self.line_of_failure(report, finding)));
-        if report.failures.is_empty() {
-            let mut runs = plural(total.seeds, "run");
-            if report.shard.count() > 1 {
-                runs += &format!(" of shard {}", report.shard);
-            }
-            let is_unfinished = matches!(report.ended, Ended::Stopped | Ended::InPart);
-            lines.push(match gap.is_some() || is_unfinished {
-                true => format!("{}: no failure in {runs} so far", self.paint.yellow("undecided")),
-                false => format!("{}: no failure in {runs}", self.paint.bold_green("passed")),
-            });
-        }
+        lines.extend(conclusion.last_line(self.paint));
         lines.join("\n")
     }
-}
-
-/// Why a campaign without failures has not tested the whole command.
-pub(super) fn gap(report: &Report) -> Option<String> {
-    let unrun = report.scenarios.iter().filter(|it| it.runs.seeds == 0).count() as u64;
-    if unrun > 0 && report.ended == Ended::TimeLimit {
-        let all = plural(report.scenarios.len() as u64, "program");
-        return Some(format!("time ran out before {} of {all} had a run", count(unrun)));
-    }
-    let empty = report.scenarios.iter().find(|it| it.runs.empty.contains_key(NO_CHECK))?;
-    Some(format!("{} has run no tests: check its filters", empty.name))
 }
 
 fn work(report: &Report, total: &Tally) -> String {

@@ -22,6 +22,7 @@ mod tap;
 #[cfg(test)]
 mod tests;
 mod text;
+mod totals;
 mod unittest;
 mod vitest;
 
@@ -67,6 +68,26 @@ pub(crate) fn plain_message(lines: &[String]) -> Vec<String> {
 /// Whether a framework says that it has not got to any test.
 pub(crate) fn has_no_tests(lines: &[String]) -> bool {
     with_plain_text(lines, no_tests::is_said_in)
+}
+
+/// Whether a framework says that a file of tests has raised an error while it was imported.
+pub(crate) fn has_failed_import(lines: &[String]) -> bool {
+    with_plain_text(lines, no_tests::has_failed_import)
+}
+
+/// Whether a command that has succeeded has only skipped its tests.
+pub(crate) fn has_skipped_all(lines: &[String]) -> bool {
+    with_plain_text(lines, no_tests::has_skipped_all)
+}
+
+/// Whether a runner has answered for some tests from its cache, without running them.
+pub(crate) fn has_cached_results(lines: &[String]) -> bool {
+    with_plain_text(lines, totals::has_cached_results)
+}
+
+/// How many tests a command that has succeeded has run, by its totals. It is 0 if it prints none.
+pub(crate) fn total(lines: &[String]) -> u64 {
+    with_plain_text(lines, totals::count)
 }
 
 fn with_plain_text<T>(lines: &[String], read: impl FnOnce(&[&str]) -> T) -> T {

@@ -4,12 +4,16 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
+use super::totals;
+
 static NO_TESTS: LazyLock<Regex> = LazyLock::new(|| {
     let patterns = [
         // Go, libtest, unittest and GoogleTest
         r"testing: warning: no tests to run$",
         r"ok  \t.* \[no tests to run\]$",
         r"test result: ok\. 0 passed; 0 failed; \d+ ignored; 0 measured",
+        r"\?   \t.*\[no test files\]$",
+        r"\[  PASSED  \] 0 tests",
         r"Ran 0 tests in ",
         r"\[=+\] 0 tests from 0 test",
         // pytest
@@ -18,7 +22,8 @@ static NO_TESTS: LazyLock<Regex> = LazyLock::new(|| {
         r"ERROR: usage: ",
         // Jest, Vitest, ctest, Mocha and Node
         r"(Error: )?No (tests found|test files found|tests were found)",
-        r"  0 passing |[#ℹ] tests 0$",
+        r"  0 passing |[#ℹ] (tests|pass) 0$",
+        r" *Tests:? +(\d+ (skipped|todo)(, | \| | ))+(\d+ total|\(\d+\))$",
         // Maven
         r"\[ERROR\] .*(No tests (matching|were executed)| in offline mode )",
         r"\[INFO\] (No tests to run|Tests are skipped)\.",
@@ -29,7 +34,7 @@ static NO_TESTS: LazyLock<Regex> = LazyLock::new(|| {
 static SOME_TESTS: LazyLock<Regex> = LazyLock::new(|| {
     let patterns = [
         r"\b[1-9]\d* (passed|passing|failed|failing)\b",
-        r"(Tests run:|^Ran|[#ℹ] tests) [1-9]",
+        r"(Tests run:|^Ran|[#ℹ] (pass|fail|cancelled)|^\[  (PASSED|FAILED)  \]) +[1-9]",
         r"^(--- FAIL|FAIL\t|ok  \t[^\[]*$|ERROR: setUp(Class|Module)|\[INFO\] Running )",
     ];
     Regex::new(&patterns.join("|")).expect("the patterns are valid")
@@ -42,6 +47,33 @@ pub(super) fn is_said_in(lines: &[&str]) -> bool {
     count >= binaries_of_go.max(1) && !lines.iter().any(|line| SOME_TESTS.is_match(line))
 }
 
+/// Whether a command that has succeeded has skipped each test, in the formats that count those as run.
+pub(super) fn has_skipped_all(lines: &[&str]) -> bool {
+    let mut verdicts_of_go = lines.iter().filter_map(|line| line.strip_prefix("--- ")).peekable();
+    let has_go_skipped_all =
+        verdicts_of_go.peek().is_some() && verdicts_of_go.all(|it| it.starts_with("SKIP: "));
+    has_go_skipped_all || totals::are_all_skipped(lines)
+}
+
+pub(super) fn has_failed_import(lines: &[&str]) -> bool {
+    lines.iter().any(|line| line.starts_with('!') && line.contains(" during collection "))
+}
+
+#[test]
+fn skipped_tests_have_not_run() {
+    for (output, expected) in [
+        ("--- SKIP: TestA (0.00s)\nPASS", true),
+        ("--- SKIP: TestA (0.00s)\n--- PASS: TestB (0.00s)\nPASS", false),
+        ("ss\nRan 2 tests in 0.000s\n\nOK (skipped=2)", true),
+        ("s.\nRan 1 test in 0.000s\n\nOK (skipped=1)", false),
+        ("[WARNING] Tests run: 2, Failures: 0, Errors: 0, Skipped: 2", true),
+        ("[WARNING] Tests run: 2, Failures: 0, Errors: 0, Skipped: 1", false),
+        ("", false),
+    ] {
+        assert_eq!(has_skipped_all(&Vec::from_iter(output.lines())), expected, "{output}");
+    }
+}
+
 #[test]
 fn a_command_has_no_tests_only_if_none_of_its_programs_has_any() {
     for (output, expected) in [
@@ -51,6 +83,11 @@ fn a_command_has_no_tests_only_if_none_of_its_programs_has_any() {
         ("ok  \ta\t0.1s [no tests to run]\nok  \tb\t0.1s", false),
         ("testing: warning: no tests to run\nPASS", true),
         ("testing: warning: no tests to run\nPASS\nPASS", false),
+        ("Tests:       2 skipped, 2 total", true),
+        ("      Tests  2 skipped | 1 todo (3)", true),
+        ("# tests 2\n# pass 0\n# fail 0\n# skipped 2", true),
+        ("# tests 2\n# pass 0\n# fail 2", false),
+        ("[  PASSED  ] 0 tests.\n[  FAILED  ] 1 test, listed below:", false),
         ("ERROR: setUpClass (a.B)\nRan 0 tests in 0.000s", false),
         ("", false),
     ] {

@@ -76,3 +76,16 @@ fn an_ordinary_log_has_no_tests() {
     let log = lines("Running setup\nERROR: no seat (row.1)\n  1) retry\nFAILED twice\nok then");
     assert_eq!(read(&log), TestResults::default());
 }
+
+#[test]
+fn the_total_of_each_format_is_read_once() {
+    #[rustfmt::skip]
+    let totals = [
+        ("googletest", 1), ("jest", 1), ("junit_console", 1), ("nextest", 1), ("node_tap", 1),
+        ("plain_c", 0), ("pytest", 1), ("surefire", 4), ("tape", 2), ("unittest", 3), ("vitest", 1),
+    ];
+    for (name, expected) in totals {
+        let (_, text) = SAMPLES.iter().find(|it| it.0 == name).unwrap();
+        assert_eq!(total(&lines(text)), expected, "{name}");
+    }
+}

@@ -10,6 +10,7 @@ use quorate_engine::campaign::{Finding, MarkKind, NO_CHECK, Tally};
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
 use serde::{Deserialize, Serialize};
 
+use super::evidence::FAILED_IMPORT;
 use super::interleaving;
 use super::planner::TestPlanner;
 use crate::failures::early_exit::{TEST_FAILED, TEST_HANGS};
@@ -33,7 +34,8 @@ pub enum Verdict {
     Flaky,
     /// No run has passed.
     FailsAlways,
-    /// No run has passed, and the command has asked for a host or a call that the simulation lacks.
+    /// No run has passed, and the test is not to blame: the command has asked for a host or a call
+    /// that the simulation lacks, has never got to a test, or passes natively.
     CannotRun,
     /// No run has passed, but there were too few to say more.
     Unknown,
@@ -50,6 +52,11 @@ pub struct Rate {
     offline: u64,
     /// Those in which it has made a call that is not simulated.
     unsimulated: u64,
+    /// Those that have failed in an import, before any test.
+    #[serde(default)]
+    failed_imports: u64,
+    #[serde(default)]
+    passes_natively: bool,
 }
 
 impl Rate {
@@ -62,6 +69,8 @@ impl Rate {
             failed: failure_mark(finding).map_or(failed, |mark| count(&mark)),
             offline: count(&MarkKind::WantedNetwork.key()),
             unsimulated: count(&MarkKind::WantedUnsimulatedCall.key()),
+            failed_imports: count(FAILED_IMPORT),
+            passes_natively: false,
         }
     }
 
@@ -73,7 +82,33 @@ impl Rate {
             failed: self.failed + other.failed,
             offline: self.offline + other.offline,
             unsimulated: self.unsimulated + other.unsimulated,
+            failed_imports: self.failed_imports + other.failed_imports,
+            passes_natively: self.passes_natively || other.passes_natively,
         }
+    }
+
+    /// Adds whether the test has passed in a native run, which does not count as one of its runs.
+    #[must_use]
+    pub fn with_native_pass(self, passes_natively: bool) -> Rate {
+        Rate { passes_natively, ..self }
+    }
+
+    /// Whether the test has passed in a native run.
+    #[must_use]
+    pub fn passes_natively(self) -> bool {
+        self.passes_natively
+    }
+
+    /// Whether each run has failed in an import, before any test.
+    #[must_use]
+    pub fn never_reaches_a_test(self) -> bool {
+        self.failed_imports == self.runs
+    }
+
+    /// Whether each run has asked for a host outside the simulation.
+    #[must_use]
+    pub fn needs_network(self) -> bool {
+        self.offline == self.runs
     }
 
     /// Whether each run has made a call that is not simulated.
@@ -88,7 +123,8 @@ impl Rate {
         match self {
             _ if self.failed < self.runs => Verdict::Flaky,
             _ if self.runs < MIN_RUNS_FOR_ALWAYS => Verdict::Unknown,
-            _ if self.offline == self.runs || self.needs_unsimulated_call() => Verdict::CannotRun,
+            _ if self.needs_network() || self.needs_unsimulated_call() => Verdict::CannotRun,
+            _ if self.passes_natively || self.never_reaches_a_test() => Verdict::CannotRun,
             _ => Verdict::FailsAlways,
         }
     }
@@ -134,6 +170,7 @@ impl Cluster {
             steps += outcome.events;
             sample.runs += 1;
             sample.failed += u64::from(mark.as_deref().map_or(outcome.failure.is_some(), has));
+            sample.failed_imports += u64::from(has(FAILED_IMPORT));
             sample.offline += u64::from(has(&MarkKind::WantedNetwork.key()));
             sample.unsimulated += u64::from(has(&MarkKind::WantedUnsimulatedCall.key()));
         }

@@ -6,6 +6,7 @@
 
 mod deprecated;
 mod diagnosis;
+mod evidence;
 mod experiments;
 mod frameworks;
 mod front_end;
@@ -27,10 +28,11 @@ use quorate_engine::quantity::Choices;
 #[expect(deprecated, reason = "the released names stay")]
 pub use self::deprecated::{FAILED_PREFIX, NODE_WAS_A_TEST, PASSED_PREFIX};
 pub use self::diagnosis::{Rate, Verdict, test_of};
+pub use self::evidence::Evidence;
 pub(super) use self::front_end::TestPlan;
 use self::planner::TestPlanner;
 use self::runners::is_saved_binary;
-pub use self::runners::{no_tests, prepare};
+pub use self::runners::{NativeRun, no_tests, prepare};
 pub use self::target::Target;
 use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};
 use crate::plan::Plan;

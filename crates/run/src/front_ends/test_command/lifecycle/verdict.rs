@@ -7,7 +7,8 @@ use quorate_linux::kernel::ExitStatus;
 use super::adapter_files;
 use crate::failures::early_exit::{EarlyExit, Symptom, quote};
 use crate::failures::headline;
-use crate::failures::test_output::{self, FailedTest};
+use crate::failures::test_output::{self, FailedTest, TestResults};
+use crate::front_ends::test_command::evidence::{CACHED_RESULTS, FAILED_IMPORT, count_mark};
 use crate::plan::Plan;
 use crate::simulation::{Context, RunResult};
 
@@ -18,8 +19,11 @@ const MAX_OTHER_TESTS_LISTED: usize = 5;
 pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
     let lines = std::mem::take(&mut cx.jobs.kept_output);
     let results = adapter_files::results(cx.kernel, &lines);
-    let has_no_tests = results.passed.is_empty() && test_output::has_no_tests(&lines);
+    let has_no_tests = results.passed.is_empty()
+        && (test_output::has_no_tests(&lines)
+            || status.is_success() && test_output::has_skipped_all(&lines));
     cx.checks.has_checked = !has_no_tests;
+    count_tests(cx, &results, &lines);
     cx.checks
         .marks
         .extend(results.passed.iter().map(|name| (MarkKind::TestPassed.key_of(name), 1)));
@@ -27,7 +31,10 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
         return Ok(());
     }
     let plain_message = test_output::plain_message(&lines);
-    if has_no_tests {
+    if has_no_tests && test_output::has_failed_import(&lines) {
+        // An import can be flaky too. Only other runs tell whether it ever succeeds.
+        cx.checks.marks.insert(FAILED_IMPORT.to_owned(), 1);
+    } else if has_no_tests {
         let quoted = quoted(cx.plan, &plain_message);
         let what =
             format!("cannot run here: the command ends with {status} before any test{quoted}");
@@ -52,6 +59,19 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
         true => Err(EarlyExit::ProgramFailed(of_command(cx.plan, status, &plain_message))),
         false => Ok(()),
     }
+}
+
+fn count_tests(cx: &mut Context<'_>, results: &TestResults, lines: &[String]) {
+    // With cached results a runner repeats the old output, and its names prove nothing.
+    if test_output::has_cached_results(lines) {
+        cx.checks.marks.insert(CACHED_RESULTS.to_owned(), 1);
+        return;
+    }
+    let tests = match test_output::total(lines) {
+        0 => results.passed.len() as u64,
+        total => total,
+    };
+    cx.checks.marks.extend((tests > 0).then(|| (count_mark(tests), 1)));
 }
 
 /// All failures of one test count as one, whatever their messages.

@@ -1,6 +1,7 @@
 //! Runs a variant of the user's command natively, for what it builds.
 
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,8 +10,10 @@ use std::process::{Command, ExitStatus, Stdio};
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 
+use super::PROGRAMS_FOLDER;
 use crate::failures::printed_errors::quote;
 use crate::front_ends::test_command::target::shell_line;
+use crate::plan::project_folder::resolved;
 
 /// A compiler's errors come last, and this many lines fit a screen.
 const QUOTED_LINES: usize = 30;
@@ -33,7 +36,29 @@ pub(super) struct Finished {
     pub(super) output: String,
 }
 
-impl Build<'_> {
+impl<'a> Build<'a> {
+    /// The command as the user has given it. `out` is the campaign's folder.
+    pub(super) fn new(
+        words: &'a [String],
+        environment: &'a BTreeMap<String, String>,
+        out: &Path,
+        say: &'a dyn Fn(&str),
+    ) -> Result<Build<'a>, Error> {
+        if words.is_empty() {
+            let remedy = "give one after --, as in: quorate test -- go test ./...";
+            return Err(Error::with_remedy("there is no command to run", remedy));
+        }
+        let build = Build {
+            words,
+            environment,
+            directory: resolved(Path::new(".")),
+            programs: resolved(out).join(PROGRAMS_FOLDER),
+            say,
+        };
+        build.require_program()?;
+        Ok(build)
+    }
+
     /// The position of the first of these words among the runner's own arguments.
     pub(super) fn position_of(&self, wanted: &[&str]) -> Option<usize> {
         self.words.iter().take_while(|it| *it != "--").position(|it| wanted.contains(&it.as_str()))
@@ -54,7 +79,7 @@ impl Build<'_> {
         self.environment.get(name).cloned().or_else(|| std::env::var(name).ok())
     }
 
-    pub(super) fn require_program(&self) -> Result<(), Error> {
+    fn require_program(&self) -> Result<(), Error> {
         let program = &self.words[0];
         let path = self.variable("PATH").unwrap_or_else(|| "/usr/bin:/bin".to_owned());
         let is_here = Path::new(program).is_file();
@@ -71,6 +96,18 @@ impl Build<'_> {
         Err(Error::with_remedy(format!("cannot run here: there is no program {word}"), remedy))
     }
 
+    /// What a command that changes nothing prints. `None` if it fails.
+    pub(super) fn query(&self, words: &[impl AsRef<OsStr>]) -> Option<String> {
+        let output = self.command(words).output().ok().filter(|it| it.status.success())?;
+        Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    }
+
+    fn command(&self, words: &[impl AsRef<OsStr>]) -> Command {
+        let mut command = Command::new(&words[0]);
+        command.args(&words[1..]).envs(self.environment).stdin(Stdio::null());
+        command
+    }
+
     /// Runs a command with further variables. Its output goes to the file `log`.
     pub(super) fn run(
         &self,
@@ -81,11 +118,9 @@ impl Build<'_> {
         (self.say)(&format!("building the tests of `{}`", shell_line(self.words)));
         let run = || -> io::Result<Finished> {
             let file = File::create(log)?;
-            let status = Command::new(&words[0])
-                .args(&words[1..])
-                .envs(self.environment)
+            let status = self
+                .command(words)
                 .envs(variables.iter().cloned())
-                .stdin(Stdio::null())
                 .stdout(file.try_clone()?)
                 .stderr(file)
                 .status()?;

@@ -52,3 +52,8 @@ pub(super) fn targets(build: &Build<'_>) -> Result<Vec<Target>, Error> {
     };
     calls.into_iter().map(target).collect()
 }
+
+/// `GOFLAGS`, which Go also takes from a file of its own. `None` if there is no such program.
+pub(super) fn default_flags(build: &Build<'_>, go: &str) -> Option<String> {
+    build.query(&[go, "env", "GOFLAGS"])
+}

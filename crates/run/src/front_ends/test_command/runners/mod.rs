@@ -8,6 +8,7 @@ mod build;
 mod cargo;
 mod go;
 mod maven;
+mod native;
 mod npm;
 mod recorder;
 
@@ -17,9 +18,9 @@ use std::path::Path;
 use quorate_history::Error;
 
 use self::build::Build;
+pub use self::native::NativeRun;
 pub(crate) use self::recorder::is_saved_binary;
 use super::target::{Target, file_name, make_names_unique, shell_line};
-use crate::plan::project_folder::resolved;
 
 /// The folder of a campaign for the programs that a runner would have removed, and for the scripts
 /// that start them.
@@ -36,19 +37,8 @@ pub fn prepare(
     out: &Path,
     say: &dyn Fn(&str),
 ) -> Result<Vec<Target>, Error> {
-    let Some(program) = words.first() else {
-        let remedy = "give one after --, as in: quorate test -- go test ./...";
-        return Err(Error::with_remedy("there is no command to run", remedy));
-    };
-    let build = Build {
-        words,
-        environment,
-        directory: resolved(Path::new(".")),
-        programs: resolved(out).join(PROGRAMS_FOLDER),
-        say,
-    };
-    build.require_program()?;
-    let mut targets = match file_name(program) {
+    let build = Build::new(words, environment, out, say)?;
+    let mut targets = match file_name(&words[0]) {
         "go" if go::runs_tests(&build) => go::targets(&build)?,
         "cargo" if cargo::runs_tests(&build) => cargo::targets(&build)?,
         "mvn" | "mvnw" if maven::only_tests(&build) => maven::targets(&build)?,

@@ -24,6 +24,15 @@ pub(super) trait Variation {
     fn explain(&self, experiments: &mut Experiments) -> String;
 }
 
+/// The choices that do not have their plain values in a plan.
+pub(super) fn varied_in(plan: &Plan) -> impl Iterator<Item = Choice> {
+    VARIATIONS.iter().filter_map(move |variation| {
+        let mut plain = plan.clone();
+        variation.reset(&mut plain);
+        (plain != *plan).then(|| variation.choice())
+    })
+}
+
 /// What a variation draws from.
 pub(super) struct Draw<'a> {
     pub(super) seed: Seed,

@@ -1,0 +1,211 @@
+//! The verdict on a whole campaign, and what a pass rules out.
+
+use std::collections::BTreeSet;
+
+use quorate_cli_core::campaign::junit::{Element, Problem};
+use quorate_cli_core::exit_codes::{Exit, shortcomings};
+use quorate_cli_core::flag_value_parsers::{count, plural};
+use quorate_cli_core::output::{Paint, wrapped};
+use quorate_engine::campaign::{Ended, MarkKind, Report};
+use quorate_run::test_command::{Evidence, NativeRun};
+use serde_json::{Value, json};
+
+use super::args::DEFAULT_TIME;
+
+/// Fewer runs than these may well miss a test that fails one time in four.
+const MIN_RUNS_IN_DEFAULT_TIME: u64 = 10;
+/// The chance that a test with the rate that a pass rules out passes all the same.
+const SIGNIFICANCE: f64 = 0.05;
+/// The columns beside the label of a row.
+const ROW_WIDTH: usize = 90;
+
+/// What enters the verdict beside the campaign's runs.
+#[derive(Default)]
+pub(super) struct Circumstances {
+    pub(super) native: Option<NativeRun>,
+    /// Whether the user has chosen the time limit, and so accepts the runs that fit into it.
+    pub(super) has_own_time_limit: bool,
+}
+
+pub(super) struct Conclusion<'a> {
+    report: &'a Report,
+    circumstances: &'a Circumstances,
+    /// For each of the report's programs.
+    evidence: Vec<Evidence>,
+}
+
+impl<'a> Conclusion<'a> {
+    pub(super) fn new(report: &'a Report, circumstances: &'a Circumstances) -> Conclusion<'a> {
+        let evidence = report.scenarios.iter().map(|it| Evidence::of(&it.runs)).collect();
+        Conclusion { report, circumstances, evidence }
+    }
+
+    pub(super) fn exit(&self) -> Exit {
+        let is_unfinished = matches!(self.report.ended, Ended::Stopped | Ended::InPart);
+        if !self.report.failures.is_empty() || self.fails_natively() {
+            Exit::Violation
+        } else if is_unfinished || self.gap().is_some() {
+            Exit::Undecided
+        } else {
+            Exit::Success
+        }
+    }
+
+    /// Its part of the summary, as labels and texts.
+    pub(super) fn rows(&self) -> Vec<(&'static str, String)> {
+        let mut rows = Vec::new();
+        if self.report.failures.is_empty() {
+            rows.extend(labelled("tests", Vec::from_iter(self.tests_text())));
+            rows.extend(labelled("varied", wrapped(&self.varied().join(", "), ROW_WIDTH)));
+        }
+        if let Some(rate) = self.rate_ruled_out() {
+            // Rounding down would claim too much.
+            let percent = (rate * 1_000.0).ceil() / 10.0;
+            let confidence = 100.0 * (1.0 - SIGNIFICANCE);
+            let text = format!(
+                "a failure in {percent} % or more of such runs, with {confidence:.0} % confidence"
+            );
+            rows.push(("excludes", text));
+        }
+        rows.extend(labelled("native", self.native_lines()));
+        rows.extend(self.gap().map(|text| ("warning", text)));
+        rows
+    }
+
+    /// The last line of the summary, unless failures have their own.
+    pub(super) fn last_line(&self, paint: Paint) -> Option<String> {
+        let mut runs = plural(self.report.total().seeds, "run");
+        if self.report.shard.count() > 1 {
+            runs += &format!(" of shard {}", self.report.shard);
+        }
+        self.report.failures.is_empty().then(|| match self.exit() {
+            Exit::Success => format!("{}: no failure in {runs}", paint.bold_green("passed")),
+            Exit::Violation => {
+                format!("{}: not reproduced in {runs}", paint.bold_red("fails natively"))
+            }
+            _ => format!("{}: no failure in {runs} so far", paint.yellow("undecided")),
+        })
+    }
+
+    pub(super) fn to_json(&self) -> Value {
+        let verdict = match self.exit() {
+            Exit::Success => "passed",
+            Exit::Violation if self.report.failures.is_empty() => "fails-natively",
+            Exit::Violation => "failed",
+            _ => "undecided",
+        };
+        let native = self.circumstances.native.as_ref();
+        json!({
+            "verdict": verdict,
+            "tests": self.evidence.iter().map(|it| it.tests).sum::<Option<u64>>(),
+            "varied": self.varied(),
+            "excluded_rate": self.rate_ruled_out(),
+            "gap": self.gap(),
+            "native": native.map(|it| {
+                json!({ "passed": it.has_passed(None), "failed_tests": it.failed_tests })
+            }),
+        })
+    }
+
+    /// What a JUnit file has to say, so that it does not look like a pass.
+    pub(super) fn problem(&self) -> Option<Problem> {
+        match self.fails_natively() {
+            _ if !self.report.failures.is_empty() => None,
+            true => {
+                Some(Problem { element: Element::Failure, text: self.native_lines().join("\n") })
+            }
+            false => self.gap().map(|text| Problem { element: Element::Error, text }),
+        }
+    }
+
+    /// Why the campaign has not tested the whole command.
+    fn gap(&self) -> Option<String> {
+        let Report { scenarios, ended, wall_ns, failures, .. } = self.report;
+        for (program, evidence) in scenarios.iter().zip(&self.evidence) {
+            let name = &program.name;
+            if evidence.has_cached_results {
+                return Some(format!(
+                    "{name} has reported cached results: for Go add --env GOFLAGS=-count=1, and \
+                     for Gradle --rerun-tasks"
+                ));
+            } else if program.runs.seeds > 0 && evidence.tests == Some(0) {
+                return Some(format!("{name} has run no tests: check its filters and skips"));
+            }
+        }
+        let runs = scenarios.iter().map(|it| it.runs.seeds);
+        let unrun = runs.clone().filter(|runs| *runs == 0).count() as u64;
+        let fewest = runs.min()?;
+        let is_default_time_up = !self.circumstances.has_own_time_limit
+            && u128::from(*wall_ns) >= DEFAULT_TIME.as_nanos();
+        match ended {
+            Ended::TimeLimit if unrun > 0 => {
+                let all = plural(scenarios.len() as u64, "program");
+                Some(format!("time ran out before {} of {all} had a run", count(unrun)))
+            }
+            _ if !failures.is_empty() => None,
+            Ended::TimeLimit if is_default_time_up && fewest < MIN_RUNS_IN_DEFAULT_TIME => {
+                let runs = plural(fewest, "run");
+                Some(format!("time ran out after only {runs} of a program: allow more with --for"))
+            }
+            _ if shortcomings(self.report).is_empty() => None,
+            _ => Some("too many runs have tested nothing: --verbose has the details".to_owned()),
+        }
+    }
+
+    /// The rate at which `n` runs all pass only with the chance [`SIGNIFICANCE`], about `3 / n`.
+    fn rate_ruled_out(&self) -> Option<f64> {
+        let runs = self.evidence.iter().map(|it| it.full_runs).min()?;
+        let is_pass = runs > 0 && self.exit() == Exit::Success;
+        is_pass.then(|| 1.0 - SIGNIFICANCE.powf(1.0 / runs as f64))
+    }
+
+    fn tests_text(&self) -> Option<String> {
+        let tests = self.evidence.iter().filter_map(|it| it.tests).sum();
+        let silent = self.evidence.iter().filter(|it| it.tests.is_none()).count() as u64;
+        match (tests, silent) {
+            (0, 0) => None,
+            (_, 0) => Some(format!("{} ran", count(tests))),
+            (0, _) => Some("not counted: the output does not say how many ran".to_owned()),
+            _ => Some(format!(
+                "{} ran, and an unknown number in {}",
+                count(tests),
+                plural(silent, "program")
+            )),
+        }
+    }
+
+    fn varied(&self) -> Vec<&'static str> {
+        let choices = BTreeSet::from_iter(self.evidence.iter().flat_map(|it| &it.varied));
+        choices.into_iter().map(|it| it.name()).collect()
+    }
+
+    /// Whether the native run has failed, and not only in tests that are set aside.
+    fn fails_natively(&self) -> bool {
+        self.circumstances.native.as_ref().is_some_and(|native| {
+            let reached = self.report.total().reached;
+            let mut marks = native.failed_tests.iter().map(|it| MarkKind::KnownFailure.key_of(it));
+            let is_known = marks.len() > 0 && marks.all(|mark| reached.contains_key(&mark));
+            !native.has_succeeded && !is_known
+        })
+    }
+
+    fn native_lines(&self) -> Vec<String> {
+        let Some(native) = &self.circumstances.native else { return Vec::new() };
+        if native.has_succeeded {
+            let result = if native.is_vacuous { "did not run its tests" } else { "passed" };
+            return vec![format!("the command {result} on this machine")];
+        }
+        let subject = match &native.failed_tests[..] {
+            [] => "the command".to_owned(),
+            [test] => test.clone(),
+            [test, others @ ..] => format!("{test} and {} more", others.len()),
+        };
+        let quoted = native.message.iter().map(|line| format!("| {line}"));
+        [format!("{subject} failed on this machine")].into_iter().chain(quoted).collect()
+    }
+}
+
+fn labelled(label: &str, lines: Vec<String>) -> impl Iterator<Item = (&str, String)> {
+    let lines = lines.into_iter().filter(|line| !line.is_empty());
+    [label].into_iter().chain(std::iter::repeat("")).zip(lines)
+}

@@ -1,0 +1,79 @@
+//! Tests that `quorate test` passes only what it has tested, and blames only what is to blame.
+
+use quorate_testing::{need_programs, require};
+use serde_json::Value;
+
+use crate::common::Workdir;
+use crate::test_command::script;
+
+const TWO_TESTS: &str = "echo 'TAP version 13'; echo 'ok 1 - a'; echo 'ok 2 - b'";
+/// Only a simulated machine has this folder.
+const IS_SIMULATED: &str = "[ -d /quorate/data ]";
+
+#[track_caller]
+fn summary(folder: &Workdir, args: &str, exit_code: i32) -> Value {
+    let run = folder.run(&format!("test --format json {args}")).expect_code(exit_code);
+    run.json_lines().pop().unwrap()
+}
+
+#[test]
+fn a_pass_says_how_many_tests_ran_and_which_rate_it_rules_out() {
+    let folder = require!(script(TWO_TESTS));
+    let run = folder.run("test --from 1 --seeds 10 -- sh test.sh").expect_code(0);
+    assert!(run.stdout.contains("tests    2 ran\n"), "{run}");
+    assert!(run.stdout.contains("excludes a failure in 25.9 % or more"), "{run}");
+    let summary = summary(&folder, "--from 1 --seeds 10 -- sh test.sh", 0);
+    assert_eq!(summary["verdict"], "passed");
+    assert_eq!(summary["tests"], 2);
+    let chance_of_passing = (1.0 - summary["excluded_rate"].as_f64().unwrap()).powi(10);
+    assert!((chance_of_passing - 0.05).abs() < 1e-9, "{summary}");
+}
+
+#[test]
+fn a_handful_of_runs_in_the_default_time_is_undecided() {
+    let folder = require!(script(TWO_TESTS));
+    for (runs, verdict, exit_code) in [(3, "undecided", 3), (10, "passed", 0)] {
+        summary(&folder, &format!("--from 1 --seeds {runs} --out {verdict} -- sh test.sh"), 0);
+        // The record now says that these runs have taken the whole minute.
+        let path = format!("{verdict}/campaign.json");
+        let mut record: Value = serde_json::from_str(&folder.read(&path)).unwrap();
+        record["report"]["wall_ns"] = 61_000_000_000_u64.into();
+        record["report"]["ended"] = "time-limit".into();
+        folder.write(&path, &record.to_string());
+        assert_eq!(summary(&folder, &format!("--merge {verdict}"), exit_code)["verdict"], verdict);
+    }
+}
+
+#[test]
+fn tests_that_are_all_skipped_do_not_pass() {
+    require!(need_programs(&["node"]));
+    let folder = require!(script(""));
+    folder.write("a.js", "require('node:test')('later', {skip: true}, () => {})");
+    let summary = summary(&folder, "--seed 1 -- node a.js", 3);
+    assert_eq!(summary["tests"], 0);
+    assert!(summary["excluded_rate"].is_null(), "{summary}");
+}
+
+#[test]
+fn a_test_that_fails_only_here_is_not_blamed_after_a_native_run() {
+    let folder = require!(script(&format!("echo ran >> log; ! {IS_SIMULATED}")));
+    let blind = folder.run("test --seed 1 --no-shrink -- sh test.sh").expect_code(1);
+    assert!(blind.stdout.contains("add --native") && !folder.join("log").exists(), "{blind}");
+    let run = folder.run("test --seed 1 --no-shrink --native -- sh test.sh").expect_code(2);
+    assert!(run.stdout.contains("cannot run here: it passes natively"), "{run}");
+    assert_eq!(folder.read("log"), "ran\n");
+
+    let broken = folder.run("test --seed 1 --no-shrink --native -- false").expect_code(1);
+    assert!(broken.stdout.contains("always fails") && !broken.stdout.contains("add --native"));
+}
+
+#[test]
+fn a_test_that_fails_natively_does_not_pass_unless_it_is_set_aside() {
+    let text = format!("{TWO_TESTS}; {IS_SIMULATED} && exit; echo 'not ok 3 - c'; exit 1");
+    let folder = require!(script(&text));
+    let failed = summary(&folder, "--seed 1 --native --junit all.xml -- sh test.sh", 1);
+    assert_eq!(failed["verdict"], "fails-natively");
+    assert_eq!(failed["native"]["failed_tests"][0], "c");
+    assert!(folder.read("all.xml").contains("<failure message=\"c failed on this machine"));
+    summary(&folder, "--seed 1 --native --known-failure c -- sh test.sh", 0);
+}

@@ -1,0 +1,83 @@
+//! How many tests have run, by the totals that frameworks print at their ends.
+
+use std::sync::LazyLock;
+
+use regex_lite::Regex;
+
+/// Each has the number of tests that have passed or run.
+static COUNTED: LazyLock<Regex> = LazyLock::new(|| {
+    any_line_of(&[
+        // libtest, nextest and GoogleTest
+        r"test result: \w+\. (\d+) passed",
+        r" +Summary \[.* tests? run: (\d+) passed",
+        r"\[  PASSED  \] (\d+) test",
+        // pytest and unittest
+        r"[= ]*(?:\d+ failed, )?(\d+) passed.* in \d",
+        r"Ran (\d+) tests? in ",
+        // Jest, Vitest, Mocha, Node and TAP
+        r" *Tests:? .*?(\d+) passed",
+        r"  (\d+) passing ",
+        r"[#ℹ] pass +(\d+)$",
+        // JUnit and Maven, whose line for a single class goes on with a time
+        r"OK \((\d+) tests?\)$",
+        r"\[ +(\d+) tests successful",
+        r"(?:\[\w+\] )?Tests run: (\d+), .*Skipped: \d+(?:, Flakes: \d+)?$",
+    ])
+});
+/// Each has the number of skipped tests that a total of unittest or Maven includes.
+static SKIPPED: LazyLock<Regex> = LazyLock::new(|| {
+    any_line_of(&[
+        r"OK \(skipped=(\d+)",
+        r"(?:\[\w+\] )?Tests run: .*Skipped: (\d+)(?:, Flakes: \d+)?$",
+    ])
+});
+static CACHED: LazyLock<Regex> = LazyLock::new(|| {
+    any_line_of(&[
+        // Go, its JSON, and gotestsum
+        r"ok  \t\S+\t\(cached\)[^\[]*$",
+        r#"\{.*"Output":"ok  \\t\S+\\t\(cached\)[^\[]*$"#,
+        r"✓ +\S+ \(cached\)",
+        // Gradle
+        r"(?:> Task )?(?::[\w.-]+)*:test (?:UP-TO-DATE|FROM-CACHE)$",
+    ])
+});
+
+fn any_line_of(patterns: &[&str]) -> Regex {
+    Regex::new(&format!("^(?:{})", patterns.join("|"))).expect("the patterns are valid")
+}
+
+/// It is 0 if the output has no total.
+pub(super) fn count(lines: &[&str]) -> u64 {
+    sum(&COUNTED, lines).saturating_sub(sum(&SKIPPED, lines))
+}
+
+/// unittest counts a skipped class or subtest as skipped, but not as run. So this asks for equal
+/// numbers, and for no line of its progress with the dot of a test that has passed.
+pub(super) fn are_all_skipped(lines: &[&str]) -> bool {
+    let has_dot = |line: &&str| line.contains('.') && line.chars().all(|it| ".sx".contains(it));
+    let skipped = sum(&SKIPPED, lines);
+    skipped > 0 && skipped == sum(&COUNTED, lines) && !lines.iter().any(has_dot)
+}
+
+pub(super) fn has_cached_results(lines: &[&str]) -> bool {
+    lines.iter().any(|line| CACHED.is_match(line))
+}
+
+fn sum(pattern: &Regex, lines: &[&str]) -> u64 {
+    let found = lines.iter().filter_map(|line| pattern.captures(line));
+    let numbers = found.filter_map(|it| it.iter().flatten().nth(1)?.as_str().parse().ok());
+    numbers.fold(0, u64::saturating_add)
+}
+
+#[test]
+fn only_a_cached_test_is_a_cached_result() {
+    for (line, expected) in [
+        ("ok  \tshop\t(cached)", true),
+        ("ok  \tshop\t(cached) [no tests to run]", false),
+        ("> Task :app:test UP-TO-DATE", true),
+        ("> Task :testClasses UP-TO-DATE", false),
+        ("checking for gcc... (cached) gcc", false),
+    ] {
+        assert_eq!(has_cached_results(&[line]), expected, "{line}");
+    }
+}

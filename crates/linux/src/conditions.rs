@@ -9,6 +9,32 @@ pub struct Conditions {
     /// The seed of the order in which Java's hash collections are iterated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hash_order: Option<u32>,
+    /// Without these, random bytes follow from the seed that also orders the threads.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub random: Option<RandomSeeds>,
+    /// Without this, the seed of the start decides.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub short_reads: Option<ShortReads>,
+}
+
+/// A seed for each use of random bytes, so that an experiment can change one and keep the others.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RandomSeeds {
+    /// For `AT_RANDOM`, which each program gets at its start.
+    pub auxiliary: u32,
+    /// For the calls of `getrandom` by which Python and Rust seed their hash tables.
+    pub hash_keys: u32,
+    /// For all else.
+    pub numbers: u32,
+}
+
+/// Which writes to a TCP connection arrive in two parts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ShortReads {
+    Never,
+    Seed(u32),
 }
 
 impl Conditions {

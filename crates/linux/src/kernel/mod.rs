@@ -33,6 +33,7 @@ pub(crate) mod placeholders;
 pub(crate) mod processes;
 pub(crate) mod processor_time;
 mod provided_files;
+pub(crate) mod randomness;
 pub(crate) mod scheduler;
 mod signal_effects;
 pub(crate) mod signals;
@@ -235,7 +236,11 @@ impl Kernel {
         self.skips_coverage = self.world.config.samples_coverage
             && Stream::new(seed, "coverage", 0, 0).below(COVERED_BRANCH_ONE_IN) != 0;
         for node in 0..self.world.machines.len() {
-            *self.world.random(NodeId(node as u32)) = Stream::new(seed, "random", node as u64, 0);
+            self.world.machines[node].random.branch(
+                self.world.config.conditions.random,
+                seed,
+                node,
+            );
             self.storage[node].disk().chance = Stream::new(seed, "disk", node as u64, 0);
         }
     }

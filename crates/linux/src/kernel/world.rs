@@ -13,6 +13,7 @@ use super::faults::Faults;
 use super::ids::{FileId, ThreadId, TimerId};
 use super::notices::{Concurrency, Notice, UnmetRequest};
 use super::output::Printed;
+use super::randomness::{RandomUse, Randomness};
 use crate::machine_settings::Moment;
 use crate::trace::Trace;
 
@@ -60,7 +61,7 @@ pub(super) struct Machine {
     /// All other machines refuse its connections and datagrams.
     pub(super) only_peer: Option<NodeId>,
     /// The source of all randomness that programs see.
-    random: Stream,
+    pub(super) random: Randomness,
 }
 
 /// What `/proc` tells of the time since a machine has got power.
@@ -114,7 +115,7 @@ impl World {
             has_power: true,
             is_paused: false,
             only_peer: None,
-            random: Stream::new(config.seed, "random", node as u64, 0),
+            random: Randomness::new(config.conditions.random, config.seed, node),
         };
         World {
             now: WorldTime::ZERO,
@@ -160,11 +161,15 @@ impl World {
     }
 
     pub(crate) fn random(&mut self, node: NodeId) -> &mut Stream {
-        &mut self.machines[node.index()].random
+        self.random_for(node, RandomUse::Numbers)
     }
 
-    pub(crate) fn random_bytes(&mut self, node: NodeId, len: usize) -> Vec<u8> {
-        let random = self.random(node);
+    pub(crate) fn random_for(&mut self, node: NodeId, purpose: RandomUse) -> &mut Stream {
+        self.machines[node.index()].random.stream(purpose)
+    }
+
+    pub(crate) fn random_bytes(&mut self, node: NodeId, purpose: RandomUse, len: usize) -> Vec<u8> {
+        let random = self.random_for(node, purpose);
         std::iter::repeat_with(|| random.next_u64().to_le_bytes()).flatten().take(len).collect()
     }
 

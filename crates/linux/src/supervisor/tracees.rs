@@ -20,6 +20,7 @@ use super::processor;
 use crate::kernel::Kernel;
 use crate::kernel::credentials::Credentials;
 use crate::kernel::ids::{AddressSpace, IdMap, ProcessId, ThreadId};
+use crate::kernel::randomness::RandomUse;
 use crate::machine_settings::Stall;
 use crate::places::Place;
 use crate::strace::Strace;
@@ -204,8 +205,9 @@ impl Tracees {
         let process = &mut kernel.processes[id];
         process.address_space = AddressSpace(kernel.world.new_id());
         let Credentials { user, group, .. } = process.credentials;
+        let random = kernel.world.random_for(process.node, RandomUse::Auxiliary);
         let values = AuxiliaryValues {
-            random: kernel.world.random(process.node).next_u128().to_le_bytes(),
+            random: random.next_u128().to_le_bytes(),
             ids: [user.real, user.effective, group.real, group.effective],
             features: processor::BASIC_FEATURES,
         };

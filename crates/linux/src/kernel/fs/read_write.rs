@@ -17,6 +17,7 @@ use super::stored::FileChange;
 use crate::PAGE_BYTES;
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::ids::FileId;
+use crate::kernel::randomness::RandomUse;
 use crate::kernel::world::World;
 use crate::machine_settings::Moment;
 use crate::trace::shown_path;
@@ -65,7 +66,8 @@ impl Storage {
                 vec![0; len.min(MAX_DEVICE_READ_BYTES)]
             }
             InodeKind::Device(Device::Random) => {
-                return Ok(world.random_bytes(self.node, len.min(MAX_DEVICE_READ_BYTES)));
+                let len = len.min(MAX_DEVICE_READ_BYTES);
+                return Ok(world.random_bytes(self.node, RandomUse::Numbers, len));
             }
             _ => return Err(Errno::EISDIR),
         };

@@ -20,8 +20,6 @@ use crate::kernel::ids::FileId;
 use crate::kernel::world::{Event, NetworkEvent, World};
 
 const MAX_SEGMENT_BYTES: usize = 64 << 10;
-/// How many of a million writes arrive in two parts, as a program must expect.
-const SPLIT_PPM: u32 = 20_000;
 /// Linux's defaults.
 pub(super) const FIRST_RETRY: Nanos = Nanos::from_millis(200);
 const FIRST_RETRY_OF_OPEN: Nanos = Nanos::from_secs(1);
@@ -81,9 +79,7 @@ impl Network {
 
     pub(super) fn send_data(&mut self, world: &mut World, id: FileId, bytes: &[u8]) {
         let (from, to) = (self[id].node, self[id].flow.to);
-        let chance = self.links.chance(world, from, to);
-        let cut = if chance.chance(SPLIT_PPM) { chance.below(bytes.len() as u64 + 1) } else { 0 };
-        let (first, second) = bytes.split_at(cut as usize);
+        let (first, second) = bytes.split_at(self.links.draw_cut(world, from, to, bytes.len()));
         for part in first.chunks(MAX_SEGMENT_BYTES).chain(second.chunks(MAX_SEGMENT_BYTES)) {
             self[id].flow.bytes += part.len();
             self.send_segment(world, id, Payload::Data(part.to_vec()));

@@ -8,6 +8,7 @@ use super::time;
 use crate::kernel::capabilities::SYS_RESOURCE;
 use crate::kernel::clocks::{ClockKind, SECOND};
 use crate::kernel::limits::Limit;
+use crate::kernel::randomness::RandomUse;
 use crate::supervisor::abi::{Time, Usage};
 use crate::supervisor::answer::{Answer, require};
 use crate::supervisor::arguments::Ptr;
@@ -56,7 +57,8 @@ pub(super) fn sysinfo(call: &mut Call<'_>, to: Ptr<SystemInfo>) -> Answer {
 
 pub(super) fn getrandom(call: &mut Call<'_>, to: Ptr<u8>, len: usize, flags: u32) -> Answer {
     require(flags < libc::GRND_INSECURE | libc::GRND_RANDOM, Errno::EINVAL)?;
-    let bytes = call.kernel.world.random_bytes(call.node, len.min(MAX_RANDOM_BYTES));
+    let purpose = RandomUse::of_getrandom(len, flags);
+    let bytes = call.kernel.world.random_bytes(call.node, purpose, len.min(MAX_RANDOM_BYTES));
     call.store_all(to, &bytes)
 }
 

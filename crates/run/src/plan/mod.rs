@@ -499,6 +499,19 @@ impl Plan {
         std::iter::once(&mut self.conditions).chain(later).for_each(change);
     }
 
+    pub(crate) fn change_scheduling(&mut self, change: impl FnMut(&mut Scheduling)) {
+        let later = self.branches.iter_mut().map(|it| &mut it.scheduling);
+        std::iter::once(&mut self.threads.scheduling).chain(later).for_each(change);
+    }
+
+    /// Gives it a branch at time zero with the settings of its start, unless it has one there.
+    pub(crate) fn branch_at_zero(&mut self) {
+        if self.branches.first().is_none_or(|it| it.at > WorldTime::ZERO) {
+            let conditions = self.conditions.clone();
+            self.branches.insert(0, Branch { conditions, ..Branch::of(self, WorldTime::ZERO) });
+        }
+    }
+
     /// Gives it these stalls, and lets it draw no others.
     pub(crate) fn set_stalls(&mut self, stalls: Vec<Stall>) {
         self.threads.stalls = stalls;

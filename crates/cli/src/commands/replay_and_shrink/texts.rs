@@ -6,7 +6,7 @@ use quorate_cli_core::commands::replay::Heading;
 use quorate_engine::campaign::{Failure, Investigation};
 use quorate_run::Plan;
 
-use crate::commands::test_command::failure_text::{self, Cause};
+use crate::commands::test_command::{causes, failure_text};
 
 pub(super) struct Texts {
     /// What the tested thing is called.
@@ -27,7 +27,10 @@ const OF_CLUSTER: Texts = Texts {
 const OF_TEST: Texts = Texts {
     subject: "test program",
     heading: |failure, _, _| failure_text::replay_heading(failure),
-    shrunk_failure: |report| failure_text::format(report, None, &Cause::of(report)),
+    shrunk_failure: |report| {
+        let explanation = causes::explain(report, &mut std::iter::empty(), None);
+        failure_text::format(report, None, explanation.as_ref())
+    },
     note_on_build: Some(failure_text::note_on_build),
 };
 

@@ -1,55 +1,21 @@
-//! The report of a failed test: its message, how often it fails, and the switch of threads that
-//! makes it fail.
+//! The report of a failed test: its message, how often it fails, and what makes it fail.
 
 use std::fmt::Write as _;
 use std::path::Path;
 
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_engine::campaign::{Failure, Investigation, MAX_REPORT_LINES};
+use quorate_engine::files;
 use quorate_engine::trace::excerpt;
-use quorate_engine::{Cancellation, Nanos, files};
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path};
-use quorate_run::test_command::{Rate, Verdict};
+use quorate_run::test_command::{Explanation, Rate, Switches, Verdict};
 use quorate_run::{Access, Plan, SourceLine, Switch, SwitchSide, WAKE_UP};
 
+use super::causes;
 use super::source_excerpts::{self, MAX_SOURCE_CHARACTERS, Place, find_source, shown_path};
 
-/// A busy Linux lets a thread wait for a time slice of a few milliseconds at any moment. A failure
-/// that needs more depends on some timer, and not only on the order of two accesses.
-const LONG_STALL: Nanos = Nanos::from_millis(5);
-const MIN_RUNS_OF_SHRINKING: u32 = 4;
 const MAX_SWITCHES_SHOWN: usize = 3;
-
-/// What the shrunk schedule says about the cause.
-#[derive(Default)]
-pub(crate) struct Cause {
-    pub(super) switches: Vec<Switch>,
-    /// For how long threads have to stall in all, if that is long.
-    pub(super) long_stall: Option<Nanos>,
-    pub(super) is_shrunk: bool,
-}
-
-impl Cause {
-    /// This takes some runs. Without shrinking, nobody knows which of the stalls matter.
-    pub(crate) fn of(written: &Investigation<Plan>) -> Cause {
-        if written.reruns == 0 || written.not_shrunk.is_some() {
-            return Cause::default();
-        }
-        let switches = written.schedule.deciding_switches();
-        // The first runs of shrinking try whether the stalls can go, or be brief.
-        let are_stalls_untried = switches.is_empty() || written.reruns < MIN_RUNS_OF_SHRINKING;
-        if Cancellation::current().is_due() || written.schedule.has_stalls() && are_stalls_untried {
-            return Cause::default();
-        }
-        let long_stall = total_stall(&switches).filter(|it| *it >= LONG_STALL);
-        Cause { switches, long_stall, is_shrunk: true }
-    }
-}
-
-fn total_stall(switches: &[Switch]) -> Option<Nanos> {
-    switches.iter().filter_map(|switch| switch.stall).reduce(Nanos::saturating_add)
-}
 
 /// How a replay shows a failed test. That tests should pass goes without saying.
 pub(crate) fn replay_heading(Failure { message, at, step, .. }: &Failure) -> String {
@@ -92,7 +58,11 @@ pub(super) fn verdict(rate: Rate) -> String {
 }
 
 /// The whole report. `quorate shrink` has no rate.
-pub(crate) fn format(written: &Investigation<Plan>, rate: Option<Rate>, cause: &Cause) -> String {
+pub(crate) fn format(
+    written: &Investigation<Plan>,
+    rate: Option<Rate>,
+    explanation: Option<&Explanation>,
+) -> String {
     let mut paragraphs = vec![written.failure.message.trim_end().to_owned()];
     let rate = rate.filter(|_| !written.failure.is_nondeterminism());
     paragraphs.extend(rate.map(verdict));
@@ -115,13 +85,13 @@ pub(crate) fn format(written: &Investigation<Plan>, rate: Option<Rate>, cause: &
                 .to_owned()
         }
         Some(Verdict::CannotRun) => "Make the command work without quorate first.".to_owned(),
-        _ => explanation(written, cause),
+        _ => format_explanation(written, explanation),
     });
     let folder = &written.artifacts.directory;
     let replay = format!("{} replay {}", quorate(), shell_path(folder));
     let output = shell_path(folder.join("output.log"));
     let commands = format!("output   {output}\nreplay   {replay}\ndebug    {replay} --gdb");
-    if cause.is_shrunk {
+    if let Some(Explanation { switches, .. }) = explanation {
         // Each paragraph is followed by an empty line.
         let room = |paragraphs: &[String]| {
             let used = paragraphs.iter().chain([&commands]).map(|it| it.lines().count() + 1);
@@ -131,80 +101,64 @@ pub(crate) fn format(written: &Investigation<Plan>, rate: Option<Rate>, cause: &
         if !written.happened.is_empty() && steps.lines().count() <= room(&paragraphs) {
             paragraphs.push(steps);
         }
-        paragraphs.extend(source_excerpts::quote(&places(written, cause), room(&paragraphs)));
+        paragraphs.extend(source_excerpts::quote(&places(written, switches), room(&paragraphs)));
     }
     paragraphs.push(commands);
     paragraphs.join("\n\n")
 }
 
 /// The lines at which the threads switch, and then those that the test's message names.
-fn places(written: &Investigation<Plan>, cause: &Cause) -> Vec<Place> {
+fn places(written: &Investigation<Plan>, switches: &Switches) -> Vec<Place> {
     let folder = written.schedule.directory();
     let sides =
-        cause.switches.iter().flat_map(|it| [&it.waiting].into_iter().chain(&it.overtaking));
+        switches.list().iter().flat_map(|it| [&it.waiting].into_iter().chain(&it.overtaking));
     let place = |side: &SwitchSide| {
         Some((find_source(&side.source.path, folder)?, side.source.line? as usize))
     };
     sides
+        .filter(|side| !switches.is_foreign(side))
         .filter_map(place)
         .chain(source_excerpts::named_in(&written.failure.message, folder))
         .collect()
 }
 
-fn explanation(written: &Investigation<Plan>, cause: &Cause) -> String {
-    if !cause.is_shrunk {
+fn format_explanation(written: &Investigation<Plan>, explanation: Option<&Explanation>) -> String {
+    let Some(explanation) = explanation else {
         let repro = shell_path(&written.artifacts.repro);
-        return format!(
-            "To find the thread switch that causes the failure: {} shrink {repro}",
-            quorate()
-        );
-    }
-    let mut text = introduction(cause.switches.len(), total_stall(&cause.switches));
-    let folder = written.schedule.directory();
+        return format!("To find the cause: {} shrink {repro}", quorate());
+    };
+    causes::format(explanation)
+        + &format_switches(&explanation.switches, written.schedule.directory())
+}
+
+/// Each line follows a line feed.
+fn format_switches(switches: &Switches, folder: &Path) -> String {
     let mut distinct: Vec<&Switch> = Vec::new();
-    for switch in &cause.switches {
-        if distinct.iter().all(|other| other.waiting.source != switch.waiting.source) {
+    for switch in switches.list() {
+        let is_telling = !switches.is_foreign(&switch.waiting) || switch.overtaking.is_some();
+        if is_telling && distinct.iter().all(|it| it.waiting.source != switch.waiting.source) {
             distinct.push(switch);
         }
     }
-    distinct.truncate(MAX_SWITCHES_SHOWN);
-    for Switch { waiting, overtaking, is_same_memory, .. } in &distinct {
-        let _ = write!(text, "\n  {} stops before {}", waiting.thread, step(waiting, "", folder));
+    let mut text = String::new();
+    for switch in distinct.iter().take(MAX_SWITCHES_SHOWN) {
+        let Switch { waiting, overtaking, is_same_memory, stall, .. } = switch;
+        let length = stall.map(|it| format!(" for {}", RoundedNanos(it.as_nanos())));
+        let place = match switches.is_foreign(waiting) {
+            true => "outside the project's code".to_owned(),
+            false => format!("before {}", step(waiting, "", folder)),
+        };
+        let _ = write!(text, "\n  {} stops{} {place}", waiting.thread, length.unwrap_or_default());
         if let Some(other) = overtaking {
             let object = if *is_same_memory { " the same memory" } else { "" };
-            let _ = write!(
-                text,
-                "\n  {} goes first, and {}",
-                other.thread,
-                step(other, object, folder)
-            );
+            let step = step(other, object, folder);
+            let _ = write!(text, "\n  {} goes first, and {step}", other.thread);
         }
     }
-    if let more @ 1.. = cause.switches.len() - distinct.len() {
+    if let more @ 1.. = distinct.len().saturating_sub(MAX_SWITCHES_SHOWN) {
         let _ = write!(text, "\n  and {more} more, which the repro file lists");
     }
     text
-}
-
-/// The sentence before a list of switches, whose stalls add up to `stall`.
-fn introduction(switches: usize, stall: Option<Nanos>) -> String {
-    let length = RoundedNanos(stall.unwrap_or_default().as_nanos());
-    match (switches, stall) {
-        (0, _) => "It needs no stall, and no thread switch stands out. Look at what else differs \
-                   between runs:\nrandom numbers, the order of hash tables, and the order of processes."
-            .to_owned(),
-        (_, None) => {
-            "It needs no stall. This order of threads differs from the runs that pass:".to_owned()
-        }
-        (_, Some(stall)) if stall >= LONG_STALL => format!(
-            "It fails only after a stall of {length}. This is a timeout, not a race: the test relies \
-             on a thread\nbeing quicker than some timer or sleep, which a busy machine does not promise."
-        ),
-        (1, _) => format!("This thread switch causes the failure, with a stall of {length}:"),
-        _ => format!(
-            "These {switches} thread switches cause the failure, with stalls of {length} in total:"
-        ),
-    }
 }
 
 /// What a thread does and where, with the line of the source below.
@@ -234,19 +188,4 @@ fn line_of(file: &Path, number: u32) -> Option<String> {
     let text = files::read(file).ok()?;
     let line = text.lines().nth(number.checked_sub(1)? as usize)?;
     Some(excerpt(line.trim(), MAX_SOURCE_CHARACTERS))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_length_of_any_stall_is_reported() {
-        for (switches, millis, ending) in
-            [(1, 2, "2.00 ms:"), (3, 2, "2.00 ms in total:"), (1, 5, "5.00 ms. This is a timeout")]
-        {
-            let text = introduction(switches, Some(Nanos::from_millis(millis)));
-            assert!(text.contains(ending), "{text}");
-        }
-    }
 }

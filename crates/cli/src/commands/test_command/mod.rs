@@ -1,6 +1,7 @@
 //! `quorate test`: a campaign of the programs that a test command runs.
 
 mod args;
+pub(super) mod causes;
 mod conclusion;
 pub(super) mod failure_text;
 mod reporter;
@@ -48,7 +49,7 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
             Error::with_remedy(what, "give the campaign's own command, or begin a new one")
         })
     };
-    let reporter = TestReporter::new(output.paint(), options.no_shrink, circumstances);
+    let reporter = TestReporter::new(output.paint(), &options, circumstances);
     let own_exit = Cell::new(Exit::Success);
     let conclude = |report: &Report| {
         let verdicts =

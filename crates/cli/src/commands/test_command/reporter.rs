@@ -2,30 +2,31 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::junit::{Element, Problem, Suite};
-use quorate_cli_core::campaign::{LISTS, Reporter, list_lines};
+use quorate_cli_core::campaign::{CampaignArgs, LISTS, Reporter, list_lines};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
-use quorate_engine::Nanos;
 use quorate_engine::campaign::{
     Finding, Investigation, MarkKind, NO_CHECK, Report, ScenarioReport, Tally,
 };
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};
-use quorate_run::test_command::{Rate, Verdict, test_of};
+use quorate_run::test_command::{Explanation, Rate, Verdict, test_of};
 use quorate_run::{Cluster, Plan, Switch, SwitchSide};
 use serde_json::{Value, json};
 
 use super::conclusion::{Circumstances, Conclusion};
-use super::failure_text::{self, Cause};
+use super::{causes, failure_text};
 
 pub(super) struct TestReporter {
     paint: Paint,
     /// Whether the user wants no more runs than a verdict takes.
     is_quick: bool,
     circumstances: Circumstances,
+    shrink_time: Option<Duration>,
     /// By their signatures.
     examined: RefCell<BTreeMap<String, Examined>>,
 }
@@ -33,15 +34,25 @@ pub(super) struct TestReporter {
 struct Examined {
     /// The runs beside those of the campaign.
     sample: Rate,
-    cause: Cause,
+    explanation: Explanation,
     text: String,
     /// Whether another process has found it, and printed the text.
     is_restored: bool,
 }
 
 impl TestReporter {
-    pub(super) fn new(paint: Paint, is_quick: bool, circumstances: Circumstances) -> TestReporter {
-        TestReporter { paint, is_quick, circumstances, examined: RefCell::default() }
+    pub(super) fn new(
+        paint: Paint,
+        options: &CampaignArgs,
+        circumstances: Circumstances,
+    ) -> TestReporter {
+        TestReporter {
+            paint,
+            is_quick: options.no_shrink,
+            circumstances,
+            shrink_time: options.shrink_for,
+            examined: RefCell::default(),
+        }
     }
 
     pub(super) fn conclusion<'a>(&'a self, report: &'a Report) -> Conclusion<'a> {
@@ -115,14 +126,11 @@ impl TestReporter {
 
     fn line_of_failure(&self, report: &Report, finding: &Finding) -> String {
         let name = printable(test_of(finding).unwrap_or(&finding.scenario));
-        let stall =
-            self.examined.borrow().get(&finding.signature).and_then(|it| it.cause.long_stall);
-        let stall = stall.map(|it| format!(", after a stall of {}", RoundedNanos(it.as_nanos())));
         let verdict = match finding.failure().is_nondeterminism() {
             true => "two runs of the same schedule diverged".to_owned(),
             false => failure_text::verdict(self.rate(report, finding)),
         };
-        format!("{}: {verdict}{}", self.paint.bold_red(name), stall.unwrap_or_default())
+        format!("{}: {verdict}", self.paint.bold_red(name))
     }
 }
 
@@ -136,10 +144,14 @@ impl Reporter<Cluster> for TestReporter {
         let known = self.rate(report, finding);
         let sample = cluster.sample(finding, known, self.is_quick);
         let rate = known.and(sample);
-        let cause =
-            if rate.verdict() == Verdict::Flaky { Cause::of(written) } else { Cause::default() };
-        let text = failure_text::format(written, Some(rate), &cause);
-        let examined = Examined { sample, cause, text: text.clone(), is_restored: false };
+        let others = &mut cluster.plans_beside(&written.schedule);
+        let explanation = match rate.verdict() {
+            Verdict::Flaky => causes::explain(written, others, self.shrink_time),
+            _ => None,
+        };
+        let text = failure_text::format(written, Some(rate), explanation.as_ref());
+        let explanation = explanation.unwrap_or_default();
+        let examined = Examined { sample, explanation, text: text.clone(), is_restored: false };
         self.examined.borrow_mut().insert(finding.signature.clone(), examined);
         text
     }
@@ -150,9 +162,10 @@ impl Reporter<Cluster> for TestReporter {
         line["verdict"] = json!(rate.verdict());
         line["runs"] = json!(rate.runs);
         line["failed_runs"] = json!(rate.failed);
-        if let Some(Examined { cause, .. }) = self.examined.borrow().get(&finding.signature) {
-            line["long_stall_ns"] = json!(cause.long_stall.map(|it| it.as_nanos()));
-            line["switches"] = cause.switches.iter().map(switch_to_json).collect();
+        if let Some(Examined { explanation, .. }) = self.examined.borrow().get(&finding.signature) {
+            line["causes"] = json!(explanation.causes);
+            line["long_stall_ns"] = json!(causes::long_stall(explanation).map(|it| it.as_nanos()));
+            line["switches"] = explanation.switches.list().iter().map(switch_to_json).collect();
         }
     }
 
@@ -166,16 +179,20 @@ impl Reporter<Cluster> for TestReporter {
 
     fn diagnosis(&self, finding: &Finding) -> Option<Value> {
         let examined = self.examined.borrow();
-        let Examined { sample, cause, text, .. } = examined.get(&finding.signature)?;
-        let long_stall_ns = cause.long_stall.map(|it| it.as_nanos());
-        Some(json!({ "sample": sample, "long_stall_ns": long_stall_ns, "text": text }))
+        let Examined { sample, explanation, text, .. } = examined.get(&finding.signature)?;
+        let long_stall_ns = causes::long_stall(explanation).map(|it| it.as_nanos());
+        Some(
+            json!({ "sample": sample, "causes": explanation.causes, "long_stall_ns": long_stall_ns, "text": text }),
+        )
     }
 
     fn restore(&self, signature: &str, diagnosis: &Value) {
-        let long_stall = diagnosis["long_stall_ns"].as_u64().map(Nanos::from_nanos);
+        let mut explanation = Explanation::default();
+        explanation.causes =
+            serde_json::from_value(diagnosis["causes"].clone()).unwrap_or_default();
         let examined = Examined {
             sample: serde_json::from_value(diagnosis["sample"].clone()).unwrap_or_default(),
-            cause: Cause { long_stall, ..Cause::default() },
+            explanation,
             text: diagnosis["text"].as_str().unwrap_or_default().to_owned(),
             is_restored: true,
         };

@@ -11,7 +11,6 @@ use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
 use serde::{Deserialize, Serialize};
 
 use super::evidence::FAILED_IMPORT;
-use super::interleaving;
 use super::planner::TestPlanner;
 use crate::failures::early_exit::{TEST_FAILED, TEST_HANGS};
 use crate::{Cluster, Plan};
@@ -160,9 +159,7 @@ impl Cluster {
             let has_passed = known.and(sample).verdict() == Verdict::Flaky;
             let may_share_start = has_passed && sample.runs % NEW_START_ONE_IN != 0;
             let plan = match start.as_ref().filter(|_| may_share_start).zip(planner) {
-                Some((start, planner)) => {
-                    interleaving::fork(start, Nanos::ZERO, seed, &planner.profile(self))
-                }
+                Some((start, planner)) => planner.fork_at(self, start, Nanos::ZERO, seed),
                 None => start.insert(self.plan(seed)).clone(),
             };
             let Ok(outcome) = Arc::new(plan).run(RunFor::QuickVerdict) else { break };
@@ -176,6 +173,21 @@ impl Cluster {
         }
         Plan::drop_checkpoints();
         sample
+    }
+
+    /// Plans of the test without end, among which [`Plan::explain_failure`] looks for one that passes.
+    #[doc(hidden)]
+    pub fn plans_beside(&self, failing: &Plan) -> impl Iterator<Item = Plan> {
+        let mut start = failing.clone();
+        (1..).map(Seed).map(move |seed| match TestPlanner::of(self) {
+            Some(planner) if seed.0 % NEW_START_ONE_IN != 0 => {
+                planner.fork_at(self, &start, Nanos::ZERO, seed)
+            }
+            _ => {
+                start = self.plan(seed);
+                start.clone()
+            }
+        })
     }
 
     /// Whether its program says that it has no tests, as most do when the command has a filter.

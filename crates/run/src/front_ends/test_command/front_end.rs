@@ -7,7 +7,7 @@ use quorate_engine::campaign::Shrinker;
 use quorate_engine::trace::{DiskAction, TraceEvent};
 use serde::{Deserialize, Serialize};
 
-use super::interleaving;
+use super::{causes, interleaving};
 use crate::plan::inherited_variables::InheritedVariables;
 use crate::plan::{Choice, FrontEnd, Plan, Redraw, RunSetup};
 use crate::shrinking;
@@ -37,7 +37,7 @@ impl FrontEnd for TestPlan {
     }
 
     fn shrink(&self, shrinker: &mut Shrinker<Plan>) {
-        shrinking::shrink(shrinker, interleaving::shrink);
+        shrinking::shrink(shrinker, causes::shrink);
     }
 
     fn validate(&self, plan: &Plan) -> Result<(), String> {
@@ -78,5 +78,9 @@ impl Plan {
     #[doc(hidden)]
     pub fn is_test(&self) -> bool {
         self.front_end.downcast::<TestPlan>().is_some()
+    }
+
+    pub(super) fn leaves_out(&self, choice: Choice) -> bool {
+        self.front_end.downcast::<TestPlan>().is_some_and(|it| it.left_out.contains(&choice))
     }
 }

@@ -4,6 +4,7 @@
 //! is a [`Target`], and a subject of the campaign. Its `planner` searches the orders of threads
 //! (`interleaving`), and its `lifecycle` judges a run by the exit code.
 
+mod causes;
 mod deprecated;
 mod diagnosis;
 mod evidence;
@@ -25,11 +26,13 @@ use std::sync::Arc;
 use quorate_engine::Nanos;
 use quorate_engine::quantity::Choices;
 
+pub use self::causes::{Cause, Explanation};
 #[expect(deprecated, reason = "the released names stay")]
 pub use self::deprecated::{FAILED_PREFIX, NODE_WAS_A_TEST, PASSED_PREFIX};
 pub use self::diagnosis::{Rate, Verdict, test_of};
 pub use self::evidence::Evidence;
 pub(super) use self::front_end::TestPlan;
+pub use self::interleaving::Switches;
 use self::planner::TestPlanner;
 use self::runners::is_saved_binary;
 pub use self::runners::{NativeRun, no_tests, prepare};

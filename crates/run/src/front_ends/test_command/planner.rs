@@ -30,8 +30,7 @@ impl Planner for TestPlanner {
     }
 
     fn fork(&self, cluster: &Cluster, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
-        let profile = self.profile(cluster);
-        Some(self.vary(interleaving::fork(parent, fork.moment.at, seed, &profile), &profile))
+        Some(self.fork_at(cluster, parent, fork.moment.at, seed))
     }
 
     fn shares_any_start(&self) -> bool {
@@ -51,6 +50,11 @@ impl TestPlanner {
 
     pub(super) fn of(cluster: &Cluster) -> Option<&TestPlanner> {
         (&*cluster.planner as &dyn Any).downcast_ref()
+    }
+
+    pub(super) fn fork_at(&self, cluster: &Cluster, parent: &Plan, at: Nanos, seed: Seed) -> Plan {
+        let profile = self.profile(cluster);
+        self.vary(interleaving::fork(parent, at, seed, &profile), &profile)
     }
 
     /// Draws the choices of a new start, or of a fork. One that branches off later keeps its parent's.

@@ -21,4 +21,4 @@ mod switches;
 pub(crate) use self::plans::{draw, fork, measure};
 pub(crate) use self::profile::Profile;
 pub(crate) use self::shrink::shrink;
-pub use self::switches::{Switch, SwitchSide};
+pub use self::switches::{Switch, SwitchSide, Switches};

@@ -20,7 +20,6 @@ const BRIEF: Nanos = Nanos::from_millis(2);
 
 /// The most telling steps come first, since a slow test uses the limits up early.
 pub(crate) fn shrink(attempts: &mut Attempts<'_>) {
-    attempts.attempt_with(|plan| plan.set_stalls(Vec::new()));
     if !list_stalls(attempts) {
         return;
     }
@@ -37,10 +36,6 @@ pub(crate) fn shrink(attempts: &mut Attempts<'_>) {
     }
     attempts
         .attempt_with(|plan| plan.threads.stalls.iter_mut().for_each(|it| it.hands_over = false));
-    attempts.attempt_with(|plan| {
-        let later = plan.branches.iter_mut().map(|it| &mut it.scheduling);
-        later.chain([&mut plan.threads.scheduling]).for_each(|it| it.lateness = None);
-    });
     match attempts.best().threads.stalls.len() {
         count @ ..=FEW_STALLS => {
             (0..count).for_each(|position| shorten(attempts, position..position + 1))

@@ -20,12 +20,20 @@ const ENOUGH_ENTRIES: usize = 60_000;
 /// An access is paired with those of so many places that have touched its memory last.
 const RECENT_PLACES: usize = 8;
 
+/// The switches on which a failure depends.
+#[derive(Clone, Debug, Default)]
+pub struct Switches {
+    list: Vec<Switch>,
+    /// The places of waiting threads that have none of the project's code on their stacks.
+    foreign: BTreeSet<SourceLine>,
+}
+
 /// One thread was late, and another came first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Switch {
     /// Where the late thread stood, and what it was about to do.
     pub waiting: SwitchSide,
-    /// What another thread did meanwhile, if any did something.
+    /// What another thread did meanwhile, if any has run the project's code or touched the same memory.
     pub overtaking: Option<SwitchSide>,
     /// Whether that touched memory which the late thread touched there, or just afterwards.
     pub is_same_memory: bool,
@@ -58,19 +66,95 @@ struct LoggedSwitch {
     stalls: usize,
 }
 
+impl Switches {
+    /// It leaves checkpoints with the calling thread.
+    pub(crate) fn of(plan: &Plan) -> Switches {
+        let of_stalls = plan.has_stalls().then(|| plan.switches(true)).flatten();
+        let found = of_stalls.filter(|it| !it.list.is_empty()).or_else(|| plan.switches(false));
+        found.unwrap_or_default()
+    }
+
+    /// In their order.
+    #[must_use]
+    pub fn list(&self) -> &[Switch] {
+        &self.list
+    }
+
+    /// Whether a thread stands in a runtime or a library, at a place that tells a user nothing.
+    #[must_use]
+    pub fn is_foreign(&self, side: &SwitchSide) -> bool {
+        self.foreign.contains(&side.source)
+    }
+
+    /// For how long threads stall in all.
+    #[must_use]
+    pub fn total_stall(&self) -> Option<Nanos> {
+        self.list.iter().filter_map(|switch| switch.stall).reduce(Nanos::saturating_add)
+    }
+
+    pub(crate) fn has_rival(&self) -> bool {
+        self.list.iter().any(|it| it.overtaking.is_some())
+    }
+
+    /// The two lines of the most telling switch, in words.
+    pub(crate) fn race(&self) -> Option<String> {
+        let pairs = self.in_project().filter_map(|it| Some((it, it.overtaking.as_ref()?)));
+        let (switch, overtaking) = pairs.max_by_key(|(it, _)| it.is_same_memory)?;
+        let first = short_place(&overtaking.source);
+        let second = short_place(&switch.waiting.source);
+        Some(format!("a race: one thread is about to run {second} when another runs {first}"))
+    }
+
+    /// The line of the longest stall, if that is the project's.
+    pub(crate) fn stalled_line(&self) -> Option<String> {
+        let waiting = &self.list.iter().max_by_key(|it| it.stall)?.waiting;
+        (!self.is_foreign(waiting)).then(|| short_place(&waiting.source))
+    }
+
+    fn in_project(&self) -> impl Iterator<Item = &Switch> {
+        self.list.iter().filter(|it| !self.is_foreign(&it.waiting))
+    }
+
+    fn add(&mut self, log: &[LoggedHit], found: LoggedSwitch) {
+        let stopped = &log[found.waiting];
+        let is_telling = |entry: &&LoggedHit| {
+            found.is_same_memory && entry.hit.place.call.is_none() || is_in_project(entry)
+        };
+        // A thread that stops within its runtime is late for the next line of the project.
+        let mut further =
+            log[found.waiting..].iter().filter(|it| it.hit.actor == stopped.hit.actor);
+        let waiting = further.find(is_telling);
+        if waiting.is_none() {
+            self.foreign.insert(side(stopped).source);
+        }
+        self.list.push(Switch {
+            waiting: side(waiting.unwrap_or(stopped)),
+            overtaking: found.overtaking.map(|number| &log[number]).filter(is_telling).map(side),
+            is_same_memory: found.is_same_memory,
+            stall: found.stall,
+            stalls: found.stalls,
+        });
+    }
+}
+
+/// The file's name and the line, or without a line all that is known.
+fn short_place(source: &SourceLine) -> String {
+    let function = source.function.clone().filter(|_| source.line.is_none());
+    SourceLine { function, ..source.clone() }.to_string()
+}
+
 impl Plan {
     /// The switches on which the failure of this plan depends, in their order. The plan should have
     /// been shrunk. It costs a few runs, and is empty if no order of threads explains the failure.
     #[doc(hidden)]
     #[must_use]
     pub fn deciding_switches(&self) -> Vec<Switch> {
-        let of_stalls = self.has_stalls().then(|| self.switches(true)).flatten();
-        let switches = of_stalls.filter(|it| !it.is_empty()).or_else(|| self.switches(false));
+        let switches = Switches::of(self);
         drop_checkpoints();
-        switches.unwrap_or_default()
+        switches.list
     }
 
-    fn switches(&self, is_for_stalls: bool) -> Option<Vec<Switch>> {
+    fn switches(&self, is_for_stalls: bool) -> Option<Switches> {
         let mut request = LogRequest { is_for_stalls, unwind: Vec::new() };
         let run = self.run_with_log(request.clone())?;
         run.outcome.failure.as_ref()?;
@@ -82,7 +166,10 @@ impl Plan {
                 let orders = Vec::from_iter(passing.iter().map(|log| orders(log)));
                 match of_order(&log, &orders) {
                     Some(found) => vec![found],
-                    None => return Some(vec![of_missing_access(&log, passing.first()?, &orders)?]),
+                    None => {
+                        let list = vec![of_missing_access(&log, passing.first()?, &orders)?];
+                        return Some(Switches { list, ..Switches::default() });
+                    }
                 }
             }
         };
@@ -92,14 +179,9 @@ impl Plan {
             let again = self.run_with_log(request).filter(|run| run.hits.len() == log.len());
             log = again.map_or(log, |run| run.hits);
         }
-        let switch = |found: LoggedSwitch| Switch {
-            waiting: side(&log[found.waiting]),
-            overtaking: found.overtaking.map(|number| side(&log[number])),
-            is_same_memory: found.is_same_memory,
-            stall: found.stall,
-            stalls: found.stalls,
-        };
-        Some(found.into_iter().map(switch).collect())
+        let mut switches = Switches::default();
+        found.into_iter().for_each(|it| switches.add(&log, it));
+        Some(switches)
     }
 
     fn passing_logs(&self) -> Vec<Vec<LoggedHit>> {
@@ -131,6 +213,10 @@ fn side(entry: &LoggedHit) -> SwitchSide {
         access: entry.hit.access,
         system_call: entry.hit.place.call.map(str::to_owned),
     }
+}
+
+fn is_in_project(entry: &LoggedHit) -> bool {
+    entry.own_frame.is_some() || is_own(&entry.hit)
 }
 
 fn is_own(hit: &Hit) -> bool {

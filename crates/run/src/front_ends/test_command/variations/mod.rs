@@ -1,5 +1,11 @@
 //! How each [`Choice`] of a test's plan is drawn, reset, and explained. Each has a file here.
 
+mod late_timers;
+pub(super) mod random;
+mod short_reads;
+mod stalls;
+pub(super) mod thread_order;
+
 use quorate_engine::{Seed, Stream};
 
 use super::experiments::Experiments;
@@ -9,6 +15,11 @@ use crate::plan::{Choice, Plan};
 /// In the order of [`Choice::ALL`].
 #[rustfmt::skip]
 pub(super) const VARIATIONS: &[&dyn Variation] = &[
+    &random::Random,
+    &short_reads::ShortReads,
+    &late_timers::LateTimers,
+    &stalls::Stalls,
+    &thread_order::ThreadOrder,
 ];
 
 pub(super) trait Variation {
@@ -22,6 +33,28 @@ pub(super) trait Variation {
 
     /// What a failure that needs this choice needs of it, such as "fails on the 31st of a month".
     fn explain(&self, experiments: &mut Experiments) -> String;
+
+    /// The same for a failure that needs the plain value. `passing` fails once this choice is reset.
+    fn explain_plain(&self, _: &mut Experiments, _passing: &Plan) -> String {
+        format!("fails unless quorate changes {}", self.choice().meaning())
+    }
+
+    /// A seed has none: `reset` only gives all runs the same, which may be one that fails.
+    fn has_plain_value(&self) -> bool {
+        true
+    }
+}
+
+/// Those that have a plain value, and another one in this plan.
+pub(super) fn resettable_in(plan: &Plan) -> Vec<&'static dyn Variation> {
+    let with_plain_value = VARIATIONS.iter().copied().filter(|it| it.has_plain_value());
+    with_plain_value.filter(|it| with_reset(plan, &[*it]) != *plan).collect()
+}
+
+pub(super) fn with_reset(plan: &Plan, variations: &[&dyn Variation]) -> Plan {
+    let mut plan = plan.clone();
+    variations.iter().for_each(|it| it.reset(&mut plan));
+    plan
 }
 
 /// The choices that do not have their plain values in a plan.

@@ -1,0 +1,54 @@
+//! Has a shrunk failure explained, and words the result.
+
+use std::time::Duration;
+
+use quorate_engine::campaign::Investigation;
+use quorate_engine::stopwatch::Stopwatch;
+use quorate_engine::{Cancellation, Nanos};
+use quorate_history::user_text::printable;
+use quorate_run::Plan;
+use quorate_run::test_command::{Cause, Explanation};
+
+/// A busy Linux lets a thread wait for a time slice of a few milliseconds at any moment. A failure
+/// that needs more depends on some timer, and not only on the order of two accesses.
+const LONG_STALL: Nanos = Nanos::from_millis(5);
+
+/// `None` if the failure was not shrunk, or if time has run out. The experiments get as much `time`
+/// as the shrinker had.
+pub(crate) fn explain(
+    written: &Investigation<Plan>,
+    others: &mut dyn Iterator<Item = Plan>,
+    time: Option<Duration>,
+) -> Option<Explanation> {
+    if written.reruns == 0 || written.not_shrunk.is_some() {
+        return None;
+    }
+    let stop = Cancellation::current();
+    let watch = Stopwatch::start();
+    let end = Cancellation::when(move || stop.is_due() || watch.is_over(time));
+    let explanation = end.scope(|| written.schedule.explain_failure(others));
+    // An experiment that was cut short looks like one that has found nothing.
+    (!end.is_due()).then_some(explanation)
+}
+
+/// For how long threads have to stall in all, if that is long.
+pub(super) fn long_stall(explanation: &Explanation) -> Option<Nanos> {
+    explanation.switches.total_stall().filter(|it| *it >= LONG_STALL)
+}
+
+pub(super) fn describe(cause: &Cause) -> String {
+    format!("{}: {}", cause.choice.name(), printable(&cause.text))
+}
+
+/// The `cause` lines of a report.
+pub(super) fn format(Explanation { causes, undecided, .. }: &Explanation) -> String {
+    let mut lines = Vec::from_iter(causes.iter().map(|it| format!("cause    {}", describe(it))));
+    if causes.is_empty() {
+        lines.push("cause    unknown: the experiments could not tell".to_owned());
+    }
+    if !undecided.is_empty() {
+        let names = Vec::from_iter(undecided.iter().map(|it| it.name())).join(", ");
+        lines.push(format!("         neither confirmed nor ruled out: {names}"));
+    }
+    lines.join("\n")
+}

@@ -15,6 +15,7 @@ use super::notices::{Concurrency, Notice, UnmetRequest};
 use super::output::Printed;
 use super::randomness::{RandomUse, Randomness};
 use crate::machine_settings::Moment;
+use crate::observations::Observations;
 use crate::trace::Trace;
 
 #[derive(Clone, Debug)]
@@ -32,6 +33,7 @@ pub struct World {
     /// Each once, with the one that was made last at the end.
     pub unmet_requests: Vec<UnmetRequest>,
     pub(crate) printed: Printed,
+    pub observations: Observations,
     pub trace: Trace,
     pub features: Features,
     /// The hash of all system calls so far, and of the bytes that they wrote.
@@ -128,6 +130,7 @@ impl World {
             awaited_concurrency: None,
             unmet_requests: Vec::new(),
             printed: Printed::default(),
+            observations: Observations::default(),
             trace: Trace::new(config.is_traced),
             hash: TraceHash::EMPTY,
             last_id: 0,

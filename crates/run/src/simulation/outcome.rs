@@ -9,6 +9,7 @@ use quorate_engine::{Nanos, WorldTime};
 use quorate_history::Error;
 use quorate_linux::kernel::{Kernel, Notice, OutputStream};
 use quorate_linux::machine_settings::Stall;
+use quorate_linux::observations::Observations;
 use quorate_linux::places::{LoggedHit, Place};
 use quorate_linux::supervisor::Supervisor;
 
@@ -41,6 +42,7 @@ pub(crate) struct Run {
     stalled: Vec<(Stall, Place)>,
     /// The log of its hits, if its plan asks for one.
     pub(crate) hits: Vec<LoggedHit>,
+    pub(crate) observations: Observations,
     pub(crate) tests: ObservedTests,
 }
 
@@ -129,6 +131,7 @@ pub(super) fn conclude(
     let breakpoints = supervisor.breakpoints();
     outcome.programs.extend(breakpoints.coverage.iter().flat_map(|it| it.programs.clone()));
     let hits = breakpoints.stalls.log.take(kernel.now());
+    let observations = std::mem::take(&mut kernel.world.observations);
     let mut stalled = std::mem::take(&mut breakpoints.stalled);
     for (stall, _) in &mut stalled {
         stall.from = phases.timeline.plan_time(stall.from);
@@ -164,7 +167,17 @@ pub(super) fn conclude(
     outcome.schedule_began = faults_began;
     phases.lifecycle.conclude(plan, &jobs, &mut outcome);
     outcome.add_to_message(&unmet);
-    Ok(Run { outcome, core_files, stage, faults_began, fault_time, stalled, hits, tests })
+    Ok(Run {
+        outcome,
+        core_files,
+        stage,
+        faults_began,
+        fault_time,
+        stalled,
+        hits,
+        observations,
+        tests,
+    })
 }
 
 /// The time from the plan's last branch until the faults have ended. Soak runs have none.
@@ -194,6 +207,7 @@ pub(super) fn conclude_aborted(mut simulation: Simulation<'_>, ended: RunResult)
         fault_time: Nanos::ZERO,
         stalled: Vec::new(),
         hits: Vec::new(),
+        observations: Observations::default(),
         tests: ObservedTests::default(),
     }
 }

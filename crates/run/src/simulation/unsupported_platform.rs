@@ -10,6 +10,7 @@ use quorate_engine::{Nanos, Seed, WorldTime};
 use quorate_history::Error;
 use quorate_linux::host_check::unsupported;
 use quorate_linux::machine_settings::{ComputingThreads, Stall};
+use quorate_linux::observations::Observations;
 use quorate_linux::places::LoggedHit;
 
 use crate::plan::run_mode::{RunMode, Stage};
@@ -27,6 +28,7 @@ pub(crate) struct Run {
     pub(crate) faults_began: WorldTime,
     pub(crate) fault_time: Nanos,
     pub(crate) hits: Vec<LoggedHit>,
+    pub(crate) observations: Observations,
     pub(crate) tests: ObservedTests,
 }
 

@@ -16,6 +16,7 @@ use crate::kernel::Config;
 use crate::kernel::credentials::{NOBODY, ORDINARY, ROOT};
 use crate::kernel::fs::{Contents, Directory, InodeId, InodeKind};
 use crate::kernel::processes::INIT_PID;
+use crate::observations::Observation;
 use crate::supervisor::answer::Answer;
 use crate::supervisor::call::Call;
 use crate::{MACHINES_DIRECTORY, STOP_FAULTS_PROGRAM, sdk_library};
@@ -61,6 +62,9 @@ pub(super) fn find(
     let names = names_of(path);
     if let Some(kind) = network_files::find(call, &names) {
         return Ok(Some(PseudoLookup::Ends(Target::pseudo(call, path.to_owned(), Some(kind)))));
+    }
+    if matches!(names[..], ["etc", "localtime" | "timezone"]) {
+        call.kernel.world.observations.note(Observation::TimeZone);
     }
     let link = names.get(..2).and_then(|start| link_at(call, start));
     let kind = match (link, &names[..]) {

@@ -46,6 +46,7 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
             profile.tests.clone_from(&run.tests.names);
         }
         profile.learn(&run.hits);
+        profile.observations.add(&run.observations);
         entries += run.hits.len();
         // A test that never becomes concurrent has an empty log.
         if entries >= ENOUGH_ENTRIES || entries == 0 {

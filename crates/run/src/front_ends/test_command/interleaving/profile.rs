@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::Nanos;
 use quorate_linux::machine_settings::ComputingThreads;
+use quorate_linux::observations::Observations;
 use quorate_linux::places::{Access, Actor, Address, Hit, LoggedHit, Place, PlaceId, WAKE_UP};
 
 use crate::plan::test_control::TestControl;
@@ -62,6 +63,7 @@ pub(crate) struct Profile {
     pub(super) waits: BTreeSet<Nanos>,
     /// The length of the longest log.
     pub(super) system_calls: u64,
+    pub(crate) observations: Observations,
 }
 
 /// What one run has done to an address.

@@ -12,6 +12,9 @@ fi
 # shellcheck disable=SC2034 # The scripts use it.
 seed=$((${QUORATE_SEED:-16#$(git rev-parse HEAD | cut -c 1-12)}))
 
+# Nor do they depend on the real day.
+export QUORATE_TODAY=${QUORATE_TODAY:-2033-01-12}
+
 build_tests() {
     cargo test --locked --workspace --quiet --no-run
 }

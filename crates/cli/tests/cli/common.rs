@@ -103,6 +103,10 @@ impl Workdir {
     }
 }
 
+/// No campaign of a test may depend on the real day. This one is an ordinary Wednesday, and lies in
+/// the future, so that no file is newer than the simulated clock.
+pub(crate) const FIXED_DAY: [(&str, &str); 1] = [("QUORATE_TODAY", "2033-01-12")];
+
 /// The binary, with an environment of its own so that the caller's settings do not reach it.
 pub(crate) fn quorate() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
@@ -113,7 +117,7 @@ pub(crate) fn quorate() -> Command {
     for name in of_etcd.chain(TERMINAL_VARIABLES.map(Into::into)) {
         command.env_remove(name);
     }
-    command.env("TERM", "xterm");
+    command.env("TERM", "xterm").envs(FIXED_DAY);
     command
 }
 

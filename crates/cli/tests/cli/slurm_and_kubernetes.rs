@@ -27,7 +27,7 @@ fn run(workdir: &Workdir, program: &str, args: &[&str], variables: &[(&str, &str
     path.push(env::var_os("PATH").unwrap_or_default());
     let mut command = Command::new(program);
     command.current_dir(workdir.path()).args(args).env("PATH", path);
-    command.env("SLURM_ARRAY_JOB_ID", "40").env("LAUNCH", "40");
+    command.env("SLURM_ARRAY_JOB_ID", "40").env("LAUNCH", "40").envs(crate::common::FIXED_DAY);
     finish(command.envs(variables.iter().copied()), "")
 }
 

@@ -60,6 +60,7 @@ impl Terminal {
         let mut bash = Command::new("bash")
             .current_dir(&folder)
             .env("SCRATCH", scratch.path())
+            .envs(crate::common::FIXED_DAY)
             .env("REPOSITORY", readers_repository())
             .env("QUORATE_CACHE", scratch.path().join("cache"))
             .stdin(Stdio::piped())

@@ -12,6 +12,7 @@ use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run::test_command::Settings;
 
+use super::choice_args::ChoiceArgs;
 use crate::commands::coverage_args::CoverageArgs;
 use crate::commands::known_failures::KnownFailureArgs;
 
@@ -102,6 +103,8 @@ pub(crate) struct TestArgs {
     #[arg(long, conflicts_with_all = ["merge", "shard"])]
     pub(super) native: bool,
     #[command(flatten)]
+    pub(super) choices: ChoiceArgs,
+    #[command(flatten)]
     pub(super) known_failures: KnownFailureArgs,
     #[command(flatten)]
     campaign: CampaignArgs,
@@ -140,7 +143,7 @@ impl TestArgs {
 
     /// What `--resume` needs again, each word after a space.
     pub(super) fn repeated(&self) -> String {
-        let mut text = self.known_failures.repeated();
+        let mut text = self.known_failures.repeated() + &self.choices.repeated();
         text.extend(self.env.iter().map(|it| format!(" --env {}", shell_word(it))));
         if parse_timeout(DEFAULT_TIMEOUT) != Ok(self.timeout) {
             text += &format!(" --timeout {}ms", self.timeout.as_millis());

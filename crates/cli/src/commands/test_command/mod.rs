@@ -2,6 +2,7 @@
 
 mod args;
 pub(super) mod causes;
+mod choice_args;
 mod conclusion;
 pub(super) mod failure_text;
 mod reporter;
@@ -19,7 +20,7 @@ use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Record, Report};
 use quorate_history::Error;
 use quorate_run::Cluster;
-use quorate_run::test_command::{NativeRun, Verdict, no_tests, prepare};
+use quorate_run::test_command::{NativeRun, Today, Verdict, no_tests, prepare};
 
 use self::args::DEFAULT_RUNS;
 pub(crate) use self::args::TestArgs;
@@ -101,13 +102,17 @@ fn clusters(
     let out = record.as_deref().and_then(Path::parent).unwrap_or(&options.out);
     // Shards continue each other's runs, so their programs need the same paths.
     let out = options.shared.as_deref().unwrap_or(out);
+    let today = args.choices.today()?.unwrap_or_else(Today::on_host);
     let mut clusters = Vec::new();
     let progress = Progress::new(None);
     progress.update(0, "looking for the test runner");
     let say = |activity: &str| announce(activity, &progress, output);
     for target in prepare(&args.command, &settings.environment, out, &say)? {
         progress.update(0, format!("looking at the tests of {}", target.name));
-        let mut cluster = Cluster::of_test(&target, &settings).without_listing(out);
+        let mut cluster = Cluster::of_test(&target, &settings)
+            .with_today(today)
+            .leaving_out(&args.choices.left_out())
+            .without_listing(out);
         for file in options.junit.iter().chain(&args.coverage.lcov) {
             cluster = cluster.without_listing(file);
         }

@@ -7,6 +7,7 @@ use quorate_engine::campaign::Shrinker;
 use quorate_engine::trace::{DiskAction, TraceEvent};
 use serde::{Deserialize, Serialize};
 
+use super::today::Today;
 use super::{causes, interleaving};
 use crate::plan::inherited_variables::InheritedVariables;
 use crate::plan::{Choice, FrontEnd, Plan, Redraw, RunSetup};
@@ -28,6 +29,9 @@ pub(crate) struct TestPlan {
     /// What the user wants to be the same in all runs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) left_out: BTreeSet<Choice>,
+    /// The day from which its campaign has counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) today: Option<Today>,
 }
 
 impl FrontEnd for TestPlan {

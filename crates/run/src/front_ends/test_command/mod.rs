@@ -17,6 +17,7 @@ mod lifecycle;
 mod planner;
 mod runners;
 mod target;
+mod today;
 mod variations;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,9 +38,10 @@ use self::planner::TestPlanner;
 use self::runners::is_saved_binary;
 pub use self::runners::{NativeRun, no_tests, prepare};
 pub use self::target::Target;
+pub use self::today::Today;
 use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};
-use crate::plan::Plan;
 use crate::plan::inherited_variables::InheritedVariables;
+use crate::plan::{Choice, Plan};
 use crate::reruns::recording::Recording;
 
 /// The scale of a test's sleeps and timeouts, from which the lengths of its stalls follow.
@@ -87,6 +89,7 @@ impl Cluster {
             has_launcher: target.has_launcher,
             inherited: InheritedVariables::of_caller(&settings.environment),
             left_out: BTreeSet::new(),
+            today: None,
         }));
         // A resumed campaign compares this to detect a change. Shards differ in their folders.
         let source = format!("{} {settings:?}", target.identity);
@@ -94,6 +97,31 @@ impl Cluster {
             Cluster::new(description, planner, &source, target.directory.clone(), Path::new(""));
         cluster.name.clone_from(&target.name);
         cluster
+    }
+
+    /// Counts the dates of a test from this day. It is no part of the cluster's digest, so the
+    /// campaigns of different days can be merged and pooled.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_today(self, today: Today) -> Cluster {
+        self.with_test(|test| test.today = Some(today))
+    }
+
+    /// Gives these choices their plain values in all runs of a test.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn leaving_out(mut self, choices: &BTreeSet<Choice>) -> Cluster {
+        self.text.extend(choices.iter().map(|it| format!(" without {}", it.name())));
+        self.with_test(|test| test.left_out.extend(choices))
+    }
+
+    fn with_test(mut self, change: impl FnOnce(&mut TestPlan)) -> Cluster {
+        if let Some(planner) = TestPlanner::of(&self) {
+            let mut test = planner.test.clone();
+            change(&mut test);
+            self.planner = Arc::new(TestPlanner::new(test));
+        }
+        self
     }
 }
 

@@ -18,7 +18,7 @@ use crate::plan::{Plan, Project};
 
 #[derive(Debug)]
 pub(super) struct TestPlanner {
-    test: TestPlan,
+    pub(super) test: TestPlan,
     /// What the first runs have shown.
     profile: Mutex<Option<Arc<Profile>>>,
 }
@@ -80,6 +80,8 @@ impl TestPlanner {
         plan.project.cluster_file = None;
         // The test inherits it, like all other variables.
         plan.project.path = None;
+        let start = self.test.today.unwrap_or_default().plain_start();
+        plan.machines.start_date = start.unix_timestamp() as u64;
         plan.settling.time = Nanos::ZERO;
         plan.world.fault_time = cluster.description.length;
         plan.world.nodes = vec![NodeConfig::default()];

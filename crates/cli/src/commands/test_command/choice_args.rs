@@ -1,0 +1,60 @@
+//! The arguments of `quorate test` that decide what its runs vary.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use quorate_history::Error;
+use quorate_history::user_text::shell_word;
+use quorate_run::Choice;
+use quorate_run::test_command::Today;
+
+const TODAY_VARIABLE: &str = "QUORATE_TODAY";
+const HEADING: &str = "What varies";
+
+#[derive(Clone, Debug, Args)]
+pub(super) struct ChoiceArgs {
+    /// Count dates from this day, such as 2031-07-24 [default: $QUORATE_TODAY, or the real day]
+    ///
+    /// To repeat a campaign on a later day, give the day that it has printed, and its --from.
+    #[arg(long, value_name = "DATE", conflicts_with = "merge", help_heading = HEADING)]
+    today: Option<Today>,
+    /// Keep this the same in all runs; may be given several times, or as a list with commas
+    #[arg(long, value_name = "CHOICE", value_delimiter = ',', value_parser = choice_parser())]
+    #[arg(conflicts_with = "merge", help_heading = HEADING)]
+    leave_out: Vec<Choice>,
+}
+
+impl ChoiceArgs {
+    pub(super) fn left_out(&self) -> BTreeSet<Choice> {
+        self.leave_out.iter().copied().collect()
+    }
+
+    /// The day that the user has set.
+    pub(super) fn today(&self) -> Result<Option<Today>, Error> {
+        self.today.map_or_else(today_of_environment, |today| Ok(Some(today)))
+    }
+
+    /// What `--resume` needs again, each word after a space.
+    pub(super) fn repeated(&self) -> String {
+        self.leave_out.iter().map(|it| format!(" --leave-out {}", it.name())).collect()
+    }
+}
+
+fn today_of_environment() -> Result<Option<Today>, Error> {
+    let Some(text) = std::env::var_os(TODAY_VARIABLE).filter(|it| !it.is_empty()) else {
+        return Ok(None);
+    };
+    let text = text.to_string_lossy();
+    text.parse().map(Some).map_err(|remedy: String| {
+        let what = format!("{TODAY_VARIABLE}={}: this is no valid day", shell_word(&*text));
+        Error::with_remedy(what, remedy)
+    })
+}
+
+fn choice_parser() -> impl TypedValueParser<Value = Choice> {
+    let values = Choice::ALL.iter().map(|it| PossibleValue::new(it.name()).help(it.meaning()));
+    PossibleValuesParser::new(values).map(|name| {
+        *Choice::ALL.iter().find(|it| it.name() == name).expect("it is a possible value")
+    })
+}

@@ -88,6 +88,8 @@ pub const SHELL: &str = "/bin/sh";
 pub const DATA_DIRECTORY: &str = "/quorate/data";
 /// A test framework's adapter opens this file when its first test is about to begin.
 pub const TEST_ORDER_FILE: &str = "/quorate/tests/order";
+/// Node loads this part of an adapter before its program. Stored plans have the path too.
+pub const NODE_PRELOAD_FILE: &str = "/quorate/adapters/node/node_modules/quorate/preload.cjs";
 /// Here each machine can read the data directories of all, under their names.
 const MACHINES_DIRECTORY: &str = "/quorate/machines";
 /// Where machines have the library of the crate `quorate-hooks`.

@@ -36,6 +36,10 @@ impl Kernel {
         Some(contents.read(0, inode.len() as usize))
     }
 
+    pub(crate) fn provides_file(&self, node: NodeId, path: &Path) -> bool {
+        self.provided_files.contains_key(&(node, path.to_owned()))
+    }
+
     pub fn was_provided_file_opened(&self, node: NodeId, path: &Path) -> bool {
         self.provided_files.get(&(node, path.to_owned())).is_some_and(|it| it.was_opened)
     }

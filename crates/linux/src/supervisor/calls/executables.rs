@@ -15,7 +15,7 @@ use rustix::fs::Access;
 use super::copy_up::copy_up;
 use super::paths::{At, resolve, resolve_from, resolve_path, same_path_on_host};
 use super::target::Target;
-use super::{hook_library, scripts};
+use super::{hook_library, node_preload, scripts};
 use crate::host_files::{
     self, FIRST_LINE_BYTES, Loader, MAX_NESTED_SCRIPTS, StandIn, image_programs, interpreter_line,
 };
@@ -61,7 +61,12 @@ enum Source {
     Simulated(Entry),
 }
 
-pub(super) fn find(call: &mut Call<'_>, at: At, arguments: u64) -> Answer<Executable> {
+pub(super) fn find(
+    call: &mut Call<'_>,
+    at: At,
+    arguments: u64,
+    environment: u64,
+) -> Answer<Executable> {
     let target = resolve(call, at.allowing(0)?)?;
     let text = at.text(call)?;
     let mut ids = ids_of(call, &target);
@@ -120,7 +125,9 @@ pub(super) fn find(call: &mut Call<'_>, at: At, arguments: u64) -> Answer<Execut
             first = own.chain(first.iter().skip(1)).cloned().collect();
         }
         if first.is_empty() && line.is_empty() {
-            first = hook_library::java_arguments(call, &name, arguments).unwrap_or_default();
+            first = hook_library::java_arguments(call, &name, arguments)
+                .or_else(|| node_preload::first_arguments(call, &name, arguments, environment))
+                .unwrap_or_default();
         }
         let arguments = replace_first(call, arguments, &first)?;
         return Ok(Executable { program, stand_in, arguments, name, ids });

@@ -29,6 +29,7 @@ mod mount_table;
 mod named_pipes;
 mod names;
 mod network_files;
+mod node_preload;
 mod offsets;
 mod open;
 mod other_machines;

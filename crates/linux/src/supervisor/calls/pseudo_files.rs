@@ -10,7 +10,8 @@ use nix::libc::{S_IFDIR, S_IFLNK, S_IFREG, S_IWUSR};
 use super::target::{PseudoLookup, Target};
 use super::task_files::Task;
 use super::{
-    hook_library, machine_files, minimal_files, network_files, other_machines, process_files,
+    hook_library, machine_files, minimal_files, network_files, node_preload, other_machines,
+    process_files,
 };
 use crate::kernel::Config;
 use crate::kernel::credentials::{NOBODY, ORDINARY, ROOT};
@@ -134,6 +135,10 @@ fn link_at(call: &Call<'_>, names: &[&str]) -> Option<PathBuf> {
             format!("{}/task/{}", call.pid(), call.pid_of(call.thread.0)).into()
         }
         ["proc", "mounts"] => "self/mounts".into(),
+        // Without it, the ICU of each Node tries all of the host's zones, in 5,000 calls.
+        ["etc", "localtime"] if node_preload::is_provided(call) => {
+            "/usr/share/zoneinfo/Etc/UTC".into()
+        }
         ["etc", "mtab"] => "/proc/self/mounts".into(),
         ["dev", "fd"] => "/proc/self/fd".into(),
         ["dev", "stdin"] => "/proc/self/fd/0".into(),

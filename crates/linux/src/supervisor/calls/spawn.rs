@@ -149,7 +149,7 @@ fn failure_of_clone(result: i64) -> Answer {
 pub(super) fn execve(call: &mut Call<'_>, at: At, arguments: u64, environment: u64) -> Answer {
     call.close_spares();
     let Executable { program, stand_in, arguments, name, ids } =
-        executables::find(call, at, arguments)?;
+        executables::find(call, at, arguments, environment)?;
     if let Some(stand_in) = &stand_in {
         chdir_in_linux(call, &stand_in.folder)?;
     }

@@ -3,10 +3,13 @@
 //! Most get an adapter, which talks through the two files of `lifecycle/adapter_files.rs`. Variables
 //! switch it on, so it works below any wrapper.
 
+mod node;
+
 use crate::plan::test_control::{Adapter, TestControl};
 
 #[rustfmt::skip]
 const FRAMEWORKS: &[Framework] = &[
+    node::FRAMEWORK,
 ];
 
 struct Framework {

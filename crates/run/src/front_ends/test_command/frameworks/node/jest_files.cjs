@@ -1,7 +1,7 @@
 // The adapter of Jest's main process. With several files, runs fork here, where their order can still change.
 //
 // Jest keeps its cache in `/tmp`, which is empty on the simulated machine. Showing it the user's would let
-// each native run change a replay. So this makes up for the two things that the cache saves.
+// each native run change a replay. So this makes up for what the cache saves.
 "use strict";
 
 const { readFileSync } = require("fs");
@@ -27,6 +27,7 @@ const { readOrder } = require("./protocol.cjs");
  * @property {string[]} setupFiles
  * @property {string[]} setupFilesAfterEnv
  * @property {string[]} [extraGlobals]
+ * @property {string} [snapshotResolver]
  * @property {string} testEnvironment
  * @property {string} testRunner
  */
@@ -37,6 +38,7 @@ const MAX_FILES_IN_BAND = 20;
 const USUAL_PROCESSORS = 4;
 const STOCK_MODULE = /\/node_modules\/jest-(circus|jasmine2|environment-(node|jsdom))\//;
 const UNTRANSFORMED = /\/node_modules\/|\.(json|node)$/;
+const FILE_WITHOUT_TESTS = `${__dirname}/patching.cjs`;
 const COMMON_JS = {
   isInternalModule: false,
   supportsDynamicImport: false,
@@ -54,14 +56,13 @@ function adaptRunner(loaded) {
     const [files] = args;
     const options = args[args.length - 1];
     if (files?.length > 1) {
-      await warmUp(files, config, loaded).catch(() => {});
-      tolerate(() => {
-        if (!options.serial && canRunInBand(files, config)) {
-          options.serial = true;
-          hasReplacedWorkers = true;
-        }
-        args[0] = arrange(files, config);
-      });
+      if (tolerate(() => !options.serial && canRunInBand(files, config))) {
+        options.serial = true;
+        hasReplacedWorkers = true;
+      }
+      await transformSources(files, config, loaded).catch(() => {});
+      if (options.serial) await runEmptyFile(Runner, config, args).catch(() => {});
+      args[0] = tolerate(() => arrange(files, config)) ?? files;
     }
     return run();
   });
@@ -80,6 +81,17 @@ function adaptCore(loaded) {
   // The export is read-only.
   const properties = Object.getOwnPropertyDescriptors(loaded.exports);
   loaded.exports = Object.defineProperties({}, { ...properties, ...Object.getOwnPropertyDescriptors(core) });
+}
+
+/**
+ * Older versions let `find` list all of `node_modules`, and then ignore it. Later ones set this option themselves.
+ * @param {NodeJS.Module} loaded
+ */
+function adaptCrawler(loaded) {
+  intercept(loaded, "exports", (crawl, _, args) => {
+    args[0] = { ...args[0], forceNodeFilesystemAPI: true };
+    return crawl();
+  });
 }
 
 /**
@@ -110,20 +122,34 @@ function arrange(files, config) {
 }
 
 /**
- * Loads the rest of Jest and transforms the project's sources, so that no fork has to. None of them runs.
+ * Jest loads most of itself, and jsdom, for its first file. This has it do so before the fork, in a runner
+ * that reports to nobody and runs none of the project's code.
+ * @param {new (config: object, context: object) => {runTests(...args: unknown[]): Promise<void>}} Runner
+ * @param {GlobalConfig} globalConfig
+ * @param {[TestFile[], ...unknown[]]} args Those of `runTests`, which has callbacks up to Jest 27.
+ */
+async function runEmptyFile(Runner, globalConfig, [[{ context }], ...rest]) {
+  const { snapshotResolver, testEnvironment, testRunner } = context.config;
+  if (snapshotResolver || !STOCK_MODULE.test(testEnvironment) || !STOCK_MODULE.test(testRunner)) return;
+  const config = { ...context.config, setupFiles: [], setupFilesAfterEnv: [], snapshotSerializers: [], transform: [] };
+  const file = { path: FILE_WITHOUT_TESTS, context: { ...context, config } };
+  const withoutCallbacks = rest.map((argument) => (typeof argument === "function" ? async () => {} : argument));
+  await new Runner({ ...globalConfig, collectCoverage: false }, {}).runTests([file], ...withoutCallbacks);
+}
+
+/**
+ * Fills the cache with the project's sources, so that no fork has to compile them.
  * @param {TestFile[]} files
  * @param {GlobalConfig} globalConfig
  * @param {NodeJS.Module} runner
  */
-async function warmUp(files, globalConfig, runner) {
+async function transformSources(files, globalConfig, runner) {
+  // With `--experimental-vm-modules`, a transform depends on how its file is imported.
+  if (vm.SourceTextModule) return;
   const runtime = createRequire(runner.filename).resolve("jest-runtime");
   const { createScriptTransformer, ScriptTransformer } = createRequire(runtime)("@jest/transform");
   for (const project of new Set(files.map((file) => file.context))) {
     const { config } = project;
-    const stockModules = [config.testEnvironment, config.testRunner].filter((path) => STOCK_MODULE.test(path));
-    for (const path of [runtime, ...stockModules]) require(path);
-    // With `--experimental-vm-modules`, a transform depends on how its file is imported.
-    if (vm.SourceTextModule) continue;
     const transformer = (await createScriptTransformer?.(config)) ?? new ScriptTransformer(config);
     const options = { ...globalConfig, ...COMMON_JS, extraGlobals: config.extraGlobals ?? [] };
     const tests = files.filter((file) => file.context === project).map((file) => file.path);
@@ -148,4 +174,4 @@ function withImports(paths, { hasteFS, resolver }) {
   return found;
 }
 
-module.exports = { adaptCore, adaptRunner };
+module.exports = { adaptCore, adaptCrawler, adaptRunner };

@@ -114,8 +114,11 @@ function* namesById(item, titles) {
  */
 function beforeEachFile(loaded, prepare) {
   const [owner, name] = loaded.exports.default ? [loaded.exports, "default"] : [loaded, "exports"];
-  intercept(owner, name, (run, _, [, , environment, runtime]) => {
-    tolerate(() => prepare(enterFile(environment, runtime)));
+  intercept(owner, name, (run, _, [, , environment, runtime, path]) => {
+    tolerate(() => {
+      const isWarmUp = path.startsWith(__dirname);
+      if (!isWarmUp) prepare(enterFile(environment, runtime));
+    });
     return run();
   });
 }

@@ -31,6 +31,8 @@ function adapt(loaded) {
     case "@jest/core/build/jest.js":
     case "@jest/core/build/index.js":
       return require("./jest_files.cjs").adaptCore(loaded);
+    case "jest-haste-map/build/crawlers/node.js":
+      return require("./jest_files.cjs").adaptCrawler(loaded);
     case "jest-runner/build/index.js":
       return require("./jest_files.cjs").adaptRunner(loaded);
     case "jest-circus/runner.js":

@@ -1,6 +1,6 @@
 //! Runs a variant of the user's command natively, for what it builds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
@@ -18,14 +18,18 @@ use crate::plan::project_folder::resolved;
 /// A compiler's errors come last, and this many lines fit a screen.
 const QUOTED_LINES: usize = 30;
 
-/// The user's command, and its surroundings.
+/// The user's command or one that a wrapper starts, and its surroundings.
 pub(super) struct Build<'a> {
     pub(super) words: &'a [String],
     /// It is added to the caller's.
     pub(super) environment: &'a BTreeMap<String, String>,
+    /// The caller's variables that a wrapper has not passed on.
+    pub(super) removed: BTreeSet<String>,
     pub(super) directory: PathBuf,
     /// The folder for what has to outlast the build.
     pub(super) programs: PathBuf,
+    /// The command that the user has typed.
+    pub(super) outermost: &'a [String],
     pub(super) say: &'a dyn Fn(&str),
 }
 
@@ -50,7 +54,9 @@ impl<'a> Build<'a> {
         }
         let build = Build {
             words,
+            outermost: words,
             environment,
+            removed: BTreeSet::new(),
             directory: resolved(Path::new(".")),
             programs: resolved(out).join(PROGRAMS_FOLDER),
             say,
@@ -76,7 +82,19 @@ impl<'a> Build<'a> {
 
     /// The value of a variable for the command.
     pub(super) fn variable(&self, name: &str) -> Option<String> {
-        self.environment.get(name).cloned().or_else(|| std::env::var(name).ok())
+        let inherited = std::env::var(name).ok().filter(|_| !self.removed.contains(name));
+        self.environment.get(name).cloned().or(inherited)
+    }
+
+    pub(super) fn variable_names(&self) -> BTreeSet<String> {
+        let inherited = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+        let names = inherited.chain(self.environment.keys().cloned());
+        names.filter(|name| self.variable(name).is_some()).collect()
+    }
+
+    pub(super) fn cannot_keep(&self, error: &io::Error) -> Error {
+        let what = format!("cannot write below {}: {error}", self.programs.display());
+        Error::with_remedy(what, "name another folder with --out")
     }
 
     fn require_program(&self) -> Result<(), Error> {
@@ -104,7 +122,14 @@ impl<'a> Build<'a> {
 
     fn command(&self, words: &[impl AsRef<OsStr>]) -> Command {
         let mut command = Command::new(&words[0]);
-        command.args(&words[1..]).envs(self.environment).stdin(Stdio::null());
+        for name in &self.removed {
+            command.env_remove(name);
+        }
+        command
+            .args(&words[1..])
+            .current_dir(&self.directory)
+            .envs(self.environment)
+            .stdin(Stdio::null());
         command
     }
 
@@ -115,7 +140,7 @@ impl<'a> Build<'a> {
         variables: &[(&str, String)],
         log: &Path,
     ) -> Result<Finished, Error> {
-        (self.say)(&format!("building the tests of `{}`", shell_line(self.words)));
+        (self.say)(&format!("building the tests of `{}`", shell_line(self.outermost)));
         let run = || -> io::Result<Finished> {
             let file = File::create(log)?;
             let status = self

@@ -1,6 +1,6 @@
 //! Stands in for the programs that a runner starts, and turns its calls into targets.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
@@ -28,9 +28,11 @@ pub(super) struct Call {
     pub(super) words: Vec<String>,
     /// The variables that the runner has added or changed.
     pub(super) variables: BTreeMap<String, String>,
+    /// Those that it has not passed on.
+    pub(super) removed: BTreeSet<String>,
     /// The last line that the runner had printed.
     pub(super) announcement: String,
-    directory: PathBuf,
+    pub(super) directory: PathBuf,
     /// A copy of the program, which lasts as long as the recorder.
     copy: PathBuf,
 }
@@ -42,6 +44,7 @@ impl Recorder {
             let private = Permissions::from_mode(0o700);
             let folder = tempfile::Builder::new().permissions(private).tempdir()?;
             fs::create_dir(folder.path().join("calls"))?;
+            fs::write(folder.path().join("order"), "")?;
             fs::write(
                 folder.path().join("settings"),
                 format!("pass_through() {{ {pass_through}; }}"),
@@ -57,7 +60,13 @@ impl Recorder {
         self.folder.path().join("record").display().to_string()
     }
 
-    /// Runs a command that uses the recorder, with further variables, and returns its calls.
+    /// The words that record the command after them.
+    pub(super) fn words(&self) -> [String; 2] {
+        ["/bin/sh".to_owned(), self.program()]
+    }
+
+    /// Runs a command that uses the recorder, with further variables, and returns its calls in their
+    /// order.
     pub(super) fn run(
         &self,
         build: &Build<'_>,
@@ -67,13 +76,19 @@ impl Recorder {
         let finished = build.run(words, variables, &self.folder.path().join("log"))?;
         let is_of_runner = |name: &str, value: &str| {
             !is_set_by_shell(name)
+                && !value.contains(&self.program())
                 && variables.iter().all(|(ours, _)| *ours != name)
                 && build.variable(name).as_deref() != Some(value)
         };
         let mut calls = Vec::new();
-        for entry in fs::read_dir(self.folder.path().join("calls")).map_err(no_temporary_files)? {
-            let mut call =
-                entry.and_then(|it| Call::read(&it.path())).map_err(no_temporary_files)?;
+        let order =
+            fs::read_to_string(self.folder.path().join("order")).map_err(no_temporary_files)?;
+        for folder in order.lines() {
+            let mut call = Call::read(Path::new(folder)).map_err(no_temporary_files)?;
+            call.removed = build.variable_names();
+            call.removed.retain(|name| {
+                is_shell_name(name) && !is_set_by_shell(name) && !call.variables.contains_key(name)
+            });
             call.variables.retain(|name, value| is_of_runner(name, value));
             calls.push(call);
         }
@@ -93,6 +108,7 @@ impl Call {
         Ok(Call {
             words: text("words")?.split_terminator('\0').map(str::to_owned).collect(),
             variables: variables.collect(),
+            removed: BTreeSet::new(),
             announcement: text("announcement")?,
             directory: fs::read_link(folder.join("directory"))?,
             copy: folder.join("program"),
@@ -103,10 +119,7 @@ impl Call {
         if self.is_program_removed() {
             require_executable_folder(&build.programs, "--out")?;
         }
-        self.write_script(name, build).map_err(|error| {
-            let what = format!("cannot write below {}: {error}", build.programs.display());
-            Error::with_remedy(what, "name another folder with --out")
-        })
+        self.write_script(name, build).map_err(|error| build.cannot_keep(&error))
     }
 
     fn is_program_removed(&self) -> bool {
@@ -132,9 +145,7 @@ impl Call {
             true => format!("export \\\n{assignments}  PWD\nexec {program}\n"),
             false => format!("exec /usr/bin/env \\\n{assignments}  {program}\n"),
         };
-        let path = build.programs.join(checksum(script.as_bytes())).join(START_SCRIPT);
-        keep(&path, script.as_bytes())?;
-        let command = shell_line(&[".".to_owned(), path.display().to_string()]);
+        let command = keep_script(&script, build)?;
         Ok(Target {
             name,
             may_have_no_tests: false,
@@ -146,8 +157,15 @@ impl Call {
     }
 }
 
+/// Saves a script, and returns the command by which a shell reads it.
+pub(super) fn keep_script(script: &str, build: &Build<'_>) -> io::Result<String> {
+    let path = build.programs.join(checksum(script.as_bytes())).join(START_SCRIPT);
+    keep(&path, script.as_bytes())?;
+    Ok(shell_line(&[".".to_owned(), path.display().to_string()]))
+}
+
 /// A runner extends variables such as `PATH`. The caller's part of the value stays with the caller.
-fn assignment(name: &str, value: &str, build: &Build<'_>) -> String {
+pub(super) fn assignment(name: &str, value: &str, build: &Build<'_>) -> String {
     let inherited = build.variable(name).filter(|it| !it.is_empty() && is_shell_name(name));
     match inherited.and_then(|inherited| value.split_once(&inherited)) {
         Some((before, after)) => {
@@ -158,7 +176,7 @@ fn assignment(name: &str, value: &str, build: &Build<'_>) -> String {
     }
 }
 
-fn is_shell_name(name: &str) -> bool {
+pub(super) fn is_shell_name(name: &str) -> bool {
     !name.starts_with(|it: char| it.is_ascii_digit())
         && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_')
 }

@@ -7,6 +7,7 @@ folder=${0%/*}
 . "$folder/settings"
 pass_through "$@"
 call=$(mktemp -d "$folder/calls/XXXXXXXX")
+echo "$call" >>"$folder/order"
 printf '%s\0' "$@" >"$call/words"
 cat "/proc/$$/environ" >"$call/environment"
 ln -s "$(pwd -P)" "$call/directory"

@@ -1,0 +1,118 @@
+//! A list of commands for the shell: builds, then tests, then perhaps reports and a clean-up.
+//!
+//! The builds run natively, and the tests are recorded. What follows them does not run at all, since
+//! it would look for their results, or remove their files.
+
+use quorate_history::Error;
+
+use super::shell_syntax::{Command, commands};
+use super::steps::{Step, is_compiled_runner};
+use crate::front_ends::test_command::runners::build::Build;
+use crate::front_ends::test_command::runners::invocation::Invocation;
+use crate::front_ends::test_command::runners::recorder::Recorder;
+use crate::front_ends::test_command::target::shell_line;
+
+pub(super) fn has_runner(text: &str) -> bool {
+    commands(text).iter().any(|it| Step::of_words(&it.words) == Step::Test)
+}
+
+/// Whether its tests can be simulated without its other steps. If a step prevents that, it says so.
+pub(super) fn can_split(text: &str, build: &Build<'_>) -> bool {
+    if !has_runner(text) {
+        return false;
+    }
+    let commands = commands(text);
+    let Some(obstacle) = obstacle(&commands) else { return true };
+    let step = match obstacle.words.first() {
+        Some(program) => format!("its step `{program}`"),
+        None => "its syntax".to_owned(),
+    };
+    (build.say)(&format!("simulating all of `{}`, because of {step}", shell_line(build.words)));
+    false
+}
+
+/// All tests get the files as the last build has left them, so none may come between two tests.
+fn obstacle(commands: &[Command]) -> Option<&Command> {
+    let is_test = |command: &Command| Step::of(command) == Step::Test;
+    let first = commands.iter().position(is_test).unwrap_or(0);
+    let last = commands.iter().rposition(is_test).unwrap_or(0);
+    let unknown = commands.iter().find(|it| Step::of(it) == Step::Unknown);
+    unknown.or_else(|| commands[first..last].iter().find(|it| Step::of(it) == Step::Build))
+}
+
+/// Runs a shell whose text is the word at `text_at`, and returns the tests that it would start.
+pub(super) fn record(
+    build: &Build<'_>,
+    shell: &[String],
+    text_at: usize,
+) -> Result<Vec<Invocation>, Error> {
+    let recorder = Recorder::new(":")?;
+    let mut words = shell.to_vec();
+    words[text_at] = native_text(&shell[text_at], &shell_line(&recorder.words()));
+    let (finished, calls) = recorder.run(build, &words, &[])?;
+    finished.require_success()?;
+    Ok(calls.into_iter().map(Invocation::from).collect())
+}
+
+fn native_text(text: &str, recorder: &str) -> String {
+    let commands = commands(text);
+    let first_test = commands.iter().position(|it| Step::of(it) == Step::Test);
+    let mut native = text.to_owned();
+    for command in commands[first_test.unwrap_or(commands.len())..].iter().rev() {
+        match Step::of(command) {
+            Step::Test => native.insert_str(command.span.start, &format!("{recorder} ")),
+            Step::Build | Step::Unknown => native.replace_range(command.span.clone(), "true"),
+            Step::Neutral => {}
+        }
+    }
+    native
+}
+
+/// A later command may use the files of an earlier one, so they stay together. Go's and Cargo's
+/// cannot, since their builds would then be simulated.
+pub(super) fn grouped(tests: Vec<Invocation>, build: &Build<'_>) -> Result<Vec<Invocation>, Error> {
+    let (mut separate, mut others): (Vec<_>, Vec<_>) =
+        tests.into_iter().partition(|it| is_compiled_runner(&it.words));
+    if others.len() > 1 {
+        others = vec![Invocation::in_sequence(&others, build)?];
+    }
+    separate.append(&mut others);
+    Ok(separate)
+}
+
+#[test]
+fn only_known_builds_around_known_tests_run_natively() {
+    for (text, expected) in [
+        ("go vet && A='b c' go test 2>&1", Some("go vet && A='b c' RECORD go test 2>&1")),
+        (
+            "cd \"$(dirname \"$0\")\" # a | b\nexec pytest",
+            Some("cd \"$(dirname \"$0\")\" # a | b\nexec RECORD pytest"),
+        ),
+        (
+            "go test \\\n `go list ./... | grep -v x`",
+            Some("RECORD go test \\\n `go list ./... | grep -v x`"),
+        ),
+        (
+            "rm -f a; uv run -p 3.12 python -m pytest; rm -f a",
+            Some("rm -f a; RECORD uv run -p 3.12 python -m pytest; true"),
+        ),
+        ("jest; echo ok > passed", Some("RECORD jest; true")),
+        ("go build", None),
+        ("echo 'a; pytest'", None),
+        ("uv run --with pytest ./deploy", None),
+        ("tsc --watch & jest", None),
+        ("./check && go test", None),
+        ("go test && ./deploy", None),
+        ("go test || go test", None),
+        ("go test > log", None),
+        ("! pytest", None),
+        ("PORT=$(./serve) pytest", None),
+        ("pytest; cp b settings; pytest", None),
+        ("mkdir once; pytest", None),
+        ("for it in a b; do\npytest\ndone", None),
+        ("echo <<END\npytest\nEND", None),
+    ] {
+        let is_split = has_runner(text) && obstacle(&commands(text)).is_none();
+        assert_eq!(is_split.then(|| native_text(text, "RECORD")).as_deref(), expected, "{text}");
+    }
+}

@@ -1,5 +1,6 @@
 //! Collects the events of a run, if they are wanted.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -25,6 +26,8 @@ pub struct Trace {
     pub max_events_at_each_end: Option<usize>,
     /// Whether files that lie on no disk, such as those in `/tmp`, are traced too.
     pub has_all_files: bool,
+    /// When each port was first bound by its number.
+    pub named_ports: BTreeMap<u16, WorldTime>,
 }
 
 impl Trace {
@@ -35,6 +38,7 @@ impl Trace {
             capture: is_on.then(Capture::default),
             max_events_at_each_end: None,
             has_all_files: false,
+            named_ports: BTreeMap::new(),
         }
     }
 
@@ -45,6 +49,12 @@ impl Trace {
     /// Whether the operations on a file are traced.
     pub(crate) fn has_file(&self, is_on_disk: bool) -> bool {
         self.is_on() && (is_on_disk || self.has_all_files)
+    }
+
+    pub(crate) fn bind(&mut self, now: WorldTime, port: u16) {
+        if self.is_on() {
+            self.named_ports.entry(port).or_insert(now);
+        }
     }
 
     pub fn take(&mut self) -> Vec<TraceEvent> {

@@ -111,6 +111,11 @@ impl Adapter {
         self
     }
 
+    /// The separator and the value that it appends to a variable.
+    pub(crate) fn suffix_of(&self, variable: &str) -> Option<[String; 2]> {
+        self.appends.get(variable).map(|it| [it.separator.clone(), it.value.clone()])
+    }
+
     /// Each with its path on the machine, if the adapter has this name.
     pub(crate) fn files(&self, name: &str) -> impl Iterator<Item = (PathBuf, Vec<u8>)> {
         let folder = Path::new(ADAPTERS_FOLDER).join(name);

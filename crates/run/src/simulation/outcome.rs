@@ -1,5 +1,6 @@
 //! Concludes a run that has ended: what it has done, and whether it passes.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -39,6 +40,8 @@ pub(crate) struct Run {
     pub(crate) faults_began: WorldTime,
     /// How long the faults have lasted.
     pub(crate) fault_time: Nanos,
+    /// If it is traced: when each port was first bound by its number.
+    pub(crate) named_ports: BTreeMap<u16, WorldTime>,
     stalled: Vec<(Stall, Place)>,
     /// The log of its hits, if its plan asks for one.
     pub(crate) hits: Vec<LoggedHit>,
@@ -150,6 +153,7 @@ pub(super) fn conclude(
     if has_forbidden_line && !supervisor.has_debugger() {
         finish_stack_trace(&mut supervisor, &mut kernel, &mut jobs)?;
     }
+    let named_ports = std::mem::take(&mut kernel.world.trace.named_ports);
     // The programs end before the checker takes its memory.
     drop((supervisor, kernel));
     if let Some(history) = recorded {
@@ -173,6 +177,7 @@ pub(super) fn conclude(
         stage,
         faults_began,
         fault_time,
+        named_ports,
         stalled,
         hits,
         observations,
@@ -205,6 +210,7 @@ pub(super) fn conclude_aborted(mut simulation: Simulation<'_>, ended: RunResult)
         stage: Stage::Faults,
         faults_began: WorldTime::ZERO,
         fault_time: Nanos::ZERO,
+        named_ports: BTreeMap::new(),
         stalled: Vec::new(),
         hits: Vec::new(),
         observations: Observations::default(),

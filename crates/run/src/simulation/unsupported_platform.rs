@@ -1,5 +1,6 @@
 //! Stands in for the simulation on systems that it does not support.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -27,6 +28,7 @@ pub(crate) struct Run {
     pub(crate) stage: Stage,
     pub(crate) faults_began: WorldTime,
     pub(crate) fault_time: Nanos,
+    pub(crate) named_ports: BTreeMap<u16, WorldTime>,
     pub(crate) hits: Vec<LoggedHit>,
     pub(crate) observations: Observations,
     pub(crate) tests: ObservedTests,

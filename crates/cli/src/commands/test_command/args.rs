@@ -31,7 +31,7 @@ const EACH_RUN: &str = "Each run";
 
 const EXAMPLES: &str = "\
 The command gets this folder, your environment and localhost. What the tests write stays in memory.
-go, cargo, npm and mvn first build the tests, natively. See docs/guides/flaky-tests.md.
+Known runners and wrappers first build the tests, natively. See docs/guides/flaky-tests.md.
 
 Examples:
   quorate test -- go test -run TestFoo ./pkg

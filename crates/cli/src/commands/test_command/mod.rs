@@ -20,7 +20,7 @@ use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Record, Report};
 use quorate_history::Error;
 use quorate_run::Cluster;
-use quorate_run::test_command::{NativeRun, Today, Verdict, no_tests, prepare};
+use quorate_run::test_command::{NativeRun, Today, Verdict, no_tests, prepare, survey};
 
 use self::args::DEFAULT_RUNS;
 pub(crate) use self::args::TestArgs;
@@ -103,12 +103,11 @@ fn clusters(
     // Shards continue each other's runs, so their programs need the same paths.
     let out = options.shared.as_deref().unwrap_or(out);
     let today = args.choices.today()?.unwrap_or_else(Today::on_host);
-    let mut clusters = Vec::new();
+    let mut programs = Vec::new();
     let progress = Progress::new(None);
     progress.update(0, "looking for the test runner");
     let say = |activity: &str| announce(activity, &progress, output);
     for target in prepare(&args.command, &settings.environment, out, &say)? {
-        progress.update(0, format!("looking at the tests of {}", target.name));
         let mut cluster = Cluster::of_test(&target, &settings)
             .with_today(today)
             .leaving_out(&args.choices.left_out())
@@ -117,10 +116,11 @@ fn clusters(
             cluster = cluster.without_listing(file);
         }
         args.known_failures.apply(&mut cluster, options.resume.as_deref())?;
-        if !(target.may_have_no_tests && cluster.has_no_tests()) {
-            clusters.push(cluster);
-        }
+        programs.push((target, cluster));
     }
+    let clusters = survey(&programs, &|target| {
+        progress.update(0, format!("looking at the tests of {}", target.name));
+    });
     drop(progress);
     if clusters.is_empty() {
         return Err(no_tests(&args.command));

@@ -171,9 +171,11 @@ pub(super) fn bind(call: &mut Call<'_>, id: FileId, at: Ptr<u8>, len: u32) -> An
         names::create_socket(call, path)?;
         *inode = inode_of(call, path)?;
     }
-    let names_port = address.internet().is_some_and(|address| address.port() != 0);
+    let named_port = address.internet().map(|it| it.port()).filter(|port| *port != 0);
     call.kernel.with_network(|net, world| net.bind(world, id, address))?;
-    if names_port && get(call, id).protocol == Protocol::Udp {
+    let Some(port) = named_port else { return Ok(0) };
+    call.kernel.world.trace.bind(call.kernel.world.now, port);
+    if get(call, id).protocol == Protocol::Udp {
         note_listening(call, id);
     }
     Ok(0)

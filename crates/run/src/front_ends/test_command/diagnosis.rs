@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
-use quorate_engine::campaign::{Finding, MarkKind, NO_CHECK, Tally};
+use quorate_engine::campaign::{Finding, MarkKind, Tally};
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
 use serde::{Deserialize, Serialize};
 
@@ -188,18 +188,5 @@ impl Cluster {
                 start.clone()
             }
         })
-    }
-
-    /// Whether its program says that it has no tests, as most do when the command has a filter.
-    /// The profile could tell too, but costs several logged runs, which `--for` and `--jobs` should
-    /// govern. This is asked before the campaign, to choose its subjects.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn has_no_tests(&self) -> bool {
-        let Some(planner) = TestPlanner::of(self) else { return false };
-        let mut plan = planner.plain_plan(self, Seed(0));
-        plan.threads.preemption = None;
-        let outcome = Arc::new(plan).run(RunFor::Verdict);
-        outcome.is_ok_and(|it| it.failure.is_none() && it.empty == Some(NO_CHECK))
     }
 }

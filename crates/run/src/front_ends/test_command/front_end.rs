@@ -7,6 +7,7 @@ use quorate_engine::campaign::Shrinker;
 use quorate_engine::trace::{DiskAction, TraceEvent};
 use serde::{Deserialize, Serialize};
 
+use super::neighbour::Neighbour;
 use super::today::Today;
 use super::{causes, interleaving};
 use crate::plan::inherited_variables::InheritedVariables;
@@ -32,6 +33,8 @@ pub(crate) struct TestPlan {
     /// The day from which its campaign has counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) today: Option<Today>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) neighbour: Option<Neighbour>,
 }
 
 impl FrontEnd for TestPlan {

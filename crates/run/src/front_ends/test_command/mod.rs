@@ -14,8 +14,10 @@ mod front_end;
 pub(crate) mod interleaving;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod lifecycle;
+mod neighbour;
 mod planner;
 mod runners;
+mod survey;
 mod target;
 mod today;
 mod variations;
@@ -37,6 +39,7 @@ pub use self::interleaving::Switches;
 use self::planner::TestPlanner;
 use self::runners::is_saved_binary;
 pub use self::runners::{NativeRun, no_tests, prepare};
+pub use self::survey::survey;
 pub use self::target::Target;
 pub use self::today::Today;
 use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};
@@ -90,6 +93,7 @@ impl Cluster {
             inherited: InheritedVariables::of_caller(&settings.environment),
             left_out: BTreeSet::new(),
             today: None,
+            neighbour: None,
         }));
         // A resumed campaign compares this to detect a change. Shards differ in their folders.
         let source = format!("{} {settings:?}", target.identity);

@@ -3,7 +3,7 @@
 
 use std::any::Any;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use quorate_engine::campaign::Fork;
 use quorate_engine::{
@@ -11,6 +11,7 @@ use quorate_engine::{
 };
 
 use super::interleaving::{self, Profile};
+use super::neighbour::Candidate;
 use super::variations::{Draw, VARIATIONS};
 use super::{TestPlan, frameworks};
 use crate::cluster::{Cluster, Planner};
@@ -19,6 +20,8 @@ use crate::plan::{Plan, Project};
 #[derive(Debug)]
 pub(super) struct TestPlanner {
     pub(super) test: TestPlan,
+    /// The survey sets them before the campaign.
+    pub(super) neighbours: OnceLock<Vec<Candidate>>,
     /// What the first runs have shown.
     profile: Mutex<Option<Arc<Profile>>>,
 }
@@ -45,7 +48,7 @@ impl Planner for TestPlanner {
 
 impl TestPlanner {
     pub(super) fn new(test: TestPlan) -> TestPlanner {
-        TestPlanner { test, profile: Mutex::default() }
+        TestPlanner { test, neighbours: OnceLock::new(), profile: Mutex::default() }
     }
 
     pub(super) fn of(cluster: &Cluster) -> Option<&TestPlanner> {
@@ -60,6 +63,7 @@ impl TestPlanner {
     /// Draws the choices of a new start, or of a fork. One that branches off later keeps its parent's.
     fn vary(&self, mut plan: Plan, profile: &Profile) -> Plan {
         let seed = plan.origin.seed;
+        let neighbours = self.neighbours.get().map_or(&[][..], Vec::as_slice);
         let branch_time = plan.branches.last().map(|it| it.at);
         for variation in VARIATIONS {
             let choice = variation.choice();
@@ -68,7 +72,7 @@ impl TestPlanner {
             } else if branch_time <= Some(WorldTime::ZERO) {
                 let chance = Stream::new(NoiseSeed(seed.0), choice.name(), 0, 0);
                 let is_fork = branch_time.is_some();
-                variation.draw(&mut plan, &mut Draw { seed, chance, profile, is_fork });
+                variation.draw(&mut plan, &mut Draw { seed, chance, profile, neighbours, is_fork });
             }
         }
         plan

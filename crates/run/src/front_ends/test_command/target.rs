@@ -24,6 +24,8 @@ pub struct Target {
     pub(super) directory: PathBuf,
     /// What it runs, without the paths of a campaign's own folder.
     pub(super) identity: String,
+    /// It is the same for the programs that one runner may start at the same time.
+    pub(super) parallel_group: Option<String>,
     pub(super) has_launcher: bool,
 }
 
@@ -37,6 +39,7 @@ impl Target {
         Target {
             name: program.to_owned(),
             may_have_no_tests: false,
+            parallel_group: None,
             identity: command.clone(),
             command,
             directory: directory.to_owned(),

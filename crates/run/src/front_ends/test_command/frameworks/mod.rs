@@ -33,3 +33,7 @@ pub(super) fn first_guess(command: &str) -> TestControl {
         ..TestControl::default()
     }
 }
+
+pub(super) fn adapters() -> Vec<Adapter> {
+    FRAMEWORKS.iter().map(|it| (it.adapter)()).collect()
+}

@@ -7,7 +7,7 @@ mod verdict;
 use std::ops::ControlFlow;
 
 use quorate_engine::campaign::{MarkKind, Outcome};
-use quorate_engine::{NodeId, WorldTime};
+use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::kernel::{Concurrency, ExitStatus, Kernel, RequestKind};
 
@@ -27,8 +27,9 @@ const STEPS_PER_SECOND: u64 = 2_000;
 
 pub(super) fn set_up(test: &TestPlan, plan: &Plan) -> RunSetup {
     let usual = RunSetup::new(plan, test.clone());
+    let programs = 1 + u64::from(test.neighbour.is_some());
     let rules = Rules {
-        max_steps: step_budget(test.timeout, STEPS_PER_SECOND),
+        max_steps: step_budget(test.timeout, STEPS_PER_SECOND) * programs,
         needs_faults: false,
         // Setting a breakpoint in each block of a large binary takes longer than most tests. Their
         // features are the orders of their accesses.
@@ -48,7 +49,9 @@ impl Lifecycle for TestPlan {
     fn start(&mut self, cx: &mut Context<'_>, _: &mut Parts) -> RunResult {
         adapter_files::install(&cx.plan.tests, cx.kernel);
         let command = cx.plan.nodes[0].command.as_deref().unwrap_or_default();
-        let job = cx.start_job(NodeId(0), Role::Own, command, 0)?;
+        let alone = command.to_owned();
+        let command = self.neighbour.as_ref().map(|it| it.beside(&alone)).unwrap_or(alone);
+        let job = cx.start_job(NodeId(0), Role::Own, &command, 0)?;
         cx.kernel.processes.set_ends_with_first(job, true);
         let awaited = if cx.plan.tests.awaits_first_test {
             Concurrency::FirstTest
@@ -59,7 +62,9 @@ impl Lifecycle for TestPlan {
         };
         cx.kernel.world.awaited_concurrency = Some(awaited);
         cx.checks.has_checked = true;
-        cx.after(self.timeout, ScheduledEvent::Timeout);
+        // The test may have to wait until its neighbour has ended, which can take as long again.
+        let waiting = if self.neighbour.is_some() { self.timeout } else { Nanos::ZERO };
+        cx.after(self.timeout.saturating_add(waiting), ScheduledEvent::Timeout);
         Ok(())
     }
 

@@ -64,9 +64,13 @@ pub(super) fn targets(build: &Build<'_>) -> Result<Vec<Target>, Error> {
         let name = name_of(&call);
         let is_one_test =
             call.variables.contains_key("NEXTEST") || name_of_example(&call).is_some();
+        let parallel_group = may_run_beside_others(&call, build).then(|| recorder.program());
         let is_inverted = has_to_panic(&call);
-        let mut target =
-            Target { may_have_no_tests: !is_one_test, ..call.into_target(name, build)? };
+        let mut target = Target {
+            may_have_no_tests: !is_one_test,
+            parallel_group,
+            ..call.into_target(name, build)?
+        };
         if is_inverted {
             let complaint = "echo 'the example should panic, and has not'; exit 1";
             target.command = format!("if ({}); then {complaint}; fi", target.command);
@@ -93,6 +97,19 @@ fn native_command(build: &Build<'_>) -> Vec<String> {
         words.push(ONE_THREAD.to_owned());
     }
     words
+}
+
+/// Only nextest starts programs side by side. It tells each its number of threads and its group, but
+/// not whether it has all threads to itself, so such a setting counts for all tests.
+fn may_run_beside_others(call: &Call, build: &Build<'_>) -> bool {
+    let variable = |name: &str| call.variables.get(name).cloned().or_else(|| build.variable(name));
+    let Some(workspace) = variable("NEXTEST_WORKSPACE_ROOT") else { return false };
+    let settings = std::fs::read_to_string(format!("{workspace}/.config/nextest.toml"));
+    call.variables.contains_key("NEXTEST_RUN_ID")
+        && variable("NEXTEST_TEST_THREADS").is_some_and(|threads| threads != "1")
+        && variable("NEXTEST_TEST_GROUP").is_some_and(|group| group == "@global")
+        && !settings.is_ok_and(|text| text.contains("threads-required"))
+        && !build.words.iter().any(|word| word.contains("-config-file"))
 }
 
 fn is_doc_test(call: &Call) -> bool {

@@ -1,16 +1,11 @@
 //! Runs a command in the simulation, to read its output without letting it change anything.
 
-use std::sync::Arc;
-
 use quorate_engine::trace::Output;
 use quorate_engine::{Nanos, Seed};
 
 use super::build::Build;
 use crate::Cluster;
-use crate::front_ends::test_command::planner::TestPlanner;
 use crate::front_ends::test_command::{Settings, Target};
-use crate::plan::run_mode::RunMode;
-use crate::simulation::simulate;
 
 impl Build<'_> {
     /// The lines of its standard output. `None` if it fails.
@@ -25,10 +20,8 @@ impl Build<'_> {
             environment: self.environment.clone(),
         };
         let cluster = Cluster::of_test(&Target::of_words(words, &self.directory), &settings);
-        let mut plan = TestPlanner::of(&cluster)?.plain_plan(&cluster, Seed(0));
-        plan.threads.preemption = None;
-        let run = simulate(&Arc::new(plan), RunMode::FromStart { is_traced: true, until: None });
-        let outcome = run.ok().map(|it| it.outcome).filter(|it| it.failure.is_none())?;
+        let run = cluster.run_plainly(Seed(0), true);
+        let outcome = run.map(|it| it.outcome).filter(|it| it.failure.is_none())?;
         let lines = outcome.trace.into_iter().flat_map(|it| it.output).filter_map(|it| match it {
             Output::Stdout(line) => Some(line),
             _ => None,

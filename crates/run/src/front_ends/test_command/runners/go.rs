@@ -41,6 +41,7 @@ pub(super) fn targets(build: &Build<'_>) -> Result<Vec<Target>, Error> {
     words.splice(at..at, flags);
     let (finished, calls) = recorder.run(build, &words, &[])?;
     finished.require_success()?;
+    let is_parallel = calls.len() > 1 && runs_packages_in_parallel(build);
     let target = |mut call: Call| {
         call.words.retain(|word| !FLAGS_OF_BUILD.iter().any(|flag| word.starts_with(flag)));
         // With `-json` the binary would frame its lines for a converter.
@@ -48,9 +49,20 @@ pub(super) fn targets(build: &Build<'_>) -> Result<Vec<Target>, Error> {
         framed.for_each(|word| *word = "-test.v=true".to_owned());
         call.variables.remove("GOCOVERDIR");
         let name = file_name(&call.words[0]).trim_end_matches(".test").to_owned();
-        Ok(Target { may_have_no_tests: true, ..call.into_target(name, build)? })
+        let parallel_group = is_parallel.then(|| recorder.program());
+        Ok(Target { may_have_no_tests: true, parallel_group, ..call.into_target(name, build)? })
     };
     calls.into_iter().map(target).collect()
+}
+
+/// The last `-p` counts, and by default it is `GOMAXPROCS`. Benchmarks run one by one.
+fn runs_packages_in_parallel(build: &Build<'_>) -> bool {
+    let defaults = default_flags(build, &build.words[0]).unwrap_or_default();
+    let words = defaults.split_whitespace().chain(build.words.iter().map(String::as_str));
+    let parts = Vec::from_iter(words.flat_map(|word| word.splitn(2, '=')));
+    let given = parts.windows(2).rfind(|pair| matches!(pair[0], "-p" | "--p"));
+    let limit = given.map(|pair| pair[1].to_owned()).or_else(|| build.variable("GOMAXPROCS"));
+    limit.as_deref() != Some("1") && !parts.iter().any(|it| matches!(*it, "-bench" | "--bench"))
 }
 
 /// `GOFLAGS`, which Go also takes from a file of its own. `None` if there is no such program.

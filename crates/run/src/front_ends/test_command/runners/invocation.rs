@@ -7,7 +7,9 @@ use quorate_history::Error;
 
 use super::build::Build;
 use super::recorder::{Call, assignment, is_shell_name, keep_script};
+use crate::front_ends::test_command::frameworks;
 use crate::front_ends::test_command::target::shell_line;
+use crate::plan::test_control::Adapter;
 
 pub(super) struct Invocation {
     pub(super) words: Vec<String>,
@@ -91,17 +93,34 @@ impl Invocation {
     /// The beginning of a line for the shell that changes its variables. They stand in a script,
     /// since a repro file holds no values.
     pub(super) fn setup(&self, wrapper: &Build<'_>) -> Result<String, Error> {
+        let adapters = frameworks::adapters();
         let mut script = String::new();
         for name in self.removed.iter().filter(|name| !self.variables.contains_key(*name)) {
-            script += &format!("unset {name}\n");
+            script += &keeping_adapters(name, format!("unset {name}\n"), &adapters);
         }
         for (name, value) in self.variables.iter().filter(|(name, _)| is_shell_name(name)) {
-            script += &format!("export {}\n", assignment(name, value, wrapper));
+            let change = format!("export {}\n", assignment(name, value, wrapper));
+            script += &keeping_adapters(name, change, &adapters);
         }
         if script.is_empty() {
             return Ok(script);
         }
         let command = keep_script(&script, wrapper).map_err(|it| wrapper.cannot_keep(&it))?;
         Ok(format!("{command}; "))
+    }
+}
+
+/// A run switches its adapters on by variables such as `PYTHONPATH`. If a change of one loses an
+/// adapter's part, these lines append it again.
+fn keeping_adapters(name: &str, change: String, adapters: &[Adapter]) -> String {
+    let repairs = adapters.iter().filter_map(|it| it.suffix_of(name)).map(|[separator, part]| {
+        let part = shell_line(&[part]);
+        let append = format!("export {name}=\"${{{name}:+${name}{separator}}}\"{part}");
+        let if_lost = format!("case ${name} in *{part}*) ;; *) {append} ;; esac");
+        format!("case $quorate_before in *{part}*) {if_lost} ;; esac\n")
+    });
+    match String::from_iter(repairs).as_str() {
+        "" => change,
+        repairs => format!("quorate_before=${name}\n{change}{repairs}"),
     }
 }

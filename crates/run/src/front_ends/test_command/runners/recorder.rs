@@ -149,6 +149,7 @@ impl Call {
         Ok(Target {
             name,
             may_have_no_tests: false,
+            parallel_group: None,
             command,
             directory: self.directory,
             identity,

@@ -3,6 +3,7 @@
 mod late_timers;
 pub(super) mod random;
 mod short_reads;
+mod side_by_side;
 mod stalls;
 pub(super) mod thread_order;
 
@@ -10,11 +11,13 @@ use quorate_engine::{Seed, Stream};
 
 use super::experiments::Experiments;
 use super::interleaving::Profile;
+use super::neighbour::Candidate;
 use crate::plan::{Choice, Plan};
 
 /// In the order of [`Choice::ALL`].
 #[rustfmt::skip]
 pub(super) const VARIATIONS: &[&dyn Variation] = &[
+    &side_by_side::SideBySide,
     &random::Random,
     &short_reads::ShortReads,
     &late_timers::LateTimers,
@@ -72,6 +75,7 @@ pub(super) struct Draw<'a> {
     /// It is the variation's own, so that leaving one out changes no other.
     pub(super) chance: Stream,
     pub(super) profile: &'a Profile,
+    pub(super) neighbours: &'a [Candidate],
     /// A fork shares its parent's start, and cannot change what programs have seen by then.
     pub(super) is_fork: bool,
 }

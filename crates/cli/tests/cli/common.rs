@@ -162,6 +162,7 @@ pub(crate) fn read(path: &Path) -> String {
 #[expect(clippy::disallowed_methods, reason = "tests write their inputs")]
 pub(crate) fn write(dir: &Path, name: &str, text: &str) -> PathBuf {
     let path = dir.join(name);
+    std::fs::create_dir_all(path.parent().unwrap_or(dir)).expect("its folder can be made");
     std::fs::write(&path, text).expect("the test's folder can be written");
     path
 }

@@ -1,5 +1,8 @@
 //! Tests `quorate test` with the real runners and runtimes. Cargo gets the tutorial's test.
 
+mod side_by_side;
+mod wrappers;
+
 use std::process::Command;
 
 use quorate_testing::markdown::blocks;

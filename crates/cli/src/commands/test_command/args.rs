@@ -20,6 +20,7 @@ use crate::commands::known_failures::KnownFailureArgs;
 pub(super) const DEFAULT_RUNS: u64 = 1_000;
 pub(super) const DEFAULT_TIME: Duration = Duration::from_secs(60);
 const DEFAULT_TIMEOUT: &str = "5m";
+const DEFAULT_MARGIN: &str = "1s";
 const DEFAULT_SPIN_LIMIT: &str = "10s";
 /// With one, Go and Java would mostly run one task at a time.
 const DEFAULT_PROCESSORS: u32 = 4;
@@ -81,6 +82,13 @@ pub(crate) struct TestArgs {
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_TIMEOUT, value_parser = parse_timeout)]
     #[arg(help_heading = EACH_RUN)]
     timeout: Duration,
+    /// The delay that a test has to survive
+    ///
+    /// Any timeout fires if a thread stalls for long enough. A test that breaks only after this
+    /// long is listed with its margin, and does not fail.
+    #[arg(long, value_name = "DURATION", default_value = DEFAULT_MARGIN, value_parser = parse_timeout)]
+    #[arg(help_heading = EACH_RUN)]
+    margin: Duration,
     /// Assume an endless loop if a thread computes for this much real time without a system call
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_SPIN_LIMIT, value_parser = parse_timeout)]
     #[arg(help_heading = EACH_RUN)]
@@ -124,6 +132,10 @@ impl TestArgs {
         })
     }
 
+    pub(super) fn margin(&self) -> Nanos {
+        Nanos::from_nanos(self.margin.as_nanos() as u64)
+    }
+
     /// The campaign's options, with the defaults of a test.
     pub(super) fn campaign(&self) -> CampaignArgs {
         let mut args = self.campaign.clone();
@@ -147,6 +159,9 @@ impl TestArgs {
         text.extend(self.env.iter().map(|it| format!(" --env {}", shell_word(it))));
         if parse_timeout(DEFAULT_TIMEOUT) != Ok(self.timeout) {
             text += &format!(" --timeout {}ms", self.timeout.as_millis());
+        }
+        if parse_timeout(DEFAULT_MARGIN) != Ok(self.margin) {
+            text += &format!(" --margin {}ms", self.margin.as_millis());
         }
         if parse_timeout(DEFAULT_SPIN_LIMIT) != Ok(self.spin_limit) {
             text += &format!(" --spin-limit {}ms", self.spin_limit.as_millis());

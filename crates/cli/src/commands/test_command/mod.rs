@@ -110,6 +110,7 @@ fn clusters(
     for target in prepare(&args.command, &settings.environment, out, &say)? {
         let mut cluster = Cluster::of_test(&target, &settings)
             .with_today(today)
+            .with_margin(args.margin())
             .leaving_out(&args.choices.left_out())
             .without_listing(out);
         for file in options.junit.iter().chain(&args.coverage.lcov) {

@@ -14,6 +14,8 @@ use crate::plan::inherited_variables::InheritedVariables;
 use crate::plan::{Choice, FrontEnd, Plan, Redraw, RunSetup};
 use crate::shrinking;
 
+/// A test has to survive any shorter delay, unless the user asks for another margin.
+pub(super) const DEFAULT_MARGIN: Nanos = Nanos::from_secs(1);
 const MAX_REPORTED_STEPS: usize = 7;
 
 /// How the command of a test runs. The plan's times count from when it first does something whose
@@ -24,6 +26,9 @@ pub(crate) struct TestPlan {
     /// The command hangs if it has not ended after this time.
     #[serde(rename = "timeout_ns")]
     pub(super) timeout: Nanos,
+    /// The delay that a test has to survive, if not [`DEFAULT_MARGIN`].
+    #[serde(rename = "margin_ns", skip_serializing_if = "Option::is_none")]
+    pub(super) margin: Option<Nanos>,
     /// Whether the command's first processes only launch an interpreter, and are no part of the test.
     pub(super) has_launcher: bool,
     pub(super) inherited: InheritedVariables,
@@ -81,6 +86,11 @@ impl FrontEnd for TestPlan {
 }
 
 impl Plan {
+    /// Any timeout fires after some delay. A test that needs this much or more to fail is not flaky.
+    pub(super) fn margin(&self) -> Nanos {
+        self.front_end.downcast::<TestPlan>().and_then(|it| it.margin).unwrap_or(DEFAULT_MARGIN)
+    }
+
     /// Whether it is a run of `quorate test`.
     #[doc(hidden)]
     pub fn is_test(&self) -> bool {

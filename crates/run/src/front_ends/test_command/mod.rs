@@ -34,6 +34,7 @@ pub use self::causes::{Cause, Explanation};
 pub use self::deprecated::{FAILED_PREFIX, NODE_WAS_A_TEST, PASSED_PREFIX};
 pub use self::diagnosis::{Rate, Verdict, test_of};
 pub use self::evidence::Evidence;
+use self::front_end::DEFAULT_MARGIN;
 pub(super) use self::front_end::TestPlan;
 pub use self::interleaving::Switches;
 use self::planner::TestPlanner;
@@ -89,6 +90,7 @@ impl Cluster {
         };
         let planner = Arc::new(TestPlanner::new(TestPlan {
             timeout: settings.timeout,
+            margin: None,
             has_launcher: target.has_launcher,
             inherited: InheritedVariables::of_caller(&settings.environment),
             left_out: BTreeSet::new(),
@@ -109,6 +111,15 @@ impl Cluster {
     #[must_use]
     pub fn with_today(self, today: Today) -> Cluster {
         self.with_test(|test| test.today = Some(today))
+    }
+
+    /// Lets the stalls of a test add up to just below this.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_margin(mut self, margin: Nanos) -> Cluster {
+        let margin = Some(margin).filter(|it| *it != DEFAULT_MARGIN);
+        self.text.extend(margin.map(|it| format!(" with a margin of {it}")));
+        self.with_test(|test| test.margin = margin)
     }
 
     /// Gives these choices their plain values in all runs of a test.

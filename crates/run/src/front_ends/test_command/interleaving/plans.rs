@@ -64,7 +64,8 @@ pub(crate) fn draw(mut plan: Plan, profile: &Profile) -> Plan {
     plan.threads.computing.clone_from(&profile.computing_threads);
     plan.tests.clone_from(&profile.test_control);
     plan.threads.scheduling = draw_scheduling(chance);
-    plan.threads.preemption = Some(draw_preemption(profile, plan.origin.seed, chance));
+    plan.threads.preemption =
+        Some(draw_preemption(profile, plan.margin(), plan.origin.seed, chance));
     plan
 }
 
@@ -72,7 +73,7 @@ pub(crate) fn draw(mut plan: Plan, profile: &Profile) -> Plan {
 pub(crate) fn fork(parent: &Plan, at: Nanos, seed: Seed, profile: &Profile) -> Plan {
     let chance = &mut stream_of(seed);
     let scheduling = draw_scheduling(chance);
-    let preemption = Some(draw_preemption(profile, seed, chance));
+    let preemption = Some(draw_preemption(profile, parent.margin(), seed, chance));
     let is_late = profile.is_long() || chance.below(LATE_FORK_ONE_IN) == 0;
     let at = if is_late { at } else { Nanos::ZERO };
     let mut plan = parent.clone();

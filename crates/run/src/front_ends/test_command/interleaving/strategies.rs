@@ -13,10 +13,13 @@ use quorate_linux::places::PlaceId;
 use super::profile::{Class, Profile};
 use crate::cluster::GOLDEN_RATIO;
 
-/// Threads are stalled for at most this long, which comes back within the period. That is less than
-/// half of any second, so a timeout of a second does not fire. Runs without long stalls get a tenth.
-const BUDGET: Nanos = Nanos::from_millis(400);
-const BUDGET_PERIOD: Nanos = Nanos::from_secs(4);
+/// Long stalls share this part of the margin, so a timeout of just the margin does not fire. The rest
+/// is for the test's own work, and for late timers.
+const BUDGET_PERCENT: u64 = 80;
+/// The budget of a run without long stalls.
+const SHORT_BUDGET: Nanos = Nanos::from_millis(40);
+/// A budget comes back within so many times its length.
+const BUDGET_PERIODS: u64 = 10;
 /// A stall that yields may last for a few times the test's own work, within these bounds.
 const YIELD_PER_CALL: Nanos = Nanos::from_micros(8);
 const MIN_YIELD: Nanos = Nanos::from_millis(2);
@@ -104,8 +107,13 @@ pub(super) fn draw_scheduling(chance: &mut Stream) -> Scheduling {
     }
 }
 
-pub(super) fn draw_preemption(profile: &Profile, seed: Seed, chance: &mut Stream) -> Preemption {
-    let mut draw = Draw::new(profile, chance);
+pub(super) fn draw_preemption(
+    profile: &Profile,
+    margin: Nanos,
+    seed: Seed,
+    chance: &mut Stream,
+) -> Preemption {
+    let mut draw = Draw::new(profile, chance).within(margin);
     let classes = Vec::from_iter(profile.by_class.keys().map(|class| (*class, weight(*class))));
     if classes.is_empty() {
         return draw.finish();
@@ -173,23 +181,37 @@ struct Draw<'a> {
     /// Those of the run's class.
     places: &'a [PlaceId],
     length: Length,
+    /// For all stalls together.
+    budget: Nanos,
     chance: &'a mut Stream,
     rules: BTreeMap<PlaceId, StallRule>,
 }
 
 impl<'a> Draw<'a> {
     fn new(profile: &'a Profile, chance: &'a mut Stream) -> Draw<'a> {
-        Draw { profile, places: &[], length: Length::Yield, chance, rules: BTreeMap::new() }
+        Draw {
+            profile,
+            places: &[],
+            length: Length::Yield,
+            budget: SHORT_BUDGET,
+            chance,
+            rules: BTreeMap::new(),
+        }
+    }
+
+    fn within(self, margin: Nanos) -> Draw<'a> {
+        Draw { budget: Nanos::from_nanos(margin.as_nanos() / 100 * BUDGET_PERCENT), ..self }
     }
 
     fn finish(self) -> Preemption {
         let hits_of_each = MIN_HITS.max(self.profile.system_calls) / self.rules.len().max(1) as u64;
         let limited =
             |rule: StallRule| StallRule { hits: rule.hits.min(hits_of_each as u32), ..rule };
-        let divisor = if self.length == Length::Long { 1 } else { 10 };
+        let longest =
+            if self.length == Length::Long { self.budget } else { self.budget.min(SHORT_BUDGET) };
         Preemption {
-            longest: Nanos::from_nanos(BUDGET.as_nanos() / divisor),
-            epoch: Nanos::from_nanos(BUDGET_PERIOD.as_nanos() / divisor),
+            longest,
+            epoch: longest * BUDGET_PERIODS,
             rules: Some(self.rules.into_values().map(limited).collect()),
             ..Preemption::default()
         }
@@ -209,16 +231,18 @@ impl<'a> Draw<'a> {
 
     /// The test's own waits that only a long stall outlasts.
     fn waits(&self) -> Vec<Nanos> {
-        self.profile.waits.range(MAX_SHORT_STALL..=BUDGET).copied().collect()
+        // They are rounded up, by less than a factor of two.
+        let long = self.profile.waits.range(MAX_SHORT_STALL..).copied();
+        long.take_while(|wait| *wait < self.budget * 2).collect()
     }
 
     /// Half of them just outlast such a wait. The others are for timeouts, which no run has shown.
     fn draw_long_stall(&mut self) -> Nanos {
         let waits = self.waits();
         if !waits.is_empty() && self.chance.below(2) == 0 {
-            return (*self.chance.pick(&waits) * 2).min(BUDGET);
+            return (*self.chance.pick(&waits) * 2).min(self.budget);
         }
-        Nanos::from_nanos(BUDGET.as_nanos() >> self.chance.below(6))
+        Nanos::from_nanos(self.budget.as_nanos() >> self.chance.below(7))
     }
 
     fn longest_yield(&self) -> Nanos {

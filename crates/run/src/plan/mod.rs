@@ -13,6 +13,7 @@ pub(crate) mod project_folder;
 pub(crate) mod run_mode;
 pub(crate) mod strace_options;
 pub(crate) mod test_control;
+pub(crate) mod test_harness;
 mod validate;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,7 +41,7 @@ use self::containers::{ContainerPlan, ServicePlan, command_line};
 pub(crate) use self::front_end::{FrontEnd, Redraw, RunSetup, Simulated, SimulatedClients};
 use self::images::ImageRef;
 pub(crate) use self::project_folder::Project;
-use self::test_control::{TestControl, TestOrder};
+use self::test_control::TestControl;
 use crate::workloads::maelstrom::{ClientWorkload, Workload};
 
 /// The kinds of faults that are carried out as actions.
@@ -546,7 +547,7 @@ impl Plan {
         start.settling.time = Nanos::ZERO;
         start.settling.may_be_skipped = false;
         start.clients.floor = 0;
-        start.tests.order = TestOrder::default();
+        start.tests.keep_only_start();
         start
     }
 

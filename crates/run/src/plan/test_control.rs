@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::test_harness::Harness;
+
 /// Each adapter has a folder of its name in this one.
 const ADAPTERS_FOLDER: &str = "/quorate/adapters";
 
@@ -13,8 +15,10 @@ const ADAPTERS_FOLDER: &str = "/quorate/adapters";
 pub(crate) struct TestControl {
     /// Whether the plan's time zero is when an adapter opens the order, even if threads start earlier.
     pub(crate) awaits_first_test: bool,
-    /// Adapters learn it only at time zero, so plans that differ in it share their start.
     pub(crate) order: TestOrder,
+    /// What a reset gives it. In a shrunk plan that is no longer the whole suite.
+    pub(crate) plain_order: TestOrder,
+    pub(crate) harness: Option<Harness>,
     /// A plan has its own copies, so that it runs alike after a release has changed them.
     pub(crate) adapters: BTreeMap<String, Adapter>,
 }
@@ -25,7 +29,7 @@ pub(crate) struct TestControl {
 pub(crate) struct TestOrder {
     /// A seed, from 1 and below 2³¹.
     pub(crate) shuffle: Option<u32>,
-    /// The tests to run, in the wanted order.
+    /// The tests to run, in the wanted order. A [`Harness`] ignores that order.
     pub(crate) only: Option<Vec<String>>,
 }
 
@@ -56,8 +60,10 @@ enum FileContents {
 /// What a run has shown of its tests.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ObservedTests {
-    /// Those that were not skipped, in the order of their first starts.
+    /// Those that were not skipped, in the order of their first starts if an adapter tells that.
     pub(crate) names: Vec<String>,
+    /// Whether one may have begun before another had ended.
+    pub(crate) may_overlap: bool,
     /// The adapters of which a file was opened. It is empty if none has asked for the order.
     pub(crate) used_adapters: BTreeSet<String>,
 }
@@ -71,6 +77,34 @@ impl TestControl {
     pub(crate) fn fit_to(&mut self, observed: &ObservedTests) {
         self.adapters.retain(|name, _| observed.used_adapters.contains(name));
         self.awaits_first_test = !self.adapters.is_empty();
+        self.harness.take_if(|_| observed.names.is_empty());
+    }
+
+    /// Adapters learn the order only at time zero, so plans that differ in it share their start.
+    pub(super) fn keep_only_start(&mut self) {
+        self.plain_order = TestOrder::default();
+        if self.harness.is_none() {
+            self.order = TestOrder::default();
+        }
+    }
+
+    pub(crate) fn can_select(&self) -> bool {
+        self.harness.map_or(!self.adapters.is_empty(), |it| it.can_select)
+    }
+
+    pub(crate) fn can_shuffle(&self) -> bool {
+        self.harness.map_or(!self.adapters.is_empty(), |it| it.can_shuffle)
+    }
+
+    /// The name by which an order selects a test.
+    pub(crate) fn unit_of<'a>(&self, test: &'a str) -> &'a str {
+        self.harness.map_or(test, |it| it.unit_of(test))
+    }
+
+    /// A target's line for the shell, with the flags of its harness.
+    pub(crate) fn command(&self, line: &str) -> String {
+        let Some(harness) = self.harness else { return line.to_owned() };
+        format!("{}; {line}", harness.preamble(self.order.shuffle, self.order.only.as_deref()))
     }
 
     pub(crate) fn append_to(&self, environment: &mut BTreeMap<String, String>) {
@@ -96,6 +130,16 @@ impl TestControl {
             }
         }
         Ok(())
+    }
+}
+
+impl TestOrder {
+    pub(crate) fn only(tests: &[String]) -> TestOrder {
+        TestOrder { shuffle: None, only: Some(tests.to_vec()) }
+    }
+
+    pub(crate) fn alone(test: &str) -> TestOrder {
+        TestOrder::only(&[test.to_owned()])
     }
 }
 

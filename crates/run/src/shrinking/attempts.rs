@@ -47,6 +47,11 @@ impl<'a> Attempts<'a> {
         self.run.stalls()
     }
 
+    /// The tests of that run.
+    pub(crate) fn tests(&self) -> &[String] {
+        &self.run.tests.names
+    }
+
     /// How long its faults have lasted until the failure showed, or until their end.
     pub(crate) fn time_to_failure(&self) -> Nanos {
         let lasted = self.run.fault_time.min(self.best().world.fault_time);

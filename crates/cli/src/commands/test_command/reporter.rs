@@ -142,7 +142,7 @@ impl Reporter<Cluster> for TestReporter {
     fn failure(&self, cluster: &Cluster, report: &Report, written: &Investigation<Plan>) -> String {
         let finding = report.failures.last().expect("it was just found");
         let known = self.rate(report, finding);
-        let sample = cluster.sample(finding, known, self.is_quick);
+        let sample = cluster.sample_like(Some(&written.schedule), finding, known, self.is_quick);
         let rate = known.and(sample);
         let others = &mut cluster.plans_beside(&written.schedule);
         let explanation = match rate.verdict() {

@@ -146,6 +146,22 @@ impl Cluster {
     #[doc(hidden)]
     #[must_use]
     pub fn sample(&self, finding: &Finding, known: Rate, is_quick: bool) -> Rate {
+        self.sample_like(None, finding, known, is_quick)
+    }
+
+    /// The same with only the tests of a `shrunk` plan, unless their order is why it fails.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sample_like(
+        &self,
+        shrunk: Option<&Plan>,
+        finding: &Finding,
+        known: Rate,
+        is_quick: bool,
+    ) -> Rate {
+        let narrowed = shrunk
+            .map(|it| &it.tests)
+            .filter(|it| it.order.only.is_some() && it.order == it.plain_order);
         let seeds = &mut Stream::new(NoiseSeed(finding.seed.0), "test/sample", 0, 0);
         let mark = failure_mark(finding);
         let planner = TestPlanner::of(self);
@@ -158,10 +174,13 @@ impl Cluster {
             let seed = Seed(seeds.next_u64() >> 16);
             let has_passed = known.and(sample).verdict() == Verdict::Flaky;
             let may_share_start = has_passed && sample.runs % NEW_START_ONE_IN != 0;
-            let plan = match start.as_ref().filter(|_| may_share_start).zip(planner) {
+            let mut plan = match start.as_ref().filter(|_| may_share_start).zip(planner) {
                 Some((start, planner)) => planner.fork_at(self, start, Nanos::ZERO, seed),
                 None => start.insert(self.plan(seed)).clone(),
             };
+            if let Some(narrowed) = narrowed {
+                plan.tests.clone_from(narrowed);
+            }
             let Ok(outcome) = Arc::new(plan).run(RunFor::QuickVerdict) else { break };
             let has = |mark: &str| outcome.marks.contains_key(mark);
             steps += outcome.events;
@@ -179,7 +198,7 @@ impl Cluster {
     #[doc(hidden)]
     pub fn plans_beside(&self, failing: &Plan) -> impl Iterator<Item = Plan> {
         let mut start = failing.clone();
-        (1..).map(Seed).map(move |seed| match TestPlanner::of(self) {
+        let plans = (1..).map(Seed).map(move |seed| match TestPlanner::of(self) {
             Some(planner) if seed.0 % NEW_START_ONE_IN != 0 => {
                 planner.fork_at(self, &start, Nanos::ZERO, seed)
             }
@@ -187,6 +206,8 @@ impl Cluster {
                 start = self.plan(seed);
                 start.clone()
             }
-        })
+        });
+        // A run that leaves the test out would pass for no reason.
+        plans.map(|plan| Plan { tests: failing.tests.clone(), ..plan })
     }
 }

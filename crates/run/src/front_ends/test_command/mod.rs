@@ -14,6 +14,7 @@ mod front_end;
 pub(crate) mod interleaving;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod lifecycle;
+mod narrowing;
 mod neighbour;
 mod planner;
 mod runners;
@@ -88,7 +89,7 @@ impl Cluster {
             faults: Some(FaultTables::default()),
             ..Description::default()
         };
-        let planner = Arc::new(TestPlanner::new(TestPlan {
+        let test = TestPlan {
             timeout: settings.timeout,
             margin: None,
             has_launcher: target.has_launcher,
@@ -96,7 +97,8 @@ impl Cluster {
             left_out: BTreeSet::new(),
             today: None,
             neighbour: None,
-        }));
+        };
+        let planner = Arc::new(TestPlanner::new(test, target.harness));
         // A resumed campaign compares this to detect a change. Shards differ in their folders.
         let source = format!("{} {settings:?}", target.identity);
         let mut cluster =
@@ -134,7 +136,7 @@ impl Cluster {
         if let Some(planner) = TestPlanner::of(&self) {
             let mut test = planner.test.clone();
             change(&mut test);
-            self.planner = Arc::new(TestPlanner::new(test));
+            self.planner = Arc::new(TestPlanner::new(test, planner.harness));
         }
         self
     }

@@ -15,11 +15,13 @@ use super::neighbour::Candidate;
 use super::variations::{Draw, VARIATIONS};
 use super::{TestPlan, frameworks};
 use crate::cluster::{Cluster, Planner};
+use crate::plan::test_harness::Harness;
 use crate::plan::{Plan, Project};
 
 #[derive(Debug)]
 pub(super) struct TestPlanner {
     pub(super) test: TestPlan,
+    pub(super) harness: Option<Harness>,
     /// The survey sets them before the campaign.
     pub(super) neighbours: OnceLock<Vec<Candidate>>,
     /// What the first runs have shown.
@@ -47,8 +49,8 @@ impl Planner for TestPlanner {
 }
 
 impl TestPlanner {
-    pub(super) fn new(test: TestPlan) -> TestPlanner {
-        TestPlanner { test, neighbours: OnceLock::new(), profile: Mutex::default() }
+    pub(super) fn new(test: TestPlan, harness: Option<Harness>) -> TestPlanner {
+        TestPlanner { test, harness, neighbours: OnceLock::new(), profile: Mutex::default() }
     }
 
     pub(super) fn of(cluster: &Cluster) -> Option<&TestPlanner> {
@@ -99,8 +101,10 @@ impl TestPlanner {
         let mut known = self.profile.lock().unwrap_or_else(PoisonError::into_inner);
         known.clone().unwrap_or_else(|| {
             let mut plan = self.plain_plan(cluster, Seed(0));
-            plan.tests =
-                frameworks::first_guess(plan.nodes[0].command.as_deref().unwrap_or_default());
+            plan.tests = frameworks::first_guess(
+                plan.nodes[0].command.as_deref().unwrap_or_default(),
+                self.harness,
+            );
             let profile = Arc::new(interleaving::measure(&plan));
             // One that was cut short serves only a run that is cancelled too.
             if !Cancellation::current().is_due() {

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use crate::plan::test_harness::Harness;
+
 /// Longer names would make long paths of failures.
 const MAX_NAME_CHARACTERS: usize = 80;
 /// Such a program is often a script that starts many processes before the interpreter. A version may
@@ -27,6 +29,8 @@ pub struct Target {
     /// It is the same for the programs that one runner may start at the same time.
     pub(super) parallel_group: Option<String>,
     pub(super) has_launcher: bool,
+    /// With one, the command passes `"$@"` on to its program.
+    pub(super) harness: Option<Harness>,
 }
 
 impl Target {
@@ -34,6 +38,7 @@ impl Target {
     pub(super) fn of_words(words: &[String], directory: &Path) -> Target {
         let program = file_name(&words[0]);
         let command = format!("exec {}", shell_line(words));
+        let harness = Harness::of(&directory.join(&words[0]), &words[1..]);
         let unversioned =
             program.trim_end_matches(|it: char| it.is_ascii_digit() || ".-".contains(it));
         Target {
@@ -41,7 +46,8 @@ impl Target {
             may_have_no_tests: false,
             parallel_group: None,
             identity: command.clone(),
-            command,
+            command: if harness.is_some() { command + r#" "$@""# } else { command },
+            harness,
             directory: directory.to_owned(),
             has_launcher: INTERPRETERS.contains(&unversioned),
         }

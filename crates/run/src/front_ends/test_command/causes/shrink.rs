@@ -2,15 +2,21 @@
 
 use quorate_engine::minimize;
 
-use crate::front_ends::test_command::interleaving;
 use crate::front_ends::test_command::variations::{Variation, resettable_in, with_reset};
+use crate::front_ends::test_command::{interleaving, narrowing};
 use crate::plan::{Choice, Plan};
 use crate::shrinking::attempts::Attempts;
 
+/// Fewer tests make all further runs cheaper.
 /// The choices come before the stalls, whose lengths are then those of a plain machine.
 pub(crate) fn shrink(attempts: &mut Attempts<'_>) {
+    let is_alone = narrowing::isolate(attempts);
     attempts.attempt_with(|plan| plan.set_stalls(Vec::new()));
+    if !is_alone {
+        narrowing::search_alone(attempts);
+    }
     reset_choices(attempts);
+    narrowing::reduce_others(attempts);
     if attempts.best().has_stalls() {
         interleaving::shrink(attempts);
         // A run with few stalls is less easily disturbed.

@@ -1,15 +1,18 @@
 //! The test frameworks whose tests a plan can select and order.
 //!
 //! Most get an adapter, which talks through the two files of `lifecycle/adapter_files.rs`. Variables
-//! switch it on, so it works below any wrapper.
+//! switch it on, so it works below any wrapper. Go and Rust have flags instead: see [`Harness`].
 
 mod node;
+mod pytest;
 
 use crate::plan::test_control::{Adapter, TestControl};
+use crate::plan::test_harness::Harness;
 
 #[rustfmt::skip]
 const FRAMEWORKS: &[Framework] = &[
     node::FRAMEWORK,
+    pytest::FRAMEWORK,
 ];
 
 struct Framework {
@@ -22,7 +25,10 @@ struct Framework {
 
 /// What the first run of a command gets: the adapters that it names, or else all. That run shows
 /// which of them the later ones need.
-pub(super) fn first_guess(command: &str) -> TestControl {
+pub(super) fn first_guess(command: &str, harness: Option<Harness>) -> TestControl {
+    if harness.is_some() {
+        return TestControl { harness, ..TestControl::default() };
+    }
     let words = Vec::from_iter(command.split(|it: char| !it.is_alphanumeric() && it != '_'));
     let is_named = |framework: &Framework| framework.programs.iter().any(|it| words.contains(it));
     let names_any = FRAMEWORKS.iter().any(is_named);

@@ -18,7 +18,7 @@ mod shrink;
 mod strategies;
 mod switches;
 
-pub(crate) use self::plans::{draw, fork, measure};
+pub(crate) use self::plans::{draw, fork, measure, measure_once};
 pub(crate) use self::profile::Profile;
 pub(crate) use self::shrink::shrink;
 pub use self::switches::{Switch, SwitchSide, Switches};

@@ -6,8 +6,9 @@ use quorate_linux::places::LogRequest;
 use super::computing_threads;
 use super::profile::Profile;
 use super::strategies::{draw_preemption, draw_scattered, draw_scheduling};
+use crate::plan::test_control::{TestControl, TestOrder};
 use crate::plan::{Branch, Plan};
-use crate::simulation::drop_checkpoints;
+use crate::simulation::{Run, drop_checkpoints};
 
 /// Other orders reach other code, so a profile has several runs, unless their logs have this many
 /// entries. Those take some tenths of a second.
@@ -36,13 +37,17 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
         } else {
             plan.run_with_log(LogRequest::default())
         };
-        let Some(run) = run else { break };
         if seed == Seed(0) {
-            profile.test_control.fit_to(&run.tests);
-            if profile.test_control.awaits_first_test != start.tests.awaits_first_test {
-                // Its log has begun at another time than those of later runs will.
+            profile.test_control = control_after(&plan, run.as_ref());
+            let TestControl { awaits_first_test, harness, .. } = profile.test_control;
+            if awaits_first_test != start.tests.awaits_first_test || harness != start.tests.harness
+            {
+                // Its log is unlike those that later runs will have.
                 return measure(&Plan { tests: profile.test_control, ..start });
             }
+        }
+        let Some(run) = run else { break };
+        if profile.tests.is_empty() && passes(&run) {
             profile.tests.clone_from(&run.tests.names);
         }
         profile.learn(&run.hits);
@@ -52,9 +57,57 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
         if entries >= ENOUGH_ENTRIES || entries == 0 {
             break;
         }
+        // Runs of an interpreter are costly, and without shared memory the next would show the same.
+        if start.tests.awaits_first_test
+            && !profile.has_shared_places()
+            && !profile.tests.is_empty()
+        {
+            break;
+        }
     }
     drop_checkpoints();
     profile.computing_threads = start.threads.computing;
+    profile
+}
+
+/// What the first run leaves of its plan's adapters and flags. They must break no command.
+fn control_after(plan: &Plan, run: Option<&Run>) -> TestControl {
+    let Some(run) = run.filter(|run| passes(run) || !is_broken_by_flags(plan)) else {
+        return TestControl::default();
+    };
+    let mut control = plan.tests.clone();
+    control.fit_to(&run.tests);
+    control
+}
+
+/// A test may parse the arguments of its own program. The flags of a stored order are to fail.
+fn is_broken_by_flags(plan: &Plan) -> bool {
+    let without = Plan { tests: TestControl::default(), ..plan.clone() };
+    plan.tests.harness.is_some()
+        && plan.tests.order == TestOrder::default()
+        && (0..MAX_PROFILE_RUNS)
+            .map(Seed)
+            .all(|seed| passes_with(&without, seed) && !passes_with(plan, seed))
+}
+
+fn passes_with(plan: &Plan, seed: Seed) -> bool {
+    let mut plan = plan.clone();
+    plan.reseed(seed);
+    plan.run_quickly().as_ref().is_some_and(passes)
+}
+
+fn passes(run: &Run) -> bool {
+    run.outcome.failure.is_none()
+}
+
+/// The profile of one run without stalls. Unlike [`measure`], it needs no new start.
+pub(crate) fn measure_once(plan: &Plan) -> Profile {
+    let mut plan = plan.clone();
+    plan.set_stalls(Vec::new());
+    let mut profile = Profile::default();
+    if let Some(run) = plan.run_with_log(LogRequest::default()) {
+        profile.learn(&run.hits);
+    }
     profile
 }
 

@@ -50,7 +50,7 @@ pub(crate) struct Profile {
     pub(super) computing_threads: Vec<ComputingThreads>,
     /// With the adapters that the command uses.
     pub(super) test_control: TestControl,
-    /// The tests of the first run, in their order.
+    /// The tests of the first run that has passed, in their order.
     pub(crate) tests: Vec<String>,
     pub(super) places: BTreeMap<PlaceId, KnownPlace>,
     /// No class in it is empty.
@@ -90,6 +90,10 @@ impl Profile {
     /// Whether a run is so long that a fork within it saves more than its checkpoint costs.
     pub(super) fn is_long(&self) -> bool {
         self.system_calls > 2_000
+    }
+
+    pub(super) fn has_shared_places(&self) -> bool {
+        self.by_class.keys().any(|class| *class < Class::SystemCall)
     }
 
     /// Lets the strategies aim only at the places of some functions, if there are any.

@@ -12,7 +12,7 @@ use crate::simulation::{Run, simulate};
 
 impl Plan {
     /// `None` if the plan cannot be run. It leaves checkpoints with the calling thread.
-    pub(super) fn run_quickly(self) -> Option<Run> {
+    pub(crate) fn run_quickly(self) -> Option<Run> {
         self.check().ok()?;
         simulate(&Arc::new(self), RunMode::FromCheckpoint { common: None }).ok()
     }

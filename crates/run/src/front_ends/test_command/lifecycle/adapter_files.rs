@@ -83,18 +83,25 @@ pub(super) fn observe(tests: &TestControl, kernel: &Kernel) -> ObservedTests {
     let not_skipped = last_events(kernel).into_iter().filter(|it| it.event != Event::Skip);
     ObservedTests {
         names: not_skipped.map(|it| it.test).collect(),
+        may_overlap: events(kernel)
+            .windows(2)
+            .any(|pair| pair.iter().all(|it| it.event == Event::Start)),
         used_adapters: used.map(|(name, _)| name.clone()).collect(),
     }
 }
 
 /// The last event of each test, since a framework may retry one, in the order of their first events.
 fn last_events(kernel: &Kernel) -> Vec<Line> {
-    let bytes = kernel.read_provided_file(MACHINE, EVENTS_FILE.as_ref()).unwrap_or_default();
     let mut positions = BTreeMap::new();
     let mut last = BTreeMap::new();
-    for line in bytes.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice::<Line>) {
+    for line in events(kernel) {
         let position = *positions.entry(line.test.clone()).or_insert(last.len());
         last.insert(position, line);
     }
     last.into_values().collect()
+}
+
+fn events(kernel: &Kernel) -> Vec<Line> {
+    let bytes = kernel.read_provided_file(MACHINE, EVENTS_FILE.as_ref()).unwrap_or_default();
+    bytes.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice).collect()
 }

@@ -4,6 +4,7 @@ mod adapter_files;
 mod hang;
 mod verdict;
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use quorate_engine::campaign::{MarkKind, Outcome};
@@ -15,8 +16,10 @@ use super::TestPlan;
 use super::evidence::varied_mark;
 use super::variations::varied_in;
 use crate::failures::early_exit::{EarlyExit, Symptom, TEST_HANGS};
+use crate::failures::test_output;
 use crate::plan::Plan;
 use crate::plan::test_control::ObservedTests;
+use crate::plan::test_harness::{Harness, HarnessKind};
 use crate::simulation::{
     Context, Job, Jobs, Lifecycle, Parts, RecordedRun, Role, Rules, RunResult, RunSetup,
     ScheduledEvent, Timeline, is_exec_failure, step_budget,
@@ -49,7 +52,7 @@ impl Lifecycle for TestPlan {
     fn start(&mut self, cx: &mut Context<'_>, _: &mut Parts) -> RunResult {
         adapter_files::install(&cx.plan.tests, cx.kernel);
         let command = cx.plan.nodes[0].command.as_deref().unwrap_or_default();
-        let alone = command.to_owned();
+        let alone = cx.plan.tests.command(command);
         let command = self.neighbour.as_ref().map(|it| it.beside(&alone)).unwrap_or(alone);
         let job = cx.start_job(NodeId(0), Role::Own, &command, 0)?;
         cx.kernel.processes.set_ends_with_first(job, true);
@@ -115,8 +118,11 @@ impl Lifecycle for TestPlan {
         still_running(&format!("{steps} system calls"))
     }
 
-    fn observed_tests(&self, plan: &Plan, kernel: &Kernel, _: &Jobs) -> ObservedTests {
-        adapter_files::observe(&plan.tests, kernel)
+    fn observed_tests(&self, plan: &Plan, kernel: &Kernel, jobs: &Jobs) -> ObservedTests {
+        match plan.tests.harness {
+            Some(harness) => observe_output(harness, &jobs.kept_output),
+            None => adapter_files::observe(&plan.tests, kernel),
+        }
     }
 
     fn examine(&self, run: RecordedRun<'_>) {
@@ -140,6 +146,18 @@ impl Lifecycle for TestPlan {
     fn conclude(&self, _: &Plan, _: &Jobs, outcome: &mut Outcome) {
         outcome.advice = None;
     }
+}
+
+fn observe_output(harness: Harness, output: &[String]) -> ObservedTests {
+    let results = test_output::read(output);
+    let failed = results.failed.iter().map(|it| &it.name);
+    let all = failed.chain(&results.passed).chain(&results.unfinished);
+    let names = BTreeSet::from_iter(all.map(|name| harness.unit_of(name).to_owned()));
+    let may_overlap = match harness.kind {
+        HarnessKind::Go => output.iter().any(|line| line.starts_with("=== PAUSE ")),
+        HarnessKind::Libtest => true,
+    };
+    ObservedTests { names: Vec::from_iter(names), may_overlap, ..ObservedTests::default() }
 }
 
 /// The failure of a command that has not ended at a limit. `hang` completes it.

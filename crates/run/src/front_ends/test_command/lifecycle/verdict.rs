@@ -17,7 +17,7 @@ const MAX_OTHER_TESTS_LISTED: usize = 5;
 /// The exit code decides. The output only explains it, since a test may print what looks like a
 /// failure, and a framework may have retried one.
 pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
-    let lines = std::mem::take(&mut cx.jobs.kept_output);
+    let lines = cx.jobs.kept_output.clone();
     let results = adapter_files::results(cx.kernel, &lines);
     let has_no_tests = results.passed.is_empty()
         && (test_output::has_no_tests(&lines)
@@ -27,7 +27,7 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
     cx.checks
         .marks
         .extend(results.passed.iter().map(|name| (MarkKind::TestPassed.key_of(name), 1)));
-    if status.is_success() {
+    if status.is_success() || is_only_incomplete(cx.plan, status, &results) {
         return Ok(());
     }
     let plain_message = test_output::plain_message(&lines);
@@ -72,6 +72,14 @@ fn count_tests(cx: &mut Context<'_>, results: &TestResults, lines: &[String]) {
         total => total,
     };
     cx.checks.marks.extend((tests > 0).then(|| (count_mark(tests), 1)));
+}
+
+/// A command may fail because quorate has left tests out, as with a threshold of coverage. Any other
+/// failure outside of the tests shows in the runs that have them all.
+fn is_only_incomplete(plan: &Plan, status: ExitStatus, results: &TestResults) -> bool {
+    let have_all_passed =
+        !results.passed.is_empty() && results.failed.is_empty() && results.unfinished.is_empty();
+    plan.tests.order.only.is_some() && status.signal().is_none() && have_all_passed
 }
 
 /// All failures of one test count as one, whatever their messages.

@@ -14,6 +14,7 @@ use super::PROGRAMS_FOLDER;
 use super::build::{Build, Finished, no_temporary_files};
 use crate::front_ends::test_command::target::{Target, file_name, shell_line};
 use crate::plan::inherited_variables::is_set_by_shell;
+use crate::plan::test_harness::Harness;
 
 const SCRIPT: &str = include_str!("recorder.sh");
 const START_SCRIPT: &str = "start.sh";
@@ -139,7 +140,13 @@ impl Call {
             keep(&kept, &bytes)?;
             self.words[0] = kept.display().to_string();
         }
-        let program = shell_line(&self.words);
+        // nextest starts a program for each test, and so does rustdoc.
+        let is_suite = !["NEXTEST", "RUSTDOC_DOCTEST_BIN_PATH"]
+            .iter()
+            .any(|it| self.variables.contains_key(*it));
+        let binary = is_suite.then(|| self.directory.join(&self.words[0]));
+        let harness = binary.and_then(|it| Harness::of(&it, &self.words[1..]));
+        let program = shell_line(&self.words) + harness.map_or("", |_| r#" "$@""#);
         // `env` takes any name, but it makes a replay depend on the caller's locale.
         let script = match self.variables.keys().all(|name| is_shell_name(name)) {
             true => format!("export \\\n{assignments}  PWD\nexec {program}\n"),
@@ -154,6 +161,7 @@ impl Call {
             directory: self.directory,
             identity,
             has_launcher: true,
+            harness,
         })
     }
 }

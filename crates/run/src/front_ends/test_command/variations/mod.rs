@@ -5,6 +5,7 @@ pub(super) mod random;
 mod short_reads;
 mod side_by_side;
 mod stalls;
+pub(super) mod test_order;
 pub(super) mod thread_order;
 
 use quorate_engine::{Seed, Stream};
@@ -17,6 +18,7 @@ use crate::plan::{Choice, Plan};
 /// In the order of [`Choice::ALL`].
 #[rustfmt::skip]
 pub(super) const VARIATIONS: &[&dyn Variation] = &[
+    &test_order::Order,
     &side_by_side::SideBySide,
     &random::Random,
     &short_reads::ShortReads,

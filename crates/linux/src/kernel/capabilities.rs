@@ -30,8 +30,10 @@ pub(crate) const SETUID: CapabilitySet = 1 << 7;
 const SETPCAP: CapabilitySet = 1 << 8;
 const LINUX_IMMUTABLE: CapabilitySet = 1 << 9;
 pub(crate) const SYS_CHROOT: CapabilitySet = 1 << 18;
+pub(crate) const SYS_ADMIN: CapabilitySet = 1 << 21;
 pub(crate) const SYS_RESOURCE: CapabilitySet = 1 << 24;
 const MKNOD: CapabilitySet = 1 << 27;
+pub(crate) const SETFCAP: CapabilitySet = 1 << 31;
 const MAC_OVERRIDE: CapabilitySet = 1 << 32;
 /// These follow the user that counts for files.
 const FOR_FILES: CapabilitySet = CHOWN

@@ -63,6 +63,8 @@ pub(crate) struct Inode {
     /// How many of them are open files, working directories and running programs.
     pub(super) uses: u32,
     pub(crate) times: Times,
+    /// The names and values of its extended attributes, with the oldest first.
+    pub(super) extended: Vec<(Vec<u8>, Arc<[u8]>)>,
     pub(crate) superblock: SuperblockId,
     /// Whether it is the top of a tree, and so needs no name.
     pub(super) is_root: bool,
@@ -158,6 +160,7 @@ impl Inode {
             holds: 0,
             uses: 0,
             times: Times::default(),
+            extended: Vec::new(),
             superblock: SuperblockId::MEMORY,
             is_root: false,
             is_on_disk,

@@ -8,6 +8,7 @@ mod dir_entries;
 mod disk;
 mod durability;
 mod export;
+mod extended_attributes;
 mod file_events;
 mod inode;
 mod inotify;

@@ -122,16 +122,3 @@ fn set(call: &mut Call<'_>, at: At, attribute: Result<Attribute, Errno>) -> Answ
     call.tree().check_writable(&entry)?;
     done(call.tree().set_attribute(inode, &entry.actor, attribute, now))
 }
-
-/// No file has extended attributes, as on a file system without them.
-pub(super) fn list_extended(call: &mut Call<'_>, at: At) -> Answer {
-    if let Target::Entry(entry) = resolve_usable(call, at)? {
-        entry.inode()?;
-    }
-    Ok(0)
-}
-
-/// Any call that gets, sets or removes an extended attribute.
-pub(super) fn use_extended(call: &mut Call<'_>, at: At) -> Answer {
-    list_extended(call, at).and(fail(Errno::EOPNOTSUPP))
-}

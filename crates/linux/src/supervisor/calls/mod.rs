@@ -10,6 +10,7 @@ mod descriptors;
 mod epoll;
 mod executables;
 mod exit;
+mod extended_attributes;
 mod files;
 mod futex;
 mod hook_library;

@@ -10,10 +10,10 @@ use syscalls::Sysno;
 use super::paths::At;
 use super::users::{self, Kind::Group, Kind::User};
 use super::{
-    arch_prctl, attributes, descriptors, epoll, exit, files, futex, inotify, io, ipc, listing,
-    locks, memory_advice, messages, mmap, names, offsets, open, paths, pidfd, pipes, poll, prctl,
-    scheduling, signals, socket_options, sockets, spawn, splice, stat, syncs, system, time, timers,
-    unsimulated,
+    arch_prctl, attributes, descriptors, epoll, exit, extended_attributes, files, futex, inotify,
+    io, ipc, listing, locks, memory_advice, messages, mmap, names, offsets, open, paths, pidfd,
+    pipes, poll, prctl, scheduling, signals, socket_options, sockets, spawn, splice, stat, syncs,
+    system, time, timers, unsimulated,
 };
 use crate::kernel::fs::SyncKind;
 use crate::supervisor::abi::{Timespec, Timeval};
@@ -368,25 +368,30 @@ table! { c:
     futimesat(directory, path, times) => attributes::futimesat(c, directory, path, times),
     utimensat(directory, path, times, flags) =>
         attributes::utimensat(c, directory, path, times, flags),
-    /// The list is always empty.
+    listxattr(path, to, len) => extended_attributes::list(c, At::cwd(path), to, len),
+    llistxattr(path, to, len) =>
+        extended_attributes::list(c, At::cwd(path).with(NO_FOLLOW), to, len),
+    flistxattr(fd, to, len) => extended_attributes::list(c, At::file(fd), to, len),
+    getxattr(path, name, to, len) => extended_attributes::get(c, At::cwd(path), name, to, len),
+    lgetxattr(path, name, to, len) =>
+        extended_attributes::get(c, At::cwd(path).with(NO_FOLLOW), name, to, len),
+    fgetxattr(fd, name, to, len) => extended_attributes::get(c, At::file(fd), name, to, len),
+    /// Supports the namespaces `user`, `trusted` and `security`. Access control lists fail with
+    /// `EOPNOTSUPP`. Files of the host and of images begin without attributes.
     #[status(Partial)]
-    listxattr(path) => attributes::list_extended(c, At::cwd(path)),
-    /// The list is always empty.
+    setxattr(path, name, value, len, flags) =>
+        extended_attributes::set(c, At::cwd(path), name, value, len, flags),
+    /// See `setxattr`.
     #[status(Partial)]
-    llistxattr(path) => attributes::list_extended(c, At::cwd(path).with(NO_FOLLOW)),
-    /// The list is always empty.
+    lsetxattr(path, name, value, len, flags) =>
+        extended_attributes::set(c, At::cwd(path).with(NO_FOLLOW), name, value, len, flags),
+    /// See `setxattr`.
     #[status(Partial)]
-    flistxattr(fd) => attributes::list_extended(c, At::file(fd)),
-    /// Fails with `EOPNOTSUPP`. Not reported.
-    #[status(Refused)]
-    getxattr | setxattr | removexattr(path) => attributes::use_extended(c, At::cwd(path)),
-    /// Fails with `EOPNOTSUPP`. Not reported.
-    #[status(Refused)]
-    lgetxattr | lsetxattr | lremovexattr(path) =>
-        attributes::use_extended(c, At::cwd(path).with(NO_FOLLOW)),
-    /// Fails with `EOPNOTSUPP`. Not reported.
-    #[status(Refused)]
-    fgetxattr | fsetxattr | fremovexattr(fd) => attributes::use_extended(c, At::file(fd)),
+    fsetxattr(fd, name, value, len, flags) =>
+        extended_attributes::set(c, At::file(fd), name, value, len, flags),
+    removexattr(path, name) => extended_attributes::remove(c, At::cwd(path), name),
+    lremovexattr(path, name) => extended_attributes::remove(c, At::cwd(path).with(NO_FOLLOW), name),
+    fremovexattr(fd, name) => extended_attributes::remove(c, At::file(fd), name),
 
     ["Paths and directories"]
     getcwd(to, len) => paths::getcwd(c, to, len),

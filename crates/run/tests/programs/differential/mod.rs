@@ -5,6 +5,7 @@ mod contents;
 mod description;
 mod events;
 mod executables;
+mod extended_attributes;
 mod inotify;
 mod internet;
 mod layer;
@@ -93,6 +94,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     };
     let others = tests![
         differential_privileges,
+        differential_extended_attributes,
         each_simulated_call_is_tested,
         the_other_calls_have_fixed_answers
     ];
@@ -104,8 +106,22 @@ fn differential_privileges() {
     compare_sequences(&privileges::area(), Setting::AsRoot);
 }
 
+fn differential_extended_attributes() {
+    let file = tempfile::tempfile().unwrap();
+    let _ = rustix::fs::fsetxattr(&file, "user.a", b"", rustix::fs::XattrFlags::empty());
+    // An older tmpfs has none, and SELinux adds its own.
+    let has_only_that = rustix::fs::flistxattr(&file, &mut [0_u8; 64][..]) == Ok("user.a\0".len());
+    require!(need("extended attributes in the temporary folder", has_only_that));
+    for setting in [Setting::Ordinary, Setting::InLayer(extended_attributes::TREE)] {
+        compare_sequences(&extended_attributes::area(), setting);
+    }
+}
+
 fn each_simulated_call_is_tested() {
-    let areas = AREAS.iter().map(|(_, area)| area()).chain([privileges::area()]);
+    let areas = AREAS
+        .iter()
+        .map(|(_, area)| area())
+        .chain([privileges::area(), extended_attributes::area()]);
     let described = areas.flat_map(|area| [area.first, area.then].concat()).flat_map(|it| it.names);
     let fixed = unlike_linux::CALLS.iter().flat_map(|(_, names)| *names).copied();
     let others = OWN_CALLS.into_iter().chain(crate::host_answers::COMPARED_CALLS);

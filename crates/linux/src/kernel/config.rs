@@ -34,6 +34,8 @@ pub struct Config {
     /// Whether all machines have what a container engine provides: a name server, and the usual
     /// files of `/proc`, `/sys` and `/dev`.
     pub like_containers: bool,
+    /// Whether there are pseudo-terminals and job control. Up to 0.5.0 there were not.
+    pub has_terminals: bool,
     /// Whether files can have extended attributes. Up to 0.5.0 they could not.
     pub has_extended_attributes: bool,
     /// Whether quorate decides what the host's kernel and processor otherwise would: addresses, the
@@ -128,6 +130,7 @@ impl Config {
             computing_threads: Vec::new(),
             polling_takes_time: true,
             like_containers: true,
+            has_terminals: true,
             has_extended_attributes: true,
             hides_host: true,
             missing_features: ProcessorFeatures::missing_on_host(),

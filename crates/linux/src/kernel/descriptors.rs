@@ -12,10 +12,11 @@ use nix::libc;
 use quorate_engine::NodeId;
 
 use super::epoll::{Epoll, Events, Interest, Key, with_synonyms};
-use super::ids::{FileId, IdMap, JobId, ProcessId, TimerId};
+use super::ids::{FileId, IdMap, JobId, ProcessId, TerminalId, TimerId};
 use super::notices::Notice;
 use super::output::{Output, Tee};
 use super::signals::SignalSet;
+use super::terminals::Side;
 
 /// What an `eventfd` holds at most.
 pub(crate) const MAX_EVENT_COUNT: u64 = u64::MAX - 1;
@@ -49,6 +50,7 @@ pub(crate) enum FileKind {
     /// A socket or an end of a pipe. The network has the rest.
     Socket,
     Output(Output),
+    Terminal(TerminalId, Side),
     Event {
         count: u64,
         is_semaphore: bool,

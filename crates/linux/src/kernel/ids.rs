@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut, Index, IndexMut};
 
+use quorate_engine::NodeId;
+
 /// The id of a process is that of its first thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ProcessId(pub(crate) u32);
@@ -21,9 +23,23 @@ pub(crate) struct FileId(pub(crate) u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TimerId(pub(crate) u32);
 
+/// A pseudo-terminal, by its number in a machine's `/dev/pts`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TerminalId {
+    pub(crate) node: NodeId,
+    pub(crate) number: u32,
+}
+
 /// Processes that share their memory have the same one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct AddressSpace(pub(crate) u32);
+
+impl TerminalId {
+    /// The device number of its slave.
+    pub(crate) fn device(self) -> u64 {
+        nix::libc::makedev(136, self.number)
+    }
+}
 
 impl ProcessId {
     pub(crate) fn first_thread(self) -> ThreadId {

@@ -157,7 +157,9 @@ impl Kernel {
         let (node, program) = (process.node, process.execution.clone());
         // A child that was only forked is its parent's business.
         let has_failed = process.has_executed && !status.is_success();
+        let stopped_groups = self.stopped_groups();
         self.processes[id].status = Some(status);
+        self.leave_terminal(id);
         threads.iter().for_each(|thread| self.remove_thread(*thread));
         self.to_kill.push(EndedProcess { threads, status, is_killed_by_fault: false });
         self.signals.forget(Recipient::Process(id));
@@ -182,6 +184,7 @@ impl Kernel {
             self.end_command(job, status);
         }
         self.notify_relatives(id, status);
+        self.hang_up_orphaned(stopped_groups);
         if matches!(role, Some(ProcessRole::Init | ProcessRole::UnderInit)) {
             self.stop_container(node);
         } else if let Some(status) = self.processes.note_end(job, id, status) {
@@ -267,9 +270,9 @@ impl Kernel {
 impl ExitStatus {
     /// The signal by which a parent learns of this status.
     pub(crate) fn as_signal(self, child: ProcessId) -> SignalInfo {
-        let (code, value) = match (self, self.code()) {
-            (ExitStatus::STOPPED, _) => (libc::CLD_STOPPED, libc::SIGSTOP),
-            (ExitStatus::CONTINUED, _) => (libc::CLD_CONTINUED, libc::SIGCONT),
+        let (code, value) = match (self.stop_signal(), self.code()) {
+            (Some(signal), _) => (libc::CLD_STOPPED, signal),
+            _ if self == ExitStatus::CONTINUED => (libc::CLD_CONTINUED, libc::SIGCONT),
             (_, Some(code)) => (libc::CLD_EXITED, code),
             (_, None) => (libc::CLD_KILLED, self.0),
         };

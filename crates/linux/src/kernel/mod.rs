@@ -2,8 +2,8 @@
 //!
 //! Each part owns its data, and imports only parts below it. None knows of ptrace or of a program's
 //! memory, so a [`Kernel`] can be cloned and tested without a process. The files `open_files`,
-//! `inode_uses`, `lifecycle`, `containers`, `signal_effects` and `fault_effects` carry one part's
-//! effects to the others.
+//! `inode_uses`, `lifecycle`, `containers`, `terminal_files`, `job_control`, `signal_effects` and
+//! `fault_effects` carry one part's effects to the others.
 
 pub(crate) mod call_progress;
 pub(crate) mod capabilities;
@@ -23,6 +23,7 @@ mod idleness;
 pub mod ids;
 mod inode_uses;
 pub(crate) mod ipc;
+mod job_control;
 mod lifecycle;
 pub(crate) mod limits;
 pub(crate) mod net;
@@ -37,6 +38,8 @@ pub(crate) mod randomness;
 pub(crate) mod scheduler;
 mod signal_effects;
 pub(crate) mod signals;
+mod terminal_files;
+pub(crate) mod terminals;
 pub(crate) mod timers;
 mod unmet_requests;
 pub(crate) mod world;
@@ -53,7 +56,7 @@ use self::descriptors::Descriptors;
 use self::fs::{MountTables, Storage, Storages};
 use self::futexes::Futexes;
 pub use self::ids::JobId;
-use self::ids::{AddressSpace, ThreadId};
+use self::ids::{AddressSpace, IdMap, TerminalId, ThreadId};
 use self::ipc::Ipc;
 use self::net::Network;
 pub use self::notices::{
@@ -64,6 +67,7 @@ pub use self::output::UnfinishedLine;
 use self::processes::Processes;
 use self::scheduler::{Scheduler, WaitKey};
 use self::signals::Signals;
+use self::terminals::Terminal;
 use self::timers::{Effect, Timers};
 use self::world::{Event, World};
 use crate::machine_settings::{FileSystem, Scheduling, Stall};
@@ -82,6 +86,7 @@ pub struct Kernel {
     pub(crate) futexes: Futexes,
     pub(crate) timers: Timers,
     pub(crate) descriptors: Descriptors,
+    pub(crate) terminals: IdMap<TerminalId, Terminal>,
     pub(crate) mounts: MountTables,
     pub storage: Storages,
     /// What programs write to simulated files at these paths is also an output of their jobs. So no
@@ -115,10 +120,11 @@ impl Kernel {
         let mut kernel = Kernel {
             scheduler: Scheduler::new(config.seed),
             processes: Processes::default(),
-            signals: Signals::default(),
+            signals: Signals::new(config.has_terminals),
             futexes: Futexes::default(),
             timers: Timers::default(),
             descriptors: Descriptors::default(),
+            terminals: IdMap::default(),
             storage: Storages::new(&config, &mut mounts),
             mounts,
             assertion_files: BTreeSet::new(),

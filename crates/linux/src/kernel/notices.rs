@@ -170,12 +170,19 @@ pub struct ExitStatus(pub(crate) i32);
 
 impl ExitStatus {
     pub(crate) const KILLED: ExitStatus = ExitStatus(libc::SIGKILL);
-    /// These two are no ends.
-    pub(crate) const STOPPED: ExitStatus = ExitStatus(libc::SIGSTOP << 8 | 0x7f);
+    /// Like a stop, this is no end.
     pub(crate) const CONTINUED: ExitStatus = ExitStatus(0xffff);
 
     pub(crate) fn of_code(code: u8) -> ExitStatus {
         ExitStatus(i32::from(code) << 8)
+    }
+
+    pub(crate) fn stopped_by(signal: i32) -> ExitStatus {
+        ExitStatus(libc::W_STOPCODE(signal))
+    }
+
+    pub(crate) fn stop_signal(self) -> Option<i32> {
+        libc::WIFSTOPPED(self.0).then(|| libc::WSTOPSIG(self.0))
     }
 
     pub fn is_success(self) -> bool {

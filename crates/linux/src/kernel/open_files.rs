@@ -78,6 +78,7 @@ impl Kernel {
             }
             FileKind::Output(mut output) => self.world.notices.extend(output.flush()),
             FileKind::Inotify => self.storage[file.node.index()].tree.inotify.close(id),
+            FileKind::Terminal(terminal, _) => self.close_terminal(terminal, id),
             FileKind::Timer(timer) => self.timers.remove(timer),
             _ => {}
         }
@@ -155,6 +156,7 @@ impl Kernel {
             FileKind::Inode => EPOLLIN | EPOLLOUT,
             FileKind::Socket => self.network.readiness(id),
             FileKind::Output(_) => EPOLLOUT,
+            FileKind::Terminal(terminal, side) => self.terminals[*terminal].readiness(*side),
             FileKind::Event { count, .. } => {
                 readable(*count > 0) | if *count < MAX_EVENT_COUNT { EPOLLOUT } else { 0 }
             }

@@ -14,7 +14,7 @@ use quorate_engine::{Nanos, NodeId};
 
 use super::credentials::Credentials;
 use super::fs::{Directory, InodeId};
-use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
+use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, TerminalId, ThreadId, TimerId};
 use super::limits::Limits;
 use super::notices::{Execution, ExitStatus, Service};
 use super::placeholders::Placeholders;
@@ -76,6 +76,10 @@ pub struct Process {
     pub(crate) is_subreaper: bool,
     pub(crate) group: u32,
     pub(crate) session: u32,
+    /// Its controlling terminal.
+    pub(crate) terminal: Option<TerminalId>,
+    /// For a session's leader: the foreground group at a hang-up, which learns of it at the leader's end.
+    pub(super) hung_up_group: Option<u32>,
     pub(crate) threads: Vec<ThreadId>,
     pub(crate) directory: Directory,
     /// Its program, if that is a simulated file.
@@ -161,6 +165,8 @@ impl Processes {
             is_subreaper: false,
             group: id.0,
             session: id.0,
+            terminal: None,
+            hung_up_group: None,
             threads: Vec::new(),
             directory: Directory::Path(directory),
             program: None,
@@ -189,6 +195,7 @@ impl Processes {
     pub(super) fn fork(&mut self, parent: ProcessId, address_space: AddressSpace) -> ProcessId {
         self.add(Process {
             parent: Some(parent),
+            hung_up_group: None,
             role: None,
             is_subreaper: false,
             threads: Vec::new(),
@@ -289,7 +296,7 @@ impl Processes {
             child.parent == Some(parent) && selection.includes(*id, child) && may_change
         };
         let is_wanted = |status: &ExitStatus| match *status {
-            ExitStatus::STOPPED => options & libc::WSTOPPED != 0,
+            _ if status.stop_signal().is_some() => options & libc::WSTOPPED != 0,
             ExitStatus::CONTINUED => options & libc::WCONTINUED != 0,
             _ => true,
         };
@@ -349,6 +356,10 @@ impl Processes {
     /// Forgets a job, and returns its input.
     pub(super) fn remove_job(&mut self, job: JobId) -> Option<FileId> {
         self.jobs.remove(&job)?.input
+    }
+
+    pub(super) fn ids(&self, condition: impl Fn(&Process) -> bool) -> Vec<ProcessId> {
+        self.processes.ids(condition)
     }
 
     pub(super) fn of_job(&self, job: JobId) -> Vec<ProcessId> {

@@ -9,7 +9,8 @@ use super::notices::ExitStatus;
 use super::processes::Process;
 use super::scheduler::WaitKey;
 use super::signals::{
-    Disposition, MAX_SIGNAL, Recipient, SignalAction, SignalInfo, SignalSet, UNBLOCKABLE, bit,
+    Disposition, MAX_SIGNAL, Recipient, SignalAction, SignalInfo, SignalSet, TERMINAL_STOPS,
+    UNBLOCKABLE, bit,
 };
 
 impl Kernel {
@@ -21,10 +22,11 @@ impl Kernel {
         };
         let is_alive = |id: &ProcessId| self.processes.get(*id).is_some_and(|it| it.is_alive());
         let Some(id) = id.filter(is_alive) else { return };
+        self.drop_opposite_signals(id, info.signal);
         match info.signal {
             libc::SIGKILL => return self.end_process(id, ExitStatus::KILLED),
-            libc::SIGSTOP => return self.set_stopped(id, true),
-            libc::SIGCONT => self.set_stopped(id, false),
+            libc::SIGSTOP => return self.set_stopped(id, Some(libc::SIGSTOP)),
+            libc::SIGCONT => self.set_stopped(id, None),
             1..=MAX_SIGNAL => {}
             _ => return,
         }
@@ -43,6 +45,19 @@ impl Kernel {
         }
     }
 
+    /// Of a signal to stop and one to go on, only the later stays pending.
+    fn drop_opposite_signals(&mut self, id: ProcessId, signal: i32) {
+        let opposite = match signal {
+            _ if !self.world.config.has_terminals => return,
+            libc::SIGCONT => TERMINAL_STOPS,
+            libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU => bit(libc::SIGCONT),
+            _ => return,
+        };
+        for thread in self.processes[id].threads.clone() {
+            self.drop_signals(thread, opposite);
+        }
+    }
+
     /// A blocked signal stays, since an init may wait for it or get a handler meanwhile.
     fn is_dropped_by_init(&self, id: ProcessId, recipient: Recipient, info: SignalInfo) -> bool {
         let (Recipient::Process(ProcessId(thread)) | Recipient::Thread(ThreadId(thread))) =
@@ -58,12 +73,14 @@ impl Kernel {
         Some(sender.credentials.user.real)
     }
 
-    fn set_stopped(&mut self, id: ProcessId, is_stopped: bool) {
+    /// Stops a process by a signal, or lets it go on.
+    pub(crate) fn set_stopped(&mut self, id: ProcessId, signal: Option<i32>) {
+        let is_stopped = signal.is_some();
         let process = &mut self.processes[id];
         if std::mem::replace(&mut process.is_stopped, is_stopped) == is_stopped {
             return;
         }
-        let change = if is_stopped { ExitStatus::STOPPED } else { ExitStatus::CONTINUED };
+        let change = signal.map_or(ExitStatus::CONTINUED, ExitStatus::stopped_by);
         process.change = Some(change);
         for thread in &process.threads {
             if let Some(call) = self.scheduler.call(*thread).filter(|call| call.is_retry) {

@@ -12,16 +12,16 @@ use super::ids::{ProcessId, ThreadId, TimerId};
 pub(crate) const MAX_SIGNAL: i32 = 64;
 /// From this one on, signals queue up. The others are pending at most once.
 pub(crate) const FIRST_REAL_TIME_SIGNAL: i32 = 32;
-/// Without a handler these signals do nothing. A process has no terminal here, so none of them
-/// stops it.
+/// Without a handler these stop a process, if there is job control.
+pub(super) const TERMINAL_STOPS: SignalSet =
+    bit(libc::SIGTSTP) | bit(libc::SIGTTIN) | bit(libc::SIGTTOU);
+/// Without a handler these signals end no process.
 const HARMLESS: SignalSet = bit(libc::SIGCHLD)
     | bit(libc::SIGCONT)
     | bit(libc::SIGSTOP)
     | bit(libc::SIGURG)
     | bit(libc::SIGWINCH)
-    | bit(libc::SIGTSTP)
-    | bit(libc::SIGTTIN)
-    | bit(libc::SIGTTOU);
+    | TERMINAL_STOPS;
 
 /// No mask holds these, and their actions cannot be changed.
 pub(crate) const UNBLOCKABLE: SignalSet = bit(libc::SIGKILL) | bit(libc::SIGSTOP);
@@ -84,6 +84,8 @@ impl SignalAction {
 pub(crate) enum Disposition {
     Ignore,
     Terminate,
+    /// Unless the process group is orphaned.
+    Stop,
     Handle,
 }
 
@@ -93,9 +95,14 @@ pub(crate) struct Signals {
     pending: BTreeMap<Recipient, Vec<SignalInfo>>,
     /// The inits of containers, which get only the signals that they have asked for.
     protected: BTreeSet<ProcessId>,
+    has_job_control: bool,
 }
 
 impl Signals {
+    pub(super) fn new(has_job_control: bool) -> Signals {
+        Signals { has_job_control, ..Signals::default() }
+    }
+
     pub(crate) fn action(&self, process: ProcessId, signal: i32) -> SignalAction {
         self.actions.get(&process).and_then(|all| all.get(&signal)).copied().unwrap_or_default()
     }
@@ -123,8 +130,11 @@ impl Signals {
     pub(crate) fn disposition(&self, process: ProcessId, signal: i32) -> Disposition {
         match self.action(process, signal).handler {
             libc::SIG_IGN => Disposition::Ignore,
-            libc::SIG_DFL if HARMLESS & bit(signal) != 0 => Disposition::Ignore,
             libc::SIG_DFL if self.protected.contains(&process) => Disposition::Ignore,
+            libc::SIG_DFL if self.has_job_control && TERMINAL_STOPS & bit(signal) != 0 => {
+                Disposition::Stop
+            }
+            libc::SIG_DFL if HARMLESS & bit(signal) != 0 => Disposition::Ignore,
             libc::SIG_DFL => Disposition::Terminate,
             _ => Disposition::Handle,
         }

@@ -204,7 +204,10 @@ impl Strace {
     pub(crate) fn note_signal(&mut self, kernel: &Kernel, id: ThreadId, info: SignalInfo) {
         let process = kernel.processes[id].process;
         if let Some(CallState::Blocked { can_restart }) = self.state_of(id)
-            && kernel.signals.disposition(process, info.signal) != Disposition::Ignore
+            && matches!(
+                kernel.signals.disposition(process, info.signal),
+                Disposition::Handle | Disposition::Terminate
+            )
         {
             match can_restart {
                 true => self.end_call(kernel, id, None, RESTARTED),

@@ -251,7 +251,11 @@ impl Supervisor {
             signal_delivery::deliver(kernel, &mut self.tracees, id);
         }
         let Some(thread) = kernel.processes.thread(id) else { return };
-        let (process, node) = (thread.process, thread.node);
+        let process = thread.process;
+        let node = thread.node;
+        if kernel.processes[process].is_stopped && kernel.world.config.has_terminals {
+            return;
+        }
         clock_readings::set_clocks(kernel, &self.tracees.pages, node);
         let endless = self.endless_turns.borrow().at(kernel.world.steps).cloned();
         if self.slices.begin_turn(kernel, id, self.tracees.get(id), endless.as_ref()).is_err() {

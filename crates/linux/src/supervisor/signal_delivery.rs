@@ -60,7 +60,7 @@ fn has_pending_signals(kernel: &Kernel, id: ThreadId) -> bool {
     kernel.processes.thread(id).is_some_and(|it| kernel.signals.pending(id, it.process) != 0)
 }
 
-/// Delivers the pending signals to a thread that is about to run. One may end the thread's process.
+/// Delivers the pending signals to a thread that is about to run. One may end or stop its process.
 pub(super) fn deliver(kernel: &mut Kernel, tracees: &mut Tracees, id: ThreadId) {
     if kernel.world.config.hides_host {
         signal_frames::prepare_return(&mut tracees[id]);
@@ -109,7 +109,7 @@ pub(super) fn interrupt_call(
     true
 }
 
-/// Takes signals until one has a handler. One of the others may end the process.
+/// Takes signals until one has a handler. One of the others may end or stop the process.
 fn next_handled_signal(
     kernel: &mut Kernel,
     tracees: &mut Tracees,
@@ -128,6 +128,11 @@ fn next_handled_signal(
         match kernel.signals.disposition(process, info.signal) {
             Disposition::Ignore => {}
             Disposition::Handle => return Some(info),
+            Disposition::Stop if kernel.is_orphaned(kernel.processes[process].group) => {}
+            Disposition::Stop => {
+                kernel.set_stopped(process, Some(info.signal));
+                return None;
+            }
             Disposition::Terminate => {
                 kernel.end_process(process, ExitStatus(info.signal));
                 return None;

@@ -115,6 +115,7 @@ impl Cluster {
                 coverage: description.machines.coverage,
                 polling_takes_time: true,
                 like_containers: true,
+                has_terminals: true,
                 has_extended_attributes: true,
                 hides_host: new_plans_hide_host(),
                 missing_features: ProcessorFeatures::missing_on_host(),

@@ -235,6 +235,9 @@ pub(crate) struct Machines {
     /// `/proc`, `/sys` and `/dev`. Those of older plans have not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) like_containers: bool,
+    /// Whether there are pseudo-terminals and job control. Up to 0.5.0 there were not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_terminals: bool,
     /// Whether files can have extended attributes. Up to 0.5.0 they could not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_extended_attributes: bool,

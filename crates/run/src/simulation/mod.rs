@@ -303,6 +303,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         computing_threads: plan.threads.computing.clone(),
         polling_takes_time: plan.machines.polling_takes_time,
         like_containers: plan.machines.like_containers,
+        has_terminals: plan.machines.has_terminals,
         has_extended_attributes: plan.machines.has_extended_attributes,
         hides_host: plan.machines.hides_host,
         conditions: plan.conditions.clone(),

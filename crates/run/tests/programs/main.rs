@@ -50,6 +50,7 @@ mod signal_frames;
 mod simulated_linux;
 mod strace;
 mod syscall_probes;
+mod terminals;
 mod traffic;
 mod unfinished_lines;
 mod unsimulated_calls;
@@ -108,6 +109,7 @@ fn main() {
                 last_reads::tests(),
                 with_own_layout(layout::tests()),
                 campaign_work::tests(),
+                terminals::tests(),
                 traffic::tests(),
                 unfinished_lines::tests(),
                 unsimulated_calls::tests(),

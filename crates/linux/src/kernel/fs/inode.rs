@@ -13,6 +13,7 @@ use nix::libc;
 use super::contents::Contents;
 use crate::host_files::Attributes;
 use crate::kernel::credentials::ROOT;
+use crate::kernel::ids::TerminalId;
 
 /// Where the files of `memfd_create` are said to have been.
 pub(super) const MEMFD_PATH: &str = "/memfd:";
@@ -126,8 +127,11 @@ pub(crate) enum Device {
     Zero,
     Full,
     Random,
-    /// `/dev/tty`, which cannot be opened, since no process has a terminal.
+    /// `/dev/tty`, the controlling terminal of whoever opens it.
     Terminal,
+    /// `/dev/ptmx`, which gives the master of a new pseudo-terminal.
+    Multiplexer,
+    Slave(TerminalId),
 }
 
 impl LowerFile {

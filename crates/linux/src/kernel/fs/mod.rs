@@ -81,8 +81,8 @@ pub struct Storage {
     /// The files with a shared mapping that `mprotect` can make writable.
     pub(crate) write_protected: BTreeSet<InodeId>,
     open: IdMap<FileId, OpenInode>,
-    /// The open ends of named pipes.
-    pipe_ends: IdMap<FileId, InodeId>,
+    /// The open ends of named pipes and of terminals.
+    special_files: IdMap<FileId, InodeId>,
 }
 
 #[derive(Clone, Debug)]
@@ -111,7 +111,7 @@ impl Storage {
             mapped: IdMap::default(),
             write_protected: BTreeSet::new(),
             open: IdMap::default(),
-            pipe_ends: IdMap::default(),
+            special_files: IdMap::default(),
         }
     }
 
@@ -124,18 +124,18 @@ impl Storage {
         self.open.insert(file, OpenInode { inode, mount: None, offset: 0, listing: Vec::new() });
     }
 
-    pub(crate) fn add_pipe_end(&mut self, file: FileId, inode: InodeId) {
+    pub(crate) fn add_special_file(&mut self, file: FileId, inode: InodeId) {
         self.tree.begin_use(inode);
-        self.pipe_ends.insert(file, inode);
+        self.special_files.insert(file, inode);
     }
 
-    /// Like [`Storage::inode_of`], also for an end of a named pipe.
+    /// Like [`Storage::inode_of`], also for an end of a named pipe or of a terminal.
     pub(crate) fn named_inode_of(&self, file: FileId) -> Option<InodeId> {
-        self.inode_of(file).or_else(|| self.pipe_ends.get(&file).copied())
+        self.inode_of(file).or_else(|| self.special_files.get(&file).copied())
     }
 
     pub(super) fn close(&mut self, file: FileId) {
-        self.pipe_ends.remove(&file).into_iter().for_each(|inode| self.tree.end_use(inode));
+        self.special_files.remove(&file).into_iter().for_each(|inode| self.tree.end_use(inode));
         if let Some(open) = self.open.remove(&file) {
             self.note_close(open.inode);
             self.tree.end_use(open.inode);

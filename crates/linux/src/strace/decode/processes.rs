@@ -57,9 +57,9 @@ pub(super) fn clone_arguments(value: Value) -> Option<String> {
 
 pub(super) fn wait_status(value: Value) -> Option<String> {
     let status = ExitStatus(value.load().filter(|_| value.result != 0)?);
-    let condition = match (status, status.code()) {
-        (ExitStatus::STOPPED, _) => "WIFSTOPPED(s) && WSTOPSIG(s) == SIGSTOP".to_owned(),
-        (ExitStatus::CONTINUED, _) => "WIFCONTINUED(s)".to_owned(),
+    let condition = match (status.stop_signal(), status.code()) {
+        (Some(signal), _) => format!("WIFSTOPPED(s) && WSTOPSIG(s) == {}", name_of(signal)),
+        _ if status == ExitStatus::CONTINUED => "WIFCONTINUED(s)".to_owned(),
         (_, Some(code)) => format!("WIFEXITED(s) && WEXITSTATUS(s) == {code}"),
         (_, None) => format!("WIFSIGNALED(s) && WTERMSIG(s) == {}", name_of(status.0)),
     };

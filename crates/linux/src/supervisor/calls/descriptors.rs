@@ -6,7 +6,8 @@ use nix::libc;
 use syscalls::Sysno;
 
 use super::copy_up::{HOST_DEPENDENT_FLAGS, take_over_to_hide_host};
-use super::{files, locks, pipes, socket_options};
+use super::terminals::TerminalFile;
+use super::{files, locks, pipes, socket_options, terminal_requests};
 use crate::kernel::descriptors::FileKind;
 use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
 use crate::supervisor::arguments::{Fd, Ptr, Variant};
@@ -123,6 +124,12 @@ pub(super) fn ioctl(call: &mut Call<'_>, fd: Fd, request: u32, argument: Variant
             let len = call.tree().inotify.unread_bytes(id);
             call.store(number, len as u32)
         }
+        (_, &FileKind::Terminal(terminal, side)) => terminal_requests::ioctl(
+            call,
+            TerminalFile { file: id, terminal, side },
+            request,
+            argument,
+        ),
         (_, FileKind::Socket) => socket_options::ioctl(call, id, request, argument),
         _ => fail(Errno::ENOTTY),
     }

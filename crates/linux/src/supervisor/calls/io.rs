@@ -5,6 +5,7 @@ use nix::libc;
 use nix::sys::socket::MsgFlags;
 
 use super::printing::print;
+use super::terminals::TerminalFile;
 use super::transfer::Sending;
 use super::{files, signals, transfer};
 use crate::kernel::descriptors::{FileKind, MAX_EVENT_COUNT};
@@ -22,6 +23,9 @@ pub(super) fn read(call: &mut Call<'_>, id: FileId, into: &Buffers, offset: Opti
         FileKind::Inode => return files::read(call, id, offset, into),
         FileKind::Socket if into.len() == 0 => return Ok(0),
         FileKind::Socket => return Ok(transfer::receive(call, id, into, MsgFlags::empty())?.len),
+        &mut FileKind::Terminal(terminal, side) => {
+            return TerminalFile { file: id, terminal, side }.read(call, into);
+        }
         FileKind::Inotify => call.tree().inotify.read(id, into.len())?,
         FileKind::Output(_) | FileKind::Epoll(_) | FileKind::Process(_) => {
             return fail(Errno::EINVAL);
@@ -59,6 +63,9 @@ pub(super) fn write(
     match &mut file.kind {
         FileKind::Inode => files::write(call, id, offset, from),
         FileKind::Socket => transfer::send(call, id, from, Sending::default()),
+        &mut FileKind::Terminal(terminal, side) => {
+            TerminalFile { file: id, terminal, side }.write(call, from)
+        }
         FileKind::Output(output) => {
             output.writer = Some(call.kernel.processes[call.process].execution.clone());
             print(&mut call.kernel.world, output, &from.read_all()?)

@@ -58,6 +58,8 @@ mod system;
 mod table;
 mod target;
 mod task_files;
+mod terminal_requests;
+mod terminals;
 mod time;
 mod timers;
 mod transfer;

@@ -55,6 +55,9 @@ fn all(call: &Call<'_>) -> Vec<Row> {
             rows.iter_mut().filter(|it| it.device == PSEUDO && it.path.contains("/sys"));
         of_system.for_each(|row| row.access = "ro");
     }
+    if call.kernel.world.config.has_terminals {
+        rows.insert(4, Row::new("devpts", "/dev/pts", "devpts", PSEUDO));
+    }
     rows
 }
 

@@ -15,7 +15,7 @@ pub(super) fn open(call: &mut Call<'_>, inode: InodeId, pipe: u32, flags: OFlag)
     require(access != OFlag::O_WRONLY || may_wait || has_reader, Errno::ENXIO)?;
     let end = call.kernel.with_network(|net, world| net.open_pipe(world, call.node, pipe, access));
     call.kernel.open_socket(end);
-    call.storage().0.add_pipe_end(end, inode);
+    call.storage().0.add_special_file(end, inode);
     if !may_wait || call.kernel.network().has_met_partner(end) {
         return call.add_descriptor(end, flags);
     }

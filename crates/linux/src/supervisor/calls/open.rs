@@ -12,7 +12,7 @@ use syscalls::Sysno;
 use super::copy_up::{HOST_DEPENDENT_FLAGS, copy_up};
 use super::paths::{At, resolve_with, same_path_on_host};
 use super::target::Target;
-use super::{files, named_pipes, names, scripts};
+use super::{files, named_pipes, names, scripts, terminals};
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{
@@ -163,7 +163,11 @@ fn open_existing(call: &mut Call<'_>, entry: &Entry, given: At, flags: OFlag) ->
         entry.actor.check_owner(inode)?;
     }
     match &inode.kind {
-        InodeKind::Device(Device::Terminal) => return fail(Errno::ENXIO),
+        InodeKind::Device(Device::Terminal) => return terminals::open_controlling(call, id, flags),
+        InodeKind::Device(Device::Multiplexer) => return terminals::open_master(call, id, flags),
+        &InodeKind::Device(Device::Slave(terminal)) => {
+            return terminals::open_slave(call, terminal, id, flags);
+        }
         &InodeKind::Pipe(pipe) => return named_pipes::open(call, id, pipe, flags),
         InodeKind::HostFile(lower) if inode.format() != libc::S_IFREG => {
             let what = format!("the host's device or pipe {}", lower.real.display());

@@ -11,11 +11,11 @@ use super::target::{PseudoLookup, Target};
 use super::task_files::Task;
 use super::{
     hook_library, machine_files, minimal_files, network_files, node_preload, other_machines,
-    process_files,
+    process_files, terminals,
 };
 use crate::kernel::Config;
 use crate::kernel::credentials::{NOBODY, ORDINARY, ROOT};
-use crate::kernel::fs::{Contents, Directory, InodeId, InodeKind};
+use crate::kernel::fs::{Contents, Directory, Entry, InodeId, InodeKind};
 use crate::kernel::processes::INIT_PID;
 use crate::observations::Observation;
 use crate::supervisor::answer::Answer;
@@ -97,6 +97,10 @@ fn find_of_kernel(
     names: &[&str],
     follows: bool,
 ) -> Answer<PseudoLookup> {
+    if let Some(device) = terminals::find(call, names) {
+        let entry = Entry::fixed(path.to_owned(), Some(device), call.actor());
+        return Ok(PseudoLookup::Ends(Target::Entry(entry)));
+    }
     let kind = match task_of(call, names) {
         Some(task) => return process_files::find(call, task, path, &names[2..], follows),
         None if call.kernel.world.config.like_containers => machine_files::find(call, names),
@@ -163,6 +167,7 @@ pub(super) fn list(call: &Call<'_>, path: &Path) -> Vec<(String, u32)> {
         true => machine_files::list(call, &names),
         false => minimal_files::list(&names),
     };
+    entries.extend(terminals::list(call, &names));
     let link = |name: &str| (name.to_owned(), S_IFLNK);
     match names[..] {
         ["dev"] => entries.extend(["fd", "stderr", "stdin", "stdout"].map(link)),

@@ -123,6 +123,8 @@ fn status_of(call: &mut Call<'_>, at: At, target: Target) -> Answer<(Stat, Times
                     InodeKind::Device(Device::Zero) => libc::makedev(1, 5),
                     InodeKind::Device(Device::Full) => libc::makedev(1, 7),
                     InodeKind::Device(Device::Terminal) => libc::makedev(5, 0),
+                    InodeKind::Device(Device::Multiplexer) => libc::makedev(5, 2),
+                    InodeKind::Device(Device::Slave(terminal)) => terminal.device(),
                     InodeKind::Device(Device::Random) if entry.path.ends_with("random") => {
                         libc::makedev(1, 8)
                     }
@@ -201,6 +203,9 @@ fn kind_of_pseudo_file(call: &Call<'_>, target: &Target) -> libc::c_long {
         call.kernel.world.config.like_containers
             && matches!(target, Target::Entry(entry) if entry.path.starts_with(folder))
     };
+    if is_in("/dev/pts") && call.kernel.world.config.has_terminals {
+        return libc::DEVPTS_SUPER_MAGIC;
+    }
     let kinds = [
         ("/sys/fs/cgroup", libc::CGROUP2_SUPER_MAGIC),
         ("/sys", libc::SYSFS_MAGIC),

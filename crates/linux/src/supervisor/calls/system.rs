@@ -114,6 +114,8 @@ pub(super) fn setsid(call: &mut Call<'_>) -> Answer {
     let id = call.process.0;
     require(call.kernel.processes.all().all(|(_, process)| process.group != id), Errno::EPERM)?;
     let process = call.caller();
-    (process.group, process.session) = (id, id);
+    process.group = id;
+    process.session = id;
+    process.terminal = None;
     Ok(id.into())
 }

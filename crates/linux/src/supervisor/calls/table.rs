@@ -142,8 +142,10 @@ table! { c:
     #[status(Partial)]
     fcntl(fd, command, argument) => descriptors::fcntl(c, fd, command, argument),
     /// Supports `FIOCLEX`, `FIONCLEX`, `FIONBIO`, `FIONREAD`, `TIOCOUTQ` and the common `SIOCGIF*`
-    /// queries. `FIOASYNC` on a socket has no effect. Terminal, device and file system requests
-    /// fail with `ENOTTY`.
+    /// queries. `FIOASYNC` on a socket has no effect. Pseudo-terminals have the requests for
+    /// termios, queues, window size and job control. Three are refused and reported: "ioctl with
+    /// TIOCPKT", "ioctl with TIOCSTI", and "ioctl with TIOCSETD" for another line discipline. Other
+    /// requests fail with `ENOTTY`.
     #[status(Partial)]
     ioctl(fd, request, argument) => descriptors::ioctl(c, fd, request, argument),
     eventfd(count) => descriptors::eventfd(c, count, 0),
@@ -273,7 +275,7 @@ table! { c:
 
     ["File contents and mappings"]
     /// A device or named pipe of the host fails with `EPERM`, reported as "the host's device or
-    /// pipe" with its path. `/dev/tty` fails with `ENXIO`.
+    /// pipe" with its path.
     #[status(Partial)]
     open(path, flags, mode) => open::open(c, Fd::CWD, path, flags, mode),
     /// See `open`.

@@ -205,6 +205,10 @@ fn stat(call: &Call<'_>, task: Task) -> String {
     let [thread, parent, group, session] = task.ids(call);
     let name = task.name(call);
     let (state, _) = task.state(call);
+    let terminal = task.data(call).terminal.filter(|_| !task.is_docker_init);
+    let device = terminal.map_or(0, |id| id.device());
+    let controlled = terminal.and_then(|id| call.kernel.terminals[id].session);
+    let foreground = controlled.map_or(-1, |it| i64::from(call.pid_of(it.foreground_group)));
     let ticks = task.used(call) / TICK;
     let nice = task.data(call).nice;
     let priority = 20 + nice;
@@ -216,7 +220,8 @@ fn stat(call: &Call<'_>, task: Task) -> String {
     // This file is older than the real-time signals.
     let [pending, _, blocked, ignored, caught] = task.signals(call).map(|set| set & 0x7fff_ffff);
     format!(
-        "{thread} ({name}) {state} {parent} {group} {session} 0 -1 0 0 0 0 0 {ticks} 0 0 0 \
+        "{thread} ({name}) {state} {parent} {group} {session} {device} {foreground} \
+         0 0 0 0 0 {ticks} 0 0 0 \
          {priority} {nice} {threads} 0 {start} {bytes} {pages} {} 0 0 {stack} 0 0 \
          {pending} {blocked} {ignored} {caught} 0 0 0 {SIGCHLD}{}\n",
         u64::MAX,

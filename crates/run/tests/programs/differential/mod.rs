@@ -20,6 +20,7 @@ mod program;
 mod shared_memory;
 mod signals;
 mod sockets;
+mod terminals;
 mod timers;
 mod unlike_linux;
 mod waiting;
@@ -72,6 +73,9 @@ const AREAS: &[(&str, Describe)] = &[
     ("futexes", shared_memory::futexes),
     ("system v", shared_memory::system_v),
     ("pipes", pipes::area),
+    ("terminals: line discipline", terminals::line_discipline),
+    ("terminals: sessions", terminals::sessions),
+    ("terminals: waiting", terminals::waiting),
     ("sockets: Unix connections", sockets::unix_connections),
     ("sockets: Unix datagrams", sockets::unix_datagrams),
     ("sockets: TCP", internet::tcp),

@@ -1,11 +1,23 @@
 //! What differs between real machines and between their runs, beside the order of threads.
 
+use quorate_engine::Nanos;
 use serde::{Deserialize, Serialize};
+
+use crate::listing_order::ListingOrder;
 
 /// By default nothing varies, as in the plans of 0.5.0.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Conditions {
+    /// A directory keeps the order of its first listing, also in a later branch.
+    #[serde(skip_serializing_if = "ListingOrder::is_sorted")]
+    pub listing_order: ListingOrder,
+    /// Without this, the times of files are exact.
+    #[serde(rename = "file_tick_ns", skip_serializing_if = "Option::is_none")]
+    pub file_tick: Option<Nanos>,
+    /// Without this, they count upwards.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub free_ports: Option<FreePorts>,
     /// The seed of the order in which Java's hash collections are iterated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hash_order: Option<u32>,
@@ -15,6 +27,15 @@ pub struct Conditions {
     /// Without this, the seed of the start decides.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub short_reads: Option<ShortReads>,
+}
+
+/// How free ports are drawn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct FreePorts {
+    pub seed: u32,
+    /// Whether a program that takes and releases many in a row soon gets one of them again.
+    pub repeats: bool,
 }
 
 /// A seed for each use of random bytes, so that an experiment can change one and keep the others.

@@ -22,7 +22,7 @@
 //! | `trace` | collects the events of a run |
 //! | `capture` | keeps the payloads of a traced run's packets |
 //! | `host_check` | tries what runs need of the host, and names what it lacks |
-//! | `conditions`, `observations` | what differs between real machines, and which of it a run has looked at |
+//! | `conditions`, `listing_order`, `observations` | what differs between real machines, and which of it a run has looked at |
 //! | `container` | what makes a machine a container |
 //! | `host_files` | the host's files as a run sees them |
 //! | `machine_settings` | file systems, users, scheduling and stalls |
@@ -48,6 +48,7 @@ pub mod conditions;
 pub mod container;
 pub mod host_check;
 pub mod host_files;
+pub mod listing_order;
 pub mod machine_settings;
 pub mod observations;
 pub mod places;

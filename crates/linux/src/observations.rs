@@ -1,10 +1,19 @@
 //! What the programs of a run have looked at. A campaign need not vary anything else.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::listing_order::ListingOrder;
 
 /// Something that differs between real runs, and that a program can ask for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Observation {
+    /// Of a directory with several entries.
+    Listing,
+    /// Of a file that the run may have changed.
+    FileTimes,
+    FreePort,
     TimeZone,
 }
 
@@ -12,6 +21,16 @@ pub enum Observation {
 #[derive(Clone, Debug, Default)]
 pub struct Observations {
     seen: BTreeSet<Observation>,
+    /// By their paths. Checkpoints share them.
+    reordered: BTreeMap<String, Arc<ListedDirectory>>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct ListedDirectory {
+    /// Those of all its listings.
+    names: BTreeSet<String>,
+    order: ListingOrder,
+    last_step: u64,
 }
 
 impl Observations {
@@ -22,6 +41,30 @@ impl Observations {
     /// Adds those of another run.
     pub fn add(&mut self, other: &Observations) {
         self.seen.extend(&other.seen);
+    }
+
+    /// The paths and entries of the directories that were not listed by name, with the latest first.
+    pub fn listings(&self) -> Vec<(String, Vec<String>)> {
+        let mut directories = Vec::from_iter(&self.reordered);
+        directories.sort_by_key(|(_, it)| Reverse(it.last_step));
+        Vec::from_iter(directories.into_iter().map(|(path, directory)| {
+            let mut names = Vec::from_iter(directory.names.iter().cloned());
+            directory.order.arrange(path, &mut names, String::clone);
+            (path.clone(), names)
+        }))
+    }
+
+    pub(crate) fn note_reordered(
+        &mut self,
+        path: String,
+        names: impl Iterator<Item = String>,
+        order: ListingOrder,
+        step: u64,
+    ) {
+        let directory = Arc::make_mut(self.reordered.entry(path).or_default());
+        directory.names.extend(names);
+        directory.order = order;
+        directory.last_step = step;
     }
 
     pub(crate) fn note(&mut self, observation: Observation) {

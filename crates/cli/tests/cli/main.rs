@@ -45,6 +45,7 @@ mod store_remedies;
 mod strace;
 mod terminal;
 mod test_command;
+mod test_kernel_choices;
 mod test_runners;
 mod test_verdicts;
 mod transcript;

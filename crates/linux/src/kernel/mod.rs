@@ -17,6 +17,7 @@ pub(crate) mod epoll;
 mod fault_effects;
 mod faults;
 pub mod features;
+mod file_clock;
 pub(crate) mod fs;
 pub(crate) mod futexes;
 mod idleness;
@@ -237,6 +238,7 @@ impl Kernel {
 
     /// From now on threads, disks and programs draw from another seed, and with other settings.
     pub fn branch(&mut self, seed: NoiseSeed, change: impl FnOnce(&mut Config)) {
+        self.world.keep_file_time();
         change(Arc::make_mut(&mut self.world.config));
         self.scheduler.chance = Stream::new(seed, "scheduler", 0, 0);
         self.skips_coverage = self.world.config.samples_coverage

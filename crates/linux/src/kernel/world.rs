@@ -24,6 +24,8 @@ pub struct World {
     pub now: WorldTime,
     /// How often a thread has stopped, mostly for a system call.
     pub steps: u64,
+    /// When the clock of files has last ticked out of turn, in nanoseconds of the world's time.
+    pub(super) last_extra_tick: u64,
     pub(super) events: EventQueue<Event>,
     pub(super) machines: Vec<Machine>,
     pub faults: Faults,
@@ -122,6 +124,7 @@ impl World {
         World {
             now: WorldTime::ZERO,
             steps: 0,
+            last_extra_tick: 0,
             features: Features::default(),
             events: EventQueue::new(),
             machines: (0..config.machines.len()).map(machine).collect(),

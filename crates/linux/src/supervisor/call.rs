@@ -120,6 +120,10 @@ impl<'a> Call<'a> {
         self.kernel.world.read_clock(self.node, kind)
     }
 
+    pub(super) fn file_time(&self) -> u64 {
+        self.kernel.world.file_time(self.node)
+    }
+
     pub(super) fn storage(&mut self) -> (&mut Storage, &mut World) {
         (&mut self.kernel.storage[self.node.index()], &mut self.kernel.world)
     }

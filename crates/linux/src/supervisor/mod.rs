@@ -279,6 +279,7 @@ impl Supervisor {
         kernel.charge(id, STEP_TIME);
         let world = &mut kernel.world;
         (world.now, world.steps) = (world.now + STEP_TIME, world.steps + 1);
+        world.tick_for_work();
         let registers = &tracee.registers;
         for word in [id.0.into(), registers.orig_rax, registers.rip, registers.rsp] {
             world.hash.mix(word);

@@ -14,6 +14,7 @@ use super::contents::Contents;
 use crate::host_files::Attributes;
 use crate::kernel::credentials::ROOT;
 use crate::kernel::ids::TerminalId;
+use crate::listing_order::ListingOrder;
 
 /// Where the files of `memfd_create` are said to have been.
 pub(super) const MEMFD_PATH: &str = "/memfd:";
@@ -55,6 +56,8 @@ pub(crate) struct Inode {
     /// The directory that has lost it last. That may be gone.
     pub(super) last_directory: Option<InodeId>,
     pub(super) subdirectories: u32,
+    /// That of its first listing with several entries. No file system reorders a directory at will.
+    pub(crate) listing_order: Option<ListingOrder>,
     /// Whether it is a file of `O_TMPFILE` that may still get its first name.
     pub(super) is_linkable: bool,
     /// Whether it was made for one lookup, as devices and the files of `/proc` are.
@@ -159,6 +162,7 @@ impl Inode {
             last_path: PathBuf::new(),
             last_directory: None,
             subdirectories: 0,
+            listing_order: None,
             is_linkable: false,
             is_pseudo: false,
             holds: 0,

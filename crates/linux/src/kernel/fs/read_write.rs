@@ -15,7 +15,6 @@ use super::layer::errno_of;
 use super::pages::touched_pages;
 use super::stored::FileChange;
 use crate::PAGE_BYTES;
-use crate::kernel::clocks::ClockKind;
 use crate::kernel::ids::FileId;
 use crate::kernel::randomness::RandomUse;
 use crate::kernel::world::World;
@@ -267,7 +266,7 @@ impl Storage {
     }
 
     pub(super) fn date(&self, world: &World) -> u64 {
-        world.read_clock(self.node, ClockKind::RealTime)
+        world.file_time(self.node)
     }
 
     /// Records an operation if it concerns the disk, and returns its failure.

@@ -17,7 +17,7 @@ impl Network {
     /// The caller has made the file of a path.
     pub(crate) fn bind(
         &mut self,
-        world: &World,
+        world: &mut World,
         id: FileId,
         address: Address,
     ) -> Result<(), Errno> {
@@ -28,7 +28,13 @@ impl Network {
         }
     }
 
-    pub(crate) fn listen(&mut self, id: FileId, backlog: u32, process: Ucred) -> Result<(), Errno> {
+    pub(crate) fn listen(
+        &mut self,
+        world: &mut World,
+        id: FileId,
+        backlog: u32,
+        process: Ucred,
+    ) -> Result<(), Errno> {
         let socket = &self[id];
         let is_free = matches!(socket.state, State::Unconnected | State::Listening)
             && socket.stage == ConnectStage::Unconnected
@@ -41,7 +47,7 @@ impl Network {
             self[id].peer_process = Some(process);
             self.notify_unix_senders(id);
         } else if socket.state != State::Listening {
-            self.ensure_port(id)?;
+            self.ensure_port(world, id)?;
             self.check_port(id)?;
             let socket = &mut self.sockets[id];
             (socket.error, socket.has_listened) = (None, true);
@@ -132,7 +138,7 @@ impl Network {
             return Err(Errno::EADDRNOTAVAIL);
         }
         self[id].state = State::Connecting;
-        if self.ensure_port(id).is_err() {
+        if self.ensure_port(world, id).is_err() {
             self[id].state = State::Unconnected;
             return Err(Errno::EADDRNOTAVAIL);
         }

@@ -14,6 +14,7 @@ mod option_table;
 mod options;
 mod outside_messages;
 mod pipe;
+mod port_draws;
 mod ports;
 mod proc_tables;
 mod queue;

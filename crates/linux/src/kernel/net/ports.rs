@@ -10,14 +10,12 @@ use quorate_engine::{NodeId, Stream};
 use super::Network;
 use super::address::Address;
 use super::interfaces::{LOOPBACK, route, route_with_source};
+use super::port_draws::{FIRST_FREE_PORT, FREE_PORTS, PortDraws, ports_from};
 use super::socket::{Binding, Protocol, Socket, State};
 use crate::kernel::ids::FileId;
 use crate::kernel::notices::Service;
 use crate::kernel::world::World;
-
-/// The range of ephemeral ports.
-const FIRST_FREE_PORT: u16 = 32_768;
-const FREE_PORTS: u16 = 28_232;
+use crate::observations::Observation;
 
 /// The sockets of a machine that can be found by an address.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +29,7 @@ pub(super) struct Ports {
     /// What processes have left unserved by their ends, at any time.
     pub(super) abandoned: BTreeSet<Service>,
     last_ephemeral: u16,
+    draws: PortDraws,
 }
 
 fn with_port(set: &BTreeSet<(u16, FileId)>, port: u16) -> impl Iterator<Item = FileId> {
@@ -66,8 +65,27 @@ impl Network {
         self.holders(id, local.port()).any(|it| it.state != State::Unconnected && is_same(it))
     }
 
+    fn free_port(&mut self, world: &mut World, id: FileId) -> Result<u16, Errno> {
+        world.observations.note(Observation::FreePort);
+        self.drawn_port(world, id).map_or_else(|| self.next_port(id), Ok)
+    }
+
+    /// `None` if the plan draws no ports, or if all of the preferred parity are taken.
+    fn drawn_port(&mut self, world: &World, id: FileId) -> Option<u16> {
+        let setting = world.config.conditions.free_ports?;
+        let node = self[id].node.index();
+        let mut released = self.ports[node].draws.unused.clone();
+        released.retain(|port| self.is_free(id, *port));
+        let first = self.ports[node].draws.next(setting, &self.sockets[id], &released);
+        ports_from(first).find(|port| self.is_free(id, *port))
+    }
+
+    fn is_free(&self, id: FileId, port: u16) -> bool {
+        self.holders(id, port).next().is_none()
+    }
+
     /// A connection in TIME_WAIT is passed over only as long as there are other ports.
-    fn free_port(&mut self, id: FileId) -> Result<u16, Errno> {
+    fn next_port(&mut self, id: FileId) -> Result<u16, Errno> {
         for attempt in 0..2 * FREE_PORTS {
             let last = &mut self.ports[self.sockets[id].node.index()].last_ephemeral;
             *last = (*last + 1) % FREE_PORTS;
@@ -82,7 +100,7 @@ impl Network {
 
     pub(super) fn bind_port(
         &mut self,
-        world: &World,
+        world: &mut World,
         id: FileId,
         address: SocketAddr,
     ) -> Result<(), Errno> {
@@ -97,9 +115,10 @@ impl Network {
         let old = self[id].local.replace(Address::Internet(address));
         let keeps_port = address.port() != 0;
         let port = if keeps_port {
+            self.ports[self.sockets[id].node.index()].draws.unused.clear();
             self.check_port(id).map(|()| address.port())
         } else {
-            self.free_port(id)
+            self.free_port(world, id)
         };
         let port = port.inspect_err(|_| self[id].local = old)?;
         self.hold_port(id, port);
@@ -108,10 +127,10 @@ impl Network {
     }
 
     /// Gives a socket an ephemeral port, unless it has a port.
-    pub(super) fn ensure_port(&mut self, id: FileId) -> Result<(), Errno> {
+    pub(super) fn ensure_port(&mut self, world: &mut World, id: FileId) -> Result<(), Errno> {
         if !self[id].is_bound() {
             self.release_port(id);
-            let port = self.free_port(id)?;
+            let port = self.free_port(world, id)?;
             self.hold_port(id, port);
         }
         Ok(())

@@ -31,7 +31,7 @@ pub(super) struct Datagram {
 impl Network {
     pub(super) fn connect_udp(
         &mut self,
-        world: &World,
+        world: &mut World,
         id: FileId,
         address: Result<Option<Address>, Errno>,
     ) -> Result<(), Errno> {
@@ -40,7 +40,7 @@ impl Network {
             self.forget_source(id);
             return Ok(());
         }
-        self.ensure_port(id)?;
+        self.ensure_port(world, id)?;
         let to = address?.and_then(|it| it.internet()).ok_or(Errno::EAFNOSUPPORT)?;
         let (from, to, _) = match self.source_for_outside(world, id, to) {
             Some(from) => (from, to, self[id].node),
@@ -71,7 +71,7 @@ impl Network {
         to: Result<Option<Address>, Errno>,
         mut message: Message,
     ) -> Result<(), Errno> {
-        self.ensure_port(id)?;
+        self.ensure_port(world, id)?;
         let to = match to?.and_then(|it| it.internet()) {
             Some(to) if to.port() == 0 => return Err(Errno::EINVAL),
             to => to.or(self[id].remote().and_then(Address::internet)),

@@ -7,7 +7,7 @@ use rustix::fs::Access;
 
 use super::paths::{At, resolve_usable, resolve_with};
 use super::target::Target;
-use crate::kernel::clocks::{ClockKind, SECOND};
+use crate::kernel::clocks::SECOND;
 use crate::kernel::fs::{Actor, Attribute, Lookup, Lower, NewTime, Timestamp, WRITE};
 use crate::supervisor::abi::{Time, Timespec, Timeval};
 use crate::supervisor::answer::{Answer, done, fail, require};
@@ -115,8 +115,9 @@ fn set(call: &mut Call<'_>, at: At, attribute: Result<Attribute, Errno>) -> Answ
         Target::Entry(entry) => entry,
         Target::Open(_) => return done(attribute),
     };
-    let (inode, attribute, now) =
-        (entry.inode()?, attribute?, call.read_clock(ClockKind::RealTime));
+    let inode = entry.inode()?;
+    let attribute = attribute?;
+    let now = call.file_time();
     let is_link = call.tree()[inode].format() == libc::S_IFLNK;
     require(!(is_link && matches!(attribute, Attribute::Mode(_))), Errno::EOPNOTSUPP)?;
     call.tree().check_writable(&entry)?;

@@ -5,7 +5,6 @@ use nix::libc::{XATTR_CREATE, XATTR_REPLACE};
 
 use super::paths::{At, resolve_usable};
 use super::target::Target;
-use crate::kernel::clocks::ClockKind;
 use crate::kernel::fs::Entry;
 use crate::supervisor::answer::{Answer, done, fail, require};
 use crate::supervisor::arguments::{Ptr, Text};
@@ -59,7 +58,7 @@ fn change(
     value: Option<&[u8]>,
     flags: i32,
 ) -> Answer {
-    let now = call.read_clock(ClockKind::RealTime);
+    let now = call.file_time();
     call.tree().check_writable(entry)?;
     done(call.tree().set_extended(entry.inode()?, &entry.actor, name, value, flags, now))
 }

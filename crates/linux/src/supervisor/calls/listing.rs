@@ -1,4 +1,4 @@
-//! Lists directories, in the order of the names.
+//! Lists directories, in the order that the plan has chosen.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
@@ -7,8 +7,8 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::{files, pseudo_files};
-use crate::kernel::clocks::ClockKind;
 use crate::kernel::fs::{InodeId, InodeKind, Mounts, Tree};
+use crate::observations::Observation;
 use crate::supervisor::answer::{Answer, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
@@ -23,10 +23,11 @@ pub(super) fn getdents(call: &mut Call<'_>, fd: Fd, to: Ptr<u8>, len: u32) -> An
     require(call.tree()[inode].is_directory(), Errno::ENOTDIR)?;
     require(!call.tree()[inode].is_removed(), Errno::ENOENT)?;
     if begins {
-        let entries = entries_of(call, inode)?.into_iter().enumerate();
+        let entries = entries_of(call, inode)?;
+        let entries = arrange(call, inode, entries).into_iter().enumerate();
         files::opened(call, file, Errno::ENOTDIR)?.listing = entries.map(encode).collect();
     }
-    let now = call.read_clock(ClockKind::RealTime);
+    let now = call.file_time();
     call.tree().note_read(inode, now);
     let (open, mut bytes) = (files::opened(call, file, Errno::ENOTDIR)?, Vec::new());
     let (left, mut count) = (open.listing.get(open.offset as usize..).unwrap_or_default(), 0);
@@ -38,6 +39,42 @@ pub(super) fn getdents(call: &mut Call<'_>, fd: Fd, to: Ptr<u8>, len: u32) -> An
     let stored = call.store_all(to, &bytes)?;
     files::opened(call, file, Errno::ENOTDIR)?.offset += count as u64;
     Ok(stored)
+}
+
+/// Reorders sorted entries. The pseudo files stay as they are, since no disk decides their order.
+fn arrange(
+    call: &mut Call<'_>,
+    directory: InodeId,
+    sorted: Vec<DirectoryEntry>,
+) -> Vec<DirectoryEntry> {
+    let (storage, world) = call.storage();
+    let inode = &mut storage.tree[directory];
+    if inode.is_pseudo || sorted.iter().filter(|it| !is_dots(it)).count() < 2 {
+        return sorted;
+    }
+    world.observations.note(Observation::Listing);
+    let order = inode
+        .listing_order
+        .get_or_insert_with(|| world.config.conditions.listing_order.clone())
+        .clone();
+    if order.is_sorted() {
+        return sorted;
+    }
+    let (dots, mut entries): (Vec<_>, Vec<_>) = sorted.into_iter().partition(is_dots);
+    let tree = &call.kernel.storage[call.node.index()].tree;
+    let path = tree.shown_path_of(call.mounts(), directory, None).to_string_lossy().into_owned();
+    order.arrange(&path, &mut entries, name_of);
+    let world = &mut call.kernel.world;
+    world.observations.note_reordered(path, entries.iter().map(name_of), order, world.steps);
+    dots.into_iter().chain(entries).collect()
+}
+
+fn is_dots((name, ..): &DirectoryEntry) -> bool {
+    name == "." || name == ".."
+}
+
+fn name_of((name, ..): &DirectoryEntry) -> String {
+    name.to_string_lossy().into_owned()
 }
 
 fn entries_of(call: &Call<'_>, directory: InodeId) -> Answer<Vec<DirectoryEntry>> {

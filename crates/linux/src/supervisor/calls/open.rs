@@ -13,7 +13,6 @@ use super::copy_up::{HOST_DEPENDENT_FLAGS, copy_up};
 use super::paths::{At, resolve_with, same_path_on_host};
 use super::target::Target;
 use super::{files, named_pipes, names, scripts, terminals};
-use crate::kernel::clocks::ClockKind;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{
     Contents, Device, Ending, Entry, Follow, InodeId, InodeKind, Lookup, LowerFile, READ, Readers,
@@ -56,7 +55,7 @@ pub(super) fn open(
 /// An SDK that cannot create its file stays silent, so it gets one without a name.
 fn open_for_assertions(call: &mut Call<'_>, path: &Path, flags: OFlag) -> Answer {
     let actor = call.actor();
-    let now = call.read_clock(ClockKind::RealTime);
+    let now = call.file_time();
     let inode = call.tree().add_in_memory(&actor, now);
     let file = call.kernel.open_inode(call.node, inode, flags);
     let job = call.caller().job;
@@ -197,7 +196,7 @@ fn open_existing(call: &mut Call<'_>, entry: &Entry, given: At, flags: OFlag) ->
             files::set_len(call, id, 0)?;
         }
         libc::S_IFREG if flags.contains(OFlag::O_TRUNC) => {
-            let now = call.read_clock(ClockKind::RealTime);
+            let now = call.file_time();
             call.tree().note_write(id, now);
         }
         _ => {}
@@ -251,7 +250,8 @@ fn open_in_linux(call: &mut Call<'_>, real: &Path, flags: OFlag) -> Answer {
 }
 
 pub(super) fn memfd_create(call: &mut Call<'_>, flags: u32) -> Answer {
-    let (actor, now) = (call.actor(), call.read_clock(ClockKind::RealTime));
+    let actor = call.actor();
+    let now = call.file_time();
     let inode = call.tree().add_in_memory(&actor, now);
     let on_exec = if flags & libc::MFD_CLOEXEC != 0 { OFlag::O_CLOEXEC } else { OFlag::empty() };
     open_inode(call, inode, OFlag::O_RDWR | on_exec)

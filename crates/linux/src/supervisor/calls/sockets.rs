@@ -183,7 +183,7 @@ pub(super) fn bind(call: &mut Call<'_>, id: FileId, at: Ptr<u8>, len: u32) -> An
 
 pub(super) fn listen(call: &mut Call<'_>, id: FileId, backlog: u32) -> Answer {
     let own = identity(call);
-    call.kernel.with_network(|net, _| net.listen(id, backlog, own))?;
+    call.kernel.with_network(|net, world| net.listen(world, id, backlog, own))?;
     note_listening(call, id);
     Ok(0)
 }

@@ -11,6 +11,7 @@ use super::target::Target;
 use crate::kernel::clocks::SECOND;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Device, Follow, InodeKind, Medium, SuperblockId, Times, Timestamp};
+use crate::observations::Observation;
 use crate::supervisor::abi::{Time, Timespec};
 use crate::supervisor::answer::{Answer, require};
 use crate::supervisor::arguments::{Fd, Ptr};
@@ -107,7 +108,11 @@ fn status_of(call: &mut Call<'_>, at: At, target: Target) -> Answer<(Stat, Times
             Stat { number: file.0.into(), mode: format | 0o600, ..own }
         }
         Target::Entry(entry) => {
-            let inode = &mut call.tree()[entry.inode()?];
+            let (storage, world) = call.storage();
+            let inode = &mut storage.tree[entry.inode()?];
+            if !inode.is_pseudo && inode.host_file().is_none() {
+                world.observations.note(Observation::FileTimes);
+            }
             allocated = inode.contents().map(|contents| contents.allocated_bytes());
             let Times { accessed, modified, changed, born } = inode.times;
             birth = Some(timespec(born));

@@ -48,8 +48,8 @@ impl Test {
         for option in options {
             self.net.set_option(&mut self.world, id, *option, &[1, 0, 0, 0])?;
         }
-        self.net.bind(&self.world, id, address(at))?;
-        self.net.listen(id, 1, [0; 3]).map(|()| id)
+        self.net.bind(&mut self.world, id, address(at))?;
+        self.net.listen(&mut self.world, id, 1, [0; 3]).map(|()| id)
     }
 
     fn connect(&mut self, id: FileId, to: &str) -> Result<(), Errno> {
@@ -282,6 +282,6 @@ fn a_socket_that_was_connected_never_listens() {
     let (client, server) = test.connection(&[]);
     for id in [client, server] {
         test.net.disconnect(&mut test.world, id);
-        assert_eq!(test.net.listen(id, 1, [0; 3]), Err(Errno::EINVAL));
+        assert_eq!(test.net.listen(&mut test.world, id, 1, [0; 3]), Err(Errno::EINVAL));
     }
 }

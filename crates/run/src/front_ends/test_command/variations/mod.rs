@@ -1,6 +1,9 @@
 //! How each [`Choice`] of a test's plan is drawn, reset, and explained. Each has a file here.
 
+mod file_tick;
+mod free_ports;
 mod late_timers;
+mod listing_order;
 pub(super) mod random;
 mod short_reads;
 mod side_by_side;
@@ -20,6 +23,9 @@ use crate::plan::{Choice, Plan};
 pub(super) const VARIATIONS: &[&dyn Variation] = &[
     &test_order::Order,
     &side_by_side::SideBySide,
+    &listing_order::ListingOrder,
+    &file_tick::FileTick,
+    &free_ports::FreePorts,
     &random::Random,
     &short_reads::ShortReads,
     &late_timers::LateTimers,

@@ -1,0 +1,41 @@
+//! The order in which directories are listed. POSIX promises none.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::{NoiseSeed, Stream};
+use serde::{Deserialize, Serialize};
+
+/// Each is an order of the names alone, so no entry moves when others come and go.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ListingOrder {
+    #[default]
+    Sorted,
+    Reversed,
+    /// By a hash with this seed. ext4 draws such a seed when a disk is formatted.
+    Hashed(u32),
+    /// For experiments: the names that come first in some directories. All others are sorted.
+    Given(BTreeMap<String, Vec<String>>),
+}
+
+impl ListingOrder {
+    pub fn is_sorted(&self) -> bool {
+        *self == ListingOrder::Sorted
+    }
+
+    /// Reorders the sorted entries of the directory at a path.
+    pub(crate) fn arrange<T>(&self, path: &str, entries: &mut [T], name_of: impl Fn(&T) -> String) {
+        match self {
+            ListingOrder::Sorted => {}
+            ListingOrder::Reversed => entries.reverse(),
+            ListingOrder::Hashed(seed) => entries.sort_by_cached_key(|entry| {
+                Stream::new(NoiseSeed((*seed).into()), &name_of(entry), 0, 0).next_u64()
+            }),
+            ListingOrder::Given(lists) => {
+                let ranks = BTreeMap::from_iter(lists.get(path).into_iter().flatten().zip(0..));
+                entries
+                    .sort_by_cached_key(|it| ranks.get(&name_of(it)).copied().unwrap_or(u32::MAX));
+            }
+        }
+    }
+}

@@ -21,6 +21,8 @@ pub(crate) struct Jobs {
     pub(super) output: MachineOutput,
     /// All lines, if the rules ask for them.
     pub(crate) kept_output: Vec<String>,
+    /// Whether the last of them was written to standard error.
+    pub(crate) ends_on_stderr: bool,
 }
 
 #[derive(Clone, Debug)]

@@ -42,6 +42,7 @@ pub(super) fn log_line(
     cx.jobs.output.push(node, line, cx.kernel.now());
     if cx.rules.keeps_output {
         cx.jobs.kept_output.push(line.to_owned());
+        cx.jobs.ends_on_stderr = stream == OutputStream::Error;
     }
     let job = cx.jobs.running_or_ended(id).expect("the job is known");
     job.last_lines.push(line);

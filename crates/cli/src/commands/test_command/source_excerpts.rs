@@ -17,8 +17,14 @@ const MAX_CONTEXT_LINES: usize = 8;
 /// A file, and the number of a line in it.
 pub(super) type Place = (PathBuf, usize);
 
-/// A relative path may count from the root of a workspace, above the test's folder.
+/// A relative path may count from the root of a workspace, above the test's folder. A bare name is
+/// not looked for there, where it may be that of another file.
 pub(super) fn find_source(path: &str, folder: &Path) -> Option<PathBuf> {
+    if !path.contains('/') {
+        // Go logs the bare names of the files of any package. Only test files have to be its own.
+        let may_be_elsewhere = path.ends_with(".go") && !path.ends_with("_test.go");
+        return Some(folder.join(path)).filter(|file| !may_be_elsewhere && file.is_file());
+    }
     let roots = folder.ancestors().flat_map(|folder| SOURCE_ROOTS.map(|root| folder.join(root)));
     roots.map(|root| root.join(path)).find(|file| file.is_file())
 }
@@ -88,14 +94,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_bare_name_is_not_taken_for_another_file_of_that_name() {
+        let root = tempfile::tempdir().unwrap();
+        for name in ["main.c", "retry/executor.go", "retry/executor_test.go"] {
+            files::write(&root.path().join(name), b"code").unwrap();
+        }
+        let find = |name| find_source(name, &root.path().join("retry")).is_some();
+        assert!(!find("main.c") && !find("executor.go"));
+        assert!(find("executor_test.go") && find("retry/executor.go"));
+    }
+
+    #[test]
     fn the_lines_that_a_message_names_are_quoted_with_as_much_context_as_fits() {
         let folder = tempfile::tempdir().unwrap();
-        files::write(&folder.path().join("a.go"), b"one\ntwo\n\tthree\nfour\nfive\n").unwrap();
-        let places = named_in("at f (a.go:3:7), b.go:1: /etc/passwd:1 etc/passwd:1", folder.path());
-        assert_eq!(places, [(folder.path().join("a.go"), 3)]);
+        files::write(&folder.path().join("a.rs"), b"one\ntwo\n\tthree\nfour\nfive\n").unwrap();
+        let places = named_in("at f (a.rs:3:7), b.go:1: /etc/passwd:1 etc/passwd:1", folder.path());
+        assert_eq!(places, [(folder.path().join("a.rs"), 3)]);
         let quoted = quote(&places, 5).unwrap();
         assert!(
-            quoted.ends_with("a.go:\n     2  two\n>    3      three\n     4  four"),
+            quoted.ends_with("a.rs:\n     2  two\n>    3      three\n     4  four"),
             "{quoted}"
         );
         assert_eq!(quote(&places, 3), None);

@@ -8,16 +8,19 @@ use crate::failures::printed_errors::PrintedErrors;
 
 /// The crash in the output of a program in any language, or else its last lines.
 pub(super) fn message(lines: &[&str]) -> Vec<String> {
+    find(lines).unwrap_or_else(|| {
+        let printed = Vec::from_iter(lines.iter().copied().filter(|line| !line.is_empty()));
+        message_at(None, &printed[printed.len().saturating_sub(MAX_MESSAGE_LINES)..])
+    })
+}
+
+pub(super) fn find(lines: &[&str]) -> Option<Vec<String>> {
     go_stacks::crash(lines)
         .or_else(|| go_stacks::data_race(lines))
         .or_else(|| rust_panics(lines))
         .or_else(|| python_traceback(lines))
         .or_else(|| uncaught_exception(lines))
         .or_else(|| fatal_error(lines))
-        .unwrap_or_else(|| {
-            let printed = Vec::from_iter(lines.iter().copied().filter(|line| !line.is_empty()));
-            message_at(None, &printed[printed.len().saturating_sub(MAX_MESSAGE_LINES)..])
-        })
 }
 
 /// All panics in their order, since a thread that joins a failed one only repeats that it failed.

@@ -65,6 +65,11 @@ pub(crate) fn plain_message(lines: &[String]) -> Vec<String> {
     with_plain_text(lines, |lines| text::shorten(crashes::message(lines)))
 }
 
+/// Whether that message is a crash or an error, and not just the last lines.
+pub(crate) fn has_crash(lines: &[String]) -> bool {
+    with_plain_text(lines, crashes::find).is_some()
+}
+
 /// Whether a framework says that it has not got to any test.
 pub(crate) fn has_no_tests(lines: &[String]) -> bool {
     with_plain_text(lines, no_tests::is_said_in)

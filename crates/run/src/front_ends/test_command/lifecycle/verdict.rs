@@ -55,10 +55,13 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
     for (at, test) in failed.iter().enumerate() {
         cx.fail_unless_known(EarlyExit::TestFailed(of_test(cx.plan, test, &failed[at + 1..])))?;
     }
-    match is_unexplained {
-        true => Err(EarlyExit::ProgramFailed(of_command(cx.plan, status, &plain_message))),
-        false => Ok(()),
+    if !is_unexplained {
+        return Ok(());
     }
+    // What a script has printed last may only tell of its progress.
+    let has_reason =
+        test_output::has_crash(&lines) || cx.jobs.ends_on_stderr && plain_message.len() == 1;
+    Err(EarlyExit::ProgramFailed(of_command(cx.plan, status, &plain_message, has_reason)))
 }
 
 fn count_tests(cx: &mut Context<'_>, results: &TestResults, lines: &[String]) {
@@ -95,10 +98,11 @@ fn of_test(plan: &Plan, test: &FailedTest, others: &[FailedTest]) -> Symptom {
     Symptom { case: Case::Assertion(test.name.clone()), about, ..Symptom::new(message) }
 }
 
-fn of_command(plan: &Plan, status: ExitStatus, lines: &[String]) -> Symptom {
+fn of_command(plan: &Plan, status: ExitStatus, lines: &[String], has_reason: bool) -> Symptom {
+    let what = format!("{} ends with {status}", plan.origin.scenario);
     let error = lines.first().map(|line| shown(plan, line)).unwrap_or_default();
     Symptom {
-        message: explain(plan, format!("{} ends with {status}", plan.origin.scenario), lines),
+        message: if has_reason { explain(plan, what, lines) } else { what + &quoted(plan, lines) },
         case: Case::of_exit(&plan.origin.scenario, status.signal(), &error),
         about: [Entity::Text(error)]
             .into_iter()

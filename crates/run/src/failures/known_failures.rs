@@ -11,6 +11,7 @@ use quorate_engine::trace::Entity;
 use quorate_history::user_text::{printable, shell_word};
 use regex_lite::Regex;
 
+use crate::failures::assertion::Assertion;
 use crate::failures::early_exit::quote;
 use crate::workloads::test_template::CommandKind;
 
@@ -69,6 +70,10 @@ impl FailureNames {
         };
         match &failure.case {
             Case::Assertion(message) => {
+                // A test's name stands for all of its assertions.
+                names
+                    .exact
+                    .extend(Assertion::of_case(violation, message).map(|it| it.test.to_owned()));
                 names.add_exact(message.clone());
                 names.is_only_kind = false;
             }

@@ -3,11 +3,13 @@
 //! | module | job |
 //! | --- | --- |
 //! | `early_exit` | the kinds of failures, and the last lines that explain one |
+//! | `assertion` | a test, and the line at which it has failed |
 //! | `known_failures` | the names by which a user sets them aside |
 //! | `headline` | the first line of a message |
 //! | `printed_errors` | finds the errors in a program's output |
 //! | `test_output` | reads what test frameworks print |
 
+pub(crate) mod assertion;
 pub(crate) mod early_exit;
 pub(crate) mod headline;
 pub(crate) mod known_failures;

@@ -42,6 +42,9 @@ pub(super) fn verdict(rate: Rate) -> String {
             let decimals = usize::from(percent < 10.0) + usize::from(percent < 0.1);
             format!("flaky: it failed in {runs} ({percent:.decimals$} %)")
         }
+        Verdict::FailsAlways if rate.failed < rate.runs => {
+            format!("always fails: here in {runs}, and elsewhere in the others")
+        }
         Verdict::FailsAlways => format!("always fails: in {runs}"),
         Verdict::CannotRun if rate.needs_unsimulated_call() => {
             format!("cannot run here: it makes a call that is not simulated, and failed in {runs}")

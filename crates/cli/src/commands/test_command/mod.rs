@@ -7,6 +7,7 @@ mod conclusion;
 pub(super) mod failure_text;
 mod reporter;
 mod source_excerpts;
+mod summary_table;
 
 use std::cell::Cell;
 use std::path::Path;

@@ -14,12 +14,12 @@ use quorate_engine::campaign::{
 };
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};
-use quorate_run::test_command::{Explanation, Rate, Verdict, test_of};
+use quorate_run::test_command::{Assertion, Explanation, Rate, Verdict, test_of};
 use quorate_run::{Cluster, Plan, Switch, SwitchSide};
 use serde_json::{Value, json};
 
 use super::conclusion::{Circumstances, Conclusion};
-use super::{causes, failure_text};
+use super::{causes, failure_text, summary_table};
 
 pub(super) struct TestReporter {
     paint: Paint,
@@ -96,10 +96,13 @@ impl TestReporter {
             let text = format!("it failed in {failed} of {} runs", runs.seeds);
             cases.insert(test.to_owned(), Some(Problem { element, text }));
         }
-        for finding in findings {
+        for finding in findings.clone() {
             let cannot_run = self.rate(report, finding).verdict() == Verdict::CannotRun;
             let element = if cannot_run { Element::Error } else { Element::Failure };
-            let problem = Problem { element, text: self.text(finding) };
+            // A case has one failure, so that has the reports of all of the test's assertions.
+            let of_test = findings.clone().filter(|it| test_of(it) == test_of(finding));
+            let text = Vec::from_iter(of_test.map(|it| self.text(it))).join("\n\n");
+            let problem = Problem { element, text };
             cases.insert(test_of(finding).unwrap_or(name).to_owned(), Some(problem));
         }
         if report.scenarios[0].name == *name
@@ -124,8 +127,19 @@ impl TestReporter {
         Some(format!("{} replay {}", quorate(), shell_path(repro)))
     }
 
+    fn is_flaky(&self, report: &Report, finding: &Finding) -> bool {
+        !finding.failure().is_nondeterminism()
+            && self.rate(report, finding).verdict() == Verdict::Flaky
+    }
+
+    fn table_row(&self, report: &Report, finding: &Finding) -> summary_table::Row {
+        let examined = self.examined.borrow();
+        let causes = examined.get(&finding.signature).map(|it| &it.explanation.causes[..]);
+        summary_table::row(finding, causes.unwrap_or_default(), self.rate(report, finding))
+    }
+
     fn line_of_failure(&self, report: &Report, finding: &Finding) -> String {
-        let name = printable(test_of(finding).unwrap_or(&finding.scenario));
+        let name = summary_table::name_of(finding);
         let verdict = match finding.failure().is_nondeterminism() {
             true => "two runs of the same schedule diverged".to_owned(),
             false => failure_text::verdict(self.rate(report, finding)),
@@ -229,18 +243,22 @@ impl Reporter<Cluster> for TestReporter {
         if self.circumstances.native.is_none() && verdicts.any(|it| it == Verdict::FailsAlways) {
             rows.push(("next", "to see whether it fails without quorate too, add --native".into()));
         }
-        let replays = report.failures.iter().filter_map(|it| self.unprinted_replay(it));
+        let (flaky, others): (Vec<_>, Vec<_>) =
+            report.failures.iter().partition(|it| self.is_flaky(report, it));
+        let replays = others.iter().filter_map(|it| self.unprinted_replay(it));
         rows.extend(replays.map(|command| ("replay", command)));
-        match report.failures.iter().find_map(test_of) {
-            Some(name) => {
-                let flag = format!("--known-failure={}", shell_word(name));
+        match report.failures.iter().find_map(Assertion::of_finding) {
+            Some(assertion) => {
+                let flag = format!("--known-failure={}", shell_word(assertion.to_string()));
                 rows.push(("next", format!("to look for other failures, add {flag}")));
             }
             None => rows.extend(resume.map(|command| ("next", format!("to continue: {command}")))),
         }
         let row = |(label, text): (&str, String)| self.paint.bold(format!("{label:<9}")) + &text;
         let mut lines = Vec::from_iter(rows.into_iter().map(row));
-        lines.extend(report.failures.iter().map(|finding| self.line_of_failure(report, finding)));
+        lines.extend(others.iter().map(|finding| self.line_of_failure(report, finding)));
+        let table = Vec::from_iter(flaky.iter().map(|it| self.table_row(report, it)));
+        lines.extend(summary_table::format(&table, self.paint));
         lines.extend(conclusion.last_line(self.paint));
         lines.join("\n")
     }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::evidence::FAILED_IMPORT;
 use super::planner::TestPlanner;
-use crate::failures::early_exit::{TEST_FAILED, TEST_HANGS};
+use crate::failures::assertion::Assertion;
 use crate::{Cluster, Plan};
 
 /// A sample ends at the first of these limits. The steps take a second or two.
@@ -45,8 +45,11 @@ pub enum Verdict {
 pub struct Rate {
     /// All runs of its program.
     pub runs: u64,
-    /// Those in which it has failed.
+    /// Those in which it has failed at this assertion.
     pub failed: u64,
+    /// Those in which it has failed at another.
+    #[serde(default)]
+    failed_otherwise: u64,
     /// Those in which the program has wanted a host outside the simulation.
     offline: u64,
     /// Those in which it has made a call that is not simulated.
@@ -63,9 +66,12 @@ impl Rate {
     #[must_use]
     pub fn in_campaign(finding: &Finding, runs: &Tally, failed: u64) -> Rate {
         let count = |mark: &str| runs.reached.get(mark).copied().unwrap_or(0);
+        let of_test = failure_mark(finding).map_or(failed, |mark| count(&mark));
+        let failed = Assertion::of_finding(finding).map_or(failed, |it| count(&it.mark()));
         Rate {
             runs: runs.seeds,
-            failed: failure_mark(finding).map_or(failed, |mark| count(&mark)),
+            failed,
+            failed_otherwise: of_test.saturating_sub(failed),
             offline: count(&MarkKind::WantedNetwork.key()),
             unsimulated: count(&MarkKind::WantedUnsimulatedCall.key()),
             failed_imports: count(FAILED_IMPORT),
@@ -79,6 +85,7 @@ impl Rate {
         Rate {
             runs: self.runs + other.runs,
             failed: self.failed + other.failed,
+            failed_otherwise: self.failed_otherwise + other.failed_otherwise,
             offline: self.offline + other.offline,
             unsimulated: self.unsimulated + other.unsimulated,
             failed_imports: self.failed_imports + other.failed_imports,
@@ -120,7 +127,7 @@ impl Rate {
     #[must_use]
     pub fn verdict(self) -> Verdict {
         match self {
-            _ if self.failed < self.runs => Verdict::Flaky,
+            _ if self.failed + self.failed_otherwise < self.runs => Verdict::Flaky,
             _ if self.runs < MIN_RUNS_FOR_ALWAYS => Verdict::Unknown,
             _ if self.needs_network() || self.needs_unsimulated_call() => Verdict::CannotRun,
             _ if self.passes_natively || self.never_reaches_a_test() => Verdict::CannotRun,
@@ -132,8 +139,7 @@ impl Rate {
 /// The name of the test that has failed, if the command's output or its stacks have one.
 #[must_use]
 pub fn test_of(finding: &Finding) -> Option<&str> {
-    let is_of_test = [TEST_FAILED, TEST_HANGS].contains(&finding.violation.as_str());
-    finding.case().filter(|_| is_of_test)
+    Assertion::of_finding(finding).map(|it| it.test)
 }
 
 fn failure_mark(finding: &Finding) -> Option<String> {
@@ -185,7 +191,10 @@ impl Cluster {
             let has = |mark: &str| outcome.marks.contains_key(mark);
             steps += outcome.events;
             sample.runs += 1;
-            sample.failed += u64::from(mark.as_deref().map_or(outcome.failure.is_some(), has));
+            let has_failed = mark.as_deref().map_or(outcome.failure.is_some(), has);
+            let is_same = Assertion::of_finding(finding).is_none_or(|it| has(&it.mark()));
+            sample.failed += u64::from(has_failed && is_same);
+            sample.failed_otherwise += u64::from(has_failed && !is_same);
             sample.failed_imports += u64::from(has(FAILED_IMPORT));
             sample.offline += u64::from(has(&MarkKind::WantedNetwork.key()));
             sample.unsimulated += u64::from(has(&MarkKind::WantedUnsimulatedCall.key()));

@@ -7,6 +7,7 @@ use quorate_engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_engine::campaign::{Outcome, Signature};
 
 use super::interleaving::Switches;
+use crate::failures::assertion::Assertion;
 use crate::plan::Plan;
 
 /// The budget of one question ends at the first of these limits. The steps are those of some ten
@@ -90,7 +91,10 @@ impl Experiments {
     }
 
     pub(super) fn is_same_failure(&self, outcome: &Outcome) -> bool {
+        // Another test may have failed first, and given the run its signature.
+        let assertion = Assertion::of_signature(&self.signature).filter(|it| it.place.is_some());
         outcome.signature().as_ref() == Some(&self.signature)
+            || assertion.is_some_and(|it| outcome.marks.contains_key(&it.mark()))
     }
 
     /// The first call takes a few logged runs.

@@ -45,6 +45,7 @@ pub use self::survey::survey;
 pub use self::target::Target;
 pub use self::today::Today;
 use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};
+pub use crate::failures::assertion::Assertion;
 use crate::plan::inherited_variables::InheritedVariables;
 use crate::plan::{Choice, Plan};
 use crate::reruns::recording::Recording;

@@ -5,6 +5,7 @@ use quorate_engine::trace::Entity;
 use quorate_linux::kernel::ExitStatus;
 
 use super::adapter_files;
+use crate::failures::assertion::Assertion;
 use crate::failures::early_exit::{EarlyExit, Symptom, quote};
 use crate::failures::headline;
 use crate::failures::test_output::{self, FailedTest, TestResults};
@@ -52,6 +53,10 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
         is_unexplained = false;
     }
     cx.checks.marks.extend(failed.iter().map(|it| (MarkKind::TestFailed.key_of(&it.name), 1)));
+    for test in &failed {
+        let mark = Assertion::of_message(&test.name, &first_line(cx.plan, test)).mark();
+        cx.checks.marks.insert(mark, 1);
+    }
     for (at, test) in failed.iter().enumerate() {
         cx.fail_unless_known(EarlyExit::TestFailed(of_test(cx.plan, test, &failed[at + 1..])))?;
     }
@@ -85,7 +90,11 @@ fn is_only_incomplete(plan: &Plan, status: ExitStatus, results: &TestResults) ->
     plan.tests.order.only.is_some() && status.signal().is_none() && have_all_passed
 }
 
-/// All failures of one test count as one, whatever their messages.
+fn first_line(plan: &Plan, test: &FailedTest) -> String {
+    test.message.first().map(|line| shown(plan, line)).unwrap_or_default()
+}
+
+/// The failures of one test at one line count as one, whatever their messages.
 fn of_test(plan: &Plan, test: &FailedTest, others: &[FailedTest]) -> Symptom {
     let mut message = explain(plan, format!("{} fails", quote(&test.name)), &test.message);
     if !others.is_empty() {
@@ -95,7 +104,8 @@ fn of_test(plan: &Plan, test: &FailedTest, others: &[FailedTest]) -> Symptom {
             &format!("\n  These fail in the same run: {}{more}", Vec::from_iter(names).join(", "));
     }
     let about = test.message.iter().take(1).chain([&test.name]).map(Entity::text).collect();
-    Symptom { case: Case::Assertion(test.name.clone()), about, ..Symptom::new(message) }
+    let assertion = Assertion::of_message(&test.name, &first_line(plan, test)).to_string();
+    Symptom { case: Case::Assertion(assertion), about, ..Symptom::new(message) }
 }
 
 fn of_command(plan: &Plan, status: ExitStatus, lines: &[String], has_reason: bool) -> Symptom {

@@ -5,11 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::campaign::{Case, MarkKind, Outcome};
+use quorate_engine::campaign::{MarkKind, Outcome};
 use quorate_engine::minimize;
 
 use super::{Draw, Variation};
-use crate::failures::early_exit::{TEST_FAILED, TEST_HANGS, quote};
+use crate::failures::assertion::Assertion;
+use crate::failures::early_exit::quote;
 use crate::front_ends::test_command::experiments::Experiments;
 use crate::plan::test_control::TestOrder;
 use crate::plan::{Choice, Plan};
@@ -69,9 +70,7 @@ impl Variation for Order {
 /// The test whose failure a run reports, as an order names it.
 pub(crate) fn failed_test(plan: &Plan, outcome: &Outcome) -> Option<String> {
     let signature = outcome.signature()?;
-    let Case::Assertion(test) = &signature.case else { return None };
-    let is_of_test = [TEST_FAILED, TEST_HANGS].contains(&signature.violation.as_str());
-    is_of_test.then(|| plan.tests.unit_of(test).to_owned())
+    Assertion::of_signature(&signature).map(|it| plan.tests.unit_of(it.test).to_owned())
 }
 
 pub(crate) fn has_passed(test: &str, outcome: &Outcome) -> bool {

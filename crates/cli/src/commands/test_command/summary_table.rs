@@ -1,0 +1,53 @@
+//! The table of flaky tests at the end of a campaign.
+
+use quorate_cli_core::flag_value_parsers::count;
+use quorate_cli_core::output::Paint;
+use quorate_engine::campaign::Finding;
+use quorate_history::program_name::quorate;
+use quorate_history::user_text::{printable, shell_path};
+use quorate_run::test_command::{Assertion, Cause, Rate};
+
+const HEADINGS: [&str; 4] = ["flaky test", "cause", "rate", "replay"];
+
+pub(super) type Row = [String; 4];
+
+pub(super) fn row(finding: &Finding, causes: &[Cause], rate: Rate) -> Row {
+    let causes = match causes {
+        [] => "unknown".to_owned(),
+        _ => Vec::from_iter(causes.iter().map(|it| it.choice.name())).join(", "),
+    };
+    let rate = format!("{} of {}", count(rate.failed), count(rate.runs));
+    let folder = finding.repro.as_ref().and_then(|it| it.parent());
+    let replay = folder.map(|it| format!("{} replay {}", quorate(), shell_path(it)));
+    [name_of(finding), causes, rate, replay.unwrap_or_default()]
+}
+
+/// The assertion, as `--known-failure` takes it, or else the program.
+pub(super) fn name_of(finding: &Finding) -> String {
+    let assertion = Assertion::of_finding(finding).map(|it| it.to_string());
+    printable(assertion.as_ref().unwrap_or(&finding.scenario)).into_owned()
+}
+
+/// An empty line and the table, if that has any rows.
+pub(super) fn format(rows: &[Row], paint: Paint) -> Vec<String> {
+    if rows.is_empty() {
+        return Vec::new();
+    }
+    let widths: [usize; 4] = std::array::from_fn(|column| {
+        rows.iter().map(|row| row[column].chars().count()).fold(HEADINGS[column].len(), usize::max)
+    });
+    let headings = paint.bold(padded(&HEADINGS.map(str::to_owned), widths));
+    [String::new(), headings]
+        .into_iter()
+        .chain(rows.iter().map(|row| padded(row, widths)))
+        .collect()
+}
+
+fn padded(row: &Row, widths: [usize; 4]) -> String {
+    // A width in a format has only 16 bits, and a test's name may be longer.
+    let cells = row
+        .iter()
+        .zip(widths)
+        .map(|(it, width)| it.clone() + &" ".repeat(width - it.chars().count()));
+    Vec::from_iter(cells).join("  ").trim_end().to_owned()
+}

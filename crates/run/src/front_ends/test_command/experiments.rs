@@ -55,6 +55,10 @@ impl Experiments {
         &self.plan
     }
 
+    pub(super) fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
     pub(super) fn has_costly_start(&self) -> bool {
         self.has_costly_start
     }

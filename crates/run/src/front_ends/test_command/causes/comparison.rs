@@ -40,7 +40,24 @@ fn try_compare(experiments: &mut Experiments, failing: &Plan, passing: &Plan) ->
         }
         failures += u64::from(fails_with_seed(experiments, failing, runs)?);
     }
-    Some(Effect::Confirmed)
+    let is_only_missed = fails_at_other_hits(experiments, passing);
+    Some(if is_only_missed { Effect::Refuted } else { Effect::Confirmed })
+}
+
+/// A stall strikes at one hit of its place. If a choice adds an earlier hit, its reset makes the stall
+/// miss under every seed, although the race is still there.
+fn fails_at_other_hits(experiments: &mut Experiments, plan: &Plan) -> bool {
+    experiments.renew_budget();
+    !plan.threads.stalls.is_empty()
+        && [i32::MIN, -1, 1, -2, 2].into_iter().any(|by| {
+            let mut moved = plan.clone();
+            moved
+                .threads
+                .stalls
+                .iter_mut()
+                .for_each(|it| it.skips = it.skips.saturating_add_signed(by));
+            experiments.plan_fails(&moved) == Some(true)
+        })
 }
 
 /// Where a start is costly, two runs share one, and the first two have that of the plan.

@@ -10,6 +10,7 @@ mod comparison;
 mod seeded;
 mod shrink;
 
+use quorate_engine::campaign::Signature;
 use quorate_engine::campaign::subject::Schedule as _;
 use quorate_engine::minimize;
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,9 @@ use super::experiments::Experiments;
 use super::interleaving::Switches;
 use super::variations::{VARIATIONS, Variation, resettable_in, with_reset};
 use crate::plan::{Choice, Plan};
+
+/// If so many other seeds all fail, a plain value is the likelier cause. Each costs a new start.
+const ROUNDS_BEFORE_PLAIN_VALUES: u64 = 3;
 
 /// A choice that a failure needs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +45,8 @@ pub struct Explanation {
     pub undecided: Vec<Choice>,
     /// There are none unless stalls or the order of threads are a cause.
     pub switches: Switches,
+    /// That of the failure, unless the plan could not be run.
+    pub signature: Option<Signature>,
 }
 
 impl Plan {
@@ -67,20 +73,23 @@ fn explain(experiments: &mut Experiments, others: &mut dyn Iterator<Item = Plan>
         }
     }
     if needed.is_empty() {
-        needed = seeded::needed_choices(experiments);
+        needed = seeded::needed_choices(experiments, ROUNDS_BEFORE_PLAIN_VALUES);
+    }
+    let mut causes = Vec::new();
+    if needed.is_empty() {
+        causes = plain_values(experiments, others).unwrap_or_default();
+    }
+    if needed.is_empty() && causes.is_empty() {
+        needed = seeded::needed_choices(experiments, seeded::MAX_ROUNDS);
     }
     undecided.retain(|choice| !needed.contains(choice));
-    let mut causes = Vec::new();
     for variation in VARIATIONS.iter().filter(|it| needed.contains(&it.choice())) {
         experiments.renew_budget();
         causes.push(Cause { choice: variation.choice(), text: variation.explain(experiments) });
     }
-    if causes.is_empty() {
-        causes = plain_values(experiments, others).unwrap_or_default();
-    }
     let is_of_threads = needed.contains(&Choice::Stalls) || needed.contains(&Choice::ThreadOrder);
     let switches = if is_of_threads { experiments.switches().clone() } else { Switches::default() };
-    Explanation { causes, undecided, switches }
+    Explanation { causes, undecided, switches, signature: Some(experiments.signature().clone()) }
 }
 
 /// A failure may need the plain value of a choice, such as a sorted listing. The roles are then

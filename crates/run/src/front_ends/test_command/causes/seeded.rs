@@ -6,7 +6,7 @@ use crate::front_ends::test_command::variations::{random, thread_order};
 use crate::plan::Choice;
 
 /// A failure of three runs in four gets through these without a pass once in a hundred times.
-const MAX_ROUNDS: u64 = 16;
+pub(super) const MAX_ROUNDS: u64 = 16;
 /// One of the two is the cause if it has made so many more runs pass than the other.
 const CLEAR_LEAD: u32 = 3;
 
@@ -17,15 +17,19 @@ struct Passes {
     random: u32,
 }
 
-pub(super) fn needed_choices(experiments: &mut Experiments) -> Vec<Choice> {
+/// It gives up if no run has passed within `rounds_to_first_pass`.
+pub(super) fn needed_choices(
+    experiments: &mut Experiments,
+    rounds_to_first_pass: u64,
+) -> Vec<Choice> {
     let plan = experiments.plan();
     let threads = if plan.has_stalls() { Choice::Stalls } else { Choice::ThreadOrder };
     // In older plans one seed decides both.
-    if plan.conditions.random.is_none() {
+    if plan.latest_conditions().random.is_none() {
         return Vec::from_iter(experiments.switches().has_rival().then_some(threads));
     }
-    match count_passes(experiments) {
-        Passes { threads: 0, random: 0 } if threads == Choice::ThreadOrder => Vec::new(),
+    match count_passes(experiments, rounds_to_first_pass) {
+        Passes { threads: 0, random: 0 } => Vec::new(),
         Passes { random: 0, .. } => vec![threads],
         Passes { threads: 0, .. } => vec![Choice::Random],
         // Each thread of Go's runtime has its own random numbers, which also steer goroutines. So
@@ -37,7 +41,7 @@ pub(super) fn needed_choices(experiments: &mut Experiments) -> Vec<Choice> {
     }
 }
 
-fn count_passes(experiments: &mut Experiments) -> Passes {
+fn count_passes(experiments: &mut Experiments, rounds_to_first_pass: u64) -> Passes {
     experiments.renew_budget();
     let mut passes = Passes::default();
     for seed in 1..=MAX_ROUNDS {
@@ -46,7 +50,8 @@ fn count_passes(experiments: &mut Experiments) -> Passes {
         let Some((order_fails, bytes_fail)) = with_other_order.zip(with_other_bytes) else { break };
         passes.threads += u32::from(!order_fails);
         passes.random += u32::from(!bytes_fail);
-        if passes.threads.abs_diff(passes.random) >= CLEAR_LEAD {
+        let is_in_vain = seed == rounds_to_first_pass && passes.threads + passes.random == 0;
+        if is_in_vain || passes.threads.abs_diff(passes.random) >= CLEAR_LEAD {
             break;
         }
     }

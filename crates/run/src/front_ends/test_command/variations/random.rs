@@ -15,9 +15,9 @@ type SeedOfUse = fn(&mut RandomSeeds) -> &mut u32;
 
 const USES: [(SeedOfUse, &str); 3] = [
     (|it| &mut it.numbers, "random numbers"),
-    (|it| &mut it.hash_keys, "the order of a hash table, whose seed is"),
+    (|it| &mut it.hash_keys, "the order of a hash table"),
     // Go has one generator for all three, so no experiment tells them apart.
-    (|it| &mut it.auxiliary, "the runtime's seed (in Go: map order, select and math/rand),"),
+    (|it| &mut it.auxiliary, "the runtime's seed (in Go: map order, select and math/rand)"),
 ];
 
 pub(super) struct Random;
@@ -45,12 +45,11 @@ impl Variation for Random {
         let Some((seed_of, what)) = deciding_use(experiments) else {
             return "depends on random bytes".to_owned();
         };
-        let when = match matters_after_start(experiments, seed_of) {
-            Some(true) => "while the tests run",
-            Some(false) => "as the program starts",
-            None => "anew in each run",
-        };
-        format!("depends on {what} drawn {when}")
+        match matters_after_start(experiments, seed_of) {
+            Some(true) => format!("depends on {what}, drawn while the tests run"),
+            Some(false) => format!("depends on {what}, drawn as the program starts"),
+            None => format!("depends on {what}"),
+        }
     }
 }
 

@@ -243,7 +243,7 @@ impl<'a, S: Schedule> Replay<'a, S> {
     }
 }
 
-pub(super) fn cannot_write(out: &Path, error: &io::Error) -> Error {
+pub fn cannot_write(out: &Path, error: &io::Error) -> Error {
     let what = format!("cannot write below {}: {error}", out.display());
     Error::with_remedy(what, "name another folder with --out")
 }

@@ -10,6 +10,7 @@ use quorate_engine::campaign::subject::Schedule;
 use quorate_engine::campaign::{Expected, Found, Investigation, ShrinkLimits, investigate_failure};
 use quorate_engine::stopwatch::Stopwatch;
 use quorate_history::Error;
+use serde_json::Value;
 
 use super::replay::{cannot_write, run_schedule};
 use crate::build_info;
@@ -43,12 +44,27 @@ pub struct ShrinkArgs {
     pub out: PathBuf,
 }
 
+/// The report of a shrunk failure in both formats.
+pub struct Description {
+    pub text: String,
+    pub json: Value,
+}
+
+/// Any further runs that it makes get the time of `--for` once more.
+pub type Describe<S> = fn(&Investigation<S>, Option<Duration>) -> Description;
+
+impl Description {
+    pub fn usual<S: Schedule>(report: &Investigation<S>, _: Option<Duration>) -> Description {
+        Description { text: report.to_string(), json: report.to_json() }
+    }
+}
+
 /// Finds a smaller schedule that fails in the same way, writes its files, and prints its report.
 pub fn run<S: Schedule>(
     args: &ShrinkArgs,
     schedule: S,
     expected: Expected,
-    describe: fn(&Investigation<S>) -> String,
+    describe: Describe<S>,
     output: &Output,
 ) -> Result<Exit, Error> {
     let name = args.repro.display();
@@ -83,10 +99,10 @@ pub fn run<S: Schedule>(
         Ok(cannot_run) => cannot_run,
         Err(error) => cannot_write(&args.out, &error),
     })?;
+    let Description { text, json } = interrupt.cancelling(|| describe(&report, limits.time));
     if output.is_json() {
-        output.json(&report.to_json());
+        output.json(&json);
     } else {
-        let text = interrupt.cancelling(|| describe(&report));
         output.data(format_failure(&text, "1 of 1", output));
     }
     if interrupt.is_raised() || watch.is_over(limits.time) {

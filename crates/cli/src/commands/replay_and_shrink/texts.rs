@@ -3,16 +3,17 @@
 use std::path::Path;
 
 use quorate_cli_core::commands::replay::Heading;
-use quorate_engine::campaign::{Failure, Investigation};
+use quorate_cli_core::commands::shrink::{Describe, Description};
+use quorate_engine::campaign::Failure;
 use quorate_run::Plan;
 
-use crate::commands::test_command::{causes, failure_text};
+use crate::commands::test_command::{failure_text, single_failure};
 
 pub(super) struct Texts {
     /// What the tested thing is called.
     pub(super) subject: &'static str,
     pub(super) heading: Heading,
-    pub(super) shrunk_failure: fn(&Investigation<Plan>) -> String,
+    pub(super) shrunk_failure: Describe<Plan>,
     /// Says which build a stored run was replayed with, given the saved one.
     pub(super) note_on_build: Option<fn(Option<&Path>) -> String>,
 }
@@ -20,17 +21,14 @@ pub(super) struct Texts {
 const OF_CLUSTER: Texts = Texts {
     subject: "scenario",
     heading: Failure::heading_of_run,
-    shrunk_failure: Investigation::to_string,
+    shrunk_failure: Description::usual,
     note_on_build: None,
 };
 
 const OF_TEST: Texts = Texts {
     subject: "test program",
     heading: |failure, _, _| failure_text::replay_heading(failure),
-    shrunk_failure: |report| {
-        let explanation = causes::explain(report, &mut std::iter::empty(), None);
-        failure_text::format(report, None, explanation.as_ref())
-    },
+    shrunk_failure: single_failure::describe,
     note_on_build: Some(failure_text::note_on_build),
 };
 

@@ -1,6 +1,7 @@
 //! The arguments of `quorate test`.
 
 use std::num::{NonZeroU64, NonZeroUsize};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
@@ -19,6 +20,8 @@ use crate::commands::known_failures::KnownFailureArgs;
 /// Without a limit of the user's, a campaign ends at the first of these two.
 pub(super) const DEFAULT_RUNS: u64 = 1_000;
 pub(super) const DEFAULT_TIME: Duration = Duration::from_secs(60);
+/// These are aimed at one failure, so fewer are enough.
+const DEFAULT_VERIFY_RUNS: u64 = 200;
 const DEFAULT_TIMEOUT: &str = "5m";
 const DEFAULT_MARGIN: &str = "1s";
 const DEFAULT_SPIN_LIMIT: &str = "10s";
@@ -30,6 +33,13 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 24 * 3600);
 
 const EACH_RUN: &str = "Each run";
 
+/// `--verify` is no campaign, and takes the settings of its runs from the failure.
+#[rustfmt::skip]
+const NOT_WITH_VERIFY: [&str; 18] = [
+    "merge", "resume", "shard", "seed", "max_failures", "junit", "lcov", "pool", "native", "env",
+    "timeout", "spin_limit", "processors", "memory", "no_hooks", "today", "leave_out", "margin",
+];
+
 const EXAMPLES: &str = "\
 The command gets this folder, your environment and localhost. What the tests write stays in memory.
 Known runners and wrappers first build the tests, natively. See docs/guides/flaky-tests.md.
@@ -39,6 +49,7 @@ Examples:
   quorate test -- cargo test queue::
   quorate test --for 10m --junit report.xml -- pytest tests/test_cache.py
   quorate test -- ./a.out
+  quorate test --verify out/pkg-42
 
 Exit codes: 0 if all runs pass, 1 if a test fails or hangs, 2 if the command cannot run here,
 3 if it is undecided: after ^C, or if a program had too few runs or no test.";
@@ -69,9 +80,15 @@ pub(crate) struct TestArgs {
         id = "scenarios",
         value_name = "COMMAND",
         trailing_var_arg = true,
-        required_unless_present = "merge"
+        required_unless_present_any = ["merge", "verify"]
     )]
     pub(super) command: Vec<String>,
+    /// Build anew, and check whether the failure in this folder is fixed
+    ///
+    /// The failure has its command and its settings. A command after -- replaces that command.
+    /// Without --seeds and --for, the check ends after 200 runs or a minute.
+    #[arg(long, value_name = "FAILURE", conflicts_with_all = NOT_WITH_VERIFY)]
+    pub(super) verify: Option<PathBuf>,
     /// Store this environment variable in repro files, with the given or the current value; may be
     /// given several times
     ///
@@ -142,7 +159,8 @@ impl TestArgs {
         if args.resume.is_none() {
             args.max_failures.get_or_insert(NonZeroUsize::MIN);
             if args.seed.is_none() && args.seeds.is_none() && args.time_limit.is_none() {
-                args.seeds = NonZeroU64::new(DEFAULT_RUNS);
+                let runs = if self.verify.is_some() { DEFAULT_VERIFY_RUNS } else { DEFAULT_RUNS };
+                args.seeds = NonZeroU64::new(runs);
                 args.time_limit = Some(DEFAULT_TIME);
             }
         }

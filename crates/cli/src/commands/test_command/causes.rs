@@ -15,7 +15,7 @@ const LONG_STALL: Nanos = Nanos::from_millis(5);
 
 /// `None` if the failure was not shrunk, or if time has run out. The experiments get as much `time`
 /// as the shrinker had.
-pub(crate) fn explain(
+pub(super) fn explain(
     written: &Investigation<Plan>,
     others: &mut dyn Iterator<Item = Plan>,
     time: Option<Duration>,

@@ -30,7 +30,7 @@ pub(crate) fn note_on_build(saved_binary: Option<&Path>) -> String {
         }
         None => "a replay does not rebuild the test".to_owned(),
     };
-    format!("{build}; to test a fix, run 'quorate test' again")
+    format!("{build}; to test a fix, run 'quorate test --verify' on this failure")
 }
 
 /// The verdict and the rate, in a few words.
@@ -95,7 +95,7 @@ pub(crate) fn format(
     let output = shell_path(folder.join("output.log"));
     let commands = format!("output   {output}\nreplay   {replay}\ndebug    {replay} --gdb");
     if let Some(Explanation { switches, .. }) = explanation {
-        // Each paragraph is followed by an empty line.
+        // Each paragraph is followed by an empty line, and the last by the command that verifies.
         let room = |paragraphs: &[String]| {
             let used = paragraphs.iter().chain([&commands]).map(|it| it.lines().count() + 1);
             MAX_REPORT_LINES.saturating_sub(used.sum())

@@ -1,13 +1,17 @@
 //! `quorate test`: a campaign of the programs that a test command runs.
 
+mod anchor;
 mod args;
-pub(super) mod causes;
+mod causes;
 mod choice_args;
 mod conclusion;
+mod diagnosis_file;
 pub(super) mod failure_text;
 mod reporter;
+pub(super) mod single_failure;
 mod source_excerpts;
 mod summary_table;
+mod verify;
 
 use std::cell::Cell;
 use std::path::Path;
@@ -30,6 +34,9 @@ use self::reporter::TestReporter;
 use super::doctor::warn_of_host;
 
 pub(crate) fn run(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
+    if let Some(failure) = &args.verify {
+        return verify::run(failure, args, output);
+    }
     let command = args.command.join(" ");
     junit::recording_errors(args.campaign().junit.as_deref(), &command, || {
         run_campaign(args, output)
@@ -110,6 +117,7 @@ fn clusters(
     let say = |activity: &str| announce(activity, &progress, output);
     for target in prepare(&args.command, &settings.environment, out, &say)? {
         let mut cluster = Cluster::of_test(&target, &settings)
+            .with_command(&args.command)
             .with_today(today)
             .with_margin(args.margin())
             .leaving_out(&args.choices.left_out())

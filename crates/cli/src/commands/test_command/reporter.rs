@@ -19,6 +19,7 @@ use quorate_run::{Cluster, Plan, Switch, SwitchSide};
 use serde_json::{Value, json};
 
 use super::conclusion::{Circumstances, Conclusion};
+use super::diagnosis_file::Diagnosis;
 use super::{causes, failure_text, summary_table};
 
 pub(super) struct TestReporter {
@@ -165,6 +166,8 @@ impl Reporter<Cluster> for TestReporter {
         };
         let text = failure_text::format(written, Some(rate), explanation.as_ref());
         let explanation = explanation.unwrap_or_default();
+        let diagnosis = Diagnosis::new(written, Assertion::of_finding(finding), &explanation);
+        let text = text + "\n" + &diagnosis.save(&written.artifacts.directory);
         let examined = Examined { sample, explanation, text: text.clone(), is_restored: false };
         self.examined.borrow_mut().insert(finding.signature.clone(), examined);
         text

@@ -43,12 +43,14 @@ pub(super) fn named_in(message: &str, folder: &Path) -> Vec<Place> {
         let line = parts.next()?.parse().ok()?;
         Some((find_source(path, folder)?, line))
     };
-    // A test may print any path, and a report should not quote files from outside the project.
-    let is_plain = |file: &Path| !file.components().any(|part| part == Component::ParentDir);
+    words.filter_map(place).filter(|(file, _)| is_of_project(file, folder)).collect()
+}
+
+/// A test may print any path, and a report should not quote files from outside the project.
+pub(super) fn is_of_project(file: &Path, folder: &Path) -> bool {
+    let is_plain = !file.components().any(|part| part == Component::ParentDir);
     let here = std::env::current_dir().ok().filter(|here| here.parent().is_some());
-    let is_own =
-        |file: &Path| here.as_deref().into_iter().chain([folder]).any(|it| file.starts_with(it));
-    words.filter_map(place).filter(|(file, _)| is_plain(file) && is_own(file)).collect()
+    is_plain && here.as_deref().into_iter().chain([folder]).any(|it| file.starts_with(it))
 }
 
 /// The first places with as many lines around them as fit into `max_lines`.

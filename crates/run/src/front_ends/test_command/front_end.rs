@@ -1,12 +1,14 @@
 //! What a plan stores of a test, and how such a plan is run, shrunk and shown.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use quorate_engine::Nanos;
 use quorate_engine::campaign::Shrinker;
 use quorate_engine::trace::{DiskAction, TraceEvent};
 use serde::{Deserialize, Serialize};
 
+use super::invocation::Invocation;
 use super::neighbour::Neighbour;
 use super::today::Today;
 use super::{causes, interleaving};
@@ -32,6 +34,8 @@ pub(crate) struct TestPlan {
     /// Whether the command's first processes only launch an interpreter, and are no part of the test.
     pub(super) has_launcher: bool,
     pub(super) inherited: InheritedVariables,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) invocation: Option<Invocation>,
     /// What the user wants to be the same in all runs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) left_out: BTreeSet<Choice>,
@@ -95,6 +99,14 @@ impl Plan {
     #[doc(hidden)]
     pub fn is_test(&self) -> bool {
         self.front_end.downcast::<TestPlan>().is_some()
+    }
+
+    /// The command that the user gave to `quorate test`, and the folder in which to give it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn test_command(&self) -> Option<(&[String], PathBuf)> {
+        let invocation = self.front_end.downcast::<TestPlan>()?.invocation.as_ref()?;
+        Some((&invocation.command, self.directory().join(&invocation.folder)))
     }
 
     pub(super) fn leaves_out(&self, choice: Choice) -> bool {

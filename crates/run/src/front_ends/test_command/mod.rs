@@ -12,6 +12,7 @@ mod experiments;
 mod frameworks;
 mod front_end;
 pub(crate) mod interleaving;
+mod invocation;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod lifecycle;
 mod narrowing;
@@ -22,6 +23,7 @@ mod survey;
 mod target;
 mod today;
 mod variations;
+mod verification;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -38,12 +40,14 @@ pub use self::evidence::Evidence;
 use self::front_end::DEFAULT_MARGIN;
 pub(super) use self::front_end::TestPlan;
 pub use self::interleaving::Switches;
+use self::invocation::Invocation;
 use self::planner::TestPlanner;
 use self::runners::is_saved_binary;
 pub use self::runners::{NativeRun, no_tests, prepare};
 pub use self::survey::survey;
 pub use self::target::Target;
 pub use self::today::Today;
+pub use self::verification::{Aim, Observed, Verification};
 use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};
 pub use crate::failures::assertion::Assertion;
 use crate::plan::inherited_variables::InheritedVariables;
@@ -52,6 +56,9 @@ use crate::reruns::recording::Recording;
 
 /// The scale of a test's sleeps and timeouts, from which the lengths of its stalls follow.
 const TIME_UNIT: Nanos = Nanos::from_millis(10);
+
+/// The file in the folder of a failure that has its assertion and its causes.
+pub const DIAGNOSIS_FILE: &str = "diagnosis.json";
 
 /// What the user can set for all targets.
 #[derive(Clone, Debug)]
@@ -95,6 +102,7 @@ impl Cluster {
             margin: None,
             has_launcher: target.has_launcher,
             inherited: InheritedVariables::of_caller(&settings.environment),
+            invocation: None,
             left_out: BTreeSet::new(),
             today: None,
             neighbour: None,
@@ -133,6 +141,14 @@ impl Cluster {
         self.with_test(|test| test.left_out.extend(choices))
     }
 
+    /// Stores the user's command with each failure.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_command(self, command: &[String]) -> Cluster {
+        let invocation = Invocation::here(command, &self.project.directory);
+        self.with_test(|test| test.invocation = invocation)
+    }
+
     fn with_test(mut self, change: impl FnOnce(&mut TestPlan)) -> Cluster {
         if let Some(planner) = TestPlanner::of(&self) {
             let mut test = planner.test.clone();
@@ -140,6 +156,21 @@ impl Cluster {
             self.planner = Arc::new(TestPlanner::new(test, planner.harness));
         }
         self
+    }
+}
+
+impl Settings {
+    /// Those with which a stored plan was drawn. `None` if it is not that of a test.
+    #[must_use]
+    pub fn of(plan: &Plan) -> Option<Settings> {
+        Some(Settings {
+            timeout: plan.front_end.downcast::<TestPlan>()?.timeout,
+            spin_limit: plan.machines.spin_limit,
+            processors: plan.machines.processors,
+            memory_bytes: plan.machines.memory_bytes,
+            has_hooks: plan.machines.hooks,
+            environment: plan.nodes.first()?.environment.clone(),
+        })
     }
 }
 

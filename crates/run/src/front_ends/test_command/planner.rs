@@ -2,6 +2,7 @@
 //! in their stalls, and in the random numbers that programs get.
 
 use std::any::Any;
+use std::cell::LazyCell;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -12,7 +13,7 @@ use quorate_engine::{
 
 use super::interleaving::{self, Profile};
 use super::neighbour::Candidate;
-use super::variations::{Draw, VARIATIONS};
+use super::variations::{Draw, VARIATIONS, with_reset};
 use super::{TestPlan, frameworks};
 use crate::cluster::{Cluster, Planner};
 use crate::plan::test_harness::Harness;
@@ -112,5 +113,26 @@ impl TestPlanner {
             }
             profile
         })
+    }
+}
+
+impl Plan {
+    /// Like [`Cluster::plans_beside`], for a stored plan. The first one takes the runs of a profile.
+    #[doc(hidden)]
+    pub fn plans_beside(&self) -> impl Iterator<Item = Plan> {
+        let profile = LazyCell::new(|| interleaving::measure(self));
+        let plans = (1..).map_while(move |seed| self.redrawn(Seed(seed), &profile));
+        plans.map(|plan| Plan { tests: self.tests.clone(), ..plan })
+    }
+
+    /// A new start with the settings of this plan, and all choices drawn from another seed.
+    pub(super) fn redrawn(&self, seed: Seed, profile: &Profile) -> Option<Plan> {
+        let planner =
+            TestPlanner::new(self.front_end.downcast::<TestPlan>()?.clone(), self.tests.harness);
+        let mut plain = with_reset(self, VARIATIONS);
+        plain.branches.clear();
+        plain.origin.seed = seed;
+        plain.world.noise_seed = seed;
+        Some(planner.vary(interleaving::draw(plain, profile), profile))
     }
 }

@@ -8,8 +8,10 @@
 //! | `strategies` | draws from that where and how the threads of one run stall |
 //! | `shrink` | reduces a failure to the fewest and shortest stalls |
 //! | `switches` | finds the two lines whose order decides |
+//! | `aimed_stalls` | finds the place of a stored stall in another build |
 //! | `reruns` | runs a plan with a log, or under another seed |
 
+mod aimed_stalls;
 mod computing_threads;
 mod plans;
 mod profile;

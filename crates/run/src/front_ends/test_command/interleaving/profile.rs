@@ -47,9 +47,9 @@ pub(super) struct KnownPlace {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Profile {
-    pub(super) computing_threads: Vec<ComputingThreads>,
+    pub(crate) computing_threads: Vec<ComputingThreads>,
     /// With the adapters that the command uses.
-    pub(super) test_control: TestControl,
+    pub(crate) test_control: TestControl,
     /// The tests of the first run that has passed, in their order.
     pub(crate) tests: Vec<String>,
     pub(super) places: BTreeMap<PlaceId, KnownPlace>,

@@ -1,0 +1,129 @@
+//! What the folder of a failure keeps of its assertion and its causes, for people and for `--verify`.
+
+use std::path::Path;
+
+use quorate_engine::campaign::{Case, Failure, Investigation, Signature, Source};
+use quorate_engine::files;
+use quorate_history::Error;
+use quorate_history::program_name::quorate;
+use quorate_history::user_text::shell_path;
+use quorate_run::test_command::{Aim, Assertion, Cause, DIAGNOSIS_FILE, Explanation};
+use quorate_run::{Plan, SourceLine};
+use serde::{Deserialize, Serialize};
+
+use super::anchor::Anchor;
+use super::source_excerpts::{find_source, is_of_project};
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Diagnosis {
+    violation: String,
+    pub(super) headline: String,
+    pub(super) test: Option<String>,
+    /// The file of the assertion, as the framework names it.
+    file: Option<String>,
+    assertion: Option<Anchor>,
+    pub(super) causes: Vec<Cause>,
+    step: Option<Step>,
+}
+
+/// The line that was late.
+#[derive(Debug, Serialize, Deserialize)]
+struct Step {
+    function: Option<String>,
+    file: String,
+    line: Option<u32>,
+}
+
+impl Diagnosis {
+    pub(super) fn new(
+        written: &Investigation<Plan>,
+        assertion: Option<Assertion<'_>>,
+        explanation: &Explanation,
+    ) -> Diagnosis {
+        let anchor = assertion.and_then(|it| {
+            let (file, line) = it.place?;
+            Anchor::at(&read_source(it.test, file, written.schedule.directory())?, line)
+        });
+        let longest = explanation.switches.list().iter().max_by_key(|it| it.stall);
+        let step = longest.map(|it| it.waiting.source.clone());
+        Diagnosis {
+            violation: written.failure.violation.clone(),
+            headline: headline(&written.failure).to_owned(),
+            test: assertion.map(|it| it.test.to_owned()),
+            file: assertion.and_then(|it| it.place).map(|(file, _)| file.to_owned()),
+            assertion: anchor,
+            causes: explanation.causes.clone(),
+            step: step.map(|it| Step { function: it.function, file: it.path, line: it.line }),
+        }
+    }
+
+    /// Returns the last line of a report: how to test a fix, or why that will not work.
+    pub(super) fn save(&self, folder: &Path) -> String {
+        let path = folder.join(DIAGNOSIS_FILE);
+        match files::write(&path, format!("{:#}\n", serde_json::json!(self)).as_bytes()) {
+            Ok(()) => format!("verify   {} test --verify {}", quorate(), shell_path(folder)),
+            Err(error) => format!("warning  cannot write {}: {error}", shell_path(&path)),
+        }
+    }
+
+    pub(super) fn read_beside(repro: &Path) -> Result<Diagnosis, Error> {
+        let path = repro.with_file_name(DIAGNOSIS_FILE);
+        let read = files::read(&path).and_then(|text| Ok(serde_json::from_str(&text)?));
+        read.map_err(|error| {
+            let remedy = format!(
+                "before the fix, run '{} shrink {}', and verify the folder that it writes",
+                quorate(),
+                shell_path(repro)
+            );
+            Error::with_remedy(format!("cannot read {}: {error}", path.display()), remedy)
+        })
+    }
+
+    pub(super) fn aim(&self) -> Aim {
+        let mut aim = Aim::default();
+        aim.test.clone_from(&self.test);
+        aim.causes = self.causes.iter().map(|it| it.choice).collect();
+        aim.step = self.step.as_ref().map(|it| SourceLine {
+            function: it.function.clone(),
+            path: it.file.clone(),
+            line: it.line,
+        });
+        aim
+    }
+
+    /// Whether a failure of the build in `folder` is at the stored assertion. If that has no line, or
+    /// its line was edited, the messages decide, without their values.
+    pub(super) fn is_same(&self, failure: &Failure, signature: &Signature, folder: &Path) -> bool {
+        if failure.violation != self.violation {
+            return false;
+        }
+        if let Some(place) = self.present_place(folder) {
+            return Assertion::of_signature(signature).and_then(|it| it.place) == Some(place);
+        }
+        Case::of_foreign_text(headline(failure), Source::Output)
+            == Case::of_foreign_text(&self.headline, Source::Output)
+    }
+
+    /// Whether the line of the assertion is no longer in its file.
+    pub(super) fn is_edited(&self, folder: &Path) -> bool {
+        self.assertion.is_some() && self.present_place(folder).is_none()
+    }
+
+    fn present_place(&self, folder: &Path) -> Option<(&str, usize)> {
+        let file = self.file.as_deref()?;
+        let text = read_source(self.test.as_deref()?, file, folder)?;
+        Some((file, self.assertion.as_ref()?.find_in(&text)?))
+    }
+}
+
+pub(super) fn headline(failure: &Failure) -> &str {
+    failure.message.lines().next().unwrap_or_default()
+}
+
+/// Java names a file without its package, with which the name of a test in it begins.
+fn read_source(test: &str, file: &str, folder: &Path) -> Option<String> {
+    let package = file.strip_suffix(".java").and_then(|class| test.split_once(class));
+    let path = package.map(|(package, _)| format!("./{}{file}", package.replace('.', "/")));
+    let found = find_source(path.as_deref().unwrap_or(file), folder)?;
+    files::read(&found).ok().filter(|_| is_of_project(&found, folder))
+}

@@ -44,6 +44,7 @@ mod slurm_and_kubernetes;
 mod store_remedies;
 mod strace;
 mod terminal;
+mod test_causes;
 mod test_command;
 mod test_kernel_choices;
 mod test_runners;

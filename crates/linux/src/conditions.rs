@@ -24,9 +24,9 @@ pub struct Conditions {
     /// Without these, random bytes follow from the seed that also orders the threads.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub random: Option<RandomSeeds>,
-    /// Without this, the seed of the start decides.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub short_reads: Option<ShortReads>,
+    /// Whether a reader can come between the segments of a large write, even on one machine.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub short_reads: bool,
 }
 
 /// How free ports are drawn.
@@ -48,14 +48,6 @@ pub struct RandomSeeds {
     pub hash_keys: u32,
     /// For all else.
     pub numbers: u32,
-}
-
-/// Which writes to a TCP connection arrive in two parts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ShortReads {
-    Never,
-    Seed(u32),
 }
 
 impl Conditions {

@@ -40,11 +40,9 @@ static void whole_reads(void) {
     int client = socket(AF_INET, SOCK_STREAM, 0);
     connect(client, (struct sockaddr *)&address, sizeof address);
     int server = accept(listener, 0, 0);
-    char bytes[100] = {0};
-    for (int i = 0; i < 30; i++) {
-        send(client, bytes, sizeof bytes, 0);
-        assert(recv(server, bytes, sizeof bytes, is_sound ? MSG_WAITALL : 0) == sizeof bytes);
-    }
+    static char bytes[70000];
+    send(client, bytes, sizeof bytes, 0);
+    assert(recv(server, bytes, sizeof bytes, is_sound ? MSG_WAITALL : 0) == sizeof bytes);
 }
 
 static void *book(void *unused) {

@@ -1,5 +1,6 @@
 //! Tests `quorate test` with the real runners and runtimes. Cargo gets the tutorial's test.
 
+mod causes;
 mod side_by_side;
 mod test_order;
 mod wrappers;

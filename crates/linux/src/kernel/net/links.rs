@@ -3,14 +3,10 @@
 use std::collections::BTreeMap;
 
 use quorate_engine::trace::{self, Kind, Sent};
-use quorate_engine::{Count, Delivery, Fault, Nanos, NodeId, Noise, NoiseSeed, Stream};
+use quorate_engine::{Count, Delivery, Fault, Nanos, NodeId, Noise, Stream};
 
-use crate::conditions::ShortReads;
 use crate::kernel::world::World;
 use crate::machine_settings::Moment;
-
-/// How many of a million writes arrive in two parts, as a program must expect.
-const SPLIT_PPM: u32 = 20_000;
 
 /// How many bytes of a packet the trace shows.
 const MAX_TRACED_BYTES: usize = 120;
@@ -23,37 +19,16 @@ struct Link {
     chance: Stream,
     /// How many messages the trace has on this link.
     sent: u64,
-    writes: u64,
 }
 
 impl Links {
     fn between(&mut self, world: &World, from: NodeId, to: NodeId) -> &mut Link {
         let chance = || Stream::new(world.config.seed, "link", from.0.into(), to.0.into());
-        self.0.entry((from, to)).or_insert_with(|| Link { chance: chance(), sent: 0, writes: 0 })
+        self.0.entry((from, to)).or_insert_with(|| Link { chance: chance(), sent: 0 })
     }
 
     pub(super) fn chance(&mut self, world: &World, from: NodeId, to: NodeId) -> &mut Stream {
         &mut self.between(world, from, to).chance
-    }
-
-    /// Where a write of this length is split in two. Mostly that is 0.
-    pub(super) fn draw_cut(
-        &mut self,
-        world: &World,
-        from: NodeId,
-        to: NodeId,
-        len: usize,
-    ) -> usize {
-        let link = self.between(world, from, to);
-        link.writes += 1;
-        let chance = match world.config.conditions.short_reads {
-            None => &mut link.chance,
-            Some(ShortReads::Never) => return 0,
-            Some(ShortReads::Seed(seed)) => {
-                &mut Stream::new(NoiseSeed(seed.into()), "short reads", link.writes, 0)
-            }
-        };
-        if chance.chance(SPLIT_PPM) { chance.below(len as u64 + 1) as usize } else { 0 }
     }
 
     /// Draws the outcome of the next packet on a link, given the active faults.

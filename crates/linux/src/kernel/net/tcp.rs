@@ -20,6 +20,10 @@ use crate::kernel::ids::FileId;
 use crate::kernel::world::{Event, NetworkEvent, World};
 
 const MAX_SEGMENT_BYTES: usize = 64 << 10;
+/// A reader that waits has time for a few dozen system calls in it.
+const SEGMENT_GAP: Nanos = Nanos::from_micros(100);
+/// How many of a million writes arrive in two parts, as a program must expect.
+const SPLIT_PPM: u32 = 20_000;
 /// Linux's defaults.
 pub(super) const FIRST_RETRY: Nanos = Nanos::from_millis(200);
 const FIRST_RETRY_OF_OPEN: Nanos = Nanos::from_secs(1);
@@ -79,10 +83,18 @@ impl Network {
 
     pub(super) fn send_data(&mut self, world: &mut World, id: FileId, bytes: &[u8]) {
         let (from, to) = (self[id].node, self[id].flow.to);
-        let (first, second) = bytes.split_at(self.links.draw_cut(world, from, to, bytes.len()));
+        let chance = self.links.chance(world, from, to);
+        let cut = if chance.chance(SPLIT_PPM) { chance.below(bytes.len() as u64 + 1) } else { 0 };
+        let (first, second) = bytes.split_at(cut as usize);
         for part in first.chunks(MAX_SEGMENT_BYTES).chain(second.chunks(MAX_SEGMENT_BYTES)) {
             self[id].flow.bytes += part.len();
             self.send_segment(world, id, Payload::Data(part.to_vec()));
+        }
+        if world.config.conditions.short_reads
+            && bytes.len() > MAX_SEGMENT_BYTES
+            && let Some(last) = self[id].flow.segments.back_mut()
+        {
+            last.arrives = last.arrives.saturating_add(SEGMENT_GAP);
         }
         self[id].capture(world, Capture::end_write);
     }

@@ -1,6 +1,7 @@
-//! TCP keeps no boundaries between writes, so a few of them arrive in two parts.
-
-use quorate_linux::conditions::ShortReads::{Never, Seed};
+//! A write that needs several TCP segments may be read before the last has arrived.
+//!
+//! TCP could split a smaller write too. But a test has only localhost, where nobody could show that
+//! natively.
 
 use super::{Draw, Variation};
 use crate::front_ends::test_command::experiments::Experiments;
@@ -14,11 +15,11 @@ impl Variation for ShortReads {
     }
 
     fn draw(&self, plan: &mut Plan, draw: &mut Draw<'_>) {
-        plan.latest_conditions_mut().short_reads = Some(Seed(draw.chance.next_u64() as u32));
+        plan.latest_conditions_mut().short_reads = draw.chance.below(3) == 0;
     }
 
     fn reset(&self, plan: &mut Plan) {
-        plan.change_conditions(|it| it.short_reads = Some(Never));
+        plan.change_conditions(|it| it.short_reads = false);
     }
 
     fn explain(&self, _: &mut Experiments) -> String {

@@ -25,6 +25,7 @@ fn a_pass_says_how_many_tests_ran_and_which_rate_it_rules_out() {
     let summary = summary(&folder, "--from 1 --seeds 10 -- sh test.sh", 0);
     assert_eq!(summary["verdict"], "passed");
     assert_eq!(summary["tests"], 2);
+    assert!(summary["varied"].as_array().unwrap().contains(&"random".into()), "{summary}");
     let chance_of_passing = (1.0 - summary["excluded_rate"].as_f64().unwrap()).powi(10);
     assert!((chance_of_passing - 0.05).abs() < 1e-9, "{summary}");
 }

@@ -42,8 +42,10 @@ impl<'a> Conclusion<'a> {
 
     pub(super) fn exit(&self) -> Exit {
         let is_unfinished = matches!(self.report.ended, Ended::Stopped | Ended::InPart);
-        if !self.report.failures.is_empty() || self.fails_natively() {
+        if self.fails_natively() {
             Exit::Violation
+        } else if !self.report.failures.is_empty() {
+            Exit::of_campaign(self.report)
         } else if is_unfinished || self.gap().is_some() {
             Exit::Undecided
         } else {

@@ -117,7 +117,7 @@ fn go_is_found_below_gotestsum_and_a_script() {
     for command in ["gotestsum", "gotestsum -f dots --packages . -- -run Mode", "ci/test -short"] {
         assert_unwrapped(&folder, command);
     }
-    let skipped = folder.run("test -- gotestsum -- -run Later").expect_refusal();
+    let skipped = folder.run("test -- ci/test -run Later").expect_refusal();
     assert!(skipped.stderr.contains("runs no tests"), "{skipped}");
 }
 
@@ -201,7 +201,9 @@ fn an_import_is_flaky_unless_it_never_succeeds() {
         let test =
             format!("import os\nassert os.urandom(1)[0] < {limit}\ndef test_it() -> None: ...");
         folder.write("test_it.py", &test);
-        let run = folder.run("test --format json --from 1 --seeds 200 --no-shrink -- pytest -q");
+        let run = folder.run(
+            "test --format json --from 1 --today 2027-01-02 --seeds 200 --no-shrink -- pytest -q",
+        );
         assert_eq!(run.expect_code(exit_code).json_lines()[0]["verdict"], verdict);
     }
 }

@@ -13,6 +13,7 @@ use super::planner::TestPlanner;
 use super::target::Target;
 use crate::Cluster;
 use crate::plan::run_mode::RunMode;
+use crate::plan::test_harness::HarnessKind;
 use crate::simulation::{Run, simulate};
 
 /// If thousands of tests use one path, a few of them stand for all.
@@ -58,7 +59,10 @@ impl Cluster {
 
     /// A run without stalls. It needs no profile, whose logged runs `--for` and `--jobs` should govern.
     pub(super) fn run_plainly(&self, seed: Seed, is_traced: bool) -> Option<Run> {
-        let mut plan = TestPlanner::of(self)?.plain_plan(self, seed);
+        let planner = TestPlanner::of(self)?;
+        let mut plan = planner.plain_plan(self, seed);
+        // Go tells of skipped tests only with the flags of its harness.
+        plan.tests.harness = planner.harness.filter(|it| matches!(it.kind, HarnessKind::Go));
         plan.threads.preemption = None;
         simulate(&Arc::new(plan), RunMode::FromStart { is_traced, until: None }).ok()
     }

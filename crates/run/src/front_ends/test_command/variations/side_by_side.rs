@@ -24,8 +24,8 @@ impl Variation for SideBySide {
         if *is_fork || neighbours.is_empty() || chance.below(2) == 0 {
             return;
         }
-        let candidate = one_of(neighbours, chance);
-        let (own, other) = *one_of(&candidate.periods, chance);
+        let candidate = chance.pick(neighbours);
+        let (own, other) = *chance.pick(&candidate.periods);
         // One of them arrives while the other is at work.
         let (own_time, other_time) = match chance.below(4) {
             0 => (within(own, chance), other.first),
@@ -62,10 +62,6 @@ fn set(plan: &mut Plan, neighbour: Option<Neighbour>) {
     {
         plan.front_end = Box::new(TestPlan { neighbour, ..test.clone() });
     }
-}
-
-fn one_of<'a, T>(all: &'a [T], chance: &mut Stream) -> &'a T {
-    &all[chance.below(all.len() as u64) as usize]
 }
 
 /// Mostly near the beginning, since a port may have been free long before the end of its period.

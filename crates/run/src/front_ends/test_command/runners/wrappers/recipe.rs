@@ -3,14 +3,17 @@
 //! The builds run natively, and the tests are recorded. What follows them does not run at all, since
 //! it would look for their results, or remove their files.
 
+use std::path::Path;
+
 use quorate_history::Error;
+use quorate_linux::TEMPORARY_FOLDERS;
 
 use super::shell_syntax::{Command, commands};
 use super::steps::{Step, is_compiled_runner};
 use crate::front_ends::test_command::runners::build::Build;
 use crate::front_ends::test_command::runners::invocation::Invocation;
 use crate::front_ends::test_command::runners::recorder::Recorder;
-use crate::front_ends::test_command::target::shell_line;
+use crate::front_ends::test_command::target::{file_name, shell_line};
 
 pub(super) fn has_runner(text: &str) -> bool {
     commands(text).iter().any(|it| Step::of_words(&it.words) == Step::Test)
@@ -22,7 +25,7 @@ pub(super) fn can_split(text: &str, build: &Build<'_>) -> bool {
         return false;
     }
     let commands = commands(text);
-    let Some(obstacle) = obstacle(&commands) else { return true };
+    let Some(obstacle) = obstacle(&commands, &build.directory) else { return true };
     let step = match obstacle.words.first() {
         Some(program) => format!("its step `{program}`"),
         None => "its syntax".to_owned(),
@@ -31,13 +34,28 @@ pub(super) fn can_split(text: &str, build: &Build<'_>) -> bool {
     false
 }
 
-/// All tests get the files as the last build has left them, so none may come between two tests.
-fn obstacle(commands: &[Command]) -> Option<&Command> {
+/// The first command that keeps the recipe of a project in `directory` from being split.
+fn obstacle<'a>(commands: &'a [Command], directory: &Path) -> Option<&'a Command> {
     let is_test = |command: &Command| Step::of(command) == Step::Test;
     let first = commands.iter().position(is_test).unwrap_or(0);
     let last = commands.iter().rposition(is_test).unwrap_or(0);
-    let unknown = commands.iter().find(|it| Step::of(it) == Step::Unknown);
-    unknown.or_else(|| commands[first..last].iter().find(|it| Step::of(it) == Step::Build))
+    let found = commands.iter().enumerate().find(|&(at, command)| match Step::of(command) {
+        Step::Unknown => true,
+        Step::Build if at < first => names_hidden_file(command, directory),
+        // All tests get the files as the last build has left them.
+        Step::Build if at < last => true,
+        // It may restore a file of the user's that an earlier step has replaced.
+        Step::Build => command.words.first().is_some_and(|it| file_name(it) == "cp"),
+        Step::Neutral | Step::Test => false,
+    });
+    found.map(|(_, command)| command)
+}
+
+/// A run has temporary folders of its own, so it would miss what a native step has left there.
+fn names_hidden_file(command: &Command, directory: &Path) -> bool {
+    let parts = command.words.iter().skip(1).flat_map(|word| word.split(['=', '>']));
+    let mut outside = parts.map(Path::new).filter(|path| !path.starts_with(directory));
+    outside.any(|path| TEMPORARY_FOLDERS.iter().any(|folder| path.starts_with(folder)))
 }
 
 /// Runs a shell whose text is the word at `text_at`, and returns the tests that it would start.
@@ -97,6 +115,10 @@ fn only_known_builds_around_known_tests_run_natively() {
             Some("rm -f a; RECORD uv run -p 3.12 python -m pytest; true"),
         ),
         ("jest; echo ok > passed", Some("RECORD jest; true")),
+        ("touch /tmp/shop/a; jest", Some("touch /tmp/shop/a; RECORD jest")),
+        ("touch /tmp/a; jest", None),
+        ("cp a saved; cp b a; jest; cp saved a", None),
+        ("go test -exec sudo", None),
         ("go build", None),
         ("echo 'a; pytest'", None),
         ("uv run --with pytest ./deploy", None),
@@ -112,7 +134,8 @@ fn only_known_builds_around_known_tests_run_natively() {
         ("for it in a b; do\npytest\ndone", None),
         ("echo <<END\npytest\nEND", None),
     ] {
-        let is_split = has_runner(text) && obstacle(&commands(text)).is_none();
+        let is_split =
+            has_runner(text) && obstacle(&commands(text), Path::new("/tmp/shop")).is_none();
         assert_eq!(is_split.then(|| native_text(text, "RECORD")).as_deref(), expected, "{text}");
     }
 }

@@ -83,6 +83,9 @@ impl Step {
             Step::Neutral
         } else if is_among(BUILDS, words) || only_compiles_tests(words) {
             Step::Build
+        } else if words.iter().any(|it| it.split('=').next() == Some("-exec")) {
+            // The recorder would need that flag of `go test`.
+            Step::Unknown
         } else if is_compiled_runner(words) || is_among(OTHER_RUNNERS, words) || hosts_runner(words)
         {
             Step::Test

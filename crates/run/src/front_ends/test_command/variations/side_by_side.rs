@@ -1,7 +1,7 @@
 //! Starts another program of the same runner beside the test, so that both use a file or a port at
 //! the same time.
 
-use quorate_engine::{Nanos, Stream};
+use quorate_engine::{Nanos, NoiseSeed, Stream};
 
 use super::{Draw, Variation};
 use crate::front_ends::test_command::TestPlan;
@@ -21,6 +21,9 @@ impl Variation for SideBySide {
     /// Every other start stays alone, and so shows that the test can pass.
     fn draw(&self, plan: &mut Plan, draw: &mut Draw<'_>) {
         let Draw { chance, neighbours, is_fork, .. } = draw;
+        // All programs of a campaign get the same seeds, and each may get only one start.
+        let program = crc32c::crc32c(plan.origin.scenario.as_bytes()).into();
+        let chance = &mut Stream::new(NoiseSeed(chance.next_u64()), "neighbour", program, 0);
         if *is_fork || neighbours.is_empty() || chance.below(2) == 0 {
             return;
         }

@@ -175,3 +175,16 @@ fn a_pytest_that_a_test_starts_is_left_alone_and_seeds_stay() {
     let folder = require!(project(&["pytest"], &[("t.py", PYTHON), ("outer.py", outer)]));
     assert_sound(&folder, &format!("-- {PYTEST} outer.py"));
 }
+
+/// Otherwise all runs that share a start would draw the same numbers.
+#[test]
+#[ignore = "needs pytest; .ci/test-runners runs it"]
+fn pytest_renews_unseeded_generators_at_its_first_test() {
+    let tests = "import random, numpy\n\
+        data = [random.random() + numpy.random.rand() for _ in range(1000)]\n\
+        def states(): return random.getstate(), list(numpy.random.get_state()[1])\n\
+        at_import = states()\n\
+        def test_renewed(): assert all(now != then for now, then in zip(states(), at_import))";
+    let folder = require!(project(&["pytest"], &[("t.py", tests)]));
+    folder.run(&format!("test --from 1 --seeds 2 -- {PYTEST} t.py")).expect_code(0);
+}

@@ -20,11 +20,13 @@ const CODEGEN_OPTIONS: [&str; 7] = [
 
 fn main() {
     println!("cargo::rerun-if-changed=src");
+    println!("cargo::rerun-if-changed=java/classes");
     if variable("CARGO_CFG_TARGET_OS") != "linux" || variable("CARGO_CFG_TARGET_ARCH") != "x86_64" {
         return;
     }
     build_both("current", &[]);
     build_both("without_carrier", &["--cfg=without_carrier"]);
+    build(&variable("OUT_DIR"), &["--crate-name=quorate_java_tests", "--cfg=java_tests"]);
 }
 
 fn build_both(folder: &str, options: &[&str]) {

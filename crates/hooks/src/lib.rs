@@ -10,11 +10,20 @@
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #![doc(hidden)]
 #![cfg_attr(not(injected), allow(dead_code, reason = "only the library exports its entries"))]
+#![cfg_attr(java_tests, allow(dead_code, reason = "it needs few of the shared functions"))]
 
 mod events;
 mod global;
+#[cfg(not(java_tests))]
 mod java;
+#[cfg(java_tests)]
+mod java {
+    pub(crate) mod api;
+}
+#[cfg(any(java_tests, not(injected)))]
+mod java_tests;
 pub mod protocol;
+#[cfg(not(java_tests))]
 mod python;
 
 /// The contents of the shared libraries' files.
@@ -40,6 +49,11 @@ pub static LIBRARIES_WITHOUT_CARRIER: Libraries = Libraries {
     hooks: include_bytes!(concat!(env!("OUT_DIR"), "/without_carrier/libquorate_hooks.so")),
     coverage: include_bytes!(concat!(env!("OUT_DIR"), "/without_carrier/libquorate_coverage.so")),
 };
+
+/// The agent that the JVMs of a test get as well.
+#[cfg(not(injected))]
+pub static JAVA_TESTS_LIBRARY: &[u8] =
+    include_bytes!(concat!(env!("OUT_DIR"), "/libquorate_java_tests.so"));
 
 #[cfg(injected)]
 #[panic_handler]

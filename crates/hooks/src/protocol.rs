@@ -34,6 +34,37 @@ pub const PYTHON_REACHED: u64 = 0x510a;
 pub const PYTHON_UNTRACED: u64 = 0x510b;
 /// A JVM has reached the probe whose number is the argument.
 pub const JAVA_REACHED: u64 = 0x510c;
+/// Like [`LOAD_CLASS`] with four arguments, for the [`UNORDERED_CLASSES`] and [`JUNIT_CLASSES`].
+pub const ADAPT_CLASS: u64 = 0x510d;
+/// A JVM uses an unspecified order for the first time. The arguments are the address and length of
+/// the stack, whose lines have a class, a method and a line between tabs. The answer is the seed of
+/// the order, or -1 for the JDK's own.
+pub const HASH_ORDER: u64 = 0x510e;
+
+/// No place has this number. A [`JAVA_EVENT`] with it only makes the hooks set themselves up.
+pub const NO_PLACE: u64 = u16::MAX as u64;
+/// The classes of the JDK whose unspecified orders are varied.
+pub const UNORDERED_CLASSES: [&CStr; 10] = [
+    c"java/lang/Class",
+    c"java/util/HashMap",
+    c"java/util/HashMap$EntrySet",
+    c"java/util/HashMap$KeySet",
+    c"java/util/HashMap$Values",
+    c"java/util/HashSet",
+    c"java/util/concurrent/ConcurrentHashMap",
+    c"java/util/concurrent/ConcurrentHashMap$EntrySetView",
+    c"java/util/concurrent/ConcurrentHashMap$KeySetView",
+    c"java/util/concurrent/ConcurrentHashMap$ValuesView",
+];
+/// The classes that run JUnit's tests, or announce their results.
+pub const JUNIT_CLASSES: [&CStr; 6] = [
+    c"org/junit/internal/runners/JUnit38ClassRunner",
+    c"org/junit/platform/engine/support/hierarchical/HierarchicalTestEngine",
+    c"org/junit/platform/launcher/core/ExecutionListenerAdapter",
+    c"org/junit/runner/notification/RunNotifier",
+    c"org/junit/runners/ParentRunner",
+    c"org/junit/vintage/engine/VintageTestEngine",
+];
 
 /// The system call in which messages travel: `getpid`. The seccomp profile of a container or a
 /// service refuses calls that it does not know, but every profile allows this one.

@@ -1,9 +1,14 @@
 //! What differs between real machines and between their runs, beside the order of threads.
 
+use std::collections::BTreeSet;
+
 use quorate_engine::Nanos;
 use serde::{Deserialize, Serialize};
 
 use crate::listing_order::ListingOrder;
+
+/// The seed that reverses the JDK's order. That swaps each pair, and a shuffle only half of them.
+pub const REVERSED_HASH_ORDER: u32 = 0;
 
 /// By default nothing varies, as in the plans of 0.5.0.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +26,9 @@ pub struct Conditions {
     /// The seed of the order in which Java's hash collections are iterated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hash_order: Option<u32>,
+    /// If there is this list, all other iterations keep the JDK's order.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hash_order_of: Option<BTreeSet<String>>,
     /// Without these, random bytes follow from the seed that also orders the threads.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub random: Option<RandomSeeds>,

@@ -97,6 +97,8 @@ const MACHINES_DIRECTORY: &str = "/quorate/machines";
 const HOOK_LIBRARY: &str = "/quorate/hooks.so";
 /// The same for its form that measures coverage too.
 const COVERAGE_LIBRARY: &str = "/quorate/coverage.so";
+/// The agent that orders hash collections and JUnit's tests.
+const JAVA_TESTS_LIBRARY: &str = "/quorate/java-tests.so";
 /// Where machines have the script of `kernel::SdkFiles`.
 pub const STOP_FAULTS_PROGRAM: &str = "/usr/bin/antithesis-stop-faults";
 /// Each machine has these to itself, and they are empty after a loss of power.

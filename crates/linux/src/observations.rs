@@ -15,12 +15,18 @@ pub enum Observation {
     FileTimes,
     FreePort,
     TimeZone,
+    /// An order that Java leaves open, before the plan's time zero.
+    HashOrderAtStart,
+    /// The same from then on.
+    HashOrder,
 }
 
 /// Noting one changes nothing in the run.
 #[derive(Clone, Debug, Default)]
 pub struct Observations {
     seen: BTreeSet<Observation>,
+    /// The iterations in Java that have got another order than the JDK's own.
+    pub varied_iterations: BTreeSet<String>,
     /// By their paths. Checkpoints share them.
     reordered: BTreeMap<String, Arc<ListedDirectory>>,
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::host_files::{HostFiles, Use};
-use crate::{COVERAGE_LIBRARY, HOOK_LIBRARY, sdk_library};
+use crate::{COVERAGE_LIBRARY, HOOK_LIBRARY, JAVA_TESTS_LIBRARY, sdk_library};
 
 /// The contents of the library at a path. They depend on the compiler that has built quorate, so an
 /// archive brings its own.
@@ -23,6 +23,7 @@ fn built_in(path: &Path, hides_host: bool) -> Option<&'static [u8]> {
     match path.to_str()? {
         HOOK_LIBRARY => Some(of_runtimes.hooks),
         COVERAGE_LIBRARY => Some(of_runtimes.coverage),
+        JAVA_TESTS_LIBRARY => Some(quorate_hooks::JAVA_TESTS_LIBRARY),
         _ => sdk_library::is_at(path).then(|| of_sdks.as_slice()),
     }
 }

@@ -14,6 +14,7 @@ mod failure_reports;
 mod field_forms;
 mod gdb;
 mod generate_history;
+mod hash_order;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod hosts;
 mod inspect_store;

@@ -14,25 +14,25 @@ type Table = *const *const *const c_void;
 /// `JavaVM*`. Values of this type and the next three come only from the JVM.
 #[derive(Clone, Copy)]
 #[repr(transparent)]
-pub(super) struct Vm(Table);
+pub(crate) struct Vm(Table);
 
 /// The `JNIEnv*` of the present thread.
 #[derive(Clone, Copy)]
 #[repr(transparent)]
-pub(super) struct Jni(Table);
+pub(crate) struct Jni(Table);
 
 #[derive(Clone, Copy)]
 #[repr(transparent)]
-pub(super) struct Jvmti(Table);
+pub(crate) struct Jvmti(Table);
 
 /// A local reference, which lasts until the agent returns to the JVM.
 #[derive(Clone, Copy)]
 #[repr(transparent)]
-pub(super) struct Object(NonNull<c_void>);
+pub(crate) struct Object(NonNull<c_void>);
 
 #[derive(Clone, Copy)]
 #[repr(C)]
-pub(super) enum Event {
+pub(crate) enum Event {
     VmInit = 50,
     ClassFileLoad = 54,
 }
@@ -48,7 +48,7 @@ macro_rules! call {
 }
 
 impl Vm {
-    pub(super) fn jvmti(self) -> Option<Jvmti> {
+    pub(crate) fn jvmti(self) -> Option<Jvmti> {
         let mut table = ptr::null();
         let error = call!(self[6](&mut table => &mut Table, JVMTI_VERSION_1_2 => i32) -> i32);
         (error == 0).then_some(Jvmti(table))
@@ -56,7 +56,7 @@ impl Vm {
 }
 
 impl Jvmti {
-    pub(super) fn allow_retransforming(self) {
+    pub(crate) fn allow_retransforming(self) {
         call!(self[141](&CAN_RETRANSFORM_CLASSES => &u128) -> i32);
     }
 
@@ -64,7 +64,7 @@ impl Jvmti {
     ///
     /// # Safety
     /// The callback has to have the event's signature.
-    pub(super) unsafe fn listen(self, event: Event, callback: *const ()) {
+    pub(crate) unsafe fn listen(self, event: Event, callback: *const ()) {
         let mut callbacks = [ptr::null(); Event::ClassFileLoad as usize - FIRST_EVENT + 1];
         callbacks[event as usize - FIRST_EVENT] = callback;
         let bytes = size_of_val(&callbacks) as i32;
@@ -72,7 +72,7 @@ impl Jvmti {
         call!(self[1](1 => i32, event => Event, None => Option<Object>) -> i32);
     }
 
-    pub(super) fn allocate(self, bytes: u64) -> Option<NonNull<u8>> {
+    pub(crate) fn allocate(self, bytes: u64) -> Option<NonNull<u8>> {
         let mut memory = None;
         call!(self[45](bytes => u64, &mut memory => &mut Option<NonNull<u8>>) -> i32);
         memory
@@ -80,11 +80,11 @@ impl Jvmti {
 
     /// # Safety
     /// The memory has to come from this interface, and must not be used again.
-    pub(super) unsafe fn deallocate(self, memory: *mut u8) {
+    pub(crate) unsafe fn deallocate(self, memory: *mut u8) {
         call!(self[46](memory => *mut u8) -> i32);
     }
 
-    pub(super) fn with_signature<T>(self, class: Object, read: impl FnOnce(*const u8) -> T) -> T {
+    pub(crate) fn with_signature<T>(self, class: Object, read: impl FnOnce(*const u8) -> T) -> T {
         let mut text = ptr::null_mut();
         call!(self[47](class => Object, &mut text => &mut *mut u8, 0 => usize) -> i32);
         let result = read(text);
@@ -93,7 +93,7 @@ impl Jvmti {
         result
     }
 
-    pub(super) fn retransform(self, classes: &[Option<Object>]) {
+    pub(crate) fn retransform(self, classes: &[Option<Object>]) {
         let count = classes.len() as i32;
         call!(self[151](count => i32, classes.as_ptr() => *const Option<Object>) -> i32);
     }
@@ -101,7 +101,7 @@ impl Jvmti {
 
 impl Jni {
     /// Defines a class in the boot loader.
-    pub(super) fn define_class(self, file: &[u8]) -> Option<Object> {
+    pub(crate) fn define_class(self, file: &[u8]) -> Option<Object> {
         self.checked(call!(self[5](
             ptr::null() => *const c_char,
             None => Option<Object>,
@@ -110,16 +110,16 @@ impl Jni {
         ) -> Option<Object>))
     }
 
-    pub(super) fn find_class(self, name: &CStr) -> Option<Object> {
+    pub(crate) fn find_class(self, name: &CStr) -> Option<Object> {
         self.checked(call!(self[6](name.as_ptr() => *const c_char) -> Option<Object>))
     }
 
-    pub(super) fn class_of(self, object: Object) -> Object {
+    pub(crate) fn class_of(self, object: Object) -> Object {
         call!(self[31](object => Object) -> Object)
     }
 
     /// Reads a field that holds an object. Unlike a getter this runs no code, and loads no class.
-    pub(super) fn field(self, object: Object, name: &CStr, descriptor: &CStr) -> Option<Object> {
+    pub(crate) fn field(self, object: Object, name: &CStr, descriptor: &CStr) -> Option<Object> {
         let field = self.checked(call!(self[94](
             self.class_of(object) => Object,
             name.as_ptr() => *const c_char,
@@ -128,7 +128,7 @@ impl Jni {
         call!(self[95](object => Object, field => NonNull<c_void>) -> Option<Object>)
     }
 
-    pub(super) fn with_text<T>(self, string: Object, read: impl FnOnce(*const u8) -> T) -> T {
+    pub(crate) fn with_text<T>(self, string: Object, read: impl FnOnce(*const u8) -> T) -> T {
         let text = call!(self[169](string => Object, 0 => usize) -> *const u8);
         let result = read(text);
         call!(self[170](string => Object, text => *const u8) -> ());
@@ -136,7 +136,7 @@ impl Jni {
     }
 
     /// Calls a static method that has no arguments and no result.
-    pub(super) fn call(self, class: Object, name: &CStr) -> Option<()> {
+    pub(crate) fn call(self, class: Object, name: &CStr) -> Option<()> {
         let method = self.checked(call!(self[113](
             class => Object,
             name.as_ptr() => *const c_char,

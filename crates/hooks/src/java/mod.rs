@@ -4,7 +4,7 @@
 //! JVMTI's own events for fields would keep all threads in the interpreter, and tell nothing of
 //! arrays, monitors or calls. A thread that stalls in a native method holds up no safepoint.
 
-mod api;
+pub(crate) mod api;
 #[cfg(not(without_coverage))]
 mod probes;
 

@@ -8,6 +8,7 @@ const UTF8: u8 = 1;
 const LONG: u8 = 5;
 const DOUBLE: u8 = 6;
 const CLASS: u8 = 7;
+const FIELD_REF: u8 = 9;
 const METHOD_REF: u8 = 10;
 const NAME_AND_TYPE: u8 = 12;
 
@@ -118,7 +119,7 @@ impl Constants {
                 UTF8 => 3 + usize::from(ahead.u16()?),
                 CLASS | 8 | 16 | 19 | 20 => 3,
                 15 => 4,
-                3 | 4 | 9..=NAME_AND_TYPE | 17 | 18 => 5,
+                3 | 4 | FIELD_REF..=NAME_AND_TYPE | 17 | 18 => 5,
                 LONG | DOUBLE => 9,
                 _ => return None,
             };
@@ -155,11 +156,19 @@ impl Constants {
 
     /// Returns the index of the new constant, unless there are too many.
     pub(super) fn add_method(&mut self, method: Reference<'_>) -> Option<u16> {
-        let texts = [method.class, method.name, method.descriptor];
+        self.add_reference(METHOD_REF, method)
+    }
+
+    pub(super) fn add_field(&mut self, field: Reference<'_>) -> Option<u16> {
+        self.add_reference(FIELD_REF, field)
+    }
+
+    fn add_reference(&mut self, tag: u8, member: Reference<'_>) -> Option<u16> {
+        let texts = [member.class, member.name, member.descriptor];
         let [class, name, descriptor] = texts.map(|it| self.add(UTF8, &[it.len() as u16], it));
         let class = self.add(CLASS, &[class?], "")?;
         let name_and_type = self.add(NAME_AND_TYPE, &[name?, descriptor?], "")?;
-        self.add(METHOD_REF, &[class, name_and_type], "")
+        self.add(tag, &[class, name_and_type], "")
     }
 
     fn add(&mut self, tag: u8, words: &[u16], text: &str) -> Option<u16> {

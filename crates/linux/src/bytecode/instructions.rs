@@ -14,6 +14,7 @@ pub(super) const IFEQ: u8 = 153;
 pub(super) const JSR: u8 = 168;
 pub(super) const TABLESWITCH: u8 = 170;
 pub(super) const LOOKUPSWITCH: u8 = 171;
+pub(super) const ARETURN: u8 = 176;
 pub(super) const GETSTATIC: u8 = 178;
 pub(super) const PUTSTATIC: u8 = 179;
 pub(super) const GETFIELD: u8 = 180;

@@ -4,6 +4,7 @@
 //! would exceed a limit of the format.
 
 mod accesses;
+mod adapters;
 mod class_file;
 mod instructions;
 mod relocation;

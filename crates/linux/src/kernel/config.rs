@@ -51,6 +51,8 @@ pub struct Config {
     pub sdk_files: Option<SdkFiles>,
     /// Whether JVMs and CPython load the library of hooks.
     pub has_hooks: bool,
+    /// Whether JVMs get the agent that orders hash collections and JUnit's tests.
+    pub adapts_java: bool,
     /// On the machines below this one they load the library that reports their lines.
     pub covered_machines: NodeId,
     /// Whether most branches start their programs without that library, and it skips vendored code.
@@ -139,6 +141,7 @@ impl Config {
             start_date: 1_700_000_000,
             sdk_files: None,
             has_hooks: false,
+            adapts_java: false,
             covered_machines: NodeId(0),
             samples_coverage: true,
             view: HostView::default(),

@@ -221,6 +221,9 @@ pub(crate) struct Machines {
     /// Whether the threads of Java and Python can stall in their own code.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) hooks: bool,
+    /// Whether JVMs get the agent that orders hash collections and JUnit's tests.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) adapts_java: bool,
     /// Whether the project's lines are measured. Java and Python load a library for that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) coverage: bool,

@@ -311,6 +311,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         processors: plan.machines.processors,
         start_date: plan.machines.start_date,
         has_hooks: plan.machines.hooks,
+        adapts_java: plan.machines.adapts_java,
         covered_machines: NodeId(if rules.reports_lines { plan.tested_machines() } else { 0 }),
         samples_coverage: plan.machines.samples_coverage,
         sdk_files: plan.machines.sdk_files.then_some(quiet_periods::SDK_FILES),

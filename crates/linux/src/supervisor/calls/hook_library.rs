@@ -13,18 +13,20 @@ use crate::kernel::Config;
 use crate::kernel::fs::{Contents, InodeKind};
 use crate::supervisor::answer::Answer;
 use crate::supervisor::call::Call;
-use crate::tracee::Tracee;
-use crate::{COVERAGE_LIBRARY, HOOK_LIBRARY, own_libraries};
+use crate::tracee::{Memory, Tracee};
+use crate::{COVERAGE_LIBRARY, HOOK_LIBRARY, JAVA_TESTS_LIBRARY, own_libraries};
 
 /// glibc's dynamic linker first loads the libraries that this file names.
 const PRELOAD_LIST: &str = "/etc/ld.so.preload";
-pub(super) const PATHS: [&str; 3] = [HOOK_LIBRARY, COVERAGE_LIBRARY, PRELOAD_LIST];
+pub(super) const PATHS: [&str; 4] =
+    [HOOK_LIBRARY, COVERAGE_LIBRARY, JAVA_TESTS_LIBRARY, PRELOAD_LIST];
 const MAX_CLASS_BYTES: u64 = 16 << 20;
 
 /// Whether a thread finds a file of this module at a path, in the place of the host's.
 pub(super) fn hides_host(config: &Config, node: NodeId, tracee: &Tracee, path: &Path) -> bool {
     let is_at = |own: &str| path.as_os_str() == own;
     config.has_hooks && (is_at(HOOK_LIBRARY) || is_at(PRELOAD_LIST))
+        || config.adapts_java && is_at(JAVA_TESTS_LIBRARY)
         || node < config.covered_machines
             && (is_at(COVERAGE_LIBRARY) || is_at(PRELOAD_LIST) && is_python(tracee))
 }
@@ -41,7 +43,7 @@ fn library_of(call: &Call<'_>) -> Option<&'static str> {
 /// The library, and for CPython the list that names it.
 pub(super) fn find(call: &Call<'_>, path: &Path) -> Option<InodeKind> {
     let bytes = match path.to_str()? {
-        HOOK_LIBRARY | COVERAGE_LIBRARY => {
+        HOOK_LIBRARY | COVERAGE_LIBRARY | JAVA_TESTS_LIBRARY => {
             own_libraries::contents(&call.mounts().host, path, call.hides_host())?
         }
         PRELOAD_LIST if is_python(&call.tracees[call.thread].tracee) => {
@@ -62,9 +64,13 @@ fn is_python(tracee: &Tracee) -> bool {
 /// What takes the place of the first argument of a program that is no script, if it is Java's
 /// launcher. `list` is the address of its arguments.
 pub(super) fn java_arguments(call: &Call<'_>, name: &str, list: u64) -> Option<Vec<Vec<u8>>> {
-    let library = library_of(call).filter(|_| name == "java")?;
+    let for_tests = call.kernel.world.config.adapts_java.then_some(JAVA_TESTS_LIBRARY);
+    let agents = Vec::from_iter(library_of(call).into_iter().chain(for_tests).map(agent_option));
+    if name != "java" || agents.is_empty() {
+        return None;
+    }
     let [first] = call.memory.read_words(list).ok()?;
-    Some(vec![call.memory.read_c_string(first).ok()?, agent_option(library)])
+    Some([vec![call.memory.read_c_string(first).ok()?], agents].concat())
 }
 
 fn agent_option(library: &str) -> Vec<u8> {
@@ -98,6 +104,16 @@ pub(super) fn load_class(call: &mut Call<'_>, arguments: [u64; 6]) -> Answer {
     Ok(instrument(call, arguments).unwrap_or(0))
 }
 
+pub(super) fn adapt_class(call: &Call<'_>, arguments: [u64; 4]) -> Answer {
+    Ok(adapt(call.memory, arguments).unwrap_or(0))
+}
+
+fn adapt(memory: Memory, [file, len, buffer, room]: [u64; 4]) -> Option<u64> {
+    let mut class = Class::parse(&memory.read(file, len.min(MAX_CLASS_BYTES) as usize).ok()?)?;
+    class.adapt()?;
+    write_class(memory, &class.to_bytes(), buffer, room)
+}
+
 fn instrument(
     call: &mut Call<'_>,
     [file, len, buffer, room, loader, origin]: [u64; 6],
@@ -113,8 +129,13 @@ fn instrument(
     } else {
         instrument_own(call, &file, &text(loader)?, &text(origin)?)?
     };
-    let len = Some(hooked.len() as u64).filter(|len| *len <= room)?;
-    memory.write(buffer, &hooked).ok().map(|()| len)
+    write_class(memory, &hooked, buffer, room)
+}
+
+/// Returns its length.
+fn write_class(memory: Memory, file: &[u8], buffer: u64, room: u64) -> Option<u64> {
+    let len = Some(file.len() as u64).filter(|len| *len <= room)?;
+    memory.write(buffer, file).ok().map(|()| len)
 }
 
 /// The probes of coverage come second, so that they get no hooks.

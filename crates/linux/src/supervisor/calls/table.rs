@@ -4,7 +4,7 @@ use nix::errno::Errno;
 use nix::fcntl::{AtFlags, OFlag};
 use nix::libc;
 use nix::sched::CloneFlags;
-use quorate_hooks::protocol::{LOAD_CLASS, PASS_TIME};
+use quorate_hooks::protocol::{ADAPT_CLASS, LOAD_CLASS, PASS_TIME};
 use syscalls::Sysno;
 
 use super::paths::At;
@@ -85,6 +85,9 @@ macro_rules! table {
                     super::sdk_files::send_message($c, next(), next())
                 }
                 None if number == PASS_TIME => super::hook_library::pass_time($c, next() as u32),
+                None if number == ADAPT_CLASS => {
+                    super::hook_library::adapt_class($c, std::array::from_fn(|_| next()))
+                }
                 None if number == LOAD_CLASS => {
                     super::hook_library::load_class($c, std::array::from_fn(|_| next()))
                 }

@@ -16,6 +16,8 @@ pub(in crate::supervisor) struct JavaClasses {
     classes: Vec<Arc<HookedClass>>,
     /// The position of each by a hash of its file, since a server loads it again at each start.
     numbers: BTreeMap<u64, u16>,
+    /// The same by a hash of its name.
+    numbers_by_name: BTreeMap<u64, u16>,
 }
 
 #[derive(Debug)]
@@ -45,9 +47,15 @@ impl JavaClasses {
             let sites = class.hook_accesses(number);
             let name = class.name().replace('/', ".");
             let source = class.source().unwrap_or_else(|| format!("{}.class", class.name()));
+            self.numbers_by_name.insert(name_of(name.as_str()), number);
             self.classes.push(HookedClass { name, source, sites, file: class.to_bytes() }.into());
         }
         Some(self.classes[usize::from(number)].file.clone())
+    }
+
+    /// The path of a class's source, if the class is the project's.
+    pub(super) fn source_of(&self, name: &str) -> Option<&str> {
+        Some(&self.classes[usize::from(*self.numbers_by_name.get(&name_of(name))?)].source)
     }
 
     pub(super) fn event(&self, class: u64, place: u64) -> Option<Event> {

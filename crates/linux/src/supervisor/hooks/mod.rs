@@ -3,6 +3,7 @@
 //! A reported event is like the hit of a breakpoint: unless its thread stalls, the turn goes on, and
 //! no time passes.
 
+mod hash_order;
 mod java_classes;
 mod java_lines;
 mod python_lines;
@@ -12,9 +13,10 @@ use std::sync::Arc;
 
 use quorate_engine::campaign::FeatureKind;
 use quorate_hooks::protocol::{
-    BEGIN_STALL, HAS_HOOKS, JAVA_EVENT, JAVA_REACHED, PYTHON_EVENT, Reply,
+    BEGIN_STALL, HAS_HOOKS, HASH_ORDER, JAVA_EVENT, JAVA_REACHED, NO_PLACE, PYTHON_EVENT, Reply,
 };
 
+use self::hash_order::HashOrders;
 use self::java_classes::JavaClasses;
 use self::java_lines::JavaLines;
 use self::python_lines::PythonLines;
@@ -38,6 +40,7 @@ pub(super) struct Hooks {
     pub(super) java_classes: JavaClasses,
     pub(super) java_lines: JavaLines,
     pub(super) python_lines: PythonLines,
+    hash_orders: HashOrders,
     /// The stalls of the threads that are releasing the GIL for them.
     announced: BTreeMap<ThreadId, (Stall, Place)>,
     period: Period,
@@ -71,6 +74,13 @@ impl Hooks {
         let (number, arguments) = tracee.call();
         let mut must_stall = false;
         let stall = match number {
+            HASH_ORDER => {
+                let seed =
+                    self.hash_orders.answer(kernel, &self.java_classes, tracee.memory(), arguments);
+                tracee.answer(seed);
+                return Some(Trap::Passed);
+            }
+            JAVA_EVENT if arguments[1] == NO_PLACE => None,
             JAVA_EVENT => {
                 let event = self.java_classes.event(arguments[0], arguments[1])?;
                 kernel.note_project_code(thread);

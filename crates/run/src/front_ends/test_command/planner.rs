@@ -89,6 +89,7 @@ impl TestPlanner {
         plan.project.path = None;
         let start = self.test.today.unwrap_or_default().plain_start();
         plan.machines.start_date = start.unix_timestamp() as u64;
+        plan.machines.adapts_java = true;
         plan.settling.time = Nanos::ZERO;
         plan.world.fault_time = cluster.description.length;
         plan.world.nodes = vec![NodeConfig::default()];

@@ -3,6 +3,7 @@
 //! Most get an adapter, which talks through the two files of `lifecycle/adapter_files.rs`. Variables
 //! switch it on, so it works below any wrapper. Go and Rust have flags instead: see [`Harness`].
 
+mod junit;
 mod node;
 mod pytest;
 
@@ -13,6 +14,7 @@ use crate::plan::test_harness::Harness;
 const FRAMEWORKS: &[Framework] = &[
     node::FRAMEWORK,
     pytest::FRAMEWORK,
+    junit::FRAMEWORK,
 ];
 
 struct Framework {

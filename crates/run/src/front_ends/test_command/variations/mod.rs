@@ -2,6 +2,7 @@
 
 mod file_tick;
 mod free_ports;
+mod hash_order;
 mod late_timers;
 mod listing_order;
 pub(super) mod random;
@@ -26,6 +27,7 @@ pub(super) const VARIATIONS: &[&dyn Variation] = &[
     &listing_order::ListingOrder,
     &file_tick::FileTick,
     &free_ports::FreePorts,
+    &hash_order::HashOrder,
     &random::Random,
     &short_reads::ShortReads,
     &late_timers::LateTimers,

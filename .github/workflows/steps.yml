@@ -59,7 +59,7 @@ jobs:
         with:
           node-version: 20
       - uses: mamba-org/setup-micromamba@v2
-        if: contains(inputs.steps, 'book') || contains(inputs.steps, 'test')
+        if: contains(inputs.steps, 'book') || contains(inputs.steps, 'scripts') || contains(inputs.steps, 'test')
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -22,11 +22,12 @@ const DEPENDENCY_FOLDERS: [&str; 5] =
     ["/.m2/", "/maven-repo/", "/.gradle/", "/.ivy2/", "/coursier/"];
 /// The packages of tools for building, testing and logging, and of other languages' libraries.
 #[rustfmt::skip]
-const TOOL_PACKAGES: [&str; 20] = [
+const TOOL_PACKAGES: [&str; 21] = [
     "ch/qos/logback/", "junit/", "kotlin/", "net/bytebuddy/", "org/apache/log4j/",
     "org/apache/logging/", "org/apache/maven/", "org/apache/tools/ant/", "org/assertj/",
     "org/codehaus/plexus/", "org/gradle/", "org/hamcrest/", "org/jacoco/", "org/junit/",
-    "org/mockito/", "org/objenesis/", "org/opentest4j/", "org/slf4j/", "org/testng/", "scala/",
+    "org/mockito/", "org/objenesis/", "org/opentest4j/", "org/slf4j/", "org/testng/",
+    "quorate/junit/", "scala/",
 ];
 /// Parts of the paths at which an installed system has its archives.
 const LIBRARY_FOLDERS: [&str; 4] = ["/lib/", "/libs/", "/jars/", "/usr/share/"];

@@ -8,7 +8,9 @@ mod build;
 mod cargo;
 mod dry_run;
 mod go;
+mod gradle;
 mod invocation;
+mod junit;
 mod maven;
 mod native;
 mod recorder;
@@ -62,6 +64,7 @@ fn targets(build: &Build<'_>, depth: usize) -> Result<Vec<Target>, Error> {
     match file_name(&build.words[0]) {
         "go" if go::runs_tests(build) => go::targets(build),
         "cargo" if cargo::runs_tests(build) => cargo::targets(build),
+        "gradle" | "gradlew" if gradle::only_tests(build) => gradle::targets(build),
         "mvn" | "mvnw" if maven::only_tests(build) => maven::targets(build),
         _ => {
             let inner = if depth < MAX_WRAPPERS { wrappers::unwrap(build)? } else { None };

@@ -56,6 +56,11 @@ impl Recorder {
         create().map_err(no_temporary_files)
     }
 
+    /// For code that writes the same notes as `recorder.sh`.
+    pub(super) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
     /// The program through which the runner is to start its tests.
     pub(super) fn program(&self) -> String {
         self.folder.path().join("record").display().to_string()
@@ -199,13 +204,13 @@ pub(crate) fn is_saved_binary(path: &Path) -> bool {
         && names.next() == Some(PROGRAMS_FOLDER)
 }
 
-fn checksum(bytes: &[u8]) -> String {
+pub(super) fn checksum(bytes: &[u8]) -> String {
     format!("{:08x}", crc32c::crc32c(bytes))
 }
 
 /// Writes an executable file unless it is there. Another shard may be running it, and a new time of
 /// its last change could alter a replay.
-fn keep(path: &Path, contents: &[u8]) -> io::Result<()> {
+pub(super) fn keep(path: &Path, contents: &[u8]) -> io::Result<()> {
     if fs::read(path).is_ok_and(|present| present == contents) {
         return Ok(());
     }

@@ -1,0 +1,44 @@
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>shop</groupId>
+  <artifactId>shop</artifactId>
+  <version>1</version>
+  <properties>
+    <maven.compiler.release>11</maven.compiler.release>
+    <surefire>3.2.5</surefire>
+  </properties>
+  <profiles>
+    <profile>
+      <activation><file><exists>Tests4.java</exists></file></activation>
+      <id>4</id>
+      <dependencies>
+        <dependency><groupId>junit</groupId><artifactId>junit</artifactId><version>4.13.2</version></dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <activation><file><exists>Tests5.java</exists></file></activation>
+      <id>5</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter</artifactId><version>5.11.4</version>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
+  <build>
+    <testSourceDirectory>.</testSourceDirectory>
+    <plugins>
+      <plugin><artifactId>maven-resources-plugin</artifactId><version>3.3.1</version></plugin>
+      <plugin><artifactId>maven-compiler-plugin</artifactId><version>3.13.0</version></plugin>
+      <plugin>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <version>${surefire}</version>
+        <configuration>
+          <argLine>-Dshop.option=set</argLine>
+          <systemPropertyVariables><shop.property>two words</shop.property></systemPropertyVariables>
+          <environmentVariables><SHOP_VARIABLE>set</SHOP_VARIABLE></environmentVariables>
+        </configuration>
+      </plugin>
+    </plugins>
+  </build>
+</project>

@@ -26,7 +26,7 @@ impl Kernel {
         let is_taken = self.terminals[id].session.is_some() && !may_steal;
         if session == leader.0 && terminal == Some(id) {
             return Ok(());
-        } else if session != leader.0 || terminal.is_some() || is_taken {
+        } else if !self.may_control_terminal(leader) || terminal.is_some() || is_taken {
             return Err(Errno::EPERM);
         }
         self.detach_session(id);
@@ -34,6 +34,14 @@ impl Kernel {
         self.processes[leader].terminal = Some(id);
         self.processes[leader].hung_up_group = None;
         Ok(())
+    }
+
+    /// Only a session's leader may. Each command leads one here, but outside a container it stands for
+    /// the child of a shell. It must not get a terminal by opening it, and `SIGHUP` by closing that.
+    fn may_control_terminal(&self, id: ProcessId) -> bool {
+        let process = &self.processes[id];
+        let is_command = self.processes.first_of(process.job) == Some(id);
+        process.session == id.0 && (!is_command || process.role.is_some())
     }
 
     /// Takes its controlling terminal from a process, and from the whole session if it leads that.

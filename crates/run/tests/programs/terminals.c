@@ -107,14 +107,18 @@ static void full_buffers(void) {
     transfer(slave, master);
 }
 
+static void open_terminal(void) {
+    master = posix_openpt(O_RDWR);
+    assert(grantpt(master) == 0 && unlockpt(master) == 0);
+    slave = open(ptsname(master), O_RDWR);
+    assert(strcmp(ttyname(slave), ptsname(master)) == 0);
+}
+
 static void in_session(void (*scenario)(void)) {
     pid_t leader = fork();
     if (leader == 0) {
         setsid();
-        master = posix_openpt(O_RDWR);
-        assert(grantpt(master) == 0 && unlockpt(master) == 0);
-        slave = open(ptsname(master), O_RDWR);
-        assert(strcmp(ttyname(slave), ptsname(master)) == 0);
+        open_terminal();
         assert(tcgetsid(slave) == getpid() && tcgetpgrp(master) == getpid());
         scenario();
         _exit(0);
@@ -128,6 +132,9 @@ int main(void) {
     // The caller may ignore some, as under nohup.
     for (int number = 1; number < SIGSYS; number++) signal(number, SIG_DFL);
     prctl(PR_SET_CHILD_SUBREAPER, 1);
+    // The command itself gets no controlling terminal, so it survives this.
+    open_terminal();
+    close(master);
     in_session(background_reader);
     in_session(background_writer);
     in_session(stopped_orphan);

@@ -21,6 +21,6 @@ fn terminals_stop_and_block_processes_as_linux_does() {
     assert!(native.status.success(), "{native:?}");
     let expected = String::from_utf8(native.stdout).unwrap();
     for seed in 1..=3 {
-        assert_eq!(printed(&program, seed), Vec::from_iter(expected.lines()));
+        assert_eq!(printed(&format!("exec {program}"), seed), Vec::from_iter(expected.lines()));
     }
 }

@@ -14,7 +14,7 @@ fn cases() -> Result<Workdir, NotRun> {
     need_programs(&["cc"])?;
     let folder = Workdir::with("cases.c", include_str!("cases.c"));
     for directory in ["testdata", "other"] {
-        std::fs::create_dir(folder.join(directory)).unwrap();
+        std::fs::create_dir(folder.join(directory)).expect("the folder is new");
         ('a'..='e').for_each(|name| folder.write(&format!("{directory}/{name}.txt"), ""));
     }
     finish(Command::new("cc").args(["cases.c", "-o", "cases"]).current_dir(folder.path()), "")
@@ -27,7 +27,8 @@ fn cases() -> Result<Workdir, NotRun> {
 fn cause(folder: &Workdir, case: &str, choice: &str) -> String {
     let failure = first_failure(folder, &format!("--jobs 1 --out {case} -- ./cases {case}"));
     assert_same_run(folder.run(&format!("replay {}", text(&failure, "repro"))));
-    let cause = failure["causes"].as_array().unwrap().iter().find(|it| it["choice"] == choice);
+    let cause =
+        failure["causes"].as_array().expect("a list").iter().find(|it| it["choice"] == choice);
     text(cause.unwrap_or_else(|| panic!("{failure}")), "text").to_owned()
 }
 
@@ -43,7 +44,7 @@ fn passes_natively(folder: &Workdir, case: &str) -> bool {
         .arg(case)
         .current_dir(folder.path())
         .status()
-        .unwrap()
+        .expect("it was compiled")
         .success()
 }
 

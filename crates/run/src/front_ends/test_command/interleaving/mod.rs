@@ -23,4 +23,5 @@ mod switches;
 pub(crate) use self::plans::{draw, fork, measure, measure_once};
 pub(crate) use self::profile::Profile;
 pub(crate) use self::shrink::shrink;
+pub(super) use self::strategies::draw_before_creations;
 pub use self::switches::{Switch, SwitchSide, Switches};

@@ -149,6 +149,22 @@ pub(super) fn draw_scattered(profile: &Profile, chance: &mut Stream) -> Preempti
     draw.finish()
 }
 
+/// Holds each thread back just before it creates a file or binds a port. Another program can then
+/// find the name free too.
+pub(crate) fn draw_before_creations(profile: &Profile, chance: &mut Stream) -> Preemption {
+    const CALLS: [&str; 5] = ["bind", "mkdir", "mkdirat", "open", "openat"];
+    let mut draw = Draw::new(profile, chance);
+    let all = profile.places.iter();
+    let creations = all.filter(|(_, it)| it.place.call.is_some_and(|call| CALLS.contains(&call)));
+    for (id, _) in creations.take(MAX_RULES) {
+        draw.add(*id, |rule| {
+            rule.longest = MIN_YIELD;
+            rule.yields = false;
+        });
+    }
+    draw.finish()
+}
+
 /// A number below one, times 2^64, that decides several choices, as in arithmetic coding.
 ///
 /// Consecutive seeds have consecutive multiples of the golden ratio, which fill the interval evenly.

@@ -6,6 +6,7 @@ use quorate_engine::{Nanos, NoiseSeed, Stream};
 use super::{Draw, Variation};
 use crate::front_ends::test_command::TestPlan;
 use crate::front_ends::test_command::experiments::Experiments;
+use crate::front_ends::test_command::interleaving::draw_before_creations;
 use crate::front_ends::test_command::neighbour::{Neighbour, Period, Resource};
 use crate::plan::{Choice, Plan};
 
@@ -20,7 +21,7 @@ impl Variation for SideBySide {
 
     /// Every other start stays alone, and so shows that the test can pass.
     fn draw(&self, plan: &mut Plan, draw: &mut Draw<'_>) {
-        let Draw { chance, neighbours, is_fork, .. } = draw;
+        let Draw { chance, neighbours, is_fork, profile, .. } = draw;
         // All programs of a campaign get the same seeds, and each may get only one start.
         let program = crc32c::crc32c(plan.origin.scenario.as_bytes()).into();
         let chance = &mut Stream::new(NoiseSeed(chance.next_u64()), "neighbour", program, 0);
@@ -29,10 +30,14 @@ impl Variation for SideBySide {
         }
         let candidate = chance.pick(neighbours);
         let (own, other) = *chance.pick(&candidate.periods);
-        // One of them arrives while the other is at work.
+        // One arrives while the other is at work, or both find a name free at the same moment.
         let (own_time, other_time) = match chance.below(4) {
             0 => (within(own, chance), other.first),
-            _ => (own.first, within(other, chance)),
+            1 => (own.first, within(other, chance)),
+            _ => {
+                plan.threads.preemption = Some(draw_before_creations(profile, chance));
+                (own.first, other.first)
+            }
         };
         let neighbour = Neighbour {
             start: own_time.saturating_sub(other_time),

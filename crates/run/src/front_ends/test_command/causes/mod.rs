@@ -24,6 +24,8 @@ use crate::plan::{Choice, Plan};
 
 /// If so many other seeds all fail, a plain value is the likelier cause. Each costs a new start.
 const ROUNDS_BEFORE_PLAIN_VALUES: u64 = 3;
+/// So many plans are tried in search of one that passes. A broken test has none.
+const MAX_OTHER_PLANS: usize = 32;
 
 /// A choice that a failure needs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,6 +101,7 @@ fn plain_values(
     others: &mut dyn Iterator<Item = Plan>,
 ) -> Option<Vec<Cause>> {
     experiments.renew_budget();
+    let mut others = others.take(MAX_OTHER_PLANS);
     let mut passing = others.next()?;
     while experiments.plan_fails(&passing)? {
         passing = others.next()?;

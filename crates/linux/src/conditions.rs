@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::Nanos;
+use quorate_engine::{Nanos, WorldTime};
 use serde::{Deserialize, Serialize};
 
 use crate::listing_order::ListingOrder;
 
 /// The seed that reverses the JDK's order. That swaps each pair, and a shuffle only half of them.
 pub const REVERSED_HASH_ORDER: u32 = 0;
+/// Where the host has a file for each time zone.
+pub const ZONES_DIRECTORY: &str = "/usr/share/zoneinfo";
 
 /// By default nothing varies, as in the plans of 0.5.0.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +25,20 @@ pub struct Conditions {
     /// Without this, they count upwards.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub free_ports: Option<FreePorts>,
+    /// The name of the machine's time zone, if that is not UTC.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
+    /// Whether the readings of the real-time clock get numbers. That takes further instructions.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub counts_date_readings: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub late_readings: Option<LateReadings>,
+    /// For so long all threads stand still before a branch at the plan's time zero.
+    #[serde(rename = "wait_ns", skip_serializing_if = "Option::is_none")]
+    pub wait: Option<Nanos>,
+    /// System calls and instructions take this many times as long as on an ordinary machine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub slowdown: Option<u8>,
     /// The seed of the order in which Java's hash collections are iterated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hash_order: Option<u32>,
@@ -56,6 +72,23 @@ pub struct RandomSeeds {
     pub hash_keys: u32,
     /// For all else.
     pub numbers: u32,
+}
+
+/// Readings of the real-time clock before each of which all threads briefly stand still.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LateReadings {
+    /// The number of the run's readings before them.
+    pub first: u64,
+    pub count: u64,
+    /// A reading waits for this time if that is near, and otherwise for the next millisecond.
+    #[serde(rename = "until_ns")]
+    pub until: WorldTime,
+}
+
+impl LateReadings {
+    /// Two of Linux's time slices, which any thread may have to wait for.
+    pub const MAX_DELAY: Nanos = Nanos::from_millis(8);
 }
 
 impl Conditions {

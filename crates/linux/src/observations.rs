@@ -4,7 +4,12 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use quorate_engine::WorldTime;
+
 use crate::listing_order::ListingOrder;
+
+/// Each checkpoint has a copy of the times.
+const MAX_TIMED_READINGS: u64 = 20_000;
 
 /// Something that differs between real runs, and that a program can ask for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +32,8 @@ pub struct Observations {
     seen: BTreeSet<Observation>,
     /// The iterations in Java that have got another order than the JDK's own.
     pub varied_iterations: BTreeSet<String>,
+    date_readings: u64,
+    times_of_date_readings: Vec<WorldTime>,
     /// By their paths. Checkpoints share them.
     reordered: BTreeMap<String, Arc<ListedDirectory>>,
 }
@@ -44,7 +51,12 @@ impl Observations {
         self.seen.contains(&observation)
     }
 
-    /// Adds those of another run.
+    /// When the real-time clock was read, for the first readings.
+    pub fn times_of_date_readings(&self) -> &[WorldTime] {
+        &self.times_of_date_readings
+    }
+
+    /// Adds what another run has looked at, without its times.
     pub fn add(&mut self, other: &Observations) {
         self.seen.extend(&other.seen);
     }
@@ -71,6 +83,16 @@ impl Observations {
         directory.names.extend(names);
         directory.order = order;
         directory.last_step = step;
+    }
+
+    pub(crate) fn date_readings(&self) -> u64 {
+        self.date_readings
+    }
+
+    pub(crate) fn note_date_readings(&mut self, count: u64, now: WorldTime) {
+        self.date_readings += count;
+        self.times_of_date_readings
+            .resize(self.date_readings.min(MAX_TIMED_READINGS) as usize, now);
     }
 
     pub(crate) fn note(&mut self, observation: Observation) {

@@ -4,7 +4,7 @@ use nix::libc;
 use quorate_engine::NodeId;
 use syscalls::Sysno;
 
-use super::processor;
+use super::{date_readings, processor};
 use crate::kernel::Kernel;
 use crate::kernel::clocks::{ClockKind, Deadline};
 use crate::kernel::world::World;
@@ -38,7 +38,12 @@ pub(super) fn reading_at(tracee: &Tracee, stop: Stop) -> Option<Reading> {
 }
 
 /// Sets the vDSO's clocks for a turn on a machine.
-pub(super) fn set_clocks(kernel: &mut Kernel, pages: &SharedPages, node: NodeId) {
+pub(super) fn set_clocks(
+    kernel: &mut Kernel,
+    pages: &SharedPages,
+    node: NodeId,
+    stops_at_reading: bool,
+) {
     let world = &mut kernel.world;
     let chance = &mut kernel.scheduler.chance;
     let is_preempted = chance.chance(world.config.scheduling.preempt_ppm);
@@ -46,7 +51,8 @@ pub(super) fn set_clocks(kernel: &mut Kernel, pages: &SharedPages, node: NodeId)
     let step = if world.config.polling_takes_time { READING_NANOS } else { 1 };
     let [monotonic, real_time] =
         [ClockKind::Monotonic, ClockKind::RealTime].map(|kind| world.read_clock(node, kind));
-    pages.set_clocks(monotonic, real_time, readings, step);
+    pages.set_clocks(monotonic, real_time, if stops_at_reading { 0 } else { readings }, step);
+    date_readings::begin_turn(world, pages);
 }
 
 /// Advances the world to the last reading of a turn, so that no clock goes back.
@@ -55,4 +61,5 @@ pub(super) fn catch_up(world: &mut World, pages: &SharedPages, node: NodeId) {
         let last = Deadline::Local(ClockKind::Monotonic, pages.last_reading());
         world.now = world.now.max(world.clocks(node).world_time(last));
     }
+    date_readings::end_turn(world, pages);
 }

@@ -16,6 +16,7 @@ mod clock_readings;
 mod code_copy;
 mod code_map;
 mod coverage;
+mod date_readings;
 mod deadlocks;
 mod endless_turns;
 mod futex_words;
@@ -27,6 +28,7 @@ pub(crate) mod probe;
 mod processor;
 mod signal_delivery;
 mod signal_frames;
+mod slow_machine;
 mod stalls;
 mod time_slices;
 mod tracees;
@@ -51,7 +53,7 @@ pub use self::endless_turns::{EndlessTurn, EndlessTurns};
 pub use self::hangs::{LivingProcess, NativeStack};
 pub use self::line_coverage::{LineWatch, source_coverage};
 use self::probe::{Link, Probe};
-use self::time_slices::TimeSlices;
+use self::time_slices::{Pause, TimeSlices};
 use self::tracees::Tracees;
 use crate::SHELL;
 use crate::container::ContainerProcess;
@@ -256,7 +258,8 @@ impl Supervisor {
         if kernel.processes[process].is_stopped && kernel.world.config.has_terminals {
             return;
         }
-        clock_readings::set_clocks(kernel, &self.tracees.pages, node);
+        let stops_at_reading = self.slices.awaits_reading(kernel, id);
+        clock_readings::set_clocks(kernel, &self.tracees.pages, node, stops_at_reading);
         let endless = self.endless_turns.borrow().at(kernel.world.steps).cloned();
         if self.slices.begin_turn(kernel, id, self.tracees.get(id), endless.as_ref()).is_err() {
             let action = "computes without end, and has no room for the code that preempts it";
@@ -310,7 +313,7 @@ impl Supervisor {
     /// Pauses a thread for the time that its computing, spinning or polling stands for.
     fn let_time_pass(&mut self, kernel: &mut Kernel, id: ThreadId, stop: Stop) {
         let reading = clock_readings::reading_at(&self.tracees[id].tracee, stop);
-        let slice = self.slices.end_turn(kernel, id, self.tracees.get(id), stop, reading.is_some());
+        let pause = self.slices.end_turn(kernel, id, self.tracees.get(id), stop, reading.is_some());
         let Kernel { world, scheduler, processes, .. } = kernel;
         clock_readings::catch_up(world, &self.tracees.pages, processes[id].node);
         if stop == Stop::Spinning {
@@ -320,8 +323,10 @@ impl Supervisor {
         if world.config.polling_takes_time {
             scheduler.pace_counter_reads(world, id, reading == Some(Reading::Counter));
         }
-        if let Some(time) = slice {
-            scheduler.pause_computing(world, id, time);
+        match pause {
+            Some(Pause::InLoop(time)) => scheduler.pause_computing(world, id, time),
+            Some(Pause::OfSlowMachine(time)) => scheduler.pause_busily(world, id, time),
+            None => {}
         }
     }
 

@@ -1,6 +1,9 @@
 //! Decides which threads run in counted slices, and how much time passes for each slice.
 //!
-//! A turn that ends by itself runs natively and takes no time. From an [endless one] on, the threads
+//! A turn that ends by itself runs natively and takes no time, unless the machine is
+//! [slow](super::slow_machine).
+//!
+//! From an [endless one] on, the threads
 //! of its kind are counted in each process with its command line, since the workers of a pool
 //! share their loops, and so does a program that starts again. A thread runs natively again once it
 //! has stayed away from those loops for a while. All of that follows from counts, so it repeats.
@@ -12,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_engine::{Nanos, WorldTime};
 
 use super::endless_turns::EndlessTurn;
+use super::slow_machine::SlowMachine;
 use crate::binary::Binary;
 use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, ThreadId};
@@ -52,6 +56,9 @@ pub(super) struct TimeSlices {
     by_command: BTreeMap<Vec<u8>, KnownLoops>,
     /// The number of records that were left when those of ended threads were last removed.
     kept_records: usize,
+    slow_machine: SlowMachine,
+    /// The budget of the present turn, if it is counted only because the machine is slow.
+    slow_budget: Option<u64>,
     /// Until this time the run has depended on what comes later in its plan.
     pub(super) foreseen_until: WorldTime,
 }
@@ -88,6 +95,12 @@ struct Space {
     computes_until: WorldTime,
 }
 
+/// The time that a turn stands for.
+pub(super) enum Pause {
+    InLoop(Nanos),
+    OfSlowMachine(Nanos),
+}
+
 /// The process cannot map the memory that counting takes.
 pub(super) struct NoSpace;
 
@@ -96,6 +109,11 @@ fn space_of(kernel: &Kernel, id: ThreadId) -> AddressSpace {
 }
 
 impl TimeSlices {
+    /// Whether the thread has to stop when it next reads a clock.
+    pub(super) fn awaits_reading(&self, kernel: &Kernel, id: ThreadId) -> bool {
+        self.slow_machine.awaits_reading(kernel, space_of(kernel, id))
+    }
+
     /// Gives the tracer a counter, if the thread's turn needs one.
     pub(super) fn begin_turn(
         &mut self,
@@ -132,7 +150,7 @@ impl TimeSlices {
         let is_counted = thread.is_planned
             || thread.is_in_endless_turn
             || !self.by_command.is_empty() && thread.turns_away < MAX_TURNS_AWAY && is_suspected();
-        if !is_counted {
+        if !is_counted && !self.slow_machine.counts(kernel, key) {
             if thread.first_step.is_none() {
                 thread.first_step = Some(kernel.world.steps);
                 thread.first_turn = thread.turns;
@@ -145,13 +163,17 @@ impl TimeSlices {
             // The caches of ended processes are large.
             self.forget_ended(kernel);
         }
-        let cache = cache.or_else(|| tracee.map_code_cache(tracer)).ok_or(NoSpace)?;
+        let Some(cache) = cache.or_else(|| tracee.map_code_cache(tracer)) else {
+            // Only an endless loop cannot do without.
+            return if is_counted { Err(NoSpace) } else { Ok(()) };
+        };
         let budget = SLICE_INSTRUCTIONS / 2 + kernel.scheduler.chance.below(SLICE_INSTRUCTIONS);
+        self.slow_budget = (!is_counted).then_some(budget);
         tracer.counter = Some(Counter { budget, cache });
         Ok(())
     }
 
-    /// Takes the counter back. Returns the time of the slice, if the thread has used one up.
+    /// Takes the counter back. Returns the time that the turn has taken, if any.
     pub(super) fn end_turn(
         &mut self,
         kernel: &Kernel,
@@ -159,17 +181,25 @@ impl TimeSlices {
         (tracee, tracer): (&mut Tracee, &mut Tracer),
         stop: Stop,
         reads_clock: bool,
-    ) -> Option<Nanos> {
+    ) -> Option<Pause> {
         let key = space_of(kernel, id);
         let thread = self.threads.entry((key, id)).or_default();
-        if !reads_clock {
+        if reads_clock {
+            self.slow_machine.note_reading(kernel, key, tracee);
+        } else {
             thread.first_step = None;
             thread.is_in_endless_turn &= stop != Stop::Call;
         }
         thread.spins += u32::from(stop == Stop::Spinning && kernel.world.config.polling_takes_time);
-        let counter = tracer.counter.take()?;
+        let Some(counter) = tracer.counter.take() else {
+            return self.slow_machine.charge(kernel, 0, stop).map(Pause::OfSlowMachine);
+        };
         let space = self.spaces.entry(key).or_default();
         space.cache = Some(counter.cache);
+        if let Some(budget) = self.slow_budget {
+            let instructions = budget.saturating_sub(counter.budget);
+            return self.slow_machine.charge(kernel, instructions, stop).map(Pause::OfSlowMachine);
+        }
         if stop != Stop::Preempted {
             thread.turns_away += 1;
             return None;
@@ -183,13 +213,13 @@ impl TimeSlices {
         if RECHECKS.contains(&thread.slices) {
             thread.turns_away = MAX_TURNS_AWAY;
             thread.is_in_endless_turn = false;
-            Some(SLICE_TIME)
+            Some(Pause::InLoop(SLICE_TIME))
         } else if thread.is_planned || loops.places.contains(&place) {
             thread.turns_away = 0;
-            Some(space.next_slice_time(kernel.now()))
+            Some(Pause::InLoop(space.next_slice_time(kernel.now())))
         } else {
             thread.turns_away += TURNS_PER_SLICE;
-            Some(SLICE_TIME)
+            Some(Pause::InLoop(SLICE_TIME))
         }
     }
 

@@ -10,15 +10,15 @@
 //! | --- | --- |
 //! | -4096 | the tables that make it a library, unless the host's vDSO jumps here |
 //! | 0 | the code |
-//! | 4096 | the monotonic time; the real-time clock's offset; the number of readings left; the step |
+//! | 4096 | the monotonic time; the real-time clock's offset; the number of readings left; the step; a countdown of the readings of real time |
 //! | 8192 | arguments of the calls that the tracer makes a thread carry out |
 
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::FileExt as _;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Once};
 
 use nix::errno::Errno;
 use nix::libc;
@@ -123,6 +123,22 @@ const CODE: [u8; 0xf6] = [
     0xb8, 0x83, 0x00, 0x00, 0x00, 0x0f, 0x05,
 ];
 
+/// What makes the code count the readings of real time, with the offset of each part. Older plans run
+/// without it, since further instructions would move the points at which their threads are preempted.
+#[rustfmt::skip]
+const COUNTING_PATCHES: [(u64, &[u8]); 2] = [
+    (0x2e, &[
+        0xe9, 0xc3, 0x00, 0x00, 0x00, 0x90, 0x90,  // jmp  count             in the place of the add
+    ]),
+    (0xf6, &[
+        0x48, 0xff, 0x0d, 0x23, 0x0f, 0x00, 0x00,  // count: dec [countdown]
+        0x0f, 0x88, 0x46, 0xff, 0xff, 0xff,        // js   call
+        0x48, 0x03, 0x05, 0xfe, 0x0e, 0x00, 0x00,  // add  rax, [ahead]
+        0xe9, 0x26, 0xff, 0xff, 0xff,              // jmp  split
+    ]),
+];
+const COUNTDOWN_WORD: usize = 4;
+
 /// The pages that the tracer shares with all processes of a run.
 #[derive(Debug)]
 pub(crate) struct SharedPages {
@@ -130,6 +146,7 @@ pub(crate) struct SharedPages {
     code_offset: u64,
     /// The tracer maps the clock's page too, which saves two system calls in each turn.
     clock: MmapRegion,
+    patched: Once,
 }
 
 impl SharedPages {
@@ -143,7 +160,7 @@ impl SharedPages {
         file.write_all_at(&contents, 0)?;
         let start = FileOffset::from_arc(Arc::clone(&file), code_offset + CLOCK_OFFSET);
         let clock = MmapRegion::from_file(start, PAGE_BYTES as usize).map_err(io::Error::other)?;
-        Ok(SharedPages { file, code_offset, clock })
+        Ok(SharedPages { file, code_offset, clock, patched: Once::new() })
     }
 
     pub(crate) fn is_mapped_by(mapping: &Mapping) -> bool {
@@ -168,6 +185,22 @@ impl SharedPages {
         for (index, word) in words.into_iter().enumerate() {
             self.clock_word(index).store(word, Relaxed);
         }
+    }
+
+    /// Sets how often the next thread can read the real time before it stops.
+    pub(crate) fn allow_date_readings(&self, count: u64) {
+        self.patched.call_once(|| {
+            for (offset, code) in COUNTING_PATCHES {
+                self.file
+                    .write_all_at(code, self.code_offset + offset)
+                    .expect("the page has been written before");
+            }
+        });
+        self.clock_word(COUNTDOWN_WORD).store(count, Relaxed);
+    }
+
+    pub(crate) fn date_readings_left(&self) -> u64 {
+        (self.clock_word(COUNTDOWN_WORD).load(Relaxed) as i64).max(0) as u64
     }
 
     fn clock_word(&self, index: usize) -> &AtomicU64 {

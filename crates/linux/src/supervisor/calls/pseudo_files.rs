@@ -13,6 +13,7 @@ use super::{
     hook_library, machine_files, minimal_files, network_files, node_preload, other_machines,
     process_files, terminals,
 };
+use crate::conditions::ZONES_DIRECTORY;
 use crate::kernel::Config;
 use crate::kernel::credentials::{NOBODY, ORDINARY, ROOT};
 use crate::kernel::fs::{Contents, Directory, Entry, InodeId, InodeKind};
@@ -139,9 +140,11 @@ fn link_at(call: &Call<'_>, names: &[&str]) -> Option<PathBuf> {
             format!("{}/task/{}", call.pid(), call.pid_of(call.thread.0)).into()
         }
         ["proc", "mounts"] => "self/mounts".into(),
-        // Without it, the ICU of each Node tries all of the host's zones, in 5,000 calls.
-        ["etc", "localtime"] if node_preload::is_provided(call) => {
-            "/usr/share/zoneinfo/Etc/UTC".into()
+        ["etc", "localtime"] => {
+            // Without a link, the ICU of each Node tries all of the host's zones, in 5,000 calls.
+            let plain = node_preload::is_provided(call).then_some("Etc/UTC");
+            let zone = call.kernel.world.config.conditions.time_zone.as_deref().or(plain)?;
+            Path::new(ZONES_DIRECTORY).join(zone)
         }
         ["etc", "mtab"] => "/proc/self/mounts".into(),
         ["dev", "fd"] => "/proc/self/fd".into(),
@@ -209,7 +212,9 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
         }
         ["etc", "group"] => USERS.map(|(name, id, _)| format!("{name}:x:{id}:")).join("\n"),
         ["etc", "nsswitch.conf"] => "passwd: files\ngroup: files\nhosts: files dns".to_owned(),
-        ["etc", "timezone"] => "Etc/UTC".to_owned(),
+        ["etc", "timezone"] => {
+            config.conditions.time_zone.as_deref().unwrap_or("Etc/UTC").to_owned()
+        }
         _ => return None,
     };
     Some(text + "\n")

@@ -10,6 +10,7 @@ use crate::supervisor::abi::{Time, Timespec};
 use crate::supervisor::answer::{Answer, OnSignal, block, fail};
 use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
+use crate::supervisor::date_readings;
 
 /// The clocks of a given thread's or process's processor time have negative ids, and this bit says
 /// which.
@@ -71,6 +72,9 @@ pub(super) fn kind_to_wait_for(clock: i32) -> Result<ClockKind, Errno> {
 /// In nanoseconds.
 pub(super) fn read(call: &mut Call<'_>, clock: i32) -> Answer {
     end_turn(call)?;
+    if kind_of(clock) == Ok(ClockKind::RealTime) {
+        date_readings::handle_call(&mut call.kernel.world, call.node);
+    }
     let own = call.kernel.processes[call.thread].used.as_nanos();
     match (kind_of(clock), clock) {
         (Ok(kind), _) => Ok(call.read_clock(kind)),

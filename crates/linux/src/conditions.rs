@@ -11,6 +11,9 @@ use crate::listing_order::ListingOrder;
 pub const REVERSED_HASH_ORDER: u32 = 0;
 /// Where the host has a file for each time zone.
 pub const ZONES_DIRECTORY: &str = "/usr/share/zoneinfo";
+/// Only so much of a run's work is slow. Four times that is still far from the shortest default
+/// timeout of a test framework, which is Mocha's two seconds.
+pub const MAX_SLOW_WORK: Nanos = Nanos::from_millis(125);
 
 /// By default nothing varies, as in the plans of 0.5.0.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

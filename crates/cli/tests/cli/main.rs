@@ -47,6 +47,7 @@ mod strace;
 mod terminal;
 mod test_causes;
 mod test_command;
+mod test_conditions;
 mod test_kernel_choices;
 mod test_runners;
 mod test_verdicts;

@@ -51,7 +51,7 @@ fn a_test_has_the_callers_folder_and_variables_and_changes_no_file() {
         rm test.sh
         sleep 1000 &"#;
     let folder = require!(script(checks));
-    let mut command = folder.command("test --seeds 3 -- sh test.sh {id}");
+    let mut command = folder.command("test --seeds 3 --processors 4 -- sh test.sh {id}");
     command.env("HOME", folder.path()).env("GREETING", "hello").env_remove("OMP_NUM_THREADS");
     let run = finish(&mut command, "").expect_code(0);
     assert!(run.stdout.ends_with("passed: no failure in 3 runs\n"), "{run}");

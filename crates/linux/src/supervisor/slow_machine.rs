@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use quorate_engine::Nanos;
 
+use crate::conditions::MAX_SLOW_WORK;
 use crate::kernel::Kernel;
 use crate::kernel::ids::AddressSpace;
 use crate::tracee::{Stop, Tracee};
@@ -15,9 +16,6 @@ use crate::tracee::{Stop, Tracee};
 /// for a call that reaches a file system.
 const INSTRUCTIONS_PER_NANOSECOND: u64 = 4;
 const CALL_TIME: Nanos = Nanos::from_micros(4);
-/// Only so much of a run's work takes time. Four times that is still far from the shortest default
-/// timeout of a test framework, which is Mocha's two seconds.
-const MAX_WORK: Nanos = Nanos::from_millis(125);
 /// Interpreters have so much code that translating it takes seconds in each run.
 const UNCOUNTED_PROGRAMS: [&str; 3] = ["java", "node", "python"];
 
@@ -67,6 +65,6 @@ impl SlowMachine {
     }
 
     fn slowdown(&self, kernel: &Kernel) -> Option<u8> {
-        kernel.world.config.conditions.slowdown.filter(|_| self.work < MAX_WORK)
+        kernel.world.config.conditions.slowdown.filter(|_| self.work < MAX_SLOW_WORK)
     }
 }

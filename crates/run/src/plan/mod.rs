@@ -35,6 +35,7 @@ use quorate_linux::machine_settings::{
 };
 use quorate_linux::processor_features::ProcessorFeatures;
 use serde::{Deserialize, Serialize};
+use time::UtcDateTime;
 
 pub use self::choice::Choice;
 use self::containers::{ContainerPlan, ServicePlan, command_line};
@@ -492,6 +493,16 @@ impl Plan {
     /// Whether threads stall at instructions, which another build of a program has elsewhere.
     pub fn has_stalls(&self) -> bool {
         self.draws_stalls() || !self.threads.stalls.is_empty()
+    }
+
+    /// What a perfect clock shows at the start.
+    pub(crate) fn start_time(&self) -> UtcDateTime {
+        UtcDateTime::UNIX_EPOCH
+            .saturating_add(time::Duration::seconds(self.machines.start_date as i64))
+    }
+
+    pub(crate) fn set_start_time(&mut self, time: UtcDateTime) {
+        self.machines.start_date = time.unix_timestamp() as u64;
     }
 
     /// Those from the last branch on.

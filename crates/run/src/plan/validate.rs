@@ -130,6 +130,8 @@ impl Plan {
             || !(1 << 20..1 << 33).contains(&self.machines.start_date)
         {
             mistake("the number of processors or the date is out of range")
+        } else if self.branches.iter().any(|it| it.conditions.wait > Some(Nanos::from_secs(1))) {
+            mistake("`wait_ns` is more than a second")
         } else if self.threads.scheduling.slice == 0
             || self.clients.keys == 0
             || self.clients.lacks_operations()

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use quorate_engine::WorldTime;
 use quorate_engine::trace::Entity;
 use quorate_linux::kernel::{Execution, ExitStatus, JobId, Notice, OutputStream};
 use quorate_linux::machine_settings::Moment;
@@ -102,6 +103,10 @@ impl Dispatcher<'_> {
             }
             Planned::Branch(number) => {
                 phases.timeline.begin_branch(cx, &plan.branches[number]);
+                // What the search takes for a new start may share that of a test's profile.
+                if plan.branches[number].at == WorldTime::ZERO {
+                    features::note_start(cx);
+                }
                 // A fault that still waits for its moment would strike in every future.
                 parts.faults.drop_waiting(cx);
                 parts.clients.begin_branch(cx, &plan.branches[number]);

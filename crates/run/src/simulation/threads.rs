@@ -84,6 +84,11 @@ pub(crate) fn checkpoints_of(scenario: String) -> Vec<(Seed, BranchPoint)> {
     with_checkpoints(move |checkpoints| checkpoints.points_of(&scenario)).unwrap_or_default()
 }
 
+/// Whether the calling thread has a checkpoint of a scenario. Asking starts no thread.
+pub(super) fn has_checkpoint_of(scenario: &str) -> bool {
+    KEPT.with_borrow(Option::is_some) && !checkpoints_of(scenario.to_owned()).is_empty()
+}
+
 /// Ends the processes of the calling thread's checkpoints.
 pub(crate) fn drop_checkpoints() {
     KEPT.take();

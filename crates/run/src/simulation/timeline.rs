@@ -2,7 +2,7 @@
 //! state at any moment depends only on the part of the plan before that moment.
 
 use quorate_engine::campaign::{Inherited, owned_names};
-use quorate_engine::{EventQueue, NodeId, NoiseSeed, Seed, WorldTime};
+use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, Seed, WorldTime};
 use quorate_linux::machine_settings::{Preemption, Stall};
 
 use super::agenda::Phase;
@@ -106,6 +106,9 @@ impl Timeline {
 
     /// Gives the machines the seed and the settings of a branch.
     pub(super) fn begin_branch(&mut self, cx: &mut Context<'_>, branch: &Branch) {
+        if let Some(wait) = branch.conditions.wait.filter(|_| branch.at == WorldTime::ZERO) {
+            self.postpone(cx, wait);
+        }
         self.inherited = Inherited {
             events: cx.kernel.world.steps,
             lived: cx.now().since(WorldTime::ZERO),
@@ -123,6 +126,17 @@ impl Timeline {
         self.draw_stalls(cx, branch.preemption.as_ref(), branch.seed);
         self.last_step =
             branch.steps.map_or(u64::MAX, |it| cx.kernel.world.steps.saturating_add(it));
+    }
+
+    /// Lets time pass before the plan's time zero, so that its entries keep their places in the run.
+    fn postpone(&mut self, cx: &mut Context<'_>, wait: Nanos) {
+        cx.kernel.world.now = cx.now() + wait;
+        self.began = self.began + wait;
+        cx.kernel.world.features.faults_began = Some(self.began);
+        let mut earlier = std::mem::replace(&mut self.entries, EventQueue::new());
+        while let Some((at, entry)) = earlier.pop_until(WorldTime::from_nanos(u64::MAX)) {
+            self.entries.push(at.saturating_add(wait), entry);
+        }
     }
 
     /// From now on threads stall at places that a seed draws.

@@ -1,5 +1,6 @@
 //! The arguments of `quorate test`.
 
+use std::collections::BTreeSet;
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use quorate_cli_core::flag_value_parsers::{parse_bytes, parse_duration};
 use quorate_engine::Nanos;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
+use quorate_run::Choice;
 use quorate_run::test_command::Settings;
 
 use super::choice_args::ChoiceArgs;
@@ -110,10 +112,10 @@ pub(crate) struct TestArgs {
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_SPIN_LIMIT, value_parser = parse_timeout)]
     #[arg(help_heading = EACH_RUN)]
     spin_limit: Duration,
-    /// How many processors the tests see
-    #[arg(long, value_name = "N", default_value_t = DEFAULT_PROCESSORS, value_parser = clap::value_parser!(u32).range(1..=64))]
+    /// How many processors the tests see in every run [default: 4, and 1 to 8 in some runs]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=64))]
     #[arg(help_heading = EACH_RUN)]
-    processors: u32,
+    processors: Option<u32>,
     /// How much memory the processes of a run may use together
     #[arg(long, value_name = "SIZE", default_value = DEFAULT_MEMORY, value_parser = parse_bytes)]
     #[arg(help_heading = EACH_RUN)]
@@ -142,7 +144,7 @@ impl TestArgs {
         Ok(Settings {
             timeout: Nanos::from_nanos(self.timeout.as_nanos() as u64),
             spin_limit: Nanos::from_nanos(self.spin_limit.as_nanos() as u64),
-            processors: self.processors,
+            processors: self.processors.unwrap_or(DEFAULT_PROCESSORS),
             has_hooks: !self.no_hooks,
             memory_bytes: self.memory,
             environment: self.env.iter().map(|text| variable(text)).collect::<Result<_, _>>()?,
@@ -151,6 +153,12 @@ impl TestArgs {
 
     pub(super) fn margin(&self) -> Nanos {
         Nanos::from_nanos(self.margin.as_nanos() as u64)
+    }
+
+    pub(super) fn left_out(&self) -> BTreeSet<Choice> {
+        let mut choices = self.choices.left_out();
+        choices.extend(self.processors.map(|_| Choice::Processors));
+        choices
     }
 
     /// The campaign's options, with the defaults of a test.
@@ -190,8 +198,8 @@ impl TestArgs {
         if self.no_hooks {
             text += " --no-hooks";
         }
-        if self.processors != DEFAULT_PROCESSORS {
-            text += &format!(" --processors {}", self.processors);
+        if let Some(processors) = self.processors {
+            text += &format!(" --processors {processors}");
         }
         if parse_bytes(DEFAULT_MEMORY) != Ok(self.memory) {
             text += &format!(" --memory {}", self.memory);

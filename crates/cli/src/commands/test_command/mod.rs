@@ -120,7 +120,7 @@ fn clusters(
             .with_command(&args.command)
             .with_today(today)
             .with_margin(args.margin())
-            .leaving_out(&args.choices.left_out())
+            .leaving_out(&args.left_out())
             .without_listing(out);
         for file in options.junit.iter().chain(&args.coverage.lcov) {
             cluster = cluster.without_listing(file);

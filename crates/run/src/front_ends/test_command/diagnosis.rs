@@ -182,7 +182,7 @@ impl Cluster {
             let may_share_start = has_passed && sample.runs % NEW_START_ONE_IN != 0;
             let mut plan = match start.as_ref().filter(|_| may_share_start).zip(planner) {
                 Some((start, planner)) => planner.fork_at(self, start, Nanos::ZERO, seed),
-                None => start.insert(self.plan(seed)).clone(),
+                None => start.insert(self.new_start(seed)).clone(),
             };
             if let Some(narrowed) = narrowed {
                 plan.tests.clone_from(narrowed);
@@ -212,11 +212,15 @@ impl Cluster {
                 planner.fork_at(self, &start, Nanos::ZERO, seed)
             }
             _ => {
-                start = self.plan(seed);
+                start = self.new_start(seed);
                 start.clone()
             }
         });
         // A run that leaves the test out would pass for no reason.
         plans.map(|plan| Plan { tests: failing.tests.clone(), ..plan })
+    }
+
+    fn new_start(&self, seed: Seed) -> Plan {
+        TestPlanner::of(self).map_or_else(|| self.plan(seed), |it| it.new_start(self, seed))
     }
 }

@@ -44,6 +44,8 @@ pub(crate) struct TestPlan {
     pub(super) today: Option<Today>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) neighbour: Option<Neighbour>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) plain_processors: Option<u32>,
 }
 
 impl FrontEnd for TestPlan {
@@ -93,6 +95,16 @@ impl Plan {
     /// Any timeout fires after some delay. A test that needs this much or more to fail is not flaky.
     pub(super) fn margin(&self) -> Nanos {
         self.front_end.downcast::<TestPlan>().and_then(|it| it.margin).unwrap_or(DEFAULT_MARGIN)
+    }
+
+    /// `None` in the plans of 0.5.0, whose dates do not vary.
+    pub(super) fn today(&self) -> Option<Today> {
+        self.front_end.downcast::<TestPlan>()?.today
+    }
+
+    pub(super) fn plain_processors(&self) -> u32 {
+        let test = self.front_end.downcast::<TestPlan>();
+        test.and_then(|it| it.plain_processors).unwrap_or(self.machines.processors)
     }
 
     /// Whether it is a run of `quorate test`.

@@ -17,6 +17,7 @@ mod invocation;
 mod lifecycle;
 mod narrowing;
 mod neighbour;
+mod new_starts;
 mod planner;
 mod runners;
 mod survey;
@@ -104,7 +105,8 @@ impl Cluster {
             inherited: InheritedVariables::of_caller(&settings.environment),
             invocation: None,
             left_out: BTreeSet::new(),
-            today: None,
+            today: Some(Today::default()),
+            plain_processors: Some(settings.processors),
             neighbour: None,
         };
         let planner = Arc::new(TestPlanner::new(test, target.harness));

@@ -10,11 +10,12 @@ use quorate_engine::campaign::Fork;
 use quorate_engine::{
     Cancellation, DiskConfig, Nanos, NetworkConfig, NodeConfig, NoiseSeed, Seed, Stream, WorldTime,
 };
+use quorate_linux::conditions::RandomSeeds;
 
 use super::interleaving::{self, Profile};
 use super::neighbour::Candidate;
 use super::variations::{Draw, VARIATIONS, with_reset};
-use super::{TestPlan, frameworks};
+use super::{TestPlan, frameworks, new_starts};
 use crate::cluster::{Cluster, Planner};
 use crate::plan::test_harness::Harness;
 use crate::plan::{Plan, Project};
@@ -31,12 +32,17 @@ pub(super) struct TestPlanner {
 
 impl Planner for TestPlanner {
     fn draw(&self, cluster: &Cluster, seed: Seed) -> Plan {
-        let profile = self.profile(cluster);
-        self.vary(interleaving::draw(self.plain_plan(cluster, seed), &profile), &profile)
+        match self.profile(cluster).costly_start() {
+            Some(start) => self.fork_at(cluster, start, Nanos::ZERO, seed),
+            None => self.new_start(cluster, seed),
+        }
     }
 
     fn fork(&self, cluster: &Cluster, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
-        Some(self.fork_at(cluster, parent, fork.moment.at, seed))
+        Some(match new_starts::replaces_fork(&self.profile(cluster), fork, seed) {
+            true => self.new_start(cluster, seed),
+            false => self.fork_at(cluster, parent, fork.moment.at, seed),
+        })
     }
 
     fn shares_any_start(&self) -> bool {
@@ -56,6 +62,11 @@ impl TestPlanner {
 
     pub(super) fn of(cluster: &Cluster) -> Option<&TestPlanner> {
         (&*cluster.planner as &dyn Any).downcast_ref()
+    }
+
+    pub(super) fn new_start(&self, cluster: &Cluster, seed: Seed) -> Plan {
+        let profile = self.profile(cluster);
+        self.vary(interleaving::draw(self.plain_plan(cluster, seed), &profile), &profile)
     }
 
     pub(super) fn fork_at(&self, cluster: &Cluster, parent: &Plan, at: Nanos, seed: Seed) -> Plan {
@@ -87,8 +98,10 @@ impl TestPlanner {
         plan.project.cluster_file = None;
         // The test inherits it, like all other variables.
         plan.project.path = None;
-        let start = self.test.today.unwrap_or_default().plain_start();
-        plan.machines.start_date = start.unix_timestamp() as u64;
+        plan.set_start_time(self.test.today.unwrap_or_default().plain_start());
+        plan.conditions.counts_date_readings = true;
+        // Experiments can change only the seeds that a plan has.
+        plan.conditions.random = Some(RandomSeeds::default());
         plan.machines.adapts_java = true;
         plan.settling.time = Nanos::ZERO;
         plan.world.fault_time = cluster.description.length;

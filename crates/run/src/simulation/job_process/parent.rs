@@ -46,6 +46,10 @@ pub(crate) fn run_in_job_process(
     let argument = JOB_ARGUMENT.get().filter(|_| jobs > 1 && can_be_sent(plan))?;
     // The shrinker has its checkpoints in this process.
     super::super::checkpoint_memory::share_among_jobs(jobs);
+    // The thread that has measured a test's profile has its costly start already.
+    if super::super::threads::has_checkpoint_of(&plan.origin.scenario) {
+        return None;
+    }
     // Linux may kill a job for lack of memory. A new one has no checkpoints, and gives the same run.
     let mut is_second_try = false;
     loop {

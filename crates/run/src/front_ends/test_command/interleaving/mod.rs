@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `plans` | makes the first runs, and then draws and forks plans |
 //! | `computing_threads` | finds the threads that every run has to preempt |
+//! | `first_run` | keeps what the other choices need of the first of those runs |
 //! | `profile` | learns from the logs of a few runs which places touch shared memory |
 //! | `strategies` | draws from that where and how the threads of one run stall |
 //! | `shrink` | reduces a failure to the fewest and shortest stalls |
@@ -13,6 +14,7 @@
 
 mod aimed_stalls;
 mod computing_threads;
+mod first_run;
 mod plans;
 mod profile;
 mod reruns;
@@ -20,6 +22,7 @@ mod shrink;
 mod strategies;
 mod switches;
 
+pub(crate) use self::first_run::FirstRun;
 pub(crate) use self::plans::{draw, fork, measure, measure_once};
 pub(crate) use self::profile::Profile;
 pub(crate) use self::shrink::shrink;

@@ -1,9 +1,12 @@
 //! Measures a test's profile, and draws its plans from that.
 
+use std::sync::Arc;
+
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_linux::places::LogRequest;
 
 use super::computing_threads;
+use super::first_run::FirstRun;
 use super::profile::Profile;
 use super::strategies::{draw_preemption, draw_scattered, draw_scheduling};
 use crate::plan::test_control::{TestControl, TestOrder};
@@ -52,6 +55,10 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
         if profile.tests.is_empty() && passes(&run) {
             profile.tests.clone_from(&run.tests.names);
         }
+        if profile.first_run.as_ref().is_none_or(|it| it.has_failed() && passes(&run)) {
+            plan.threads.computing.clone_from(&start.threads.computing);
+            profile.first_run = Some(Arc::new(FirstRun::new(plan, &run)));
+        }
         profile.learn(&run.hits);
         profile.observations.add(&run.observations);
         entries += run.hits.len();
@@ -67,7 +74,9 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
             break;
         }
     }
-    drop_checkpoints();
+    if profile.costly_start().is_none() {
+        drop_checkpoints();
+    }
     profile.computing_threads = start.threads.computing;
     profile
 }
@@ -140,6 +149,8 @@ pub(crate) fn fork(parent: &Plan, at: Nanos, seed: Seed, profile: &Profile) -> P
         preemption,
         ..Branch::of(&plan, WorldTime::ZERO + at)
     });
+    // With the new stalls, a slow machine might exceed the margin.
+    plan.latest_conditions_mut().slowdown = None;
     plan
 }
 

@@ -1,12 +1,15 @@
 //! Learns from a few runs of a test which of its places touch memory that threads share.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use quorate_engine::Nanos;
 use quorate_linux::machine_settings::ComputingThreads;
 use quorate_linux::observations::Observations;
 use quorate_linux::places::{Access, Actor, Address, Hit, LoggedHit, Place, PlaceId, WAKE_UP};
 
+use super::first_run::FirstRun;
+use crate::plan::Plan;
 use crate::plan::test_control::TestControl;
 
 /// Calls by which a thread only sets itself up. A delay there is one at its next call.
@@ -64,6 +67,8 @@ pub(crate) struct Profile {
     /// The length of the longest log.
     pub(super) system_calls: u64,
     pub(crate) observations: Observations,
+    /// `None` if the test cannot be run.
+    pub(crate) first_run: Option<Arc<FirstRun>>,
 }
 
 /// What one run has done to an address.
@@ -87,6 +92,16 @@ impl Variable {
 }
 
 impl Profile {
+    /// Whether threads synchronise, or change memory that they share.
+    pub(crate) fn has_contention(&self) -> bool {
+        self.by_class.contains_key(&Class::Contended)
+    }
+
+    /// The plan whose start the campaign's runs share, because a new one costs too much.
+    pub(crate) fn costly_start(&self) -> Option<&Plan> {
+        self.first_run.as_ref().filter(|it| it.has_costly_start()).map(|it| &it.plan)
+    }
+
     /// Whether a run is so long that a fork within it saves more than its checkpoint costs.
     pub(super) fn is_long(&self) -> bool {
         self.system_calls > 2_000
@@ -214,8 +229,6 @@ impl Profile {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use quorate_engine::WorldTime;
     use quorate_linux::places::{HookedPlace, SourceLine};
 

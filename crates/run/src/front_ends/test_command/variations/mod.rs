@@ -1,21 +1,28 @@
 //! How each [`Choice`] of a test's plan is drawn, reset, and explained. Each has a file here.
 
+mod date;
 mod file_tick;
 mod free_ports;
 mod hash_order;
 mod late_timers;
 mod listing_order;
+mod processors;
 pub(super) mod random;
+mod second_phase;
 mod short_reads;
 mod side_by_side;
+mod speed;
 mod stalls;
+mod start_time;
 pub(super) mod test_order;
 pub(super) mod thread_order;
+mod time_of_day;
+mod time_zone;
 
 use quorate_engine::{Seed, Stream};
 
 use super::experiments::Experiments;
-use super::interleaving::Profile;
+use super::interleaving::{FirstRun, Profile};
 use super::neighbour::Candidate;
 use crate::plan::{Choice, Plan};
 
@@ -24,9 +31,15 @@ use crate::plan::{Choice, Plan};
 pub(super) const VARIATIONS: &[&dyn Variation] = &[
     &test_order::Order,
     &side_by_side::SideBySide,
+    &date::StartDate,
+    &time_of_day::TimeOfDay,
+    &second_phase::SecondPhase,
+    &time_zone::TimeZone,
     &listing_order::ListingOrder,
     &file_tick::FileTick,
     &free_ports::FreePorts,
+    &processors::Processors,
+    &speed::Speed,
     &hash_order::HashOrder,
     &random::Random,
     &short_reads::ShortReads,
@@ -88,4 +101,18 @@ pub(super) struct Draw<'a> {
     pub(super) neighbours: &'a [Candidate],
     /// A fork shares its parent's start, and cannot change what programs have seen by then.
     pub(super) is_fork: bool,
+}
+
+impl<'a> Draw<'a> {
+    /// Seeds take the values in turn, so that a few starts cover all. The lists of different choices
+    /// have lengths without a common factor, so that all combinations occur.
+    fn in_turn<T: Copy, const N: usize>(&self, values: &[T; N]) -> T {
+        const { assert!(N % 2 == 1, "the seeds of costly starts are multiples of a power of two") };
+        values[(self.seed.0 % N as u64) as usize]
+    }
+
+    /// The profile's first run, if the test has asked what time it is.
+    fn run_with_date_readings(&self) -> Option<&'a FirstRun> {
+        self.profile.first_run.as_deref().filter(|it| !it.date_readings.is_empty())
+    }
 }

@@ -1,0 +1,136 @@
+//! Tests how `quorate test` varies the clock and the machine, and how it explains their failures.
+
+use std::path::Path;
+use std::process::Command;
+
+use quorate_testing::{NotRun, need, need_programs, require};
+
+use crate::common::{Workdir, finish};
+use crate::prerequisites::need_ptrace;
+use crate::test_command::{assert_same_run, text};
+
+/// A folder with the program `tests`.
+fn program() -> Result<Workdir, NotRun> {
+    need_ptrace()?;
+    need_programs(&["cc"])?;
+    let folder = Workdir::with("tests.c", include_str!("test_conditions.c"));
+    let mut compiler = Command::new("cc");
+    compiler.args(["-Wall", "-Werror", "tests.c", "-o", "tests"]).current_dir(folder.path());
+    finish(&mut compiler, "").expect_code(0);
+    Ok(folder)
+}
+
+fn program_and_zones() -> Result<Workdir, NotRun> {
+    need("tzdata", Path::new("/usr/share/zoneinfo/Asia/Tokyo").exists())?;
+    program()
+}
+
+fn campaign(folder: &Workdir, args: &str) -> Command {
+    let mut command = folder.command(&format!("test --jobs 1 --from 1 {args}"));
+    command.env_remove("TZ");
+    command
+}
+
+#[track_caller]
+fn assert_passes(folder: &Workdir, args: &str) {
+    finish(&mut campaign(folder, &format!("--seeds 11 {args}")), "").expect_code(0);
+}
+
+/// The test fails for this cause, and its failure replays. Shrinking it afterwards spares the runs
+/// that measure its rate.
+#[track_caller]
+fn assert_cause(folder: &Workdir, test: &str, choice: &str, words: &str) {
+    let args = format!("--format json --no-shrink --seeds 300 -- ./tests {test}");
+    let failure = finish(&mut campaign(folder, &args), "").expect_code(1).json_lines().remove(0);
+    let repro = text(&failure, "repro");
+    let shrunk = folder.run(&format!("shrink {repro}"));
+    let mut causes =
+        shrunk.stdout.lines().filter(|it| it.starts_with(&format!("cause    {choice}")));
+    assert!(causes.any(|it| it.contains(words)), "{shrunk}");
+    assert_same_run(folder.run(&format!("replay {repro}")));
+}
+
+#[test]
+fn the_sound_twins_pass() {
+    finish(&mut campaign(&require!(program()), "--seeds 45 -- ./tests sound"), "").expect_code(0);
+}
+
+#[test]
+fn the_last_days_of_a_month_are_named_and_can_be_left_out() {
+    let folder = require!(program());
+    assert_cause(&folder, "end_of_month", "date", "fails on the 29th to the 31st of a month");
+    assert_passes(&folder, "--leave-out date -- ./tests end_of_month");
+}
+
+#[test]
+fn the_weekend_is_named_even_if_today_is_a_saturday() {
+    let folder = require!(program());
+    assert_cause(&folder, "weekend", "date", "fails on Saturdays and Sundays");
+    let run =
+        finish(&mut campaign(&folder, "--seeds 22 --today 2033-01-15 -- ./tests weekend"), "");
+    assert!(run.stdout.contains("fails on Saturdays and Sundays"), "{run}");
+}
+
+#[test]
+fn dates_vary_only_within_the_life_of_a_certificate() {
+    let folder = require!(program());
+    assert_passes(&folder, "-- ./tests valid_for_a_day");
+    assert_cause(&folder, "end_of_month_with_certificate", "date", "the 29th to the 31st");
+}
+
+#[test]
+fn the_hours_after_midnight_are_named() {
+    assert_cause(&require!(program()), "two_hours_ago", "time-of-day", "00:00 to 01:59 UTC");
+}
+
+#[test]
+fn a_millisecond_a_second_and_a_day_begin_between_two_readings_in_a_row() {
+    let folder = require!(program());
+    assert_cause(
+        &folder,
+        "same_millisecond",
+        "second-phase",
+        "fails when a new millisecond begins",
+    );
+    assert_cause(&folder, "same_second", "second-phase", "fails when a new second begins");
+    assert_cause(&folder, "same_day", "time-of-day", "passes 00:00 UTC");
+}
+
+#[test]
+fn a_generator_that_is_seeded_with_the_clock_varies() {
+    assert_cause(&require!(program()), "seeded", "", "exact reading of the clock");
+}
+
+#[test]
+fn the_side_of_utc_is_named_and_the_users_zone_stays() {
+    let folder = require!(program_and_zones());
+    assert_cause(&folder, "year_of_epoch", "time-zone", "fails west of UTC");
+    assert_passes(&folder, "--env TZ=UTC -- ./tests year_of_epoch");
+}
+
+#[test]
+fn a_change_of_daylight_saving_time_is_named() {
+    assert_cause(&require!(program_and_zones()), "length_of_day", "date", "daylight saving time");
+}
+
+#[test]
+fn one_processor_is_named_and_the_users_number_stays() {
+    let folder = require!(program());
+    assert_cause(&folder, "workers", "processors", "fails with one processor");
+    assert_passes(&folder, "--processors 4 -- ./tests workers");
+}
+
+#[test]
+fn computation_takes_time_on_a_slow_machine() {
+    assert_cause(&require!(program()), "computation", "speed", "an ordinary");
+}
+
+#[test]
+fn a_bad_day_or_choice_is_refused() {
+    require!(need_ptrace());
+    let folder = Workdir::with("test.sh", "true");
+    for flag in ["--today 2033-02-30", "--today 1970-01-01", "--today now", "--leave-out moon"] {
+        folder.run(&format!("test {flag} -- true")).expect_code(2);
+    }
+    finish(folder.command("test -- true").env("QUORATE_TODAY", "soon"), "").expect_refusal();
+}

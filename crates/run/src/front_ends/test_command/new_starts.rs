@@ -1,0 +1,29 @@
+//! Decides which forks of a test start it anew instead.
+//!
+//! The date, the time zone and the processors can differ only between starts. The search makes many
+//! cheap starts by itself, but too few costly ones.
+
+use quorate_engine::Seed;
+use quorate_engine::campaign::Fork;
+
+use super::interleaving::Profile;
+
+/// What restoring a checkpoint costs, as the search counts it.
+const FORK_STEPS: u64 = 500;
+/// Starts may cost about twice as much as the forks between them. A test whose threads share memory
+/// gains more from forks, and gets this many times as many.
+const CONTENTION_FACTOR: u64 = 8;
+
+pub(super) fn replaces_fork(profile: &Profile, fork: &Fork, seed: Seed) -> bool {
+    let Some(first) = &profile.first_run else { return false };
+    // Without a time zero, a fork would only repeat its parent.
+    let Some(start_steps) = first.start_steps else { return true };
+    // Only a campaign's first few forks have no step, and their results should come soon.
+    if !first.has_costly_start() || fork.moment.step == 0 {
+        return false;
+    }
+    let factor = if profile.has_contention() { CONTENTION_FACTOR } else { 1 };
+    let forks = factor * start_steps / (2 * (first.later_steps + FORK_STEPS));
+    // `Draw::in_turn` needs a power of two.
+    seed.0.is_multiple_of(forks.max(2).next_power_of_two())
+}

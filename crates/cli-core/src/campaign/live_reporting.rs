@@ -19,6 +19,7 @@ use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 
 use super::pooling::{AfterRun, Pooling};
+use super::recorded_day;
 use super::reporter::Reporter;
 use super::searches;
 use super::shared_directory::{Ending, ShardFolder};
@@ -118,7 +119,9 @@ impl<'a, S: Subject> Observer<'a, S> {
     /// merged even if it is killed.
     pub(crate) fn begin(&mut self, report: &Report) {
         self.progress.update(0, self.reporter.map_or("starting", |it| it.first_activity()));
-        for (signature, diagnosis) in &self.campaign.diagnoses {
+        for (signature, diagnosis) in
+            self.campaign.diagnoses.iter().filter(|(key, _)| *key != recorded_day::KEY)
+        {
             self.reporter.inspect(|reporter| reporter.restore(signature, diagnosis));
         }
         if let Some(folder) = self.shard_folder() {
@@ -373,6 +376,9 @@ impl<'a, S: Subject> Observer<'a, S> {
         record.searches = self.campaign.searches.read(Clone::clone);
         let diagnosis = |it: &Finding| Some((it.signature.clone(), self.reporter?.diagnosis(it)?));
         record.diagnoses = report.failures.iter().filter_map(diagnosis).collect();
+        if let Some(today) = self.reporter.and_then(|it| it.today()) {
+            record.diagnoses.insert(recorded_day::KEY.to_owned(), today.into());
+        }
         let record = record.of_subject(S::Schedule::SUBJECT);
         match &self.file {
             Some(file) => record.write(file)?,

@@ -10,6 +10,7 @@ pub mod lcov;
 mod live_reporting;
 mod merge;
 mod pooling;
+mod recorded_day;
 mod report_file;
 mod reporter;
 mod searches;
@@ -38,6 +39,7 @@ pub use self::counted_runs::{LISTS, SummaryList, list_lines};
 use self::coverage::Covered;
 use self::live_reporting::{Campaign, Observer, Sharing};
 pub use self::live_reporting::{format_failure, shrink_further};
+pub use self::recorded_day::recorded_day;
 #[doc(hidden)]
 pub use self::reporter::Reporter;
 use self::shared_directory::{Ending, ShardFolder};

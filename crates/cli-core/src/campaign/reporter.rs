@@ -31,6 +31,9 @@ pub trait Reporter<S: Subject> {
     /// Takes over the [diagnosis](Reporter::diagnosis) of a failure that another process has found.
     fn restore(&self, signature: &str, diagnosis: &Value);
 
+    /// The day from which the campaign counts, for its record.
+    fn today(&self) -> Option<String>;
+
     /// The results for `--junit`.
     fn junit_suites(&self, report: &Report) -> Vec<Suite>;
 

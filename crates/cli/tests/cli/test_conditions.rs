@@ -134,3 +134,24 @@ fn a_bad_day_or_choice_is_refused() {
     }
     finish(folder.command("test -- true").env("QUORATE_TODAY", "soon"), "").expect_refusal();
 }
+
+#[test]
+fn the_real_day_is_printed_and_no_new_file_lies_in_the_future() {
+    require!(need_ptrace());
+    let folder = Workdir::with("test.sh", "[ $(date +%s) -ge $(stat -c %Y test.sh) ]");
+    let mut command = campaign(&folder, "--seeds 3 --leave-out date -- sh test.sh");
+    let run = finish(command.env_remove("QUORATE_TODAY"), "").expect_code(0);
+    assert!(run.stderr.contains("on another day, add --today 2"), "{run}");
+}
+
+#[test]
+fn a_resumed_campaign_and_a_later_shard_keep_the_first_day() {
+    require!(need_ptrace());
+    let folder = Workdir::with("test.sh", "[ $(date -u +%Y) = 2040 ]");
+    let run = |args: &str| folder.run(&format!("test {args} --leave-out date -- sh test.sh"));
+    run("--from 1 --seeds 2 --shared all --wait 1ms --shard 1/2 --today 2040-05-05").expect_code(0);
+    run("--from 1 --seeds 2 --shared all --wait 1ms --shard 2/2").expect_code(0);
+    run("--resume all/2").expect_code(0);
+    let refusal = run("--resume all/2 --today 2040-05-06").expect_refusal();
+    assert!(refusal.stderr.contains("the campaign counts from 2040-05-05"), "{refusal}");
+}

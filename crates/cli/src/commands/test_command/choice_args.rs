@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use quorate_cli_core::campaign::{CampaignArgs, recorded_day};
+use quorate_cli_core::output::Output;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run::Choice;
@@ -30,15 +32,31 @@ impl ChoiceArgs {
         self.leave_out.iter().copied().collect()
     }
 
-    /// The day that the user has set.
-    pub(super) fn today(&self) -> Result<Option<Today>, Error> {
-        self.today.map_or_else(today_of_environment, |today| Ok(Some(today)))
+    /// A campaign that goes on keeps its day, and a shard takes that of the others.
+    pub(super) fn today(&self, campaign: &CampaignArgs, output: &Output) -> Result<Today, Error> {
+        let recorded = recorded_day(campaign.resume.as_deref(), campaign.shared.as_deref())?;
+        match (recorded.and_then(|it| it.parse::<Today>().ok()), self.today) {
+            (Some(recorded), Some(given)) if recorded != given => Err(Error::with_remedy(
+                format!("--today {given}: the campaign counts from {recorded}"),
+                "leave out --today, or begin a new campaign",
+            )),
+            (Some(today), _) | (None, Some(today)) => Ok(today),
+            (None, None) => {
+                Ok(today_of_environment()?.unwrap_or_else(|| announce_real_day(output)))
+            }
+        }
     }
 
     /// What `--resume` needs again, each word after a space.
     pub(super) fn repeated(&self) -> String {
         self.leave_out.iter().map(|it| format!(" --leave-out {}", it.name())).collect()
     }
+}
+
+fn announce_real_day(output: &Output) -> Today {
+    let today = Today::on_host();
+    output.message(format_args!("to repeat these runs on another day, add --today {today}"));
+    today
 }
 
 fn today_of_environment() -> Result<Option<Today>, Error> {

@@ -7,7 +7,7 @@ use quorate_cli_core::exit_codes::{Exit, shortcomings};
 use quorate_cli_core::flag_value_parsers::{count, plural};
 use quorate_cli_core::output::{Paint, wrapped};
 use quorate_engine::campaign::{Ended, MarkKind, Report};
-use quorate_run::test_command::{Evidence, NativeRun};
+use quorate_run::test_command::{Evidence, NativeRun, Today};
 use serde_json::{Value, json};
 
 use super::args::DEFAULT_TIME;
@@ -25,6 +25,8 @@ pub(super) struct Circumstances {
     pub(super) native: Option<NativeRun>,
     /// Whether the user has chosen the time limit, and so accepts the runs that fit into it.
     pub(super) has_own_time_limit: bool,
+    /// `None` in a merge, whose campaigns may be of several days.
+    pub(super) today: Option<Today>,
 }
 
 pub(super) struct Conclusion<'a> {

@@ -47,10 +47,12 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     let options = args.campaign();
     // It comes before the build, whose files it might replace or remove.
     let native = args.native.then(|| run_natively(args, output)).transpose()?;
-    let circumstances = Circumstances { native, has_own_time_limit: args.has_time_limit() };
-    let clusters = match options.merge.is_empty() {
-        true => clusters(args, &options, output)?,
-        false => Vec::new(),
+    let today =
+        options.merge.is_empty().then(|| args.choices.today(&options, output)).transpose()?;
+    let circumstances = Circumstances { native, has_own_time_limit: args.has_time_limit(), today };
+    let clusters = match today {
+        Some(today) => clusters(args, &options, today, output)?,
+        None => Vec::new(),
     };
     let find = |name: &str, _: &Path| {
         clusters.iter().find(|it| it.name() == name).cloned().ok_or_else(|| {
@@ -101,6 +103,7 @@ fn announce(activity: &str, progress: &Progress, output: &Output) {
 fn clusters(
     args: &TestArgs,
     options: &CampaignArgs,
+    today: Today,
     output: &Output,
 ) -> Result<Vec<Cluster>, Error> {
     quorate_run::try_check_machine()?;
@@ -110,7 +113,6 @@ fn clusters(
     let out = record.as_deref().and_then(Path::parent).unwrap_or(&options.out);
     // Shards continue each other's runs, so their programs need the same paths.
     let out = options.shared.as_deref().unwrap_or(out);
-    let today = args.choices.today()?.unwrap_or_else(Today::on_host);
     let mut programs = Vec::new();
     let progress = Progress::new(None);
     progress.update(0, "looking for the test runner");

@@ -216,6 +216,10 @@ impl Reporter<Cluster> for TestReporter {
         self.examined.borrow_mut().insert(signature.to_owned(), examined);
     }
 
+    fn today(&self) -> Option<String> {
+        self.circumstances.today.map(String::from)
+    }
+
     fn junit_suites(&self, report: &Report) -> Vec<Suite> {
         report.scenarios.iter().map(|program| self.junit_suite(program, report)).collect()
     }

@@ -6,11 +6,13 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 use time::macros::{date, format_description, time};
-use time::{Date, Time, UtcDateTime};
+use time::{Date, Duration, Time, UtcDateTime};
 
 /// When a plain run begins, in UTC. By then the day's files are written and its certificates are
 /// issued, and one that lasts for a day is still valid. An hour later it is still the same day.
 pub(super) const PLAIN_TIME: Time = time!(22:30);
+/// The day is decided before the tests are built, and their files must not lie in the future either.
+const BUILD_TIME: Duration = Duration::minutes(30);
 /// A plan's clock cannot begin after 2241, and dates are drawn for some years ahead.
 const YEARS: RangeInclusive<i32> = 1971..=2200;
 
@@ -23,7 +25,7 @@ impl Today {
     /// The real day in UTC. Late in the evening it is the next one, so that no run lies in the past.
     #[must_use]
     pub fn on_host() -> Today {
-        Today(first_day_with(PLAIN_TIME, UtcDateTime::now()))
+        Today(first_day_with(PLAIN_TIME, UtcDateTime::now() + BUILD_TIME))
     }
 
     pub(super) fn plain_start(self) -> UtcDateTime {
@@ -33,7 +35,7 @@ impl Today {
 
 /// The first day on which a time of day is not before `earliest`.
 pub(super) fn first_day_with(time: Time, earliest: UtcDateTime) -> Date {
-    earliest.date() + time::Duration::days((time < earliest.time()).into())
+    earliest.date() + Duration::days((time < earliest.time()).into())
 }
 
 /// The day on which all runs of 0.5.0 began.

@@ -19,6 +19,7 @@ use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
 use quorate_history::Error;
 use quorate_history::user_text::printable;
+use quorate_linux::listing_order::ListingOrder;
 
 use crate::failures::known_failures::names_of_command;
 use crate::front_ends::test_command::DIAGNOSIS_FILE;
@@ -29,7 +30,7 @@ use crate::reruns::recording::Recording;
 use crate::simulation::{self, Run, coverage_of, drop_checkpoints};
 use crate::workloads::maelstrom::HISTORY_FILE;
 use crate::workloads::test_template::success_mark;
-use crate::{Cluster, Plan};
+use crate::{Choice, Cluster, Plan};
 
 const OUTPUT_FILE: &str = "output.log";
 const MAX_LISTED_STALLS: usize = 12;
@@ -258,7 +259,12 @@ impl Describe for Plan {
         let template = &self.clients.template;
         let commands = (!template.is_empty()).then(|| format!("commands: {}", template.join(", ")));
         let entries = entries.into_iter().map(|(_, text)| text);
-        [workload].into_iter().chain(commands).chain(entries).collect()
+        [workload]
+            .into_iter()
+            .chain(commands)
+            .chain(self.varied_conditions())
+            .chain(entries)
+            .collect()
     }
 
     /// Some runs fail before the cluster is ready.
@@ -315,6 +321,20 @@ impl Plan {
         let output = self.merged_output(&run.outcome.trace);
         run.outcome.files.push((OUTPUT_FILE.to_owned(), output.into_bytes()));
         Ok(run)
+    }
+
+    /// The choices of the kernel that are not plain, with their names for `leave_out`.
+    fn varied_conditions(&self) -> impl Iterator<Item = String> {
+        let conditions = &self.conditions;
+        let varied = [
+            (conditions.listing_order != ListingOrder::Sorted).then_some(Choice::ListingOrder),
+            conditions.file_tick.and(Some(Choice::FileTick)),
+            conditions.free_ports.and(Some(Choice::FreePorts)),
+        ];
+        varied
+            .into_iter()
+            .flatten()
+            .map(|it| format!("{}: the run varies {}", it.name(), it.meaning()))
     }
 
     /// The last stalls and the unusual paces of clients in words, each with its time.

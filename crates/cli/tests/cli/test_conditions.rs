@@ -155,3 +155,15 @@ fn a_resumed_campaign_and_a_later_shard_keep_the_first_day() {
     let refusal = run("--resume all/2 --today 2040-05-06").expect_refusal();
     assert!(refusal.stderr.contains("the campaign counts from 2040-05-05"), "{refusal}");
 }
+
+#[test]
+fn a_cluster_gets_another_order_of_listings_unless_it_leaves_that_out() {
+    require!(need_ptrace());
+    let file =
+        "[faults]\n[nodes]\ncommand = 'cd /tmp; mkdir d; cd d; touch a b c d e f; ls -U | sort -c'";
+    let folder = Workdir::with("cluster.toml", file);
+    let run = folder.run("run cluster.toml --seed 4").expect_code(1);
+    assert!(run.stdout.contains("listing-order: ") && !run.stdout.contains("file-tick"), "{run}");
+    folder.write("cluster.toml", &format!("leave_out = ['listing-order']\n{file}"));
+    folder.run("run cluster.toml --seed 4").expect_code(0);
+}

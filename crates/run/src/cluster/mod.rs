@@ -5,6 +5,7 @@
 
 mod bursts;
 mod clients;
+pub(crate) mod conditions;
 mod description;
 mod disruptions;
 mod fault_tables;

@@ -7,6 +7,7 @@ use quorate_engine::document::{Lookalike, Misfit, misfit};
 use quorate_engine::quantity::{Choices, Within};
 use quorate_history::closest;
 
+use super::conditions::CHOICES;
 use super::description::Description;
 use super::disruptions::{ActionSpec, StepSpec};
 use super::fault_tables::FaultTables;
@@ -146,7 +147,10 @@ impl Description {
         for faults in faults.into_iter().flat_map(FaultTables::of_actions) {
             check_amounts(&format!("{table}faults.{}", faults.kind), faults.count, faults.down)?;
         }
-        let names = self.fault_names();
+        let mut names = self.fault_names();
+        if table.is_empty() {
+            names.extend(CHOICES.map(|it| it.name()));
+        }
         let path = format!("{table}leave_out");
         leave_out.iter().try_for_each(|name| require_known(&path, "kind of fault", name, &names))
     }

@@ -7,6 +7,8 @@ mod times;
 use quorate_engine::campaign::Shrinker;
 use quorate_engine::campaign::subject::Shrink as _;
 use quorate_engine::{NodeConfig, WorldTime, minimize};
+use quorate_linux::conditions::Conditions;
+use quorate_linux::listing_order::ListingOrder;
 
 use self::attempts::Attempts;
 use crate::Plan;
@@ -78,6 +80,19 @@ fn simplify_start(attempts: &mut Attempts<'_>) {
     }
     attempts.attempt_with(simplify_workload);
     attempts.attempt_with(remove_noise);
+    reset_conditions(attempts);
+}
+
+fn reset_conditions(attempts: &mut Attempts<'_>) {
+    if !attempts.best().conditions.is_default()
+        && !attempts.attempt_with(|plan| plan.change_conditions(|it| *it = Conditions::default()))
+    {
+        attempts.attempt_with(|plan| {
+            plan.change_conditions(|it| it.listing_order = ListingOrder::Sorted)
+        });
+        attempts.attempt_with(|plan| plan.change_conditions(|it| it.file_tick = None));
+        attempts.attempt_with(|plan| plan.change_conditions(|it| it.free_ports = None));
+    }
 }
 
 fn simplify_workload(plan: &mut Plan) {

@@ -24,6 +24,7 @@ struct AsDescribed;
 impl Planner for AsDescribed {
     fn draw(&self, cluster: &Cluster, seed: Seed) -> Plan {
         let mut plan = cluster.draw_plan(seed, of_nodes(&cluster.description.node_plans()));
+        plan.conditions = cluster.description.draw_conditions(seed);
         cluster.draw_settling(&mut plan);
         plan
     }

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 
 use super::layout::fields_of;
 use super::toml_tables::ClusterFile;
+use crate::cluster::conditions::CHOICES;
 use crate::cluster::{Cluster, FaultTables, LINK_FAULTS};
 use crate::plan::placeholders::NAMES;
 use crate::plan::{OUTPUT, Plan};
@@ -46,7 +47,7 @@ fn add_names(schema: &mut Value) {
     let of_group = Vec::from_iter(fault_names().into_iter().filter(|kind| *kind != "noise"));
     for (path, names) in [
         ("user", fields_of::<User>()),
-        ("leave_out.*", &fault_names()),
+        ("leave_out.*", &[&fault_names()[..], &CHOICES.map(|it| it.name())].concat()),
         ("group.*.leave_out.*", &of_group),
         ("nodes.file_system", fields_of::<FileSystem>()),
         ("clients.model", fields_of::<Model>()),

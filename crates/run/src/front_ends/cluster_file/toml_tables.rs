@@ -124,6 +124,9 @@ pub(crate) struct ClusterFile {
     pub(super) floors: FloorsTable,
     /// The kinds of faults that are not injected. List those that your system does not promise to
     /// survive. `"stall"` turns off the stalls of threads between system calls.
+    ///
+    /// One start in five also shuffles the listings of directories, dates files in ticks of 4 ms, and
+    /// draws free ports. `"listing-order"`, `"file-tick"` and `"free-ports"` turn those off.
     #[serde(default)]
     pub(super) leave_out: Vec<String>,
     /// The servers under test, each on a simulated machine of its own. They are named `n0`, `n1`

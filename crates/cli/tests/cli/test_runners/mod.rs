@@ -1,6 +1,7 @@
 //! Tests `quorate test` with the real runners and runtimes. Cargo gets the tutorial's test.
 
 mod causes;
+mod clock;
 mod junit;
 mod side_by_side;
 mod test_order;

@@ -27,8 +27,6 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
     let mut profile = Profile::default();
     profile.test_control.clone_from(&plan.tests);
     let mut start = draw(plan.clone(), &profile);
-    // These runs do not count, and before 3.12 Python reports its lines through a slow trace function.
-    start.machines.coverage = false;
     let mut entries = 0;
     for seed in (0..MAX_PROFILE_RUNS).map(Seed) {
         let mut plan = fork(&start, Nanos::ZERO, seed, &profile);

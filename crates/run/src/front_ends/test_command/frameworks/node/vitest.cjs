@@ -1,7 +1,7 @@
 // The adapter of Vitest. With several files runs fork in the main process, and with one in its worker.
 "use strict";
 
-const { readFileSync } = require("fs");
+const fs = require("fs");
 const { relative } = require("path");
 const { pathToFileURL } = require("url");
 const vm = require("vm");
@@ -27,6 +27,9 @@ const { skipAhead } = require("./random.cjs");
  * @property {{state: string, duration?: number}} [result]
  */
 
+const { readFileSync } = fs;
+
+const RESULTS_CACHE = /\/node_modules\/\.(vite\/)?vitest\/(\w+\/)?results\.json$/;
 /** With colors, Vitest prints the name of a project between spaces instead of bars. */
 const COLORED_PROJECT = /^ (.+?) {2}/;
 
@@ -51,6 +54,8 @@ const TREE = {
 
 /** @param {string} folder That of Vitest's package. */
 function adaptMainProcess(folder) {
+  // Vitest orders files by their last results. Each native run rewrites those, and would change a replay.
+  intercept(fs, "existsSync", (exists, _, [path]) => !RESULTS_CACHE.test(String(path)) && exists());
   // Vitest imports the same modules, and starts Vite before it sorts any files.
   import(pathToFileURL(`${folder}/dist/node.js`).href)
     .then(({ BaseSequencer }) => {

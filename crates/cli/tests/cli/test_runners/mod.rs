@@ -3,6 +3,7 @@
 mod causes;
 mod clock;
 mod junit;
+mod node;
 mod side_by_side;
 mod test_order;
 mod wrappers;

@@ -1,0 +1,155 @@
+//! Jest, Vitest and Mocha. `.ci/test-runners` runs these with an old and a new version of each.
+
+use std::collections::BTreeSet;
+
+use quorate_testing::require;
+use serde_json::{Value, json};
+
+use super::project;
+use crate::common::Workdir;
+use crate::test_command::{assert_same_run, first_failure, text};
+
+const PACKAGE: (&str, &str) = ("package.json", r#"{"jest": {"testEnvironment": "node"}}"#);
+const JEST: &str = "jest";
+const VITEST: &str = "vitest run --globals";
+const MOCHA: &str = "mocha";
+
+const CART_FILE: &str = "test/cart.test.js";
+const CART_TESTS: &str = r#"const assert = require("assert");
+let items = [];
+describe("cart", () => {
+  it("starts empty", () => assert.strictEqual(items.length, 0));
+  it("adds", () => assert.ok(items.push("tea")));
+});"#;
+const CART_FIX: &str = "beforeEach(() => { items = []; });";
+
+/// Sound tests that would notice an adapter.
+const WATCHFUL_FILE: &str = "test/watchful.test.js";
+const WATCHFUL_TESTS: &str = r#"const assert = require("assert");
+const fs = require("fs");
+describe("surroundings", () => {
+  const { openSync } = fs;
+  const opened = [];
+  (global.beforeAll || before)(() => {
+    fs.openSync = (path, ...rest) => (opened.push(path), openSync(path, ...rest));
+  });
+  (global.afterAll || after)(() => { fs.openSync = openSync; });
+  it("spies", () => assert.ok(!opened.join().includes("/quorate/tests")));
+  it("starts a child", () => {
+    const script = "process.env.NODE_OPTIONS + Object.keys(require.cache)";
+    const output = require("child_process").execFileSync(process.execPath, ["-p", script]);
+    assert.strictEqual(String(output), "--no-warnings\n");
+  });
+});"#;
+
+/// It always fails, and shows a value of its import and then one of each generator.
+const DRAWING_TEST: &str = r#"const { randomBytes, randomInt, randomUUID, generateKeyPairSync } = require("crypto");
+const { random } = Math;
+const early = random() + randomUUID() + randomInt(2);
+it("draws", async () => {
+  const key = generateKeyPairSync("ed25519").publicKey.export({ format: "jwk" }).x;
+  const pooled = await require("util").promisify(randomBytes)(6);
+  const values = [early, random(), randomBytes(6), pooled, randomInt(2 ** 47), randomUUID(), key];
+  const short = (value) => require("crypto").createHash("md5").update(JSON.stringify(value)).digest("hex").slice(0, 8);
+  throw new Error("drew " + values.map(short));
+});"#;
+
+/// `prefix` is what the framework puts before the titles of a test.
+fn check_order(command: &str, prefix: &str) {
+    let program = command.split(' ').next().unwrap();
+    let folder = require!(project(&[program], &[PACKAGE]));
+    std::fs::create_dir(folder.join("test")).unwrap();
+    folder.write(CART_FILE, CART_TESTS);
+    let failure = first_failure(&folder, &format!("-- {command}"));
+    assert_eq!(text(&failure, "test"), format!("{prefix}cart > starts empty"));
+    let cause = format!("fails after {prefix}cart > adds");
+    assert_eq!(failure["causes"], json!([{"choice": "test-order", "text": cause}]));
+    assert_same_run(folder.run(&format!("replay {}", text(&failure, "out"))));
+
+    folder.write(CART_FILE, &format!("{CART_TESTS}\n{CART_FIX}"));
+    folder.write(WATCHFUL_FILE, WATCHFUL_TESTS);
+    let twin = format!("test --from 1 --seeds 6 --env NODE_OPTIONS=--no-warnings -- {command}");
+    let passed = folder.run(&twin).expect_code(0);
+    assert!(passed.stdout.contains("test-order"), "{passed}");
+}
+
+#[test]
+#[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
+fn jest_shows_a_polluter_and_passes_its_twin() {
+    check_order(JEST, "");
+}
+
+#[test]
+#[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
+fn vitest_shows_a_polluter_and_passes_its_twin() {
+    check_order(VITEST, "test/cart.test.js > ");
+}
+
+#[test]
+#[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
+fn mocha_shows_a_polluter_and_passes_its_twin() {
+    check_order(MOCHA, "");
+}
+
+#[test]
+#[ignore = "its runners are downloads; `.ci/run test-runners` runs it"]
+fn forks_share_their_imports_and_draw_anew_even_if_a_script_sets_node_options() {
+    let files = [PACKAGE, ("draws.test.js", DRAWING_TEST), ("test.sh", "mocha draws.test.js")];
+    let folder = require!(project(&["jest", "vitest", "mocha"], &files));
+    // With `nice` the script is simulated whole, so the same plan can run each framework.
+    let failure = first_failure(&folder, "--no-shrink -- nice sh test.sh");
+    let repro = folder.read(&format!("{}/repro.toml", text(&failure, "out")));
+    for command in [MOCHA, JEST, VITEST] {
+        folder.write("test.sh", &format!("NODE_OPTIONS=--no-warnings {command} draws.test.js"));
+        let forks = [1, 2].map(|seed| {
+            let path = format!("{}/fork.toml", text(&failure, "out"));
+            folder.write(&path, &with_fork(&repro, seed));
+            drawn_values(&folder, &path)
+        });
+        assert_eq!(forks[0][0], forks[1][0], "{command}");
+        let distinct = BTreeSet::from_iter(forks.iter().flat_map(|values| &values[1..]));
+        assert_eq!(distinct.len(), 12, "{command}: {forks:?}");
+    }
+}
+
+/// The repro file with a branch at time zero, in which the kernel has other random bytes.
+fn with_fork(repro: &str, seed: u32) -> String {
+    let mut file: Value = toml::from_str(repro).unwrap();
+    let plan = &mut file["schedule"];
+    let mut conditions = plan["conditions"].clone();
+    conditions["random"]["numbers"] = json!(seed);
+    plan["branch"] = json!([{
+        "at_ns": 0, "seed": "1", "think_ns": 0, "conditions": conditions, "scheduling": plan["scheduling"],
+        "network": plan["world"]["network"], "disk": plan["world"]["disk"],
+    }]);
+    toml::to_string(&file).unwrap()
+}
+
+fn drawn_values(folder: &Workdir, repro: &str) -> Vec<String> {
+    let replay = folder.run(&format!("replay {repro} --no-search --format json"));
+    let line = replay.json_lines().pop().unwrap_or_else(|| panic!("{replay}"));
+    let (_, rest) =
+        text(&line, "message").split_once("drew ").unwrap_or_else(|| panic!("{replay}"));
+    rest.split_whitespace().next().unwrap().split(',').map(str::to_owned).collect()
+}
+
+#[test]
+#[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
+fn new_starts_vary_what_an_import_draws() {
+    let test =
+        "const isLucky = Math.random() < 0.5;\nit('hopes', () => require('assert').ok(isLucky));";
+    let folder = require!(project(&["mocha"], &[("test.js", test)]));
+    let failure = first_failure(&folder, "--no-shrink -- mocha");
+    assert_eq!([text(&failure, "test"), text(&failure, "verdict")], ["hopes", "flaky"]);
+}
+
+#[test]
+#[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
+fn jest_ends_although_a_test_leaves_a_server_for_its_worker_to_end() {
+    let leak = "it('leaks', () => { require('net').createServer().listen(0); });";
+    let timers =
+        "it('fakes', () => { jest.useFakeTimers(); expect(jest.getTimerCount()).toBe(0); });";
+    let folder =
+        require!(project(&["jest"], &[PACKAGE, ("a.test.js", leak), ("b.test.js", timers)]));
+    folder.run("test --from 1 --seeds 4 --leave-out processors -- jest").expect_code(0);
+}

@@ -69,7 +69,7 @@ pub(super) fn targets(build: &Build<'_>, mut calls: Vec<Call>) -> Result<Vec<Tar
         let target = call.into_target(name, build)?;
         // The word tells the first run which adapter to wait for.
         let command = format!(": JUnit; {}", target.command);
-        targets.push(Target { command, identity, may_have_no_tests: true, ..target });
+        targets.push(Target { command, identity, may_have_no_tests: !is_alone, ..target });
     }
     Ok(targets)
 }

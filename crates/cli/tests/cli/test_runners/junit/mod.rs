@@ -64,7 +64,8 @@ fn maven_is_simulated_if_it_runs_the_tests_in_its_own_jvm() {
     let command = "mvn test -DforkCount=0 -Dtest=*SoundSteps";
     let run = folder.run(&format!("{CAMPAIGN} --seeds 3 -- {command}")).expect_code(0);
     assert!(run.stderr.contains(FALLBACK) && run.stderr.contains("Maven's own JVM"), "{run}");
-    assert!(!folder.path().join("target/surefire-reports/Tests4$SoundSteps.txt").exists());
+    let native_report = folder.read("target/surefire-reports/Tests4$SoundSteps.txt");
+    assert!(native_report.contains("Tests run: 0,"), "{native_report}");
 }
 
 #[test]

@@ -19,7 +19,6 @@ use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
 use quorate_history::Error;
 use quorate_history::user_text::printable;
-use quorate_linux::listing_order::ListingOrder;
 
 use crate::failures::known_failures::names_of_command;
 use crate::front_ends::test_command::DIAGNOSIS_FILE;
@@ -325,11 +324,10 @@ impl Plan {
 
     /// The choices of the kernel that are not plain, with their names for `leave_out`.
     fn varied_conditions(&self) -> impl Iterator<Item = String> {
-        let conditions = &self.conditions;
         let varied = [
-            (conditions.listing_order != ListingOrder::Sorted).then_some(Choice::ListingOrder),
-            conditions.file_tick.and(Some(Choice::FileTick)),
-            conditions.free_ports.and(Some(Choice::FreePorts)),
+            self.has_condition(|it| !it.listing_order.is_sorted()).then_some(Choice::ListingOrder),
+            self.has_condition(|it| it.file_tick.is_some()).then_some(Choice::FileTick),
+            self.has_condition(|it| it.free_ports.is_some()).then_some(Choice::FreePorts),
         ];
         varied
             .into_iter()

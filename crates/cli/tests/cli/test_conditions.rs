@@ -167,3 +167,13 @@ fn a_cluster_gets_another_order_of_listings_unless_it_leaves_that_out() {
     folder.write("cluster.toml", &format!("leave_out = ['listing-order']\n{file}"));
     folder.run("run cluster.toml --seed 4").expect_code(0);
 }
+
+#[test]
+fn the_order_of_listings_is_named_if_only_a_branch_varies_it() {
+    require!(need_ptrace());
+    let file = "[faults]\n[nodes]\nready = 'up'\ncommand = 'echo up; sleep 0.5; \
+        cd /tmp; mkdir d; cd d; touch a b c d e f; ls -U | sort -c && sleep 999'";
+    let folder = Workdir::with("cluster.toml", file);
+    let run = folder.run("run cluster.toml --jobs 1 --from 3 --seeds 2").expect_code(1);
+    assert!(run.stdout.contains("listing-order: ") && !run.stdout.contains("file-tick"), "{run}");
+}

@@ -9,7 +9,8 @@ use super::description::Description;
 use crate::plan::Choice;
 
 pub(crate) const CHOICES: [Choice; 3] = [Choice::ListingOrder, Choice::FileTick, Choice::FreePorts];
-/// One start in this many varies them. A failure of the others takes no further start to shrink.
+/// One seed in this many varies them, from its start or its branch on. A failure without them takes
+/// no further start to shrink.
 const INTERVAL: u64 = 5;
 /// That of Debian's kernels, which have `CONFIG_HZ=250`.
 const FILE_TICK: Nanos = Nanos::from_millis(4);

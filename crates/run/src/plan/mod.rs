@@ -514,6 +514,11 @@ impl Plan {
         self.branches.last_mut().map_or(&mut self.conditions, |it| &mut it.conditions)
     }
 
+    /// Whether something holds for those of the start, or of any branch.
+    pub(crate) fn has_condition(&self, holds: impl Fn(&Conditions) -> bool) -> bool {
+        holds(&self.conditions) || self.branches.iter().any(|it| holds(&it.conditions))
+    }
+
     /// Changes those of the start, and of each branch.
     pub(crate) fn change_conditions(&mut self, change: impl FnMut(&mut Conditions)) {
         let later = self.branches.iter_mut().map(|it| &mut it.conditions);

@@ -84,7 +84,7 @@ fn simplify_start(attempts: &mut Attempts<'_>) {
 }
 
 fn reset_conditions(attempts: &mut Attempts<'_>) {
-    if !attempts.best().conditions.is_default()
+    if attempts.best().has_condition(|it| !it.is_default())
         && !attempts.attempt_with(|plan| plan.change_conditions(|it| *it = Conditions::default()))
     {
         attempts.attempt_with(|plan| {

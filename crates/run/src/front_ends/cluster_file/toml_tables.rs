@@ -125,7 +125,7 @@ pub(crate) struct ClusterFile {
     /// The kinds of faults that are not injected. List those that your system does not promise to
     /// survive. `"stall"` turns off the stalls of threads between system calls.
     ///
-    /// One start in five also shuffles the listings of directories, dates files in ticks of 4 ms, and
+    /// One run in five also shuffles the listings of directories, dates files in ticks of 4 ms, and
     /// draws free ports. `"listing-order"`, `"file-tick"` and `"free-ports"` turn those off.
     #[serde(default)]
     pub(super) leave_out: Vec<String>,

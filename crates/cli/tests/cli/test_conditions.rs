@@ -177,3 +177,18 @@ fn the_order_of_listings_is_named_if_only_a_branch_varies_it() {
     let run = folder.run("run cluster.toml --jobs 1 --from 3 --seeds 2").expect_code(1);
     assert!(run.stdout.contains("listing-order: ") && !run.stdout.contains("file-tick"), "{run}");
 }
+
+#[test]
+fn an_edited_margin_or_number_of_processors_is_refused() {
+    require!(need_ptrace());
+    let folder = Workdir::new();
+    let run = folder.run("test --from 1 --seeds 1 --format json --no-shrink -- false");
+    let failure = run.expect_code(1).json_lines().remove(0);
+    let stored = crate::common::read(&folder.join(text(&failure, "repro")));
+    for (key, value) in [("margin_ns", i64::MAX), ("plain_processors", 4_000_000_000)] {
+        let edited = stored.replace("plain_processors = 4", &format!("{key} = {value}"));
+        folder.write("edited.toml", &edited);
+        let refusal = folder.run("replay edited.toml").expect_code(2);
+        assert!(refusal.stderr.contains(key), "{refusal}");
+    }
+}

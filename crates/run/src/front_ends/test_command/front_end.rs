@@ -1,6 +1,7 @@
 //! What a plan stores of a test, and how such a plan is run, shrunk and shown.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
 use quorate_engine::Nanos;
@@ -18,6 +19,8 @@ use crate::shrinking;
 
 /// A test has to survive any shorter delay, unless the user asks for another margin.
 pub(super) const DEFAULT_MARGIN: Nanos = Nanos::from_secs(1);
+/// What `--margin` takes. Stalls are drawn from multiples of it, which must not overflow.
+const MARGINS: RangeInclusive<Nanos> = Nanos::from_millis(1)..=Nanos::from_secs(30 * 24 * 3600);
 const MAX_REPORTED_STEPS: usize = 7;
 
 /// How the command of a test runs. The plan's times count from when it first does something whose
@@ -59,6 +62,12 @@ impl FrontEnd for TestPlan {
     }
 
     fn validate(&self, plan: &Plan) -> Result<(), String> {
+        if self.margin.is_some_and(|it| !MARGINS.contains(&it)) {
+            return Err("`margin_ns` is not from 1 ms to 30 days".to_owned());
+        }
+        if self.plain_processors.is_some_and(|it| !(1..=64).contains(&it)) {
+            return Err("`plain_processors` is not from 1 to 64".to_owned());
+        }
         plan.tests.validate()
     }
 

@@ -156,7 +156,9 @@ fn fails_later(experiments: &mut Experiments, failing: &Plan, nanos: u64) -> Opt
     experiments.fails(|plan| {
         plan.clone_from(failing);
         plan.machines.start_date += nanos / SECOND;
-        set_clock_offset(plan, plan.world.nodes[0].clock_offset.as_nanos() as u64 + nanos % SECOND);
+        let offset = plan.world.nodes[0].clock_offset.as_nanos();
+        let later = offset.saturating_add_unsigned(nanos % SECOND);
+        plan.world.nodes[0].clock_offset = SignedNanos::from_nanos(later);
     })
 }
 

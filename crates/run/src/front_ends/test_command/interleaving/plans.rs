@@ -137,7 +137,9 @@ pub(crate) fn fork(parent: &Plan, at: Nanos, seed: Seed, profile: &Profile) -> P
     let scheduling = draw_scheduling(chance);
     let preemption = Some(draw_preemption(profile, parent.margin(), seed, chance));
     let is_late = profile.is_long() || chance.below(LATE_FORK_ONE_IN) == 0;
-    let at = if is_late { at } else { Nanos::ZERO };
+    // The budget of the new stalls does not count the time that a slow machine has lost.
+    let is_slow = parent.latest_conditions().slowdown.is_some();
+    let at = if is_late && !is_slow { at } else { Nanos::ZERO };
     let mut plan = parent.clone();
     plan.end_after(at);
     plan.world.fault_time = parent.world.fault_time;

@@ -48,9 +48,9 @@ impl Variation for SecondPhase {
             return;
         }
         let Some(number) = draw_reading(first, draw) else { return };
-        // Once a test has begun, a long wait would count against its timeouts.
-        let can_set_phase =
-            !draw.is_fork || plan.tests.awaits_first_test && first.shares_start_with(plan);
+        // Once a test has begun, a wait of up to a second would count against its timeouts.
+        let may_wait = plan.tests.awaits_first_test && plan.margin().as_nanos() >= SECOND;
+        let can_set_phase = !draw.is_fork || may_wait && first.shares_start_with(plan);
         plan.latest_conditions_mut().late_readings = match draw.chance.below(6) {
             0 | 1 => {
                 let count = 1 + draw.chance.below(MAX_LATE_READINGS);

@@ -118,8 +118,18 @@ pub struct Preemption {
     /// and that time comes back within `epoch`.
     #[serde(rename = "rule", skip_serializing_if = "Option::is_none")]
     pub rules: Option<Vec<StallRule>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub purpose: Option<StallPurpose>,
     #[serde(skip)]
     pub log: Option<LogRequest>,
+}
+
+/// Why a campaign has given a test a single stall. The run does not depend on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StallPurpose {
+    SimpleSchedule { number: u32, total: u32 },
+    Margin,
 }
 
 /// How threads stall before one place. The fields that a [`Stall`] has too mean the same.

@@ -113,7 +113,11 @@ impl Schedule for Plan {
                 RunMode::FromCheckpoint { common: None }
             }
             RunFor::Search { common } => {
-                RunMode::FromCheckpoint { common: Some(Arc::clone(common)) }
+                let mut run =
+                    self.simulate(RunMode::FromCheckpoint { common: Some(Arc::clone(common)) })?;
+                let mark = self.front_end.further_mark(self, &run);
+                run.outcome.marks.extend(mark.map(|key| (key, 1)));
+                return Ok(run.outcome);
             }
             RunFor::Report { twins } => {
                 // Each checkpoint has a copy of the trace. So the likeliest twin gets one, and the

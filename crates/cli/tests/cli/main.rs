@@ -50,6 +50,7 @@ mod test_command;
 mod test_conditions;
 mod test_kernel_choices;
 mod test_runners;
+mod test_stalls;
 mod test_verdicts;
 mod transcript;
 mod twin;

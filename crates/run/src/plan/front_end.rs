@@ -24,6 +24,11 @@ pub(crate) trait FrontEnd:
 
     fn shrink(&self, shrinker: &mut Shrinker<Plan>);
 
+    /// The key of a mark that a run of a search has earned. Finding out may take further runs.
+    fn further_mark(&self, _: &Plan, _: &<Plan as Simulated>::Run) -> Option<String> {
+        None
+    }
+
     /// The error says what is wrong with a repro file, which a user may have edited.
     fn validate(&self, _: &Plan) -> Result<(), String> {
         Ok(())
@@ -84,6 +89,7 @@ pub(crate) type RunSetup = <Plan as Simulated>::Setup;
 
 pub(crate) trait Simulated {
     type Setup;
+    type Run;
 }
 
 dyn_clone::clone_trait_object!(FrontEnd);

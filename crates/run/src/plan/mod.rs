@@ -538,6 +538,14 @@ impl Plan {
         }
     }
 
+    pub(crate) fn latest_preemption(&self) -> Option<&Preemption> {
+        self.branches.last().map_or(&self.threads.preemption, |it| &it.preemption).as_ref()
+    }
+
+    pub(crate) fn latest_preemption_mut(&mut self) -> &mut Option<Preemption> {
+        self.branches.last_mut().map_or(&mut self.threads.preemption, |it| &mut it.preemption)
+    }
+
     /// Gives it these stalls, and lets it draw no others.
     pub(crate) fn set_stalls(&mut self, stalls: Vec<Stall>) {
         self.threads.stalls = stalls;

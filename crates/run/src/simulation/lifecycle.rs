@@ -29,6 +29,7 @@ pub(crate) struct RunSetup {
 }
 
 impl Simulated for Plan {
+    type Run = super::Run;
     type Setup = RunSetup;
 }
 

@@ -19,6 +19,7 @@ use crate::plan::test_control::ObservedTests;
 use crate::plan::{Plan, Simulated};
 
 impl Simulated for Plan {
+    type Run = Run;
     type Setup = ();
 }
 

@@ -32,6 +32,8 @@ const DEFAULT_PROCESSORS: u32 = 4;
 const DEFAULT_MEMORY: &str = "4GiB";
 /// Times of a run are nanoseconds in 64 bits, and some are multiples of the timeout.
 const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 24 * 3600);
+/// Longer stalls would come near the default timeout, and pass for hangs.
+const MAX_MARGIN: Duration = Duration::from_secs(60);
 
 const EACH_RUN: &str = "Each run";
 
@@ -105,7 +107,7 @@ pub(crate) struct TestArgs {
     ///
     /// Any timeout fires if a thread stalls for long enough. A test that breaks only after this
     /// long is listed with its margin, and does not fail.
-    #[arg(long, value_name = "DURATION", default_value = DEFAULT_MARGIN, value_parser = parse_timeout)]
+    #[arg(long, value_name = "DURATION", default_value = DEFAULT_MARGIN, value_parser = parse_margin)]
     #[arg(help_heading = EACH_RUN)]
     margin: Duration,
     /// Assume an endless loop if a thread computes for this much real time without a system call
@@ -206,6 +208,12 @@ impl TestArgs {
         }
         self.command.iter().fold(text + " --", |text, word| text + " " + &shell_word(word))
     }
+}
+
+fn parse_margin(text: &str) -> Result<Duration, String> {
+    let margin = parse_duration(text)?;
+    let is_valid = (Duration::from_millis(1)..=MAX_MARGIN).contains(&margin);
+    is_valid.then_some(margin).ok_or_else(|| "give a time from 1 ms to a minute".to_owned())
 }
 
 fn parse_timeout(text: &str) -> Result<Duration, String> {

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use quorate_cli_core::campaign::junit::{Element, Problem};
 use quorate_cli_core::exit_codes::{Exit, shortcomings};
-use quorate_cli_core::flag_value_parsers::{count, plural};
+use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::{Paint, wrapped};
 use quorate_engine::campaign::{Ended, MarkKind, Report};
-use quorate_run::test_command::{Evidence, NativeRun, Today};
+use quorate_history::user_text::printable;
+use quorate_run::test_command::{Evidence, Margin, NativeRun, SimpleSchedules, Today};
 use serde_json::{Value, json};
 
 use super::args::DEFAULT_TIME;
@@ -16,6 +17,8 @@ use super::args::DEFAULT_TIME;
 const MIN_RUNS_IN_DEFAULT_TIME: u64 = 10;
 /// The chance that a test with the rate that a pass rules out passes all the same.
 const SIGNIFICANCE: f64 = 0.05;
+/// Under a framework with a default timeout, each test has one.
+const MAX_LISTED_MARGINS: usize = 3;
 /// The columns beside the label of a row.
 const ROW_WIDTH: usize = 90;
 
@@ -61,6 +64,8 @@ impl<'a> Conclusion<'a> {
         if self.report.failures.is_empty() {
             rows.extend(labelled("tests", Vec::from_iter(self.tests_text())));
             rows.extend(labelled("varied", wrapped(&self.varied().join(", "), ROW_WIDTH)));
+            rows.extend(self.simple_schedules_text().map(|text| ("tried", text)));
+            rows.extend(labelled("margin", self.margin_lines()));
         }
         if let Some(rate) = self.rate_ruled_out() {
             // Rounding down would claim too much.
@@ -104,6 +109,8 @@ impl<'a> Conclusion<'a> {
             "tests": self.evidence.iter().map(|it| it.tests).sum::<Option<u64>>(),
             "varied": self.varied(),
             "excluded_rate": self.rate_ruled_out(),
+            "simple_schedules": self.simple_schedules(),
+            "margins": Margin::all_of(&self.report.total()),
             "gap": self.gap(),
             "native": native.map(|it| {
                 json!({ "passed": it.has_passed(None), "failed_tests": it.failed_tests })
@@ -176,6 +183,25 @@ impl<'a> Conclusion<'a> {
                 plural(silent, "program")
             )),
         }
+    }
+
+    fn simple_schedules(&self) -> SimpleSchedules {
+        SimpleSchedules::of(self.report.scenarios.iter().map(|it| &it.runs))
+    }
+
+    fn simple_schedules_text(&self) -> Option<String> {
+        let SimpleSchedules { tried, total, .. } = self.simple_schedules();
+        let part = if tried == total { "all".to_owned() } else { count(tried) };
+        let all = plural(total, "simple schedule");
+        (total > 0).then(|| format!("{part} of {all}, each with one stall at shared memory"))
+    }
+
+    fn margin_lines(&self) -> Vec<String> {
+        let line = |Margin { stall, test, place, .. }: &Margin| {
+            let stall = RoundedNanos(stall.as_nanos());
+            format!("{} breaks after a stall of {stall} in {}", printable(test), printable(place))
+        };
+        Margin::all_of(&self.report.total()).iter().take(MAX_LISTED_MARGINS).map(line).collect()
     }
 
     fn varied(&self) -> Vec<&'static str> {

@@ -99,6 +99,9 @@ pub struct Fork {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_first: bool,
+    /// How many forks the search has planned before, so that a subject can go through a list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub number: Option<u64>,
 }
 
 impl Fork {
@@ -108,7 +111,7 @@ impl Fork {
         attempt: u64,
         soak_steps: Option<u64>,
     ) -> Fork {
-        Fork { kind, moment: point, attempt, life: soak_steps, is_first: false }
+        Fork { kind, moment: point, attempt, life: soak_steps, is_first: false, number: None }
     }
 
     /// If set, the run is a soak run: it goes on without faults for up to this many steps, with busy

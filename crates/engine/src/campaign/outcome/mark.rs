@@ -57,6 +57,10 @@ pub enum MarkKind {
     RestartedService,
     /// This service has no sign of its health.
     UncheckedService,
+    /// A test has run with this one of its schedules with a single stall.
+    SimpleSchedule,
+    /// A test has failed after this stall, which is too long to blame it.
+    Margin,
 }
 
 /// How a kind makes the key of a name.
@@ -68,7 +72,7 @@ enum KeyForm {
 }
 
 /// These are part of the format of campaigns. The first that fits a key tells its kind.
-const KEY_FORMS: [(MarkKind, KeyForm); 16] = [
+const KEY_FORMS: [(MarkKind, KeyForm); 18] = [
     (MarkKind::Named, KeyForm::Prefix(ESCAPE)),
     (MarkKind::Answered, KeyForm::Fixed(ANSWERED)),
     (MarkKind::Exception, KeyForm::Prefix("exception:")),
@@ -84,6 +88,8 @@ const KEY_FORMS: [(MarkKind, KeyForm); 16] = [
     (MarkKind::UnsimulatedCall, KeyForm::Prefix("unsimulated-call:")),
     (MarkKind::RestartedService, KeyForm::Prefix("restarted-service:")),
     (MarkKind::UncheckedService, KeyForm::Prefix("unchecked-service:")),
+    (MarkKind::SimpleSchedule, KeyForm::Prefix("test-simple-schedule:")),
+    (MarkKind::Margin, KeyForm::Prefix("test-margin:")),
     (MarkKind::CommandSucceeded, KeyForm::AfterPath(" succeeds")),
 ];
 

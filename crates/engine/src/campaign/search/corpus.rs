@@ -85,6 +85,10 @@ impl Lineage {
         self.forks.last().map(|(fork, _)| fork)
     }
 
+    pub(super) fn last_fork_mut(&mut self) -> Option<&mut Fork> {
+        self.forks.last_mut().map(|(fork, _)| fork)
+    }
+
     /// The number of its guided forks.
     fn depth(&self) -> u64 {
         self.forks.iter().filter(|(fork, _)| fork.kind != FeatureKind::Start).count() as u64

@@ -64,6 +64,9 @@ pub struct Search {
     runs: u64,
     /// The runs that come after those.
     planned: VecDeque<PlannedRun>,
+    /// The number of forks that were planned so far.
+    #[serde(default)]
+    forks: u64,
     /// Long runs that are planned further ahead, by their indexes.
     #[serde(default)]
     postponed: BTreeMap<u64, PlannedRun>,
@@ -403,7 +406,11 @@ impl Search {
         let mut seed = seed_of(index);
         loop {
             let new_start = || PlannedRun::unguided(Lineage::of(seed));
-            let run = self.plan_fork(subject, seed).unwrap_or_else(new_start);
+            let mut run = self.plan_fork(subject, seed).unwrap_or_else(new_start);
+            if let Some(fork) = run.lineage.last_fork_mut() {
+                fork.number = Some(self.forks);
+                self.forks = self.forks.saturating_add(1);
+            }
             let Some(later) = self.later_index(index, &run.lineage) else {
                 return run.with_seed(seed_of(index), subject);
             };

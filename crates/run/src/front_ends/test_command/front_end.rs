@@ -16,6 +16,7 @@ use super::{causes, interleaving};
 use crate::plan::inherited_variables::InheritedVariables;
 use crate::plan::{Choice, FrontEnd, Plan, Redraw, RunSetup};
 use crate::shrinking;
+use crate::simulation::Run;
 
 /// A test has to survive any shorter delay, unless the user asks for another margin.
 pub(super) const DEFAULT_MARGIN: Nanos = Nanos::from_secs(1);
@@ -59,6 +60,10 @@ impl FrontEnd for TestPlan {
 
     fn shrink(&self, shrinker: &mut Shrinker<Plan>) {
         shrinking::shrink(shrinker, causes::shrink);
+    }
+
+    fn further_mark(&self, plan: &Plan, run: &Run) -> Option<String> {
+        interleaving::mark_of_single_stall(plan, run)
     }
 
     fn validate(&self, plan: &Plan) -> Result<(), String> {

@@ -41,6 +41,7 @@ pub use self::evidence::Evidence;
 use self::front_end::DEFAULT_MARGIN;
 pub(super) use self::front_end::TestPlan;
 pub use self::interleaving::Switches;
+pub use self::interleaving::{Margin, SimpleSchedules};
 use self::invocation::Invocation;
 use self::planner::TestPlanner;
 use self::runners::is_saved_binary;

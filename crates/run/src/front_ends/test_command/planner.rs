@@ -18,7 +18,7 @@ use super::variations::{Draw, VARIATIONS, with_reset};
 use super::{TestPlan, frameworks, new_starts};
 use crate::cluster::{Cluster, Planner};
 use crate::plan::test_harness::Harness;
-use crate::plan::{Plan, Project};
+use crate::plan::{Choice, Plan, Project};
 
 #[derive(Debug)]
 pub(super) struct TestPlanner {
@@ -39,10 +39,18 @@ impl Planner for TestPlanner {
     }
 
     fn fork(&self, cluster: &Cluster, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
-        Some(match new_starts::replaces_fork(&self.profile(cluster), fork, seed) {
+        let profile = self.profile(cluster);
+        let single_stall = interleaving::single_stall(&profile, parent.margin(), fork, seed)
+            .filter(|_| !self.test.left_out.contains(&Choice::Stalls));
+        let at = if single_stall.is_some() { Nanos::ZERO } else { fork.moment.at };
+        let mut plan = match new_starts::replaces_fork(&profile, fork, seed) {
             true => self.new_start(cluster, seed),
-            false => self.fork_at(cluster, parent, fork.moment.at, seed),
-        })
+            false => self.fork_at(cluster, parent, at, seed),
+        };
+        if let Some(stall) = single_stall {
+            interleaving::give_single_stall(&mut plan, stall);
+        }
+        Some(plan)
     }
 
     fn shares_any_start(&self) -> bool {

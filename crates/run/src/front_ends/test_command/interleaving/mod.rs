@@ -7,6 +7,7 @@
 //! | `first_run` | keeps what the other choices need of the first of those runs |
 //! | `profile` | learns from the logs of a few runs which places touch shared memory |
 //! | `strategies` | draws from that where and how the threads of one run stall |
+//! | `single_stalls` | says which forks try `simple_schedules`, or measure `margins` |
 //! | `shrink` | reduces a failure to the fewest and shortest stalls |
 //! | `switches` | finds the two lines whose order decides |
 //! | `aimed_stalls` | finds the place of a stored stall in another build |
@@ -15,16 +16,22 @@
 mod aimed_stalls;
 mod computing_threads;
 mod first_run;
+mod margins;
 mod plans;
 mod profile;
 mod reruns;
 mod shrink;
+mod simple_schedules;
+mod single_stalls;
 mod strategies;
 mod switches;
 
 pub(crate) use self::first_run::FirstRun;
+pub use self::margins::Margin;
 pub(crate) use self::plans::{draw, fork, measure, measure_once};
 pub(crate) use self::profile::Profile;
 pub(crate) use self::shrink::shrink;
+pub use self::simple_schedules::SimpleSchedules;
+pub(crate) use self::single_stalls::{give_single_stall, mark_of_single_stall, single_stall};
 pub(super) use self::strategies::draw_before_creations;
 pub use self::switches::{Switch, SwitchSide, Switches};

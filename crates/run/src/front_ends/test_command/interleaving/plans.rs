@@ -5,10 +5,10 @@ use std::sync::Arc;
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_linux::places::LogRequest;
 
-use super::computing_threads;
 use super::first_run::FirstRun;
 use super::profile::Profile;
 use super::strategies::{draw_preemption, draw_scattered, draw_scheduling};
+use super::{computing_threads, simple_schedules};
 use crate::plan::test_control::{TestControl, TestOrder};
 use crate::plan::{Branch, Plan};
 use crate::simulation::{Run, drop_checkpoints};
@@ -75,6 +75,7 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
     if profile.costly_start().is_none() {
         drop_checkpoints();
     }
+    profile.simple_places = simple_schedules::places(&profile);
     profile.computing_threads = start.threads.computing;
     profile
 }

@@ -58,6 +58,8 @@ pub(crate) struct Profile {
     pub(super) places: BTreeMap<PlaceId, KnownPlace>,
     /// No class in it is empty.
     pub(super) by_class: BTreeMap<Class, Vec<PlaceId>>,
+    /// Those of the simple schedules, in the order in which they are tried.
+    pub(super) simple_places: Vec<PlaceId>,
     /// For each shared address, the places that touch it.
     variables: BTreeSet<BTreeSet<PlaceId>>,
     /// The places at which processes end.

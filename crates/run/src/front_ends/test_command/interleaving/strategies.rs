@@ -17,7 +17,7 @@ use crate::cluster::GOLDEN_RATIO;
 /// is for the test's own work, and for late timers.
 const BUDGET_PERCENT: u64 = 80;
 /// The budget of a run without long stalls.
-const SHORT_BUDGET: Nanos = Nanos::from_millis(40);
+pub(super) const SHORT_BUDGET: Nanos = Nanos::from_millis(40);
 /// A budget comes back within so many times its length.
 const BUDGET_PERIODS: u64 = 10;
 /// A stall that yields may last for a few times the test's own work, within these bounds.
@@ -83,6 +83,10 @@ fn lengths(class: Class, has_waits: bool) -> [(Length, u64); 3] {
     [(Length::Yield, yielding), (Length::Short, short), (Length::Long, 1 + u64::from(has_waits))]
 }
 
+fn classes(profile: &Profile) -> Vec<(Class, u64)> {
+    profile.by_class.keys().map(|class| (*class, weight(*class))).collect()
+}
+
 fn weight(class: Class) -> u64 {
     match class {
         Class::Contended => 12,
@@ -114,7 +118,7 @@ pub(super) fn draw_preemption(
     chance: &mut Stream,
 ) -> Preemption {
     let mut draw = Draw::new(profile, chance).within(margin);
-    let classes = Vec::from_iter(profile.by_class.keys().map(|class| (*class, weight(*class))));
+    let classes = classes(profile);
     if classes.is_empty() {
         return draw.finish();
     }
@@ -137,6 +141,36 @@ pub(super) fn draw_preemption(
         draw.apply(strategy, target);
     }
     draw.finish()
+}
+
+/// The first hit of a place stalls until the other threads wait, or until their sleeps have ended.
+pub(super) fn simple_schedule(
+    profile: &Profile,
+    margin: Nanos,
+    place: PlaceId,
+    chance: &mut Stream,
+) -> Preemption {
+    let mut draw = Draw::new(profile, chance).within(margin);
+    draw.delay_exits();
+    match draw.waits().last() {
+        Some(wait) => draw.add_long_first_hit(place, *wait * 2),
+        None => draw.add(place, |rule| rule.hits = 1),
+    }
+    draw.finish()
+}
+
+/// The first hit of a random place gets the whole budget.
+pub(super) fn draw_longest_stall(
+    profile: &Profile,
+    margin: Nanos,
+    chance: &mut Stream,
+) -> Option<Preemption> {
+    let classes = Some(classes(profile)).filter(|it| !it.is_empty())?;
+    let class = Fraction(chance.next_u64()).choose(&classes);
+    let place = *chance.pick(&profile.by_class[&class]);
+    let mut draw = Draw::new(profile, chance).within(margin);
+    draw.add_long_first_hit(place, margin);
+    Some(draw.finish())
 }
 
 /// For the runs of a profile, which should take many different paths to their ends.
@@ -304,6 +338,14 @@ impl<'a> Draw<'a> {
         self.add(id, |rule| {
             rule.skips = skips;
             rule.hits = 1;
+        });
+    }
+
+    fn add_long_first_hit(&mut self, id: PlaceId, longest: Nanos) {
+        self.length = Length::Long;
+        self.add(id, |rule| {
+            rule.hits = 1;
+            rule.longest = longest;
         });
     }
 

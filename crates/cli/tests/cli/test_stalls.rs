@@ -1,0 +1,86 @@
+//! Tests the simple schedules of `quorate test`, and the margin up to which its stalls last.
+
+use quorate_testing::{NotRun, need_programs, require};
+use serde_json::Value;
+
+use crate::common::Workdir;
+use crate::prerequisites::need_ptrace;
+
+const CHECK_THEN_ACT: &str = "
+import contextlib, sys, threading
+lock = threading.Lock() if 'locked' in sys.argv else contextlib.nullcontext()
+sold = []
+def issue():
+    return object()
+def buy():
+    with lock:
+        if not sold:
+            sold.append(issue())
+buyers = [threading.Thread(target=buy) for _ in range(2)]
+for buyer in buyers:
+    buyer.start()
+for buyer in buyers:
+    buyer.join()
+assert len(sold) == 1
+";
+
+/// It waits for its thread for as many milliseconds as its argument says, or else joins it.
+const SLEEPER: &str = "
+#include <pthread.h>
+#include <stdlib.h>
+#include <unistd.h>
+static _Atomic int done;
+static void *work(void *nothing) { done = 1; return nothing; }
+int main(int count, char **arguments) {
+    pthread_t thread;
+    pthread_create(&thread, 0, work, 0);
+    count > 1 ? usleep(atoi(arguments[1]) * 1000) : pthread_join(thread, 0);
+    return !done;
+}
+";
+
+#[track_caller]
+fn summary(folder: &Workdir, args: &str, exit_code: i32) -> Value {
+    let run = folder.run(&format!("test --no-shrink --format json {args}"));
+    run.expect_code(exit_code).json_lines().pop().unwrap()
+}
+
+#[expect(clippy::disallowed_types, reason = "the test starts a compiler")]
+fn sleeper() -> Result<Workdir, NotRun> {
+    need_ptrace()?;
+    need_programs(&["cc"])?;
+    let folder = Workdir::with("sleeper.c", SLEEPER);
+    let mut compiler = std::process::Command::new("cc");
+    compiler.current_dir(folder.path()).args(["-g", "-pthread", "sleeper.c", "-o", "sleeper"]);
+    crate::common::finish(&mut compiler, "").expect_code(0);
+    Ok(folder)
+}
+
+#[test]
+fn a_check_then_act_is_among_the_first_runs_from_any_seed() {
+    require!(need_ptrace());
+    require!(need_programs(&["/usr/bin/python3"]));
+    let folder = Workdir::with("buy.py", CHECK_THEN_ACT);
+    for from in [1, 1000, 2000] {
+        summary(&folder, &format!("--from {from} --seeds 20 -- /usr/bin/python3 buy.py"), 1);
+    }
+    let sound = summary(&folder, "--from 1 --seeds 20 -- /usr/bin/python3 buy.py locked", 0);
+    assert!(sound["simple_schedules"]["tried"].as_u64() > Some(0), "{sound}");
+}
+
+#[test]
+fn a_pass_says_when_all_simple_schedules_are_tried() {
+    let folder = require!(sleeper());
+    let run = folder.run("test --from 1 --seeds 150 -- ./sleeper").expect_code(0);
+    assert!(run.stdout.contains("\ntried    all ") && !run.stdout.contains("\nmargin"), "{run}");
+}
+
+#[test]
+fn a_sleep_fails_within_the_margin_and_is_only_listed_beyond_it() {
+    let folder = require!(sleeper());
+    summary(&folder, "--from 1 --seeds 200 -- ./sleeper 500", 1);
+    summary(&folder, "--from 1 --seeds 200 --margin 5s -- ./sleeper 2000", 1);
+    let beyond = summary(&folder, "--from 1 --seeds 600 -- ./sleeper 2000", 0);
+    let millis = beyond["margins"][0]["stall_ns"].as_u64().expect("it has one") / 1_000_000;
+    assert!((2000..2400).contains(&millis), "{beyond}");
+}

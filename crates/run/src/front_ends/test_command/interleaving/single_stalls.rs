@@ -1,0 +1,59 @@
+//! Gives some forks of a campaign a single stall in the place of random ones, and notes what their
+//! runs have shown.
+
+use quorate_engine::campaign::Fork;
+use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
+use quorate_linux::machine_settings::{Preemption, StallPurpose};
+
+use super::profile::Profile;
+use super::{margins, simple_schedules, strategies};
+use crate::plan::Plan;
+use crate::simulation::Run;
+
+/// Each takes up to five further runs.
+const MARGIN_ONE_IN: u64 = 24;
+
+/// The stalls of a fork, unless they are to be random.
+pub(crate) fn single_stall(
+    profile: &Profile,
+    margin: Nanos,
+    fork: &Fork,
+    seed: Seed,
+) -> Option<Preemption> {
+    let fork_number = fork.number?;
+    let chance = &mut Stream::new(NoiseSeed(seed.0), "test/single-stall", 0, 0);
+    let places = &profile.simple_places;
+    let (purpose, preemption) = match simple_schedules::number_of_fork(fork_number, places.len()) {
+        Some(number) => (
+            StallPurpose::SimpleSchedule { number: number as u32, total: places.len() as u32 },
+            strategies::simple_schedule(profile, margin, places[number], chance),
+        ),
+        None if fork_number % MARGIN_ONE_IN == MARGIN_ONE_IN / 2 => {
+            (StallPurpose::Margin, strategies::draw_longest_stall(profile, margin, chance)?)
+        }
+        None => return None,
+    };
+    Some(Preemption { purpose: Some(purpose), ..preemption })
+}
+
+pub(crate) fn give_single_stall(plan: &mut Plan, stall: Preemption) {
+    // A slow machine and a long stall together would exceed the margin.
+    if stall.longest > strategies::SHORT_BUDGET {
+        plan.latest_conditions_mut().slowdown = None;
+    }
+    // A test that runs alone may not reach the place.
+    if plan.tests.order.only.as_ref().is_some_and(|tests| tests.len() == 1) {
+        plan.tests.order = plan.tests.plain_order.clone();
+    }
+    *plan.latest_preemption_mut() = Some(stall);
+}
+
+/// The key of the mark that a run has earned by its single stall. It may take further runs.
+pub(crate) fn mark_of_single_stall(plan: &Plan, run: &Run) -> Option<String> {
+    match plan.latest_preemption()?.purpose? {
+        StallPurpose::SimpleSchedule { number, total } => {
+            Some(simple_schedules::mark(number, total))
+        }
+        StallPurpose::Margin => margins::measure(plan, run).map(|it| it.mark()),
+    }
+}

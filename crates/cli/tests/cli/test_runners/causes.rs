@@ -96,3 +96,24 @@ fn the_order_of_hash_tables_is_told_from_random_numbers() {
         assert_only_cause(&first_failure(&folder, &format!("-- {command}")), "random", words);
     }
 }
+
+#[test]
+#[ignore = "it is slow"]
+fn neither_a_new_test_nor_a_new_name_fixes_a_dependence_on_the_order() {
+    let tests = r#"package m
+import "testing"
+var unit = "m"
+func TestDefault(t *testing.T) { if unit != "m" { t.Fatal("wrong unit") } }
+func TestFeet(t *testing.T) { unit = "ft" }
+"#;
+    let folder = require!(project(&["go"], &[GO_MODULE, ("m_test.go", tests)]));
+    let failure = first_failure(&folder, "-- go test");
+    for (old, new, answer, code) in [
+        ("var unit", "func TestNew(*testing.T) {}\nvar unit", "still-there", 1),
+        ("TestFeet", "TestFoot", "still-there", 1),
+        (r#"unit = "ft""#, "", "gone", 0),
+    ] {
+        folder.write("m_test.go", &tests.replace(old, new));
+        assert_answer(&folder, &failure, answer, code);
+    }
+}

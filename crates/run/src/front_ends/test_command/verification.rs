@@ -15,10 +15,10 @@ use super::front_end::TestPlan;
 use super::interleaving::{self, Profile};
 use super::neighbour::Neighbour;
 use super::planner::TestPlanner;
-use super::variations::{random, thread_order};
+use super::variations::{random, test_order, thread_order};
 use crate::cluster::Cluster;
 use crate::failures::assertion::Assertion;
-use crate::plan::test_control::TestControl;
+use crate::plan::test_control::{TestControl, TestOrder};
 use crate::plan::{Choice, Plan};
 
 /// A longer sleep can hide a failure with one of these causes.
@@ -152,6 +152,7 @@ impl Verification {
         }
         let mut plan = self.base.clone();
         plan.origin.seed = seed;
+        self.reorder(&mut plan.tests, seed);
         thread_order::reseed(&mut plan, seed.0);
         if self.aim.causes.contains(&Choice::Random) {
             random::reseed(&mut plan, seed.0);
@@ -161,6 +162,21 @@ impl Verification {
             plan.branches[0].preemption = fork.branches.pop().and_then(|it| it.preemption);
         }
         plan
+    }
+
+    /// The stored shuffle gives another order once a test is added. And a selected test that no longer
+    /// runs may have a new name, which only the whole suite includes.
+    fn reorder(&self, tests: &mut TestControl, seed: Seed) {
+        let present = &self.profile.tests;
+        let has_lost_test = !present.is_empty()
+            && tests.order.only.iter().flatten().any(|it| !present.contains(it));
+        if has_lost_test {
+            tests.order = TestOrder::default();
+            tests.plain_order = TestOrder::default();
+        }
+        if tests.can_shuffle() && (has_lost_test || tests.order.shuffle.is_some()) {
+            tests.order.shuffle = Some(1 + (seed.0 % test_order::MAX_SEED) as u32);
+        }
     }
 
     /// A run reports only its first failure. So other tests that fail are set aside.

@@ -18,7 +18,7 @@ use crate::plan::{Choice, Plan};
 /// The reversed order flips every pair, so even a campaign of a few runs has to have it.
 const REVERSED_ONE_IN: u64 = 4;
 /// Jest takes no larger seed.
-const MAX_SEED: u64 = (1 << 31) - 1;
+pub(crate) const MAX_SEED: u64 = (1 << 31) - 1;
 const MAX_NAMED_TESTS: usize = 3;
 
 pub(super) struct Order;

@@ -10,6 +10,7 @@ use quorate_history::Error;
 use quorate_linux::machine_settings::Stall;
 use quorate_linux::places::SourceLine;
 
+use super::evidence::CACHED_RESULTS;
 use super::frameworks;
 use super::front_end::TestPlan;
 use super::interleaving::{self, Profile};
@@ -197,6 +198,7 @@ impl Verification {
 
     fn has_passed(&self, outcome: &Outcome) -> bool {
         match &self.aim.test {
+            _ if outcome.marks.contains_key(CACHED_RESULTS) => false,
             Some(test) => tests_in(outcome, MarkKind::TestPassed).any(|it| is_within(it, test)),
             None => outcome.empty != Some(NO_CHECK),
         }

@@ -207,3 +207,11 @@ fn an_import_is_flaky_unless_it_never_succeeds() {
         assert_eq!(run.expect_code(exit_code).json_lines()[0]["verdict"], verdict);
     }
 }
+
+#[test]
+fn a_native_line_of_make_ends_at_a_step_that_fails() {
+    let makefile = ".SHELLFLAGS = -ec\ntest:\n\tcd missing; rm -f kept\n\tgo test\n";
+    let folder = require!(project(&["make"], &[("Makefile", makefile), ("kept", "")]));
+    folder.run("test --seed 1 -- make").expect_code(2);
+    assert!(folder.join("kept").exists());
+}

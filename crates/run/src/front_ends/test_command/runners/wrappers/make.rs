@@ -10,7 +10,7 @@ use crate::front_ends::test_command::runners::recorder::Recorder;
 use crate::front_ends::test_command::target::{file_name, shell_line};
 
 const DRY_RUN: [&str; 4] = ["--dry-run", "--silent", "--no-print-directory", "--jobs=1"];
-/// The recorder's calls are `SHELL -c LINE`.
+/// The recorder's calls are `SHELL -ec LINE`.
 const LINE_AT: usize = 2;
 
 pub(super) fn unwrap(build: &Build<'_>) -> Unwrapped {
@@ -50,10 +50,13 @@ fn tests_of(lines: Vec<Invocation>, build: &Build<'_>) -> Unwrapped {
 
 /// The recorder first adds the shell to its arguments. Only `$(shell …)` writes to a pipe. A build
 /// may have the same text as a clean-up, so none is executed once a line has been recorded.
+///
+/// The recorder has replaced the makefile's flags, which may have had `-e`. Without that,
+/// `cd build; rm -rf *` could go on in the wrong folder.
 fn pass_through(recursions: &[String], builds: &[String]) -> String {
     format!(
-        r#"[ $# = 3 ] || exec /bin/sh "$0" "$(readlink /proc/$$/exe)" -c "$1"
-        [ ! -p /dev/stdout ] || exec "$@"
+        r#"[ $# = 3 ] || exec /bin/sh "$0" "$(readlink /proc/$$/exe)" -ec "$1"
+        [ ! -p /dev/stdout ] || exec "$1" -c "$3"
         for line in {}; do [ "$line" != "$3" ] || exec "$@"; done
         [ ! -s "$folder/order" ] || return 0
         for line in {}; do [ "$line" != "$3" ] || exec "$@"; done"#,

@@ -215,3 +215,10 @@ fn a_native_line_of_make_ends_at_a_step_that_fails() {
     folder.run("test --seed 1 -- make").expect_code(2);
     assert!(folder.join("kept").exists());
 }
+
+#[test]
+fn a_goal_that_is_up_to_date_is_no_pass() {
+    let folder = require!(project(&["make"], &[("Makefile", "test:\n\tfalse\n"), ("test/a", "")]));
+    let run = folder.run("test --seed 1 -- make test").expect_code(2);
+    assert!(run.stderr.contains("runs no tests"), "{run}");
+}

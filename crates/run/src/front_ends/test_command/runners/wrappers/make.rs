@@ -17,6 +17,10 @@ pub(super) fn unwrap(build: &Build<'_>) -> Unwrapped {
     // Even a dry run executes `$(shell …)` and some lines, so it is simulated.
     let dry_run = [build.words, &DRY_RUN.map(str::to_owned)].concat();
     let Some(output) = build.simulate(&dry_run) else { return Ok(None) };
+    if output.is_empty() {
+        // The goal is up to date, as when a folder has its name. make would succeed without a test.
+        return Ok(Some(Vec::new()));
+    }
     let (recursions, lines): (Vec<_>, Vec<_>) =
         joined_lines(output).into_iter().partition(|line| only_calls_make(line));
     if !recipe::can_split(&lines.join("\n"), build) {

@@ -119,6 +119,7 @@ fn only_known_builds_around_known_tests_run_natively() {
         ("touch /tmp/a; jest", None),
         ("cp a saved; cp b a; jest; cp saved a", None),
         ("go test -exec sudo", None),
+        ("jest; go test -args -c a", Some("RECORD jest; RECORD go test -args -c a")),
         ("go build", None),
         ("echo 'a; pytest'", None),
         ("uv run --with pytest ./deploy", None),

@@ -124,7 +124,8 @@ fn hosts_runner(words: &[String]) -> bool {
 }
 
 fn only_compiles_tests(words: &[String]) -> bool {
-    is_compiled_runner(words) && words.iter().any(|it| it == "-c" || it == "--no-run")
+    let mut own = words.iter().take_while(|it| *it != "-args");
+    is_compiled_runner(words) && own.any(|it| it == "-c" || it == "--no-run")
 }
 
 fn activates_virtual_environment(words: &[String]) -> bool {

@@ -119,8 +119,14 @@ fn keeping_adapters(name: &str, change: String, adapters: &[Adapter]) -> String 
         let if_lost = format!("case ${name} in *{part}*) ;; *) {append} ;; esac");
         format!("case $quorate_before in *{part}*) {if_lost} ;; esac\n")
     });
+    // A change that extends the caller's value, as from `.` to `./src`, must not extend the part.
+    let removals = adapters.iter().filter_map(|it| it.suffix_of(name)).map(|suffix| {
+        let suffix = shell_line(&[suffix.concat()]);
+        format!("{name}=${{{name}%{suffix}}}\n")
+    });
+    let removals = String::from_iter(removals);
     match String::from_iter(repairs).as_str() {
         "" => change,
-        repairs => format!("quorate_before=${name}\n{change}{repairs}"),
+        repairs => format!("quorate_before=${name}\n{removals}{change}{repairs}"),
     }
 }

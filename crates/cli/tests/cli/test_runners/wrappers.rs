@@ -222,3 +222,23 @@ fn a_goal_that_is_up_to_date_is_no_pass() {
     let run = folder.run("test --seed 1 -- make test").expect_code(2);
     assert!(run.stderr.contains("runs no tests"), "{run}");
 }
+
+#[test]
+fn a_value_of_the_caller_reaches_the_tests_and_is_not_saved() {
+    let files = [
+        ("one.sh", r#"export TOK="a $SECRET"; unset SECRET; ./ctest "--token=$TOK""#),
+        ("two.sh", r#"TOK="a $SECRET" ./ctest "--token=a $SECRET"; ./ctest "$SECRET""#),
+        ("ctest", "#!/bin/sh\n[ \"$1\" = \"--token=$TOK\" ] && exit ${#TOK}"),
+    ];
+    let folder = require!(project(&[], &files));
+    run_natively(&folder, "chmod +x ctest");
+    for script in ["one.sh", "two.sh"] {
+        let mut command =
+            folder.command(&format!("test --seed 1 --no-shrink --out out -- sh {script}"));
+        command.env("SECRET", "it's swordfish");
+        let run = finish(&mut command, "").expect_code(1);
+        assert!(run.stdout.contains("exit code 16"), "{run}");
+        run_natively(&folder, "! grep -r swordfish out --include '*.sh' --include '*.json'");
+        run_natively(&folder, "[ $(stat -c %a out/programs/*/start.sh | sort -u) = 700 ]");
+    }
+}

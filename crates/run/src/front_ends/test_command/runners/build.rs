@@ -6,13 +6,15 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
+use std::rc::Rc;
 
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 
 use super::PROGRAMS_FOLDER;
+use super::caller_values::CallerValues;
 use crate::failures::printed_errors::quote;
-use crate::front_ends::test_command::target::shell_line;
+use crate::front_ends::test_command::target::{Target, shell_line};
 use crate::plan::project_folder::resolved;
 
 /// A compiler's errors come last, and this many lines fit a screen.
@@ -30,6 +32,7 @@ pub(super) struct Build<'a> {
     pub(super) programs: PathBuf,
     /// The command that the user has typed.
     pub(super) outermost: &'a [String],
+    pub(super) caller_values: Rc<CallerValues>,
     pub(super) say: &'a dyn Fn(&str),
 }
 
@@ -55,6 +58,7 @@ impl<'a> Build<'a> {
         let build = Build {
             words,
             outermost: words,
+            caller_values: Rc::new(CallerValues::new(words, environment)),
             environment,
             removed: BTreeSet::new(),
             directory: resolved(Path::new(".")),
@@ -90,6 +94,19 @@ impl<'a> Build<'a> {
         let inherited = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
         let names = inherited.chain(self.environment.keys().cloned());
         names.filter(|name| self.variable(name).is_some()).collect()
+    }
+
+    /// The words as a line for the shell, with references in place of the caller's values.
+    pub(super) fn saved_line(&self, words: &[String]) -> String {
+        let words = words.iter().map(|word| self.caller_values.word(word, &self.directory));
+        Vec::from_iter(words).join(" ")
+    }
+
+    /// A command that is simulated as it is, and is saved without the caller's values.
+    pub(super) fn target(&self, words: &[String], directory: &Path) -> Target {
+        let mut target = Target::of_words(words, directory);
+        target.command = target.command.replacen(&shell_line(words), &self.saved_line(words), 1);
+        target
     }
 
     pub(super) fn cannot_keep(&self, error: &io::Error) -> Error {

@@ -58,7 +58,7 @@ pub(super) fn targets(build: &Build<'_>) -> Result<Vec<Target>, Error> {
     // Without the script's action the tests are out of date, but the cache may have their results.
     let mut simulated = command_with(build, &["--offline", "--no-build-cache"]);
     simulated.retain(|word| word != "clean" && word != "--build-cache");
-    Ok(vec![Target { has_launcher: true, ..Target::of_words(&simulated, &build.directory) }])
+    Ok(vec![Target { has_launcher: true, ..build.target(&simulated, &build.directory) }])
 }
 
 fn command_with(build: &Build<'_>, options: &[&str]) -> Vec<String> {

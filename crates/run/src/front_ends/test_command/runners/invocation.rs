@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::rc::Rc;
 
 use quorate_history::Error;
 
 use super::build::Build;
-use super::recorder::{Call, assignment, is_shell_name, keep_script};
+use super::caller_values::is_shell_name;
+use super::recorder::{Call, assignment, keep_script};
 use crate::front_ends::test_command::frameworks;
 use crate::front_ends::test_command::target::shell_line;
 use crate::plan::test_control::Adapter;
@@ -58,7 +60,10 @@ impl Invocation {
         for invocation in all {
             let directory = shell_line(&[invocation.directory.display().to_string()]);
             let setup = invocation.setup(wrapper)?;
-            steps.push(format!("(cd {directory}; {setup}exec {})", shell_line(&invocation.words)));
+            steps.push(format!(
+                "(cd {directory}; {setup}exec {})",
+                wrapper.saved_line(&invocation.words)
+            ));
         }
         let words = vec!["/bin/sh".to_owned(), "-c".to_owned(), steps.join(" && ")];
         Ok(Invocation::final_of(words, wrapper))
@@ -79,6 +84,7 @@ impl Invocation {
             removed: &wrapper.removed | &self.removed,
             directory: self.directory.clone(),
             programs: wrapper.programs.clone(),
+            caller_values: Rc::clone(&wrapper.caller_values),
             ..*wrapper
         })
     }

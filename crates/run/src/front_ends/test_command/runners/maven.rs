@@ -107,7 +107,7 @@ fn simulated_maven(build: &Build<'_>) -> Result<Target, Error> {
     }
     simulated.retain(|word| word != "clean");
     simulated.extend(["--offline", "--batch-mode"].map(str::to_owned));
-    let mut target = Target::of_words(&simulated, &build.directory);
+    let mut target = build.target(&simulated, &build.directory);
     target.command = format!("export MAVEN_OPTS=\"{QUICK_START} $MAVEN_OPTS\"; {}", target.command);
     Ok(target)
 }

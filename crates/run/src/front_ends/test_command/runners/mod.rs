@@ -5,6 +5,7 @@
 //! `wrappers` finds the runners below make, tox and the like. Any other command is simulated whole.
 
 mod build;
+mod caller_values;
 mod cargo;
 mod dry_run;
 mod go;
@@ -52,7 +53,11 @@ pub fn prepare(
             say(text);
         }
     };
-    let mut targets = targets(&Build::new(words, environment, out, &say_once)?, 0)?;
+    let build = Build::new(words, environment, out, &say_once)?;
+    let mut targets = targets(&build, 0)?;
+    for target in &mut targets {
+        target.command.insert_str(0, &build.caller_values.setup());
+    }
     // Runners start their programs in parallel, so in any order.
     targets.sort_by_cached_key(|it| (it.name.clone(), it.directory.clone(), it.identity.clone()));
     make_names_unique(&mut targets);
@@ -69,7 +74,7 @@ fn targets(build: &Build<'_>, depth: usize) -> Result<Vec<Target>, Error> {
         _ => {
             let inner = if depth < MAX_WRAPPERS { wrappers::unwrap(build)? } else { None };
             let Some(inner) = inner else {
-                return Ok(vec![Target::of_words(build.words, &build.directory)]);
+                return Ok(vec![build.target(build.words, &build.directory)]);
             };
             let targets = inner.iter().map(|it| targets_below(build, it, depth + 1));
             Ok(targets.collect::<Result<Vec<_>, _>>()?.concat())
@@ -83,7 +88,7 @@ fn targets_below(
     depth: usize,
 ) -> Result<Vec<Target>, Error> {
     let mut targets = match inner.is_final {
-        true => vec![Target::of_words(&inner.words, &inner.directory)],
+        true => vec![wrapper.target(&inner.words, &inner.directory)],
         false => inner.as_build(wrapper, |build| targets(build, depth))?,
     };
     // A known failure of a whole program has that program's name in its own.

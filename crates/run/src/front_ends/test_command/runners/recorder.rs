@@ -12,12 +12,15 @@ use tempfile::{NamedTempFile, TempDir};
 
 use super::PROGRAMS_FOLDER;
 use super::build::{Build, Finished, no_temporary_files};
+use super::caller_values::is_shell_name;
 use crate::front_ends::test_command::target::{Target, file_name, shell_line};
 use crate::plan::inherited_variables::is_set_by_shell;
 use crate::plan::test_harness::Harness;
 
 const SCRIPT: &str = include_str!("recorder.sh");
 const START_SCRIPT: &str = "start.sh";
+/// Such variables repeat the project's manifest, so they have a caller's value only by chance.
+const MANIFEST_PREFIXES: [&str; 2] = ["CARGO_PKG_", "npm_package_"];
 
 pub(super) struct Recorder {
     /// Only its owner can read it, since the notes have whole environments.
@@ -151,7 +154,7 @@ impl Call {
             .any(|it| self.variables.contains_key(*it));
         let binary = is_suite.then(|| self.directory.join(&self.words[0]));
         let harness = binary.and_then(|it| Harness::of(&it, &self.words[1..]));
-        let program = shell_line(&self.words) + harness.map_or("", |_| r#" "$@""#);
+        let program = build.saved_line(&self.words) + harness.map_or("", |_| r#" "$@""#);
         // `env` takes any name, but it makes a replay depend on the caller's locale.
         let script = match self.variables.keys().all(|name| is_shell_name(name)) {
             true => format!("export \\\n{assignments}  PWD\nexec {program}\n"),
@@ -183,16 +186,14 @@ pub(super) fn assignment(name: &str, value: &str, build: &Build<'_>) -> String {
     let inherited = build.variable(name).filter(|it| !it.is_empty() && is_shell_name(name));
     match inherited.and_then(|inherited| value.split_once(&inherited)) {
         Some((before, after)) => {
-            let before = shell_line(&[format!("{name}={before}")]);
-            format!("{before}\"${name}\"{}", shell_line(&[after.to_owned()]))
+            let before = build.saved_line(&[format!("{name}={before}")]);
+            format!("{before}\"${name}\"{}", build.saved_line(&[after.to_owned()]))
         }
-        None => shell_line(&[format!("{name}={value}")]),
+        None if MANIFEST_PREFIXES.iter().any(|it| name.starts_with(*it)) => {
+            shell_line(&[format!("{name}={value}")])
+        }
+        None => build.saved_line(&[format!("{name}={value}")]),
     }
-}
-
-pub(super) fn is_shell_name(name: &str) -> bool {
-    !name.starts_with(|it: char| it.is_ascii_digit())
-        && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_')
 }
 
 /// Whether this is a campaign's copy of a test binary: `programs/CHECKSUM/NAME`.
@@ -218,6 +219,8 @@ pub(super) fn keep(path: &Path, contents: &[u8]) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     let mut file = NamedTempFile::new_in(folder)?;
     file.write_all(contents)?;
-    file.as_file().set_permissions(Permissions::from_mode(0o755))?;
+    // A script may have values from a file such as `.env`.
+    let mode = if path.ends_with(START_SCRIPT) { 0o700 } else { 0o755 };
+    file.as_file().set_permissions(Permissions::from_mode(mode))?;
     Ok(file.persist(path).map(drop)?)
 }

@@ -3,7 +3,7 @@
 use quorate_testing::{need_programs, require};
 use serde_json::Value;
 
-use crate::common::Workdir;
+use crate::common::{Workdir, finish};
 use crate::test_command::script;
 
 const TWO_TESTS: &str = "echo 'TAP version 13'; echo 'ok 1 - a'; echo 'ok 2 - b'";
@@ -77,4 +77,16 @@ fn a_test_that_fails_natively_does_not_pass_unless_it_is_set_aside() {
     assert_eq!(failed["native"]["failed_tests"][0], "c");
     assert!(folder.read("all.xml").contains("<failure message=\"c failed on this machine"));
     summary(&folder, "--seed 1 --native --known-failure c -- sh test.sh", 0);
+}
+
+#[test]
+fn a_known_assertion_is_set_aside_natively_and_in_junit() {
+    let fail = r"printf -- '--- FAIL: %s (0.00s)\n    a_test.go:7: wrong\n'";
+    let folder = require!(script(&format!("{fail} \"$@\"; echo FAIL; exit 1")));
+    for (tests, exit_code) in [(&["TestA"][..], 0), (&["TestA", "TestB"][..], 1)] {
+        let mut command = folder.command("test --seed 1 --no-shrink --native --junit all.xml");
+        command.args(["--known-failure", "TestA @ a_test.go:7", "--", "sh", "test.sh"]).args(tests);
+        finish(&mut command, "").expect_code(exit_code);
+        assert_eq!(folder.read("all.xml").matches("<failure").count(), tests.len() - 1);
+    }
 }

@@ -1,6 +1,7 @@
 //! Tells the failures of one test apart by the line at which it has failed.
 
 use std::fmt;
+use std::path::Path;
 
 use quorate_engine::campaign::{Case, Finding, MarkKind, Signature};
 
@@ -33,15 +34,29 @@ impl<'a> Assertion<'a> {
         Assertion::of_case(&signature.violation, case)
     }
 
+    /// Reads the name of a known failure: `TEST`, or `TEST @ FILE:LINE`.
+    #[must_use]
+    pub fn of_name(name: &'a str) -> Assertion<'a> {
+        let parts = name.rsplit_once(SEPARATOR).map(|(test, place)| (test, parse_place(place)));
+        let (test, place) = parts.filter(|(_, place)| place.is_some()).unwrap_or((name, None));
+        Assertion { test, place }
+    }
+
+    /// Whether this name stands for a failure, whose file may have a longer path.
+    pub(crate) fn includes(self, failed: Assertion<'_>) -> bool {
+        self.test == failed.test
+            && self.place.is_none_or(|(file, line)| {
+                failed.place.is_some_and(|(path, at)| at == line && Path::new(path).ends_with(file))
+            })
+    }
+
     /// A framework's message begins with the place, if it has one.
     pub(crate) fn of_message(test: &'a str, first_line: &'a str) -> Assertion<'a> {
         Assertion { test, place: first_line.split(": ").next().and_then(parse_place) }
     }
 
     pub(super) fn of_case(violation: &str, case: &'a str) -> Option<Assertion<'a>> {
-        let parts = case.rsplit_once(SEPARATOR).map(|(test, place)| (test, parse_place(place)));
-        let (test, place) = parts.filter(|(_, place)| place.is_some()).unwrap_or((case, None));
-        [TEST_FAILED, TEST_HANGS].contains(&violation).then_some(Assertion { test, place })
+        [TEST_FAILED, TEST_HANGS].contains(&violation).then(|| Assertion::of_name(case))
     }
 
     /// The mark of each run in which it fails, even after another test has.

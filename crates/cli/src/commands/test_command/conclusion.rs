@@ -212,10 +212,9 @@ impl<'a> Conclusion<'a> {
     /// Whether the native run has failed, and not only in tests that are set aside.
     fn fails_natively(&self) -> bool {
         self.circumstances.native.as_ref().is_some_and(|native| {
-            let reached = self.report.total().reached;
-            let mut marks = native.failed_tests.iter().map(|it| MarkKind::KnownFailure.key_of(it));
-            let is_known = marks.len() > 0 && marks.all(|mark| reached.contains_key(&mark));
-            !native.has_succeeded && !is_known
+            let total = self.report.total();
+            let known = Vec::from_iter(total.marks_of(MarkKind::KnownFailure).into_keys());
+            !native.has_succeeded && !native.fails_only_in(&known)
         })
     }
 

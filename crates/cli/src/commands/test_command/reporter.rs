@@ -89,11 +89,11 @@ impl TestReporter {
         let findings = report.failures.iter().filter(|it| it.runs().any(|(of, _)| of == name));
         let has_findings = findings.clone().next().is_some();
         for (test, failed) in runs.marks_of(MarkKind::TestFailed) {
-            let element = if has_findings && !known.contains_key(test) {
-                Element::Failure
-            } else {
-                Element::Skipped
-            };
+            let of_test = known.iter().filter(|(name, _)| Assertion::of_name(name).test == test);
+            let set_aside: u64 = of_test.map(|(_, runs)| *runs).sum();
+            let is_known = known.contains_key(test) || set_aside >= failed;
+            let element =
+                if has_findings && !is_known { Element::Failure } else { Element::Skipped };
             let text = format!("it failed in {failed} of {} runs", runs.seeds);
             cases.insert(test.to_owned(), Some(Problem { element, text }));
         }

@@ -8,6 +8,7 @@ use tempfile::NamedTempFile;
 
 use super::build::{Build, no_temporary_files};
 use super::go;
+use crate::failures::assertion::Assertion;
 use crate::failures::test_output;
 
 /// How a command has ended on the real machine.
@@ -23,6 +24,8 @@ pub struct NativeRun {
     /// The message of the first of them, or else its last lines.
     pub message: Vec<String>,
     passed_tests: Vec<String>,
+    /// The failed tests with their places.
+    assertions: Vec<String>,
 }
 
 impl NativeRun {
@@ -45,13 +48,27 @@ impl NativeRun {
         let has_no_tests = results.passed.is_empty()
             && (test_output::has_no_tests(&lines) || test_output::has_skipped_all(&lines));
         let message = results.failed.first().map(|it| it.message.clone());
+        let assertions = Vec::from_iter(results.failed.iter().map(|test| {
+            let first_line = test.message.first().map_or("", String::as_str);
+            Assertion::of_message(&test.name, first_line).to_string()
+        }));
         Ok(NativeRun {
+            assertions,
             has_succeeded: finished.status.success(),
             is_vacuous: has_no_tests || test_output::has_cached_results(&lines),
             message: message.unwrap_or_else(|| test_output::plain_message(&lines)),
             failed_tests: results.failed.into_iter().map(|it| it.name).collect(),
             passed_tests: results.passed,
         })
+    }
+
+    /// Whether tests have failed, and each is among these known failures.
+    #[must_use]
+    pub fn fails_only_in(&self, known: &[&str]) -> bool {
+        let is_known = |failed: &String| {
+            known.iter().any(|name| Assertion::of_name(name).includes(Assertion::of_name(failed)))
+        };
+        !self.assertions.is_empty() && self.assertions.iter().all(is_known)
     }
 
     /// Whether a test has passed, or without a name the whole command.

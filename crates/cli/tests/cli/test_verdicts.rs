@@ -63,6 +63,8 @@ fn a_test_that_fails_only_here_is_not_blamed_after_a_native_run() {
     let run = folder.run("test --seed 1 --no-shrink --native -- sh test.sh").expect_code(2);
     assert!(run.stdout.contains("cannot run here: it passes natively"), "{run}");
     assert_eq!(folder.read("log"), "ran\n");
+    let refused = summary(&folder, "--seed 1 --no-shrink --native -- sh test.sh", 2);
+    assert_eq!(refused["verdict"], "cannot-run");
 
     let broken = folder.run("test --seed 1 --no-shrink --native -- false").expect_code(1);
     assert!(broken.stdout.contains("always fails") && !broken.stdout.contains("add --native"));

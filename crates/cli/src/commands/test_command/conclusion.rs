@@ -96,8 +96,9 @@ impl<'a> Conclusion<'a> {
         })
     }
 
-    pub(super) fn to_json(&self) -> Value {
+    pub(super) fn to_json(&self, cannot_run: bool) -> Value {
         let verdict = match self.exit() {
+            _ if cannot_run => "cannot-run",
             Exit::Success => "passed",
             Exit::Violation if self.report.failures.is_empty() => "fails-natively",
             Exit::Violation => "failed",

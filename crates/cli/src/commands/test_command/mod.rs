@@ -25,7 +25,7 @@ use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Record, Report};
 use quorate_history::Error;
 use quorate_run::Cluster;
-use quorate_run::test_command::{NativeRun, Today, Verdict, no_tests, prepare, survey};
+use quorate_run::test_command::{NativeRun, Today, no_tests, prepare, survey};
 
 use self::args::DEFAULT_RUNS;
 pub(crate) use self::args::TestArgs;
@@ -63,9 +63,7 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     let reporter = TestReporter::new(output.paint(), &options, circumstances);
     let own_exit = Cell::new(Exit::Success);
     let conclude = |report: &Report| {
-        let verdicts =
-            Vec::from_iter(report.failures.iter().map(|it| reporter.rate(report, it).verdict()));
-        if !verdicts.is_empty() && verdicts.iter().all(|it| *it == Verdict::CannotRun) {
+        if reporter.cannot_run(report) {
             own_exit.set(Exit::Error);
         } else {
             own_exit.set(reporter.conclusion(report).exit());

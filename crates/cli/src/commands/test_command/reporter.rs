@@ -71,6 +71,12 @@ impl TestReporter {
         rate.unwrap_or_default().with_native_pass(passes_natively).and(sample.unwrap_or_default())
     }
 
+    /// Whether there are failures, and none of them is the fault of a test.
+    pub(super) fn cannot_run(&self, report: &Report) -> bool {
+        let mut verdicts = report.failures.iter().map(|it| self.rate(report, it).verdict());
+        !report.failures.is_empty() && verdicts.all(|it| it == Verdict::CannotRun)
+    }
+
     /// The report of a failure, as far as it is known.
     fn text(&self, finding: &Finding) -> String {
         self.examined
@@ -187,7 +193,7 @@ impl Reporter<Cluster> for TestReporter {
     }
 
     fn summary_fields(&self, report: &Report) -> Value {
-        self.conclusion(report).to_json()
+        self.conclusion(report).to_json(self.cannot_run(report))
     }
 
     fn first_activity(&self) -> &'static str {

@@ -99,6 +99,7 @@ fn a_longer_sleep_is_no_fix_but_waiting_with_a_timeout_is() {
     let wait = "for (int i = 0; i < 100 && !is_done; i++) usleep(100000);";
     for (fix, answer, code) in [
         ("\nsleep(5);", "still-there", 1),
+        ("sleep(5); if (!is_done) _exit(7);", "undecided", 3),
         (wait, "gone", 0),
         // The rest of a test may take longer than the timeout.
         (

@@ -109,7 +109,8 @@ impl Diagnosis {
         self.assertion.is_some() && self.present_place(folder).is_none()
     }
 
-    fn present_place(&self, folder: &Path) -> Option<(&str, usize)> {
+    /// Where the assertion is now, if its line can be found.
+    pub(super) fn present_place(&self, folder: &Path) -> Option<(&str, usize)> {
         let file = self.file.as_deref()?;
         let text = read_source(self.test.as_deref()?, file, folder)?;
         Some((file, self.assertion.as_ref()?.find_in(&text)?))

@@ -186,9 +186,9 @@ impl Verification {
         let signature = outcome.signature();
         let failed = signature.as_ref().and_then(Assertion::of_signature);
         if let Some(own) = &self.aim.test
-            && failed.is_some_and(|it| !is_within(it.test, own))
+            && failed.is_some_and(|it| !is_related(it.test, own))
         {
-            let others = tests_in(&outcome, MarkKind::TestFailed).filter(|it| !is_within(it, own));
+            let others = tests_in(&outcome, MarkKind::TestFailed).filter(|it| !is_related(it, own));
             self.base.criteria.known_failures.extend(others.map(str::to_owned));
             plan.criteria.clone_from(&self.base.criteria);
             outcome = Arc::new(plan.clone()).run(RunFor::QuickVerdict)?;
@@ -223,6 +223,16 @@ fn tests_in(outcome: &Outcome, kind: MarkKind) -> impl Iterator<Item = &str> {
 /// A failure in an import has the name of the file, whose tests have longer names.
 fn is_within(test: &str, failed: &str) -> bool {
     test.strip_prefix(failed).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
+}
+
+/// An edit can move an assertion from a test of Go into its subtest, or back.
+fn is_related(test: &str, failed: &str) -> bool {
+    is_within(test, failed) || is_subtest(test, failed) || is_subtest(failed, test)
+}
+
+/// Go's names have no spaces, unlike a title such as `GET /users/1`.
+fn is_subtest(test: &str, parent: &str) -> bool {
+    !test.contains(' ') && test.strip_prefix(parent).is_some_and(|rest| rest.starts_with('/'))
 }
 
 /// A timeout of just the margin must not fire.
@@ -267,4 +277,13 @@ fn rebuilt(neighbour: &Neighbour, programs: &[Cluster]) -> Option<Neighbour> {
         directory: program.project.directory.clone(),
         ..neighbour.clone()
     })
+}
+
+#[test]
+fn a_subtest_is_no_other_test() {
+    assert!(is_related("TestA/sub", "TestA"));
+    assert!(is_related("TestA", "TestA/sub"));
+    assert!(!is_related("TestAB", "TestA"));
+    assert!(!is_related("TestA/other", "TestA/sub"));
+    assert!(!is_related("GET /users/1", "GET /users"));
 }

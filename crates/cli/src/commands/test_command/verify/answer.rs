@@ -27,6 +27,9 @@ pub(super) struct Results {
     pub(super) is_cut_short: bool,
     /// Whether the line of the stored assertion is no longer in its file.
     pub(super) is_edited: bool,
+    /// Whether a stall beyond the margin has caused a failure that may be a sound timeout, or the
+    /// stored assertion in other words.
+    pub(super) has_unclear_failure: bool,
 }
 
 #[derive(Clone, Copy, Serialize)]
@@ -89,6 +92,10 @@ impl Results {
                 "{}: the test is deleted, renamed or skipped, or the command does not list it as passed",
                 paint.yellow("not run")
             ),
+            Answer::Undecided if self.has_unclear_failure => format!(
+                "{}: after a long stall the test fails in other words; verify with the old assertion",
+                paint.yellow("undecided")
+            ),
             Answer::Undecided => format!(
                 "{}: no failure in {runs} so far; allow more with --seeds or --for",
                 paint.yellow("undecided")
@@ -100,7 +107,9 @@ impl Results {
         match self {
             Results { same: Some(_), .. } => Answer::StillThere,
             Results { other: Some(_), .. } => Answer::AnotherOne,
-            Results { is_cut_short: true, .. } => Answer::Undecided,
+            Results { is_cut_short: true, .. } | Results { has_unclear_failure: true, .. } => {
+                Answer::Undecided
+            }
             Results { passed: 0, .. } => Answer::NotRun,
             Results { passed: ..MIN_PASSES, .. } => Answer::Undecided,
             _ => Answer::Gone,

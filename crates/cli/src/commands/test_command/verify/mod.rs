@@ -149,6 +149,8 @@ fn count(results: &mut Results, observed: Observed, diagnosis: &Diagnosis) {
                 results.same = Some(Found::new(plan, *failure));
             } else if !is_beyond_margin {
                 results.other.get_or_insert(Found::new(plan, *failure));
+            } else if diagnosis.present_place(plan.directory()).is_none() {
+                results.has_unclear_failure = true;
             }
         }
         _ => {}

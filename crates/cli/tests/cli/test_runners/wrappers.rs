@@ -242,3 +242,12 @@ fn a_value_of_the_caller_reaches_the_tests_and_is_not_saved() {
         run_natively(&folder, "[ $(stat -c %a out/programs/*/start.sh | sort -u) = 700 ]");
     }
 }
+
+#[test]
+fn a_package_manager_that_runs_the_tests_natively_is_reported() {
+    let folder = require!(project(&[], &[("npx", "#!/bin/sh\necho ran >> log")]));
+    run_natively(&folder, "chmod +x npx");
+    let run = folder.run("test --seed 1 -- ./npx mocha").expect_code(0);
+    assert!(run.stderr.contains("the tests have run once natively"), "{run}");
+    assert_eq!(folder.read("log"), "ran\n");
+}

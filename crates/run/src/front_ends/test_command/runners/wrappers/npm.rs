@@ -59,8 +59,14 @@ pub(super) fn unwrap(build: &Build<'_>, script: &str) -> Unwrapped {
     ))?;
     let variables = [SHELL_VARIABLE, "pnpm_config_script_shell"].map(|it| (it, recorder.program()));
     let (finished, calls) = recorder.run(build, build.words, &variables)?;
-    // This version has ignored the setting.
     if calls.is_empty() && !is_script_of_npm {
+        // One that has failed may not have got to its script.
+        let have = if finished.status.success() { "have" } else { "may have" };
+        (build.say)(&format!(
+            "{program} has not used the setting script-shell, so the tests {have} run once \
+             natively; simulating all of `{}`",
+            shell_line(build.words)
+        ));
         return Ok(None);
     }
     finished.require_success()?;

@@ -251,3 +251,14 @@ fn a_package_manager_that_runs_the_tests_natively_is_reported() {
     assert!(run.stderr.contains("the tests have run once natively"), "{run}");
     assert_eq!(folder.read("log"), "ran\n");
 }
+
+#[test]
+fn the_options_of_a_makefiles_shell_hold() {
+    for setting in [".SHELLFLAGS = -uc", "SHELL := /bin/sh -u", "test: .SHELLFLAGS = -uc"] {
+        let makefile = format!("{setting}\ntest:\n\trm -f ./$$NO_SUCH_FOLDER/kept\n\tgo test\n");
+        let folder = require!(project(&["make"], &[("Makefile", makefile.as_str()), ("kept", "")]));
+        let run = folder.run("test --seed 1 --no-shrink -- make").expect_code(1);
+        assert!(run.stderr.contains("because of its SHELL"), "{run}");
+        assert!(folder.join("kept").exists());
+    }
+}

@@ -1,6 +1,7 @@
 //! GNU Make. A dry run lists its recipe. It then runs natively, and hands each line to the recorder,
 //! which executes only the builds of that list.
 
+use super::script::is_shell;
 use super::shell_syntax::commands;
 use super::steps::Step;
 use super::{Unwrapped, recipe};
@@ -26,6 +27,13 @@ pub(super) fn unwrap(build: &Build<'_>) -> Unwrapped {
     if !recipe::can_split(&lines.join("\n"), build) {
         return Ok(None);
     }
+    let query = [&dry_run[..], &["--print-data-base".to_owned()]].concat();
+    let text = [&recursions[..], &lines[..]].concat().join("\n");
+    if build.simulate(&query).is_none_or(|database| needs_own_shell(&database, &text)) {
+        let command = shell_line(build.words);
+        (build.say)(&format!("simulating all of `{command}`, because of its SHELL or .SHELLFLAGS"));
+        return Ok(None);
+    }
     let builds = Vec::from_iter(lines.into_iter().take_while(|line| !recipe::has_runner(line)));
     let recorder = Recorder::new(&pass_through(&recursions, &builds))?;
     // The makefile's own shell then takes the recorder for its script.
@@ -33,6 +41,28 @@ pub(super) fn unwrap(build: &Build<'_>) -> Unwrapped {
     let (finished, calls) = recorder.run(build, &[build.words, &flags].concat(), &[])?;
     finished.require_success()?;
     tests_of(calls.into_iter().map(Invocation::from).collect(), build)
+}
+
+/// The recorder keeps a makefile's shell, but gives it only `-ec`. Whether that can change a recipe.
+fn needs_own_shell(database: &[String], recipe: &str) -> bool {
+    let values = database.iter().filter_map(|line| shell_setting(line));
+    values.flat_map(str::split_whitespace).any(|word| match word {
+        "errexit" => false,
+        "nounset" => recipe.contains('$'),
+        "pipefail" => recipe.contains('|'),
+        _ if word.starts_with('-') => word.chars().any(|flag| match flag {
+            'u' => recipe.contains('$'),
+            _ => !"-ceox".contains(flag),
+        }),
+        _ => !is_shell(word) && file_name(word) != "env",
+    })
+}
+
+/// The value in a line such as `SHELL = bash` or `test: .SHELLFLAGS := -uc`.
+fn shell_setting(line: &str) -> Option<&str> {
+    let (left, value) = line.split_once("= ")?;
+    let name = left.trim_end_matches([':', '+', ' ']).rsplit(' ').next()?;
+    ["SHELL", ".SHELLFLAGS"].contains(&name).then_some(value)
 }
 
 /// The recorded lines can differ from those of the dry run, so they are judged again.

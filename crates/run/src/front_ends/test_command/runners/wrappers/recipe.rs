@@ -44,11 +44,34 @@ fn obstacle<'a>(commands: &'a [Command], directory: &Path) -> Option<&'a Command
         Step::Build if at < first => names_hidden_file(command, directory),
         // All tests get the files as the last build has left them.
         Step::Build if at < last => true,
-        // It may restore a file of the user's that an earlier step has replaced.
-        Step::Build => command.words.first().is_some_and(|it| file_name(it) == "cp"),
+        Step::Build => may_restore(command, &commands[..first]),
         Step::Neutral | Step::Test => false,
     });
     found.map(|(_, command)| command)
+}
+
+/// Whether a step after the tests may restore a file of the user's that an earlier one has changed.
+fn may_restore(command: &Command, earlier: &[Command]) -> bool {
+    let is_named = |file: String| {
+        let words = earlier.iter().flat_map(|it| &it.words);
+        words.flat_map(|word| word.split(['=', '>'])).any(|it| file_name(it) == file_name(&file))
+    };
+    command.words.first().is_some_and(|it| file_name(it) == "cp")
+        || written_files(command).into_iter().any(is_named)
+        || changes_dependencies(command) && earlier.iter().any(changes_dependencies)
+}
+
+/// The files into which its output may be redirected.
+fn written_files(command: &Command) -> Vec<String> {
+    let line = command.words.join(" ");
+    let files = line.split('>').skip(1).filter_map(|rest| rest.split_whitespace().next());
+    files.filter(|it| command.writes_file && *it != "/dev/null").map(str::to_owned).collect()
+}
+
+/// As `go mod edit`, `go get`, `npm install` and `uv sync` do.
+fn changes_dependencies(command: &Command) -> bool {
+    let is_verb = |word: &String| ["mod", "get", "install", "ci", "sync"].contains(&word.as_str());
+    Step::of(command) == Step::Build && command.words.iter().any(is_verb)
 }
 
 /// A run has temporary folders of its own, so it would miss what a native step has left there.
@@ -118,6 +141,9 @@ fn only_known_builds_around_known_tests_run_natively() {
         ("touch /tmp/shop/a; jest", Some("touch /tmp/shop/a; RECORD jest")),
         ("touch /tmp/a; jest", None),
         ("cp a saved; cp b a; jest; cp saved a", None),
+        ("echo a >cfg; jest; echo '<b>c' > ./cfg", None),
+        ("go mod edit -replace a=b; go test; go mod edit -dropreplace a", None),
+        ("go mod tidy; go test; go tool cover > a", Some("go mod tidy; RECORD go test; true")),
         ("go test -exec sudo", None),
         ("jest; go test -args -c a", Some("RECORD jest; RECORD go test -args -c a")),
         ("go build", None),

@@ -50,7 +50,7 @@ fn interpreter(build: &Build<'_>) -> Option<Vec<String>> {
     is_shell(words.first()?).then_some(words)
 }
 
-fn is_shell(program: &str) -> bool {
+pub(super) fn is_shell(program: &str) -> bool {
     SHELLS.contains(&file_name(program))
 }
 

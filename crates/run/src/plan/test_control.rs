@@ -31,6 +31,9 @@ pub(crate) struct TestOrder {
     pub(crate) shuffle: Option<u32>,
     /// The tests to run, in the wanted order. A [`Harness`] ignores that order.
     pub(crate) only: Option<Vec<String>>,
+    /// Whether `only` lists the whole suite.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lists_all: bool,
 }
 
 /// Code that a test framework loads because variables tell it to.
@@ -135,7 +138,7 @@ impl TestControl {
 
 impl TestOrder {
     pub(crate) fn only(tests: &[String]) -> TestOrder {
-        TestOrder { shuffle: None, only: Some(tests.to_vec()) }
+        TestOrder { shuffle: None, only: Some(tests.to_vec()), lists_all: false }
     }
 
     pub(crate) fn alone(test: &str) -> TestOrder {

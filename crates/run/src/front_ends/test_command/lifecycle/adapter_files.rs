@@ -16,7 +16,7 @@ use quorate_linux::kernel::Kernel;
 use serde::Deserialize;
 
 use crate::failures::test_output::{self, FailedTest, TestResults};
-use crate::plan::test_control::{ObservedTests, TestControl};
+use crate::plan::test_control::{ObservedTests, TestControl, TestOrder};
 
 const EVENTS_FILE: &str = "/quorate/tests/events";
 const MACHINE: NodeId = NodeId(0);
@@ -48,7 +48,9 @@ pub(super) fn install(tests: &TestControl, kernel: &mut Kernel) {
 
 pub(super) fn write_order(tests: &TestControl, kernel: &mut Kernel) {
     if !tests.adapters.is_empty() {
-        let json = serde_json::to_vec(&tests.order).expect("it has only numbers and text");
+        // Adapters know only the other two fields.
+        let order = TestOrder { lists_all: false, ..tests.order.clone() };
+        let json = serde_json::to_vec(&order).expect("it has only numbers and text");
         kernel.provide_file(MACHINE, TEST_ORDER_FILE.as_ref(), &json);
     }
 }

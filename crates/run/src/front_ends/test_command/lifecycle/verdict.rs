@@ -11,9 +11,13 @@ use crate::failures::headline;
 use crate::failures::test_output::{self, FailedTest, TestResults};
 use crate::front_ends::test_command::evidence::{CACHED_RESULTS, FAILED_IMPORT, count_mark};
 use crate::plan::Plan;
+use crate::plan::test_control::TestOrder;
 use crate::simulation::{Context, RunResult};
 
 const MAX_OTHER_TESTS_LISTED: usize = 5;
+/// A test that passes may log an exception, but none of these.
+const FATAL_REPORTS: [&str; 4] =
+    ["WARNING: DATA RACE", "Sanitizer: ", "Fatal Python error", " [running]:"];
 
 /// The exit code decides. The output only explains it, since a test may print what looks like a
 /// failure, and a framework may have retried one.
@@ -28,7 +32,9 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
     cx.checks
         .marks
         .extend(results.passed.iter().map(|name| (MarkKind::TestPassed.key_of(name), 1)));
-    if status.is_success() || is_only_incomplete(cx.plan, status, &results) {
+    if status.is_success()
+        || fails_after_tests(status, &results) && is_only_incomplete(&cx.plan.tests.order, &lines)
+    {
         return Ok(());
     }
     let plain_message = test_output::plain_message(&lines);
@@ -82,12 +88,29 @@ fn count_tests(cx: &mut Context<'_>, results: &TestResults, lines: &[String]) {
     cx.checks.marks.extend((tests > 0).then(|| (count_mark(tests), 1)));
 }
 
-/// A command may fail because quorate has left tests out, as with a threshold of coverage. Any other
-/// failure outside of the tests shows in the runs that have them all.
-fn is_only_incomplete(plan: &Plan, status: ExitStatus, results: &TestResults) -> bool {
+/// Whether all tests have passed, and no signal has ended the command or a shell's child.
+fn fails_after_tests(status: ExitStatus, results: &TestResults) -> bool {
     let have_all_passed =
         !results.passed.is_empty() && results.failed.is_empty() && results.unfinished.is_empty();
-    plan.tests.order.only.is_some() && status.signal().is_none() && have_all_passed
+    have_all_passed && status.code().is_some_and(|code| code < 128)
+}
+
+/// A command may fail because quorate has left tests out. Even a list of all lacks those that skip
+/// themselves, so it can miss a threshold of coverage.
+fn is_only_incomplete(order: &TestOrder, lines: &[String]) -> bool {
+    let is_fatal = |line: &String| FATAL_REPORTS.iter().any(|it| line.contains(*it));
+    if order.only.is_none() || lines.iter().any(is_fatal) {
+        return false;
+    }
+    misses_coverage(lines) || !order.lists_all && !test_output::has_crash(lines)
+}
+
+/// These are the words of Jest, Vitest, nyc, c8, coverage.py and pytest-cov.
+fn misses_coverage(lines: &[String]) -> bool {
+    lines.iter().map(|line| line.to_lowercase()).any(|line| {
+        line.contains("coverage")
+            && ["threshold", "fail-under", "not reached"].iter().any(|it| line.contains(*it))
+    })
 }
 
 fn first_line(plan: &Plan, test: &FailedTest) -> String {
@@ -140,5 +163,24 @@ pub(super) fn shown(plan: &Plan, line: &str) -> String {
     match folder.parent() {
         Some(_) => quote(&line.replace(&format!("{}/", folder.display()), "")),
         None => quote(line),
+    }
+}
+
+#[test]
+fn leaving_tests_out_excuses_no_crash_and_no_race() {
+    let part = TestOrder::alone("a");
+    let all = TestOrder { lists_all: true, ..part.clone() };
+    for (output, excuses_part, excuses_all) in [
+        ("ERROR: Coverage failure: total of 50 is less than fail-under=90", true, true),
+        ("2 snapshots are unused", true, false),
+        ("WARNING: DATA RACE\ncoverage is below the threshold", false, false),
+        ("==7==ERROR: LeakSanitizer: detected memory leaks", false, false),
+        ("panic: send on closed channel", false, false),
+        ("Traceback (most recent call last):\n  File \"a.py\", line 1\nKeyError: 1", false, false),
+    ] {
+        let lines = Vec::from_iter(output.lines().map(str::to_owned));
+        assert_eq!(is_only_incomplete(&part, &lines), excuses_part, "{output}");
+        assert_eq!(is_only_incomplete(&all, &lines), excuses_all, "{output}");
+        assert!(!is_only_incomplete(&TestOrder::default(), &lines), "{output}");
     }
 }

@@ -41,6 +41,7 @@ impl Variation for Order {
         match draw.chance.below(3) {
             _ if is_reversed && control.harness.is_none() => {
                 control.order.only = Some(tests.iter().rev().cloned().collect());
+                control.order.lists_all = true;
             }
             kind if (is_reversed || kind == 0) && control.can_shuffle() => {
                 control.order.shuffle = Some(1 + draw.chance.below(MAX_SEED) as u32);

@@ -28,7 +28,7 @@ fn compile(folder: &Workdir, source: &str) {
 
 #[track_caller]
 pub(crate) fn assert_only_cause(failure: &Value, choice: &str, words: &str) {
-    let [cause] = &failure["causes"].as_array().unwrap()[..] else { panic!("{failure}") };
+    let [cause] = &failure["causes"].as_array().expect("a list")[..] else { panic!("{failure}") };
     assert!(cause["choice"] == choice && text(cause, "text").contains(words), "{failure}");
 }
 

@@ -42,10 +42,9 @@ int main(int count, char **arguments) {
 #[track_caller]
 fn summary(folder: &Workdir, args: &str, exit_code: i32) -> Value {
     let run = folder.run(&format!("test --no-shrink --format json {args}"));
-    run.expect_code(exit_code).json_lines().pop().unwrap()
+    run.expect_code(exit_code).json_lines().pop().expect("a summary")
 }
 
-#[expect(clippy::disallowed_types, reason = "the test starts a compiler")]
 fn sleeper() -> Result<Workdir, NotRun> {
     need_ptrace()?;
     need_programs(&["cc"])?;

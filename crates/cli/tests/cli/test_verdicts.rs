@@ -13,7 +13,7 @@ const IS_SIMULATED: &str = "[ -d /quorate/data ]";
 #[track_caller]
 fn summary(folder: &Workdir, args: &str, exit_code: i32) -> Value {
     let run = folder.run(&format!("test --format json {args}")).expect_code(exit_code);
-    run.json_lines().pop().unwrap()
+    run.json_lines().pop().expect("a summary")
 }
 
 #[test]

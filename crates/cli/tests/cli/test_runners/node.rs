@@ -56,9 +56,9 @@ it("draws", async () => {
 
 /// `prefix` is what the framework puts before the titles of a test.
 fn check_order(command: &str, prefix: &str) {
-    let program = command.split(' ').next().unwrap();
+    let program = command.split(' ').next().expect("a word");
     let folder = require!(project(&[program], &[PACKAGE]));
-    std::fs::create_dir(folder.join("test")).unwrap();
+    std::fs::create_dir(folder.join("test")).expect("a new folder");
     folder.write(CART_FILE, CART_TESTS);
     let failure = first_failure(&folder, &format!("-- {command}"));
     assert_eq!(text(&failure, "test"), format!("{prefix}cart > starts empty"));
@@ -114,7 +114,7 @@ fn forks_share_their_imports_and_draw_anew_even_if_a_script_sets_node_options() 
 
 /// The repro file with a branch at time zero, in which the kernel has other random bytes.
 fn with_fork(repro: &str, seed: u32) -> String {
-    let mut file: Value = toml::from_str(repro).unwrap();
+    let mut file: Value = toml::from_str(repro).expect("it is TOML");
     let plan = &mut file["schedule"];
     let mut conditions = plan["conditions"].clone();
     conditions["random"]["numbers"] = json!(seed);
@@ -122,7 +122,7 @@ fn with_fork(repro: &str, seed: u32) -> String {
         "at_ns": 0, "seed": "1", "think_ns": 0, "conditions": conditions, "scheduling": plan["scheduling"],
         "network": plan["world"]["network"], "disk": plan["world"]["disk"],
     }]);
-    toml::to_string(&file).unwrap()
+    toml::to_string(&file).expect("it is a table")
 }
 
 fn drawn_values(folder: &Workdir, repro: &str) -> Vec<String> {
@@ -130,7 +130,7 @@ fn drawn_values(folder: &Workdir, repro: &str) -> Vec<String> {
     let line = replay.json_lines().pop().unwrap_or_else(|| panic!("{replay}"));
     let (_, rest) =
         text(&line, "message").split_once("drew ").unwrap_or_else(|| panic!("{replay}"));
-    rest.split_whitespace().next().unwrap().split(',').map(str::to_owned).collect()
+    rest.split_whitespace().next().expect("a word").split(',').map(str::to_owned).collect()
 }
 
 #[test]

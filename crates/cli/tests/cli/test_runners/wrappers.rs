@@ -43,7 +43,7 @@ built:
 #[track_caller]
 fn summary(folder: &Workdir, args: &str, exit_code: i32) -> Value {
     let run = folder.run(&format!("test --format json --seed 1 --today 2027-01-02 {args}"));
-    run.expect_code(exit_code).json_lines().pop().unwrap()
+    run.expect_code(exit_code).json_lines().pop().expect("a summary")
 }
 
 /// The command builds natively, and its one test passes in the simulation only.

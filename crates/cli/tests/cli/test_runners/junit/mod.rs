@@ -27,7 +27,7 @@ fn assert_cause(folder: &Workdir, command: &str, test: &str, choice: &str, words
     let run = folder.run(&format!("{CAMPAIGN} --seeds 100 --format json -- {command}"));
     let failure = run.expect_code(1).json_lines().remove(0);
     assert_eq!([text(&failure, "test"), text(&failure, "verdict")], [test, "flaky"], "{failure}");
-    let [cause] = &failure["causes"].as_array().unwrap()[..] else { panic!("{failure}") };
+    let [cause] = &failure["causes"].as_array().expect("a list")[..] else { panic!("{failure}") };
     assert!(cause["choice"] == choice && cause.to_string().contains(words), "{failure}");
     assert_same_run(folder.run(&format!("replay {}", text(&failure, "out"))));
 }

@@ -34,9 +34,12 @@ impl Progress {
         let style = ProgressStyle::with_template(template).expect("the template is well formed");
         let bar = ProgressBar::with_draw_target(total, draw_target());
         bar.set_style(style.progress_chars("━╸ "));
+        // Either takes a thread, and under `ulimit -v` there may be no space for two.
+        if !io::stderr().is_terminal() {
+            return Self { _line_printer: Some(print_lines(bar.clone())), bar };
+        }
         bar.enable_steady_tick(Duration::from_secs(1) / u32::from(DRAWS_PER_SECOND));
-        let _line_printer = (!io::stderr().is_terminal()).then(|| print_lines(bar.clone()));
-        Self { bar, _line_printer }
+        Self { bar, _line_printer: None }
     }
 
     /// Sets how many pieces are done, and the text beside the bar.

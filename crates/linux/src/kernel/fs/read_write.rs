@@ -1,6 +1,7 @@
 //! Reading, writing and resizing files.
 
 use std::ops::Range;
+use std::path::Path;
 
 use nix::errno::Errno;
 use nix::libc;
@@ -15,6 +16,7 @@ use super::layer::errno_of;
 use super::pages::touched_pages;
 use super::stored::FileChange;
 use crate::PAGE_BYTES;
+use crate::TEST_ORDER_FILE;
 use crate::kernel::ids::FileId;
 use crate::kernel::randomness::RandomUse;
 use crate::kernel::world::World;
@@ -296,7 +298,7 @@ impl Storage {
             let path = self.tree.path_on(self.node, id);
             // A nameless file in memory is a buffer, such as that of a test's captured output.
             let path = path.or(self.tree[id].is_on_disk.then(|| "a removed file".into()));
-            let Some(path) = path else { return };
+            let Some(path) = path.filter(|it| !is_no_data(it)) else { return };
             world.trace.disk(world.now, self.node, operation(shown_path(&path)), failure);
         }
     }
@@ -307,4 +309,9 @@ impl Storage {
             if self.missing_blocks(id, bytes) > 0 { Space::Needed } else { Space::NotNeeded };
         self.tree[id].is_on_disk.then(|| self.disks[self.node].next_failure(world, space)).flatten()
     }
+}
+
+/// Settings of the kernel and the messages of a test framework's adapter explain no failure.
+fn is_no_data(path: &Path) -> bool {
+    path.starts_with("/proc") || path.parent() == Path::new(TEST_ORDER_FILE).parent()
 }

@@ -78,7 +78,7 @@ final class JUnit4Run extends RunListener {
     /** Whether its outer class runs it already. */
     private static boolean isEnclosed(Class<?> type, List<Class<?>> classes) {
         Class<?> outer = type.getEnclosingClass();
-        RunWith runner = classes.contains(outer) ? outer.getAnnotation(RunWith.class) : null;
+        RunWith runner = classes.contains(outer) && isTest(outer, false) ? outer.getAnnotation(RunWith.class) : null;
         return runner != null && runner.value().getSimpleName().equals("Enclosed");
     }
 

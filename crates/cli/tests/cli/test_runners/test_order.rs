@@ -37,7 +37,7 @@ pub static UNIT: std::sync::Mutex<&str> = std::sync::Mutex::new("m");
 #[test] fn other() {}
 #[test] fn polluter() { *UNIT.lock().unwrap() = "ft" }
 #[test] fn tidy() { let mut unit = UNIT.lock().unwrap(); let old = *unit; *unit = "ft"; *unit = old }
-#[test] #[ignore] fn arguments() { assert_eq!(std::env::args().count(), 2) }
+#[test] #[ignore = "it counts its arguments"] fn arguments() { assert_eq!(std::env::args().count(), 2) }
 "#;
 
 const PYTHON: &str = r#"

@@ -189,6 +189,8 @@ impl Plan {
         let mut entries = 0;
         for seed in (0..MAX_SEEDS).map(Seed) {
             let mut plan = self.clone();
+            // None has struck in the failing run, but under another seed they might.
+            plan.set_stalls(Vec::new());
             // The order may have been decided before the last branch.
             plan.branches.truncate(usize::from(
                 self.branches.first().is_some_and(|it| it.at == WorldTime::ZERO),

@@ -13,6 +13,8 @@ const FORK_STEPS: u64 = 500;
 /// Starts may cost about twice as much as the forks between them. A test whose threads share memory
 /// gains more from forks, and gets this many times as many.
 const CONTENTION_FACTOR: u64 = 8;
+/// Steps understate what a fork of a large process costs. By them alone, Jest got two dates a minute.
+const MAX_FORKS: u64 = 8;
 
 pub(super) fn replaces_fork(profile: &Profile, fork: &Fork, seed: Seed) -> bool {
     let Some(first) = &profile.first_run else { return false };
@@ -24,6 +26,7 @@ pub(super) fn replaces_fork(profile: &Profile, fork: &Fork, seed: Seed) -> bool 
     }
     let factor = if profile.has_contention() { CONTENTION_FACTOR } else { 1 };
     let forks = factor * start_steps / (2 * (first.later_steps + FORK_STEPS));
+    let forks = forks.min(factor * MAX_FORKS);
     // `Draw::in_turn` needs a power of two.
     seed.0.is_multiple_of(forks.max(2).next_power_of_two())
 }

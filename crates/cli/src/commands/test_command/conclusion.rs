@@ -15,6 +15,8 @@ use super::args::DEFAULT_TIME;
 
 /// Fewer runs than these may well miss a test that fails one time in four.
 const MIN_RUNS_IN_DEFAULT_TIME: u64 = 10;
+/// With fewer, some of the dates or time zones have had no run.
+const ENOUGH_STARTS: u64 = 13;
 /// The chance that a test with the rate that a pass rules out passes all the same.
 const SIGNIFICANCE: f64 = 0.05;
 /// Under a framework with a default timeout, each test has one.
@@ -75,6 +77,7 @@ impl<'a> Conclusion<'a> {
                 "a failure in {percent} % or more of such runs, with {confidence:.0} % confidence"
             );
             rows.push(("excludes", text));
+            rows.extend(self.few_starts_text().map(|text| ("", text)));
         }
         rows.extend(labelled("native", self.native_lines()));
         rows.extend(self.gap().map(|text| ("warning", text)));
@@ -169,6 +172,14 @@ impl<'a> Conclusion<'a> {
         let runs = self.evidence.iter().map(|it| it.full_runs).min()?;
         let is_pass = runs > 0 && self.exit() == Exit::Success;
         is_pass.then(|| 1.0 - SIGNIFICANCE.powf(1.0 / runs as f64))
+    }
+
+    fn few_starts_text(&self) -> Option<String> {
+        let few = self.evidence.iter().filter(|it| it.starts < it.full_runs.min(ENOUGH_STARTS));
+        let starts = plural(few.map(|it| it.starts).min()?, "start");
+        Some(format!(
+            "but dates, zones and imports differ only between starts, and it had {starts}"
+        ))
     }
 
     fn tests_text(&self) -> Option<String> {

@@ -11,6 +11,8 @@ use crate::plan::Choice;
 pub(super) const CACHED_RESULTS: &str = "test-results-cached";
 /// The run has failed before its first test, in the import of a file.
 pub(super) const FAILED_IMPORT: &str = "test-import-failed";
+/// The run shares its start with no earlier one.
+pub(super) const OWN_START: &str = "test-started-anew";
 const COUNT_PREFIX: &str = "tests-counted:";
 
 /// The mark of a run with this many tests.
@@ -31,6 +33,8 @@ pub struct Evidence {
     pub tests: Option<u64>,
     /// The runs with that many tests. Others have run a test alone, or have skipped some.
     pub full_runs: u64,
+    /// The runs that have started the program anew. The others go on from such a start.
+    pub starts: u64,
     /// The choices that some run has varied.
     pub varied: BTreeSet<Choice>,
     /// Whether a runner has answered for some tests from its cache.
@@ -54,6 +58,8 @@ impl Evidence {
         Evidence {
             tests,
             full_runs,
+            // Some campaigns have only the start of their profile.
+            starts: runs.reached.get(OWN_START).copied().unwrap_or(1),
             varied: choices.filter(|it| runs.reached.contains_key(&varied_mark(*it))).collect(),
             has_cached_results: runs.reached.contains_key(CACHED_RESULTS),
         }

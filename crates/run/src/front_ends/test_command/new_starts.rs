@@ -15,6 +15,10 @@ const FORK_STEPS: u64 = 500;
 const CONTENTION_FACTOR: u64 = 8;
 /// Steps understate what a fork of a large process costs. By them alone, Jest got two dates a minute.
 const MAX_FORKS: u64 = 8;
+/// Even a short campaign has to meet several dates. So at first every second run starts anew, until
+/// about this many have, or have taken these steps, which last for some seconds.
+const MAX_EARLY_STARTS: u64 = 8;
+const EARLY_STEPS: u64 = 80_000;
 
 pub(super) fn replaces_fork(profile: &Profile, fork: &Fork, seed: Seed) -> bool {
     let Some(first) = &profile.first_run else { return false };
@@ -25,6 +29,10 @@ pub(super) fn replaces_fork(profile: &Profile, fork: &Fork, seed: Seed) -> bool 
         return false;
     }
     let factor = if profile.has_contention() { CONTENTION_FACTOR } else { 1 };
+    let early_starts = (EARLY_STEPS / start_steps).min(MAX_EARLY_STARTS);
+    if fork.number.is_some_and(|it| it <= 2 * (early_starts + 1)) {
+        return seed.0.is_multiple_of(2 * factor);
+    }
     let forks = factor * start_steps / (2 * (first.later_steps + FORK_STEPS));
     let forks = forks.min(factor * MAX_FORKS);
     // `Draw::in_turn` needs a power of two.

@@ -108,7 +108,10 @@ fn plain_values(
     }
     experiments.renew_budget();
     let needed = minimize(&resettable_in(&passing), |kept| {
-        experiments.plan_fails(&with_only(&passing, kept)) == Some(false)
+        let plan = with_only(&passing, kept);
+        // An early time of day needs a later date than today, which may be what lets the run pass.
+        resettable_in(&with_reset(&plan, kept)).iter().all(|it| is_among(*it, kept))
+            && experiments.plan_fails(&plan) == Some(false)
     });
     let passing = with_only(&passing, &needed);
     let mut causes = Vec::new();
@@ -124,7 +127,15 @@ fn plain_values(
 }
 
 fn with_only(plan: &Plan, kept: &[&dyn Variation]) -> Plan {
-    let mut others = resettable_in(plan);
-    others.retain(|other| kept.iter().all(|it| it.choice() != other.choice()));
-    with_reset(plan, &others)
+    let reset_others = |plan: &Plan| {
+        let mut others = resettable_in(plan);
+        others.retain(|other| !is_among(*other, kept));
+        with_reset(plan, &others)
+    };
+    // The date can become today only after the time of day is plain.
+    reset_others(&reset_others(plan))
+}
+
+fn is_among(variation: &dyn Variation, all: &[&dyn Variation]) -> bool {
+    all.iter().any(|it| it.choice() == variation.choice())
 }

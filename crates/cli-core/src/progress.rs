@@ -28,8 +28,8 @@ impl Progress {
     /// update, so that its clock moves on.
     pub fn new(total: Option<u64>) -> Self {
         let template = match total {
-            Some(_) => "{elapsed:>5} {bar:30} {percent:>3} %  {msg}",
-            None => "{elapsed:>5} {spinner} {msg}",
+            Some(_) => "{elapsed:>5} {bar:30} {percent:>3} %  {wide_msg}",
+            None => "{elapsed:>5} {spinner} {wide_msg}",
         };
         let style = ProgressStyle::with_template(template).expect("the template is well formed");
         let bar = ProgressBar::with_draw_target(total, draw_target());

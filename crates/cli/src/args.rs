@@ -50,7 +50,7 @@ impl Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run a test command under many thread schedules to make a flaky test fail
+    /// Run a test command under many conditions to make a flaky test fail, and find its cause
     Test(TestArgs),
     /// Inject faults into a cluster of unmodified Linux programs, and check the results
     Run(RunArgs),

@@ -56,7 +56,7 @@ Examples:
   quorate test --verify out/pkg-42
 
 Exit codes: 0 if all runs pass, 1 if a test fails or hangs, 2 if the command cannot run here,
-3 if it is undecided: after ^C, or if a program had too few runs or no test.";
+3 if it is undecided: after ^C, or if a program had too few runs or skipped all its tests.";
 
 #[derive(Debug, Args)]
 #[command(
@@ -75,6 +75,8 @@ Exit codes: 0 if all runs pass, 1 if a test fails or hangs, 2 if the command can
     mut_arg("merge", |arg| arg.conflicts_with("names")),
     // A campaign does not store the command, so `--resume` needs it again.
     mut_arg("resume", |arg| arg
+        .help("Continue an interrupted campaign; give its command and the options of its runs again")
+        .long_help(None)
         .conflicts_with(Resettable::Reset)
         .conflicts_with_all(["seeds", "from", "seed", "shard", "out"])),
 )]

@@ -41,10 +41,14 @@ pub(super) fn describe(cause: &Cause) -> String {
 }
 
 /// The `cause` lines of a report.
-pub(super) fn format(Explanation { causes, undecided, .. }: &Explanation) -> String {
+pub(super) fn format(explanation: &Explanation) -> String {
+    let Explanation { causes, undecided, .. } = explanation;
     let mut lines = Vec::from_iter(causes.iter().map(|it| format!("cause    {}", describe(it))));
     if causes.is_empty() {
         lines.push("cause    unknown: the experiments could not tell".to_owned());
+    }
+    if long_stall(explanation).is_some() {
+        lines.push("         a busy machine can cause a stall of that length".to_owned());
     }
     if !undecided.is_empty() {
         let names = Vec::from_iter(undecided.iter().map(|it| it.name())).join(", ");

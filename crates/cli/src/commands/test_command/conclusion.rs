@@ -16,7 +16,7 @@ use super::args::DEFAULT_TIME;
 /// Fewer runs than these may well miss a test that fails one time in four.
 const MIN_RUNS_IN_DEFAULT_TIME: u64 = 10;
 /// With fewer, some of the dates or time zones have had no run.
-const ENOUGH_STARTS: u64 = 13;
+const ENOUGH_STARTS: u64 = 11;
 /// The chance that a test with the rate that a pass rules out passes all the same.
 const SIGNIFICANCE: f64 = 0.05;
 /// Under a framework with a default timeout, each test has one.

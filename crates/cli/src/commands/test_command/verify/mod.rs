@@ -19,6 +19,7 @@ use quorate_engine::stopwatch::Stopwatch;
 use quorate_engine::{Cancellation, Seed};
 use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
+use quorate_run::archive::is_archive;
 use quorate_run::test_command::{Observed, Settings, Verification, prepare};
 use quorate_run::{Cluster, Plan};
 
@@ -33,6 +34,10 @@ const FOLDER: &str = "verified";
 const MAX_RUNS_WITHOUT_TEST: u64 = 3;
 
 pub(super) fn run(failure: &Path, args: &TestArgs, output: &Output) -> Result<Exit, Error> {
+    if is_archive(failure) {
+        let what = format!("{} is an archive, which lacks the failure's cause", failure.display());
+        return Err(Error::with_remedy(what, "give the folder of the failure"));
+    }
     let file = repro_file(failure);
     let (stored, _) = repro::load::<Plan>(&file)?;
     let settings = Settings::of(&stored).ok_or_else(|| {

@@ -204,13 +204,27 @@ impl GoTable {
     }
 
     /// The file and the line of an address. For code that is inlined from another package, it is the
-    /// function's last own line before.
-    pub(super) fn line<'a>(&self, bytes: &'a [u8], address: u64) -> Option<(&'a str, u32)> {
+    /// line of the call, or before Go 1.20 the function's last own line. `data` is [`function_data`].
+    pub(super) fn line<'a>(
+        &self,
+        bytes: &'a [u8],
+        address: u64,
+        data: impl FnOnce() -> Option<&'a [u8]>,
+    ) -> Option<(&'a str, u32)> {
         let index = self.index_of(bytes, address)?;
-        let within = address - self.address(bytes, index)?;
+        let start = self.address(bytes, index)?;
+        let within = address - start;
         let folder = |at| self.file(bytes, index, at).map(|it| it.rsplit_once('/').unzip().0);
         let own = folder(0)?;
-        let at = (0..=within).rev().find(|at| folder(*at) == Some(own))?;
+        let is_own = |at: &u64| folder(*at) == Some(own);
+        let call = || {
+            let calls = self.inlined_calls(bytes, data()?, start)?;
+            let caller = |at: &u64| Some(calls.iter().find(|(body, _)| body.contains(at))?.1);
+            // The limit is for a damaged table, which may have a cycle.
+            let sites = std::iter::successors(caller(&address), caller).take(calls.len());
+            sites.map(|site| site - start).find(is_own)
+        };
+        let at = Some(within).filter(is_own).or_else(call).or_else(|| (0..within).rfind(is_own))?;
         Some((self.file(bytes, index, at)?, self.value(bytes, index, LINES, at)?))
     }
 }

@@ -10,7 +10,7 @@ use gimli::{
 use object::read::elf::ElfFile64;
 use object::{Object as _, ObjectSection as _};
 
-use super::{Binary, Function};
+use super::{Binary, Function, go_table};
 use crate::places::{CodeFile, SourceLine};
 
 pub(super) struct DebugInfo {
@@ -95,7 +95,8 @@ impl Binary {
 
     fn go_line(&self, address: u64) -> Option<SourceLine> {
         let contents = self.contents();
-        let (file, line) = contents.go_table?.line(&contents.bytes, address)?;
+        let data = || go_table::function_data(&self.elf()?);
+        let (file, line) = contents.go_table?.line(&contents.bytes, address, data)?;
         Some(SourceLine { function: None, path: file.to_owned(), line: Some(line) })
     }
 

@@ -117,3 +117,29 @@ func TestFeet(t *testing.T) { unit = "ft" }
         assert_answer(&folder, &failure, answer, code);
     }
 }
+
+const INLINED_LOAD: &str = r#"package m
+import ("sync"; "sync/atomic"; "testing")
+func TestOnce(t *testing.T) {
+    var count atomic.Int32
+    var group sync.WaitGroup
+    for i := 0; i < 2; i++ {
+        group.Add(1)
+        go func() {
+            defer group.Done()
+            if count.Load() == 0 {
+                count.Add(1)
+            }
+        }()
+    }
+    group.Wait()
+    if count.Load() != 1 { t.Fatal("twice") }
+}"#;
+
+#[test]
+#[ignore = "it is slow"]
+fn an_access_that_go_has_inlined_has_the_line_of_its_call() {
+    let folder = require!(project(&["go"], &[GO_MODULE, ("m_test.go", INLINED_LOAD)]));
+    let failure = first_failure(&folder, "-- go test");
+    assert_only_cause(&failure, "stalls", "m_test.go:11 when another runs m_test.go:10");
+}

@@ -24,6 +24,7 @@ const VOCABULARY: &[(&str, &[&str], &str)] = &[
     ("model", &["MODEL"], "the workload of a history"),
     ("out", &["DIR", "FILE"], "where the result goes"),
     ("prefix", &["P"], "the prefix of the clients' keys"),
+    ("resume", &["DIR"], "the campaign that goes on"),
     ("runs", &["N"], "the number of runs in all"),
     ("seed", &["S"], "the one seed of all random choices"),
     ("seeds", &["N"], "the number of runs of each subject"),

@@ -108,7 +108,7 @@ impl Scripts {
 
 /// Later versions have a shell of their own.
 fn is_yarn_1(build: &Build<'_>) -> bool {
-    build.query(&[&build.words[0], "--version"]).is_some_and(|it| it.starts_with("1."))
+    build.query(&[build.words[0].as_str(), "--version"]).is_some_and(|it| it.starts_with("1."))
 }
 
 /// It only leads to `node` and `yarn`, and its random name would make a seed's run differ.

@@ -12,7 +12,7 @@ pub enum ListingOrder {
     #[default]
     Sorted,
     Reversed,
-    /// By a hash with this seed. ext4 draws such a seed when a disk is formatted.
+    /// By a hash of the paths with this seed, so two directories with the same names differ.
     Hashed(u32),
     /// For experiments: the names that come first in some directories. All others are sorted.
     Given(BTreeMap<String, Vec<String>>),
@@ -29,7 +29,8 @@ impl ListingOrder {
             ListingOrder::Sorted => {}
             ListingOrder::Reversed => entries.reverse(),
             ListingOrder::Hashed(seed) => entries.sort_by_cached_key(|entry| {
-                Stream::new(NoiseSeed((*seed).into()), &name_of(entry), 0, 0).next_u64()
+                let key = format!("{path}/{}", name_of(entry));
+                Stream::new(NoiseSeed((*seed).into()), &key, 0, 0).next_u64()
             }),
             ListingOrder::Given(lists) => {
                 let ranks = BTreeMap::from_iter(lists.get(path).into_iter().flatten().zip(0..));
@@ -37,5 +38,21 @@ impl ListingOrder {
                     .sort_by_cached_key(|it| ranks.get(&name_of(it)).copied().unwrap_or(u32::MAX));
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_directories_with_the_same_names_have_orders_of_their_own() {
+        let listed = |path| {
+            let mut names = Vec::from_iter('a'..='z');
+            ListingOrder::Hashed(1).arrange(path, &mut names, char::to_string);
+            names
+        };
+        assert_eq!(listed("/one"), listed("/one"));
+        assert_ne!(listed("/one"), listed("/other"));
     }
 }

@@ -19,6 +19,8 @@ pub enum Observation {
     /// Of a file that the run may have changed.
     FileTimes,
     FreePort,
+    /// A write to a TCP connection that takes several segments.
+    LongWrite,
     TimeZone,
     /// An order that Java leaves open, before the plan's time zero.
     HashOrderAtStart,

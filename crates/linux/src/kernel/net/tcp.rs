@@ -18,6 +18,7 @@ use super::socket::{Binding, ConnectStage, Payload, Protocol, Segment, Socket, S
 use crate::capture::Capture;
 use crate::kernel::ids::FileId;
 use crate::kernel::world::{Event, NetworkEvent, World};
+use crate::observations::Observation;
 
 const MAX_SEGMENT_BYTES: usize = 64 << 10;
 /// A reader that waits has time for a few dozen system calls in it.
@@ -90,8 +91,12 @@ impl Network {
             self[id].flow.bytes += part.len();
             self.send_segment(world, id, Payload::Data(part.to_vec()));
         }
+        let is_long = bytes.len() > MAX_SEGMENT_BYTES;
+        if is_long {
+            world.observations.note(Observation::LongWrite);
+        }
         if world.config.conditions.short_reads
-            && bytes.len() > MAX_SEGMENT_BYTES
+            && is_long
             && let Some(last) = self[id].flow.segments.back_mut()
         {
             last.arrives = last.arrives.saturating_add(SEGMENT_GAP);

@@ -3,6 +3,8 @@
 //! TCP could split a smaller write too. But a test has only localhost, where nobody could show that
 //! natively.
 
+use quorate_linux::observations::Observation;
+
 use super::{Draw, Variation};
 use crate::front_ends::test_command::experiments::Experiments;
 use crate::plan::{Choice, Plan};
@@ -15,7 +17,8 @@ impl Variation for ShortReads {
     }
 
     fn draw(&self, plan: &mut Plan, draw: &mut Draw<'_>) {
-        plan.latest_conditions_mut().short_reads = draw.chance.below(3) == 0;
+        plan.latest_conditions_mut().short_reads =
+            draw.profile.observations.has(Observation::LongWrite) && draw.chance.below(3) == 0;
     }
 
     fn reset(&self, plan: &mut Plan) {

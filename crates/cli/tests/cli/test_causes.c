@@ -82,6 +82,19 @@ static void sleep_for_worker(void) {
     assert(is_done);
 }
 
+static void *slow_work(void *unused) {
+    usleep(10000);
+    return work(unused);
+}
+
+static void early_look(void) {
+    pthread_t thread;
+    pthread_create(&thread, 0, slow_work, 0);
+    int was_done = is_done;
+    pthread_join(thread, 0);
+    assert(was_done);
+}
+
 int main(int count, char **words) {
     is_sound = count > 2;
     if (!strcmp(words[1], "random")) random_byte();
@@ -89,5 +102,6 @@ int main(int count, char **words) {
     if (!strcmp(words[1], "short-reads")) whole_reads();
     if (!strcmp(words[1], "stalls")) last_seat();
     if (!strcmp(words[1], "thread-order")) first_turn();
+    if (!strcmp(words[1], "early")) early_look();
     if (!strcmp(words[1], "sleep")) sleep_for_worker();
 }

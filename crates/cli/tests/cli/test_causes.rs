@@ -87,6 +87,12 @@ fn a_race_is_named_with_its_line_and_no_other_choice() {
 }
 
 #[test]
+fn a_race_that_is_mostly_lost_is_named_by_a_run_that_wins_it() {
+    let failure = first_failure(&require!(built()), "-- ./t early");
+    assert_only_cause(&failure, "stalls", "a race: passes if one thread waits at t.c:");
+}
+
+#[test]
 fn the_order_of_threads_is_told_from_random_bytes() {
     check(&require!(built()), "thread-order", "--leave-out stalls", "a race");
 }

@@ -66,12 +66,26 @@ struct LoggedSwitch {
     stalls: usize,
 }
 
+/// What shows the switches of a run.
+#[derive(Clone, Copy, PartialEq)]
+enum Basis {
+    Stalls,
+    StallsOfPass,
+    OtherSeeds,
+}
+
 impl Switches {
     /// It leaves checkpoints with the calling thread.
     pub(crate) fn of(plan: &Plan) -> Switches {
-        let of_stalls = plan.has_stalls().then(|| plan.switches(true)).flatten();
-        let found = of_stalls.filter(|it| !it.list.is_empty()).or_else(|| plan.switches(false));
+        let of_stalls = plan.has_stalls().then(|| plan.switches(Basis::Stalls)).flatten();
+        let found =
+            of_stalls.filter(|it| !it.list.is_empty()).or_else(|| plan.switches(Basis::OtherSeeds));
         found.unwrap_or_default()
+    }
+
+    /// Those that the stalls of a passing plan bring about.
+    pub(crate) fn of_passing(plan: &Plan) -> Switches {
+        plan.switches(Basis::StallsOfPass).unwrap_or_default()
     }
 
     /// In their order.
@@ -98,11 +112,15 @@ impl Switches {
 
     /// The two lines of the most telling switch, in words.
     pub(crate) fn race(&self) -> Option<String> {
+        let [first, second] = self.racing_lines()?;
+        Some(format!("a race: one thread is about to run {second} when another runs {first}"))
+    }
+
+    /// The line that has run first, and the one that had to wait.
+    pub(crate) fn racing_lines(&self) -> Option<[String; 2]> {
         let pairs = self.in_project().filter_map(|it| Some((it, it.overtaking.as_ref()?)));
         let (switch, overtaking) = pairs.max_by_key(|(it, _)| it.is_same_memory)?;
-        let first = short_place(&overtaking.source);
-        let second = short_place(&switch.waiting.source);
-        Some(format!("a race: one thread is about to run {second} when another runs {first}"))
+        Some([overtaking, &switch.waiting].map(|it| short_place(&it.source)))
     }
 
     /// The line of the longest stall, if that is the project's.
@@ -154,10 +172,13 @@ impl Plan {
         switches.list
     }
 
-    fn switches(&self, is_for_stalls: bool) -> Option<Switches> {
+    fn switches(&self, basis: Basis) -> Option<Switches> {
+        let is_for_stalls = basis != Basis::OtherSeeds;
         let mut request = LogRequest { is_for_stalls, unwind: Vec::new() };
         let run = self.run_with_log(request.clone())?;
-        run.outcome.failure.as_ref()?;
+        if run.outcome.failure.is_none() != (basis == Basis::StallsOfPass) {
+            return None;
+        }
         let mut log = run.hits;
         let found = match is_for_stalls {
             true => of_stalls(&log),

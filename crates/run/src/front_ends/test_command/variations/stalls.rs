@@ -1,10 +1,11 @@
 //! A busy machine can hold any thread back at any place.
 
-use quorate_engine::Nanos;
+use quorate_engine::{Nanos, minimize};
 use quorate_history::units::RoundedNanos;
 
-use super::{Draw, Variation};
+use super::{Draw, Variation, varied_in};
 use crate::front_ends::test_command::experiments::Experiments;
+use crate::front_ends::test_command::interleaving::Switches;
 use crate::plan::{Choice, Plan};
 
 /// Few tests sleep for less, so a shorter stall only lets other threads go first.
@@ -30,7 +31,12 @@ impl Variation for Stalls {
             return switches.race().unwrap_or_else(|| "fails if a thread is held back".to_owned());
         };
         let is_timing = total >= SHORTEST_SLEEP && experiments.fails(only_yield) == Some(false);
-        if !is_timing && let Some(race) = switches.race() {
+        // Another program shares no memory, so its line is merely the last that it has run.
+        let is_alone = !varied_in(experiments.plan()).any(|it| it == Choice::SideBySide);
+        if !is_timing
+            && is_alone
+            && let Some(race) = switches.race()
+        {
             return race;
         }
         // Shrinking may have ended before it had found the least length.
@@ -43,9 +49,28 @@ impl Variation for Stalls {
         }
     }
 
-    fn explain_plain(&self, _: &mut Experiments, _: &Plan) -> String {
-        "passes only if a thread is held back".to_owned()
+    fn explain_plain(&self, experiments: &mut Experiments, passing: &Plan) -> String {
+        let fewest = with_fewest_stalls(experiments, passing);
+        let switches = fewest.as_ref().map(Switches::of_passing).unwrap_or_default();
+        match (switches.racing_lines(), switches.stalled_line()) {
+            (Some([first, second]), _) => {
+                format!("a race: passes if one thread waits at {second} while another runs {first}")
+            }
+            (None, Some(line)) => format!("passes if the step at {line} is held back"),
+            (None, None) => "passes only if a thread is held back".to_owned(),
+        }
     }
+}
+
+/// A passing plan with only those of its stalls that it needs to pass.
+fn with_fewest_stalls(experiments: &mut Experiments, passing: &Plan) -> Option<Plan> {
+    let mut plan = passing.clone();
+    let needed = minimize(&passing.clone().run_quickly()?.stalls(), |kept| {
+        plan.set_stalls(kept.to_vec());
+        experiments.plan_fails(&plan) == Some(false)
+    });
+    plan.set_stalls(needed);
+    Some(plan)
 }
 
 /// Such stalls end once all other threads wait. That is enough for a race, but outlasts no timer.

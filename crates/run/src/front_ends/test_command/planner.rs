@@ -44,13 +44,13 @@ impl Planner for TestPlanner {
             .filter(|_| !self.test.left_out.contains(&Choice::Stalls));
         let at = if single_stall.is_some() { Nanos::ZERO } else { fork.moment.at };
         let mut plan = match new_starts::replaces_fork(&profile, fork, seed) {
-            true => self.new_start(cluster, seed),
-            false => self.fork_at(cluster, parent, at, seed),
+            true => interleaving::draw(self.plain_plan(cluster, seed), &profile),
+            false => interleaving::fork(parent, at, seed, &profile),
         };
-        if let Some(stall) = single_stall {
-            interleaving::give_single_stall(&mut plan, stall);
+        if single_stall.is_some() {
+            *plan.latest_preemption_mut() = single_stall;
         }
-        Some(plan)
+        Some(self.vary(plan, &profile))
     }
 
     fn shares_any_start(&self) -> bool {

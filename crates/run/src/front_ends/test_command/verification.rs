@@ -88,7 +88,8 @@ impl Verification {
             aim.causes.is_empty() || aim.causes.iter().any(|it| CHOICES_OF_TIMING.contains(it));
         let mut stalls = VecDeque::new();
         if is_of_timing && !base.leaves_out(Choice::Stalls) {
-            let lasts = within_margin(&base).max(longest.map_or(Nanos::ZERO, |it| it.lasts));
+            let lasts = interleaving::long_budget(base.margin())
+                .max(longest.map_or(Nanos::ZERO, |it| it.lasts));
             let alike = profile.stalls_like(longest, aim.step.as_ref());
             stalls.extend(alike.into_iter().map(|it| Stall { lasts, ..it }));
         }
@@ -233,11 +234,6 @@ fn is_related(test: &str, failed: &str) -> bool {
 /// Go's names have no spaces, unlike a title such as `GET /users/1`.
 fn is_subtest(test: &str, parent: &str) -> bool {
     !test.contains(' ') && test.strip_prefix(parent).is_some_and(|rest| rest.starts_with('/'))
-}
-
-/// A timeout of just the margin must not fire.
-fn within_margin(plan: &Plan) -> Nanos {
-    Nanos::from_nanos(plan.margin().as_nanos() / 10 * 9)
 }
 
 fn with_new_build(stored: &Plan, programs: &[Cluster]) -> Option<Plan> {

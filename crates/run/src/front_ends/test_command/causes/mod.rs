@@ -19,7 +19,7 @@ use self::comparison::{Effect, compare};
 pub(super) use self::shrink::shrink;
 use super::experiments::Experiments;
 use super::interleaving::Switches;
-use super::variations::{VARIATIONS, Variation, resettable_in, with_reset};
+use super::variations::{VARIATIONS, Variation, is_among, resettable_in, with_reset};
 use crate::plan::{Choice, Plan};
 
 /// If so many other seeds all fail, a plain value is the likelier cause. Each costs a new start.
@@ -134,8 +134,4 @@ fn with_only(plan: &Plan, kept: &[&dyn Variation]) -> Plan {
     };
     // The date can become today only after the time of day is plain.
     reset_others(&reset_others(plan))
-}
-
-fn is_among(variation: &dyn Variation, all: &[&dyn Variation]) -> bool {
-    all.iter().any(|it| it.choice() == variation.choice())
 }

@@ -2,7 +2,7 @@
 
 use quorate_engine::minimize;
 
-use crate::front_ends::test_command::variations::{Variation, resettable_in, with_reset};
+use crate::front_ends::test_command::variations::{Variation, is_among, resettable_in, with_reset};
 use crate::front_ends::test_command::{interleaving, narrowing};
 use crate::plan::{Choice, Plan};
 use crate::shrinking::attempts::Attempts;
@@ -41,7 +41,7 @@ fn keeps_start(plan: &Plan, variation: &dyn Variation) -> bool {
 fn reset_most(attempts: &mut Attempts<'_>, variations: &[&dyn Variation]) {
     minimize(variations, |kept| {
         let mut others = variations.to_vec();
-        others.retain(|other| kept.iter().all(|it| it.choice() != other.choice()));
+        others.retain(|other| !is_among(*other, kept));
         attempts.attempt(with_reset(attempts.best(), &others))
     });
 }

@@ -32,6 +32,6 @@ pub(crate) use self::plans::{draw, fork, measure, measure_once};
 pub(crate) use self::profile::Profile;
 pub(crate) use self::shrink::shrink;
 pub use self::simple_schedules::SimpleSchedules;
-pub(crate) use self::single_stalls::{give_single_stall, mark_of_single_stall, single_stall};
-pub(super) use self::strategies::draw_before_creations;
+pub(crate) use self::single_stalls::{mark_of_single_stall, single_stall};
+pub(super) use self::strategies::{SHORT_BUDGET, draw_before_creations, long_budget};
 pub use self::switches::{Switch, SwitchSide, Switches};

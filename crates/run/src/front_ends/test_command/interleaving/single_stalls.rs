@@ -36,18 +36,6 @@ pub(crate) fn single_stall(
     Some(Preemption { purpose: Some(purpose), ..preemption })
 }
 
-pub(crate) fn give_single_stall(plan: &mut Plan, stall: Preemption) {
-    // A slow machine and a long stall together would exceed the margin.
-    if stall.longest > strategies::SHORT_BUDGET {
-        plan.latest_conditions_mut().slowdown = None;
-    }
-    // A test that runs alone may not reach the place.
-    if plan.tests.order.only.as_ref().is_some_and(|tests| tests.len() == 1) {
-        plan.tests.order = plan.tests.plain_order.clone();
-    }
-    *plan.latest_preemption_mut() = Some(stall);
-}
-
 /// The key of the mark that a run has earned by its single stall. It may take further runs.
 pub(crate) fn mark_of_single_stall(plan: &Plan, run: &Run) -> Option<String> {
     match plan.latest_preemption()?.purpose? {

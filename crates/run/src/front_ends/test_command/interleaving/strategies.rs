@@ -17,7 +17,7 @@ use crate::cluster::GOLDEN_RATIO;
 /// is for the test's own work, and for late timers.
 const BUDGET_PERCENT: u64 = 80;
 /// The budget of a run without long stalls.
-pub(super) const SHORT_BUDGET: Nanos = Nanos::from_millis(40);
+pub(crate) const SHORT_BUDGET: Nanos = Nanos::from_millis(40);
 /// A budget comes back within so many times its length.
 const BUDGET_PERIODS: u64 = 10;
 /// A stall that yields may last for a few times the test's own work, within these bounds.
@@ -94,6 +94,10 @@ fn weight(class: Class) -> u64 {
         Class::OfLibrary | Class::SystemCall | Class::Other => 2,
         Class::WakeUp => 1,
     }
+}
+
+pub(crate) fn long_budget(margin: Nanos) -> Nanos {
+    Nanos::from_nanos(margin.as_nanos() / 100 * BUDGET_PERCENT)
 }
 
 /// The scheduler delays no thread by itself, so every long delay is a stall that a report can name.
@@ -250,7 +254,7 @@ impl<'a> Draw<'a> {
     }
 
     fn within(self, margin: Nanos) -> Draw<'a> {
-        Draw { budget: Nanos::from_nanos(margin.as_nanos() / 100 * BUDGET_PERCENT), ..self }
+        Draw { budget: long_budget(margin), ..self }
     }
 
     fn finish(self) -> Preemption {

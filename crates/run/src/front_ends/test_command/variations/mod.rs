@@ -19,7 +19,7 @@ pub(super) mod thread_order;
 mod time_of_day;
 mod time_zone;
 
-use quorate_engine::{Seed, Stream};
+use quorate_engine::{Nanos, Seed, Stream};
 
 use super::experiments::Experiments;
 use super::interleaving::{FirstRun, Profile};
@@ -90,6 +90,15 @@ pub(super) fn varied_in(plan: &Plan) -> impl Iterator<Item = Choice> {
         variation.reset(&mut plain);
         (plain != *plan).then(|| variation.choice())
     })
+}
+
+pub(super) fn is_among(variation: &dyn Variation, all: &[&dyn Variation]) -> bool {
+    all.iter().any(|it| it.choice() == variation.choice())
+}
+
+/// For how long threads may stall in all, from the last branch on.
+fn stall_budget(plan: &Plan) -> Nanos {
+    plan.latest_preemption().map_or(Nanos::ZERO, |it| it.longest)
 }
 
 /// What a variation draws from.

@@ -8,9 +8,9 @@ use quorate_engine::{Nanos, SignedNanos, WorldTime};
 use quorate_linux::conditions::LateReadings;
 
 use super::start_time::DEPENDS_ON_EXACT_TIME;
-use super::{Draw, Variation};
+use super::{Draw, Variation, stall_budget};
 use crate::front_ends::test_command::experiments::Experiments;
-use crate::front_ends::test_command::interleaving::FirstRun;
+use crate::front_ends::test_command::interleaving::{FirstRun, SHORT_BUDGET};
 use crate::plan::{Choice, Plan};
 
 const SECOND: u64 = 1_000_000_000;
@@ -49,7 +49,10 @@ impl Variation for SecondPhase {
         }
         let Some(number) = draw_reading(first, draw) else { return };
         // Once a test has begun, a wait of up to a second would count against its timeouts.
-        let may_wait = plan.tests.awaits_first_test && plan.margin().as_nanos() >= SECOND;
+        // Together with long stalls it would exceed the margin.
+        let may_wait = plan.tests.awaits_first_test
+            && plan.margin().as_nanos() >= SECOND
+            && stall_budget(plan) <= SHORT_BUDGET;
         let can_set_phase = !draw.is_fork || may_wait && first.shares_start_with(plan);
         plan.latest_conditions_mut().late_readings = match draw.chance.below(6) {
             0 | 1 => {

@@ -1,9 +1,8 @@
 //! A slow machine, on which system calls and instructions take simulated time.
 
-use quorate_engine::Nanos;
 use quorate_linux::conditions::MAX_SLOW_WORK;
 
-use super::{Draw, Variation};
+use super::{Draw, Variation, stall_budget};
 use crate::front_ends::test_command::experiments::Experiments;
 use crate::plan::{Choice, Plan};
 
@@ -24,8 +23,9 @@ impl Variation for Speed {
         let interval = if draw.profile.has_contention() { CONTENDED_INTERVAL } else { INTERVAL };
         // A framework's own start would use up the work that can be slow.
         let is_possible = draw.is_fork || !plan.tests.awaits_first_test;
+        let other_delays = stall_budget(plan) + plan.latest_conditions().wait.unwrap_or_default();
         let is_slow = is_possible
-            && stall_budget(plan) + MAX_SLOW_WORK * u64::from(SLOWDOWN) < plan.margin()
+            && other_delays + MAX_SLOW_WORK * u64::from(SLOWDOWN) < plan.margin()
             && draw.seed.0 % interval == interval - 1;
         plan.latest_conditions_mut().slowdown = is_slow.then_some(SLOWDOWN);
     }
@@ -53,9 +53,4 @@ impl Variation for Speed {
     fn explain_plain(&self, _: &mut Experiments, _: &Plan) -> String {
         "fails when its work takes next to no time, and passes on a slow machine".to_owned()
     }
-}
-
-fn stall_budget(plan: &Plan) -> Nanos {
-    let preemption = plan.branches.last().map_or(&plan.threads.preemption, |it| &it.preemption);
-    preemption.as_ref().map_or(Nanos::ZERO, |it| it.longest)
 }

@@ -30,6 +30,8 @@ impl Variation for Order {
 
     fn draw(&self, plan: &mut Plan, draw: &mut Draw<'_>) {
         self.reset(plan);
+        // A test that runs alone may not reach the place of such a stall.
+        let has_single_stall = plan.latest_preemption().is_some_and(|it| it.purpose.is_some());
         let control = &mut plan.tests;
         let tests = &draw.profile.tests;
         // A suite that never passes has none here. Its broken test would seem flaky if some runs
@@ -47,7 +49,7 @@ impl Variation for Order {
                 control.order.shuffle = Some(1 + draw.chance.below(MAX_SEED) as u32);
             }
             // A campaign begins with a new start, and may end with it.
-            1 if draw.is_fork && control.can_select() => {
+            1 if draw.is_fork && !has_single_stall && control.can_select() => {
                 control.order = TestOrder::alone(draw.chance.pick::<String>(tests))
             }
             _ => {}

@@ -32,6 +32,13 @@ pub(crate) fn first_failure(folder: &Workdir, args: &str) -> Value {
     run.expect_code(1).json_lines().remove(0)
 }
 
+/// The summary of `quorate test` with these further arguments.
+#[track_caller]
+pub(crate) fn summary(folder: &Workdir, args: &str, exit_code: i32) -> Value {
+    let run = folder.run(&format!("test --format json {args}"));
+    run.expect_code(exit_code).json_lines().pop().expect("a summary")
+}
+
 pub(crate) fn text<'a>(failure: &'a Value, field: &str) -> &'a str {
     failure[field].as_str().unwrap_or_else(|| panic!("no {field} in {failure}"))
 }

@@ -1,10 +1,10 @@
 //! Tests the simple schedules of `quorate test`, and the margin up to which its stalls last.
 
 use quorate_testing::{NotRun, need_programs, require};
-use serde_json::Value;
 
 use crate::common::Workdir;
 use crate::prerequisites::need_ptrace;
+use crate::test_command::summary;
 
 const CHECK_THEN_ACT: &str = "
 import contextlib, sys, threading
@@ -39,12 +39,6 @@ int main(int count, char **arguments) {
 }
 ";
 
-#[track_caller]
-fn summary(folder: &Workdir, args: &str, exit_code: i32) -> Value {
-    let run = folder.run(&format!("test --no-shrink --format json {args}"));
-    run.expect_code(exit_code).json_lines().pop().expect("a summary")
-}
-
 fn sleeper() -> Result<Workdir, NotRun> {
     need_ptrace()?;
     need_programs(&["cc"])?;
@@ -61,9 +55,14 @@ fn a_check_then_act_is_among_the_first_runs_from_any_seed() {
     require!(need_programs(&["/usr/bin/python3"]));
     let folder = Workdir::with("buy.py", CHECK_THEN_ACT);
     for from in [1, 1000, 2000] {
-        summary(&folder, &format!("--from {from} --seeds 20 -- /usr/bin/python3 buy.py"), 1);
+        summary(
+            &folder,
+            &format!("--no-shrink --from {from} --seeds 20 -- /usr/bin/python3 buy.py"),
+            1,
+        );
     }
-    let sound = summary(&folder, "--from 1 --seeds 20 -- /usr/bin/python3 buy.py locked", 0);
+    let sound =
+        summary(&folder, "--no-shrink --from 1 --seeds 20 -- /usr/bin/python3 buy.py locked", 0);
     assert!(sound["simple_schedules"]["tried"].as_u64() > Some(0), "{sound}");
 }
 
@@ -77,9 +76,9 @@ fn a_pass_says_when_all_simple_schedules_are_tried() {
 #[test]
 fn a_sleep_fails_within_the_margin_and_is_only_listed_beyond_it() {
     let folder = require!(sleeper());
-    summary(&folder, "--from 1 --seeds 200 -- ./sleeper 500", 1);
-    summary(&folder, "--from 1 --seeds 200 --margin 5s -- ./sleeper 2000", 1);
-    let beyond = summary(&folder, "--from 1 --seeds 600 -- ./sleeper 2000", 0);
+    summary(&folder, "--no-shrink --from 1 --seeds 200 -- ./sleeper 500", 1);
+    summary(&folder, "--no-shrink --from 1 --seeds 200 --margin 5s -- ./sleeper 2000", 1);
+    let beyond = summary(&folder, "--no-shrink --from 1 --seeds 600 -- ./sleeper 2000", 0);
     let millis = beyond["margins"][0]["stall_ns"].as_u64().expect("it has one") / 1_000_000;
     assert!((2000..2400).contains(&millis), "{beyond}");
 }

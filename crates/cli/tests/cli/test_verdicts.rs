@@ -3,18 +3,12 @@
 use quorate_testing::{need_programs, require};
 use serde_json::Value;
 
-use crate::common::{Workdir, finish};
-use crate::test_command::script;
+use crate::common::finish;
+use crate::test_command::{script, summary};
 
 const TWO_TESTS: &str = "echo 'TAP version 13'; echo 'ok 1 - a'; echo 'ok 2 - b'";
 /// Only a simulated machine has this folder.
 const IS_SIMULATED: &str = "[ -d /quorate/data ]";
-
-#[track_caller]
-fn summary(folder: &Workdir, args: &str, exit_code: i32) -> Value {
-    let run = folder.run(&format!("test --format json {args}")).expect_code(exit_code);
-    run.json_lines().pop().expect("a summary")
-}
 
 #[test]
 fn a_pass_says_how_many_tests_ran_and_which_rate_it_rules_out() {

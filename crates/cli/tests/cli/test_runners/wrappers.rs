@@ -3,11 +3,10 @@
 use std::process::Command;
 
 use quorate_testing::require;
-use serde_json::Value;
 
 use super::project;
 use crate::common::{Workdir, finish};
-use crate::test_command::{assert_same_run, first_failure, text};
+use crate::test_command::{assert_same_run, first_failure, summary, text};
 
 const GO_MODULE: (&str, &str) = ("go.mod", "module m\ngo 1.19");
 /// Each of these tests needs a variable from its wrapper, and would leave a file if it ran natively.
@@ -40,12 +39,6 @@ built:
 \t  >> built
 ";
 
-#[track_caller]
-fn summary(folder: &Workdir, args: &str, exit_code: i32) -> Value {
-    let run = folder.run(&format!("test --format json --seed 1 --today 2027-01-02 {args}"));
-    run.expect_code(exit_code).json_lines().pop().expect("a summary")
-}
-
 /// The command builds natively, and its one test passes in the simulation only.
 #[track_caller]
 fn assert_unwrapped(folder: &Workdir, command: &str) {
@@ -70,7 +63,7 @@ fn make_builds_natively_and_neither_tests_nor_cleans_up_there() {
         ("m/m_test.go", GO_TEST),
     ];
     let folder = require!(project(&["make", "go"], &files));
-    assert_eq!(summary(&folder, "-- make", 0)["tests"], 1);
+    assert_eq!(summary(&folder, "--seed 1 -- make", 0)["tests"], 1);
     let failure = first_failure(&folder, "--no-shrink -- make MODE=bad");
     assert_eq!(text(&failure, "test"), "TestMode");
     assert_same_run(folder.run(&format!("replay {}", text(&failure, "out"))));
@@ -101,7 +94,7 @@ checked:
         ("sh plain.sh", 0),
         ("env touch touched", 0),
     ] {
-        summary(&folder, &format!("--no-shrink -- {command}"), exit_code);
+        summary(&folder, &format!("--seed 1 --no-shrink -- {command}"), exit_code);
         assert!(!folder.join("touched").exists(), "{command}");
     }
 }
@@ -128,7 +121,7 @@ fn results_from_the_cache_of_go_are_no_pass() {
     let files = [GO_MODULE, ("m_test.go", test), ("test.sh", "go test . || exit")];
     let folder = require!(project(&["go"], &files));
     run_natively(&folder, "sh test.sh");
-    let summary = summary(&folder, "--native -- sh test.sh", 3);
+    let summary = summary(&folder, "--seed 1 --native -- sh test.sh", 3);
     assert!(text(&summary, "gap").contains("cached results"), "{summary}");
     assert_eq!(summary["native"]["passed"], true);
 }
@@ -139,7 +132,7 @@ fn uv_installs_natively() {
     let files = [("pyproject.toml", PYTHON_PROJECT), ("test_mode.py", PYTHON_TEST)];
     let folder = require!(project(&["uv"], &files));
     assert_unwrapped(&folder, "uv run pytest");
-    summary(&folder, "--env MODE=good -- uv run --with six==1.17.0 -m pytest", 0);
+    summary(&folder, "--seed 1 --env MODE=good -- uv run --with six==1.17.0 -m pytest", 0);
 }
 
 #[test]
@@ -169,7 +162,7 @@ set_env = PYTHONPATH = src\ncommands = pytest -qq {posargs}
     // With `-qq` only the adapter counts the test, so it has survived the new `PYTHONPATH`.
     assert_unwrapped(&folder, "tox -e py -- -k mode");
     assert_eq!(
-        summary(&folder, "--env MODE=good --env HIDDEN=1 -- tox run -e steps", 0)["tests"],
+        summary(&folder, "--seed 1 --env MODE=good --env HIDDEN=1 -- tox run -e steps", 0)["tests"],
         1
     );
     assert!(folder.join("src/t").exists());
@@ -184,7 +177,7 @@ fn mocha_is_found_below_each_package_manager() {
     let files = [("package.json", package), ("test/mode.js", MOCHA_TEST)];
     let folder = require!(project(&["npm", "yarn", "pnpm"], &files));
     run_natively(&folder, "npm install --no-audit mocha@10.8.2");
-    summary(&folder, "-- yarn other", 0);
+    summary(&folder, "--seed 1 -- yarn other", 0);
     for command in
         ["npx mocha", "yarn mocha", "pnpm mocha", "npm test", "yarn test", "pnpm run test"]
     {

@@ -5,8 +5,10 @@
 //! run its `Lifecycle`. `test_command` has a file for each of the three.
 //!
 //! `stored_plan` lists the front ends by their tables in a repro file. `containers` combines an
-//! image with the settings of a service, for cluster files and Compose files alike.
+//! image with the settings of a service, for cluster files and Compose files alike. `caller` has what
+//! those share that run a command in their user's own folder and environment.
 
+mod caller;
 pub(crate) mod cluster_file;
 pub(crate) mod compose_file;
 mod containers;

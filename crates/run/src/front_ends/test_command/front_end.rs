@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::invocation::Invocation;
 use super::neighbour::Neighbour;
-use super::today::Today;
 use super::{causes, interleaving};
+use crate::front_ends::caller::Today;
 use crate::plan::inherited_variables::InheritedVariables;
 use crate::plan::{Choice, FrontEnd, Plan, Redraw, RunSetup};
 use crate::shrinking;

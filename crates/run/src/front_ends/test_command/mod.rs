@@ -22,7 +22,6 @@ mod planner;
 mod runners;
 mod survey;
 mod target;
-mod today;
 mod variations;
 mod verification;
 
@@ -48,10 +47,11 @@ use self::runners::is_saved_binary;
 pub use self::runners::{NativeRun, no_tests, prepare};
 pub use self::survey::survey;
 pub use self::target::Target;
-pub use self::today::Today;
 pub use self::verification::{Aim, Observed, Verification};
-use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};
+use crate::cluster::{Cluster, Description, MachinesSpec};
 pub use crate::failures::assertion::Assertion;
+use crate::front_ends::caller;
+pub use crate::front_ends::caller::Today;
 use crate::plan::inherited_variables::InheritedVariables;
 use crate::plan::{Choice, Plan};
 use crate::reruns::recording::Recording;
@@ -84,20 +84,18 @@ impl Cluster {
     #[doc(hidden)]
     #[must_use]
     pub fn of_test(target: &Target, settings: &Settings) -> Cluster {
+        let machines = MachinesSpec {
+            processors: Choices::new(vec![settings.processors]),
+            memory_bytes: settings.memory_bytes,
+            environment: settings.environment.clone(),
+            hooks: settings.has_hooks,
+            ..MachinesSpec::default()
+        };
         let description = Description {
             length: settings.timeout,
             time_unit: TIME_UNIT,
             spin_limit: settings.spin_limit,
-            machines: MachinesSpec {
-                processors: Choices::new(vec![settings.processors]),
-                memory_bytes: settings.memory_bytes,
-                environment: settings.environment.clone(),
-                hooks: settings.has_hooks,
-                ..MachinesSpec::default()
-            },
-            groups: vec![Group { command: Some(target.command.clone()), ..Group::default() }],
-            faults: Some(FaultTables::default()),
-            ..Description::default()
+            ..caller::description(target.command.clone(), machines)
         };
         let test = TestPlan {
             timeout: settings.timeout,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use quorate_engine::Nanos;
 use serde::{Deserialize, Serialize};
 
-use super::target::shell_line;
+use crate::front_ends::caller::shell_line;
 
 /// Its own result does not count. It is a subject of the campaign too, and is judged there.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,9 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use quorate_engine::campaign::Fork;
-use quorate_engine::{
-    Cancellation, DiskConfig, Nanos, NetworkConfig, NodeConfig, NoiseSeed, Seed, Stream, WorldTime,
-};
+use quorate_engine::{Cancellation, Nanos, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_linux::conditions::RandomSeeds;
 
 use super::interleaving::{self, Profile};
@@ -17,6 +15,7 @@ use super::neighbour::Candidate;
 use super::variations::{Draw, VARIATIONS, with_reset};
 use super::{TestPlan, frameworks, new_starts};
 use crate::cluster::{Cluster, Planner};
+use crate::front_ends::caller;
 use crate::plan::test_harness::Harness;
 use crate::plan::{Choice, Plan, Project};
 
@@ -102,20 +101,12 @@ impl TestPlanner {
 
     /// A plan that needs no earlier runs.
     pub(super) fn plain_plan(&self, cluster: &Cluster, seed: Seed) -> Plan {
-        let mut plan = cluster.draw_plan(seed, Box::new(self.test.clone()));
-        plan.project.cluster_file = None;
-        // The test inherits it, like all other variables.
-        plan.project.path = None;
-        plan.set_start_time(self.test.today.unwrap_or_default().plain_start());
+        let today = self.test.today.unwrap_or_default();
+        let mut plan = caller::plain_plan(cluster, seed, Box::new(self.test.clone()), today);
         plan.conditions.counts_date_readings = true;
         // Experiments can change only the seeds that a plan has.
         plan.conditions.random = Some(RandomSeeds::default());
         plan.machines.adapts_java = true;
-        plan.settling.time = Nanos::ZERO;
-        plan.world.fault_time = cluster.description.length;
-        plan.world.nodes = vec![NodeConfig::default()];
-        plan.world.network = NetworkConfig::default();
-        plan.world.disk = DiskConfig { tail_ppm: 0, ..DiskConfig::default() };
         plan
     }
 

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use crate::front_ends::caller::{file_name, folder_name, shell_line};
 use crate::plan::test_harness::Harness;
 
-/// Longer names would make long paths of failures.
-const MAX_NAME_CHARACTERS: usize = 80;
 /// Such a program is often a script that starts many processes before the interpreter. A version may
 /// follow its name.
 #[rustfmt::skip]
@@ -58,27 +57,10 @@ impl Target {
 pub(super) fn make_names_unique(targets: &mut [Target]) {
     let mut taken = BTreeSet::new();
     for target in targets {
-        let parts = target.name.split(|it: char| !it.is_alphanumeric() && !"_.".contains(it));
-        let joined = Vec::from_iter(parts.filter(|it| !it.trim_matches('.').is_empty())).join("-");
-        let stem = String::from_iter(joined.chars().take(MAX_NAME_CHARACTERS));
-        let stem = if stem.is_empty() { "test".to_owned() } else { stem };
+        let stem = folder_name(&target.name).unwrap_or_else(|| "test".to_owned());
         let numbered = (2..).map(|number| format!("{stem}.{number}"));
         let mut names = std::iter::once(stem.clone()).chain(numbered);
         target.name =
             names.find(|name| taken.insert(name.clone())).expect("there is no last number");
     }
-}
-
-pub(super) fn file_name(path: &str) -> &str {
-    path.rsplit('/').next().unwrap_or(path)
-}
-
-/// The words as a line for `/bin/sh`, which lacks the `$'…'` in which we show newlines to people.
-pub(super) fn shell_line(words: &[String]) -> String {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-./=:,+@".contains(it);
-    let quoted = |word: &String| match !word.is_empty() && word.chars().all(is_plain) {
-        true => word.clone(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
-    };
-    Vec::from_iter(words.iter().map(quoted)).join(" ")
 }

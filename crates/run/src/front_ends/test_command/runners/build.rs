@@ -14,7 +14,8 @@ use quorate_history::user_text::shell_word;
 use super::PROGRAMS_FOLDER;
 use super::caller_values::CallerValues;
 use crate::failures::printed_errors::quote;
-use crate::front_ends::test_command::target::{Target, shell_line};
+use crate::front_ends::caller::shell_line;
+use crate::front_ends::test_command::target::Target;
 use crate::plan::project_folder::resolved;
 
 /// A compiler's errors come last, and this many lines fit a screen.

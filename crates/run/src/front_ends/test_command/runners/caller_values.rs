@@ -8,8 +8,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use crate::front_ends::caller::shell_line;
 use crate::front_ends::test_command::frameworks;
-use crate::front_ends::test_command::target::shell_line;
 use crate::plan::inherited_variables::InheritedVariables;
 
 /// Shorter values, such as `true` or `pytest`, occur by chance, and a replay would lose those words.

@@ -5,7 +5,8 @@ use quorate_history::Error;
 
 use super::build::Build;
 use super::recorder::{Call, Recorder};
-use crate::front_ends::test_command::target::{Target, file_name};
+use crate::front_ends::caller::file_name;
+use crate::front_ends::test_command::target::Target;
 
 const RUNNER_VARIABLES: [&str; 2] = [
     "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER",

@@ -4,7 +4,8 @@ use quorate_history::Error;
 
 use super::build::Build;
 use super::recorder::{Call, Recorder};
-use crate::front_ends::test_command::target::{Target, file_name};
+use crate::front_ends::caller::file_name;
+use crate::front_ends::test_command::target::Target;
 
 /// `go test` strips a binary that it only runs. Reports and gdb need the symbols.
 const KEEP_SYMBOLS: &str = "-ldflags=-s=false -w=false";

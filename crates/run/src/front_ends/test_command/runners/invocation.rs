@@ -9,8 +9,8 @@ use quorate_history::Error;
 use super::build::Build;
 use super::caller_values::is_shell_name;
 use super::recorder::{Call, assignment, keep_script};
+use crate::front_ends::caller::shell_line;
 use crate::front_ends::test_command::frameworks;
-use crate::front_ends::test_command::target::shell_line;
 use crate::plan::test_control::Adapter;
 
 pub(super) struct Invocation {

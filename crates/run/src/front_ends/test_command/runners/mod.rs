@@ -27,7 +27,8 @@ use self::build::Build;
 use self::invocation::Invocation;
 pub use self::native::NativeRun;
 pub(crate) use self::recorder::is_saved_binary;
-use super::target::{Target, file_name, make_names_unique, shell_line};
+use super::target::{Target, make_names_unique};
+use crate::front_ends::caller::{file_name, shell_line};
 
 /// The folder of a campaign for the programs that a runner would have removed, and for the scripts
 /// that start them.

@@ -13,7 +13,8 @@ use tempfile::{NamedTempFile, TempDir};
 use super::PROGRAMS_FOLDER;
 use super::build::{Build, Finished, no_temporary_files};
 use super::caller_values::is_shell_name;
-use crate::front_ends::test_command::target::{Target, file_name, shell_line};
+use crate::front_ends::caller::{file_name, shell_line};
+use crate::front_ends::test_command::target::Target;
 use crate::plan::inherited_variables::is_set_by_shell;
 use crate::plan::test_harness::Harness;
 

@@ -1,14 +1,11 @@
 //! A sleep or a timeout never ends early, but may end late.
 
-use quorate_engine::Nanos;
 use quorate_history::units::RoundedNanos;
 
 use super::{Draw, Variation};
+use crate::front_ends::caller::SLACK_OF_LINUX;
 use crate::front_ends::test_command::experiments::Experiments;
 use crate::plan::{Choice, Plan};
-
-/// The default of `PR_SET_TIMERSLACK`.
-const SLACK_OF_LINUX: Nanos = Nanos::from_micros(50);
 
 pub(super) struct LateTimers;
 

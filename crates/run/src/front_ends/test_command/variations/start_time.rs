@@ -2,8 +2,8 @@
 
 use time::{Time, UtcDateTime};
 
+use crate::front_ends::caller::first_day_with;
 use crate::front_ends::test_command::experiments::Experiments;
-use crate::front_ends::test_command::today::first_day_with;
 use crate::plan::Plan;
 
 pub(super) const DEPENDS_ON_EXACT_TIME: &str =

@@ -3,12 +3,9 @@
 use quorate_engine::Seed;
 
 use super::{Draw, Variation};
+use crate::front_ends::caller::LONG_SLICE;
 use crate::front_ends::test_command::experiments::Experiments;
 use crate::plan::{Choice, Plan};
-
-/// With so many steps in a turn, a thread mostly runs until it waits. One that polls still has to
-/// let the others run.
-const LONG_SLICE: u32 = 128;
 
 pub(super) struct ThreadOrder;
 

@@ -7,8 +7,8 @@ use super::start_time::{
     self, DEPENDS_ON_EXACT_TIME, fails_at, is_last_second_of_hour, needs_exact_second,
 };
 use super::{Draw, Variation, with_reset};
+use crate::front_ends::caller::PLAIN_TIME;
 use crate::front_ends::test_command::experiments::Experiments;
-use crate::front_ends::test_command::today::PLAIN_TIME;
 use crate::plan::{Choice, Plan};
 
 /// The choice `second-phase` lets the next day begin between two readings of the clock.

@@ -11,7 +11,8 @@ use quorate_history::Error;
 
 use super::build::Build;
 use super::recorder::{Call, Recorder, checksum, keep};
-use crate::front_ends::test_command::target::{Target, file_name, shell_line};
+use crate::front_ends::caller::{file_name, shell_line};
+use crate::front_ends::test_command::target::Target;
 
 const LAUNCHER: &[u8] = include_bytes!("launcher.jar");
 const MAIN_CLASS: &str = "quorate.junit.Launcher";

@@ -5,10 +5,10 @@ use super::script::is_shell;
 use super::shell_syntax::commands;
 use super::steps::Step;
 use super::{Unwrapped, recipe};
+use crate::front_ends::caller::{file_name, shell_line};
 use crate::front_ends::test_command::runners::build::Build;
 use crate::front_ends::test_command::runners::invocation::Invocation;
 use crate::front_ends::test_command::runners::recorder::Recorder;
-use crate::front_ends::test_command::target::{file_name, shell_line};
 
 const DRY_RUN: [&str; 4] = ["--dry-run", "--silent", "--no-print-directory", "--jobs=1"];
 /// The recorder's calls are `SHELL -ec LINE`.

@@ -25,7 +25,7 @@ use quorate_history::Error;
 
 use super::build::Build;
 use super::invocation::Invocation;
-use crate::front_ends::test_command::target::file_name;
+use crate::front_ends::caller::file_name;
 
 /// What a wrapper would start. `None` if the command is to be simulated as it is.
 type Unwrapped = Result<Option<Vec<Invocation>>, Error>;

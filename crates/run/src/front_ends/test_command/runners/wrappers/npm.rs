@@ -6,10 +6,10 @@ use serde_json::Value;
 use super::shell_syntax::commands;
 use super::steps::Step;
 use super::{Unwrapped, recipe};
+use crate::front_ends::caller::{file_name, shell_line};
 use crate::front_ends::test_command::runners::build::Build;
 use crate::front_ends::test_command::runners::invocation::Invocation;
 use crate::front_ends::test_command::runners::recorder::Recorder;
-use crate::front_ends::test_command::target::{file_name, shell_line};
 
 const SHELL_VARIABLE: &str = "npm_config_script_shell";
 const VALUED_OPTIONS: [&str; 5] = ["-w", "--workspace", "-C", "--prefix", "--loglevel"];

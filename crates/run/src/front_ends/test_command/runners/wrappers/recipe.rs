@@ -10,10 +10,10 @@ use quorate_linux::TEMPORARY_FOLDERS;
 
 use super::shell_syntax::{Command, commands};
 use super::steps::{Step, is_compiled_runner};
+use crate::front_ends::caller::{file_name, shell_line};
 use crate::front_ends::test_command::runners::build::Build;
 use crate::front_ends::test_command::runners::invocation::Invocation;
 use crate::front_ends::test_command::runners::recorder::Recorder;
-use crate::front_ends::test_command::target::{file_name, shell_line};
 
 pub(super) fn has_runner(text: &str) -> bool {
     commands(text).iter().any(|it| Step::of_words(&it.words) == Step::Test)

@@ -2,8 +2,8 @@
 
 use super::steps::Step;
 use super::{Unwrapped, recipe};
+use crate::front_ends::caller::file_name;
 use crate::front_ends::test_command::runners::build::Build;
-use crate::front_ends::test_command::target::file_name;
 
 const SHELLS: [&str; 3] = ["sh", "dash", "bash"];
 /// A larger file is a binary, or no plain list of commands. Linux takes an argument of this size.

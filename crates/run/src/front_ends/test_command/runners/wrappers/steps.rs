@@ -1,7 +1,7 @@
 //! What a command of a recipe does, by its words. Only what is listed here ever runs natively.
 
 use super::shell_syntax::{Command, is_assignment};
-use crate::front_ends::test_command::target::file_name;
+use crate::front_ends::caller::file_name;
 
 /// An entry of these lists is the first words of a command. A `*` stands for the rest of a word.
 const COMPILED_RUNNERS: &[&str] = &["go test", "gotestsum", "cargo test", "cargo nextest run"];

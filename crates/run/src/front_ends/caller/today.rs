@@ -10,7 +10,7 @@ use time::{Date, Duration, Time, UtcDateTime};
 
 /// When a plain run begins, in UTC. By then the day's files are written and its certificates are
 /// issued, and one that lasts for a day is still valid. An hour later it is still the same day.
-pub(super) const PLAIN_TIME: Time = time!(22:30);
+pub(crate) const PLAIN_TIME: Time = time!(22:30);
 /// The day is decided before the tests are built, and their files must not lie in the future either.
 const BUILD_TIME: Duration = Duration::minutes(30);
 /// A plan's clock cannot begin after 2241, and dates are drawn for some years ahead.
@@ -28,13 +28,13 @@ impl Today {
         Today(first_day_with(PLAIN_TIME, UtcDateTime::now() + BUILD_TIME))
     }
 
-    pub(super) fn plain_start(self) -> UtcDateTime {
+    pub(crate) fn plain_start(self) -> UtcDateTime {
         UtcDateTime::new(self.0, PLAIN_TIME)
     }
 }
 
 /// The first day on which a time of day is not before `earliest`.
-pub(super) fn first_day_with(time: Time, earliest: UtcDateTime) -> Date {
+pub(crate) fn first_day_with(time: Time, earliest: UtcDateTime) -> Date {
     earliest.date() + Duration::days((time < earliest.time()).into())
 }
 

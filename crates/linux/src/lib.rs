@@ -24,13 +24,14 @@
 //! | `host_check` | tries what runs need of the host, and names what it lacks |
 //! | `conditions`, `listing_order`, `observations` | what differs between real machines, and which of it a run has looked at |
 //! | `container` | what makes a machine a container |
+//! | `fault_points`, `path_shapes` | the operations on files at which faults can strike |
 //! | `host_files` | the host's files as a run sees them |
 //! | `machine_settings` | file systems, users, scheduling and stalls |
 //! | `places` | where threads can stall, and the log of what they do there |
 //! | `processor_features` | what the simulated processor has only if the real one does |
 //! | `strace_line` | what `strace` hands out |
 //!
-//! The last seven exist on every platform, so that a stored run can be read anywhere. The others need
+//! Those from `host_check` on exist on every platform, so that a stored run can be read anywhere. The others need
 //! Linux on x86-64.
 #![doc(hidden)]
 #![allow(missing_docs, reason = "its items are public only for `quorate-run`")]
@@ -46,11 +47,13 @@
 
 pub mod conditions;
 pub mod container;
+pub mod fault_points;
 pub mod host_check;
 pub mod host_files;
 pub mod listing_order;
 pub mod machine_settings;
 pub mod observations;
+pub mod path_shapes;
 pub mod places;
 pub mod processor_features;
 pub mod strace_line;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::clocks::Deadline;
+use super::file_operations::OpenOperation;
 use super::fs::{Lock, SyncScope};
 use super::ids::{FileId, ThreadId};
 use super::signals::SignalSet;
@@ -34,6 +35,7 @@ pub(crate) struct Progress {
     /// The thread that the call has created.
     pub(crate) child: Option<ThreadId>,
     pub(crate) sync: Option<(SyncStage, SyncScope)>,
+    pub(crate) operation: Option<OpenOperation>,
 }
 
 /// The waits that tell whether a thread is idle, besides short sleeps.
@@ -48,6 +50,8 @@ pub(crate) enum WaitKind {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SyncStage {
+    /// A trigger has held the sync back before its start.
+    Held,
     /// The sync takes effect at its start, and takes its time afterwards.
     Early,
     /// The sync takes effect when its time is over.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use nix::errno::Errno;
-use nix::libc::{SI_USER, SIGCONT, SIGHUP};
+use nix::libc::{SI_USER, SIGCONT, SIGHUP, SIGINT};
 
 use super::Kernel;
 use super::ids::{ProcessId, TerminalId};
@@ -77,6 +77,14 @@ impl Kernel {
             self.processes[member].terminal = None;
         }
         self.terminals[id].session.take()
+    }
+
+    /// Does what Ctrl-C would in the terminal from which the job of this process was started.
+    pub fn interrupt_job_of(&mut self, process: u32) {
+        let job = self.processes.get(ProcessId(process)).map(|it| it.job);
+        if let Some(leader) = job.and_then(|job| self.processes.first_of(job)) {
+            self.signal_group(leader.0, &[SIGINT]);
+        }
     }
 
     pub(crate) fn signal_group(&mut self, group: u32, signals: &[i32]) {

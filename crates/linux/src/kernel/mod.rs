@@ -18,6 +18,7 @@ mod fault_effects;
 mod faults;
 pub mod features;
 mod file_clock;
+pub mod file_operations;
 pub(crate) mod fs;
 pub(crate) mod futexes;
 mod idleness;
@@ -54,6 +55,7 @@ use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 pub use self::capabilities::is_capability;
 pub use self::config::{Config, MachineConfig, SdkFiles};
 use self::descriptors::Descriptors;
+use self::file_operations::Caller;
 use self::fs::{MountTables, Storage, Storages};
 use self::futexes::Futexes;
 pub use self::ids::JobId;
@@ -216,6 +218,27 @@ impl Kernel {
             Scheduling { slice, .. } => self.scheduler.choose(slice, is_paused),
         };
         self.running
+    }
+
+    /// The handler of a thread's call is about to run, and may announce operations on files.
+    pub(crate) fn enter_handler(&mut self, thread: ThreadId) {
+        let operation = self.scheduler.call(thread).and_then(|call| call.operation.take());
+        if self.world.file_operations.are_watched() || operation.is_some() {
+            let process = self.processes[thread].process;
+            let program = self.processes[process].name.as_str().into();
+            self.world.file_operations.caller = Some(Caller { process, program, operation });
+        }
+    }
+
+    /// A call that waits keeps the operation that it has not ended.
+    pub(crate) fn leave_handler(&mut self, thread: ThreadId) {
+        if let Some(operation) =
+            self.world.file_operations.caller.take().and_then(|it| it.operation)
+            && self.processes.thread(thread).is_some()
+            && let Some(call) = self.scheduler.call(thread)
+        {
+            call.operation = Some(operation);
+        }
     }
 
     /// Sometimes lets the thread that has just taken a step stand still, as on a busy machine.

@@ -9,6 +9,7 @@ use nix::sys::signal::Signal;
 use quorate_engine::{NodeId, WorldTime};
 
 use super::ids::{JobId, ThreadId};
+use crate::fault_points::FileOperation;
 use crate::machine_settings::Moment;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,6 +57,11 @@ pub enum Notice {
     Moment {
         node: NodeId,
         moment: Moment,
+    },
+    /// The trigger with this number is due. The operation has had no effect yet.
+    Triggered {
+        trigger: usize,
+        operation: Box<FileOperation>,
     },
     /// A program has first done something whose timing can vary. It comes only if it is
     /// awaited, by the world's `awaited_concurrency`.

@@ -10,6 +10,7 @@ use quorate_engine::{EventQueue, Nanos, NodeId, Stream, TraceHash, WorldTime};
 use super::clocks::{ClockKind, Clocks};
 use super::config::Config;
 use super::faults::Faults;
+use super::file_operations::FileOperations;
 use super::ids::{FileId, ThreadId, TimerId};
 use super::notices::{Concurrency, Notice, UnmetRequest};
 use super::output::Printed;
@@ -29,6 +30,7 @@ pub struct World {
     pub(super) events: EventQueue<Event>,
     pub(super) machines: Vec<Machine>,
     pub faults: Faults,
+    pub file_operations: FileOperations,
     pub(crate) notices: VecDeque<Notice>,
     /// What gives the one [`Notice::Concurrent`].
     pub awaited_concurrency: Option<Concurrency>,
@@ -129,6 +131,7 @@ impl World {
             events: EventQueue::new(),
             machines: (0..config.machines.len()).map(machine).collect(),
             faults: Faults::default(),
+            file_operations: FileOperations::default(),
             notices: VecDeque::new(),
             awaited_concurrency: None,
             unmet_requests: Vec::new(),

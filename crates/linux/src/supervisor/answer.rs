@@ -2,6 +2,8 @@
 
 use nix::errno::Errno;
 
+use crate::fault_points::OperationResult;
+use crate::kernel::file_operations::HELD;
 use crate::kernel::scheduler::WaitKey;
 use crate::strace::CallState;
 
@@ -16,6 +18,8 @@ pub(super) enum NoResult {
         keys: Vec<WaitKey>,
         on_signal: OnSignal,
     },
+    /// A trigger is due. The handler runs again after its fault.
+    Held,
     /// Linux may carry the call out.
     Passed,
     /// The handler has ended the thread, or has set its registers itself.
@@ -37,6 +41,8 @@ pub(super) enum NoResult {
 pub(super) enum OnSignal {
     /// The call begins again if the handler asks for that, and else fails.
     Restart,
+    /// The call has not begun, so it follows any handler.
+    Repeat,
     Fail,
     /// The signal has to wait.
     Ignore,
@@ -45,6 +51,7 @@ pub(super) enum OnSignal {
 impl From<Errno> for NoResult {
     fn from(errno: Errno) -> NoResult {
         match errno {
+            HELD => NoResult::Held,
             Errno::ENFILE => out_of_host_descriptors(),
             _ => NoResult::Failed(errno),
         }
@@ -77,9 +84,19 @@ pub(super) fn state_after(answer: &Answer) -> CallState {
         Err(NoResult::Blocked { on_signal, .. }) => {
             CallState::Blocked { can_restart: *on_signal == OnSignal::Restart }
         }
+        Err(NoResult::Held) => CallState::Blocked { can_restart: true },
         Err(NoResult::Passed) => CallState::Passed,
         Err(NoResult::Handled) => CallState::Left,
         Err(NoResult::Refused { .. }) => CallState::Refused,
+    }
+}
+
+/// How the answer ends an operation on a file, unless the call goes on.
+pub(super) fn operation_result(answer: &Answer) -> Option<OperationResult> {
+    match answer {
+        Ok(_) => Some(OperationResult::Done),
+        Err(NoResult::Failed(errno)) => Some(OperationResult::Failed(*errno as i32)),
+        Err(_) => None,
     }
 }
 

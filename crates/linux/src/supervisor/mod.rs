@@ -331,6 +331,9 @@ impl Supervisor {
     }
 
     fn handle_call(&mut self, kernel: &mut Kernel, id: ThreadId) {
+        if signal_delivery::precede_held_call(kernel, &mut self.tracees, id) {
+            return;
+        }
         let may_wake_late = kernel.scheduler.has_slept(&kernel.world, id)
             && self.tracees.breakpoints.stalls.want_wake_ups();
         let (number, registers) = self.tracees[id].tracee.call();
@@ -338,7 +341,12 @@ impl Supervisor {
         if let Some(strace) = &mut call.tracees.strace {
             strace.before_call(id, call.memory, (number, registers));
         }
+        call.kernel.enter_handler(id);
         let answer = calls::dispatch(&mut call, number, registers);
+        if let Some(result) = answer::operation_result(&answer) {
+            call.kernel.world.file_operations.end(result);
+        }
+        call.kernel.leave_handler(id);
         if let Err(NoResult::Passed) = answer
             && let Some(name) = syscalls::Sysno::new(number as usize)
         {
@@ -351,6 +359,7 @@ impl Supervisor {
         let process = call.process;
         match answer {
             Err(NoResult::Blocked { .. }) => call.hold_files(),
+            Err(NoResult::Held) => {}
             _ if call.is_retry && call.kernel.processes.thread(id).is_some() => call.end_wait(),
             _ => {}
         }
@@ -367,6 +376,7 @@ impl Supervisor {
                 self.tracees[id].tracee.answer(-(errno as i64));
             }
             Err(NoResult::Passed | NoResult::Handled) => {}
+            Err(NoResult::Held) => return,
             Err(NoResult::Blocked { keys, on_signal }) => {
                 if !signal_delivery::interrupt_call(kernel, &mut self.tracees, id, on_signal) {
                     kernel.block(id, keys, on_signal == OnSignal::Ignore);

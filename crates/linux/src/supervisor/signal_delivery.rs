@@ -100,13 +100,22 @@ pub(super) fn interrupt_call(
     };
     Call::new(kernel, tracees, id).end_wait();
     let action = kernel.signals.action(kernel.processes[id].process, info.signal);
-    match on_signal == OnSignal::Restart && action.has(libc::SA_RESTART) {
+    let restarts = on_signal == OnSignal::Restart && action.has(libc::SA_RESTART);
+    match restarts || on_signal == OnSignal::Repeat {
         true => tracees[id].tracee.repeat_call(),
         false => tracees[id].tracee.answer(-i64::from(libc::EINTR)),
     }
     kernel.scheduler.interrupt_call(id);
     deliver_by_carrier(kernel, tracees, id, info, mask);
     true
+}
+
+/// Lets a signal come before a call that a trigger has held back. Returns whether one has.
+pub(super) fn precede_held_call(kernel: &mut Kernel, tracees: &mut Tracees, id: ThreadId) -> bool {
+    let call = kernel.scheduler.progress(id);
+    // A write with `O_SYNC` that is held before its sync must not be repeated.
+    call.is_some_and(|call| call.operation.is_some_and(|it| it.is_held) && call.moved == 0)
+        && interrupt_call(kernel, tracees, id, OnSignal::Repeat)
 }
 
 /// Takes signals until one has a handler. One of the others may end or stop the process.

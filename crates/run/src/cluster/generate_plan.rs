@@ -137,6 +137,7 @@ impl Cluster {
                 stalls: Vec::new(),
             },
             branches: Vec::new(),
+            triggers: Vec::new(),
             nodes,
             clients: clients(
                 &description.clients,

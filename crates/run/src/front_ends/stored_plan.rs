@@ -17,8 +17,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::plan::test_control::TestControl;
 use crate::plan::{
-    Branch, ClientsPlan, Criteria, FrontEnd, Machines, NodePlan, Origin, Plan, Project,
-    ScheduledAction, Settling, Threads, WorkloadPlan,
+    Branch, ClientsPlan, Criteria, FaultTrigger, FrontEnd, Machines, NodePlan, Origin, Plan,
+    Project, ScheduledAction, Settling, Threads, WorkloadPlan,
 };
 
 // Each front end that stores something has one line here.
@@ -81,6 +81,8 @@ macro_rules! stored_plan {
             $(#[serde(skip_serializing_if = "Option::is_none")] $table: Option<$front_end>,)*
             #[serde(default, rename = "action", skip_serializing_if = "Vec::is_empty")]
             actions: Vec<ScheduledAction>,
+            #[serde(default, rename = "trigger", skip_serializing_if = "Vec::is_empty")]
+            triggers: Vec<FaultTrigger>,
             #[serde(default, rename = "stall", skip_serializing_if = "Vec::is_empty")]
             stalls: Vec<Stall>,
             #[serde(default, rename = "branch", skip_serializing_if = "Vec::is_empty")]
@@ -119,6 +121,7 @@ macro_rules! stored_plan {
                     nodes: plan.nodes,
                     clients: plan.clients,
                     actions: plan.actions,
+                    triggers: plan.triggers,
                     stalls: plan.threads.stalls,
                     branches: plan.branches,
                     world: plan.world,
@@ -197,6 +200,7 @@ impl<'de> Deserialize<'de> for Plan {
             nodes: stored.nodes,
             clients: stored.clients,
             actions: stored.actions,
+            triggers: stored.triggers,
             branches: stored.branches,
             world: stored.world,
             ready_at: None,

@@ -14,6 +14,7 @@ pub(crate) mod run_mode;
 pub(crate) mod strace_options;
 pub(crate) mod test_control;
 pub(crate) mod test_harness;
+mod triggers;
 mod validate;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,12 +24,11 @@ use std::sync::Arc;
 
 use quorate_engine::campaign::RunName;
 use quorate_engine::nemesis::WorldPlan;
-use quorate_engine::{
-    DiskConfig, Fault, Nanos, NetworkConfig, NodeId, ScheduledFault, Seed, WorldTime,
-};
+use quorate_engine::{DiskConfig, Fault, Nanos, NetworkConfig, NodeId, Seed, WorldTime};
 use quorate_history::{Consistency, Error, Model};
 use quorate_image::Image;
 use quorate_linux::conditions::Conditions;
+use quorate_linux::fault_points::PointFault;
 use quorate_linux::machine_settings::{
     ComputingThreads, FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes,
     default_memory_bytes,
@@ -43,6 +43,7 @@ pub(crate) use self::front_end::{FrontEnd, Redraw, RunSetup, Simulated, Simulate
 use self::images::ImageRef;
 pub(crate) use self::project_folder::Project;
 use self::test_control::TestControl;
+pub(crate) use self::triggers::FaultTrigger;
 use crate::workloads::maelstrom::{ClientWorkload, Workload};
 
 /// The kinds of faults that are carried out as actions.
@@ -71,6 +72,7 @@ pub struct Plan {
     /// The network, the disks, the clocks and their faults.
     pub(crate) world: WorldPlan,
     pub(crate) actions: Vec<ScheduledAction>,
+    pub(crate) triggers: Vec<FaultTrigger>,
     pub(crate) branches: Vec<Branch>,
     pub(crate) settling: Settling,
     pub(crate) criteria: Criteria,
@@ -563,6 +565,7 @@ impl Plan {
         self.world.fault_time = time;
         self.world.faults.retain(|fault| fault.at < end);
         self.actions.retain(|action| action.at < end);
+        self.triggers.retain(|trigger| trigger.at < end);
         self.threads.stalls.retain(|stall| stall.from < end);
         self.branches.retain(|branch| branch.at < end);
         self.threads.preemption.take_if(|_| time == Nanos::ZERO);
@@ -591,23 +594,31 @@ impl Plan {
                 lists.map(|list| list.iter().enumerate().filter(|it| is_before(it.1)));
             one.eq(other)
         }
-        let cuts_power =
-            |it: &ScheduledFault| it.at < end && matches!(it.fault, Fault::PowerLoss { .. });
         WorldTime::ZERO + self.world.fault_time.min(other.world.fault_time) >= end
             && (self.machines.loss_seed == other.machines.loss_seed
-                || !self.world.faults.iter().any(cuts_power))
+                || self.first_power_loss().is_none_or(|at| at >= end))
             && (self.threads.preemption == other.threads.preemption || end == WorldTime::ZERO)
             && (self.tests.order == other.tests.order || end == WorldTime::ZERO)
             && agree([&self.branches, &other.branches], |it| it.at < end)
             && agree([&self.world.faults, &other.world.faults], |it| it.at < end)
+            && agree([&self.triggers, &other.triggers], |it| it.at < end)
             && agree([&self.actions, &other.actions], |it| it.at < end)
             && agree([&self.threads.stalls, &other.threads.stalls], |it| it.from < end)
     }
 
-    /// The times of its faults, actions and stalls.
+    /// The time before which no machine loses power, if any does.
+    pub(crate) fn first_power_loss(&self) -> Option<WorldTime> {
+        let faults =
+            self.world.faults.iter().filter(|it| matches!(it.fault, Fault::PowerLoss { .. }));
+        let triggers = self.triggers.iter().filter(|it| it.fault == PointFault::PowerLoss);
+        faults.map(|it| it.at).chain(triggers.map(|it| it.at)).min()
+    }
+
+    /// The times of its faults, triggers, actions and stalls.
     pub(crate) fn times(&self) -> BTreeSet<WorldTime> {
         (self.world.faults.iter().map(|it| it.at))
             .chain(self.actions.iter().map(|it| it.at))
+            .chain(self.triggers.iter().map(|it| it.at))
             .chain(self.threads.stalls.iter().map(|it| it.from))
             .collect()
     }

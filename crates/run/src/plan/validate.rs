@@ -70,6 +70,14 @@ impl Plan {
             let stall = stall.describe(&stall.node.to_string());
             return mistake(&format!("the stall '{stall}' does not fit the nodes"));
         }
+        for trigger in &self.triggers {
+            if trigger.times == 0 || trigger.node.is_some_and(|node| node.index() >= nodes) {
+                return mistake(&format!(
+                    "the trigger at {} needs one of the nodes, and `times` from 1",
+                    trigger.at
+                ));
+            }
+        }
         #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
         for call in self.threads.stalls.iter().flat_map(|stall| &stall.call) {
             if call != quorate_linux::places::WAKE_UP

@@ -70,6 +70,16 @@ impl Dispatcher<'_> {
             }
             Notice::Deadlock(threads) => Err(phases.lifecycle.judge_deadlock(cx, &threads)),
             Notice::Moment { node, moment } => parts.reach(cx, node, |it| it.is_for(moment)),
+            Notice::Triggered { trigger, operation } => {
+                parts.faults.strike(
+                    cx,
+                    &mut parts.nodes,
+                    &mut parts.actions,
+                    trigger,
+                    &operation,
+                )?;
+                phases.lifecycle.handle_trigger(cx, parts, &cx.plan.triggers[trigger], &operation)
+            }
             Notice::InjectedFault(what) => Err(EarlyExit::cannot_run(
                 what,
                 "if the program unmaps or protects that address, have it leave it alone; otherwise \
@@ -114,6 +124,7 @@ impl Dispatcher<'_> {
             Planned::Fault(number) => {
                 parts.faults.begin_or_wait(cx, &mut parts.nodes, &mut parts.actions, number)?;
             }
+            Planned::Trigger(number) => parts.faults.arm(cx, number),
             Planned::Action(number) => parts.actions.begin(cx, &mut parts.nodes, number)?,
             Planned::Stall(number) => {
                 cx.supervisor.breakpoints().stalls.expect(plan.threads.stalls[number].clone());

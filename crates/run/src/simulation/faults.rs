@@ -4,8 +4,11 @@ use std::collections::BTreeMap;
 
 use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Fault, NodeId, ScheduledFault};
+use quorate_linux::fault_points::{FileOperation, PointFault};
+use quorate_linux::kernel::file_operations::ArmedTrigger;
 use quorate_linux::machine_settings::Moment;
 use regex_lite::Regex;
+use serde_json::json;
 
 use super::agenda::ScheduledEvent;
 use super::clients::Clients;
@@ -13,7 +16,11 @@ use super::context::{Context, RunResult};
 use super::line_extent::Extent;
 use super::nodes::Nodes;
 use super::operator_actions::Actions;
-use crate::plan::output_pattern;
+use crate::plan::{FaultTrigger, output_pattern};
+
+/// The faults of triggers are numbered from here, since plans with different numbers of faults share
+/// checkpoints.
+const FIRST_TRIGGER_NUMBER: usize = usize::MAX / 2;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Faults {
@@ -67,13 +74,74 @@ impl Faults {
             pattern,
             left: trigger.times,
         });
-        self.announce_crashes(cx);
+        self.announce_targets(cx);
+        Ok(())
+    }
+
+    /// Lets the plan's trigger with this number count operations.
+    pub(super) fn arm(&self, cx: &mut Context<'_>, number: usize) {
+        let trigger = &cx.plan.triggers[number];
+        let armed = ArmedTrigger {
+            nodes: self.targets_of(cx, trigger),
+            filter: trigger.filter(),
+            left: trigger.times,
+            fails: trigger.fault == PointFault::IoError,
+        };
+        cx.kernel.world.file_operations.triggers.insert(number, armed);
+    }
+
+    /// The nodes that a trigger may strike now.
+    fn targets_of(&self, cx: &Context<'_>, trigger: &FaultTrigger) -> Vec<NodeId> {
+        let mut nodes = Vec::from_iter(cx.plan.node_ids().filter(|_| !cx.is_quiet()));
+        nodes.retain(|id| {
+            let fault = trigger.world_fault(*id, trigger.operation);
+            trigger.node.is_none_or(|node| node == *id)
+                && !self.spared.contains(id)
+                && !fault.is_some_and(|it| cx.plan.nodes[id.index()].is_spared(it.kind()))
+        });
+        nodes
+    }
+
+    /// Injects the fault of the trigger with this number, for which the kernel holds a call back.
+    pub(super) fn strike(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        actions: &mut Actions,
+        number: usize,
+        operation: &FileOperation,
+    ) -> RunResult {
+        let trigger = &cx.plan.triggers[number];
+        let node = operation.node;
+        let path = operation.path.to_string_lossy();
+        let text = trigger.describe_at(&cx.plan.name_of(node), operation.kind.action(), &path);
+        cx.count(Count::FaultTriggered.name(), 1);
+        let Some(fault) = trigger.world_fault(node, Some(operation.kind)) else {
+            let kind = trigger.fault.name();
+            cx.record_fault(json!({ "at_ns": cx.now(), "kind": kind, "node": node }), text, true);
+            cx.kernel.interrupt_job_of(operation.process);
+            return Ok(());
+        };
+        let planned = ScheduledFault { at: cx.now(), on: None, fault };
+        cx.record_fault(json!(planned), text, true);
+        if trigger.fault == PointFault::IoError {
+            // The kernel fails the held call itself. As a fault it could strike another thread's.
+            cx.count(planned.fault.kind(), 1);
+            cx.count(Count::DiskFailure.name(), 1);
+            return Ok(());
+        }
+        let number = FIRST_TRIGGER_NUMBER + number;
+        inject(cx, nodes, actions, number, &planned.fault)?;
+        if trigger.lasts.is_some() {
+            self.schedule_end(cx, number, planned);
+        }
         Ok(())
     }
 
     pub(super) fn drop_waiting(&mut self, cx: &mut Context<'_>) {
         self.waiting.clear();
-        self.announce_crashes(cx);
+        cx.kernel.world.file_operations.triggers.clear();
+        self.announce_targets(cx);
     }
 
     /// Follows each event, since any may begin or end the start of a service.
@@ -81,13 +149,19 @@ impl Faults {
         let spared = Vec::from_iter(cx.plan.node_ids().filter(|id| nodes.is_spared_now(cx, *id)));
         if spared != self.spared {
             self.spared = spared;
-            self.announce_crashes(cx);
+            self.announce_targets(cx);
         }
     }
 
-    /// Tells the kernel which nodes crash at their next write, which they may then not complete.
-    pub(super) fn announce_crashes(&self, cx: &mut Context<'_>) {
+    /// Tells the kernel which nodes the triggers may strike, and which crash at their next write,
+    /// which they may then not complete.
+    pub(super) fn announce_targets(&self, cx: &mut Context<'_>) {
         let plan = cx.plan;
+        let mut triggers = std::mem::take(&mut cx.kernel.world.file_operations.triggers);
+        for (number, armed) in &mut triggers {
+            armed.nodes = self.targets_of(cx, &plan.triggers[*number]);
+        }
+        cx.kernel.world.file_operations.triggers = triggers;
         let faults = self.waiting.iter().filter(|it| it.left == 1 && it.is_for(Moment::Write));
         let mut faults = faults.map(|it| &plan.world.faults[it.number].fault);
         let crash = faults.find(|fault| matches!(fault, Fault::Crash { .. }) && !cx.is_quiet());
@@ -124,7 +198,7 @@ impl Faults {
             cx.count(Count::FaultTriggered.name(), 1);
             self.begin(cx, nodes, actions, number, planned)?;
         }
-        self.announce_crashes(cx);
+        self.announce_targets(cx);
         Ok(())
     }
 
@@ -144,16 +218,16 @@ impl Faults {
         }
         planned.at = cx.now();
         record(cx, &planned, true);
-        cx.kernel.begin_fault(number, &planned.fault);
-        for id in victims(&planned.fault) {
-            nodes.crash(cx, *id);
-            actions.handle_end_of_step(cx, nodes, *id, None)?;
-        }
+        inject(cx, nodes, actions, number, &planned.fault)?;
+        self.schedule_end(cx, number, planned);
+        Ok(())
+    }
+
+    fn schedule_end(&mut self, cx: &mut Context<'_>, number: usize, planned: ScheduledFault) {
         if let Some(lasts) = planned.fault.duration() {
             cx.after(lasts, ScheduledEvent::FaultOver(number));
             self.lasting.insert(number, planned);
         }
-        Ok(())
     }
 
     pub(super) fn end(
@@ -194,9 +268,24 @@ impl Faults {
             self.end(cx, nodes, clients, *number)?;
         }
         cx.kernel.heal();
-        self.announce_crashes(cx);
+        self.announce_targets(cx);
         Ok(())
     }
+}
+
+fn inject(
+    cx: &mut Context<'_>,
+    nodes: &mut Nodes,
+    actions: &mut Actions,
+    number: usize,
+    fault: &Fault,
+) -> RunResult {
+    cx.kernel.begin_fault(number, fault);
+    for id in victims(fault) {
+        nodes.crash(cx, *id);
+        actions.handle_end_of_step(cx, nodes, *id, None)?;
+    }
+    Ok(())
 }
 
 /// The nodes that a fault keeps down.

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 
 use dyn_clone::DynClone;
 use quorate_engine::campaign::{ClassifiedFailure, Outcome};
+use quorate_linux::fault_points::FileOperation;
 use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::kernel::{ExitStatus, Kernel};
 use quorate_linux::supervisor::Supervisor;
@@ -19,7 +20,7 @@ use super::rules::Rules;
 use super::timeline::Timeline;
 use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::plan::test_control::ObservedTests;
-use crate::plan::{Plan, Simulated};
+use crate::plan::{FaultTrigger, Plan, Simulated};
 
 /// All that a front end brings to a run.
 pub(crate) struct RunSetup {
@@ -59,6 +60,18 @@ pub(crate) trait Lifecycle: DynClone {
 
     /// Nodes and clients are ready.
     fn begin_faults(&mut self, _: &mut Context<'_>) {}
+
+    /// A trigger has struck, and the operation has had no effect yet. After a kill or a loss of power
+    /// the machine's jobs are gone, and their ends are not reported.
+    fn handle_trigger(
+        &mut self,
+        _: &mut Context<'_>,
+        _: &mut Parts,
+        _: &FaultTrigger,
+        _: &FileOperation,
+    ) -> RunResult {
+        Ok(())
+    }
 
     /// The plan has no more entries. Returns whether the recovery begins.
     fn end_faults(&mut self, _: &mut Context<'_>) -> bool {

@@ -26,6 +26,7 @@ pub(super) enum Planned {
     Begin,
     Branch(usize),
     Fault(usize),
+    Trigger(usize),
     Action(usize),
     Stall(usize),
     End,
@@ -66,11 +67,13 @@ impl Timeline {
     pub(super) fn plan_from(&mut self, plan: &Plan, first: WorldTime) {
         let branches = plan.branches.iter().map(|it| it.at).zip((0..).map(Planned::Branch));
         let faults = plan.world.faults.iter().map(|it| it.at).zip((0..).map(Planned::Fault));
+        let triggers = plan.triggers.iter().map(|it| it.at).zip((0..).map(Planned::Trigger));
         let actions = plan.actions.iter().map(|it| it.at).zip((0..).map(Planned::Action));
         let stalls = plan.threads.stalls.iter().map(|it| it.from).zip((0..).map(Planned::Stall));
         let entries = std::iter::once((WorldTime::ZERO, Planned::Begin))
             .chain(branches)
             .chain(faults)
+            .chain(triggers)
             .chain(actions)
             .chain(stalls)
             .chain([(WorldTime::ZERO + plan.world.fault_time, Planned::End)]);

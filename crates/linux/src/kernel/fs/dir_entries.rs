@@ -12,6 +12,7 @@ use super::inode::{InodeId, InodeKind, Times};
 use super::journal::Edit;
 use super::paths::{Ending, Entry};
 use super::permissions::{EXECUTE, WRITE};
+use crate::fault_points::OperationKind;
 use crate::kernel::world::World;
 use crate::machine_settings::Moment;
 use crate::trace::shown_path;
@@ -96,7 +97,13 @@ impl Storage {
     ) -> Result<InodeId, Errno> {
         check_free(entry, matches!(kind, InodeKind::Directory(_)))?;
         let directory = self.check_creation(entry)?;
+        let operation = match kind {
+            InodeKind::Directory(_) => OperationKind::CreateFolder,
+            InodeKind::Link(_) => OperationKind::Symlink,
+            _ => OperationKind::Create,
+        };
         let inode = self.add_inode(world, entry, directory, kind, permissions);
+        self.announce_name(world, operation, inode, entry, None)?;
         let edits = vec![self.edit(entry, Some(inode))?];
         self.change_names(world, Moment::Create, entry, edits, None)?;
         self.tree.report_creation(entry, inode);
@@ -160,6 +167,7 @@ impl Storage {
         let old = &self.tree[inode];
         check(!old.is_directory(), Errno::EPERM)?;
         check(!old.is_removed() || old.is_linkable, Errno::ENOENT)?;
+        self.announce_name(world, OperationKind::Link, inode, new, None)?;
         self.change_names(world, Moment::Create, new, vec![self.edit(new, Some(inode))?], None)?;
         self.tree[inode].is_linkable = false;
         self.tree.report_links(inode);
@@ -186,6 +194,9 @@ impl Storage {
         self.tree.check_writable(entry)?;
         self.check_removal(entry, is_for_directories)?;
         self.check_empty(entry.inode()?)?;
+        let kind =
+            if is_for_directories { OperationKind::RemoveFolder } else { OperationKind::Remove };
+        self.announce_name(world, kind, entry.inode()?, entry, None)?;
         self.change_names(world, Moment::Remove, entry, vec![self.edit(entry, None)?], None)?;
         self.tree.report_removal(entry, entry.inode()?);
         Ok(())
@@ -219,6 +230,7 @@ impl Storage {
             }
         }
         new.node.filter(|_| !is_exchange).map_or(Ok(()), |other| self.check_empty(other))?;
+        self.announce_name(world, OperationKind::Rename, inode, new, Some(old))?;
         if new.node.is_some() && left_behind.is_none() {
             self.prepare_replacement(inode);
         }

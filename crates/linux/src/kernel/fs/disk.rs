@@ -117,14 +117,26 @@ impl Disk {
         {
             Some(Errno::ENOSPC)
         } else {
-            world.faults.strikes(&Fault::WriteError { node: self.node }).then_some(Errno::EIO)
+            let fails = world.file_operations.must_fail()
+                || world.faults.strikes(&Fault::WriteError { node: self.node });
+            fails.then_some(Errno::EIO)
         };
         self.note_result(world.now, failure.is_some());
         failure
     }
 
+    /// Fails if a trigger has aimed an error at the present operation.
+    pub(crate) fn check_trigger(&mut self, world: &mut World) -> Result<(), Errno> {
+        if world.file_operations.must_fail() {
+            self.note_result(world.now, true);
+            return Err(Errno::EIO);
+        }
+        Ok(())
+    }
+
     pub(super) fn next_sync_fails(&self, world: &mut World) -> bool {
-        world.faults.strikes(&Fault::SyncError { node: self.node })
+        world.file_operations.must_fail()
+            || world.faults.strikes(&Fault::SyncError { node: self.node })
     }
 
     pub(crate) fn next_sync_is_early(&mut self) -> bool {

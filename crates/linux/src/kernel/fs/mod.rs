@@ -2,6 +2,7 @@
 //! and sees the rest of the host's files below a writable layer. A container has volumes too, and
 //! may have an image in the place of the host.
 
+mod announcements;
 mod attributes;
 mod contents;
 mod dir_entries;

@@ -17,6 +17,7 @@ use super::pages::touched_pages;
 use super::stored::FileChange;
 use crate::PAGE_BYTES;
 use crate::TEST_ORDER_FILE;
+use crate::fault_points::OperationKind;
 use crate::kernel::ids::FileId;
 use crate::kernel::randomness::RandomUse;
 use crate::kernel::world::World;
@@ -134,6 +135,7 @@ impl Storage {
             self.disks[self.node].note_result(world.now, true);
             return Err(errno);
         }
+        self.disks[self.node].check_trigger(world)?;
         let mut end = self.end_of_space(id, bytes);
         if end == bytes.start && !bytes.is_empty() {
             return Err(Errno::ENOSPC);
@@ -170,6 +172,7 @@ impl Storage {
         } else if len > MAX_FILE_BYTES {
             return Err(Errno::EFBIG);
         }
+        self.announce(world, OperationKind::Truncate, id, len..len)?;
         let failure = self.failure_of(world, id, &(0..0));
         if failure.is_none() {
             self.tree.note_write(id, self.date(world));
@@ -192,6 +195,7 @@ impl Storage {
         if bytes.end > MAX_FILE_BYTES {
             return Err(Errno::EFBIG);
         }
+        self.announce(world, OperationKind::Allocate, id, bytes.clone())?;
         let reserved = if how.reserves { bytes.clone() } else { 0..0 };
         let failure = match self.end_of_space(id, &reserved) == reserved.end {
             true => self.failure_of(world, id, &reserved),

@@ -7,6 +7,7 @@ use rustix::fs::Access;
 
 use super::paths::{At, resolve_usable, resolve_with};
 use super::target::Target;
+use crate::fault_points::OperationKind;
 use crate::kernel::clocks::SECOND;
 use crate::kernel::fs::{Actor, Attribute, Lookup, Lower, NewTime, Timestamp, WRITE};
 use crate::supervisor::abi::{Time, Timespec, Timeval};
@@ -121,5 +122,10 @@ fn set(call: &mut Call<'_>, at: At, attribute: Result<Attribute, Errno>) -> Answ
     let is_link = call.tree()[inode].format() == libc::S_IFLNK;
     require(!(is_link && matches!(attribute, Attribute::Mode(_))), Errno::EOPNOTSUPP)?;
     call.tree().check_writable(&entry)?;
+    if let Attribute::Mode(_) = attribute {
+        let (storage, world) = call.storage();
+        storage.announce(world, OperationKind::ChangeMode, inode, 0..0)?;
+        storage.disk().check_trigger(world)?;
+    }
     done(call.tree().set_attribute(inode, &entry.actor, attribute, now))
 }

@@ -11,6 +11,7 @@ use super::paths::{At, resolve};
 use super::pseudo_files;
 use super::syncs::{self, usable};
 use super::target::Target;
+use crate::fault_points::{OperationKind, OperationResult};
 use crate::kernel::fs::{
     Allocation, Device, FileSync, InodeId, InodeKind, OpenInode, SyncKind, WRITE,
 };
@@ -126,12 +127,17 @@ pub(super) fn write_as(
     check_transfer(call, inode, flags, at, from)?;
     require_within_limit(call, at + 1)?;
     let len = (call.limit(limits::FSIZE) - at).min(from.len() as u64) as usize;
+    let (storage, world) = call.storage();
+    storage.announce(world, OperationKind::Write, inode, at..at + len as u64)?;
     let written = in_parts(len, |moved| {
         let bytes = from.read_mapped(moved, PART_BYTES.min(len - moved))?;
         let (storage, world) = call.storage();
         let count = storage.write(world, inode, at + moved as u64, &bytes)?;
         syncs::check_shortage(call).map(|()| count)
     })?;
+    let result =
+        if written < len as u64 { OperationResult::Short(written) } else { OperationResult::Done };
+    call.kernel.world.file_operations.end(result);
     if let Some(tee) = &mut call.kernel.descriptors[id].tee {
         let output = tee.output_of(call.process, call.thread);
         super::printing::print(&mut call.kernel.world, output, &from.read(0, written as usize)?)?;

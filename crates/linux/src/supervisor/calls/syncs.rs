@@ -106,7 +106,13 @@ fn advance(call: &mut Call<'_>, stage: Option<SyncStage>, scope: SyncScope) -> A
     let node = call.node;
     let (storage, world) = call.storage();
     let (next, takes) = match stage {
-        None => {
+        None | Some(SyncStage::Held) => {
+            if let Err(held) = storage.announce_sync(world, &scope) {
+                let now = Deadline::World(world.now);
+                call.progress().sync = Some((SyncStage::Held, scope));
+                call.progress().deadline = Some(now);
+                return Err(held.into());
+            }
             // The faults that wait for this moment come before any effect.
             world.reach(node, Moment::Sync);
             match storage.disk().next_sync_is_early() {

@@ -1,0 +1,175 @@
+//! The operations by which programs change their disks, and the faults that can wait for one.
+
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use quorate_engine::{NodeId, WorldTime};
+use serde::{Deserialize, Serialize};
+
+use crate::path_shapes::{matches, shape_of};
+
+/// A call that has changed or synced a disk, or that a fault has kept from doing so.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FileOperation {
+    /// Its position in the log.
+    pub number: usize,
+    /// When the call began.
+    pub time: WorldTime,
+    /// How many steps the run had taken by then.
+    pub step: u64,
+    pub node: NodeId,
+    /// The name of the calling program.
+    pub program: Arc<str>,
+    /// The id of the calling process.
+    pub process: u32,
+    pub kind: OperationKind,
+    /// As the machine sees it. That of a rename or a link is the new name, and a removed file has
+    /// its last one.
+    pub path: PathBuf,
+    /// The old name in a rename or a hard link.
+    pub from: Option<PathBuf>,
+    /// The number of the file's inode, or 0 for a sync of whole disks.
+    pub inode: u64,
+    /// The inode that a rename replaces.
+    pub replaced: Option<u64>,
+    /// The file's length before the operation.
+    pub old_len: u64,
+    /// What a write or an allocation is asked to cover. A truncation has the new length at both ends.
+    pub bytes: Range<u64>,
+    pub result: OperationResult,
+    /// Whether a trigger has struck just before it.
+    pub is_struck: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum OperationKind {
+    /// Of a file, a named pipe or a socket.
+    Create,
+    CreateFolder,
+    Symlink,
+    Link,
+    /// Any change of a length by `O_TRUNC`, `truncate` or `ftruncate`.
+    Truncate,
+    Allocate,
+    Write,
+    /// Of a file, also by `msync` or `O_SYNC`.
+    Sync,
+    SyncFolder,
+    /// `sync` or `syncfs`.
+    SyncAll,
+    Rename,
+    Remove,
+    RemoveFolder,
+    ChangeMode,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OperationResult {
+    Done,
+    /// A write has taken only this many bytes.
+    Short(u64),
+    /// With this `errno`.
+    Failed(i32),
+    /// A fault has come first, or a sync has not returned. A call that begins again is logged again.
+    Unfinished,
+}
+
+/// The operations that count as repeats of each other.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FaultPoint {
+    pub node: NodeId,
+    pub kind: OperationKind,
+    /// A pattern that [`matches()`] their paths.
+    pub shape: String,
+}
+
+/// What a trigger injects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PointFault {
+    /// All processes of the machine get `SIGKILL`.
+    Kill,
+    /// The foreground group gets `SIGINT`, as from Ctrl-C.
+    Interrupt,
+    PowerLoss,
+    /// The disk is full from then on. A write may be cut short.
+    DiskFull,
+    /// That one call fails with `EIO`.
+    IoError,
+}
+
+impl FileOperation {
+    pub fn point(&self) -> FaultPoint {
+        FaultPoint { node: self.node, kind: self.kind, shape: shape_of(&self.path) }
+    }
+}
+
+impl OperationKind {
+    pub fn is_sync(self) -> bool {
+        matches!(self, OperationKind::Sync | OperationKind::SyncFolder | OperationKind::SyncAll)
+    }
+
+    /// What a program does, in words that the path can follow.
+    pub fn action(self) -> &'static str {
+        match self {
+            OperationKind::Create => "creates",
+            OperationKind::CreateFolder => "creates the folder",
+            OperationKind::Symlink => "creates the symbolic link",
+            OperationKind::Link => "creates the link",
+            OperationKind::Truncate => "truncates",
+            OperationKind::Allocate => "allocates space in",
+            OperationKind::Write => "writes to",
+            OperationKind::Sync => "syncs",
+            OperationKind::SyncFolder => "syncs the folder",
+            OperationKind::SyncAll => "syncs all below",
+            OperationKind::Rename => "renames a file to",
+            OperationKind::Remove => "removes",
+            OperationKind::RemoveFolder => "removes the folder",
+            OperationKind::ChangeMode => "changes the mode of",
+        }
+    }
+}
+
+impl PointFault {
+    pub const ALL: [PointFault; 5] = [
+        PointFault::Kill,
+        PointFault::Interrupt,
+        PointFault::PowerLoss,
+        PointFault::DiskFull,
+        PointFault::IoError,
+    ];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            PointFault::Kill => "kill",
+            PointFault::Interrupt => "interrupt",
+            PointFault::PowerLoss => "power-loss",
+            PointFault::DiskFull => "disk-full",
+            PointFault::IoError => "io-error",
+        }
+    }
+
+    /// Whether it can disturb such an operation. A full disk fails only those that need space.
+    pub fn applies_to(self, kind: OperationKind) -> bool {
+        use OperationKind::{Allocate, Create, CreateFolder, Link, Symlink, Write};
+        self != PointFault::DiskFull
+            || matches!(kind, Create | CreateFolder | Symlink | Link | Allocate | Write)
+    }
+}
+
+/// The operations that a trigger counts. What is `None` does not matter.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OperationFilter {
+    pub kind: Option<OperationKind>,
+    /// A pattern for [`matches()`].
+    pub path: Option<String>,
+}
+
+impl OperationFilter {
+    pub fn accepts(&self, operation: &FileOperation) -> bool {
+        self.kind.is_none_or(|kind| kind == operation.kind)
+            && self.path.as_ref().is_none_or(|pattern| matches(pattern, &operation.path))
+    }
+}

@@ -1,0 +1,117 @@
+//! Announces an operation on a disk to the [log and the triggers](crate::kernel::file_operations).
+//! Each of these methods fails only if the call is held back.
+
+use std::ops::Range;
+use std::path::PathBuf;
+
+use nix::errno::Errno;
+
+use super::Storage;
+use super::durability::SyncScope;
+use super::inode::InodeId;
+use super::paths::Entry;
+use crate::fault_points::{FileOperation, OperationKind, OperationResult};
+use crate::kernel::file_operations::HELD;
+use crate::kernel::notices::Notice;
+use crate::kernel::world::World;
+
+impl Storage {
+    /// For an operation on a file itself.
+    pub(crate) fn announce(
+        &self,
+        world: &mut World,
+        kind: OperationKind,
+        id: InodeId,
+        bytes: Range<u64>,
+    ) -> Result<(), Errno> {
+        if !self.tree[id].is_on_disk {
+            return Ok(());
+        }
+        self.announce_with(world, kind, |operation| {
+            operation.path = self.logged_path(id);
+            operation.inode = self.tree[id].number;
+            operation.old_len = self.tree[id].len();
+            operation.bytes = bytes;
+        })
+    }
+
+    /// For an operation that gives the file `id` a name, or takes it. `old` is the name that it leaves.
+    pub(super) fn announce_name(
+        &self,
+        world: &mut World,
+        kind: OperationKind,
+        id: InodeId,
+        entry: &Entry,
+        old: Option<&Entry>,
+    ) -> Result<(), Errno> {
+        if !self.tree[id].is_on_disk {
+            return Ok(());
+        }
+        self.announce_with(world, kind, |operation| {
+            operation.path.clone_from(&entry.path);
+            operation.from = match kind {
+                OperationKind::Link => Some(self.logged_path(id)),
+                _ => old.map(|old| old.path.clone()),
+            };
+            operation.inode = self.tree[id].number;
+            operation.replaced = entry.node.filter(|it| *it != id).map(|it| self.tree[it].number);
+            operation.old_len = self.tree[id].len();
+        })
+    }
+
+    /// An `msync` that spans several files counts as a sync of the first.
+    pub(crate) fn announce_sync(&self, world: &mut World, scope: &SyncScope) -> Result<(), Errno> {
+        let SyncScope::Files(files) = scope else {
+            return self.announce_with(world, OperationKind::SyncAll, |it| it.path = "/".into());
+        };
+        let id = files[0].inode;
+        // Another thread may have closed a removed file while the call was held.
+        let Some(inode) = self.tree.inodes().get(&id) else {
+            world.file_operations.release(0);
+            return Ok(());
+        };
+        let kind =
+            if inode.is_directory() { OperationKind::SyncFolder } else { OperationKind::Sync };
+        self.announce(world, kind, id, 0..0)
+    }
+
+    fn logged_path(&self, id: InodeId) -> PathBuf {
+        self.tree.path_on(self.node, id).unwrap_or_else(|| self.tree.last_path_of(id))
+    }
+
+    /// `describe` is called only if somebody watches, since a path is costly to find.
+    fn announce_with(
+        &self,
+        world: &mut World,
+        kind: OperationKind,
+        describe: impl FnOnce(&mut FileOperation),
+    ) -> Result<(), Errno> {
+        let Some(caller) = &world.file_operations.caller else { return Ok(()) };
+        let mut operation = FileOperation {
+            number: world.file_operations.len(),
+            time: world.now,
+            step: world.steps,
+            node: self.node,
+            program: caller.program.clone(),
+            process: caller.process.0,
+            kind,
+            path: PathBuf::new(),
+            from: None,
+            inode: 0,
+            replaced: None,
+            old_len: 0,
+            bytes: 0..0,
+            result: OperationResult::Unfinished,
+            is_struck: false,
+        };
+        describe(&mut operation);
+        if world.file_operations.release(operation.inode) {
+            return Ok(());
+        }
+        for trigger in world.file_operations.begin(&mut operation) {
+            let operation = Box::new(operation.clone());
+            world.notices.push_back(Notice::Triggered { trigger, operation });
+        }
+        if operation.is_struck { Err(HELD) } else { Ok(()) }
+    }
+}

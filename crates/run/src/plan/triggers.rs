@@ -1,0 +1,96 @@
+//! Faults that strike just before an operation on a file.
+
+use quorate_engine::{Fault, Nanos, NodeId, WorldTime};
+use quorate_linux::fault_points::{FileOperation, OperationFilter, OperationKind, PointFault};
+use serde::{Deserialize, Serialize};
+
+/// From its time on it counts operations, and strikes just before one of them takes effect. Until
+/// then the run equals the one without it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct FaultTrigger {
+    #[serde(rename = "at_ns")]
+    pub(crate) at: WorldTime,
+    /// By default the operations of all nodes count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) node: Option<NodeId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) operation: Option<OperationKind>,
+    /// A pattern for the end of the path, in which `*` is any part of a name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) path: Option<String>,
+    /// At which of these operations it strikes, counted from 1.
+    pub(crate) times: u32,
+    pub(crate) fault: PointFault,
+    /// How long the node stays down, or its disk full. Without it no node starts again by itself,
+    /// and the front end has to heal the kernel.
+    #[serde(rename = "for_ns", skip_serializing_if = "Option::is_none")]
+    pub(crate) lasts: Option<Nanos>,
+}
+
+impl FaultTrigger {
+    /// The latest trigger that strikes the operation with this number in a run's log. `zero` is the
+    /// time of that run from which its plan counts.
+    pub(crate) fn before(
+        log: &[FileOperation],
+        number: usize,
+        zero: WorldTime,
+        fault: PointFault,
+    ) -> FaultTrigger {
+        let target = &log[number];
+        let mut trigger = FaultTrigger {
+            at: WorldTime::ZERO + target.time.since(zero),
+            node: Some(target.node),
+            operation: Some(target.kind),
+            path: Some(target.path.to_string_lossy().into_owned()),
+            times: 1,
+            fault,
+            lasts: None,
+        };
+        // The calls of several threads can be handled at one time.
+        let filter = trigger.filter();
+        let earlier = log[..number].iter().rev().take_while(|it| it.time == target.time);
+        trigger.times +=
+            earlier.filter(|it| it.node == target.node && filter.accepts(it)).count() as u32;
+        trigger
+    }
+
+    pub(crate) fn filter(&self) -> OperationFilter {
+        OperationFilter { kind: self.operation, path: self.path.clone() }
+    }
+
+    /// The fault of the world as which it counts. An interrupt is none.
+    pub(crate) fn world_fault(&self, node: NodeId, kind: Option<OperationKind>) -> Option<Fault> {
+        let lasts = self.lasts.unwrap_or_default();
+        Some(match self.fault {
+            PointFault::Kill => Fault::Crash { node, down_for: lasts },
+            PointFault::Interrupt => return None,
+            PointFault::PowerLoss => Fault::PowerLoss { nodes: vec![node], down_for: lasts },
+            PointFault::DiskFull => Fault::DiskFull { node, lasts },
+            PointFault::IoError if kind.is_some_and(OperationKind::is_sync) => {
+                Fault::SyncError { node }
+            }
+            PointFault::IoError => Fault::WriteError { node },
+        })
+    }
+
+    /// The trigger in words. `node` is the name of its node, or says that it is any.
+    pub(crate) fn describe(&self, node: &str) -> String {
+        let action = self.operation.map_or("changes or syncs", OperationKind::action);
+        let text = self.describe_at(node, action, self.path.as_deref().unwrap_or("*"));
+        if self.times == 1 { text } else { format!("{text} (occurrence {})", self.times) }
+    }
+
+    /// What it does to a node that is about to do something to a path.
+    pub(crate) fn describe_at(&self, node: &str, action: &str, path: &str) -> String {
+        let lasts = self.lasts.map(|time| format!(" for {time}")).unwrap_or_default();
+        let fault = match self.fault {
+            PointFault::Kill => format!("crash {node}{lasts} just before"),
+            PointFault::Interrupt => format!("interrupt {node} just before"),
+            PointFault::PowerLoss => format!("cut the power of {node}{lasts} just before"),
+            PointFault::DiskFull => format!("fill the disk of {node}{lasts} just before"),
+            PointFault::IoError => format!("give {node} an I/O error when"),
+        };
+        format!("{fault} it {action} {path}")
+    }
+}

@@ -25,7 +25,7 @@
 //! | `conditions`, `listing_order`, `observations` | what differs between real machines, and which of it a run has looked at |
 //! | `container` | what makes a machine a container |
 //! | `fault_points`, `path_shapes` | the operations on files at which faults can strike |
-//! | `host_files` | the host's files as a run sees them |
+//! | `host_files`, `changed_files`, `loss_states` | the host's files as a run sees them, how it has changed them, and what a loss of power leaves |
 //! | `machine_settings` | file systems, users, scheduling and stalls |
 //! | `places` | where threads can stall, and the log of what they do there |
 //! | `processor_features` | what the simulated processor has only if the real one does |
@@ -45,12 +45,14 @@
     allow(dead_code, unused_imports)
 )]
 
+pub mod changed_files;
 pub mod conditions;
 pub mod container;
 pub mod fault_points;
 pub mod host_check;
 pub mod host_files;
 pub mod listing_order;
+pub mod loss_states;
 pub mod machine_settings;
 pub mod observations;
 pub mod path_shapes;

@@ -15,6 +15,9 @@ pub struct Attributes {
     pub(crate) inode: u64,
     pub(crate) mode: u32,
     pub(crate) owner: u32,
+    /// How many names it has. Older archives do not say.
+    #[serde(default)]
+    pub(crate) links: u32,
     pub len: u64,
     /// In seconds and nanoseconds.
     pub(crate) modified: [i64; 2],
@@ -29,6 +32,7 @@ impl Attributes {
             inode: file.ino(),
             mode: file.mode(),
             owner: file.uid(),
+            links: file.nlink() as u32,
             len: file.len(),
             modified: [file.mtime(), file.mtime_nsec()],
             rights: 0,
@@ -47,6 +51,7 @@ impl Attributes {
             inode: entry.inode,
             mode: format | entry.mode,
             owner: entry.user,
+            links: 1,
             len,
             modified: [entry.modified as i64, 0],
             rights: 0,
@@ -65,7 +70,12 @@ impl Attributes {
     }
 
     pub(crate) fn is_of_same_file(&self, other: &Attributes) -> bool {
-        self.device == other.device && self.inode == other.inode
+        self.identity() == other.identity()
+    }
+
+    /// What all names of one file have in common.
+    pub(crate) fn identity(&self) -> (u64, u64) {
+        (self.device, self.inode)
     }
 
     pub(crate) fn kind(&self) -> FileType {

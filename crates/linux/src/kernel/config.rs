@@ -22,6 +22,8 @@ pub struct Config {
     pub disk: DiskConfig,
     pub file_system: FileSystem,
     pub disk_bytes: u64,
+    /// Whether the host's files lie on each machine's faulty disk, unless it is a container.
+    pub has_host_on_disk: bool,
     /// For all processes of one machine.
     pub memory_bytes: u64,
     /// Changes what losses of power take.
@@ -116,6 +118,7 @@ impl Config {
             disk: DiskConfig::default(),
             file_system: FileSystem::Posix,
             disk_bytes: 1 << 20,
+            has_host_on_disk: false,
             memory_bytes: 1 << 30,
             loss_seed: 0,
             conditions: Conditions::default(),

@@ -73,6 +73,8 @@ use self::signals::Signals;
 use self::terminals::Terminal;
 use self::timers::{Effect, Timers};
 use self::world::{Event, World};
+use crate::changed_files::ChangedFiles;
+use crate::loss_states::{LossState, LossStates};
 use crate::machine_settings::{FileSystem, Scheduling, Stall};
 
 /// One branch in this many measures the lines of the JVMs and interpreters that start in it. That
@@ -154,6 +156,22 @@ impl Kernel {
     /// Copies a machine's disks into a new folder of the host.
     pub fn export_disks(&mut self, node: NodeId, folder: &std::path::Path) -> std::io::Result<()> {
         self.storage[node.index()].export(&self.mounts[node], folder)
+    }
+
+    /// How the files of a machine without an image differ from the host's.
+    pub fn changed_files(&self, node: NodeId) -> ChangedFiles {
+        self.storage[node.index()].tree.changed_files(&self.mounts[node])
+    }
+
+    /// Up to `bound` of the states that a loss of power can leave now, on a machine that is no
+    /// container.
+    pub fn loss_states(&self, node: NodeId, bound: usize) -> LossStates {
+        self.storage[node.index()].loss_states(&self.world.config, bound)
+    }
+
+    /// Comes just before a machine's loss of power, which then leaves this state and no random one.
+    pub fn choose_loss(&mut self, node: NodeId, state: LossState) {
+        self.storage.disk_mut(node).chosen_loss = Some(state);
     }
 
     pub fn now(&self) -> WorldTime {

@@ -117,6 +117,7 @@ impl Cluster {
                 like_containers: true,
                 has_terminals: true,
                 has_extended_attributes: true,
+                has_host_on_disk: false,
                 adapts_java: false,
                 hides_host: new_plans_hide_host(),
                 missing_features: ProcessorFeatures::missing_on_host(),

@@ -216,6 +216,9 @@ pub(crate) struct Machines {
     /// sync.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) strict_disks: bool,
+    /// Whether faults strike the host's files too, which are durable at the start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_host_on_disk: bool,
     #[serde(default, skip_serializing_if = "User::is_default")]
     pub(crate) user: User,
     /// Whether they have `libvoidstar.so` and `ANTITHESIS_STOP_FAULTS`. Those of 0.4.0 had not.

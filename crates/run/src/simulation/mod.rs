@@ -305,6 +305,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         like_containers: plan.machines.like_containers,
         has_terminals: plan.machines.has_terminals,
         has_extended_attributes: plan.machines.has_extended_attributes,
+        has_host_on_disk: plan.machines.has_host_on_disk,
         hides_host: plan.machines.hides_host,
         conditions: plan.conditions.clone(),
         missing_features: plan.machines.missing_features,

@@ -1,9 +1,10 @@
-//! Changes of an inode's mode, owner and times. They are durable at once.
+//! Changes of an inode's mode, owner and times.
 
 use nix::errno::Errno;
 use nix::libc::{IN_ACCESS, IN_ATTRIB, IN_MODIFY, S_ISGID, S_ISUID, S_IXGRP};
 
 use super::inode::{Inode, InodeId, Timestamp};
+use super::journal::SyncKind;
 use super::permissions::{Actor, WRITE};
 use super::tree::Tree;
 use crate::kernel::capabilities::CHOWN;
@@ -39,6 +40,9 @@ impl Tree {
         attribute: Attribute,
         now: u64,
     ) -> Result<(), Errno> {
+        if self.save_attributes(id) {
+            self.journal(id).touch(id, SyncKind::Full);
+        }
         let inode = &mut self[id];
         let event = match attribute {
             Attribute::Owner { user: None, group: None } if inode.privilege_bits() == 0 => 0,
@@ -63,6 +67,7 @@ impl Tree {
 
     /// A program has changed the contents of a file, or the entries of a directory.
     pub(crate) fn note_write(&mut self, id: InodeId, now: u64) {
+        self.save_attributes(id);
         let inode = &mut self[id];
         (inode.times.modified, inode.times.changed) = (now.into(), now.into());
         // Linux spares the bits if root writes, who mostly is the owner then.

@@ -27,6 +27,8 @@ pub(crate) struct Contents {
     pub(super) blocks: Ranges,
     /// It stays empty unless the file is on a disk.
     pub(super) stored: Stored,
+    /// That of the bytes that were copied up, on a disk with the host's files.
+    pub(super) digest_on_host: Option<u64>,
     /// The pages in which stores through a mapping were found, until somebody takes them.
     pub(super) found_stores: Vec<u64>,
     pub(super) copy: Option<Arc<File>>,

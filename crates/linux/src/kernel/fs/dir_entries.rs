@@ -8,7 +8,7 @@ use quorate_engine::trace::{DiskAction, DiskOperation};
 
 use super::Storage;
 use super::disk::Space;
-use super::inode::{InodeId, InodeKind, Times};
+use super::inode::{InodeId, InodeKind, SuperblockId, Times};
 use super::journal::Edit;
 use super::paths::{Ending, Entry};
 use super::permissions::{EXECUTE, WRITE};
@@ -40,6 +40,10 @@ impl Storage {
 
     /// Whether a name can move or be linked from the file system of one inode to that of another.
     fn is_same_device(&self, world: &World, inodes: [Option<InodeId>; 2]) -> bool {
+        if self.tree.has_host_on_disk {
+            let [one, other] = inodes.map(|inode| inode.map(|it| self.device_of(it)));
+            return one == other;
+        }
         // Most users have `/tmp` on the file system of their project, and tests come to rely on it.
         let is_layer_apart = world.config.view.caller.is_none();
         let [one, other] = inodes.map(|inode| {
@@ -47,6 +51,13 @@ impl Storage {
             Some((inode.superblock.0, is_layer_apart && inode.layer_device.is_some()))
         });
         one.unwrap_or_default() == other.unwrap_or_default()
+    }
+
+    /// A file counts as its directory, since overlayfs may give it the device of a lower layer.
+    fn device_of(&self, id: InodeId) -> (SuperblockId, Option<u64>) {
+        let directory = self.tree.parent(id).filter(|_| !self.tree[id].is_directory());
+        let inode = &self.tree[directory.unwrap_or(id)];
+        (inode.superblock, inode.layer_device)
     }
 
     /// Changes directory entries, unless a fault makes that fail. `from` is the old name in a
@@ -72,6 +83,7 @@ impl Storage {
         if failure.is_none() {
             let now = self.date(world);
             for inode in edits.iter().flat_map(|edit| [edit.before, edit.after]).flatten() {
+                self.tree.save_attributes(inode);
                 self.tree[inode].times.changed = now.into();
             }
             entry.node.into_iter().for_each(|old| self.tree[old].last_path = entry.path.clone());

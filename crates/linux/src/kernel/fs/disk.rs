@@ -4,6 +4,7 @@ use nix::errno::Errno;
 use quorate_engine::{Fault, Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
 use crate::kernel::world::World;
+use crate::loss_states::LossState;
 
 /// A sync covers what was written before it began. Of later writes it mostly covers some too, but
 /// programs must not count on that: so this many of a million syncs take effect at their start.
@@ -29,6 +30,8 @@ pub struct Disk {
     pub(super) write_error: Option<Errno>,
     /// The number of the read that fails, counted from 1; or 0.
     reads_until_error: u32,
+    /// What the loss of power that is under way will leave.
+    pub(in crate::kernel) chosen_loss: Option<LossState>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +50,7 @@ impl Disk {
             has_lost_data: false,
             write_error: None,
             reads_until_error: 0,
+            chosen_loss: None,
         }
     }
 

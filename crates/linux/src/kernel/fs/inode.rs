@@ -51,6 +51,8 @@ pub(crate) struct Inode {
     pub(crate) group: u32,
     /// The entries that refer to it, each with its directory.
     pub(super) names: BTreeSet<(InodeId, OsString)>,
+    /// How many more names it has on the host.
+    pub(super) unseen_names: u32,
     /// Where it was before its last name was removed, or where a pseudo file is shown.
     pub(super) last_path: PathBuf,
     /// The directory that has lost it last. That may be gone.
@@ -159,6 +161,7 @@ impl Inode {
             user: ROOT,
             group: ROOT,
             names: BTreeSet::new(),
+            unseen_names: 0,
             last_path: PathBuf::new(),
             last_directory: None,
             subdirectories: 0,
@@ -186,7 +189,8 @@ impl Inode {
             // As in overlayfs, 1 says that the subdirectories were not counted.
             true if self.lower.is_some() => 1,
             true => 2 + self.subdirectories,
-            false => (self.names.len() as u32).max(u32::from(self.is_pseudo || self.is_root)),
+            false => (self.names.len() as u32 + self.unseen_names)
+                .max(u32::from(self.is_pseudo || self.is_root)),
         }
     }
 

@@ -9,7 +9,7 @@ use std::ffi::OsString;
 
 use quorate_engine::trace::DiskOperation;
 
-use super::inode::InodeId;
+use super::inode::{InodeId, Times};
 use super::stored::FileChange;
 use crate::machine_settings::FileSystem;
 
@@ -21,6 +21,8 @@ pub(super) struct Journal {
     /// The numbers of the changes of each name in a directory. A file's own have no name.
     index: BTreeSet<(InodeId, OsString, u64)>,
     last_number: u64,
+    /// What inodes had before the changes with these numbers.
+    pub(super) old_attributes: BTreeMap<(InodeId, u64), OldAttributes>,
     /// The inodes that the running transaction has changed, and the syncs that commit it.
     pub(super) touched: BTreeMap<InodeId, SyncKind>,
     /// For how many seconds that transaction has been running.
@@ -33,6 +35,15 @@ pub(super) struct Journal {
 pub(super) enum Change {
     Names(Vec<Edit>, DiskOperation),
     File(InodeId, FileChange),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OldAttributes {
+    pub(super) permissions: u32,
+    pub(super) rights_of_host: u32,
+    pub(super) user: u32,
+    pub(super) group: u32,
+    pub(super) times: Times,
 }
 
 /// Each covers the one before.
@@ -98,6 +109,19 @@ impl Journal {
         self.changes.keys().copied()
     }
 
+    pub(super) fn changes(&self) -> impl Iterator<Item = (u64, &Change)> {
+        self.changes.iter().map(|(number, change)| (*number, change))
+    }
+
+    /// A loss begins at a change of metadata. So of many writes in a row, only the first counts.
+    pub(super) fn save_attributes(&mut self, inode: InodeId, old: OldAttributes) {
+        let last_change = self.changes.last_key_value().map_or(0, |(number, _)| *number);
+        let mut since = self.old_attributes.range((inode, last_change + 1)..=(inode, u64::MAX));
+        if since.next().is_none() {
+            self.old_attributes.insert((inode, self.last_number + 1), old);
+        }
+    }
+
     pub(super) fn add(&mut self, change: Change) {
         let number = self.next_number();
         if let Change::File(_, FileChange::Place(pages, _)) = &change {
@@ -116,12 +140,17 @@ impl Journal {
 
     pub(super) fn take_all(&mut self) -> BTreeMap<u64, Change> {
         (self.index, self.touched, self.age, self.page_count) = Default::default();
+        self.old_attributes.clear();
         std::mem::take(&mut self.changes)
     }
 
     /// Takes the changes of a file, or of the names in a directory. A change of a name cannot be
     /// durable without the earlier ones of that name, so those come with it.
     pub(super) fn take_changes_of(&mut self, inode: InodeId) -> BTreeMap<u64, Change> {
+        let saved = self.old_attributes.range((inode, 0)..=(inode, u64::MAX));
+        for key in Vec::from_iter(saved.map(|(key, _)| *key)) {
+            self.old_attributes.remove(&key);
+        }
         let own = self.index.range((inode, OsString::new(), 0)..).take_while(|key| key.0 == inode);
         let (mut due, mut taken) = (BTreeSet::from_iter(own.map(|key| key.2)), BTreeMap::new());
         while let Some((number, change)) =

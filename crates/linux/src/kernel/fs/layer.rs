@@ -21,6 +21,7 @@ use rustix::fs::FileType;
 
 use super::Storage;
 use super::contents::Contents;
+use super::digests::Digests;
 use super::inode::{Inode, InodeId, InodeKind, LowerFile, Readers, SuperblockId, Times, Timestamp};
 use super::mounts::Mounts;
 use super::permissions::{EXECUTE, READ, WRITE};
@@ -114,11 +115,36 @@ impl Tree {
         if inode.is_on_disk && matches!(self[superblock].lower, Lower::Image(_)) {
             inode.readers = Readers::Simulated;
         }
-        let id = self.add_imported(&original, inode);
+        let id = match mounts.has_host_on_disk() {
+            true => self.add_imported_name(&original, inode),
+            false => self.add_imported(&original, inode),
+        };
         if let Some((directory, name)) = directory.zip(original.file_name()) {
             self.set_entry(directory, name, Some(id));
         }
         Ok(id)
+    }
+
+    /// Like [`Tree::add_imported`], but the hard links of a file get one inode.
+    fn add_imported_name(&mut self, original: &Path, mut inode: Inode) -> InodeId {
+        let Some(lower) = inode.host_file().filter(|it| it.attributes.links > 1) else {
+            return self.add_imported(original, inode);
+        };
+        inode.unseen_names = lower.attributes.links - 1;
+        // Linux has to execute a program by the name that was asked for, since many act by that.
+        if inode.permissions & 0o111 != 0 {
+            return self.add_imported(original, inode);
+        }
+        let superblock = inode.superblock;
+        let identity = lower.attributes.identity();
+        if let Some(&id) = self[superblock].hard_links.get(&identity) {
+            self[id].unseen_names = self[id].unseen_names.saturating_sub(1);
+            self[superblock].imported.insert(original.into(), id);
+            return id;
+        }
+        let id = self.add_imported(original, inode);
+        self[superblock].hard_links.insert(identity, id);
+        id
     }
 
     /// The entries that a directory has on the host, and that have no inodes yet.
@@ -139,7 +165,9 @@ impl Tree {
             let children = image.children(&lower.original).into_iter();
             let entries = children.map(|(name, it)| (name.to_owned(), Attributes::in_image(it)));
             return Ok(entries.filter(|(name, _)| is_shown(name)).collect());
-        } else if mounts.cache.as_ref() == Some(&lower.real) {
+        } else if mounts.cache.as_ref() == Some(&lower.real)
+            || mounts.hides_entries_of(&lower.original)
+        {
             return Ok(Vec::new());
         }
         mounts.host.note(&lower.real, Use::Listed);
@@ -292,6 +320,10 @@ impl Storage {
         contents.set_len(lower.attributes.len);
         if is_on_disk {
             contents.stored = Stored::of(contents.cache.clone(), contents.len());
+        }
+        if mounts.has_host_on_disk() {
+            let digest = Digests::default().of_bytes(&contents.cache, contents.len());
+            contents.digest_on_host = Some(digest);
         }
         self.tree[id].kind = InodeKind::File(contents);
         if let Lower::Host = self.tree[superblock].lower {

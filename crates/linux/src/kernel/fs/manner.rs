@@ -14,6 +14,8 @@ pub(super) enum Manner {
     KeepsNothing,
     /// The power fails while this change is written.
     KeepsPrefix(u64),
+    /// The same, and the change has reached these sectors. It is never drawn.
+    StopsAt(u64, Sectors),
     KeepsAllBut(u64),
     RandomPages,
     RandomSectors,
@@ -40,7 +42,7 @@ impl Manner {
         match self {
             Manner::KeepsAll => true,
             Manner::KeepsNothing => false,
-            Manner::KeepsPrefix(end) => change < end,
+            Manner::KeepsPrefix(end) | Manner::StopsAt(end, _) => change < end,
             Manner::KeepsAllBut(lost) => change != lost,
             Manner::RandomPages | Manner::RandomSectors => chance.chance(500_000),
         }
@@ -50,6 +52,7 @@ impl Manner {
     pub(super) fn kept_sectors(self, chance: &mut Stream, change: u64) -> Sectors {
         match self {
             Manner::KeepsPrefix(end) if change == end => (1 << chance.below(8)) - 1,
+            Manner::StopsAt(end, sectors) if change == end => sectors,
             Manner::RandomSectors => chance.next_u64() as Sectors,
             _ if self.keeps(chance, change) => Sectors::MAX,
             _ => 0,

@@ -1,21 +1,27 @@
 //! Files. Each machine has its data directory and its temporary folders in the supervisor's memory,
 //! and sees the rest of the host's files below a writable layer. A container has volumes too, and
-//! may have an image in the place of the host.
+//! may have an image in the place of the host. With [`Config::has_host_on_disk`] that layer lies on
+//! the disk of the data directory, and `/tmp` is a part of it.
 
 mod announcements;
 mod attributes;
 mod contents;
+mod digests;
 mod dir_entries;
 mod disk;
 mod durability;
 mod export;
 mod extended_attributes;
 mod file_events;
+mod host_changes;
 mod inode;
 mod inotify;
 mod journal;
 mod layer;
 mod locks;
+mod loss;
+mod loss_candidates;
+mod loss_listing;
 mod manner;
 mod mount_points;
 mod mounts;
@@ -29,6 +35,7 @@ mod storages;
 mod stored;
 mod superblock;
 mod tree;
+mod unsynced_attributes;
 mod unsynced_names;
 mod volumes;
 mod walk;

@@ -131,6 +131,7 @@ impl IndexMut<NodeId> for MountTables {
 impl Mounts {
     pub(crate) fn new(config: &Config) -> Mounts {
         let any_image = config.machines.iter().find_map(|machine| machine.image.as_ref());
+        let layer = if config.has_host_on_disk { SuperblockId::DATA } else { SuperblockId::MEMORY };
         Mounts {
             view: config.view.clone(),
             host: config.host.clone(),
@@ -141,8 +142,8 @@ impl Mounts {
             image: None,
             cache: any_image.and_then(|image| image.folder.ancestors().nth(2)).map(Path::to_owned),
             binds: Vec::new(),
-            layer: SuperblockId::MEMORY,
-            host_layer: SuperblockId::MEMORY,
+            layer,
+            host_layer: layer,
             own_root: InodeId::ROOT,
             inodes_in_linux: BTreeMap::new(),
             last_mounts: BTreeMap::new(),
@@ -231,6 +232,22 @@ impl Mounts {
     /// Whether listings show a file of the host. A stored run has the names as text.
     pub(crate) fn is_listed(&self, original: &Path) -> bool {
         self.view.unlisted.iter().all(|it| it.to_string_lossy() != original.to_string_lossy())
+    }
+
+    pub(crate) fn has_host_on_disk(&self) -> bool {
+        self.layer == SuperblockId::DATA
+    }
+
+    /// Whether this is a temporary folder of the host that no folder of the machine hides. The user's
+    /// files in it then outlast a loss of power, and move out of it as they do on the host.
+    pub(crate) fn shares_temporary_folder(&self, path: &Path) -> bool {
+        self.has_host_on_disk() && USERS_TEMPORARY_FOLDERS.iter().any(|it| path.as_os_str() == *it)
+    }
+
+    /// Other programs change a temporary folder all the time, and many tools list each folder above
+    /// their own. So a listing lacks the host's entries, unless commands start in that very folder.
+    pub(super) fn hides_entries_of(&self, original: &Path) -> bool {
+        self.shares_temporary_folder(original) && self.mount_at(original).is_none()
     }
 
     /// Whether a test names a file that the host has below an entry of a temporary folder. Nobody

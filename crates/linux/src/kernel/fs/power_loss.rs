@@ -9,9 +9,8 @@ use quorate_vfs::SECTOR_BYTES;
 use super::Storage;
 use super::contents::Contents;
 use super::inode::{InodeId, SuperblockId};
-use super::manner::Manner;
 use super::pages::{WHOLE_FILE, part_of_page};
-use super::stored::{FileChange, LostCommit};
+use super::stored::FileChange;
 use crate::PAGE_BYTES;
 use crate::kernel::world::World;
 use crate::trace::shown_path;
@@ -33,6 +32,7 @@ impl Storage {
                 lost.extend(self.lose_unsynced(world, disk));
             }
         }
+        self.disks[self.node].chosen_loss = None;
         // Other containers may still have their mappings.
         if self.disks.len() == 1 {
             self.mapped.clear();
@@ -45,15 +45,20 @@ impl Storage {
 
     /// Returns the operations that one disk has lost.
     fn lose_unsynced(&mut self, world: &mut World, disk: SuperblockId) -> Vec<DiskOperation> {
-        let (manner, first_lost) = self.draw_loss(disk);
+        self.find_all_stores(disk);
+        let loss = match self.disks[self.node].chosen_loss {
+            Some(state) => self.loss_for(disk, state),
+            None => self.draw_loss(disk),
+        };
         let chance = &mut self.disks[self.node].chance;
-        let mut changes = self.tree.lose_changes(disk, |number| match first_lost {
-            Some(first) => number < first,
-            None => manner.keeps(chance, number),
-        });
+        let mut changes = loss.strike_metadata(&mut self.tree, disk, chance);
         let (names, mut lost, mut torn) = (changes.names.len() as u64, changes.names, 0);
-        for (path, id) in self.tree[disk].root.map(|it| self.tree.walk(it)).unwrap_or_default() {
-            if disk.is_of_container() && self.tree[id].superblock != disk {
+        for (path, id) in Vec::from_iter(self.tree.roots_of(disk).flat_map(|it| self.tree.walk(it)))
+        {
+            // Stored runs have lost the files below `/quorate` that are in memory, too.
+            if (disk.is_of_container() || self.tree.has_host_on_disk)
+                && self.tree[id].superblock != disk
+            {
                 continue;
             }
             let mounted = disk.is_of_container().then(|| self.tree.path_on(self.node, id));
@@ -61,10 +66,9 @@ impl Storage {
             let Some(file) = self.tree.file(id) else { continue };
             let (path, changes) =
                 (shown_path(&path), changes.of_files.remove(&id).unwrap_or_default());
-            let journal = first_lost.map(|first| LostCommit { first, changes: &changes });
             let (len, dirty) = (file.len(), file.stored.dirty_pages(&WHOLE_FILE));
             let missing_before = missing_bytes(file, &dirty);
-            file.stored.lose_power((manner, chance), journal, len);
+            loss.strike_data(id, file, &changes, chance);
             let mut missing = missing_bytes(file, &dirty);
             torn += u64::from(!missing.is_empty() && missing != missing_before);
             let holes = changes.iter().filter(|(_, change)| matches!(change, FileChange::Zero(_)));
@@ -82,28 +86,6 @@ impl Storage {
         world.faults.count(Count::UnsyncedWriteLost, lost.len() as u64);
         world.faults.count(Count::TornWrite, torn);
         lost
-    }
-
-    /// Returns the manner, and the first change that an ordered journal has not committed.
-    fn draw_loss(&mut self, disk: SuperblockId) -> (Manner, Option<u64>) {
-        let mut changes = Vec::new();
-        for id in self.dirty_files(&[disk].into()) {
-            self.find_stores(id, &WHOLE_FILE);
-            changes.extend(self.tree.file(id).iter().flat_map(|file| file.stored.changes()));
-        }
-        // Linux would have killed the program that has stored too much, and the loss of power has.
-        self.take_shortage();
-        let (journal, chance) = (&self.tree[disk].journal, &mut self.disks[self.node].chance);
-        changes.extend(journal.numbers());
-        let manner = Manner::draw(chance, &changes);
-        // A journal may commit at any time, such as when its transaction is full.
-        let first_lost = journal.is_ordered().then(|| match manner {
-            _ if manner.is_random() => {
-                *chance.pick(&Vec::from_iter(journal.numbers().chain([u64::MAX])))
-            }
-            _ => journal.numbers().find(|it| !manner.keeps(chance, *it)).unwrap_or(u64::MAX),
-        });
-        (manner, first_lost)
     }
 }
 

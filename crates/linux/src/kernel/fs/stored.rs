@@ -126,6 +126,28 @@ impl Stored {
         self.dirty.values().flatten().map(|version| version.change)
     }
 
+    /// Those of them that go to a page with a place on the disk.
+    pub(super) fn overwrites(&self) -> impl Iterator<Item = u64> {
+        let placed = self
+            .dirty
+            .iter()
+            .filter(|(number, _)| self.is_placed(**number) || self.pages.contains_key(number));
+        placed.flat_map(|(_, versions)| versions).map(|version| version.change)
+    }
+
+    /// The sectors of a page up to the middle of those that a write has changed.
+    pub(super) fn first_half_of(&self, write: u64) -> Sectors {
+        for (number, versions) in &self.dirty {
+            let Some(index) = versions.iter().position(|it| it.change == write) else { continue };
+            let old = versions[..index].last().map_or(self.pages.page(*number), |it| &it.page);
+            let size = SECTOR_BYTES as usize;
+            let pairs = old.chunks(size).zip(versions[index].page.chunks(size)).enumerate();
+            let changed = Vec::from_iter(pairs.filter(|(_, (old, new))| old != new));
+            return changed.get(changed.len() / 2).map_or(0, |(middle, _)| (1 << middle) - 1);
+        }
+        0
+    }
+
     /// About how many pages are in memory for the disk's sake.
     pub(super) fn page_count(&self) -> u64 {
         self.pages.len().max(self.dirty.len()) as u64
@@ -192,16 +214,17 @@ impl Stored {
     }
 
     /// Decides which writes Linux had carried out by itself when the power failed. Without an ordered
-    /// journal that can be any, and the file may have the length `new_len` without its data.
-    pub(super) fn lose_power(
+    /// journal that can be any.
+    pub(super) fn write_some(
         &mut self,
         (manner, chance): (Manner, &mut Stream),
         journal: Option<LostCommit<'_>>,
-        new_len: u64,
     ) {
         let committed = journal.as_ref().map_or(u64::MAX, |lost| lost.first);
-        let last_write_back =
-            if let Manner::KeepsPrefix(end) = manner { end.min(committed) } else { committed };
+        let last_write_back = match manner {
+            Manner::KeepsPrefix(end) | Manner::StopsAt(end, _) => end.min(committed),
+            _ => committed,
+        };
         // Linux writes a file back from its start, and the length follows the data.
         let (old_len, mut is_growing) = (self.len, true);
         for (number, versions) in std::mem::take(&mut self.dirty) {
@@ -231,9 +254,10 @@ impl Stored {
                 is_growing = whole.is_some_and(|it| it.change == latest || it.file_len >= end);
             }
         }
-        if journal.is_none() && manner != Manner::KeepsNothing && chance.chance(500_000) {
-            self.len = self.len.max(new_len);
-        }
+    }
+
+    /// Forgets all that only Linux's memory had.
+    pub(super) fn remount(&mut self) {
         let mut pages = std::mem::take(&mut self.pages);
         pages.zero(&(self.len..WHOLE_FILE.end));
         *self = Stored {

@@ -22,6 +22,8 @@ pub(crate) struct Superblock {
     pub(crate) lower: Lower,
     /// The inodes of the lower files, by their original paths. They are never freed.
     pub(super) imported: BTreeMap<OsString, InodeId>,
+    /// Those of them that have several names, by their devices and inodes on the host.
+    pub(super) hard_links: BTreeMap<(u64, u64), InodeId>,
     /// A loss of power strikes the files below this inode.
     pub(super) root: Option<InodeId>,
     /// The containers that have entered it since they started, and so may have seen its files.
@@ -57,6 +59,7 @@ impl Superblock {
             medium,
             lower,
             imported: BTreeMap::new(),
+            hard_links: BTreeMap::new(),
             root: None,
             visitors: BTreeSet::new(),
             journal: Journal::new(config.file_system),

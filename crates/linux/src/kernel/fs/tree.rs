@@ -1,6 +1,6 @@
 //! The inodes and directories of a machine, or of all containers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::ops::{Index, IndexMut};
 use std::os::unix::ffi::OsStrExt as _;
@@ -32,6 +32,8 @@ pub(crate) struct Tree {
     pub(super) superblocks: Vec<Superblock>,
     pub(super) mount_points: Vec<MountPoint>,
     pub(crate) inotify: Inotify,
+    /// See [`Config::has_host_on_disk`].
+    pub(super) has_host_on_disk: bool,
     imported_count: u64,
     last_id: u64,
     last_number: u64,
@@ -47,6 +49,7 @@ impl Tree {
             superblocks: [Medium::Memory, Medium::Disk].map(superblock).into(),
             mount_points: Vec::new(),
             inotify: Inotify::default(),
+            has_host_on_disk: config.has_host_on_disk,
             imported_count: 0,
             last_id: 0,
             last_number: 0,
@@ -63,6 +66,38 @@ impl Tree {
         data.user = owner.user.real;
         data.group = owner.group.real;
         tree
+    }
+
+    /// A copy with only these inodes, among which are the directories above each.
+    pub(super) fn part(&self, ids: &BTreeSet<InodeId>) -> Tree {
+        let mut inodes = IdMap::default();
+        for id in ids {
+            let mut inode = self[*id].clone();
+            if let InodeKind::Directory(entries) = &mut inode.kind {
+                entries.retain(|_, entry| ids.contains(entry));
+            }
+            inodes.insert(*id, inode);
+        }
+        let mut superblocks = self.superblocks.clone();
+        for superblock in &mut superblocks {
+            superblock.imported.retain(|_, id| ids.contains(id));
+            superblock.hard_links.retain(|_, id| ids.contains(id));
+        }
+        Tree {
+            inodes,
+            superblocks,
+            mount_points: Vec::new(),
+            inotify: Inotify::default(),
+            maybe_unused: Vec::new(),
+            ..*self
+        }
+    }
+
+    /// A disk's files lie below these inodes.
+    pub(super) fn roots_of(&self, disk: SuperblockId) -> impl Iterator<Item = InodeId> + use<> {
+        let own = self[disk].root;
+        let of_host = self.imported(disk, Path::new("/")).filter(|root| Some(*root) != own);
+        own.into_iter().chain(of_host)
     }
 
     /// Makes the folders that hide those of the host, and returns the root above them.

@@ -1,7 +1,7 @@
 //! Changes of names and of other metadata: how they become durable, and how a loss of power undoes
 //! the others.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 
 use quorate_engine::trace::DiskOperation;
@@ -15,6 +15,7 @@ use super::tree::Tree;
 /// What a loss of power has taken from the journal.
 #[derive(Debug, Default)]
 pub(super) struct LostChanges {
+    pub(super) numbers: BTreeSet<u64>,
     pub(super) names: Vec<DiskOperation>,
     pub(super) of_files: BTreeMap<InodeId, Vec<(u64, FileChange)>>,
 }
@@ -106,6 +107,7 @@ impl Tree {
                     self.forget(&edits);
                 }
                 (_, Change::Names(edits, operation)) => {
+                    lost.numbers.insert(number);
                     lost.names.push(operation);
                     self.forget(&edits);
                 }
@@ -114,6 +116,7 @@ impl Tree {
                 (true, Change::File(_, FileChange::Append(_))) => {}
                 (true, change) => self.commit(number, change),
                 (false, Change::File(id, change)) => {
+                    lost.numbers.insert(number);
                     lost.of_files.entry(id).or_default().push((number, change));
                 }
             }

@@ -143,6 +143,10 @@ impl Walk<'_> {
                 .is_some_and(|it| self.tree.holds_mount_point(it, &self.at.path))
     }
 
+    fn is_own_folder(&self, path: &Path) -> bool {
+        Tree::is_own_folder(path) && !self.mounts.shares_temporary_folder(path)
+    }
+
     /// Whether the walk is in neither an image nor a volume.
     fn is_on_host(&self) -> bool {
         self.mounts.image.is_none() && self.at.mount.and_then(MountId::volume).is_none()
@@ -170,7 +174,9 @@ impl Walk<'_> {
 
     fn enter(&mut self, name: &OsStr, rest: &[u8]) -> Result<(), Errno> {
         let from = self.at.inode.take();
-        let is_in_temporary_folder = self.is_on_host() && Tree::is_temporary_folder(&self.at.path);
+        let is_in_temporary_folder = self.is_on_host()
+            && Tree::is_temporary_folder(&self.at.path)
+            && self.is_own_folder(&self.at.path);
         self.at.path.push(name);
         self.at.directory = None;
         let volume = self.mounts.container.and_then(|it| self.tree.mounted_at(it, &self.at.path));
@@ -181,7 +187,7 @@ impl Walk<'_> {
         } else if let Some((id, mount)) = self.mounts.mount_at(&self.at.path) {
             self.at.inode = Some(self.tree.import_path(self.mounts, &mount.real)?);
             self.at.mount = Some(id);
-        } else if self.is_on_host() && Tree::is_own_folder(&self.at.path) {
+        } else if self.is_on_host() && self.is_own_folder(&self.at.path) {
             self.at.inode = self.tree.get(self.mounts.own_root, &self.at.path);
             self.at.mount = None;
         } else if let Some(from) = from.filter(|_| !(self.is_pseudo)(&self.at.path)) {
@@ -227,13 +233,13 @@ impl Walk<'_> {
         // A link of the host may climb higher than the mounts above the project reach.
         if let Some((_, mount)) = self.mounts.mount_at(&self.at.path)
             && self.lookup.is_named_by_host
-            && Tree::is_own_folder(&above)
+            && self.is_own_folder(&above)
         {
             return self.go_to(mount.real.parent().unwrap_or(&mount.real));
         }
-        let is_fixed = |path| Tree::is_own_folder(path) || self.mounts.mount_at(path).is_some();
+        let is_fixed = |path| self.is_own_folder(path) || self.mounts.mount_at(path).is_some();
         let volume = self.tree.mount_point(self.at.mount);
-        let is_top = Tree::is_own_folder(&self.at.path)
+        let is_top = self.is_own_folder(&self.at.path)
             || volume.is_some_and(|it| Some(it.root) == self.at.inode);
         let Some(from) = self.at.inode.filter(|_| !is_top && !is_fixed(&above)) else {
             return self.go_to(&above);

@@ -188,6 +188,15 @@ impl Storage {
         }
     }
 
+    /// `O_TRUNC` counts for ext4 also if the file is empty, as one from `mkstemp` is. Stored runs,
+    /// whose disks lack the host's files, have done without that.
+    pub(crate) fn truncate_empty_file(&mut self, id: InodeId, now: u64) {
+        self.tree.note_write(id, now);
+        if self.tree.has_host_on_disk {
+            self.prepare_length(id, 0);
+        }
+    }
+
     /// ext4's `auto_da_alloc`, for a file that replaces another.
     pub(super) fn prepare_replacement(&mut self, id: InodeId) {
         if self.tree.journal(id).is_ext4() {
@@ -211,6 +220,10 @@ impl Storage {
 
     /// A file that was truncated and written anew replaces its old self.
     pub(super) fn note_close(&mut self, id: InodeId) {
+        // A loss of power ends the programs first, but a real one closes no file.
+        if self.disks[self.node].chosen_loss.is_some() {
+            return;
+        }
         let stored = self.tree.file(id).map(|file| &mut file.stored);
         if stored.is_some_and(|it| std::mem::take(&mut it.is_written_at_close)) {
             self.allocate_delayed_blocks(id);

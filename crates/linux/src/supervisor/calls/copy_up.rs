@@ -56,7 +56,14 @@ pub(super) fn take_over_to_hide_host(call: &mut Call<'_>, fd: Fd) {
     }
 }
 
-/// There such a file may lie on a disk, or be passed to a container that has no path to it.
+/// Comes before a sync, which can make the file's new name durable.
+pub(super) fn take_over_on_disk(call: &mut Call<'_>, fd: Fd) {
+    if call.mounts().container.is_some() || call.mounts().has_host_on_disk() {
+        take_over(call, fd);
+    }
+}
+
+/// There such a file may be passed to a container that has no path to it.
 pub(super) fn take_over_in_container(call: &mut Call<'_>, fd: Fd) {
     if call.mounts().container.is_some() {
         take_over(call, fd);

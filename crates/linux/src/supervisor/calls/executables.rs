@@ -181,7 +181,7 @@ fn source_of(call: &mut Call<'_>, target: Target, directory: Fd, path: &Path) ->
         return copy_up(call, id, u64::MAX).map(|()| Source::Simulated(entry));
     }
     call.kernel.mounts[call.node].note_opened(&lower.real, &entry.path);
-    if call.tree()[id].is_on_disk {
+    if call.tree()[id].is_on_disk && call.mounts().container.is_some() {
         let host = HostPath::indirect(lower.real.clone(), entry.path);
         return Ok(Source::HostByOtherPath(host));
     }

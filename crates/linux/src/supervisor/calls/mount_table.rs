@@ -43,7 +43,10 @@ fn all(call: &Call<'_>) -> Vec<Row> {
                 Row::new("/dev/vda", "/", "ext4", HOST),
                 Row::new("/dev/vdb", DATA_DIRECTORY, "ext4", DISK),
             ];
-            let temporary = TEMPORARY_FOLDERS.map(|path| Row::new("tmpfs", path, "tmpfs", MEMORY));
+            let own = TEMPORARY_FOLDERS
+                .into_iter()
+                .filter(|it| !call.mounts().shares_temporary_folder(it.as_ref()));
+            let temporary = own.map(|path| Row::new("tmpfs", path, "tmpfs", MEMORY));
             disks.into_iter().chain(temporary).collect()
         }
     };

@@ -197,7 +197,7 @@ fn open_existing(call: &mut Call<'_>, entry: &Entry, given: At, flags: OFlag) ->
         }
         libc::S_IFREG if flags.contains(OFlag::O_TRUNC) => {
             let now = call.file_time();
-            call.tree().note_write(id, now);
+            call.storage().0.truncate_empty_file(id, now);
         }
         _ => {}
     }

@@ -5,7 +5,7 @@ use nix::fcntl::OFlag;
 use nix::libc;
 use quorate_engine::Nanos;
 
-use super::copy_up::take_over_in_container;
+use super::copy_up::take_over_on_disk;
 use crate::kernel::call_progress::SyncStage;
 use crate::kernel::clocks::Deadline;
 use crate::kernel::descriptors::FileKind;
@@ -43,7 +43,7 @@ pub(super) fn fsync(call: &mut Call<'_>, fd: Fd, kind: SyncKind) -> Answer {
     if is_under_way(call) {
         return resume(call);
     }
-    take_over_in_container(call, fd);
+    take_over_on_disk(call, fd);
     if call.file(fd).is_err() {
         return call.answer_for_host(fd, Ok(0));
     }
@@ -69,7 +69,7 @@ pub(super) fn syncfs(call: &mut Call<'_>, fd: Fd) -> Answer {
     if is_under_way(call) {
         return resume(call);
     }
-    take_over_in_container(call, fd);
+    take_over_on_disk(call, fd);
     if call.file(fd).is_err() {
         return call.answer_for_host(fd, Ok(0));
     }

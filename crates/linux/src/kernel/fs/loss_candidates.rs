@@ -1,0 +1,98 @@
+//! The order in which the states of a loss of power are tried.
+//!
+//! All subsets of the unsynced changes would be far too many. As in ALICE (Pillai et al., OSDI 2014),
+//! a state is a prefix of them, or has one thing out of order. That choice is made once for metadata,
+//! and once for data.
+
+use std::cmp::Reverse;
+
+use super::Storage;
+use super::inode::SuperblockId;
+use crate::loss_states::{KeptData, KeptMetadata, LossState};
+
+/// The numbers of a disk's unsynced changes. The latest come first, since an earlier moment has
+/// mostly tried the others.
+#[derive(Debug, Default)]
+pub(super) struct Candidates {
+    is_ordered: bool,
+    metadata: Vec<u64>,
+    /// The last write to each file.
+    files: Vec<u64>,
+    writes: Vec<u64>,
+    /// A new block is seen only once it is written whole, so only the other writes can be torn.
+    overwrites: Vec<u64>,
+}
+
+impl Candidates {
+    pub(super) fn of(storage: &Storage, disk: SuperblockId) -> Candidates {
+        let journal = &storage.tree[disk].journal;
+        let mut all = Candidates { is_ordered: journal.is_ordered(), ..Candidates::default() };
+        all.metadata.extend(journal.numbers());
+        for (_, file) in storage.unsynced_files(disk) {
+            all.files.extend(file.changes().max());
+            all.writes.extend(file.changes());
+            match all.is_ordered {
+                true => all.overwrites.extend(file.overwrites()),
+                false => all.overwrites.extend(file.changes()),
+            }
+        }
+        for numbers in [&mut all.metadata, &mut all.files, &mut all.writes, &mut all.overwrites] {
+            numbers.sort_unstable_by_key(|number| Reverse(*number));
+        }
+        all
+    }
+
+    /// Some come twice, and many leave the same files.
+    pub(super) fn states(&self) -> impl Iterator<Item = LossState> {
+        let zeros = (!self.is_ordered).then_some(with_all_metadata(KeptData::Lengths));
+        let data_first = LossState { metadata: KeptMetadata::Before(0), data: KeptData::All };
+        let extremes = [LossState::DATA_LOST, LossState::ALL_LOST].into_iter().chain(zeros);
+        let single = self.ranks().flat_map(|rank| self.single_choices(rank));
+        extremes.chain([LossState::ALL_KEPT, data_first]).chain(single).chain(self.pairs())
+    }
+
+    /// The kinds of choices take turns, so that each shows within a small bound.
+    fn ranks(&self) -> impl Iterator<Item = usize> + use<> {
+        0..self.metadata.len().max(self.writes.len())
+    }
+
+    fn single_choices(&self, rank: usize) -> impl Iterator<Item = LossState> {
+        let of_metadata = self.metadata_choices(rank).map(|metadata| match metadata {
+            KeptMetadata::AllBut(_) => LossState { metadata, data: KeptData::All },
+            _ => LossState { metadata, data: KeptData::Nothing },
+        });
+        of_metadata.chain(self.data_choices(rank).map(with_all_metadata))
+    }
+
+    fn pairs(&self) -> impl Iterator<Item = LossState> {
+        let data = (0..self.writes.len()).flat_map(|rank| self.data_choices(rank));
+        [KeptData::All, KeptData::Nothing].into_iter().chain(data).flat_map(|data| {
+            let metadata = (0..self.metadata.len()).flat_map(|rank| self.metadata_choices(rank));
+            metadata.map(move |metadata| LossState { metadata, data })
+        })
+    }
+
+    fn metadata_choices(&self, rank: usize) -> impl Iterator<Item = KeptMetadata> + use<> {
+        let change = self.metadata.get(rank).copied();
+        let skipped = change.filter(|_| !self.is_ordered).map(KeptMetadata::AllBut);
+        change.map(KeptMetadata::Before).into_iter().chain(skipped)
+    }
+
+    /// It leaves out those that equal another choice because there are so few files or writes.
+    fn data_choices(&self, rank: usize) -> impl Iterator<Item = KeptData> + use<> {
+        let file = self.files.get(rank).copied();
+        let write = self.writes.get(rank).copied();
+        let choices = [
+            file.filter(|_| self.files.len() > 1).map(KeptData::AllButFile),
+            file.filter(|_| self.files.len() > 2).map(KeptData::OnlyFile),
+            write.filter(|_| rank + 1 < self.writes.len()).map(KeptData::Before),
+            write.filter(|_| self.writes.len() > self.files.len()).map(KeptData::AllButPage),
+            self.overwrites.get(rank).copied().map(KeptData::TornAt),
+        ];
+        choices.into_iter().flatten()
+    }
+}
+
+fn with_all_metadata(data: KeptData) -> LossState {
+    LossState { metadata: KeptMetadata::All, data }
+}

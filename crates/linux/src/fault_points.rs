@@ -107,6 +107,26 @@ impl FileOperation {
 }
 
 impl OperationKind {
+    /// As files have it.
+    pub fn name(self) -> &'static str {
+        match self {
+            OperationKind::Create => "create",
+            OperationKind::CreateFolder => "create-folder",
+            OperationKind::Symlink => "symlink",
+            OperationKind::Link => "link",
+            OperationKind::Truncate => "truncate",
+            OperationKind::Allocate => "allocate",
+            OperationKind::Write => "write",
+            OperationKind::Sync => "sync",
+            OperationKind::SyncFolder => "sync-folder",
+            OperationKind::SyncAll => "sync-all",
+            OperationKind::Rename => "rename",
+            OperationKind::Remove => "remove",
+            OperationKind::RemoveFolder => "remove-folder",
+            OperationKind::ChangeMode => "change-mode",
+        }
+    }
+
     pub fn is_sync(self) -> bool {
         matches!(self, OperationKind::Sync | OperationKind::SyncFolder | OperationKind::SyncAll)
     }

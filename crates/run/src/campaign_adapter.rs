@@ -80,6 +80,9 @@ impl Subject for Cluster {
         // With one in twenty, repeating took a tenth of a campaign.
         limits.twice_in = 100;
         limits.shrink = ShrinkLimits { reruns: 150, steps: 1_500_000, time: None };
+        if self.planner.is_finite() {
+            limits.extend_from = u64::MAX;
+        }
         limits
     }
 
@@ -109,6 +112,11 @@ impl Guide<Plan> for Cluster {
 impl Schedule for Plan {
     fn run(self: &Arc<Self>, purpose: RunFor<'_, Plan>) -> Result<Outcome, Error> {
         let mode = match purpose {
+            RunFor::Verdict | RunFor::QuickVerdict
+                if self.front_end.is_sweep() && !self.origin.is_replay =>
+            {
+                RunMode::InSweep
+            }
             RunFor::QuickVerdict | RunFor::Shrinking { .. } => {
                 RunMode::FromCheckpoint { common: None }
             }

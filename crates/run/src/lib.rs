@@ -5,7 +5,7 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `front_ends` | cluster files, Compose files, tests and Maelstrom: each one's input, lifecycle and verdict |
+//! | `front_ends` | cluster files, Compose files, tests, crash sweeps and Maelstrom: each one's input, lifecycle and verdict |
 //! | `campaign_adapter` | makes clusters and plans the subjects and schedules of the engine |
 //! | `reruns` | what becomes of a failure on another file system, host or build |
 //! | `archive` | copies of the host's files that a run has used, for another machine |
@@ -48,6 +48,8 @@ pub use cluster::Cluster;
 pub use deprecated::{check_machine, debug};
 pub use front_ends::cluster_file::ImageSources;
 pub use front_ends::compose_file::ComposeFiles;
+#[doc(hidden)]
+pub use front_ends::crash_command;
 #[doc(hidden)]
 pub use front_ends::test_command;
 #[doc(hidden)]

@@ -60,6 +60,16 @@ impl HostFiles {
         if let HostFiles::Copied(host) = self { Some(host) } else { None }
     }
 
+    /// Whether both read the same files, and note them in the same record.
+    pub fn is_same(&self, other: &HostFiles) -> bool {
+        match (self, other) {
+            (HostFiles::Own, HostFiles::Own) => true,
+            (HostFiles::Recorded(one), HostFiles::Recorded(other)) => Arc::ptr_eq(one, other),
+            (HostFiles::Copied(one), HostFiles::Copied(other)) => Arc::ptr_eq(one, other),
+            _ => false,
+        }
+    }
+
     /// The real path for an original one.
     pub fn locate(&self, original: PathBuf) -> PathBuf {
         self.note(&original, Use::LookedUp);

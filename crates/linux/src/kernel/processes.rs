@@ -57,6 +57,8 @@ struct Job {
     input: Option<FileId>,
     /// Whether it ends with its first process, and takes the others along.
     ends_with_first: bool,
+    /// Whether `status` has a success too, so that no process that is left behind decides.
+    keeps_status_of_first: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -154,7 +156,16 @@ impl Processes {
         input: Option<FileId>,
     ) -> ProcessId {
         let id = self.next_process();
-        self.jobs.insert(job, Job { first: id, status: None, input, ends_with_first: false });
+        self.jobs.insert(
+            job,
+            Job {
+                first: id,
+                status: None,
+                input,
+                ends_with_first: false,
+                keeps_status_of_first: false,
+            },
+        );
         self.add(Process {
             node,
             job,
@@ -311,6 +322,16 @@ impl Processes {
         self.jobs.get_mut(&job).into_iter().for_each(|job| job.ends_with_first = does_end);
     }
 
+    /// Gives a job the status of its first process, even if others outlive that.
+    pub fn keep_status_of_first(&mut self, job: JobId) {
+        self.jobs.get_mut(&job).into_iter().for_each(|job| job.keeps_status_of_first = true);
+    }
+
+    /// That status, while only such others are left.
+    pub fn status_of_first(&self, job: JobId) -> Option<ExitStatus> {
+        self.jobs.get(&job)?.status
+    }
+
     /// Records the end of a process in its job. Returns the job's status if it was the last one.
     pub(super) fn note_end(
         &mut self,
@@ -321,7 +342,7 @@ impl Processes {
         let job = self.jobs.get_mut(&id)?;
         if job.first == process && job.ends_with_first {
             return Some(status);
-        } else if job.first == process && !status.is_success() {
+        } else if job.first == process && (job.keeps_status_of_first || !status.is_success()) {
             job.status = Some(status);
         }
         let is_left = self.processes.values().any(|other| other.job == id && other.is_alive());

@@ -26,6 +26,11 @@ pub(crate) trait Planner: Any + Debug + Send + Sync + RefUnwindSafe {
         true
     }
 
+    /// Whether only a fixed number of seeds have plans, so that a campaign must not add further ones.
+    fn is_finite(&self) -> bool {
+        false
+    }
+
     fn fork(&self, cluster: &Cluster, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
         cluster.fork_plan(parent, fork, seed)
     }

@@ -12,6 +12,7 @@ mod caller;
 pub(crate) mod cluster_file;
 pub(crate) mod compose_file;
 mod containers;
+pub mod crash_command;
 mod maelstrom;
 mod stored_plan;
 pub mod test_command;

@@ -23,6 +23,7 @@ use crate::plan::{
 
 // Each front end that stores something has one line here.
 stored_plan! {
+    crash: super::crash_command::CrashPlan,
     maelstrom: super::maelstrom::MaelstromPlan,
     test: super::test_command::TestPlan,
 }

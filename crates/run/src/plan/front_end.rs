@@ -39,6 +39,16 @@ pub(crate) trait FrontEnd:
         None
     }
 
+    /// The same, if there are so few that all can be tried.
+    fn all_variants(&self, _: &Plan) -> Option<Vec<Plan>> {
+        None
+    }
+
+    /// Whether the plans of a campaign differ only in their triggers, and come in the order of those.
+    fn is_sweep(&self) -> bool {
+        false
+    }
+
     /// With these, the commands [run as their caller](Plan::runs_as_caller).
     fn inherited(&self) -> Option<&InheritedVariables> {
         None

@@ -35,6 +35,9 @@ pub(crate) enum RunMode {
     /// those that neither it nor `best` can use, and leaves new ones at its entries. If all is well
     /// after `last_stage`, it passes without the rest.
     Candidate { best: Arc<Plan>, last_stage: Stage },
+    /// The run begins at the nearest of the calling thread's checkpoints, and leaves only those at its
+    /// triggers. The next run of a sweep strikes at the same point, or soon after it.
+    InSweep,
     /// A run that was aborted is repeated with a trace. The error ends it, but is not returned.
     UntilError,
     /// The run begins at the nearest of the calling thread's checkpoints, and leaves new ones. It

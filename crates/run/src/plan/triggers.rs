@@ -2,6 +2,7 @@
 
 use quorate_engine::{Fault, Nanos, NodeId, WorldTime};
 use quorate_linux::fault_points::{FileOperation, OperationFilter, OperationKind, PointFault};
+use quorate_linux::loss_states::LossState;
 use serde::{Deserialize, Serialize};
 
 /// From its time on it counts operations, and strikes just before one of them takes effect. Until
@@ -26,6 +27,9 @@ pub(crate) struct FaultTrigger {
     /// and the front end has to heal the kernel.
     #[serde(rename = "for_ns", skip_serializing_if = "Option::is_none")]
     pub(crate) lasts: Option<Nanos>,
+    /// What a loss of power leaves. By default that is drawn.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) loss: Option<LossState>,
 }
 
 impl FaultTrigger {
@@ -46,6 +50,7 @@ impl FaultTrigger {
             times: 1,
             fault,
             lasts: None,
+            loss: None,
         };
         // The calls of several threads can be handled at one time.
         let filter = trigger.filter();

@@ -49,9 +49,9 @@ pub fn search_variants(
     on_run: &dyn Fn(&Nearby),
 ) -> Nearby {
     let mut nearby = Nearby::default();
-    let redraw = plan.front_end.variants(plan);
+    let variants = Variants::of(plan);
     for number in (1..=count).take_while(|_| !Cancellation::current().is_due()) {
-        let variant = Arc::new(plan.variant_by(number, redraw.as_ref()));
+        let Some(variant) = variants.get(plan, number).map(Arc::new) else { break };
         let Ok(mut outcome) = variant.run(RunFor::QuickVerdict) else { continue };
         // A checkpoint is only a shortcut, so the run from the start is the one that counts.
         if is_wanted(&outcome) && outcome.is_from_checkpoint {
@@ -70,21 +70,51 @@ pub fn search_variants(
     nearby
 }
 
+enum Variants {
+    Listed(Vec<Plan>),
+    Drawn(Option<Redraw>),
+}
+
+impl Variants {
+    fn of(plan: &Plan) -> Variants {
+        match plan.front_end.all_variants(plan) {
+            Some(all) => Variants::Listed(all),
+            None => Variants::Drawn(plan.front_end.variants(plan)),
+        }
+    }
+
+    fn get(&self, plan: &Plan, number: u32) -> Option<Plan> {
+        match self {
+            Variants::Listed(all) => {
+                let variant = all.get((number as usize).checked_sub(1)?)?;
+                Some(variant.as_variant(number))
+            }
+            Variants::Drawn(redraw) => Some(plan.variant_by(number, redraw.as_ref())),
+        }
+    }
+}
+
 impl Plan {
     /// The variant of this number. Of each four, the first has only new seeds, the second has other
-    /// times too, and the others repeat the faults. A front end may draw those three itself.
+    /// times too, and the others repeat the faults. A front end may draw those three itself, or
+    /// list all variants. Beyond such a list each is the plan itself.
     #[doc(hidden)]
     #[must_use]
     pub fn variant(&self, number: u32) -> Plan {
-        self.variant_by(number, self.front_end.variants(self).as_ref())
+        Variants::of(self).get(self, number).unwrap_or_else(|| self.clone())
+    }
+
+    fn as_variant(&self, number: u32) -> Plan {
+        let mut plan = self.clone();
+        plan.origin.name = Some(RunName::Variant(number));
+        plan.origin.kernel = crate::plan::KERNEL_REVISION;
+        plan
     }
 
     fn variant_by(&self, number: u32, redraw: Option<&Redraw>) -> Plan {
         let seed = NoiseSeed(self.world.noise_seed.0);
         let chance = &mut Stream::new(seed, "variant", number.into(), 0);
-        let mut plan = self.clone();
-        plan.origin.name = Some(RunName::Variant(number));
-        plan.origin.kernel = crate::plan::KERNEL_REVISION;
+        let mut plan = self.as_variant(number);
         if let start @ 1.. = number / VARIANTS_PER_START {
             let mut chance = Stream::new(seed, "variant/start", start.into(), 0);
             plan.world.noise_seed = Seed(chance.next_u64());

@@ -3,6 +3,7 @@
 //! They are only a shortcut: a run from one is the run from the start. So real time may decide
 //! which are taken and kept, and one that cannot be taken or restored is simply missing.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -105,6 +106,13 @@ impl Checkpoints {
             let own = it.plan.start();
             plans.iter().any(|(plan, start)| it.plan.agrees_until(plan, it.until) && own == *start)
         });
+    }
+
+    /// Drops all but the last one up to each of these times.
+    pub(super) fn keep_only_nearest(&mut self, times: &BTreeSet<WorldTime>) {
+        let saved = BTreeSet::from_iter(self.all.iter().map(|it| it.until));
+        let nearest = Vec::from_iter(times.iter().filter_map(|it| saved.range(..=it).next_back()));
+        self.all.retain(|it| nearest.contains(&&it.until));
     }
 
     /// Drops those from which a plan's run could go on after a step.

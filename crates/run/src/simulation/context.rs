@@ -85,7 +85,7 @@ impl Context<'_> {
     }
 
     /// Kills a job. Its end is not reported.
-    pub(super) fn kill_job(&mut self, job: JobId) {
+    pub(crate) fn kill_job(&mut self, job: JobId) {
         self.kernel.kill_job(job);
         self.jobs.remove(job);
     }
@@ -121,7 +121,7 @@ impl Context<'_> {
     }
 
     /// Records the beginning or the end of a fault, or of a step of an action.
-    pub(super) fn record_fault(&mut self, fault: Value, text: String, begins: bool) {
+    pub(crate) fn record_fault(&mut self, fault: Value, text: String, begins: bool) {
         if begins {
             self.history.fault(self.kernel.now(), &fault);
             self.trace_event(|| Kind::Fault { fault, text });

@@ -29,6 +29,9 @@ pub(super) struct Dispatcher<'a> {
 
 impl Dispatcher<'_> {
     pub(super) fn start(&mut self) -> RunResult {
+        if self.cx.rules.begins_faults_at_once {
+            self.phases.timeline.begin(&mut self.cx);
+        }
         self.phases.lifecycle.start(&mut self.cx, self.parts)
     }
 
@@ -68,6 +71,7 @@ impl Dispatcher<'_> {
                 phases.lifecycle.handle_concurrency(cx, &mut phases.timeline);
                 Ok(())
             }
+            Notice::Deadlock(_) if !cx.rules.fails_on_deadlock => Ok(()),
             Notice::Deadlock(threads) => Err(phases.lifecycle.judge_deadlock(cx, &threads)),
             Notice::Moment { node, moment } => parts.reach(cx, node, |it| it.is_for(moment)),
             Notice::Triggered { trigger, operation } => {
@@ -285,7 +289,7 @@ fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunRe
     let fails = |what: &str| cx.broken_command(what, job, status);
     match job.role {
         _ if status.is_success() => Ok(()),
-        Role::HealthCheck | Role::Hook(..) => Ok(()),
+        Role::HealthCheck | Role::Hook(..) | Role::Own => Ok(()),
         Role::Program(_) if cx.rules.may_lose_programs && cx.phase() >= Phase::Faults => Ok(()),
         _ if is_exec_failure(status) => Err(fails(&format!("a command on {name}"))),
         Role::Prepare => Err(fails(&format!("`prepare` on {name}"))),

@@ -130,6 +130,9 @@ impl Faults {
             cx.count(Count::DiskFailure.name(), 1);
             return Ok(());
         }
+        if let Some(state) = trigger.loss {
+            cx.kernel.choose_loss(node, state);
+        }
         let number = FIRST_TRIGGER_NUMBER + number;
         inject(cx, nodes, actions, number, &planned.fault)?;
         if trigger.lasts.is_some() {

@@ -27,7 +27,7 @@ use crate::plan::run_mode::{RunMode, Stage};
 
 /// A run may have been aborted for printing millions of lines, whose trace would take a gigabyte.
 const ABORTED_EVENTS_AT_EACH_END: usize = 50_000;
-const NEVER: WorldTime = WorldTime::from_nanos(u64::MAX);
+pub(super) const NEVER: WorldTime = WorldTime::from_nanos(u64::MAX);
 
 pub(super) type SharedTurns = Rc<RefCell<EndlessTurns>>;
 
@@ -56,9 +56,12 @@ pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
             on_own_thread(move || from_start(&plan, false, None))
         }
         RunMode::Traced { checkpoint_times } if may_share_past => {
-            with_checkpoints(move |checkpoints| traced(&plan, &checkpoint_times, checkpoints))
+            with_checkpoints(move |checkpoints| {
+                saving_at(&plan, &checkpoint_times, true, checkpoints)
+            })
         }
         RunMode::Traced { .. } => on_own_thread(move || from_start(&plan, true, None)),
+        RunMode::InSweep => with_checkpoints(move |checkpoints| in_sweep(&plan, checkpoints)),
         RunMode::UntilError => on_own_thread(move || until_error(&plan)),
         RunMode::FromStart { is_traced, until } => {
             on_own_thread(move || from_start(&plan, is_traced, until))
@@ -145,20 +148,34 @@ fn from_start(
     attempts(&turns, |_| begin(plan, is_traced, &turns)?.run(until, &mut |_, _| {}))
 }
 
-fn traced(
+/// Begins at the nearest checkpoint, and leaves new ones only at these times of the plan.
+fn saving_at(
     plan: &Arc<Plan>,
     checkpoint_times: &BTreeSet<WorldTime>,
+    is_traced: bool,
     checkpoints: &mut Checkpoints,
 ) -> Result<Run, Error> {
     attempts_with(checkpoints, plan, |checkpoints, turns| {
-        let mut run = resume_or_begin(checkpoints.restore(plan, Some(NEVER)), plan, true, turns)?;
+        let restored = checkpoints.restore(plan, Some(NEVER));
+        let is_from_checkpoint = restored.is_some();
+        let mut run = resume_or_begin(restored, plan, is_traced, turns)?;
         run.checkpoint_times.clone_from(checkpoint_times);
-        run.run(None, &mut |run, wanted| {
+        let mut run = run.run(None, &mut |run, wanted| {
             if let Some(until) = wanted.filter(|time| run.checkpoint_times.remove(time)) {
                 checkpoints.save(run, plan, until);
             }
-        })
+        })?;
+        run.outcome.is_from_checkpoint = is_from_checkpoint;
+        Ok(run)
     })
+}
+
+fn in_sweep(plan: &Arc<Plan>, checkpoints: &mut Checkpoints) -> Result<Run, Error> {
+    let times = plan.times();
+    let run = saving_at(plan, &times, false, checkpoints);
+    checkpoints.keep_only_for([plan, plan]);
+    checkpoints.keep_only_nearest(&times);
+    run
 }
 
 fn until_error(plan: &Plan) -> Result<Run, Error> {

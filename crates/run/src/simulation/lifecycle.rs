@@ -1,5 +1,6 @@
 //! Where a front end decides how its runs begin, go on and are judged.
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
@@ -47,7 +48,7 @@ impl RunSetup {
 
 /// The turning points of a run, in their order. By default the nodes start, bear the faults, and have
 /// to recover. A checkpoint has a clone of it.
-pub(crate) trait Lifecycle: DynClone {
+pub(crate) trait Lifecycle: Any + DynClone {
     fn start(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
         parts.start_nodes(cx)
     }

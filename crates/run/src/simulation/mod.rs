@@ -8,6 +8,7 @@
 //! | --- | --- |
 //! | `job_process` | gives each job of a campaign a process for its runs |
 //! | `strace` | streams the system calls of a run |
+//! | `probe` | lets a front end look into a run of its own |
 //! | `launch`, `threads`, `checkpoints` | begin a run at its start or at a checkpoint |
 //! | this one, `outcome` | advance the run from event to event, and conclude it |
 //! | `dispatch` | hands each event to the part that it is for |
@@ -45,6 +46,7 @@ mod outcome;
 mod output_lines;
 mod parts;
 mod phases;
+mod probe;
 mod quiet_periods;
 mod rules;
 mod set_aside;
@@ -82,6 +84,7 @@ pub(crate) use self::nodes::Nodes;
 pub(crate) use self::outcome::Run;
 pub(crate) use self::parts::Parts;
 use self::phases::Phases;
+pub(crate) use self::probe::probe;
 pub(crate) use self::rules::{Rules, step_budget};
 pub use self::strace::try_strace;
 pub(crate) use self::threads::{checkpoints_of, drop_checkpoints};

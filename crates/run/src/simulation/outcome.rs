@@ -218,7 +218,7 @@ pub(super) fn conclude_aborted(mut simulation: Simulation<'_>, ended: RunResult)
     }
 }
 
-fn cancelled() -> Error {
+pub(super) fn cancelled() -> Error {
     Error::with_remedy("the run was cancelled", "run it again")
 }
 

@@ -13,6 +13,9 @@ pub(crate) struct Rules {
     pub(crate) max_steps: u64,
     /// Whether a run is of use only as far as it has had faults.
     pub(crate) needs_faults: bool,
+    /// Whether the plan's times count from the very start, and not from when all is ready.
+    pub(crate) begins_faults_at_once: bool,
+    pub(crate) fails_on_deadlock: bool,
     /// Whether nodes serve on their standard input and output, and not on sockets.
     pub(crate) nodes_serve_on_stdio: bool,
     /// Whether faults may take away a program that a node has executed before. Otherwise a missing
@@ -41,6 +44,8 @@ impl Rules {
         Rules {
             max_steps: step_budget(time, STEPS_PER_SECOND),
             needs_faults: true,
+            begins_faults_at_once: false,
+            fails_on_deadlock: true,
             nodes_serve_on_stdio: false,
             may_lose_programs: false,
             restarts_after_known_failure: true,

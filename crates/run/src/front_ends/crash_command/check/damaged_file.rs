@@ -1,0 +1,120 @@
+//! Whether a file that was written only in part has lost data.
+//!
+//! A file's *data* are the words that every undisturbed run leaves in it, and that the command cannot
+//! make without the file. So a time stamp, a process id and a rebuilt index hold none.
+
+use std::path::Path;
+
+use super::backups::has_likely_backup;
+use super::comparison::{Comparison, Versions};
+use super::finding::Verdict;
+use super::reference::{Observation, Reference};
+
+/// Times and random values change a file's length by less than this.
+pub(super) const NOISE_BYTES: u64 = 32;
+/// An edit keeps at least this share of a file's words. A log that starts anew keeps less, even if it
+/// has the same keys with new values.
+const EDIT_KEEPS_PERCENT: usize = 75;
+
+#[derive(Clone, Copy)]
+pub(super) enum Damage {
+    /// The old contents are gone, and the new ones are missing or incomplete.
+    Fragment,
+    /// It was overwritten in place, and has some old and some new bytes.
+    Torn,
+}
+
+/// Whether the second run has left a file as no, one or two undisturbed runs do.
+pub(super) fn is_restored(reference: &Reference, path: &Path, second_run: &Observation) -> bool {
+    let left = second_run.at(path);
+    left == reference.after(path)
+        || left == reference.before(path)
+        || !left.is_blank() && reference.twice().is_some_and(|twice| left == twice.end.at(path))
+}
+
+impl Damage {
+    /// Judges a file that is not restored. Gives `None` if an experiment cannot be made.
+    pub(super) fn judge(
+        self,
+        files: Comparison<'_>,
+        path: &Path,
+        second_run: &Observation,
+    ) -> Option<Verdict> {
+        if has_likely_backup(files, path) || files.reference.is_expendable(path) {
+            return Some(Verdict::Undecided);
+        }
+        match self {
+            Damage::Fragment => judge_fragment(files, path, second_run),
+            Damage::Torn => judge_torn(files, path, second_run),
+        }
+    }
+}
+
+fn judge_fragment(files: Comparison<'_>, path: &Path, second_run: &Observation) -> Option<Verdict> {
+    let reference = files.reference;
+    let Versions { before, after, found } = files.versions(path);
+    let without = reference.without(path)?;
+    if may_have_moved_data(files, path, &without.end) {
+        return Some(Verdict::Undecided);
+    }
+    let from_scratch = without.end.at(path);
+    let varied = reference.varied()?.end.at(path);
+    let left = second_run.at(path);
+    let is_still_damaged = left == found || left.is_blank();
+    let data = after.words().also_in(&varied).not_in(&from_scratch);
+    // Encrypted data has other words in each run, and shows only in the length.
+    let is_derived = data.is_empty()
+        && from_scratch.exists()
+        && from_scratch.len() + NOISE_BYTES > after.len().min(varied.len());
+    let is_lost = match (is_derived, is_still_damaged) {
+        (true, false) => return Some(Verdict::Repaired),
+        // The command could make it again, but takes the fragment for the whole, or fails on it.
+        (true, true) => {
+            reference.is_wanted(path)
+                && after == varied
+                && (second_run.ending.is_success() || fails_on_damage(files, second_run)?)
+        }
+        (false, true) => true,
+        (false, false) => {
+            let lasting = data.also_in(&before).also_in(&reference.twice()?.end.at(path));
+            left == from_scratch
+                || !lasting.not_in(&left).is_empty()
+                || left == reference.with_empty(path)?.end.at(path)
+        }
+    };
+    Some(if is_lost { Verdict::Lost } else { Verdict::Undecided })
+}
+
+/// A store empties its log when the records are in another file, and then fills it with new ones.
+fn may_have_moved_data(files: Comparison<'_>, path: &Path, without: &Observation) -> bool {
+    let old = files.reference.before(path).words();
+    let old_count = old.distinct();
+    let kept_count = old.also_in(&files.reference.after(path)).distinct();
+    let is_edited = kept_count * 100 >= old_count * EDIT_KEEPS_PERCENT;
+    files.found.files.paths().filter(|other| *other != path).any(|other| {
+        let Versions { before, after, found } = files.versions(other);
+        let may_depend = !after.exists() || after != without.at(other);
+        // Records with many fields can look like an edit. But a store syncs what takes them over.
+        let is_likely = !is_edited || files.reference.once.history.of(other).is_synced;
+        is_likely && may_depend && found != before && !found.is_blank()
+    })
+}
+
+/// Stores overwrite pages in an order that is safe, so a mixture alone proves nothing.
+fn judge_torn(files: Comparison<'_>, path: &Path, second_run: &Observation) -> Option<Verdict> {
+    let Versions { after, found, .. } = files.versions(path);
+    let has_stale_tail =
+        found.is_text() && found.starts_with(&after) && files.reference.is_wanted(path);
+    let is_lost =
+        second_run.at(path) == found && (has_stale_tail || fails_on_damage(files, second_run)?);
+    Some(if is_lost { Verdict::Lost } else { Verdict::Undecided })
+}
+
+/// Whether the second run has failed, and neither a stale lock nor work that is done explains it.
+fn fails_on_damage(files: Comparison<'_>, second_run: &Observation) -> Option<bool> {
+    Some(
+        !second_run.ending.is_success()
+            && files.leftovers().next().is_none()
+            && files.reference.twice()?.end.ending.is_success(),
+    )
+}

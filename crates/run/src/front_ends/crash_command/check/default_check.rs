@@ -1,0 +1,166 @@
+//! The user's data must not be lost: a file that existed is as before or as after, or a second run puts
+//! it right. And a command that exits with 0 has done its work.
+
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+use std::iter;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::super::settings::FaultKind;
+use super::backups::Backups;
+use super::comparison::{Comparison, Versions};
+use super::damaged_file::{self, Damage};
+use super::finding::{Finding, FindingKind, Pass, Step, Verdict};
+use super::reference::{Observation, Reference};
+use super::removed_file::{self, Removal};
+use super::undone_work;
+
+/// Each takes a run of the command. A mistake that damages many files shows in the first few.
+const MAX_EXAMINED_FILES: usize = 3;
+
+#[derive(Clone)]
+pub(crate) struct DefaultCheck {
+    reference: Arc<Reference>,
+    fault: FaultKind,
+    /// What the fault has left, while the second run goes on.
+    pending: Option<(Observation, Suspects)>,
+}
+
+#[derive(Clone)]
+struct Suspects {
+    damaged: Vec<(PathBuf, Damage)>,
+    removal: Option<Removal>,
+    /// The result if they are all cleared.
+    pass: Pass,
+}
+
+enum FileState {
+    Sound,
+    Unknown,
+    /// It is removed or emptied, as the command intends.
+    Removed,
+    Damaged(Damage),
+}
+
+impl DefaultCheck {
+    pub(super) fn new(reference: Arc<Reference>, fault: FaultKind) -> DefaultCheck {
+        DefaultCheck { reference, fault, pending: None }
+    }
+
+    pub(super) fn advance(&mut self, observed: Observation) -> Step {
+        let reference = &*self.reference;
+        if let Some((found, suspects)) = self.pending.take() {
+            return suspects.judge(Comparison { reference, found: &found }, &observed);
+        }
+        let files = Comparison { reference, found: &observed };
+        let mut pass = Pass::default();
+        let has_met_error = matches!(self.fault, FaultKind::DiskFull | FaultKind::IoError);
+        if has_met_error
+            && observed.ending.is_success()
+            && let Some(finding) = undone_work::find(files, &mut pass)
+        {
+            return Step::Failed(finding);
+        }
+        let suspects = Suspects::among(files, pass);
+        if suspects.damaged.is_empty() && suspects.removal.is_none() {
+            return Step::Passed(suspects.pass);
+        }
+        self.pending = Some((observed, suspects));
+        Step::Run(reference.command.clone())
+    }
+}
+
+impl Suspects {
+    fn among(files: Comparison<'_>, mut pass: Pass) -> Suspects {
+        let reference = files.reference;
+        let backups = LazyCell::new(|| Backups::new(files));
+        let mut damaged = Vec::new();
+        let mut removed = Vec::new();
+        let paths = files.found.files.paths().chain(reference.once.end.files.paths());
+        for path in BTreeSet::from_iter(paths) {
+            match state_of(files, path) {
+                FileState::Sound => {}
+                FileState::Unknown => _ = pass.undecided.insert(path.to_owned()),
+                _ if backups.has_copy_of(path) => {}
+                FileState::Removed => removed.push(path),
+                FileState::Damaged(damage) => damaged.push((path.to_owned(), damage)),
+            }
+        }
+        damaged
+            .sort_by_key(|(path, _)| (!reference.is_wanted(path), reference.is_incidental(path)));
+        let removal = removed_file::find(files, removed, &mut pass);
+        Suspects { damaged, removal, pass }
+    }
+
+    fn judge(self, files: Comparison<'_>, second_run: &Observation) -> Step {
+        let Suspects { damaged, removal, mut pass } = self;
+        let (repaired, remaining): (Vec<_>, Vec<_>) = damaged
+            .into_iter()
+            .partition(|(path, _)| damaged_file::is_restored(files.reference, path, second_run));
+        pass.repaired.extend(repaired.into_iter().map(|(path, _)| path));
+        for (number, (path, damage)) in remaining.into_iter().enumerate() {
+            let verdict = match number < MAX_EXAMINED_FILES {
+                true => damage.judge(files, &path, second_run),
+                false => None,
+            };
+            match verdict.unwrap_or(Verdict::Undecided) {
+                Verdict::Lost => return data_lost(files, &path, &[], second_run),
+                Verdict::Repaired => pass.repaired.insert(path),
+                Verdict::Undecided => pass.undecided.insert(path),
+            };
+        }
+        if let Some(removal) = removal {
+            match removal.judge(files.reference, second_run) {
+                Verdict::Lost => {
+                    return data_lost(files, &removal.path, &removal.copies, second_run);
+                }
+                Verdict::Repaired => pass.repaired.extend(removal.copies),
+                Verdict::Undecided => pass.undecided.extend(removal.copies),
+            }
+        }
+        Step::Passed(pass)
+    }
+}
+
+fn state_of(files: Comparison<'_>, path: &Path) -> FileState {
+    let Versions { before, after, found } = files.versions(path);
+    let history = files.reference.once.history.of(path);
+    if found == before {
+        return FileState::Sound;
+    }
+    if after.is_blank() {
+        let is_removed = found.is_blank() && !before.is_blank();
+        return if is_removed { FileState::Removed } else { FileState::Sound };
+    }
+    let has_only_zeros = found.len() > 0 && found.is_blank();
+    let is_between_saves =
+        found.exists() && !has_only_zeros && history.has_earlier_save(found.len());
+    if found == after || is_between_saves {
+        FileState::Sound
+    } else if before.is_blank() || found.starts_with(&before) {
+        // Nothing old is lost, but a reader may not cope with the unfinished rest.
+        if files.reference.is_incidental(path) { FileState::Sound } else { FileState::Unknown }
+    } else if found.is_blank() || history.is_rewritten && found.is_fragment_of(&after) {
+        FileState::Damaged(Damage::Fragment)
+    } else if files.leftovers().next().is_none() && found.is_mixture_of(&before, &after) {
+        // A leftover could be the journal that undoes this, or a lock that makes a second run fail.
+        FileState::Damaged(Damage::Torn)
+    } else {
+        FileState::Unknown
+    }
+}
+
+fn data_lost(
+    files: Comparison<'_>,
+    path: &Path,
+    copies: &[PathBuf],
+    second_run: &Observation,
+) -> Step {
+    let paths = iter::once(path).chain(copies.iter().map(PathBuf::as_path));
+    Step::Failed(Finding {
+        kind: FindingKind::DataLost,
+        files: paths.map(|path| files.harmed(path)).collect(),
+        ending: Some(second_run.ending.clone()),
+    })
+}

@@ -1,0 +1,144 @@
+//! What the command does when nothing disturbs it: its first run, and experiments on demand.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use quorate_engine::Nanos;
+use quorate_linux::SHELL;
+use quorate_linux::changed_files::ChangedFiles;
+use quorate_linux::fault_points::FileOperation;
+
+use super::contents::Contents;
+use super::conventions;
+use super::finding::Ending;
+use super::write_history::WriteHistory;
+
+/// 400 days, 1 hour, 1 minute and 1.111 seconds change each field of a time stamp.
+const OTHER_TIME: Nanos = Nanos::from_millis((400 * 86_400 + 3_661) * 1_000 + 111);
+
+/// What one run of a command has left.
+#[derive(Clone)]
+pub(crate) struct Observation {
+    pub(crate) ending: Ending,
+    pub(crate) files: ChangedFiles,
+}
+
+impl Observation {
+    pub(super) fn at(&self, path: &Path) -> Contents {
+        Contents(self.files.get(path).and_then(|version| version.bytes().cloned()))
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct UndisturbedRun {
+    pub(crate) end: Observation,
+    pub(crate) operations: Vec<FileOperation>,
+}
+
+/// A further run without a fault, from the host's files.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Experiment {
+    /// It takes the place of the user's command.
+    pub(crate) command: Vec<String>,
+    /// How much later it starts. Unless that is zero, it gets other random bytes too.
+    pub(crate) delay: Nanos,
+}
+
+/// It is called in the middle of another run, and gives `None` if it cannot finish its own.
+pub(crate) type Runner = Box<dyn Fn(&Experiment) -> Option<UndisturbedRun> + Send + Sync>;
+
+pub(super) struct ReferenceRun {
+    pub(super) end: Observation,
+    pub(super) history: WriteHistory,
+}
+
+impl From<UndisturbedRun> for ReferenceRun {
+    fn from(run: UndisturbedRun) -> ReferenceRun {
+        ReferenceRun { end: run.end, history: WriteHistory::new(&run.operations) }
+    }
+}
+
+/// All runs of a sweep share it, so that each experiment is made once.
+pub(crate) struct Reference {
+    pub(super) command: Vec<String>,
+    folder: PathBuf,
+    pub(super) once: ReferenceRun,
+    runner: Runner,
+    results: Mutex<BTreeMap<Experiment, Arc<ReferenceRun>>>,
+}
+
+impl Reference {
+    pub(crate) fn new(
+        command: Vec<String>,
+        folder: PathBuf,
+        run: UndisturbedRun,
+        runner: Runner,
+    ) -> Reference {
+        Reference { command, folder, once: run.into(), runner, results: Mutex::default() }
+    }
+
+    pub(super) fn before(&self, path: &Path) -> Contents {
+        Contents(self.once.end.files.original(path).and_then(|version| version.bytes().cloned()))
+    }
+
+    pub(super) fn after(&self, path: &Path) -> Contents {
+        self.once.end.at(path)
+    }
+
+    /// The files into which the command puts something new.
+    pub(super) fn outputs(&self) -> impl Iterator<Item = &Path> {
+        self.once.end.files.paths().filter(|path| {
+            let after = self.after(path);
+            !after.is_blank() && after != self.before(path)
+        })
+    }
+
+    pub(super) fn is_incidental(&self, path: &Path) -> bool {
+        conventions::is_incidental(path, &self.folder)
+    }
+
+    /// Whether the file's name suggests that the user runs the command for its sake.
+    pub(super) fn is_wanted(&self, path: &Path) -> bool {
+        !self.is_incidental(path) && conventions::is_in_view(path, &self.folder, &self.command)
+    }
+
+    /// The name alone is not enough: a formatter may be given `cache.py`, and a compressor a log.
+    pub(super) fn is_expendable(&self, path: &Path) -> bool {
+        self.is_incidental(path) && self.without(path).is_none_or(|run| run.end.ending.is_success())
+    }
+
+    /// Shows what a second run does to sound files.
+    pub(super) fn twice(&self) -> Option<Arc<ReferenceRun>> {
+        self.run(r#"(exec "$@"); exec "$@""#, SHELL, Nanos::ZERO)
+    }
+
+    /// Shows what depends on the time, on random bytes or on process ids. Each subshell uses up an id.
+    pub(super) fn varied(&self) -> Option<Arc<ReferenceRun>> {
+        self.run(r#"(:); (:); (:); (exec "$@"); exit"#, SHELL, OTHER_TIME)
+    }
+
+    /// Shows what the command can make without a file.
+    pub(super) fn without(&self, path: &Path) -> Option<Arc<ReferenceRun>> {
+        self.run(r#"command -p rm -f "$0"; exec "$@""#, path.to_str()?, Nanos::ZERO)
+    }
+
+    /// Shows what depends on a file's contents, rather than on its existence.
+    pub(super) fn with_empty(&self, path: &Path) -> Option<Arc<ReferenceRun>> {
+        let script = r#"command -p chmod u+w "$0"; true >"$0"; exec "$@""#;
+        self.run(script, path.to_str()?, Nanos::ZERO)
+    }
+
+    /// The script gets `subject` as `$0`, and the command as `$@`.
+    fn run(&self, script: &str, subject: &str, delay: Nanos) -> Option<Arc<ReferenceRun>> {
+        let shell = [SHELL, "-c", script, subject].map(str::to_owned);
+        let experiment = Experiment { command: [&shell[..], &self.command].concat(), delay };
+        let mut results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
+        if !results.contains_key(&experiment) {
+            // A run that was cancelled must not decide for later ones, so `None` is not kept.
+            let run = (self.runner)(&experiment)?;
+            results.insert(experiment.clone(), Arc::new(run.into()));
+        }
+        results.get(&experiment).cloned()
+    }
+}

@@ -1,0 +1,90 @@
+//! Whether a command that has met an error, and has exited with 0, has done its work.
+//!
+//! Programs rightly ignore errors on what they write on the side, and on upkeep that can wait. So the
+//! task is to tell the work from those.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::comparison::{Comparison, Versions};
+use super::finding::{Finding, FindingKind, Pass};
+use super::reference::Reference;
+
+/// A time or a process id with a label fits into this.
+const MAX_STAMP_BYTES: u64 = 64;
+
+pub(super) fn find(files: Comparison<'_>, pass: &mut Pass) -> Option<Finding> {
+    let reference = files.reference;
+    let outputs = reference.outputs().filter(|path| !reference.is_incidental(path));
+    let mut lacking = Vec::from_iter(outputs.filter(|path| is_lacking(files, path)));
+    pass.undecided.extend(lacking.iter().map(|path| path.to_path_buf()));
+    lacking.retain(|path| reference.is_wanted(path));
+    if lacking.is_empty() || has_synced_other_work(files) {
+        return None;
+    }
+    let path = lacking.into_iter().find(|path| is_work(files, path) == Some(true))?;
+    if may_be_elsewhere(files, path) {
+        return None;
+    }
+    Some(Finding { kind: FindingKind::WorkNotDone, files: vec![files.harmed(path)], ending: None })
+}
+
+fn is_lacking(files: Comparison<'_>, path: &Path) -> bool {
+    let Versions { after, found, .. } = files.versions(path);
+    files.is_unfinished(path)
+        || found.len() < after.len()
+            && found.has_gap_in(&after)
+            && found.data_bytes() < after.data_bytes()
+            && files.reference.varied().is_some_and(|varied| varied.end.at(path) == after)
+}
+
+/// A program that syncs a file shows what it cares for. The rest may be an index or a hint.
+fn has_synced_other_work(files: Comparison<'_>) -> bool {
+    let reference = files.reference;
+    reference
+        .outputs()
+        .any(|path| reference.once.history.of(path).is_synced && !is_lacking(files, path))
+}
+
+/// Gives `None` if an experiment cannot be made.
+fn is_work(files: Comparison<'_>, path: &Path) -> Option<bool> {
+    let reference = files.reference;
+    let Versions { before, after, found } = files.versions(path);
+    let varied = reference.varied()?.end.at(path);
+    if !varied.exists() {
+        // Its name varies, so the command may have written it under another.
+        return Some(found.exists() && !has_other_result(reference, path));
+    }
+    if !has_other_result(reference, path) {
+        return Some(true);
+    }
+    let twice = reference.twice()?;
+    let history = reference.once.history.of(path);
+    let after_twice = twice.end.at(path);
+    let is_stamp = varied != after && after.len() <= MAX_STAMP_BYTES;
+    let is_log = after_twice.len() > after.len() && after_twice.starts_with(&after);
+    // A cache is written only when it is missing or stale, and the command can make it from nothing.
+    let is_cache = twice.end.ending.is_success()
+        && twice.history.of(path).changes == history.changes
+        && (!before.exists() || reference.without(path)?.end.at(path) == after);
+    Some(!is_stamp && !is_log && !is_cache)
+}
+
+/// Whether the user could be running the command for anything but this file.
+fn has_other_result(reference: &Reference, path: &Path) -> bool {
+    !reference.once.end.ending.output.is_empty() || reference.outputs().any(|other| other != path)
+}
+
+/// If its checkpoint or compaction fails, a store keeps the data in a log beside the file.
+fn may_be_elsewhere(files: Comparison<'_>, path: &Path) -> bool {
+    let expected = files.reference.after(path);
+    let changed = files.found.files.paths().chain(files.reference.once.end.files.paths());
+    let others = changed.filter(|other| *other != path);
+    BTreeSet::from_iter(others).into_iter().any(|other| {
+        let Versions { after, found, .. } = files.versions(other);
+        let is_near =
+            other.parent() == path.parent() || files.reference.once.history.of(other).is_synced;
+        let is_unexpected = found != after && (after.is_blank() || !is_lacking(files, other));
+        is_near && is_unexpected && !found.is_blank() && !expected.starts_with(&found)
+    })
+}

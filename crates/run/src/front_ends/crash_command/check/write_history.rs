@@ -1,0 +1,81 @@
+//! How an undisturbed run has written each path.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use quorate_linux::fault_points::{FileOperation, OperationKind, OperationResult};
+
+static UNTOUCHED: PathHistory = PathHistory {
+    changes: 0,
+    last_change: 0,
+    is_rewritten: false,
+    is_synced: false,
+    saved_lens: Vec::new(),
+    new_names: BTreeSet::new(),
+};
+
+pub(super) struct WriteHistory(BTreeMap<PathBuf, PathHistory>);
+
+#[derive(Default)]
+pub(super) struct PathHistory {
+    /// How many operations have changed what the path holds.
+    pub(super) changes: usize,
+    /// The number of the last of them.
+    pub(super) last_change: usize,
+    /// Whether it was written from scratch, and not only updated in place or appended to.
+    pub(super) is_rewritten: bool,
+    pub(super) is_synced: bool,
+    /// The length of each file that was renamed to it.
+    saved_lens: Vec<u64>,
+    /// What it was renamed to.
+    pub(super) new_names: BTreeSet<PathBuf>,
+}
+
+impl WriteHistory {
+    pub(super) fn new(operations: &[FileOperation]) -> WriteHistory {
+        let mut history = WriteHistory(BTreeMap::new());
+        for operation in operations.iter().filter(|it| it.result == OperationResult::Done) {
+            history.add(operation);
+        }
+        history
+    }
+
+    pub(super) fn of(&self, path: &Path) -> &PathHistory {
+        self.0.get(path).unwrap_or(&UNTOUCHED)
+    }
+
+    pub(super) fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.0.keys().map(PathBuf::as_path)
+    }
+
+    fn add(&mut self, operation: &FileOperation) {
+        let is_source_synced = operation.from.as_ref().is_some_and(|from| self.of(from).is_synced);
+        if let Some(from) = &operation.from {
+            self.0.entry(from.clone()).or_default().new_names.insert(operation.path.clone());
+        }
+        let path = self.0.entry(operation.path.clone()).or_default();
+        match operation.kind {
+            OperationKind::Create => path.is_rewritten = true,
+            OperationKind::Truncate => path.is_rewritten |= operation.bytes.end == 0,
+            OperationKind::Rename | OperationKind::Link => {
+                path.is_rewritten = true;
+                path.is_synced = is_source_synced;
+                path.saved_lens.push(operation.old_len);
+            }
+            OperationKind::Write | OperationKind::Remove => {}
+            kind => {
+                path.is_synced |= kind == OperationKind::Sync;
+                return;
+            }
+        }
+        path.changes += 1;
+        path.last_change = operation.number;
+    }
+}
+
+impl PathHistory {
+    /// Whether an atomic save of this length was followed by a further change.
+    pub(super) fn has_earlier_save(&self, len: u64) -> bool {
+        self.saved_lens.iter().take(self.changes.saturating_sub(1)).any(|saved| *saved == len)
+    }
+}

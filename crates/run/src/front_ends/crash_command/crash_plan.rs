@@ -1,0 +1,20 @@
+//! The table `[crash]` of a repro file. The plan has the faults as its triggers, and the user's check
+//! as its own. Nothing of the user's files is stored.
+
+use quorate_engine::Nanos;
+use serde::{Deserialize, Serialize};
+
+use crate::plan::inherited_variables::InheritedVariables;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct CrashPlan {
+    pub(super) command: Vec<String>,
+    /// A command hangs if it has not ended after this time.
+    #[serde(rename = "timeout_ns")]
+    pub(super) timeout: Nanos,
+    /// The bounds of its sweep, which a replay repeats if the failure is gone.
+    pub(super) samples: usize,
+    pub(super) max_states: usize,
+    pub(super) inherited: InheritedVariables,
+}

@@ -1,0 +1,237 @@
+//! The run of one pair: the command, its fault, and whatever the check wants to run after that.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use quorate_engine::campaign::Outcome;
+use quorate_engine::{Fault, Nanos, ScheduledFault};
+use quorate_linux::fault_points::{FileOperation, PointFault};
+use quorate_linux::kernel::ExitStatus;
+use serde_json::json;
+
+use super::baseline::Baseline;
+use super::check::{Check, Finding, Observation, Pass, Step};
+use super::crash_plan::CrashPlan;
+use super::marks::SweepMark;
+use super::running_command::{Cost, MACHINE, Progress, RunningCommand, schedule_poll};
+use super::settings::FaultKind;
+use crate::failures::early_exit::{EarlyExit, Symptom};
+use crate::plan::{FaultTrigger, Plan};
+use crate::simulation::{Context, Job, Jobs, Lifecycle, Parts, Phase, RunResult};
+
+/// After its fault a command may take what the whole baseline took, and this for retries and for
+/// cleaning up. A loop that retries for ever costs each pair that much.
+const AFTER_FAULT: Cost = Cost { time: Nanos::from_secs(60), steps: 20_000 };
+/// A recovery may have to rebuild a cache or wait for a stale lock, and to cut it short would be a
+/// false alarm. So it gets this multiple of the baseline's steps, these further ones, and all its time.
+const RECOVERY_FACTOR: u64 = 10;
+const RECOVERY_STEPS: u64 = 100_000;
+/// A summary names only a few files.
+const MAX_MARKED_FILES: usize = 8;
+
+#[derive(Clone)]
+pub(super) struct DisturbedRun {
+    crash: CrashPlan,
+    command: Option<RunningCommand>,
+    /// The fault that has struck this command.
+    fault: Option<FaultKind>,
+    /// Whether the disk is full.
+    is_disk_full: bool,
+    recovery: Option<Recovery>,
+}
+
+/// What follows the command that the first fault has struck.
+#[derive(Clone)]
+struct Recovery {
+    fault: FaultKind,
+    /// What that command has left.
+    found: Observation,
+    /// The length of the log of operations by then.
+    first_operation: usize,
+    check: Check,
+}
+
+impl Lifecycle for DisturbedRun {
+    fn start(&mut self, cx: &mut Context<'_>, _: &mut Parts) -> RunResult {
+        self.command = Some(RunningCommand::first(cx, &self.crash.command, self.crash.timeout)?);
+        Ok(())
+    }
+
+    fn handle_trigger(
+        &mut self,
+        cx: &mut Context<'_>,
+        _: &mut Parts,
+        trigger: &FaultTrigger,
+        _: &FileOperation,
+    ) -> RunResult {
+        self.fault = Some(FaultKind::of(trigger.fault));
+        self.is_disk_full = trigger.fault == PointFault::DiskFull;
+        if matches!(trigger.fault, PointFault::Kill | PointFault::PowerLoss) {
+            self.command().note_end(None);
+        }
+        self.limit_command(cx)
+    }
+
+    fn end_faults(&mut self, _: &mut Context<'_>) -> bool {
+        false
+    }
+
+    fn handle_end(
+        &mut self,
+        _: &mut Context<'_>,
+        _: &Job,
+        status: ExitStatus,
+    ) -> RunResult<ControlFlow<()>> {
+        self.command().note_end(Some(status));
+        Ok(ControlFlow::Continue(()))
+    }
+
+    fn handle_timeout(&mut self, cx: &mut Context<'_>) -> RunResult {
+        schedule_poll(cx);
+        match self.command().poll(cx) {
+            Progress::Running => Ok(()),
+            Progress::Overdue => self.handle_hang(cx),
+            Progress::Gone if self.recovery.is_none() => self.begin_recovery(cx),
+            Progress::Gone => self.continue_recovery(cx),
+        }
+    }
+
+    /// Errors that a command prints after a fault are to be expected.
+    fn conclude(&self, _: &Plan, _: &Jobs, outcome: &mut Outcome) {
+        outcome.advice = None;
+    }
+}
+
+impl DisturbedRun {
+    pub(super) fn new(crash: &CrashPlan) -> DisturbedRun {
+        DisturbedRun {
+            crash: crash.clone(),
+            command: None,
+            fault: None,
+            is_disk_full: false,
+            recovery: None,
+        }
+    }
+
+    pub(super) fn first_operation_of_recovery(&self) -> Option<usize> {
+        self.recovery.as_ref().map(|it| it.first_operation)
+    }
+
+    fn command(&mut self) -> &mut RunningCommand {
+        self.command.as_mut().expect("the run has started")
+    }
+
+    fn baseline(&self, cx: &Context<'_>) -> RunResult<Arc<Baseline>> {
+        Baseline::of(&self.crash, cx.plan).map_err(EarlyExit::CannotRun)
+    }
+
+    fn limit_command(&mut self, cx: &Context<'_>) -> RunResult {
+        let limit = self.baseline(cx)?.cost.plus(AFTER_FAULT);
+        self.command().allow(cx, limit);
+        Ok(())
+    }
+
+    /// Does what a user would do: makes room on the disk, or else kills the command.
+    fn handle_hang(&mut self, cx: &mut Context<'_>) -> RunResult {
+        if self.is_disk_full {
+            cx.note(|| "the command does not end, so the disk gets space again".to_owned());
+            self.heal(cx);
+            return self.limit_command(cx);
+        }
+        cx.note(|| "the command hangs, and is killed".to_owned());
+        self.command().kill(cx);
+        Ok(())
+    }
+
+    fn heal(&mut self, cx: &mut Context<'_>) {
+        cx.kernel.heal();
+        self.is_disk_full = false;
+    }
+
+    fn begin_recovery(&mut self, cx: &mut Context<'_>) -> RunResult {
+        // Even a run without a fault needs it, or a program that no longer works would pass.
+        let baseline = self.baseline(cx)?;
+        let Some(fault) = self.fault.take().or_else(|| cut_power_after_end(cx)) else {
+            cx.note(|| "the command has ended, and no fault has struck".to_owned());
+            *cx.phase = Phase::Over;
+            return Ok(());
+        };
+        self.heal(cx);
+        let found = self.command().observe(cx);
+        let check = match &cx.plan.criteria.check {
+            Some(line) => Check::of_user(line, Some(fault)),
+            None => Check::by_default(Arc::clone(&baseline.reference), fault),
+        };
+        let first_operation = cx.kernel.world.file_operations.len();
+        self.recovery = Some(Recovery { fault, found: found.clone(), first_operation, check });
+        self.ask_check(cx, found)
+    }
+
+    /// A command that a second fault has struck runs once more, and only that run is judged.
+    fn continue_recovery(&mut self, cx: &mut Context<'_>) -> RunResult {
+        if self.fault.take().is_some() {
+            self.heal(cx);
+            let words = self.command().words.clone();
+            return self.start_in_recovery(cx, &words);
+        }
+        let observed = self.command().observe(cx);
+        self.ask_check(cx, observed)
+    }
+
+    fn ask_check(&mut self, cx: &mut Context<'_>, observed: Observation) -> RunResult {
+        let recovery = self.recovery.as_mut().expect("the recovery has begun");
+        match recovery.check.advance(observed) {
+            Step::Run(words) => return self.start_in_recovery(cx, &words),
+            Step::Passed(pass) => mark_files(cx, &pass),
+            Step::Failed(finding) => {
+                cx.fail_unless_known(recovery.failure_of(&finding))?;
+                cx.checks
+                    .marks
+                    .insert(SweepMark::Known.key_of(&cx.plan.origin.seed.to_string()), 1);
+            }
+        }
+        *cx.phase = Phase::Over;
+        Ok(())
+    }
+
+    fn start_in_recovery(&mut self, cx: &mut Context<'_>, words: &[String]) -> RunResult {
+        let steps = self.baseline(cx)?.cost.steps * RECOVERY_FACTOR + RECOVERY_STEPS;
+        let limit = Cost { time: self.crash.timeout, steps };
+        self.command = Some(RunningCommand::start(cx, words, limit)?);
+        Ok(())
+    }
+}
+
+impl Recovery {
+    fn failure_of(&self, finding: &Finding) -> EarlyExit {
+        let paths = Vec::from_iter(finding.files.iter().map(|it| &it.path));
+        let when = if self.found.ending.status.is_some() { "has ended" } else { "was stopped" };
+        let text =
+            format!("{:?} {paths:?}: the command {when} ({})", finding.kind, self.fault.name());
+        EarlyExit::CheckFailed(Symptom::new(text))
+    }
+}
+
+/// The last point is a power loss that waits for any operation, when none is left to come.
+fn cut_power_after_end(cx: &mut Context<'_>) -> Option<FaultKind> {
+    let trigger = cx.plan.triggers.first().filter(|it| it.operation.is_none())?;
+    cx.kernel.choose_loss(MACHINE, trigger.loss?);
+    cx.kernel.world.file_operations.triggers.clear();
+    let fault = Fault::PowerLoss { nodes: vec![MACHINE], down_for: Nanos::ZERO };
+    let planned = ScheduledFault { at: cx.now(), on: None, fault };
+    cx.record_fault(json!(planned), "cut the power after the command's end".to_owned(), true);
+    cx.kernel.begin_fault(0, &planned.fault);
+    Some(FaultKind::PowerLoss)
+}
+
+fn mark_files(cx: &mut Context<'_>, pass: &Pass) {
+    let folder = cx.plan.shown_directory();
+    for (mark, paths) in
+        [(SweepMark::Repaired, &pass.repaired), (SweepMark::Undecided, &pass.undecided)]
+    {
+        for path in paths.iter().take(MAX_MARKED_FILES) {
+            let name = path.strip_prefix(&folder).unwrap_or(path).to_string_lossy();
+            cx.checks.marks.insert(mark.key_of(&name), 1);
+        }
+    }
+}

@@ -1,0 +1,32 @@
+//! What a run that passes tells its sweep. Marks are all that a campaign keeps of such a run.
+
+use quorate_engine::campaign::{MarkKind, Report};
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum SweepMark {
+    /// The run of this seed has had a known failure.
+    Known,
+    /// This file was damaged until the command ran again.
+    Repaired,
+    /// Only a check of the user's could tell whether this file is sound.
+    Undecided,
+}
+
+impl SweepMark {
+    pub(super) fn key_of(self, name: &str) -> String {
+        MarkKind::Named.key_of(&format!("{}{name}", self.prefix()))
+    }
+
+    pub(super) fn names_in(self, report: &Report) -> impl Iterator<Item = &str> {
+        let marks = report.scenarios.iter().flat_map(|it| it.runs.marks());
+        marks.filter_map(move |(mark, _)| mark.name.strip_prefix(self.prefix()))
+    }
+
+    fn prefix(self) -> &'static str {
+        match self {
+            SweepMark::Known => "crash-known:",
+            SweepMark::Repaired => "crash-repaired:",
+            SweepMark::Undecided => "crash-undecided:",
+        }
+    }
+}

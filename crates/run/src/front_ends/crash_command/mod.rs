@@ -1,0 +1,38 @@
+//! The front end of `quorate crash`: one command, interrupted at each of its file operations in turn.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `sweep`, `planner` | make a finite campaign, in which seed n is the n-th pair of point and fault |
+//! | `front_end`, `crash_plan` | what a repro file stores, and how it is run and shrunk |
+//! | `pairing`, `sampling` | choose the points, and the faults of each |
+//! | `lifecycle` | runs the command, lets the fault strike, and drives the check |
+//! | `baseline` | the undisturbed run, to which all others are compared |
+//! | `running_command` | watches one command until it ends or hangs |
+//! | `check` | decides whether the user's data is harmed |
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod baseline;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod check;
+mod crash_plan;
+mod front_end;
+mod grid;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod lifecycle;
+mod marks;
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
+mod pairing;
+mod planner;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod running_command;
+mod sampling;
+mod settings;
+mod sweep;
+
+pub use quorate_linux::machine_settings::FileSystem;
+
+pub(super) use self::crash_plan::CrashPlan;
+pub use self::grid::{Pair, Point};
+pub use self::settings::{FaultKind, Settings};
+pub use self::sweep::{PairResult, Sweep};
+pub use crate::front_ends::caller::Today;

@@ -1,0 +1,214 @@
+//! Pairs each sampled point with the faults that can matter there.
+
+use std::collections::BTreeSet;
+
+use quorate_engine::{Nanos, Seed, WorldTime};
+use quorate_history::Error;
+use quorate_linux::fault_points::{FileOperation, PointFault};
+use quorate_linux::loss_states::{LossState, LossStates};
+
+use super::baseline::{Baseline, PlainRun};
+use super::crash_plan::CrashPlan;
+use super::grid::{FIRST_SEED, Grid, Pair, Point, Scope};
+use super::lifecycle::DisturbedRun;
+use super::running_command::MACHINE;
+use super::sampling::{Sample, sample, spread};
+use super::settings::FaultKind;
+use crate::plan::{FaultTrigger, Plan};
+use crate::simulation::probe;
+
+/// Earlier points have had most of the states of a later one, so more are listed than are tried.
+const LISTED_PER_TRIED_STATE: usize = 4;
+/// For each kind of fault, the recoveries of this many pairs are interrupted, each at up to this many
+/// points. That adds at most 512 pairs.
+const MAX_RECOVERIES: usize = 16;
+const MAX_POINTS_OF_RECOVERY: usize = 16;
+
+/// `plan` has no triggers.
+pub(super) fn grid_of(crash: &CrashPlan, plan: &Plan, scope: &Scope) -> Result<Grid, Error> {
+    plan.check()?;
+    let baseline = Baseline::measure(crash, plan)?;
+    let pairing = Pairing { crash, plan, scope, baseline: &baseline };
+    let mut grid = pairing.first_faults()?;
+    if scope.interrupts_recovery {
+        for fault in [FaultKind::Kill, FaultKind::PowerLoss] {
+            let firsts = Vec::from_iter(grid.pairs.iter().filter(|it| it.fault == fault).cloned());
+            grid.pairs.extend(pairing.second_faults(&firsts));
+        }
+        // Each run then finds the checkpoint of the one before.
+        grid.pairs.sort_by_key(|pair| pair.point);
+    }
+    for (pair, seed) in grid.pairs.iter_mut().zip(FIRST_SEED.0..) {
+        pair.seed = Seed(seed);
+    }
+    Ok(grid)
+}
+
+struct Pairing<'a> {
+    crash: &'a CrashPlan,
+    plan: &'a Plan,
+    scope: &'a Scope,
+    baseline: &'a Baseline,
+}
+
+/// The states that a power loss tries at one point.
+#[derive(Default)]
+struct NewStates {
+    states: Vec<LossState>,
+    is_cut: bool,
+}
+
+impl Pairing<'_> {
+    fn first_faults(&self) -> Result<Grid, Error> {
+        let log = &self.baseline.run.operations;
+        let exit_code = self.baseline.run.end.ending.status.and_then(|it| it.code()).unwrap_or(0);
+        let mut grid = Grid { operations: log.len(), exit_code, ..Grid::default() };
+        let Some(last) = log.last() else { return Ok(grid) };
+        let samples = self.sample(log);
+        let mut losses = self.new_states(&samples)?.into_iter();
+        for sample in &samples {
+            let faults = self.scope.faults.iter().map(|it| it.at_point());
+            let faults = faults.filter(|it| it.applies_to(sample.operation.kind));
+            let number = sample.operation.number;
+            let triggers = faults.map(|it| FaultTrigger::before(log, number, WorldTime::ZERO, it));
+            add_point(
+                &mut grid,
+                self.point_of(sample),
+                triggers,
+                &losses.next().unwrap_or_default(),
+            );
+        }
+        add_point(
+            &mut grid,
+            Point::END,
+            [power_loss_after(last)],
+            &losses.next().unwrap_or_default(),
+        );
+        Ok(grid)
+    }
+
+    fn sample<'a>(&self, operations: &'a [FileOperation]) -> Vec<Sample<'a>> {
+        let files = &self.baseline.run.end.files;
+        let folder = self.plan.shown_directory();
+        sample(operations, &folder, &|path| files.original(path).is_some(), self.crash.samples)
+    }
+
+    fn point_of(&self, sample: &Sample<'_>) -> Point {
+        Point::before(sample.operation, sample.repeats, &self.plan.shown_directory())
+    }
+
+    /// For each sample and then for the end, the states that no earlier pair has. Listing them takes
+    /// time, so a second run does it, once the few samples are known.
+    fn new_states(&self, samples: &[Sample<'_>]) -> Result<Vec<NewStates>, Error> {
+        if !self.scope.faults.contains(&FaultKind::PowerLoss) {
+            return Ok(Vec::new());
+        }
+        let bound = self.crash.max_states.saturating_mul(LISTED_PER_TRIED_STATE);
+        let times = samples.iter().map(|it| it.operation.time).collect();
+        let lifecycle = PlainRun::new(&self.crash.command, self.crash.timeout);
+        let probed = probe(self.plan, lifecycle, times, move |cx| {
+            (cx.kernel.loss_states(MACHINE, bound), cx.jobs.kept_output.len())
+        })?;
+        let mut all = Vec::new();
+        let mut tried = BTreeSet::new();
+        let mut printed = 0;
+        for (mut listed, lines) in probed.at_times {
+            // A user's check may ask for more once the command has said more.
+            if std::mem::replace(&mut printed, lines) != lines && self.plan.criteria.check.is_some()
+            {
+                tried.clear();
+            }
+            if self.scope.faults.contains(&FaultKind::Kill) {
+                let as_after_kill = listed.states.extract_if(.., |it| it.summary.loses_nothing());
+                tried.extend(as_after_kill.map(|it| it.digest));
+            }
+            all.push(self.choose_states(listed, &mut tried));
+        }
+        // So it may once the command has ended.
+        all.push(self.choose_states(probed.at_end.0, &mut BTreeSet::new()));
+        Ok(all)
+    }
+
+    fn choose_states(&self, mut listed: LossStates, tried: &mut BTreeSet<u64>) -> NewStates {
+        listed.states.retain(|it| !tried.contains(&it.digest));
+        let is_cut = listed.is_cut || listed.states.len() > self.crash.max_states;
+        listed.states.truncate(self.crash.max_states);
+        tried.extend(listed.states.iter().map(|it| it.digest));
+        NewStates { states: listed.states.iter().map(|it| it.state).collect(), is_cut }
+    }
+
+    /// Runs each of these pairs to see its recovery. Of those that do the same, the first and the last
+    /// are interrupted.
+    fn second_faults(&self, firsts: &[Pair]) -> Vec<Pair> {
+        let mut recoveries = Vec::from_iter(firsts.iter().map(|it| self.pairs_in_recovery(it)));
+        recoveries.retain(|pairs| !pairs.is_empty());
+        let alike = recoveries.chunk_by(|one, other| {
+            one.iter().map(|it| &it.in_recovery).eq(other.iter().map(|it| &it.in_recovery))
+        });
+        let distinct = Vec::from_iter(alike.flat_map(|it| spread(it, 2)));
+        spread(&distinct, MAX_RECOVERIES).copied().flatten().cloned().collect()
+    }
+
+    /// There are none if the pair fails by itself, which its own run will report.
+    fn pairs_in_recovery(&self, first: &Pair) -> Vec<Pair> {
+        let plan = first.applied_to(self.plan);
+        let probed = probe(&plan, DisturbedRun::new(self.crash), Vec::new(), |cx| {
+            Vec::from_iter(cx.kernel.world.file_operations.iter().cloned())
+        });
+        let Ok(probed) = probed else { return Vec::new() };
+        let log = probed.at_end;
+        let begin = probed.lifecycle.first_operation_of_recovery().unwrap_or(log.len());
+        let mut pairs = Vec::new();
+        for sample in spread(&self.sample(&log[begin..]), MAX_POINTS_OF_RECOVERY) {
+            let fault = first.fault.at_point();
+            let mut second =
+                FaultTrigger::before(&log, sample.operation.number, WorldTime::ZERO, fault);
+            // It is the state that differs most from what a kill leaves, and yet keeps the removals.
+            second.loss = (fault == PointFault::PowerLoss).then_some(LossState::DATA_LOST);
+            let mut pair = Pair { in_recovery: Some(self.point_of(sample)), ..first.clone() };
+            pair.triggers.push(second);
+            pairs.push(pair);
+        }
+        pairs
+    }
+}
+
+/// A power loss gives a pair for each state. A point without any pair is left out.
+fn add_point(
+    grid: &mut Grid,
+    point: Point,
+    triggers: impl IntoIterator<Item = FaultTrigger>,
+    losses: &NewStates,
+) {
+    let earlier = grid.pairs.len();
+    for trigger in triggers {
+        let states = match trigger.fault {
+            PointFault::PowerLoss => losses.states.iter().copied().map(Some).collect(),
+            _ => vec![None],
+        };
+        grid.pairs.extend(states.into_iter().map(|loss| Pair {
+            seed: FIRST_SEED,
+            point: grid.points.len(),
+            fault: FaultKind::of(trigger.fault),
+            in_recovery: None,
+            triggers: vec![FaultTrigger { loss, ..trigger.clone() }],
+        }));
+    }
+    if grid.pairs.len() > earlier {
+        grid.points.push(Point { has_untried_states: losses.is_cut, ..point });
+    }
+}
+
+/// It waits for any further operation, so the lifecycle lets it strike after the end.
+fn power_loss_after(last: &FileOperation) -> FaultTrigger {
+    FaultTrigger {
+        at: last.time + Nanos::from_nanos(1),
+        node: Some(MACHINE),
+        operation: None,
+        path: None,
+        times: 1,
+        fault: PointFault::PowerLoss,
+        lasts: None,
+        loss: None,
+    }
+}

@@ -60,6 +60,10 @@ impl Tree {
         if self.imported(superblock, &original).is_some() || self[directory].is_removed() {
             return Ok(None);
         }
+        // A command that is tested for what it writes may itself create a folder such as `out`.
+        if mounts.has_host_on_disk() && !mounts.is_listed(&original) {
+            return Ok(None);
+        }
         match self.import(mounts, superblock, original, Some(directory)) {
             Err(Errno::ENOENT | Errno::ENAMETOOLONG) => Ok(None),
             imported => imported.map(Some),

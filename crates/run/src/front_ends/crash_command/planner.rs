@@ -75,6 +75,8 @@ impl Cluster {
         let source = format!("{:?}", Settings { today: Today::default(), ..settings.clone() });
         let mut cluster = Cluster::new(description, planner, &source, directory, Path::new(""));
         cluster.name = folder_name(file_name(program)).unwrap_or_else(|| "command".to_owned());
+        // The user may have an `out` of their own, so only the real output folder is hidden.
+        cluster.project.unlisted.clear();
         Ok(cluster)
     }
 }

@@ -41,7 +41,9 @@ impl Kernel {
             (self.open_socket(ends[0]), Some(self.open_socket(ends[1])))
         } else {
             let null = self.storage[node.index()].tree.add_null_device();
-            (self.open_inode(node, null, OFlag::O_RDONLY), None)
+            let file = self.open_inode(node, null, OFlag::O_RDONLY);
+            self.world.empty_input = Some(file);
+            (file, None)
         };
         let [stdout, stderr] = [OutputStream::Output, OutputStream::Error].map(|stream| {
             self.open(node, FileKind::Output(Output::new(job, stream)), OFlag::O_WRONLY)

@@ -36,6 +36,10 @@ pub struct World {
     pub awaited_concurrency: Option<Concurrency>,
     /// Each once, with the one that was made last at the end.
     pub unmet_requests: Vec<UnmetRequest>,
+    /// The standard input of the latest job that gets none.
+    pub(crate) empty_input: Option<FileId>,
+    /// Whether a program has read from that. It may be why the program fails.
+    pub has_wanted_input: bool,
     pub(crate) printed: Printed,
     pub observations: Observations,
     pub trace: Trace,
@@ -135,6 +139,8 @@ impl World {
             notices: VecDeque::new(),
             awaited_concurrency: None,
             unmet_requests: Vec::new(),
+            empty_input: None,
+            has_wanted_input: false,
             printed: Printed::default(),
             observations: Observations::default(),
             trace: Trace::new(config.is_traced),

@@ -15,6 +15,7 @@ use crate::supervisor::buffers::Buffers;
 use crate::supervisor::call::Call;
 
 pub(super) fn read(call: &mut Call<'_>, id: FileId, into: &Buffers, offset: Option<u64>) -> Answer {
+    call.kernel.world.has_wanted_input |= call.kernel.world.empty_input == Some(id);
     let counter = |count: u64| (count > 0).then(|| count.to_le_bytes().to_vec());
     let file = &mut call.kernel.descriptors[id];
     require(offset.is_none() || matches!(file.kind, FileKind::Inode), Errno::ESPIPE)?;

@@ -80,7 +80,7 @@ pub fn list_lines(total: &Tally, list: SummaryList, is_verbose: bool) -> Vec<Str
 }
 
 /// A line for each known failure that has occurred.
-pub(super) fn known_failures(total: &Tally) -> Vec<String> {
+pub fn known_failure_lines(total: &Tally) -> Vec<String> {
     let occurred = total.marks_of(MarkKind::KnownFailure).into_iter().filter(|(_, runs)| *runs > 0);
     let line = |(name, runs)| {
         format!("\"{}\" in {} of {}", printable(name), count(runs), plural(total.seeds, "run"))
@@ -89,7 +89,7 @@ pub(super) fn known_failures(total: &Tally) -> Vec<String> {
 }
 
 /// One warning about the known failures that have not occurred, and one about the SDKs' errors.
-pub(super) fn warnings(total: &Tally) -> Vec<String> {
+pub fn mark_warnings(total: &Tally) -> Vec<String> {
     let missing = total.marks_of(MarkKind::KnownFailure).into_iter().filter(|(_, runs)| *runs == 0);
     let missing = Vec::from_iter(missing.map(|(name, _)| format!("\"{}\"", printable(name))));
     let errors = total.marks_of(MarkKind::SdkError).into_iter();

@@ -80,7 +80,8 @@ fn runs_in(scenario: &ScenarioReport, finding: &Finding) -> usize {
     finding.runs().filter(|(name, _)| *name == scenario.name).count()
 }
 
-fn describe(scenario: &ScenarioReport, finding: &Finding) -> String {
+/// The text of a failure in a case.
+pub fn describe(scenario: &ScenarioReport, finding: &Finding) -> String {
     let headline = finding.failure().headline();
     let details = finding.message.lines().skip_while(|line| *line == headline);
     let mut lines = vec![

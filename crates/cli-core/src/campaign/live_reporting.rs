@@ -18,6 +18,7 @@ use quorate_engine::stopwatch::{Stopwatch, process_time};
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 
+use super::grid;
 use super::pooling::{AfterRun, Pooling};
 use super::recorded_day;
 use super::reporter::Reporter;
@@ -378,6 +379,9 @@ impl<'a, S: Subject> Observer<'a, S> {
         record.diagnoses = report.failures.iter().filter_map(diagnosis).collect();
         if let Some(today) = self.reporter.and_then(|it| it.today()) {
             record.diagnoses.insert(recorded_day::KEY.to_owned(), today.into());
+        }
+        if let Some(grid) = self.reporter.and_then(|it| it.grid(report)) {
+            record.diagnoses.insert(grid::KEY.to_owned(), serde_json::to_value(grid)?);
         }
         let record = record.of_subject(S::Schedule::SUBJECT);
         match &self.file {

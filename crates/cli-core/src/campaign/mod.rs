@@ -5,6 +5,7 @@ mod counted_runs;
 pub mod coverage;
 mod fault_counts;
 mod finished_shards;
+pub mod grid;
 pub mod junit;
 pub mod lcov;
 mod live_reporting;
@@ -35,7 +36,7 @@ use quorate_engine::campaign::{
     self, Batch, CampaignOptions, Ended, Plan, Record, Report, Searches, Shard, ShardError,
 };
 
-pub use self::counted_runs::{LISTS, SummaryList, list_lines};
+pub use self::counted_runs::{LISTS, SummaryList, known_failure_lines, list_lines, mark_warnings};
 use self::coverage::Covered;
 use self::live_reporting::{Campaign, Observer, Sharing};
 pub use self::live_reporting::{format_failure, shrink_further};
@@ -63,7 +64,7 @@ const DEFAULT_WAIT: Duration = Duration::from_secs(30);
 
 /// The options of a campaign. The command names its subjects by an argument with the id
 /// `scenarios`.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 #[command(group(ArgGroup::new("with_shards").args(["shared", "merge"])))]
 pub struct CampaignArgs {
     /// The number of runs for each scenario [default: 200; with --for, no limit]

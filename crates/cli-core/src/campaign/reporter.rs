@@ -5,6 +5,7 @@ use quorate_engine::campaign::{Finding, Investigation, Report};
 use serde_json::Value;
 
 use super::coverage::Covered;
+use super::grid::Grid;
 use super::junit::Suite;
 
 /// Replaces the usual texts, which speak of clusters and their faults.
@@ -26,13 +27,20 @@ pub trait Reporter<S: Subject> {
     fn first_activity(&self) -> &'static str;
 
     /// What it has found out about a failure, for the campaign's record.
-    fn diagnosis(&self, finding: &Finding) -> Option<Value>;
+    fn diagnosis(&self, _: &Finding) -> Option<Value> {
+        None
+    }
 
     /// Takes over the [diagnosis](Reporter::diagnosis) of a failure that another process has found.
-    fn restore(&self, signature: &str, diagnosis: &Value);
+    fn restore(&self, _signature: &str, _diagnosis: &Value) {}
 
     /// The day from which the campaign counts, for its record.
     fn today(&self) -> Option<String>;
+
+    /// The results of a sweep so far, for its record.
+    fn grid(&self, _: &Report) -> Option<Grid> {
+        None
+    }
 
     /// The results for `--junit`.
     fn junit_suites(&self, report: &Report) -> Vec<Suite>;

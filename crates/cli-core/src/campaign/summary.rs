@@ -253,14 +253,14 @@ impl Summary<'_> {
     }
 
     fn add_counted_runs(&mut self) {
-        for text in counted_runs::warnings(&self.total) {
+        for text in counted_runs::mark_warnings(&self.total) {
             self.add("warning", Paint::yellow, self.abridged(&text, MAX_MISSING_LINES));
         }
         for list in counted_runs::LISTS {
             let lines = counted_runs::list_lines(&self.total, list, self.is_verbose);
             self.add(list.label, Paint::yellow, lines);
         }
-        let known = counted_runs::known_failures(&self.total);
+        let known = counted_runs::known_failure_lines(&self.total);
         let lines = known.iter().flat_map(|text| wrapped(text, WIDTH - LABEL_WIDTH));
         self.add("set aside", Paint::yellow, lines.collect());
     }

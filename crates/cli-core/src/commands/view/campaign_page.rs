@@ -10,27 +10,17 @@ use quorate_engine::campaign::{Finding, Record, Tally};
 use quorate_engine::campaign::{Mark, MarkKind, Search};
 use quorate_history::user_text::shell_path;
 
-use super::html::escaped;
+use super::html::{beginning, escaped, link_to_failure};
 use super::{coverage_section, line_chart};
-
-const STYLE: &str = ":root{color-scheme:light dark}body{font:14px/1.5 system-ui,sans-serif;max-width:70rem;margin:1rem auto;\
-    padding:0 1rem}table{border-collapse:collapse;margin:.3rem 0 1rem}td,th{padding:.1rem .8rem .1rem 0;text-align:left}\
-    table{display:block;overflow-x:auto}td.n{text-align:right;font-variant-numeric:tabular-nums}.bar{background:#0072b2;height:.7rem;min-width:1px}\
-    article{border-left:4px solid #d55e00;padding-left:.8rem;margin:.8rem 0}.never{color:#d55e00}h2{margin-top:1.6rem}\
-    code,pre{white-space:pre-wrap;overflow-wrap:anywhere}details details,details pre{margin:0 0 0 1rem}";
 
 /// Renders the page. Links to failures are relative to `from`, the page's directory.
 pub(super) fn page(record: &Record, from: &Path) -> String {
     let report = &record.report;
     let total = report.total();
-    let mut text = String::new();
+    let mut text = beginning("a campaign", coverage_section::STYLE);
     let _ = write!(
         text,
-        "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"utf-8\"><link rel=\"icon\" href=\"data:,\">\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
-         <title>quorate: a campaign</title><style>{STYLE}{}</style></head><body>\
-         <h1>{} in {}</h1><p>Starting at seed {}, at commit {}: {} simulated in {}, {} of processor time.</p>",
-        coverage_section::STYLE,
+        "<h1>{} in {}</h1><p>Starting at seed {}, at commit {}: {} simulated in {}, {} of processor time.</p>",
         plural(report.failures.len() as u64, "failure"),
         plural(total.seeds, "run"),
         report.from,
@@ -97,9 +87,7 @@ fn failure(text: &mut String, finding: &Finding, from: &Path) {
         plural(runs, "run"),
         escaped(&first),
     );
-    if let Some(repro) = &finding.repro {
-        let page = repro.with_file_name("index.html");
-        let link = url_of(page.strip_prefix(from).unwrap_or(&page));
+    if let Some((repro, link)) = finding.repro.as_ref().zip(link_to_failure(finding, from)) {
         let replay = format!("quorate replay {}", shell_path(repro));
         let _ = write!(
             text,
@@ -109,15 +97,6 @@ fn failure(text: &mut String, finding: &Finding, from: &Path) {
         );
     }
     *text += "</p></article>";
-}
-
-/// A path as a link, in which `#`, `?`, `%` and `:` would have a meaning.
-fn url_of(path: &Path) -> String {
-    let encode = |byte: &u8| match byte.is_ascii_alphanumeric() || b"/._-".contains(byte) {
-        true => char::from(*byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    path.as_os_str().as_encoded_bytes().iter().map(encode).collect()
 }
 
 /// Compares how often each kind of fault struck in all runs and in failed runs. A fault that is

@@ -1,5 +1,40 @@
-//! Keeps a user's text from becoming markup.
+//! What the pages of campaigns share.
 
+use std::path::Path;
+
+use quorate_engine::campaign::Finding;
+
+const STYLE: &str = ":root{color-scheme:light dark}body{font:14px/1.5 system-ui,sans-serif;max-width:70rem;margin:1rem auto;\
+    padding:0 1rem}table{border-collapse:collapse;margin:.3rem 0 1rem}td,th{padding:.1rem .8rem .1rem 0;text-align:left}\
+    table{display:block;overflow-x:auto}td.n{text-align:right;font-variant-numeric:tabular-nums}.bar{background:#0072b2;height:.7rem;min-width:1px}\
+    article{border-left:4px solid #d55e00;padding-left:.8rem;margin:.8rem 0}.never{color:#d55e00}h2{margin-top:1.6rem}\
+    code,pre{white-space:pre-wrap;overflow-wrap:anywhere}details details,details pre{margin:0 0 0 1rem}";
+
+/// A page up to the contents of its body.
+pub(super) fn beginning(title: &str, own_style: &str) -> String {
+    format!(
+        "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"utf-8\"><link rel=\"icon\" href=\"data:,\">\
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
+         <title>quorate: {title}</title><style>{STYLE}{own_style}</style></head><body>"
+    )
+}
+
+/// The address of a failure's page, for a page in the directory `from`.
+pub(super) fn link_to_failure(finding: &Finding, from: &Path) -> Option<String> {
+    let page = finding.repro.as_ref()?.with_file_name("index.html");
+    Some(url_of(page.strip_prefix(from).unwrap_or(&page)))
+}
+
+/// A path as a link, in which `#`, `?`, `%` and `:` would have a meaning.
+fn url_of(path: &Path) -> String {
+    let encode = |byte: &u8| match byte.is_ascii_alphanumeric() || b"/._-".contains(byte) {
+        true => char::from(*byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    path.as_os_str().as_encoded_bytes().iter().map(encode).collect()
+}
+
+/// Keeps a user's text from becoming markup.
 pub(super) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
 }

@@ -5,11 +5,13 @@ mod campaign_page;
 mod coverage_section;
 mod html;
 mod line_chart;
+pub(super) mod sweep_page;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use crate::campaign::coverage::Covered;
+use crate::campaign::grid::Grid;
 use crate::campaign::lcov;
 use crate::exit_codes::Exit;
 use crate::flag_value_parsers::parse_address;
@@ -127,9 +129,10 @@ pub(crate) fn run(
     {
         let record = Record::read(&file)?;
         let from = out.parent().unwrap_or(Path::new(""));
-        let text = match args.kind {
-            OutputKind::Lcov => lcov_of(&record, &file)?,
-            _ => campaign_page::page(&record, from),
+        let text = match (args.kind, Grid::of_record(&record)) {
+            (OutputKind::Lcov, _) => lcov_of(&record, &file)?,
+            (_, Some(grid)) => sweep_page::page(&grid, &record.report.failures, from),
+            (_, None) => campaign_page::page(&record, from),
         };
         write(&file, out, text.as_bytes(), output)?;
         return Ok(Exit::Success);

@@ -26,7 +26,7 @@ pub mod heading {
 pub const GROUPS: [(&str, &[&str]); 4] = [
     (
         "Test a system",
-        &["test", "run", "maelstrom", "sim", "replay", "shrink", "pack", "model", "trace"],
+        &["test", "crash", "run", "maelstrom", "sim", "replay", "shrink", "pack", "model", "trace"],
     ),
     ("Check a history", &["check", "record", "view", "verify", "convert", "generate"]),
     ("Operate the store", &["serve", "restore", "migrate", "store", "wal"]),

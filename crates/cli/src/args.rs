@@ -9,6 +9,7 @@ use quorate_cli_core::commands::HistoryCommand;
 use quorate_cli_core::help;
 use quorate_cli_core::output::{Format, GlobalArgs};
 
+use crate::commands::crash_command::CrashArgs;
 use crate::commands::doctor::DoctorArgs;
 use crate::commands::maelstrom::MaelstromArgs;
 use crate::commands::pack::PackArgs;
@@ -52,6 +53,8 @@ impl Cli {
 pub(crate) enum Command {
     /// Run a test command under many conditions to make a flaky test fail, and find its cause
     Test(TestArgs),
+    /// Interrupt a command wherever it changes a file, and check that no data is lost
+    Crash(CrashArgs),
     /// Inject faults into a cluster of unmodified Linux programs, and check the results
     Run(RunArgs),
     /// Test nodes that speak Maelstrom's protocol, with Maelstrom's flags

@@ -97,6 +97,7 @@ fn parse(mut grammar: clap::Command, words: Vec<OsString>, output: &Output) -> R
 fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
     match command {
         Command::Test(args) => commands::test_command::run(args, output),
+        Command::Crash(args) => commands::crash_command::run(args, output),
         Command::Run(args) => run_programs::run(args, output),
         Command::Maelstrom(args) => maelstrom::run(args, output),
         Command::Replay(args) => replay_and_shrink::run(args, output),

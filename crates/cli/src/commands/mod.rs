@@ -1,8 +1,10 @@
 //! The subcommands, each with its arguments and its `run`. `shrink` is in [`replay_and_shrink`].
 //! Those that need the feature `store` are in [`store`].
 
+mod caller_args;
 mod cluster_args;
 mod coverage_args;
+pub(crate) mod crash_command;
 pub(crate) mod doctor;
 mod known_failures;
 mod machine_variables;

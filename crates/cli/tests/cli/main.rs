@@ -8,6 +8,7 @@ mod check_foreign_shapes;
 mod check_memory;
 mod common;
 mod convert_history;
+mod crash;
 mod diverging_replay;
 mod documented_formats;
 mod failure_reports;

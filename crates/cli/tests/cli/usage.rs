@@ -10,6 +10,7 @@ use crate::transcript::refusals;
 
 const COMMANDS: &[&str] = &[
     "test",
+    "crash",
     "run",
     "maelstrom",
     "sim",

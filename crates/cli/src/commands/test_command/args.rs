@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::Resettable;
 use quorate_cli_core::campaign::CampaignArgs;
-use quorate_cli_core::flag_value_parsers::{parse_bytes, parse_duration};
+use quorate_cli_core::flag_value_parsers::parse_duration;
 use quorate_engine::Nanos;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
@@ -16,6 +16,7 @@ use quorate_run::Choice;
 use quorate_run::test_command::Settings;
 
 use super::choice_args::ChoiceArgs;
+use crate::commands::caller_args::{CallerArgs, EACH_RUN};
 use crate::commands::coverage_args::CoverageArgs;
 use crate::commands::known_failures::KnownFailureArgs;
 
@@ -24,18 +25,11 @@ pub(super) const DEFAULT_RUNS: u64 = 1_000;
 pub(super) const DEFAULT_TIME: Duration = Duration::from_secs(60);
 /// These are aimed at one failure, so fewer are enough.
 const DEFAULT_VERIFY_RUNS: u64 = 200;
-const DEFAULT_TIMEOUT: &str = "5m";
 const DEFAULT_MARGIN: &str = "1s";
-const DEFAULT_SPIN_LIMIT: &str = "10s";
 /// With one, Go and Java would mostly run one task at a time.
 const DEFAULT_PROCESSORS: u32 = 4;
-const DEFAULT_MEMORY: &str = "4GiB";
-/// Times of a run are nanoseconds in 64 bits, and some are multiples of the timeout.
-const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Longer stalls would come near the default timeout, and pass for hangs.
 const MAX_MARGIN: Duration = Duration::from_secs(60);
-
-const EACH_RUN: &str = "Each run";
 
 /// `--verify` is no campaign, and takes the settings of its runs from the failure.
 #[rustfmt::skip]
@@ -95,16 +89,8 @@ pub(crate) struct TestArgs {
     /// Without --seeds and --for, the check ends after 200 runs or a minute.
     #[arg(long, value_name = "FAILURE", conflicts_with_all = NOT_WITH_VERIFY)]
     pub(super) verify: Option<PathBuf>,
-    /// Store this environment variable in repro files, with the given or the current value; may be
-    /// given several times
-    ///
-    /// The test gets your other variables too, but a repro file has only their names.
-    #[arg(long, value_name = "NAME[=VALUE]", help_heading = EACH_RUN)]
-    env: Vec<String>,
-    /// Report a hang if the command has not finished after this much simulated time
-    #[arg(long, value_name = "DURATION", default_value = DEFAULT_TIMEOUT, value_parser = parse_timeout)]
-    #[arg(help_heading = EACH_RUN)]
-    timeout: Duration,
+    #[command(flatten)]
+    each_run: CallerArgs,
     /// The delay that a test has to survive
     ///
     /// Any timeout fires if a thread stalls for long enough. A test that breaks only after this
@@ -112,18 +98,10 @@ pub(crate) struct TestArgs {
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_MARGIN, value_parser = parse_margin)]
     #[arg(help_heading = EACH_RUN)]
     margin: Duration,
-    /// Assume an endless loop if a thread computes for this much real time without a system call
-    #[arg(long, value_name = "DURATION", default_value = DEFAULT_SPIN_LIMIT, value_parser = parse_timeout)]
-    #[arg(help_heading = EACH_RUN)]
-    spin_limit: Duration,
     /// How many processors the tests see in every run [default: 4, and 1 to 8 in some runs]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=64))]
     #[arg(help_heading = EACH_RUN)]
     processors: Option<u32>,
-    /// How much memory the processes of a run may use together
-    #[arg(long, value_name = "SIZE", default_value = DEFAULT_MEMORY, value_parser = parse_bytes)]
-    #[arg(help_heading = EACH_RUN)]
-    memory: u64,
     /// Switch Java and Python threads only at system calls, which speeds up compute-heavy tests
     #[arg(long, help_heading = EACH_RUN)]
     no_hooks: bool,
@@ -146,12 +124,12 @@ pub(crate) struct TestArgs {
 impl TestArgs {
     pub(super) fn settings(&self) -> Result<Settings, Error> {
         Ok(Settings {
-            timeout: Nanos::from_nanos(self.timeout.as_nanos() as u64),
-            spin_limit: Nanos::from_nanos(self.spin_limit.as_nanos() as u64),
+            timeout: self.each_run.timeout(),
+            spin_limit: self.each_run.spin_limit(),
             processors: self.processors.unwrap_or(DEFAULT_PROCESSORS),
             has_hooks: !self.no_hooks,
-            memory_bytes: self.memory,
-            environment: self.env.iter().map(|text| variable(text)).collect::<Result<_, _>>()?,
+            memory_bytes: self.each_run.memory,
+            environment: self.each_run.environment()?,
         })
     }
 
@@ -186,15 +164,9 @@ impl TestArgs {
     /// What `--resume` needs again, each word after a space.
     pub(super) fn repeated(&self) -> String {
         let mut text = self.known_failures.repeated() + &self.choices.repeated();
-        text.extend(self.env.iter().map(|it| format!(" --env {}", shell_word(it))));
-        if parse_timeout(DEFAULT_TIMEOUT) != Ok(self.timeout) {
-            text += &format!(" --timeout {}ms", self.timeout.as_millis());
-        }
-        if parse_timeout(DEFAULT_MARGIN) != Ok(self.margin) {
+        text += &self.each_run.repeated();
+        if parse_margin(DEFAULT_MARGIN) != Ok(self.margin) {
             text += &format!(" --margin {}ms", self.margin.as_millis());
-        }
-        if parse_timeout(DEFAULT_SPIN_LIMIT) != Ok(self.spin_limit) {
-            text += &format!(" --spin-limit {}ms", self.spin_limit.as_millis());
         }
         if self.native {
             text += " --native";
@@ -205,9 +177,6 @@ impl TestArgs {
         if let Some(processors) = self.processors {
             text += &format!(" --processors {processors}");
         }
-        if parse_bytes(DEFAULT_MEMORY) != Ok(self.memory) {
-            text += &format!(" --memory {}", self.memory);
-        }
         self.command.iter().fold(text + " --", |text, word| text + " " + &shell_word(word))
     }
 }
@@ -216,20 +185,4 @@ fn parse_margin(text: &str) -> Result<Duration, String> {
     let margin = parse_duration(text)?;
     let is_valid = (Duration::from_millis(1)..=MAX_MARGIN).contains(&margin);
     is_valid.then_some(margin).ok_or_else(|| "give a time from 1 ms to a minute".to_owned())
-}
-
-fn parse_timeout(text: &str) -> Result<Duration, String> {
-    let timeout = parse_duration(text)?;
-    let is_valid = (Duration::from_millis(1)..=MAX_TIMEOUT).contains(&timeout);
-    is_valid.then_some(timeout).ok_or_else(|| "give a time from 1 ms to 30 days".to_owned())
-}
-
-#[expect(clippy::disallowed_methods, reason = "the user has named the variable")]
-fn variable(text: &str) -> Result<(String, String), Error> {
-    let given = text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let present = || Some((text.to_owned(), std::env::var(text).ok()?));
-    given.or_else(present).filter(|(name, _)| !name.is_empty()).ok_or_else(|| {
-        let what = format!("--env {}: there is no such variable", shell_word(text));
-        Error::with_remedy(what, "set it, or write NAME=VALUE")
-    })
 }

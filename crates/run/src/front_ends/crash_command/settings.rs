@@ -71,6 +71,7 @@ pub enum FaultKind {
     /// All of its processes get `SIGKILL`.
     Kill,
     /// Its foreground processes get `SIGINT`, as by Ctrl-C.
+    #[serde(rename = "ctrl-c")]
     Interrupt,
     /// The machine stops, and the disk may lose what was not synced.
     PowerLoss,
@@ -85,10 +86,13 @@ impl FaultKind {
     pub const ALL: &[FaultKind] =
         &[Self::Kill, Self::Interrupt, Self::PowerLoss, Self::DiskFull, Self::IoError];
 
-    /// Its name in flags and files.
+    /// Its name in flags and reports.
     #[must_use]
     pub fn name(self) -> &'static str {
-        self.at_point().name()
+        match self {
+            FaultKind::Interrupt => "ctrl-c",
+            other => other.at_point().name(),
+        }
     }
 
     pub(super) fn of(fault: PointFault) -> FaultKind {

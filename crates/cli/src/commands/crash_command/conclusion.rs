@@ -1,0 +1,179 @@
+//! The verdict on a whole sweep, and what a pass rules out.
+
+use std::collections::BTreeSet;
+
+use quorate_cli_core::campaign::grid::{Grid, Row, Run, RunResult};
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::{count, plural};
+use quorate_engine::campaign::{Ended, Report};
+use quorate_run::crash_command::{FaultKind, Pair, PairResult, Settings, Sweep};
+use serde_json::{Value, json};
+
+use super::args::{command_line, name_of};
+
+pub(super) struct Conclusion<'a> {
+    sweep: &'a Sweep,
+    settings: &'a Settings,
+    report: &'a Report,
+    runs: Vec<(&'a Pair, RunResult)>,
+}
+
+impl<'a> Conclusion<'a> {
+    pub(super) fn new(sweep: &'a Sweep, settings: &'a Settings, report: &'a Report) -> Self {
+        let results = sweep.results(report).into_iter().map(|result| match result {
+            PairResult::Passed => RunResult::Passed,
+            PairResult::Known => RunResult::Known,
+            PairResult::Failed(index) => RunResult::Failed(index + 1),
+            _ => RunResult::NotRun,
+        });
+        Conclusion { sweep, settings, report, runs: sweep.pairs().iter().zip(results).collect() }
+    }
+
+    pub(super) fn exit(&self) -> Exit {
+        let own = if self.gap().is_some() { Exit::Undecided } else { Exit::Success };
+        match Exit::of_campaign(self.report).and(own) {
+            // A command that hangs has failed, as a test has.
+            Exit::Liveness => Exit::Violation,
+            exit => exit,
+        }
+    }
+
+    pub(super) fn verdict(&self) -> &'static str {
+        match self.exit() {
+            Exit::Success => "passed",
+            Exit::Violation => "failed",
+            _ => "undecided",
+        }
+    }
+
+    /// What follows the verdict in its line.
+    pub(super) fn result(&self) -> String {
+        let all = plural(self.sweep.points().len() as u64, "point");
+        let tried = format!("{} of {all} tried", count(self.tried_points()));
+        match self.report.failures.len() as u64 {
+            0 if self.runs.is_empty() => "nothing was tried".to_owned(),
+            0 if self.points_with(RunResult::Known) > 0 => format!("only known failures, {tried}"),
+            0 => format!("no failure, {tried}"),
+            failures => format!("{}, {tried}", plural(failures, "failure")),
+        }
+    }
+
+    /// Why the sweep is incomplete.
+    pub(super) fn gap(&self) -> Option<String> {
+        if self.sweep.operations() == 0 {
+            return Some("the command changes no file: give it work to do".to_owned());
+        }
+        if self.runs.is_empty() {
+            return Some("these faults can strike at no point: add others to --faults".to_owned());
+        }
+        let total = self.report.total();
+        let left = (self.runs.len() as u64).saturating_sub(total.seeds);
+        if left > 0 {
+            let reason = match self.report.ended {
+                Ended::Complete => "--seeds has ended the sweep",
+                Ended::TimeLimit => "--for has ended the sweep",
+                Ended::TooManyFailures => "--max-failures has ended the sweep",
+                Ended::InPart | Ended::Stopped => "the sweep was stopped",
+            };
+            return Some(format!("{reason}, with {} left", plural(left, "run")));
+        }
+        let vacuous =
+            total.empty.iter().map(|(why, runs)| format!("in {}, {why}", plural(*runs, "run")));
+        Some(Vec::from_iter(vacuous).join("; ")).filter(|it| !it.is_empty())
+    }
+
+    /// What a pass rules out.
+    pub(super) fn excluded(&self) -> Option<String> {
+        let is_clean = self.exit() == Exit::Success && self.points_with(RunResult::Known) == 0;
+        let harm = match self.settings.check {
+            Some(_) => "makes your check fail",
+            None => "loses data of a file that existed",
+        };
+        is_clean.then(|| format!("that one of these faults at one of these points {harm}"))
+    }
+
+    /// What even a complete sweep leaves out.
+    pub(super) fn bounds(&self) -> Vec<String> {
+        let Settings { faults, samples, max_states, file_system, .. } = self.settings;
+        let mut bounds = Vec::new();
+        if self.sampled_operations() < self.sweep.operations() {
+            bounds.push(format!(
+                "{} of {} were sampled, up to {samples} of those that are alike (--samples)",
+                count(self.sampled_operations() as u64),
+                plural(self.sweep.operations() as u64, "file operation"),
+            ));
+        }
+        if faults.contains(&FaultKind::PowerLoss) {
+            let states = plural(*max_states as u64, "state");
+            let name = name_of(*file_system);
+            bounds.push(format!(
+                "a power loss tries up to {states} of {name} at each point (--disk-states)"
+            ));
+        }
+        bounds
+    }
+
+    /// The last point lies after all operations.
+    fn sampled_operations(&self) -> usize {
+        self.sweep.points().iter().filter(|it| it.operation != "end").count()
+    }
+
+    /// The points at which no fault is left to try.
+    fn tried_points(&self) -> u64 {
+        self.sweep.points().len() as u64 - self.points_with(RunResult::NotRun)
+    }
+
+    pub(super) fn points_with(&self, result: RunResult) -> u64 {
+        BTreeSet::from_iter(self.pairs_with(result).map(|pair| pair.point)).len() as u64
+    }
+
+    pub(super) fn faults_with(&self, result: RunResult) -> BTreeSet<FaultKind> {
+        self.pairs_with(result).map(|pair| pair.fault).collect()
+    }
+
+    pub(super) fn runs_of(&self, fault: FaultKind) -> u64 {
+        let done = self.runs.iter().filter(|(_, result)| *result != RunResult::NotRun);
+        done.filter(|(pair, _)| pair.fault == fault).count() as u64
+    }
+
+    fn pairs_with(&self, result: RunResult) -> impl Iterator<Item = &Pair> {
+        self.runs.iter().filter(move |(_, own)| *own == result).map(|(pair, _)| *pair)
+    }
+
+    pub(super) fn grid(&self) -> Grid {
+        let mut rows = Vec::from_iter(self.sweep.points().iter().map(|point| Row {
+            point: point.to_string(),
+            program: point.program.clone(),
+            runs: Vec::new(),
+        }));
+        for (pair, result) in &self.runs {
+            rows[pair.point].runs.push(Run {
+                seed: pair.seed,
+                fault: pair.fault.name().to_owned(),
+                in_recovery: pair.in_recovery.as_ref().map(ToString::to_string),
+                result: *result,
+            });
+        }
+        Grid {
+            command: command_line(&self.settings.command),
+            verdict: format!("{}: {}", self.verdict(), self.result()),
+            notes: self.gap().into_iter().chain(self.bounds()).collect(),
+            faults: self.settings.faults.iter().map(|it| it.name().to_owned()).collect(),
+            rows,
+        }
+    }
+
+    pub(super) fn to_json(&self) -> Value {
+        json!({
+            "verdict": self.verdict(),
+            "gap": self.gap(),
+            "points": self.sweep.points().len(),
+            "tried_points": self.tried_points(),
+            "file_operations": self.sweep.operations(),
+            "samples": self.settings.samples,
+            "disk_states": self.settings.max_states,
+            "file_system": self.settings.file_system,
+            "grid": self.grid().rows,
+        })
+    }
+}

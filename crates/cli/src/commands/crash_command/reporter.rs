@@ -1,0 +1,149 @@
+//! Reports a campaign in the words of a sweep.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use quorate_cli_core::campaign::coverage::Covered;
+use quorate_cli_core::campaign::grid::{Grid, RunResult};
+use quorate_cli_core::campaign::junit::{self, Element, Problem, Suite};
+use quorate_cli_core::campaign::{LISTS, Reporter, known_failure_lines, list_lines, mark_warnings};
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
+use quorate_cli_core::output::Paint;
+use quorate_engine::campaign::{Finding, Investigation, Report};
+use quorate_history::user_text::{printable, shell_path};
+use quorate_run::crash_command::{FaultKind, Settings, Sweep};
+use quorate_run::{Cluster, Plan};
+use serde_json::{Value, json};
+
+use super::conclusion::Conclusion;
+
+pub(super) struct CrashReporter<'a> {
+    pub(super) sweep: &'a Sweep,
+    pub(super) settings: &'a Settings,
+    pub(super) page: &'a Path,
+    pub(super) paint: Paint,
+}
+
+impl Reporter<Cluster> for CrashReporter<'_> {
+    fn command(&self) -> &'static str {
+        "crash"
+    }
+
+    fn failure(&self, _: &Cluster, _: &Report, written: &Investigation<Plan>) -> String {
+        written.to_string()
+    }
+
+    fn add_to_json(&self, _: &Report, finding: &Finding, line: &mut Value) {
+        if let Some(pair) = self.sweep.pairs().iter().find(|pair| pair.seed == finding.seed) {
+            line["fault"] = json!(pair.fault.name());
+            line["point"] = json!(self.sweep.points()[pair.point].to_string());
+        }
+    }
+
+    fn summary_fields(&self, report: &Report) -> Value {
+        let mut fields = self.conclusion(report).to_json();
+        fields["page"] = json!(self.page.display().to_string());
+        fields
+    }
+
+    fn first_activity(&self) -> &'static str {
+        "going to the first point"
+    }
+
+    fn today(&self) -> Option<String> {
+        Some(self.settings.today.into())
+    }
+
+    fn grid(&self, report: &Report) -> Option<Grid> {
+        Some(self.conclusion(report).grid())
+    }
+
+    /// Each fault is a case. CI systems follow a case by its name, and points change with the code.
+    fn junit_suites(&self, report: &Report) -> Vec<Suite> {
+        let conclusion = self.conclusion(report);
+        let mut cases = BTreeMap::new();
+        for fault in &self.settings.faults {
+            cases.insert(fault.name().to_owned(), problem_of(*fault, &conclusion, report));
+        }
+        let gap = conclusion.gap().map(|text| Problem { element: Element::Error, text });
+        cases.insert("the sweep is complete".to_owned(), gap);
+        vec![Suite::new(&report.scenarios[0], cases)]
+    }
+
+    fn summary(&self, report: &Report, _: &Covered, resume: Option<&str>) -> String {
+        let conclusion = self.conclusion(report);
+        let total = report.total();
+        let mut text = String::new();
+        if total.seeds > 0 {
+            text += &self.rows("ran", self.work(&conclusion, report));
+            text += &self.rows("bounds", conclusion.bounds());
+            text += &self.rows("excludes", conclusion.excluded());
+            text += &self.rows("found", failure_lines(&conclusion, report));
+            text += &self.rows("known", known_failure_lines(&total));
+            text.extend(LISTS.map(|it| self.rows(it.label, list_lines(&total, it, false))));
+            text += &self.rows("page", [shell_path(self.page)]);
+        }
+        text += &self.rows("warning", mark_warnings(&total).into_iter().chain(conclusion.gap()));
+        text += &self.rows("next", resume.map(|command| format!("to continue: {command}")));
+        let verdict = match conclusion.exit() {
+            Exit::Success => self.paint.bold_green(conclusion.verdict()),
+            Exit::Violation => self.paint.bold_red(conclusion.verdict()),
+            _ => self.paint.yellow(conclusion.verdict()),
+        };
+        format!("{text}{verdict}: {}", conclusion.result())
+    }
+}
+
+impl CrashReporter<'_> {
+    fn conclusion<'a>(&'a self, report: &'a Report) -> Conclusion<'a> {
+        Conclusion::new(self.sweep, self.settings, report)
+    }
+
+    /// Lines of the summary, with a label beside the first.
+    fn rows(&self, label: &str, lines: impl IntoIterator<Item = String>) -> String {
+        let rows = [label].into_iter().chain(std::iter::repeat("")).zip(lines);
+        rows.map(|(label, line)| self.paint.bold(format!("{label:<9}")) + &line + "\n").collect()
+    }
+
+    fn work(&self, conclusion: &Conclusion<'_>, report: &Report) -> [String; 2] {
+        let total = report.total();
+        let faults = self.settings.faults.iter();
+        let runs = faults.map(|it| format!("{} {}", it.name(), count(conclusion.runs_of(*it))));
+        let processor_time = RoundedNanos(total.cpu_ns);
+        [
+            format!("{}: {}", plural(total.seeds, "run"), Vec::from_iter(runs).join(", ")),
+            format!("in {} ({processor_time} of processor time)", RoundedNanos(report.wall_ns)),
+        ]
+    }
+}
+
+fn failure_lines(conclusion: &Conclusion<'_>, report: &Report) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (number, finding) in (1..).zip(&report.failures) {
+        let points = plural(conclusion.points_with(RunResult::Failed(number)), "point");
+        let faults = conclusion.faults_with(RunResult::Failed(number));
+        let faults = Vec::from_iter(faults.into_iter().map(FaultKind::name)).join(", ");
+        lines.push(format!("{number}. {}", printable(&finding.failure().headline())));
+        lines.push(format!("   at {points}, with {faults}"));
+    }
+    lines
+}
+
+fn problem_of(fault: FaultKind, conclusion: &Conclusion<'_>, report: &Report) -> Option<Problem> {
+    let has = |result| conclusion.faults_with(result).contains(&fault);
+    let own = (1..).zip(&report.failures).filter(|(number, _)| has(RunResult::Failed(*number)));
+    let texts = Vec::from_iter(own.map(|(_, it)| junit::describe(&report.scenarios[0], it)));
+    let reason = if !texts.is_empty() {
+        return Some(Problem { element: Element::Failure, text: texts.join("\n\n") });
+    } else if has(RunResult::NotRun) {
+        "it was not tried at all of its points"
+    } else if has(RunResult::Known) {
+        "it has known failures"
+    } else if conclusion.runs_of(fault) == 0 {
+        "it had no run"
+    } else {
+        return None;
+    };
+    Some(Problem { element: Element::Skipped, text: reason.to_owned() })
+}

@@ -1,0 +1,4 @@
+//! Tests `quorate crash`.
+
+mod fixture;
+mod verdicts;

@@ -1,9 +1,9 @@
 //! A machine with a few files in its data directory, and the states in which a loss of power can
 //! leave them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
@@ -16,6 +16,7 @@ use crate::kernel::fs::{
 };
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
+use crate::loss_states::{LossState, LossStates};
 use crate::machine_settings::FileSystem;
 
 /// More than a tick of Linux's coarse clock.
@@ -35,6 +36,8 @@ pub(super) enum Step {
     WriteAndSync(Range<u64>, u8),
     /// Truncates the file, and writes this many bytes.
     Rewrite(u64, u8),
+    /// The same for an empty file, with `O_TRUNC`.
+    Fill(u64, u8),
     Truncate(u64),
     Allocate(Range<u64>, Allocation),
     Sync(SyncKind),
@@ -48,27 +51,53 @@ pub(super) enum Step {
 pub(super) struct Machine {
     pub(super) storage: Storage,
     pub(super) world: World,
+    /// Names are relative to it.
+    folder: PathBuf,
 }
 
 impl Machine {
     pub(super) fn new(file_system: FileSystem) -> Machine {
-        let config = Config { file_system, ..Config::for_tests(1) };
-        Machine { storage: Storage::new(NodeId(0), &config), world: World::new(config) }
+        Machine::of(Config { file_system, ..Config::for_tests(1) }, DATA_DIRECTORY.as_ref())
+    }
+
+    /// Its disk has the host's files too.
+    pub(super) fn on_host(file_system: FileSystem, folder: &Path) -> Machine {
+        let mut config = Config { file_system, has_host_on_disk: true, ..Config::for_tests(1) };
+        // The folder may lie below one that the machine has to itself.
+        config.view.host_entries = folder.ancestors().map(Path::to_owned).collect();
+        Machine::of(config, folder)
+    }
+
+    /// Its file `a` durably holds two pages before the steps.
+    pub(super) fn with_old_file(file_system: FileSystem, steps: &[(&str, Step)]) -> Machine {
+        let mut machine = Machine::new(file_system);
+        machine.take_all(&[("a", Step::Append(8192, b'o'))]);
+        machine.storage.write_back();
+        machine.take_all(steps);
+        machine
+    }
+
+    fn of(config: Config, folder: &Path) -> Machine {
+        let storage = Storage::new(NodeId(0), &config);
+        Machine { storage, world: World::new(config), folder: folder.to_owned() }
+    }
+
+    pub(super) fn mounts(&self) -> Mounts {
+        Mounts::new(&self.world.config)
+    }
+
+    pub(super) fn look_up(&mut self, name: &str) -> Result<Entry, Errno> {
+        let mounts = self.mounts();
+        let path = self.folder.join(name);
+        let lookup = &mut Lookup::new(Actor::default(), Follow::Yes);
+        match self.storage.tree.follow(&mounts, &|_| false, &Directory::root(), &path, lookup)? {
+            Walked::Entry(entry) => Ok(entry),
+            other => panic!("{other:?}"),
+        }
     }
 
     fn entry(&mut self, name: &str) -> Entry {
-        let (mounts, path) =
-            (Mounts::new(&self.world.config), Path::new(DATA_DIRECTORY).join(name));
-        match self.storage.tree.follow(
-            &mounts,
-            &|_| false,
-            &Directory::root(),
-            &path,
-            &mut Lookup::new(Actor::default(), Follow::Yes),
-        ) {
-            Ok(Walked::Entry(entry)) => entry,
-            other => panic!("{other:?}"),
-        }
+        self.look_up(name).expect("its directory exists")
     }
 
     pub(super) fn inode(&mut self, name: &str) -> InodeId {
@@ -101,6 +130,7 @@ impl Machine {
         let (id, entry) = (self.inode(name), self.entry(name));
         let (len, directory) = (self.storage.tree[id].len(), self.inode("."));
         let synced = |has_succeeded| if has_succeeded { Ok(()) } else { Err(Errno::EIO) };
+        self.storage.copy_up(&self.mounts(), id, len)?;
         self.storage.open(FILE, id);
         let result = match step.clone() {
             Step::Write(bytes, letter) => self.write(id, &bytes, letter),
@@ -112,6 +142,10 @@ impl Machine {
                 .storage
                 .set_len(&mut self.world, id, 0)
                 .and_then(|()| self.write(id, &(0..count), letter)),
+            Step::Fill(count, letter) => {
+                self.storage.truncate_empty_file(id, 0);
+                self.write(id, &(0..count), letter)
+            }
             Step::Truncate(len) => self.storage.set_len(&mut self.world, id, len),
             Step::Allocate(bytes, how) => self.storage.allocate(&mut self.world, id, bytes, how),
             Step::Sync(kind) => synced(self.sync(id, FILE, WHOLE_FILE, kind)),
@@ -145,6 +179,21 @@ impl Machine {
             }
         }
         state
+    }
+
+    pub(super) fn losses(&self, bound: usize) -> LossStates {
+        self.storage.loss_states(&self.world.config, bound)
+    }
+
+    pub(super) fn listed_states(&self, bound: usize) -> BTreeSet<State> {
+        self.losses(bound).states.iter().map(|loss| self.after(loss.state).state()).collect()
+    }
+
+    pub(super) fn after(&self, loss: LossState) -> Machine {
+        let mut clone = self.clone();
+        clone.storage.disk().chosen_loss = Some(loss);
+        clone.storage.lose_power(&mut clone.world, &[]);
+        clone
     }
 
     pub(super) fn after_loss_of_power(&self, seed: u64) -> State {

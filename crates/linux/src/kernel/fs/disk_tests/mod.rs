@@ -1,5 +1,7 @@
 //! What disks keep and lose.
 
+mod host_on_disk;
+mod listed_losses;
 mod machine;
 mod real_images;
 
@@ -18,13 +20,8 @@ use crate::machine_settings::FileSystem::{self, Ext4, Posix, Xfs};
 
 const RESERVE: Allocation = Allocation { reserves: true, zeroes: false, extends: true };
 
-/// A machine whose file `a` durably holds two pages.
 fn machine(file_system: FileSystem, steps: &[(&str, Step)]) -> Machine {
-    let mut machine = Machine::new(file_system);
-    machine.take_all(&[("a", Append(8192, b'o'))]);
-    machine.storage.write_back();
-    machine.take_all(steps);
-    machine
+    Machine::with_old_file(file_system, steps)
 }
 
 /// What `a` may hold after a loss of power.

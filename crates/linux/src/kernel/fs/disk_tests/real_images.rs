@@ -1,8 +1,10 @@
-//! Each state that a real ext4 or XFS has on its device is one that its model can give.
+//! Each state that a real ext4 or XFS has on its device is one that its model can give. For the
+//! usual ways to save a file, the listed states are exactly those that the real one can be made to leave.
 //!
 //! A copy of a loop device's image has all that the device has received, as after a loss of power
 //! that spares the device's cache. `xtask ext4` runs this as root, with mounts of its own.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
@@ -14,13 +16,16 @@ use quorate_engine::{NoiseSeed, Stream};
 use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate};
 
 use super::machine::{Machine, STEP_MILLIS, State, Step, describe};
+use crate::DATA_DIRECTORY;
 use crate::kernel::fs::{Allocation, SyncKind};
 use crate::machine_settings::FileSystem;
 
 const SEQUENCES: u64 = 50;
 const STEPS: u8 = 14;
 /// How many losses of power the model gets to give a state.
-const MAX_LOSSES: u64 = 30_000;
+pub(super) const MAX_LOSSES: u64 = 30_000;
+/// No sequence has so many states.
+const NO_BOUND: usize = 100_000;
 
 fn run(program: &str, options: &str, paths: &[&Path]) {
     let output = Command::new(program).args(options.split_whitespace()).args(paths).output();
@@ -53,7 +58,11 @@ impl Mounted {
 
     fn take(&self, name: &str, step: &Step) -> std::io::Result<()> {
         std::thread::sleep(Duration::from_millis(STEP_MILLIS));
-        let flags = if matches!(step, Step::WriteAndSync(..)) { libc::O_DSYNC } else { 0 };
+        let flags = match step {
+            Step::WriteAndSync(..) => libc::O_DSYNC,
+            Step::Fill(..) => libc::O_TRUNC,
+            _ => 0,
+        };
         let path = self.0.join(name);
         let file = File::options().write(true).custom_flags(libc::O_CREAT | flags).open(&path)?;
         let write = |at, count, letter| file.write_all_at(&vec![letter; count as usize], at);
@@ -63,6 +72,7 @@ impl Mounted {
             }
             Step::Append(count, letter) => write(file.metadata()?.len(), count, letter),
             Step::Rewrite(count, letter) => file.set_len(0).and_then(|()| write(0, count, letter)),
+            Step::Fill(count, letter) => write(0, count, letter),
             Step::Truncate(len) => file.set_len(len),
             Step::Allocate(bytes, how) => {
                 let mut mode = FallocateFlags::empty();
@@ -127,12 +137,88 @@ fn check_sequence(folder: &Path, kind: FileSystem, seed: u64) -> Result<(), Stri
         model.take(name, &step).unwrap();
         let state = Mounted::copy_of(&image, &folder.join("copy"), kind).state();
         if !(0..MAX_LOSSES).any(|loss| model.after_loss_of_power(loss) == state) {
-            let files = Vec::from_iter(state.iter().map(|(name, bytes)| (name, describe(bytes))));
-            return Err(format!("seed {seed}:\n{steps}leaves {files:?}"));
+            return Err(format!("seed {seed}:\n{steps}leaves {}", shown(&state)));
+        }
+        if !model.listed_states(NO_BOUND).contains(&state) {
+            return Err(format!(
+                "seed {seed}:\n{steps}leaves {}, which is not listed",
+                shown(&state)
+            ));
         }
     }
     assert!(real.state() == model.state(), "seed {seed} reads otherwise without a loss of power");
     Ok(())
+}
+
+fn shown(state: &State) -> String {
+    format!("{:?}", Vec::from_iter(state.iter().map(|(name, bytes)| (name, describe(bytes)))))
+}
+
+/// Ways to save the file `a`, which exists. `Append(0, _)` only creates a file.
+fn usual_saves() -> Vec<Vec<(&'static str, Step)>> {
+    let new = || Step::Append(9, b'n');
+    vec![
+        vec![("a", Step::Rewrite(9, b'n')), ("b", new())],
+        vec![("a", new()), ("b", new())],
+        vec![("b", new()), ("b", Step::RenameTo("a"))],
+        vec![("b", new()), ("b", Step::Sync(SyncKind::Full)), ("b", Step::RenameTo("a"))],
+        vec![("b", new()), ("a", Step::Remove), ("b", Step::RenameTo("a"))],
+        vec![("a", Step::RenameTo("b")), ("a", new()), ("b", Step::Remove)],
+        vec![("b", Step::Append(0, b'n')), ("b", Step::Fill(9, b'n')), ("a", Step::Remove)],
+    ]
+}
+
+fn check_save(folder: &Path, kind: FileSystem, steps: &[(&str, Step)]) -> std::io::Result<()> {
+    let old = [("a", Step::Append(4096, b'o')), ("a", Step::Sync(SyncKind::Full))];
+    let steps = [&old, steps].concat();
+    let mut model = Machine::on_host(kind, DATA_DIRECTORY.as_ref());
+    model.take_all(&steps);
+    let mut forced = BTreeSet::new();
+    for written in (0..1 << steps.len()).step_by(1 << old.len()) {
+        forced.extend(forced_states(folder, kind, &steps, written)?);
+    }
+    let [listed, forced] =
+        [model.listed_states(NO_BOUND), forced].map(|all| Vec::from_iter(all.iter().map(shown)));
+    assert_eq!(listed, forced, "{steps:?}");
+    Ok(())
+}
+
+/// Does what Linux may do at any time: it commits the journal after each step, and writes the file
+/// back after those whose bits are set in `written`. Returns the images since the last sync.
+fn forced_states(
+    folder: &Path,
+    kind: FileSystem,
+    steps: &[(&str, Step)],
+    written: u32,
+) -> std::io::Result<Vec<State>> {
+    let real = Mounted::copy_of(&folder.join("empty"), &folder.join("used"), kind);
+    let mut states = Vec::new();
+    for (index, (name, step)) in steps.iter().enumerate() {
+        if let Step::Sync(_) = step {
+            states.clear();
+        }
+        if let Step::Rewrite(count, letter) = *step {
+            let file = File::create(real.0.join(name))?;
+            states.push(committed_state(&real, folder, kind)?);
+            file.write_all_at(&vec![letter; count as usize], 0)?;
+        } else {
+            real.take(name, step)?;
+        }
+        if written >> index & 1 == 1 && real.0.join(name).exists() {
+            real.take(name, &Step::Sync(SyncKind::Data))?;
+        }
+        states.push(committed_state(&real, folder, kind)?);
+    }
+    Ok(states)
+}
+
+/// Another program's sync commits the journal.
+fn committed_state(real: &Mounted, folder: &Path, kind: FileSystem) -> std::io::Result<State> {
+    real.take("other", &Step::Append(4096, b'x'))?;
+    real.take("other", &Step::Sync(SyncKind::Full))?;
+    let mut state = Mounted::copy_of(&folder.join("used"), &folder.join("copy"), kind).state();
+    state.remove("other");
+    Ok(state)
 }
 
 #[test]
@@ -155,6 +241,9 @@ fn check_sequences(kind: FileSystem, (mkfs, options): (&str, &str), image_bytes:
     let empty = folder.path().join("empty");
     File::create_new(&empty).unwrap().set_len(image_bytes).unwrap();
     run(mkfs, options, &[&empty]);
+    for steps in usual_saves() {
+        check_save(folder.path(), kind, &steps).expect("the image takes each step");
+    }
     let check = |seed| check_sequence(folder.path(), kind, seed).err();
     let unknown = Vec::from_iter((first..first + count).filter_map(check));
     assert!(unknown.is_empty(), "the model cannot give these states:\n{}", unknown.join("\n"));

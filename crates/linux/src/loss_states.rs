@@ -41,6 +41,7 @@ pub(crate) enum KeptData {
     AllButFile(u64),
     OnlyFile(u64),
     AllButPage(u64),
+    OnlyWrite(u64),
     Before(u64),
     /// Also the first half of the sectors that this write has changed.
     TornAt(u64),

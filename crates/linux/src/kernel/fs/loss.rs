@@ -77,6 +77,7 @@ impl Storage {
             KeptData::Nothing | KeptData::Lengths | KeptData::OnlyFile(_) => Manner::KeepsNothing,
             KeptData::All | KeptData::AllButFile(_) => Manner::KeepsAll,
             KeptData::AllButPage(write) => Manner::KeepsAllBut(write),
+            KeptData::OnlyWrite(write) => Manner::KeepsOnly(write),
             KeptData::Before(write) => Manner::StopsAt(write, 0),
             KeptData::TornAt(write) => {
                 let file = self.file_with_write(disk, write);

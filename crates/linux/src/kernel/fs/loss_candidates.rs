@@ -19,7 +19,7 @@ pub(super) struct Candidates {
     /// The last write to each file.
     files: Vec<u64>,
     writes: Vec<u64>,
-    /// A new block is seen only once it is written whole, so only the other writes can be torn.
+    /// New blocks are seen whole and in their order. Only the other writes are torn, or overtake.
     overwrites: Vec<u64>,
 }
 
@@ -82,12 +82,14 @@ impl Candidates {
     fn data_choices(&self, rank: usize) -> impl Iterator<Item = KeptData> + use<> {
         let file = self.files.get(rank).copied();
         let write = self.writes.get(rank).copied();
+        let overwrite = self.overwrites.get(rank).copied();
         let choices = [
             file.filter(|_| self.files.len() > 1).map(KeptData::AllButFile),
             file.filter(|_| self.files.len() > 2).map(KeptData::OnlyFile),
             write.filter(|_| rank + 1 < self.writes.len()).map(KeptData::Before),
             write.filter(|_| self.writes.len() > self.files.len()).map(KeptData::AllButPage),
-            self.overwrites.get(rank).copied().map(KeptData::TornAt),
+            overwrite.filter(|_| self.writes.len() > 2).map(KeptData::OnlyWrite),
+            overwrite.map(KeptData::TornAt),
         ];
         choices.into_iter().flatten()
     }

@@ -17,6 +17,8 @@ pub(super) enum Manner {
     /// The same, and the change has reached these sectors. It is never drawn.
     StopsAt(u64, Sectors),
     KeepsAllBut(u64),
+    /// It is never drawn either.
+    KeepsOnly(u64),
     RandomPages,
     RandomSectors,
 }
@@ -44,6 +46,7 @@ impl Manner {
             Manner::KeepsNothing => false,
             Manner::KeepsPrefix(end) | Manner::StopsAt(end, _) => change < end,
             Manner::KeepsAllBut(lost) => change != lost,
+            Manner::KeepsOnly(kept) => change == kept,
             Manner::RandomPages | Manner::RandomSectors => chance.chance(500_000),
         }
     }

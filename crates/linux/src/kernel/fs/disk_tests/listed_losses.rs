@@ -72,6 +72,14 @@ fn an_overwrite_can_lose_either_page_or_be_torn() {
 }
 
 #[test]
+fn a_header_can_overtake_all_that_was_written_before_it() {
+    let steps = [("b", Append(9, b'n')), ("a", Write(4096..8192, b'n')), ("a", Write(0..9, b'h'))];
+    let state =
+        "9h 8183o: the creation of b was kept, but part of the data of a and 1 other file was lost";
+    assert!(listed(Ext4, &steps, 12).contains(&state.to_owned()));
+}
+
+#[test]
 fn the_list_says_whether_its_bound_has_cut_it() {
     let machine = Machine::with_old_file(Ext4, &[("a", Rewrite(9, b'n'))]);
     let lists = [2, 3, 4].map(|bound| machine.losses(bound));

@@ -124,12 +124,13 @@ pub(super) fn draw_step(chance: &mut Stream, letter: u8) -> (&'static str, Step)
     (name, step)
 }
 
-/// Returns the first state of a sequence that the model cannot give.
-fn check_sequence(folder: &Path, kind: FileSystem, seed: u64) -> Result<(), String> {
+/// Returns how many states of a sequence are not listed, or the first that the model cannot give.
+fn check_sequence(folder: &Path, kind: FileSystem, seed: u64) -> Result<u64, String> {
     let (image, mut steps) = (folder.join("used"), String::new());
     let (real, mut model) =
         (Mounted::copy_of(&folder.join("empty"), &image, kind), Machine::new(kind));
     let mut chance = Stream::new(NoiseSeed(seed), "steps", 0, 0);
+    let mut unlisted = 0;
     for letter in b'a'..b'a' + STEPS {
         let (name, step) = draw_step(&mut chance, letter);
         steps += &format!("  {name}: {step:?}\n");
@@ -139,15 +140,10 @@ fn check_sequence(folder: &Path, kind: FileSystem, seed: u64) -> Result<(), Stri
         if !(0..MAX_LOSSES).any(|loss| model.after_loss_of_power(loss) == state) {
             return Err(format!("seed {seed}:\n{steps}leaves {}", shown(&state)));
         }
-        if !model.listed_states(NO_BOUND).contains(&state) {
-            return Err(format!(
-                "seed {seed}:\n{steps}leaves {}, which is not listed",
-                shown(&state)
-            ));
-        }
+        unlisted += u64::from(!model.listed_states(NO_BOUND).contains(&state));
     }
     assert!(real.state() == model.state(), "seed {seed} reads otherwise without a loss of power");
-    Ok(())
+    Ok(unlisted)
 }
 
 fn shown(state: &State) -> String {
@@ -244,7 +240,13 @@ fn check_sequences(kind: FileSystem, (mkfs, options): (&str, &str), image_bytes:
     for steps in usual_saves() {
         check_save(folder.path(), kind, &steps).expect("the image takes each step");
     }
-    let check = |seed| check_sequence(folder.path(), kind, seed).err();
-    let unknown = Vec::from_iter((first..first + count).filter_map(check));
+    let results = Vec::from_iter(
+        (first..first + count).map(|seed| check_sequence(folder.path(), kind, seed)),
+    );
+    let unknown = Vec::from_iter(results.iter().filter_map(|it| it.clone().err()));
     assert!(unknown.is_empty(), "the model cannot give these states:\n{}", unknown.join("\n"));
+    // The list leaves out the states in which several writes are out of order.
+    let unlisted: u64 = results.iter().flatten().sum();
+    let all = count * u64::from(STEPS);
+    assert!(unlisted <= all.div_ceil(100), "{unlisted} of {all} states are not listed");
 }

@@ -10,12 +10,21 @@ use quorate_linux::host_files::{Caller, HostView, Mount, head_of};
 const CAMPAIGN_HEAD: &[u8] = br#"{"format":"quorate-campaign""#;
 /// The folder of each run has these.
 const FILES_OF_RUN: [&str; 3] = ["repro.toml", "trace.jsonl", "index.html"];
+/// The page of the last sweep in an output folder.
+pub const SWEEP_PAGE: &str = "sweep.html";
 
 /// Turns the view that a cluster would have into the caller's, who is in `folder`.
-pub(crate) fn of_caller(mut view: HostView, folder: Mount, home: Option<PathBuf>) -> HostView {
+pub(crate) fn of_caller(
+    mut view: HostView,
+    folder: Mount,
+    home: Option<PathBuf>,
+    is_sweep: bool,
+) -> HostView {
     let entries = folder.real.read_dir().into_iter().flatten().flatten();
     let folders = entries.filter(|it| it.file_type().is_ok_and(|kind| kind.is_dir()));
-    view.unlisted.extend(folders.map(|it| it.path()).filter(|it| is_output_folder(it)));
+    let outputs = folders.map(|it| it.path()).filter(|it| is_output_folder(it));
+    // The command of a sweep cannot even open what is unlisted, and a build may have written there too.
+    view.unlisted.extend(outputs.filter(|it| !is_sweep || has_only_results(it)));
     view.caller = Some(Caller { home });
     // Only a folder that has moved, or that the machine's own would hide, needs a mount.
     if folder.shown == folder.real {
@@ -29,6 +38,21 @@ pub(crate) fn of_caller(mut view: HostView, folder: Mount, home: Option<PathBuf>
 fn is_output_folder(folder: &Path) -> bool {
     head_of(&folder.join("campaign.json"), CAMPAIGN_HEAD.len() as u64) == CAMPAIGN_HEAD
         || FILES_OF_RUN.iter().all(|name| folder.join(name).exists())
+}
+
+fn has_only_results(folder: &Path) -> bool {
+    is_result(folder)
+        || folder.read_dir().into_iter().flatten().flatten().all(|it| is_result(&it.path()))
+}
+
+/// Whether this is a sweep's page, a campaign's record, or a run's folder or archive.
+#[must_use]
+pub fn is_result(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let run = path.with_file_name(name.trim_end_matches(".tar.gz"));
+    name == SWEEP_PAGE
+        || name.starts_with("campaign") && name.ends_with(".json")
+        || run.join("repro.toml").is_file()
 }
 
 /// The outermost path that exists only to hold `output`, or is yet to be created for it.

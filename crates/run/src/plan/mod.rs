@@ -2,7 +2,7 @@
 //! it in the form of `front_ends/stored_plan.rs`.
 
 mod caller_variables;
-mod caller_view;
+pub(crate) mod caller_view;
 mod choice;
 pub(crate) mod containers;
 mod front_end;

@@ -138,7 +138,11 @@ impl Plan {
             quorate: self.shown_program(&quorate),
             caller: None,
         };
-        Ok(if self.runs_as_caller() { caller_view::of_caller(view, project, home) } else { view })
+        Ok(if self.runs_as_caller() {
+            caller_view::of_caller(view, project, home, self.front_end.is_sweep())
+        } else {
+            view
+        })
     }
 
     /// The value of `{quorate}` for the program at this real path.

@@ -8,7 +8,6 @@ mod reporter;
 use std::cell::Cell;
 use std::path::Path;
 
-use quorate_cli_core::campaign::grid::{Grid, Row};
 use quorate_cli_core::campaign::{self, CampaignArgs, Extras, junit};
 use quorate_cli_core::commands::sweep_page;
 use quorate_cli_core::exit_codes::Exit;
@@ -20,7 +19,7 @@ use quorate_engine::campaign::{Record, Report};
 use quorate_engine::files;
 use quorate_history::Error;
 use quorate_run::Cluster;
-use quorate_run::crash_command::{Settings, Sweep};
+use quorate_run::crash_command::{SWEEP_PAGE, Settings, Sweep};
 
 pub(crate) use self::args::CrashArgs;
 use self::conclusion::Conclusion;
@@ -33,7 +32,7 @@ pub(crate) fn run(args: &CrashArgs, output: &Output) -> Result<Exit, Error> {
         let settings = args.settings(&options)?;
         let sweep = find_points(args, &settings, &options, output)?;
         if let Some(path) = &options.resume {
-            check_same_points(path, &sweep, &settings)?;
+            check_unchanged(path, &sweep)?;
         }
         run_campaign(args, &sweep, &settings, &options, output)
     })
@@ -45,7 +44,6 @@ fn find_points(
     options: &CampaignArgs,
     output: &Output,
 ) -> Result<Sweep, Error> {
-    const ACTIVITY: &str = "running the command without a fault; your files stay as they are";
     quorate_run::try_check_machine()?;
     warn_of_host(output);
     let mut cluster = Cluster::of_crash(settings)?;
@@ -53,26 +51,20 @@ fn find_points(
         cluster = cluster.without_listing(&path);
     }
     args.known_failures.apply(&mut cluster, options.resume.as_deref())?;
-    output.message(ACTIVITY);
+    output.message("running the command without a fault; your files stay as they are");
     let progress = Progress::new(None);
     progress.update(0, "looking for the command's points");
     Sweep::of(cluster)
 }
 
-/// A seed stands for a point and a fault only for as long as the command does the same.
-fn check_same_points(resumed: &Path, sweep: &Sweep, settings: &Settings) -> Result<(), Error> {
+/// A seed stands for the same point and fault only for as long as the command does the same.
+fn check_unchanged(resumed: &Path, sweep: &Sweep) -> Result<(), Error> {
     let record = Record::read(&Record::find(resumed)?)?;
-    let now = Conclusion::new(sweep, settings, &record.report).grid();
-    if Grid::of_record(&record).is_some_and(|then| planned(&then.rows) == planned(&now.rows)) {
+    if record.report.scenarios.iter().all(|it| it.digest == sweep.cluster().digest()) {
         return Ok(());
     }
-    let what = format!("{}: this campaign had other points or faults", resumed.display());
+    let what = format!("{}: this campaign had other options or points", resumed.display());
     Err(Error::with_remedy(what, "give its command and options again, or begin a new sweep"))
-}
-
-/// The point and the fault of each run.
-fn planned(rows: &[Row]) -> Vec<(&str, &str)> {
-    rows.iter().flat_map(|row| row.runs.iter().map(|run| (&*row.point, &*run.fault))).collect()
 }
 
 fn run_campaign(
@@ -87,7 +79,7 @@ fn run_campaign(
         let points = plural(sweep.points().len() as u64, "point");
         output.message(format_args!("trying {points}, in {}", plural(runs, "run")));
     }
-    let page = options.out.join(output_folder::PAGE);
+    let page = options.out.join(SWEEP_PAGE);
     let reporter = CrashReporter { sweep, settings, page: &page, paint: output.paint() };
     let own_exit = Cell::new(Exit::Success);
     let conclude = |report: &Report| {

@@ -4,9 +4,8 @@
 use std::path::{Path, PathBuf};
 
 use quorate_cli_core::campaign::CampaignArgs;
+use quorate_run::crash_command::is_result;
 
-/// The page of the last sweep.
-pub(super) const PAGE: &str = "sweep.html";
 /// Where the results go within a folder that is not ours alone.
 const SUBFOLDER: &str = "quorate-out";
 
@@ -30,13 +29,4 @@ fn report_files(junit: Option<&Path>) -> impl Iterator<Item = PathBuf> {
     let streams = ["/dev/stdout", "/dev/stderr"].map(Path::new);
     let paths = junit.into_iter().chain(streams).filter_map(|it| it.canonicalize().ok());
     paths.filter(|it| it.is_file())
-}
-
-/// Whether this is a page, a campaign's record, or a run's folder or archive.
-fn is_result(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let run = path.with_file_name(name.trim_end_matches(".tar.gz"));
-    name == PAGE
-        || name.starts_with("campaign") && name.ends_with(".json")
-        || run.join("repro.toml").is_file()
 }

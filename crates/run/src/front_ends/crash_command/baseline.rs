@@ -14,7 +14,7 @@ use quorate_linux::kernel::ExitStatus;
 use super::check::{Check, Ending, Experiment, Observation, Reference, Step, UndisturbedRun};
 use super::crash_plan::CrashPlan;
 use super::running_command::{Cost, Progress, RunningCommand, schedule_poll};
-use crate::failures::early_exit::LastLines;
+use super::usage_errors::{self, UnmetNeeds};
 use crate::plan::Plan;
 use crate::simulation::{Context, Job, Lifecycle, Parts, Phase, RunResult, probe};
 
@@ -47,10 +47,12 @@ impl Baseline {
         lifecycle.check = plan.criteria.check.as_ref().map(|line| Check::of_user(line, None));
         let ended = probe(&plan, lifecycle, Vec::new(), |cx| Cost::so_far(cx))?;
         let run = ended.lifecycle.run.expect("the run ends only after its command");
-        require_work(&plan, &run.end)?;
+        let needs = &ended.lifecycle.unmet_needs;
+        if !has_done_work(&plan, &run.end, &needs[0]) {
+            return Err(usage_errors::of_command(&crash.command, &run.end.ending, &needs[0]));
+        }
         if let Some(ending) = &ended.lifecycle.failed_check {
-            let remedy = "make it pass on the files that the command leaves";
-            return Err(fails_without_fault("the check", ending, remedy));
+            return Err(usage_errors::of_check(ending, &needs[1]));
         }
         let start = plan.start();
         let folder = plan.shown_directory();
@@ -89,32 +91,15 @@ fn run_experiment(plan: &Plan, experiment: &Experiment, timeout: Nanos) -> Optio
 
 /// A sweep of a command that fails would pass, and prove nothing. But linters and formatters say by
 /// the code 1 that they have changed a file.
-fn require_work(plan: &Plan, end: &Observation) -> Result<(), Error> {
+fn has_done_work(plan: &Plan, end: &Observation, needs: &UnmetNeeds) -> bool {
     let folder = plan.shown_directory();
     let mut changed = end.files.paths().filter(|path| path.starts_with(&folder));
     match end.ending.status.and_then(|it| it.code()) {
-        Some(0) => Ok(()),
-        Some(1) if changed.any(|path| end.files.original(path).is_some()) => Ok(()),
-        _ => {
-            let remedy = "make it succeed without quorate first, with no network and no input";
-            Err(fails_without_fault("the command", &end.ending, remedy))
+        Some(0) => true,
+        Some(1) if !needs.has_input_or_network() => {
+            changed.any(|path| end.files.original(path).is_some())
         }
-    }
-}
-
-fn fails_without_fault(subject: &str, ending: &Ending, remedy: &str) -> Error {
-    let mut lines = LastLines::default();
-    ending.output.iter().for_each(|line| lines.push(line));
-    let lines = lines.quoted();
-    match ending.status {
-        Some(status) => Error::with_remedy(
-            format!("without any fault, {subject} ends with {status}{lines}"),
-            remedy,
-        ),
-        None => Error::with_remedy(
-            format!("without any fault, {subject} does not end{lines}"),
-            "give one that ends by itself, or raise --timeout",
-        ),
+        _ => false,
     }
 }
 
@@ -127,6 +112,8 @@ pub(super) struct PlainRun {
     command: Option<RunningCommand>,
     run: Option<UndisturbedRun>,
     failed_check: Option<Ending>,
+    /// Of the command, and then of its check.
+    unmet_needs: Vec<UnmetNeeds>,
 }
 
 impl PlainRun {
@@ -138,6 +125,7 @@ impl PlainRun {
             command: None,
             run: None,
             failed_check: None,
+            unmet_needs: Vec::new(),
         }
     }
 
@@ -147,6 +135,7 @@ impl PlainRun {
 
     fn advance(&mut self, cx: &mut Context<'_>) -> RunResult {
         let end = self.command().observe(cx);
+        self.unmet_needs.push(UnmetNeeds::take(cx));
         self.run.get_or_insert_with(|| UndisturbedRun {
             end: end.clone(),
             operations: cx.kernel.world.file_operations.iter().cloned().collect(),

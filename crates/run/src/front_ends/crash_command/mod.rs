@@ -7,6 +7,7 @@
 //! | `pairing`, `sampling` | choose the points, and the faults of each |
 //! | `lifecycle` | runs the command, lets the fault strike, and drives the check |
 //! | `baseline` | the undisturbed run, to which all others are compared |
+//! | `usage_errors` | says why that run has failed |
 //! | `running_command` | watches one command until it ends or hangs |
 //! | `check` | decides whether the user's data is harmed |
 
@@ -28,6 +29,8 @@ mod running_command;
 mod sampling;
 mod settings;
 mod sweep;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod usage_errors;
 
 pub use quorate_linux::machine_settings::FileSystem;
 
@@ -36,3 +39,4 @@ pub use self::grid::{Pair, Point};
 pub use self::settings::{FaultKind, Settings};
 pub use self::sweep::{PairResult, Sweep};
 pub use crate::front_ends::caller::Today;
+pub use crate::plan::caller_view::{SWEEP_PAGE, is_result};

@@ -286,7 +286,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         let number = report.failures.len().to_string();
         let (scenario, _) = found.schedule.origin();
         let doing = if plan.shrink { "shrinking" } else { "writing" };
-        if !found.failure.is_hang() {
+        if !found.failure.is_hang() && self.reporter.is_none_or(|it| it.announces_failures()) {
             let what = found.failure.headline();
             let place = format!("in scenario {scenario}, {}", found.schedule.run_name());
             let notice = format!("found failure {number}: {what}\n  {place}; {doing} its schedule");

@@ -13,6 +13,11 @@ pub trait Reporter<S: Subject> {
     /// The subcommand that resumes the campaign.
     fn command(&self) -> &'static str;
 
+    /// Whether a failure takes so long to examine that a notice comes first.
+    fn announces_failures(&self) -> bool {
+        true
+    }
+
     /// Examines the last of the report's failures, and returns its text. ^C cancels its runs.
     fn failure(&self, subject: &S, report: &Report, written: &Investigation<S::Schedule>)
     -> String;

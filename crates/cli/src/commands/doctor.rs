@@ -17,7 +17,7 @@ Examples:
   quorate doctor
   quorate doctor --format json
 
-The exit code is 0 if 'test', 'run' and 'maelstrom' work on this machine, and 2 if not.
+The exit code is 0 if 'test', 'crash', 'run' and 'maelstrom' work on this machine, and 2 if not.
 In quorate's source repository, docs/hosts.md has more.";
 
 /// The three columns, which fill a line of 100.
@@ -76,10 +76,10 @@ impl Report {
         let verdict = match self.runs_programs {
             true => "This machine can run programs under quorate.",
             false => {
-                "This machine cannot run programs under quorate: 'test', 'run' and 'maelstrom' do \
-                 not work here,\nand their failures do not replay. The commands for histories and \
-                 for the store, such as 'check',\n'view', 'sim' and 'serve', do not need what is \
-                 missing."
+                "This machine cannot run programs under quorate: 'test', 'crash', 'run' and \
+                 'maelstrom' do not work\nhere, and their failures do not replay. The commands for \
+                 histories and for the store, such as\n'check', 'view', 'sim' and 'serve', do not \
+                 need what is missing."
             }
         };
         format!(

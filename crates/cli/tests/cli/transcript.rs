@@ -26,9 +26,12 @@ const BUILD_AND_REAL_TIME: &Filters = &[
 /// On a slow or busy machine, a command says how far it has got.
 const PROGRESS: &Filters = &[(r"(?m)^after \d+ s: .*\n", "")];
 
-/// The host of the tests may have a low limit, or lack a facility that has a fallback.
-const HOST: &Filters =
-    &[(r"(?m)^warning: (this machine does not let|ulimit -|vm\.overcommit).*\n", "")];
+/// The host of the tests may have a low limit, or lack a facility that has a fallback. Its shell
+/// may be any.
+const HOST: &Filters = &[
+    (r"(?m)^warning: (this machine does not let|ulimit -|vm\.overcommit).*\n", ""),
+    (r"(?m)^(  \| )/bin/sh: .*exec: .*not found$", "$1[THE SHELL'S WORDS]"),
+];
 
 /// What depends on the course of a simulated run. For `sim` that changes with the core, and for
 /// `run` with the host's shell and libraries.

@@ -6,10 +6,14 @@ use quorate_cli_core::campaign::grid::{Grid, Row, Run, RunResult};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{count, plural};
 use quorate_engine::campaign::{Ended, Report};
+use quorate_history::user_text::printable;
 use quorate_run::crash_command::{FaultKind, Pair, PairResult, Settings, Sweep};
 use serde_json::{Value, json};
 
 use super::args::{command_line, name_of};
+
+/// JSON has the others.
+const MAX_NAMED_FILES: usize = 3;
 
 pub(super) struct Conclusion<'a> {
     sweep: &'a Sweep,
@@ -58,10 +62,10 @@ impl<'a> Conclusion<'a> {
         }
     }
 
-    /// Why the sweep is incomplete.
+    /// Why the sweep cannot pass, even without a failure.
     pub(super) fn gap(&self) -> Option<String> {
         if self.sweep.operations() == 0 {
-            return Some("the command changes no file: give it work to do".to_owned());
+            return Some("the command changes no file: give it work, and any input by sh -c 'COMMAND < FILE'".to_owned());
         }
         if self.runs.is_empty() {
             return Some("these faults can strike at no point: add others to --faults".to_owned());
@@ -77,6 +81,18 @@ impl<'a> Conclusion<'a> {
             };
             return Some(format!("{reason}, with {} left", plural(left, "run")));
         }
+        if let missed @ 1.. = self.points_with(RunResult::NotRun) {
+            let points = plural(missed, "point");
+            return Some(format!(
+                "the command has missed {points}: keep its files unchanged during the sweep"
+            ));
+        }
+        if let code @ 1.. = self.sweep.exit_code() {
+            return Some(format!(
+                "the command exits with {code} without a fault; if that is right, use \
+                 sh -c 'COMMAND; test $? -le {code}' with a --check"
+            ));
+        }
         let vacuous =
             total.empty.iter().map(|(why, runs)| format!("in {}, {why}", plural(*runs, "run")));
         Some(Vec::from_iter(vacuous).join("; ")).filter(|it| !it.is_empty())
@@ -87,6 +103,7 @@ impl<'a> Conclusion<'a> {
         let is_clean = self.exit() == Exit::Success && self.points_with(RunResult::Known) == 0;
         let harm = match self.settings.check {
             Some(_) => "makes your check fail",
+            None if self.unjudged().is_some() => "loses data of another file that existed",
             None => "loses data of a file that existed",
         };
         is_clean.then(|| format!("that one of these faults at one of these points {harm}"))
@@ -96,10 +113,10 @@ impl<'a> Conclusion<'a> {
     pub(super) fn bounds(&self) -> Vec<String> {
         let Settings { faults, samples, max_states, file_system, .. } = self.settings;
         let mut bounds = Vec::new();
-        if self.sampled_operations() < self.sweep.operations() {
+        if self.sweep.sampled_operations() < self.sweep.operations() {
             bounds.push(format!(
-                "{} of {} were sampled, up to {samples} of those that are alike (--samples)",
-                count(self.sampled_operations() as u64),
+                "{} of {} were sampled, since many are alike (--samples {samples})",
+                count(self.sweep.sampled_operations() as u64),
                 plural(self.sweep.operations() as u64, "file operation"),
             ));
         }
@@ -110,12 +127,25 @@ impl<'a> Conclusion<'a> {
                 "a power loss tries up to {states} of {name} at each point (--disk-states)"
             ));
         }
+        if let points @ 1.. = self.points_with_untried_states() {
+            bounds.push(format!("that leaves states untried at {}", plural(points, "point")));
+        }
         bounds
     }
 
-    /// The last point lies after all operations.
-    fn sampled_operations(&self) -> usize {
-        self.sweep.points().iter().filter(|it| it.operation != "end").count()
+    fn points_with_untried_states(&self) -> u64 {
+        self.sweep.points().iter().filter(|it| it.has_untried_states).count() as u64
+    }
+
+    /// The files that the default check has let pass for lack of evidence.
+    pub(super) fn unjudged(&self) -> Option<String> {
+        let files = first_of(&Sweep::undecided_files(self.report))?;
+        Some(format!("only a --check can tell whether a fault harms {files}"))
+    }
+
+    pub(super) fn repaired(&self) -> Option<String> {
+        let files = first_of(&Sweep::repaired_files(self.report))?;
+        Some(format!("after a fault, it takes a second run of the command to restore {files}"))
     }
 
     /// The points at which no fault is left to try.
@@ -157,7 +187,13 @@ impl<'a> Conclusion<'a> {
         Grid {
             command: command_line(&self.settings.command),
             verdict: format!("{}: {}", self.verdict(), self.result()),
-            notes: self.gap().into_iter().chain(self.bounds()).collect(),
+            notes: self
+                .gap()
+                .into_iter()
+                .chain(self.bounds())
+                .chain(self.repaired())
+                .chain(self.unjudged())
+                .collect(),
             faults: self.settings.faults.iter().map(|it| it.name().to_owned()).collect(),
             rows,
         }
@@ -170,10 +206,21 @@ impl<'a> Conclusion<'a> {
             "points": self.sweep.points().len(),
             "tried_points": self.tried_points(),
             "file_operations": self.sweep.operations(),
+            "complete": self.points_with(RunResult::NotRun) == 0,
+            "sampled_operations": self.sweep.sampled_operations(),
+            "points_with_untried_states": self.points_with_untried_states(),
+            "repaired_files": Sweep::repaired_files(self.report),
+            "unjudged_files": Sweep::undecided_files(self.report),
             "samples": self.settings.samples,
             "disk_states": self.settings.max_states,
             "file_system": self.settings.file_system,
             "grid": self.grid().rows,
         })
     }
+}
+
+fn first_of(files: &[&str]) -> Option<String> {
+    let named = Vec::from_iter(files.iter().take(MAX_NAMED_FILES).map(|it| printable(it)));
+    let rest = if files.len() > named.len() { " and others" } else { "" };
+    (!files.is_empty()).then(|| named.join(", ") + rest)
 }

@@ -47,6 +47,10 @@ impl Reporter<Cluster> for CrashReporter<'_> {
         fields
     }
 
+    fn announces_failures(&self) -> bool {
+        false
+    }
+
     fn first_activity(&self) -> &'static str {
         "going to the first point"
     }
@@ -78,6 +82,8 @@ impl Reporter<Cluster> for CrashReporter<'_> {
         if total.seeds > 0 {
             text += &self.rows("ran", self.work(&conclusion, report));
             text += &self.rows("bounds", conclusion.bounds());
+            text += &self.rows("repaired", conclusion.repaired());
+            text += &self.rows("unjudged", conclusion.unjudged());
             text += &self.rows("excludes", conclusion.excluded());
             text += &self.rows("found", failure_lines(&conclusion, report));
             text += &self.rows("known", known_failure_lines(&total));

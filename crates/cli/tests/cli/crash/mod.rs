@@ -1,4 +1,5 @@
 //! Tests `quorate crash`.
 
 mod fixture;
+mod output_folder;
 mod verdicts;

@@ -1,8 +1,11 @@
 //! Tests that a sweep passes only what it has tried, and blames only what a fault has done.
 
-use quorate_testing::require;
+use insta::assert_snapshot;
+use quorate_testing::{need_programs, require};
 
-use super::fixture::{ATOMIC, IN_PLACE, project, results};
+use super::fixture::{ATOMIC, IN_PLACE, crash, crash_command, project, results};
+use crate::common::{Run, Workdir};
+use crate::transcript::{refusals, transcript};
 
 #[test]
 fn a_write_in_place_fails_and_leaves_the_real_file_alone() {
@@ -19,4 +22,112 @@ fn an_atomic_save_passes_at_all_points() {
     let summary = results(&require!(project(ATOMIC)), &[], 0).summary;
     assert_eq!(summary["verdict"], "passed");
     assert_eq!(summary["tried_points"], summary["points"]);
+}
+
+#[test]
+fn a_pass_says_what_it_rules_out_and_what_it_has_left_out() {
+    let folder = require!(project("set -e; for i in 1 2 3 4 5 6 7 8; do echo $i; done > new"));
+    let run = crash(&folder, &["--samples", "2", "--disk-states", "3", "--file-system", "xfs"]);
+    let run = run.expect_code(0);
+    for part in [
+        " of 9 file operations were sampled, since many are alike (--samples 2)",
+        "up to 3 states of xfs",
+        "\nexcludes ",
+        "\npassed: no failure, ",
+    ] {
+        assert!(run.stdout.contains(part), "{part}\n{run}");
+    }
+}
+
+#[test]
+fn a_command_that_changes_no_file_does_not_pass() {
+    let folder = require!(project("cat data"));
+    assert_snapshot!(crash(&folder, &["--for", "1h", "--junit", "r.xml"]).expect_code(3));
+    assert!(folder.read("r.xml").contains("<error message=\"the command changes no file"));
+}
+
+#[test]
+fn a_sweep_that_was_cut_short_passes_only_once_it_is_resumed() {
+    let folder = require!(project(ATOMIC));
+    for limit in ["--seeds=2", "--for=1ns"] {
+        let summary = results(&folder, &["--faults", "kill", limit], 3).summary;
+        assert_eq!(summary["verdict"], "undecided");
+        assert_eq!(summary["complete"], false);
+        assert_ne!(summary["tried_points"], summary["points"]);
+    }
+    folder.write("save.sh", IN_PLACE);
+    let changed = crash(&folder, &["--resume", "--faults", "kill"]).expect_refusal();
+    assert!(changed.stderr.contains("had other options or points"), "{changed}");
+
+    folder.write("save.sh", ATOMIC);
+    crash(&folder, &["--resume", "--faults", "kill", "--check", "true"]).expect_refusal();
+    let summary = results(&folder, &["--resume", "--faults", "kill", "--for", "1h"], 0).summary;
+    assert_eq!(summary["tried_points"], summary["points"]);
+}
+
+#[test]
+fn what_fails_without_a_fault_is_a_usage_error() {
+    let folder = require!(project(IN_PLACE));
+    let runs = [
+        crash_command(&folder, &[], &["no-such-program"]),
+        crash_command(&folder, &[], &["echo new > data"]),
+        crash_command(&folder, &[], &["sh", "-c", "echo new > data; echo no luck >&2; exit 7"]),
+        crash_command(&folder, &[], &["sh", "-c", "echo 'Overwrite?'; read answer"]),
+        crash_command(&folder, &["--timeout", "1s"], &["sleep", "5"]),
+        crash(&folder, &["--check", "grep -q never data"]),
+    ];
+    assert_snapshot!(transcript(runs.map(Run::expect_refusal)));
+    assert!(!folder.join("out").exists());
+}
+
+#[test]
+fn a_command_that_needs_the_network_is_told_so() {
+    require!(need_programs(&["getent"]));
+    let folder = require!(project("getent hosts packages.invalid > data"));
+    let run = crash(&folder, &[]).expect_refusal();
+    assert!(run.stderr.contains("packages.invalid") && run.stderr.contains("offline"), "{run}");
+}
+
+#[test]
+fn bad_flags_are_refused() {
+    let commands = [
+        "crash",
+        "crash --faults powerloss -- true",
+        "crash --file-system zfs -- true",
+        "crash --disk-states 0 -- true",
+        "crash --check= -- true",
+        "crash --resume -- true",
+    ];
+    assert_snapshot!(refusals(&Workdir::new(), &commands));
+}
+
+#[test]
+fn each_fault_is_a_case_for_junit_however_it_is_spelt() {
+    let folder = require!(project("trap '' INT; echo new > data"));
+    let flags = ["--faults", "crash,ctrl-c,disk_full", "--check", "test -s data", "--junit=r.xml"];
+    crash(&folder, &flags).expect_code(1);
+    let xml = folder.read("r.xml");
+    for part in ["failures=\"2\" errors=\"0\"", "\"kill\">", "\"disk-full\">", "\"ctrl-c\"/>"] {
+        assert!(xml.contains(part), "{part}\n{xml}");
+    }
+}
+
+#[test]
+fn a_known_failure_is_counted_and_rules_nothing_out() {
+    let folder = require!(project(IN_PLACE));
+    let flags = ["--faults", "kill", "--check", "test -s data"];
+    let found = results(&folder, &flags, 1);
+    let known = ["--known-failure", found.failures[0]["violation"].as_str().unwrap()];
+    let run = crash(&folder, &[&flags[..], &known].concat()).expect_code(0);
+    assert!(run.stdout.contains("passed: only known failures"), "{run}");
+    assert!(!run.stdout.contains("excludes"), "{run}");
+}
+
+#[test]
+fn a_command_that_changes_a_file_and_exits_with_1_can_fail_but_not_pass() {
+    for (script, exit_code) in [(IN_PLACE, 1), (ATOMIC, 3)] {
+        let folder = require!(project(&format!("{script}; exit 1")));
+        let found = results(&folder, &["--faults", "kill", "--check", "test -s data"], exit_code);
+        assert!(found.summary["gap"].as_str().unwrap().contains("exits with 1"), "{found:?}");
+    }
 }

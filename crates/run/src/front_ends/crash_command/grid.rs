@@ -23,6 +23,7 @@ pub(super) struct Scope {
 pub(super) struct Grid {
     /// Of the undisturbed run.
     pub(super) operations: usize,
+    pub(super) sampled_operations: usize,
     pub(super) exit_code: i32,
     pub(super) points: Vec<Point>,
     pub(super) pairs: Vec<Pair>,

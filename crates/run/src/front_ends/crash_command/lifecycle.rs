@@ -153,6 +153,7 @@ impl DisturbedRun {
         let baseline = self.baseline(cx)?;
         let Some(fault) = self.fault.take().or_else(|| cut_power_after_end(cx)) else {
             cx.note(|| "the command has ended, and no fault has struck".to_owned());
+            cx.checks.marks.insert(SweepMark::Missed.key_of(&cx.plan.origin.seed.to_string()), 1);
             *cx.phase = Phase::Over;
             return Ok(());
         };

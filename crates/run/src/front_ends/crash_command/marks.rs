@@ -6,6 +6,8 @@ use quorate_engine::campaign::{MarkKind, Report};
 pub(super) enum SweepMark {
     /// The run of this seed has had a known failure.
     Known,
+    /// The run of this seed has not reached its point.
+    Missed,
     /// This file was damaged until the command ran again.
     Repaired,
     /// Only a check of the user's could tell whether this file is sound.
@@ -25,6 +27,7 @@ impl SweepMark {
     fn prefix(self) -> &'static str {
         match self {
             SweepMark::Known => "crash-known:",
+            SweepMark::Missed => "crash-missed:",
             SweepMark::Repaired => "crash-repaired:",
             SweepMark::Undecided => "crash-undecided:",
         }

@@ -65,6 +65,7 @@ impl Pairing<'_> {
         let mut grid = Grid { operations: log.len(), exit_code, ..Grid::default() };
         let Some(last) = log.last() else { return Ok(grid) };
         let samples = self.sample(log);
+        grid.sampled_operations = samples.len();
         let mut losses = self.new_states(&samples)?.into_iter();
         for sample in &samples {
             let faults = self.scope.faults.iter().map(|it| it.at_point());

@@ -25,7 +25,7 @@ pub struct Sweep {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PairResult {
-    /// The campaign has ended before it, or has left it to another shard.
+    /// The campaign has ended before it or left it to another shard, or its run has missed the point.
     NotRun,
     /// The check has found no harm.
     Passed,
@@ -70,6 +70,12 @@ impl Sweep {
         self.grid.operations
     }
 
+    /// How many of them the sampling has kept. One that no fault applies to is still no point.
+    #[must_use]
+    pub fn sampled_operations(&self) -> usize {
+        self.grid.sampled_operations
+    }
+
     /// That of the undisturbed run. Some tools say by a code other than 0 that they changed a file.
     #[must_use]
     pub fn exit_code(&self) -> i32 {
@@ -92,12 +98,13 @@ impl Sweep {
     #[must_use]
     pub fn results(&self, report: &Report) -> Vec<PairResult> {
         let known = BTreeSet::from_iter(SweepMark::Known.names_in(report));
+        let missed = BTreeSet::from_iter(SweepMark::Missed.names_in(report));
         let runs = report.scenarios.first().map_or(0, |it| it.runs.seeds);
         let mut results = BTreeMap::new();
         let seeds = self.pairs().iter().map(|it| it.seed).filter(|seed| *seed >= report.from);
         let of_shard =
             seeds.skip(report.shard.number() as usize - 1).step_by(report.shard.count() as usize);
-        for seed in of_shard.take(runs as usize) {
+        for seed in of_shard.take(runs as usize).filter(|it| !missed.contains(&*it.to_string())) {
             let is_known = known.contains(&*seed.to_string());
             results.insert(seed, if is_known { PairResult::Known } else { PairResult::Passed });
         }

@@ -23,6 +23,7 @@ pub struct FileOperation {
     pub program: Arc<str>,
     /// The id of the calling process.
     pub process: u32,
+    pub thread: u32,
     pub kind: OperationKind,
     /// As the machine sees it. That of a rename or a link is the new name, and a removed file has
     /// its last one.
@@ -40,6 +41,8 @@ pub struct FileOperation {
     pub result: OperationResult,
     /// Whether a trigger has struck just before it.
     pub is_struck: bool,
+    /// Whether a power loss has undone it, or a part of it.
+    pub is_lost: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

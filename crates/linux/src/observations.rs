@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use quorate_engine::WorldTime;
@@ -34,6 +35,8 @@ pub struct Observations {
     seen: BTreeSet<Observation>,
     /// The iterations in Java that have got another order than the JDK's own.
     pub varied_iterations: BTreeSet<String>,
+    /// Once it is `Some`, it collects the paths that programs look up, with or without a file.
+    pub paths: Option<BTreeSet<PathBuf>>,
     date_readings: u64,
     times_of_date_readings: Vec<WorldTime>,
     /// By their paths. Checkpoints share them.

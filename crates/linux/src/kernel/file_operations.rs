@@ -11,7 +11,8 @@ use std::sync::Arc;
 use nix::errno::Errno;
 use quorate_engine::NodeId;
 
-use super::ids::ProcessId;
+use super::ids::{ProcessId, ThreadId};
+use super::lost_operations::Losses;
 use crate::fault_points::{FileOperation, OperationFilter, OperationResult};
 
 /// No program ever sees this error. Linux has it for calls that begin again too.
@@ -44,6 +45,7 @@ pub struct ArmedTrigger {
 #[derive(Clone, Debug)]
 pub(super) struct Caller {
     pub(super) process: ProcessId,
+    pub(super) thread: ThreadId,
     pub(super) program: Arc<str>,
     pub(super) operation: Option<OpenOperation>,
 }
@@ -96,6 +98,13 @@ impl FileOperations {
             self.logged(number).inode = inode;
         }
         true
+    }
+
+    pub(super) fn mark_lost(&mut self, mut losses: Losses) {
+        let lost = self.iter().rev().filter(|it| losses.take(it)).map(|it| it.number);
+        for number in Vec::from_iter(lost) {
+            self.logged(number).is_lost = true;
+        }
     }
 
     fn logged(&mut self, number: usize) -> &mut FileOperation {

@@ -87,6 +87,11 @@ impl Kernel {
     /// Sends the signal at which a runtime prints its stacks. They become output of its job, even if
     /// a test runner has captured the process's own, and the job outlasts the process.
     pub fn ask_for_stacks(&mut self, id: ProcessId, signal: i32) {
+        self.capture_output(id);
+        self.raise(Recipient::Process(id), SignalInfo::from_kernel(signal));
+    }
+
+    pub(crate) fn capture_output(&mut self, id: ProcessId) {
         let Some(process) = self.processes.get(id).filter(|it| it.is_alive()) else { return };
         let node = process.node;
         let job = process.job;
@@ -95,7 +100,6 @@ impl Kernel {
             let file = self.open(node, FileKind::Output(Output::new(job, stream)), OFlag::O_WRONLY);
             self.set_descriptor(id, descriptor, Some(file));
         }
-        self.raise(Recipient::Process(id), SignalInfo::from_kernel(signal));
     }
 
     /// Ends a job without a notice.

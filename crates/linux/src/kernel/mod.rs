@@ -28,6 +28,7 @@ pub(crate) mod ipc;
 mod job_control;
 mod lifecycle;
 pub(crate) mod limits;
+mod lost_operations;
 pub(crate) mod net;
 mod notices;
 mod open_files;
@@ -244,7 +245,8 @@ impl Kernel {
         if self.world.file_operations.are_watched() || operation.is_some() {
             let process = self.processes[thread].process;
             let program = self.processes[process].name.as_str().into();
-            self.world.file_operations.caller = Some(Caller { process, program, operation });
+            self.world.file_operations.caller =
+                Some(Caller { process, thread, program, operation });
         }
     }
 
@@ -265,6 +267,11 @@ impl Kernel {
             self.scheduler
                 .set_busy(thread, &self.processes[self.processes[thread].process].threads);
         }
+    }
+
+    /// Like [`Kernel::stall`], but it is no fault.
+    pub(crate) fn suspend(&mut self, thread: ThreadId, lasts: Nanos) {
+        self.scheduler.stall(&mut self.world, thread, lasts, false);
     }
 
     /// Lets a thread stand still where it is. Not even a signal ends that.

@@ -29,13 +29,31 @@ pub struct NativeStack {
     pub frames: Vec<String>,
 }
 
+/// One that can print its own stacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Runtime {
+    Go,
+    Java,
+    Python,
+}
+
+impl Runtime {
+    pub(super) fn dump_signal(self) -> i32 {
+        match self {
+            Runtime::Go | Runtime::Java => libc::SIGQUIT,
+            // Its `faulthandler` listens only for fatal signals.
+            Runtime::Python => libc::SIGABRT,
+        }
+    }
+}
+
 impl Tracees {
     /// The oldest comes first.
     pub(super) fn living_processes(&self, kernel: &Kernel) -> Vec<LivingProcess> {
         let describe = |(id, process): (ProcessId, &Process)| LivingProcess {
             id,
             name: process.name.clone(),
-            dump_signal: self.dump_signal(kernel, id),
+            dump_signal: self.runtime(kernel, id).map(Runtime::dump_signal),
             threads: process.threads.iter().map(|id| self.native_stack(kernel, *id)).collect(),
         };
         kernel.processes.all().filter(|(_, it)| it.is_alive()).map(describe).collect()
@@ -47,15 +65,14 @@ impl Tracees {
         NativeStack { thread: thread.0, call: call.map(|it| it.name()), frames: stack(tracee) }
     }
 
-    fn dump_signal(&self, kernel: &Kernel, id: ProcessId) -> Option<i32> {
+    pub(super) fn runtime(&self, kernel: &Kernel, id: ProcessId) -> Option<Runtime> {
         let mappings = self[kernel.processes.running_thread(id)].tracee.mappings();
         let code = mappings.iter().filter(|it| it.is_executable);
         code.filter_map(|it| Binary::at(&it.path)).find_map(|binary| {
             match binary.name.trim_start_matches("lib") {
-                // Its `faulthandler` listens only for fatal signals.
-                name if name.starts_with("python") => Some(libc::SIGABRT),
-                name if name == "jvm.so" || binary.is_go() => Some(libc::SIGQUIT),
-                _ => None,
+                name if name.starts_with("python") => Some(Runtime::Python),
+                "jvm.so" => Some(Runtime::Java),
+                _ => binary.is_go().then_some(Runtime::Go),
             }
         })
     }

@@ -94,6 +94,7 @@ impl Storage {
             node: self.node,
             program: caller.program.clone(),
             process: caller.process.0,
+            thread: caller.thread.0,
             kind,
             path: PathBuf::new(),
             from: None,
@@ -103,6 +104,7 @@ impl Storage {
             bytes: 0..0,
             result: OperationResult::Unfinished,
             is_struck: false,
+            is_lost: false,
         };
         describe(&mut operation);
         if world.file_operations.release(operation.inode) {

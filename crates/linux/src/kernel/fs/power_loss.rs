@@ -12,6 +12,7 @@ use super::inode::{InodeId, SuperblockId};
 use super::pages::{WHOLE_FILE, part_of_page};
 use super::stored::FileChange;
 use crate::PAGE_BYTES;
+use crate::kernel::lost_operations::{FileLosses, Losses};
 use crate::kernel::world::World;
 use crate::trace::shown_path;
 
@@ -52,6 +53,7 @@ impl Storage {
         };
         let chance = &mut self.disks[self.node].chance;
         let mut changes = loss.strike_metadata(&mut self.tree, disk, chance);
+        let mut losses = Losses::of_names(&changes.names);
         let (names, mut lost, mut torn) = (changes.names.len() as u64, changes.names, 0);
         for (path, id) in Vec::from_iter(self.tree.roots_of(disk).flat_map(|it| self.tree.walk(it)))
         {
@@ -78,7 +80,11 @@ impl Storage {
             );
             lost.extend((file.stored.len != len).then(|| DiskOperation::set_len(&path, len)));
             file.drop_cache();
+            let truncations =
+                changes.iter().filter(|(_, it)| matches!(it, FileChange::SetLen(_))).count();
+            losses.files.insert(self.tree[id].number, FileLosses { bytes: missing, truncations });
         }
+        world.file_operations.mark_lost(losses);
         self.dirty_files(&[disk].into()).iter().for_each(|id| _ = self.dirty.remove(id));
         let inodes = self.tree.inodes();
         self.unreported_inodes.retain(|id| inodes.get(id).is_some_and(|it| it.superblock != disk));

@@ -132,7 +132,12 @@ fn walk(call: &mut Call<'_>, start: &Directory, path: &Path, mut lookup: Lookup)
     };
     let (plain, ending) =
         match tree.follow(&call.kernel.mounts[call.node], &is_pseudo, start, path, &mut lookup)? {
-            Walked::Entry(entry) => return Ok(Target::Entry(entry)),
+            Walked::Entry(entry) => {
+                if let Some(paths) = &mut call.kernel.world.observations.paths {
+                    paths.insert(entry.path.clone());
+                }
+                return Ok(Target::Entry(entry));
+            }
             Walked::Pseudo(plain, ending) => (plain, ending),
         };
     match pseudo_files::find(call, &plain, lookup.follow.is_followed(ending))?

@@ -1,19 +1,15 @@
 //! Finds out where a test hangs. Its programs go on for that after the run has been recorded.
 
-use quorate_engine::Nanos;
 use quorate_engine::campaign::{Case, ClassifiedFailure};
 use quorate_frames::native::is_own_frame;
 use quorate_frames::{ThreadStack, threads_in_dump};
-use quorate_linux::kernel::{Kernel, Notice};
-use quorate_linux::supervisor::{LivingProcess, NativeStack, Supervisor};
+use quorate_linux::kernel::Kernel;
+use quorate_linux::supervisor::{NativeStack, Supervisor};
 
 use super::adapter_files;
 use super::verdict::shown;
 use crate::plan::Plan;
 
-/// What a runtime gets for printing its stacks. Go makes a system call for each word.
-const DUMP_TIME: Nanos = Nanos::from_secs(1);
-const DUMP_STEPS: u64 = 100_000;
 const JAVA_DEADLOCK: &str = "Found one Java-level deadlock:";
 /// With these the stacks fit a screen.
 const MAX_STACKS: usize = 6;
@@ -38,7 +34,10 @@ pub(super) fn examine(
     for process in &processes {
         // gdb is to find the programs as they hang.
         let signal = process.dump_signal.filter(|_| !supervisor.has_debugger());
-        let dump = signal.map(|signal| dump(supervisor, kernel, process, signal));
+        let dump = signal.map(|signal| {
+            kernel.ask_for_stacks(process.id, signal);
+            supervisor.read_dump(kernel)
+        });
         if dump.iter().flatten().any(|line| line == JAVA_DEADLOCK) {
             "a deadlock: threads wait for each other's locks".clone_into(&mut hang.failure.message);
         }
@@ -59,23 +58,6 @@ pub(super) fn examine(
     }
     hang.case = test.clone().map_or(Case::Any, Case::Assertion);
     test
-}
-
-fn dump(
-    supervisor: &mut Supervisor,
-    kernel: &mut Kernel,
-    process: &LivingProcess,
-    signal: i32,
-) -> Vec<String> {
-    kernel.ask_for_stacks(process.id, signal);
-    let end = kernel.now().saturating_add(DUMP_TIME);
-    let last_step = kernel.world.steps + DUMP_STEPS;
-    let notices = std::iter::from_fn(|| supervisor.run_until(kernel, end, last_step));
-    let line_of = |notice| match notice {
-        Notice::Output { line, .. } => Some(line),
-        _ => None,
-    };
-    notices.filter_map(line_of).collect()
 }
 
 /// `None` for a thread that only waits for a child, whose own stack says more.

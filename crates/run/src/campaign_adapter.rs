@@ -21,6 +21,7 @@ use quorate_history::Error;
 use quorate_history::user_text::printable;
 
 use crate::failures::known_failures::names_of_command;
+use crate::front_ends::crash_command::REPORT_FILE;
 use crate::front_ends::test_command::DIAGNOSIS_FILE;
 use crate::plan::output_pattern;
 use crate::plan::run_mode::RunMode;
@@ -172,7 +173,7 @@ impl Store for Plan {
     const SUBJECT: &'static str = "run";
     const NAMED_FILES: &'static [(&'static str, &'static str)] = &[("output", OUTPUT_FILE)];
     const OTHER_FILES: &'static [&'static str] =
-        &[HISTORY_FILE, DIAGNOSIS_FILE, ext4_reruns::FOLDER];
+        &[HISTORY_FILE, DIAGNOSIS_FILE, REPORT_FILE, ext4_reruns::FOLDER];
 
     fn origin(&self) -> (&str, Seed) {
         (&self.origin.scenario, self.origin.seed)

@@ -20,6 +20,7 @@ use self::generate_history::GenerateArgs;
 use self::verify_certificate::VerifyArgs;
 pub use self::view::StepThrough;
 use self::view::ViewArgs;
+pub use self::view::html::page_of_text;
 pub use self::view::sweep_page::page as sweep_page;
 use crate::exit_codes::Exit;
 use crate::output::Output;

@@ -88,9 +88,11 @@ pub struct Replay<'a, S> {
 
 /// What only runs of programs change in the text of a replay.
 pub struct Wording {
-    /// What the tested thing is called.
-    pub subject: &'static str,
+    /// What the tested thing is called. Without it, the run's name and size are left out.
+    pub subject: Option<&'static str>,
     pub heading: Heading,
+    /// It replaces the heading.
+    pub report: Option<String>,
     /// What has changed on the host, if the replay has diverged from the stored run.
     pub changes: Option<String>,
 }
@@ -100,7 +102,12 @@ pub type Heading = fn(&Failure, &str, RunName) -> String;
 
 impl Default for Wording {
     fn default() -> Wording {
-        Wording { subject: "scenario", heading: Failure::heading_of_run, changes: None }
+        Wording {
+            subject: Some("scenario"),
+            report: None,
+            heading: Failure::heading_of_run,
+            changes: None,
+        }
     }
 }
 
@@ -198,23 +205,27 @@ impl<'a, S: Schedule> Replay<'a, S> {
     fn format_verdict(&self, wording: &Wording, paint: Paint) -> String {
         let (scenario, _) = self.schedule.origin();
         let name = self.schedule.run_name();
-        let subject = wording.subject;
-        let size = format!(
-            "{subject} {scenario}, {name}: {} in {} of simulated time",
-            plural(self.outcome.events, "event"),
-            RoundedNanos(self.outcome.lived.as_nanos()),
-        );
+        let size = wording.subject.map_or_else(String::new, |subject| {
+            format!(
+                "{subject} {scenario}, {name}: {} in {} of simulated time\n",
+                plural(self.outcome.events, "event"),
+                RoundedNanos(self.outcome.lived.as_nanos())
+            )
+        });
         match &self.outcome.failure {
             Some(failure) => {
-                let heading = (wording.heading)(failure, scenario, name);
+                let heading = wording
+                    .report
+                    .clone()
+                    .unwrap_or_else(|| (wording.heading)(failure, scenario, name));
                 let (first, rest) = heading.split_once('\n').unwrap_or((&heading, ""));
-                format!("{}\n{rest}\n{size}\n", paint.bold_red(first))
+                format!("{}\n{rest}\n{size}", paint.bold_red(first))
             }
             None if wording.changes.is_some() => {
                 let verdict = "no violation, but the replay diverged from the stored run";
-                format!("{size}\n{}\n", paint.yellow(verdict))
+                format!("{size}{}\n", paint.yellow(verdict))
             }
-            None => format!("{size}\n{}\n", paint.bold_green("no violation")),
+            None => format!("{size}{}\n", paint.bold_green("no violation")),
         }
     }
 

@@ -41,6 +41,10 @@ pub(crate) enum EarlyExit {
     TestHangs(Symptom),
     /// The command of a test has failed, and has named no test.
     ProgramFailed(Symptom),
+    DataLost(Symptom),
+    WorkNotDone(Symptom),
+    /// The `--check` of `quorate crash`.
+    CheckOfCommandFailed(Symptom),
     /// The run says nothing about the system: a command is wrong, or does what is not simulated.
     CannotRun(Error),
 }
@@ -146,6 +150,21 @@ impl EarlyExit {
             }
             EarlyExit::ProgramFailed(symptom) => {
                 (FailureKind::Invariant, "ProgramFailed", "the command succeeds", symptom)
+            }
+            EarlyExit::DataLost(symptom) => (
+                FailureKind::Invariant,
+                "DataLost",
+                "an interrupted command loses no data",
+                symptom,
+            ),
+            EarlyExit::WorkNotDone(symptom) => (
+                FailureKind::Invariant,
+                "WorkNotDone",
+                "a command stops at an error, or does its work",
+                symptom,
+            ),
+            EarlyExit::CheckOfCommandFailed(symptom) => {
+                (FailureKind::Invariant, "CheckFailed", "the check passes after any fault", symptom)
             }
             EarlyExit::Storm(text) => return Ok(Some(Failure::of_storm(text).in_case(Case::Any))),
             EarlyExit::CannotRun(error) => return Err(error),

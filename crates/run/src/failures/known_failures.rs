@@ -74,6 +74,11 @@ impl FailureNames {
                 names
                     .exact
                     .extend(Assertion::of_case(violation, message).map(|it| it.test.to_owned()));
+                // A mistake that `quorate crash` has found can be set aside for one file.
+                names.exact.extend(failure.about.iter().filter_map(|entity| match entity {
+                    Entity::File(path) => Some(format!("{message}:{path}")),
+                    _ => None,
+                }));
                 names.add_exact(message.clone());
                 names.is_only_kind = false;
             }

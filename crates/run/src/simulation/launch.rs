@@ -125,7 +125,7 @@ pub(super) fn begin<'a>(
     resume_or_begin(None, plan, is_traced, turns)
 }
 
-fn resume_or_begin<'a>(
+pub(super) fn resume_or_begin<'a>(
     restored: Option<Simulation<'a>>,
     plan: &'a Plan,
     is_traced: bool,

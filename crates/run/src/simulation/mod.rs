@@ -7,6 +7,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `job_process` | gives each job of a campaign a process for its runs |
+//! | `source_lines` | repeats a run for the lines that have made some of its calls |
 //! | `strace` | streams the system calls of a run |
 //! | `probe` | lets a front end look into a run of its own |
 //! | `launch`, `threads`, `checkpoints` | begin a run at its start or at a checkpoint |
@@ -50,6 +51,7 @@ mod probe;
 mod quiet_periods;
 mod rules;
 mod set_aside;
+mod source_lines;
 mod strace;
 mod threads;
 mod timeline;
@@ -86,6 +88,7 @@ pub(crate) use self::parts::Parts;
 use self::phases::Phases;
 pub(crate) use self::probe::probe;
 pub(crate) use self::rules::{Rules, step_budget};
+pub(crate) use self::source_lines::source_lines_of_calls;
 pub use self::strace::try_strace;
 pub(crate) use self::threads::{checkpoints_of, drop_checkpoints};
 use self::timeline::Planned;

@@ -12,7 +12,7 @@ use quorate_history::Error;
 use quorate_linux::host_check::unsupported;
 use quorate_linux::machine_settings::{ComputingThreads, Stall};
 use quorate_linux::observations::Observations;
-use quorate_linux::places::LoggedHit;
+use quorate_linux::places::{LoggedHit, SourceLine};
 
 use crate::plan::run_mode::{RunMode, Stage};
 use crate::plan::test_control::ObservedTests;
@@ -55,6 +55,13 @@ pub(crate) fn simulate(_: &Arc<Plan>, _: RunMode) -> Result<Run, Error> {
 
 pub(crate) fn trial(_: Arc<Plan>, _: bool) -> (Option<Run>, Vec<ComputingThreads>) {
     (None, Vec::new())
+}
+
+pub(crate) fn source_lines_of_calls(
+    _: &Arc<Plan>,
+    _: Vec<(WorldTime, u32)>,
+) -> Vec<Option<SourceLine>> {
+    Vec::new()
 }
 
 pub(crate) fn drop_checkpoints() {}

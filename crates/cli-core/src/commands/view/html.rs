@@ -19,6 +19,14 @@ pub(super) fn beginning(title: &str, own_style: &str) -> String {
     )
 }
 
+/// A page that shows a report as the terminal does, with its first line as the heading.
+pub fn page_of_text(text: &str) -> String {
+    let text = escaped(text);
+    let (headline, rest) = text.split_once('\n').unwrap_or((&text, ""));
+    let head = beginning(headline, "pre{white-space:pre;overflow-x:auto}");
+    format!("{head}<h1>{headline}</h1><pre>{rest}</pre></body></html>\n")
+}
+
 /// The address of a failure's page, for a page in the directory `from`.
 pub(super) fn link_to_failure(finding: &Finding, from: &Path) -> Option<String> {
     let page = finding.repro.as_ref()?.with_file_name("index.html");

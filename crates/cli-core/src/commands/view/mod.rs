@@ -3,7 +3,7 @@
 
 mod campaign_page;
 mod coverage_section;
-mod html;
+pub(super) mod html;
 mod line_chart;
 pub(super) mod sweep_page;
 

@@ -2,6 +2,7 @@
 
 mod args;
 mod conclusion;
+pub(super) mod failure;
 mod output_folder;
 mod reporter;
 

@@ -17,6 +17,9 @@ use quorate_run::{Cluster, Plan};
 use serde_json::{Value, json};
 
 use super::conclusion::Conclusion;
+use super::failure;
+
+const MAX_HARMED_FILES_LISTED: usize = 3;
 
 pub(super) struct CrashReporter<'a> {
     pub(super) sweep: &'a Sweep,
@@ -31,10 +34,11 @@ impl Reporter<Cluster> for CrashReporter<'_> {
     }
 
     fn failure(&self, _: &Cluster, _: &Report, written: &Investigation<Plan>) -> String {
-        written.to_string()
+        failure::describe(written).text
     }
 
     fn add_to_json(&self, _: &Report, finding: &Finding, line: &mut Value) {
+        line["report"] = json!(failure::saved_report(finding));
         if let Some(pair) = self.sweep.pairs().iter().find(|pair| pair.seed == finding.seed) {
             line["fault"] = json!(pair.fault.name());
             line["point"] = json!(self.sweep.points()[pair.point].to_string());
@@ -43,6 +47,7 @@ impl Reporter<Cluster> for CrashReporter<'_> {
 
     fn summary_fields(&self, report: &Report) -> Value {
         let mut fields = self.conclusion(report).to_json();
+        fields["extents"] = extents(&self.conclusion(report), report);
         fields["page"] = json!(self.page.display().to_string());
         fields
     }
@@ -132,14 +137,37 @@ fn failure_lines(conclusion: &Conclusion<'_>, report: &Report) -> Vec<String> {
         let faults = Vec::from_iter(faults.into_iter().map(FaultKind::name)).join(", ");
         lines.push(format!("{number}. {}", printable(&finding.failure().headline())));
         lines.push(format!("   at {points}, with {faults}"));
+        let files = Sweep::harmed_files(report, &finding.signature);
+        if files.len() > 1 {
+            let listed = Vec::from_iter(files.iter().take(MAX_HARMED_FILES_LISTED).map(shell_path));
+            let rest = if files.len() > listed.len() { ", …" } else { "" };
+            lines.push(format!("   in {} files: {}{rest}", files.len(), listed.join(", ")));
+        }
     }
     lines
+}
+
+/// The same facts as in [`failure_lines`].
+fn extents(conclusion: &Conclusion<'_>, report: &Report) -> Value {
+    Value::from_iter((1..).zip(&report.failures).map(|(number, finding)| {
+        json!({
+            "points": conclusion.points_with(RunResult::Failed(number)),
+            "faults": conclusion.faults_with(RunResult::Failed(number)),
+            "files": Sweep::harmed_files(report, &finding.signature),
+        })
+    }))
+}
+
+fn junit_text(finding: &Finding, report: &Report) -> String {
+    let message =
+        failure::saved_report(finding).map_or_else(|| finding.message.clone(), |it| it.to_string());
+    junit::describe(&report.scenarios[0], &Finding { message, ..finding.clone() })
 }
 
 fn problem_of(fault: FaultKind, conclusion: &Conclusion<'_>, report: &Report) -> Option<Problem> {
     let has = |result| conclusion.faults_with(result).contains(&fault);
     let own = (1..).zip(&report.failures).filter(|(number, _)| has(RunResult::Failed(*number)));
-    let texts = Vec::from_iter(own.map(|(_, it)| junit::describe(&report.scenarios[0], it)));
+    let texts = Vec::from_iter(own.map(|(_, it)| junit_text(it, report)));
     let reason = if !texts.is_empty() {
         return Some(Problem { element: Element::Failure, text: texts.join("\n\n") });
     } else if has(RunResult::NotRun) {

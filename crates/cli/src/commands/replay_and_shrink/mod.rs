@@ -36,6 +36,7 @@ use self::divergence::{Divergence, SearchArgs, Stored};
 pub(super) use self::project_args::ProjectArgs;
 use self::seed_args::SeedArgs;
 use self::texts::Texts;
+use super::crash_command::failure::describe_replay;
 use super::doctor::warn_of_host;
 use crate::commands::cluster_args::is_cluster_file;
 use crate::commands::store;
@@ -267,10 +268,12 @@ fn compare(
     let stored = is_stored.then_some(Stored { plan, expected, recording });
     let mut divergence = stored.and_then(|stored| Divergence::of(stored, outcome));
     let mut exit = replay.exit();
+    let report = describe_replay(plan, outcome, args.run.out.as_deref());
     if !output.is_json() {
         let wording = Wording {
             subject: texts.subject,
             heading: texts.heading,
+            report: report.as_ref().map(|it| it.text.clone()),
             changes: divergence.as_ref().map(Divergence::format_changes),
         };
         output.data(replay.to_text(&wording, output.paint()));
@@ -292,6 +295,9 @@ fn compare(
     }
     if output.is_json() {
         let mut line = replay.to_json();
+        if let Some(report) = report {
+            line["report"] = report.json;
+        }
         if let Some(directory) = directory {
             line["directory"] = json!(directory.to_string_lossy());
         }

@@ -2,4 +2,5 @@
 
 mod fixture;
 mod output_folder;
+mod reports;
 mod verdicts;

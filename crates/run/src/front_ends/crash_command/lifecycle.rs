@@ -1,5 +1,6 @@
 //! The run of one pair: the command, its fault, and whatever the check wants to run after that.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -13,9 +14,10 @@ use super::baseline::Baseline;
 use super::check::{Check, Finding, Observation, Pass, Step};
 use super::crash_plan::CrashPlan;
 use super::marks::SweepMark;
+use super::report::{Evidence, FailureReport};
 use super::running_command::{Cost, MACHINE, Progress, RunningCommand, schedule_poll};
 use super::settings::FaultKind;
-use crate::failures::early_exit::{EarlyExit, Symptom};
+use crate::failures::early_exit::EarlyExit;
 use crate::plan::{FaultTrigger, Plan};
 use crate::simulation::{Context, Job, Jobs, Lifecycle, Parts, Phase, RunResult};
 
@@ -38,16 +40,19 @@ pub(super) struct DisturbedRun {
     /// Whether the disk is full.
     is_disk_full: bool,
     recovery: Option<Recovery>,
+    report: Option<FailureReport>,
 }
 
 /// What follows the command that the first fault has struck.
 #[derive(Clone)]
 struct Recovery {
     fault: FaultKind,
-    /// What that command has left.
+    /// How that command has ended, and the files after the last fault.
     found: Observation,
-    /// The length of the log of operations by then.
+    /// The length of the log of operations after that command.
     first_operation: usize,
+    /// The same after the last command that a fault has struck.
+    disturbed_operations: usize,
     check: Check,
 }
 
@@ -99,6 +104,9 @@ impl Lifecycle for DisturbedRun {
     /// Errors that a command prints after a fault are to be expected.
     fn conclude(&self, _: &Plan, _: &Jobs, outcome: &mut Outcome) {
         outcome.advice = None;
+        if let Some(report) = &self.report {
+            report.add_to(outcome);
+        }
     }
 }
 
@@ -110,6 +118,7 @@ impl DisturbedRun {
             fault: None,
             is_disk_full: false,
             recovery: None,
+            report: None,
         }
     }
 
@@ -164,13 +173,23 @@ impl DisturbedRun {
             None => Check::by_default(Arc::clone(&baseline.reference), fault),
         };
         let first_operation = cx.kernel.world.file_operations.len();
-        self.recovery = Some(Recovery { fault, found: found.clone(), first_operation, check });
+        self.recovery = Some(Recovery {
+            fault,
+            found: found.clone(),
+            first_operation,
+            disturbed_operations: first_operation,
+            check,
+        });
         self.ask_check(cx, found)
     }
 
     /// A command that a second fault has struck runs once more, and only that run is judged.
     fn continue_recovery(&mut self, cx: &mut Context<'_>) -> RunResult {
-        if self.fault.take().is_some() {
+        if self.fault.take().is_some()
+            && let Some(recovery) = &mut self.recovery
+        {
+            recovery.found.files = cx.kernel.changed_files(MACHINE);
+            recovery.disturbed_operations = cx.kernel.world.file_operations.len();
             self.heal(cx);
             let words = self.command().words.clone();
             return self.start_in_recovery(cx, &words);
@@ -180,12 +199,14 @@ impl DisturbedRun {
     }
 
     fn ask_check(&mut self, cx: &mut Context<'_>, observed: Observation) -> RunResult {
+        let baseline = self.baseline(cx)?;
         let recovery = self.recovery.as_mut().expect("the recovery has begun");
         match recovery.check.advance(observed) {
             Step::Run(words) => return self.start_in_recovery(cx, &words),
             Step::Passed(pass) => mark_files(cx, &pass),
             Step::Failed(finding) => {
-                cx.fail_unless_known(recovery.failure_of(&finding))?;
+                let report = self.report.insert(recovery.report(cx, &finding, &baseline));
+                cx.fail_unless_known(report.to_exit())?;
                 cx.checks
                     .marks
                     .insert(SweepMark::Known.key_of(&cx.plan.origin.seed.to_string()), 1);
@@ -198,18 +219,31 @@ impl DisturbedRun {
     fn start_in_recovery(&mut self, cx: &mut Context<'_>, words: &[String]) -> RunResult {
         let steps = self.baseline(cx)?.cost.steps * RECOVERY_FACTOR + RECOVERY_STEPS;
         let limit = Cost { time: self.crash.timeout, steps };
+        cx.kernel.world.observations.paths = cx.plan.criteria.check.is_some().then(BTreeSet::new);
         self.command = Some(RunningCommand::start(cx, words, limit)?);
         Ok(())
     }
 }
 
 impl Recovery {
-    fn failure_of(&self, finding: &Finding) -> EarlyExit {
-        let paths = Vec::from_iter(finding.files.iter().map(|it| &it.path));
-        let when = if self.found.ending.status.is_some() { "has ended" } else { "was stopped" };
-        let text =
-            format!("{:?} {paths:?}: the command {when} ({})", finding.kind, self.fault.name());
-        EarlyExit::CheckFailed(Symptom::new(text))
+    fn report(
+        &self,
+        cx: &mut Context<'_>,
+        finding: &Finding,
+        baseline: &Baseline,
+    ) -> FailureReport {
+        let world = &mut cx.kernel.world;
+        let operations = world.file_operations.iter().take(self.disturbed_operations);
+        let evidence = Evidence {
+            folder: &cx.plan.shown_directory(),
+            fault: self.fault,
+            operations: &Vec::from_iter(operations.cloned()),
+            recovery_start: self.first_operation,
+            found: &self.found,
+            undisturbed: &baseline.run,
+            checked_paths: &world.observations.paths.take().unwrap_or_default(),
+        };
+        FailureReport::new(finding, &evidence)
     }
 }
 

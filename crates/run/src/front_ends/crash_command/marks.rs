@@ -1,4 +1,4 @@
-//! What a run that passes tells its sweep. Marks are all that a campaign keeps of such a run.
+//! What a run tells its sweep. Marks are all that a campaign keeps of most runs.
 
 use quorate_engine::campaign::{MarkKind, Report};
 
@@ -12,6 +12,8 @@ pub(super) enum SweepMark {
     Repaired,
     /// Only a check of the user's could tell whether this file is sound.
     Undecided,
+    /// The signature of a failure, and in the next line the file that it has harmed.
+    Harmed,
 }
 
 impl SweepMark {
@@ -26,6 +28,7 @@ impl SweepMark {
 
     fn prefix(self) -> &'static str {
         match self {
+            SweepMark::Harmed => "crash-harmed:",
             SweepMark::Known => "crash-known:",
             SweepMark::Missed => "crash-missed:",
             SweepMark::Repaired => "crash-repaired:",

@@ -9,6 +9,7 @@
 //! | `baseline` | the undisturbed run, to which all others are compared |
 //! | `usage_errors` | says why that run has failed |
 //! | `running_command` | watches one command until it ends or hangs |
+//! | `report` | names the mistake, and shows the operations around the fault |
 //! | `check` | decides whether the user's data is harmed |
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -24,6 +25,7 @@ mod marks;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
 mod pairing;
 mod planner;
+mod report;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod running_command;
 mod sampling;
@@ -36,6 +38,7 @@ pub use quorate_linux::machine_settings::FileSystem;
 
 pub(super) use self::crash_plan::CrashPlan;
 pub use self::grid::{Pair, Point};
+pub use self::report::{FailureReport, REPORT_FILE};
 pub use self::settings::{FaultKind, Settings};
 pub use self::sweep::{PairResult, Sweep};
 pub use crate::front_ends::caller::Today;

@@ -124,6 +124,13 @@ impl Sweep {
         SweepMark::Repaired.names_in(report).collect()
     }
 
+    /// Files that the failure with this signature has harmed. Each of its runs names one.
+    #[must_use]
+    pub fn harmed_files<'a>(report: &'a Report, signature: &str) -> Vec<&'a str> {
+        let all = SweepMark::Harmed.names_in(report).filter_map(|name| name.split_once('\n'));
+        all.filter(|(of, _)| *of == signature).map(|(_, path)| path).collect()
+    }
+
     /// Files of which the default check could not tell whether a fault has harmed them.
     #[must_use]
     pub fn undecided_files(report: &Report) -> Vec<&str> {

@@ -31,7 +31,7 @@ mod write_history;
 use std::sync::Arc;
 
 use self::default_check::DefaultCheck;
-pub(crate) use self::finding::{Ending, Finding, Pass, Step};
+pub(crate) use self::finding::{Ending, Finding, FindingKind, HarmedFile, Pass, Step};
 pub(crate) use self::reference::{Experiment, Observation, Reference, UndisturbedRun};
 use self::user_check::UserCheck;
 use super::settings::FaultKind;

@@ -22,6 +22,8 @@ type Pages = BTreeMap<u64, Arc<[u8; PAGE_BYTES as usize]>>;
 #[derive(Clone, Debug, Default)]
 pub struct ChangedFiles {
     pub(crate) host: HostFiles,
+    /// The host's paths that the machine does not see, such as quorate's own output.
+    pub(crate) hidden: Vec<PathBuf>,
     /// `None` stands for a path that has no file any more.
     pub(crate) changes: BTreeMap<PathBuf, Option<FileVersion>>,
     /// The paths that were changed or replaced, and yet are as on the host.
@@ -106,6 +108,9 @@ impl ChangedFiles {
     }
 
     fn look_up(&self, original: &Path) -> Option<(PathBuf, Attributes)> {
+        if self.hidden.iter().any(|hidden| original.starts_with(hidden)) {
+            return None;
+        }
         let real = self.host.locate(original.to_owned());
         let attributes = self.host.attributes(&real, false).ok()?;
         Some((real, attributes))

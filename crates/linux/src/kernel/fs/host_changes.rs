@@ -12,7 +12,11 @@ use crate::host_files::HostFiles;
 
 impl Tree {
     pub(in crate::kernel) fn changed_files(&self, mounts: &Mounts) -> ChangedFiles {
-        let mut files = ChangedFiles { host: mounts.host.clone(), ..ChangedFiles::default() };
+        let mut files = ChangedFiles {
+            host: mounts.host.clone(),
+            hidden: mounts.view.unlisted.clone(),
+            ..ChangedFiles::default()
+        };
         let Some(root) = self.imported(mounts.layer, Path::new("/")) else { return files };
         let mut versions = BTreeMap::new();
         let mut in_place = BTreeSet::new();

@@ -5,6 +5,7 @@ use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use nix::errno::Errno;
 use quorate_engine::{NoiseSeed, Stream};
@@ -166,6 +167,16 @@ fn the_changes_are_the_paths_that_differ_and_a_moved_folder_is_not_walked() {
     calls.iter().for_each(|(name, call)| call.on_machine(&mut machine, name).unwrap());
     let expected = ["a", "b/f", "c", "g"].map(|name| host.path().join(name));
     assert_eq!(Vec::from_iter(changes(&machine).paths()), expected);
+}
+
+#[test]
+fn a_file_that_the_machine_does_not_see_is_no_original() {
+    let host = project().unwrap();
+    let mut machine = Machine::on_host(Ext4, host.path());
+    let path = host.path().join("f");
+    Arc::make_mut(&mut machine.world.config).view.unlisted.push(path.clone());
+    Call::Write(b'n').on_machine(&mut machine, "f").unwrap();
+    assert_eq!(changes(&machine).original(&path), None);
 }
 
 #[test]

@@ -22,6 +22,17 @@ pub enum FileSystem {
     Xfs,
 }
 
+impl FileSystem {
+    /// As in files and flags.
+    pub fn name(self) -> &'static str {
+        match self {
+            FileSystem::Posix => "posix",
+            FileSystem::Ext4 => "ext4",
+            FileSystem::Xfs => "xfs",
+        }
+    }
+}
+
 /// The user as whom all commands start, whoever runs quorate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

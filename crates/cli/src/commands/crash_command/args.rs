@@ -158,7 +158,7 @@ impl CrashArgs {
         let mut text = self.known_failures.repeated();
         text.extend(self.faults.iter().map(|it| format!(" --faults {}", it.name())));
         text.extend(self.check.iter().map(|it| format!(" --check={}", shell_word(it))));
-        text.extend(self.file_system.map(|it| format!(" --file-system {}", name_of(it))));
+        text.extend(self.file_system.map(|it| format!(" --file-system {}", it.name())));
         if self.samples != defaults().samples {
             text += &format!(" --samples {}", self.samples);
         }
@@ -180,14 +180,6 @@ pub(super) fn limited_to(runs: u64, options: &CampaignArgs) -> CampaignArgs {
 
 pub(super) fn command_line(words: &[String]) -> String {
     Vec::from_iter(words.iter().map(shell_word)).join(" ")
-}
-
-pub(super) fn name_of(file_system: FileSystem) -> &'static str {
-    match file_system {
-        FileSystem::Ext4 => "ext4",
-        FileSystem::Xfs => "xfs",
-        FileSystem::Posix => "posix",
-    }
 }
 
 fn defaults() -> Settings {
@@ -226,7 +218,7 @@ fn file_system_parser() -> impl TypedValueParser<Value = FileSystem> {
         (FileSystem::Xfs, "XFS with its default options"),
         (FileSystem::Posix, "Only what POSIX promises: all that was not synced may be lost"),
     ];
-    one_of(systems.map(|(system, help)| (system, PossibleValue::new(name_of(system)).help(help))))
+    one_of(systems.map(|(system, help)| (system, PossibleValue::new(system.name()).help(help))))
 }
 
 fn one_of<T: Copy + Send + Sync + 'static, const N: usize>(

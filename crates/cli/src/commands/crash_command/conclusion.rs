@@ -10,7 +10,7 @@ use quorate_history::user_text::printable;
 use quorate_run::crash_command::{FaultKind, Pair, PairResult, Settings, Sweep};
 use serde_json::{Value, json};
 
-use super::args::{command_line, name_of};
+use super::args::command_line;
 
 /// JSON has the others.
 const MAX_NAMED_FILES: usize = 3;
@@ -122,7 +122,7 @@ impl<'a> Conclusion<'a> {
         }
         if faults.contains(&FaultKind::PowerLoss) {
             let states = plural(*max_states as u64, "state");
-            let name = name_of(*file_system);
+            let name = file_system.name();
             bounds.push(format!(
                 "a power loss tries up to {states} of {name} at each point (--disk-states)"
             ));

@@ -20,7 +20,7 @@ pub(crate) fn describe(written: &Investigation<Plan>) -> Description {
     let Some(report) = report else {
         return Description { text: format!("{}\n\n{replay}", written.failure.message), json };
     };
-    let report = report.with_source_lines(&written.schedule);
+    let report = report.with_source_lines(&written.schedule).with_file_systems(&written.schedule);
     json["report"] = report.to_json();
     let flag = format!("--known-failure {}", shell_word(report.known_failure()));
     let text = format!("{report}{}\n\n{replay}\nignore   {flag}", remarks(&written.failure));
@@ -35,7 +35,7 @@ pub(crate) fn describe_replay(
     outcome: &Outcome,
     folder: Option<&Path>,
 ) -> Option<Description> {
-    let report = FailureReport::of_outcome(outcome)?.with_source_lines(plan);
+    let report = FailureReport::of_outcome(outcome)?.with_source_lines(plan).with_file_systems(plan);
     let text = format!("{report}{}", remarks(outcome.failure.as_ref()?));
     let warning = folder.map(|folder| save(&report, &text, folder)).unwrap_or_default();
     Some(Description { text: format!("{text}\n{warning}"), json: report.to_json() })

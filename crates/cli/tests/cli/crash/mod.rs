@@ -1,5 +1,6 @@
 //! Tests `quorate crash`.
 
+mod disk;
 mod fixture;
 mod output_folder;
 mod reports;

@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::plan::inherited_variables::InheritedVariables;
 
+/// Earlier points have had most of the states of a later one, so more are listed than are tried.
+const LISTED_PER_TRIED_STATE: usize = 4;
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct CrashPlan {
@@ -17,4 +20,11 @@ pub(crate) struct CrashPlan {
     pub(super) samples: usize,
     pub(super) max_states: usize,
     pub(super) inherited: InheritedVariables,
+}
+
+impl CrashPlan {
+    /// How many states of a power loss its sweep lists at a point.
+    pub(super) fn listed_states(&self) -> usize {
+        self.max_states.saturating_mul(LISTED_PER_TRIED_STATE)
+    }
 }

@@ -67,10 +67,6 @@ impl FrontEnd for CrashPlan {
     fn max_reported_steps(&self, _: &[TraceEvent]) -> Option<usize> {
         Some(0)
     }
-
-    fn ext4_setting(&self, _: &Plan) -> &'static str {
-        "--file-system ext4"
-    }
 }
 
 impl Plan {

@@ -3,6 +3,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `sweep`, `planner` | make a finite campaign, in which seed n is the n-th pair of point and fault |
+//! | `file_systems` | repeats a failure's power loss on the other file systems |
 //! | `front_end`, `crash_plan` | what a repro file stores, and how it is run and shrunk |
 //! | `pairing`, `sampling` | choose the points, and the faults of each |
 //! | `lifecycle` | runs the command, lets the fault strike, and drives the check |
@@ -17,6 +18,7 @@ mod baseline;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod check;
 mod crash_plan;
+mod file_systems;
 mod front_end;
 mod grid;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

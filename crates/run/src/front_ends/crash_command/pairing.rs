@@ -17,8 +17,6 @@ use super::settings::FaultKind;
 use crate::plan::{FaultTrigger, Plan};
 use crate::simulation::probe;
 
-/// Earlier points have had most of the states of a later one, so more are listed than are tried.
-const LISTED_PER_TRIED_STATE: usize = 4;
 /// For each kind of fault, the recoveries of this many pairs are interrupted, each at up to this many
 /// points. That adds at most 512 pairs.
 const MAX_RECOVERIES: usize = 16;
@@ -42,6 +40,21 @@ pub(super) fn grid_of(crash: &CrashPlan, plan: &Plan, scope: &Scope) -> Result<G
         pair.seed = Seed(seed);
     }
     Ok(grid)
+}
+
+/// Up to `bound` of the states that a power loss can leave where a plan's first fault strikes.
+pub(super) fn states_at_fault(
+    crash: &CrashPlan,
+    plan: &Plan,
+    bound: usize,
+) -> Result<LossStates, Error> {
+    let before_end = plan.triggers.first().filter(|trigger| trigger.operation.is_some());
+    let times = Vec::from_iter(before_end.map(|trigger| trigger.at));
+    let undisturbed = Plan { triggers: Vec::new(), ..plan.clone() };
+    let lifecycle = PlainRun::new(&crash.command, crash.timeout);
+    let mut probed =
+        probe(&undisturbed, lifecycle, times, move |cx| cx.kernel.loss_states(MACHINE, bound))?;
+    Ok(probed.at_times.pop().unwrap_or(probed.at_end))
 }
 
 struct Pairing<'a> {
@@ -104,7 +117,7 @@ impl Pairing<'_> {
         if !self.scope.faults.contains(&FaultKind::PowerLoss) {
             return Ok(Vec::new());
         }
-        let bound = self.crash.max_states.saturating_mul(LISTED_PER_TRIED_STATE);
+        let bound = self.crash.listed_states();
         let times = samples.iter().map(|it| it.operation.time).collect();
         let lifecycle = PlainRun::new(&self.crash.command, self.crash.timeout);
         let probed = probe(self.plan, lifecycle, times, move |cx| {

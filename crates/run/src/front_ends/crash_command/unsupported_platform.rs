@@ -2,11 +2,16 @@
 
 use quorate_history::Error;
 use quorate_linux::host_check::unsupported;
+use quorate_linux::loss_states::LossStates;
 
 use super::crash_plan::CrashPlan;
 use super::grid::{Grid, Scope};
 use crate::plan::Plan;
 
 pub(super) fn grid_of(_: &CrashPlan, _: &Plan, _: &Scope) -> Result<Grid, Error> {
+    Err(unsupported())
+}
+
+pub(super) fn states_at_fault(_: &CrashPlan, _: &Plan, _: usize) -> Result<LossStates, Error> {
     Err(unsupported())
 }

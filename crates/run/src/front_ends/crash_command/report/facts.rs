@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::contents::Contents;
 use super::mistake::Mistake;
+use super::power_loss::PowerLossFacts;
 use crate::front_ends::crash_command::settings::FaultKind;
 
 /// The file in a failure's folder that has its [`FailureReport`].
@@ -30,6 +31,8 @@ pub struct FailureReport {
     pub(super) suspects: Vec<String>,
     pub(super) check: Option<LaterCommand>,
     pub(super) second_run: Option<LaterCommand>,
+    /// It takes further runs, so only a report that is shown has it.
+    pub(super) power_loss: Option<PowerLossFacts>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -8,6 +8,7 @@ mod analysis;
 mod contents;
 mod facts;
 mod mistake;
+mod power_loss;
 mod text;
 
 use std::path::Path;
@@ -22,6 +23,7 @@ use serde_json::{Value, json};
 pub(super) use self::analysis::Evidence;
 use self::facts::Source;
 pub use self::facts::{FailureReport, REPORT_FILE};
+pub(super) use self::power_loss::{FileSystemResult, PowerLossFacts};
 use crate::plan::Plan;
 use crate::simulation::source_lines_of_calls;
 
@@ -48,6 +50,10 @@ impl FailureReport {
             entry.source = line.and_then(|line| source_within(plan.directory(), line));
         }
         self
+    }
+
+    pub(super) fn with_power_loss(self, facts: PowerLossFacts) -> FailureReport {
+        FailureReport { power_loss: Some(facts), ..self }
     }
 
     /// The name that sets the failure aside.

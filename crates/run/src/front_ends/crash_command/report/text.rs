@@ -7,6 +7,7 @@ use quorate_history::user_text::printable;
 use quorate_linux::fault_points::OperationKind;
 
 use super::facts::{Effect, FailureReport, FileStates, LaterCommand, WindowEntry};
+use super::power_loss::PowerLossFacts;
 use crate::front_ends::crash_command::settings::FaultKind;
 
 /// A rename has two paths in its line.
@@ -15,6 +16,7 @@ const MAX_PATH_CHARS: usize = 44;
 impl fmt::Display for FailureReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut paragraphs = vec![vec![self.headline.clone()], self.window_lines()];
+        paragraphs.extend(self.power_loss.iter().map(PowerLossFacts::lines));
         paragraphs.extend(self.files.iter().map(file_lines));
         paragraphs.extend(self.check.iter().map(|it| command_lines("The check", it)));
         let second_run = "A second run does not repair it, and";

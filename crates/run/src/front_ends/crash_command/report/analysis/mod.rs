@@ -53,6 +53,7 @@ impl FailureReport {
             files: files.iter().map(|file| states_of(file, evidence)).collect(),
             suspects: undecided.iter().map(|file| evidence.shown(&file.path)).collect(),
             check: later.clone().filter(|_| is_of_check),
+            power_loss: None,
             second_run: later.filter(|_| !is_of_check),
         }
     }

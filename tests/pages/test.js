@@ -7,6 +7,7 @@ const os = require("node:os");
 const path = require("node:path");
 const { launch, isReady } = require("./browser.js");
 const { findDoubleCharge } = require("./shop.js");
+const { followSweep } = require("./sweep.js");
 
 const program = path.resolve(process.argv[2]);
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), "pages-"));
@@ -218,6 +219,8 @@ async function searchBothRuns(page) {
   fs.rmSync(path.join(failure, "passing"), { recursive: true });
   page = await view(failure, "alone.html");
   assert.ok((await page.isVisible(".failure")) && (await page.isHidden("text=All differences")), "and does without it");
+
+  await followSweep(program, file("sweep"), open);
 
   quorate("replay", "crash-loop", "--seed", "1", "--out", "run");
   page = await open("file://" + file("run/index.html"));

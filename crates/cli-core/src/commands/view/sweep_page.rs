@@ -10,7 +10,7 @@ use super::html::{beginning, escaped, link_to_failure};
 use crate::campaign::grid::{Grid, Run, RunResult};
 
 /// Each result has a sign of its own, so that none depends on its color.
-const STYLE: &str = "h1{font-size:1.4rem}article{overflow-wrap:anywhere}article p{margin:.1rem 0}\
+const STYLE: &str = "h1{font-size:1.4rem}article,li{overflow-wrap:anywhere}article p{margin:.1rem 0}\
     tr{border-bottom:1px solid #8884}thead th{white-space:nowrap}tbody th{font-weight:400;min-width:12rem}\
     tbody tr:hover{background:#8882}small{opacity:.75}\
     .run{display:inline-block;min-width:1.5em;margin:1px;border-radius:4px;text-align:center}\
@@ -28,7 +28,9 @@ const LEGEND: &str = "<p>Each fault strikes just before its operation, and each 
 pub fn page(grid: &Grid, failures: &[Finding], from: &Path) -> String {
     let mut html = beginning("a sweep", STYLE);
     let _ = write!(html, "<h1><code>{}</code></h1>", text(&grid.command));
-    let _ = write!(html, "<p id=verdict><b>{}</b></p>", text(&grid.verdict));
+    let _ = write!(html, "<p><b>{}</b></p>", text(&grid.verdict));
+    let notes = String::from_iter(grid.notes.iter().map(|note| format!("<li>{}", text(note))));
+    let _ = write!(html, "<ul>{notes}</ul>");
     let links = Vec::from_iter(failures.iter().map(|it| link_to_failure(it, from)));
     for (index, finding) in failures.iter().enumerate() {
         write_failure(&mut html, index + 1, finding, links[index].as_deref());
@@ -36,7 +38,6 @@ pub fn page(grid: &Grid, failures: &[Finding], from: &Path) -> String {
     html += "<h2>Points and faults</h2>";
     html += LEGEND;
     write_table(&mut html, grid, &links);
-    html.extend(grid.notes.iter().map(|note| format!("<p>{}</p>", text(note))));
     html + "</body></html>\n"
 }
 

@@ -130,6 +130,11 @@ impl<'a> Conclusion<'a> {
         if let points @ 1.. = self.points_with_untried_states() {
             bounds.push(format!("that leaves states untried at {}", plural(points, "point")));
         }
+        if self.settings.interrupts_recovery {
+            let runs = self.runs.iter().filter(|(pair, _)| pair.in_recovery.is_some()).count();
+            let runs = plural(runs as u64, "run");
+            bounds.push(format!("the recoveries were sampled, with a second fault in {runs}"));
+        }
         bounds
     }
 

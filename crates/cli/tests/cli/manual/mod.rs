@@ -63,7 +63,7 @@ fn every_page_does_what_it_shows() {
 #[ignore = "it downloads packages; `.ci/run containers` runs it as an ordinary user"]
 fn the_tutorials_on_programs_work_in_a_default_container() {
     let folder = crate::terminal::readers_repository().join("docs/tutorials");
-    let names = ["flaky-test.md", "missing-fsync.md", "partition.md", "compose.md"];
+    let names = ["flaky-test.md", "lost-file.md", "missing-fsync.md", "partition.md", "compose.md"];
     let pages = names.map(|name| folder.join(name));
     quorate_testing::seccomp::Profile::docker().confine(|| assert_all_pass(&pages, reader::follow));
 }

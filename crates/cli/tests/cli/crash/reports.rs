@@ -31,6 +31,7 @@ fn each_usual_mistake_is_named_and_its_safe_sequence_passes() {
         ("overwrite-in-place:sh", "kill", old_or_new, "{ printf n; echo ew; } 1<> data", ATOMIC),
         ("create-in-place:sh", "kill", key_is_whole, "echo k > key", safe_key),
         ("rename-before-sync:mv", "power-loss", key_is_whole, "echo k > tmp; mv tmp key", safe_key),
+        ("rename-before-sync:ln", "power-loss", key_is_whole, "echo k > tmp; ln tmp key", safe_key),
         ("remove-too-early:rm", "kill", old_or_new, "rm data; echo new > data", ATOMIC),
         ("remove-too-early:rm", "power-loss", "grep -qs old data copy", copy, safe_copy),
         (
@@ -64,6 +65,14 @@ fn one_mistake_in_many_files_under_all_faults_is_one_failure() {
     results(&folder, &["--faults", "kill", "--known-failure", "truncate-in-place:sh"], 0);
     let flags = ["--faults", "kill", "--known-failure", "truncate-in-place:sh:one.txt"];
     assert_eq!(reports(&folder, &flags)[0]["files"][0]["path"], "three.txt");
+}
+
+#[test]
+fn a_call_that_begins_again_after_ctrl_c_is_shown_once() {
+    let folder = require!(project("trap 'exit 1' INT; exec > key; echo k"));
+    let found = reports(&folder, &["--faults", "ctrl-c", "--check", "test ! -e key -o -s key"]);
+    assert_eq!(found[0]["mistake"], "create-in-place");
+    assert_eq!(found[0]["window"].as_array().unwrap().len(), 1, "{found:?}");
 }
 
 #[test]
@@ -139,12 +148,12 @@ fn operations_have_their_lines_in_c() {
 
 #[test]
 fn operations_have_the_lines_of_their_own_thread_in_python() {
-    require!(need_programs(&["python3"]));
+    require!(need_programs(&["/usr/bin/python3"]));
     let folder = require!(project(""));
     let source = "def save() -> None:\n  file = open('data', 'wb', 0)\n  file.write(b'new')\n\
         import threading\nthread = threading.Thread(target=save)\nthread.start()\nthread.join()\n";
     folder.write("save.py", source);
-    assert_lines(&folder, &["python3", "save.py"], "save.py");
+    assert_lines(&folder, &["/usr/bin/python3", "save.py"], "save.py");
 }
 
 #[test]

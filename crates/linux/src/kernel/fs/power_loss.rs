@@ -82,7 +82,11 @@ impl Storage {
             file.drop_cache();
             let truncations =
                 changes.iter().filter(|(_, it)| matches!(it, FileChange::SetLen(_))).count();
-            losses.files.insert(self.tree[id].number, FileLosses { bytes: missing, truncations });
+            // A file comes once for each of its names, and has nothing to lose after the first.
+            losses
+                .files
+                .entry(self.tree[id].number)
+                .or_insert(FileLosses { bytes: missing, truncations });
         }
         world.file_operations.mark_lost(losses);
         self.dirty_files(&[disk].into()).iter().for_each(|id| _ = self.dirty.remove(id));

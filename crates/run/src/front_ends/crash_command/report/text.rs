@@ -94,7 +94,7 @@ fn cells(entry: &WindowEntry) -> [String; 5] {
 }
 
 fn action(entry: &WindowEntry) -> String {
-    let path = short_path(&entry.path);
+    let path = short_path(&without_repeated_folder(entry));
     let from = short_path(entry.from.as_deref().unwrap_or_default());
     let bytes = plural(entry.bytes.unwrap_or(0), "byte");
     match entry.operation {
@@ -113,6 +113,15 @@ fn action(entry: &WindowEntry) -> String {
         OperationKind::Remove => format!("remove {path}"),
         OperationKind::RemoveFolder => format!("remove the folder {path}"),
         OperationKind::ChangeMode => format!("change the mode of {path}"),
+    }
+}
+
+/// Most renames stay within their folder, which a line then needs only once.
+fn without_repeated_folder(entry: &WindowEntry) -> String {
+    let old = entry.from.as_ref().and_then(|from| from.rsplit_once('/'));
+    match old.zip(entry.path.rsplit_once('/')) {
+        Some(((old_folder, _), (folder, name))) if old_folder == folder => format!("…/{name}"),
+        _ => entry.path.clone(),
     }
 }
 

@@ -157,7 +157,7 @@ impl<'a> Harm<'a, '_> {
         let done = self.evidence.struck().map_or(usize::MAX, |it| it.number);
         let left = self.evidence.undisturbed.operations.iter().skip(done);
         let mut missing = left.chain(self.operations().filter(|it| it.is_lost));
-        missing.any(|it| it.kind == Write && it.inode == last.inode).then_some(last)
+        missing.any(|it| it.kind == Write && it.path == *path).then_some(last)
     }
 }
 

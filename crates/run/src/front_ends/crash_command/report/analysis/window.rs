@@ -30,7 +30,8 @@ pub(super) fn of(
             || follows_first && syncs_name_of(it, files)
     });
     let mut entries = Vec::from_iter(relevant.map(|it| entry(it, mistake == Some(it), evidence)));
-    entries.dedup_by(|next, previous| merge_writes(previous, next));
+    entries
+        .dedup_by(|next, previous| merge_restart(previous, next) || merge_writes(previous, next));
     nearest(entries)
 }
 
@@ -74,6 +75,19 @@ fn entry(operation: &FileOperation, is_mistake: bool, evidence: &Evidence<'_>) -
         time_ns: operation.time.as_nanos(),
         thread: operation.thread,
     }
+}
+
+/// A call that begins again after the handler of Ctrl-C is logged twice, but the program has made one.
+fn merge_restart(first: &mut WindowEntry, next: &WindowEntry) -> bool {
+    let is_restart = first.result == Effect::NotDone
+        && first.thread == next.thread
+        && first.operation == next.operation
+        && first.path == next.path
+        && !next.at_fault;
+    if is_restart {
+        *first = WindowEntry { number: first.number, at_fault: first.at_fault, ..next.clone() };
+    }
+    is_restart
 }
 
 /// Returns whether `first` now stands for `next` too.

@@ -49,16 +49,31 @@ impl<'a> Backups<'a> {
     }
 }
 
-/// A backup between two saves equals no known version. It has all that the first and the last share.
+/// Whether a file that is no exact copy may still have the data.
 pub(super) fn has_likely_backup(files: Comparison<'_>, path: &Path) -> bool {
-    let Versions { before, after, .. } = files.versions(path);
     let history = &files.reference.once.history;
-    let new_names = &history.of(path).new_names;
-    history.paths().filter(|it| is_named_after(it, path) || new_names.contains(*it)).any(|it| {
-        let backup = files.found.at(it);
-        let is_new = !backup.is_blank() && backup != files.reference.before(it);
-        backup == before || is_new && before.words().also_in(&after).not_in(&backup).is_empty()
-    })
+    let mut relatives = history.paths().filter(|other| {
+        history.of(path).new_names.contains(*other)
+            || is_named_after(other, path) && !files.reference.is_incidental(other)
+    });
+    relatives.any(|other| may_back_up(files, other, path)) || is_within_new_file(files, path)
+}
+
+fn may_back_up(files: Comparison<'_>, backup: &Path, path: &Path) -> bool {
+    let original = files.versions(path);
+    let Versions { before, after, found } = files.versions(backup);
+    if found.is_blank() || found == before {
+        return found == original.before;
+    }
+    // A complete backup may be compressed. One between two saves has what the first and the last share.
+    found == after || original.before.words().also_in(&original.after).not_in(&found).is_empty()
+}
+
+/// As in an archive or a journal, or in a file that was moved away and has grown since.
+fn is_within_new_file(files: Comparison<'_>, path: &Path) -> bool {
+    let old = files.reference.before(path).head();
+    let mut new_files = files.found.files.paths().filter(|it| !files.reference.before(it).exists());
+    new_files.any(|it| memchr::memmem::find(&files.found.at(it).head(), &old).is_some())
 }
 
 fn checksum(contents: &Contents) -> u32 {

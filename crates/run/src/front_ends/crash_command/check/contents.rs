@@ -27,6 +27,10 @@ impl Contents {
         self.read(EXAMINED_BYTES).unwrap_or_default()
     }
 
+    pub(super) fn is_fully_examined(&self) -> bool {
+        self.len() <= EXAMINED_BYTES as u64
+    }
+
     pub(super) fn read(&self, max_len: usize) -> Option<Vec<u8>> {
         self.0.as_ref()?.read(0, max_len).ok()
     }

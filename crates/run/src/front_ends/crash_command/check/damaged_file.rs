@@ -68,17 +68,16 @@ fn judge_fragment(files: Comparison<'_>, path: &Path, second_run: &Observation) 
         && from_scratch.len() + NOISE_BYTES > after.len().min(varied.len());
     let is_lost = match (is_derived, is_still_damaged) {
         (true, false) => return Some(Verdict::Repaired),
-        // The command could make it again, but takes the fragment for the whole, or fails on it.
+        // The command could make it again, but silently takes the fragment for the whole.
         (true, true) => {
-            reference.is_wanted(path)
-                && after == varied
-                && (second_run.ending.is_success() || fails_on_damage(files, second_run)?)
+            reference.is_wanted(path) && after == varied && second_run.ending.is_success()
         }
         (false, true) => true,
+        // It has written the file again. Has it started from nothing, or from a part?
         (false, false) => {
             let lasting = data.also_in(&before).also_in(&reference.twice()?.end.at(path));
             left == from_scratch
-                || !lasting.not_in(&left).is_empty()
+                || left.is_fully_examined() && !lasting.not_in(&left).is_empty()
                 || left == reference.with_empty(path)?.end.at(path)
         }
     };
@@ -90,12 +89,17 @@ fn may_have_moved_data(files: Comparison<'_>, path: &Path, without: &Observation
     let old = files.reference.before(path).words();
     let old_count = old.distinct();
     let kept_count = old.also_in(&files.reference.after(path)).distinct();
+    if kept_count == old_count {
+        return false;
+    }
     let is_edited = kept_count * 100 >= old_count * EDIT_KEEPS_PERCENT;
     files.found.files.paths().filter(|other| *other != path).any(|other| {
         let Versions { before, after, found } = files.versions(other);
         let may_depend = !after.exists() || after != without.at(other);
-        // Records with many fields can look like an edit. But a store syncs what takes them over.
-        let is_likely = !is_edited || files.reference.once.history.of(other).is_synced;
+        let is_synced = files.reference.once.history.of(other).is_synced;
+        let is_data = !files.reference.is_incidental(other);
+        // Records with many fields can look like an edit, so that only raises the bar.
+        let is_likely = if is_edited { is_synced && is_data } else { is_synced || is_data };
         is_likely && may_depend && found != before && !found.is_blank()
     })
 }
@@ -110,11 +114,9 @@ fn judge_torn(files: Comparison<'_>, path: &Path, second_run: &Observation) -> O
     Some(if is_lost { Verdict::Lost } else { Verdict::Undecided })
 }
 
-/// Whether the second run has failed, and neither a stale lock nor work that is done explains it.
+/// Whether the second run has failed, although it does not refuse work that is done.
 fn fails_on_damage(files: Comparison<'_>, second_run: &Observation) -> Option<bool> {
     Some(
-        !second_run.ending.is_success()
-            && files.leftovers().next().is_none()
-            && files.reference.twice()?.end.ending.is_success(),
+        !files.reference.has_worked(second_run) && files.reference.twice()?.end.ending.is_success(),
     )
 }

@@ -14,8 +14,8 @@ use super::conventions;
 use super::finding::Ending;
 use super::write_history::WriteHistory;
 
-/// 400 days, 1 hour, 1 minute and 1.111 seconds change each field of a time stamp.
-const OTHER_TIME: Nanos = Nanos::from_millis((400 * 86_400 + 3_661) * 1_000 + 111);
+/// 400 days, 1 hour, 1 minute and 1 second change each field of a time stamp.
+const OTHER_TIME: Nanos = Nanos::from_secs(400 * 86_400 + 3_661);
 
 /// What one run of a command has left.
 #[derive(Clone)]
@@ -105,7 +105,12 @@ impl Reference {
 
     /// The name alone is not enough: a formatter may be given `cache.py`, and a compressor a log.
     pub(super) fn is_expendable(&self, path: &Path) -> bool {
-        self.is_incidental(path) && self.without(path).is_none_or(|run| run.end.ending.is_success())
+        self.is_incidental(path) && self.without(path).is_none_or(|run| self.has_worked(&run.end))
+    }
+
+    /// A linter may say by its exit code that it has changed a file.
+    pub(super) fn has_worked(&self, run: &Observation) -> bool {
+        run.ending.is_success() || run.ending.status == self.once.end.ending.status
     }
 
     /// Shows what a second run does to sound files.
@@ -113,9 +118,10 @@ impl Reference {
         self.run(r#"(exec "$@"); exec "$@""#, SHELL, Nanos::ZERO)
     }
 
-    /// Shows what depends on the time, on random bytes or on process ids. Each subshell uses up an id.
+    /// Shows what depends on the time, on random bytes or on process ids. Each subshell uses up an id,
+    /// and the sleep changes the fractions of a second.
     pub(super) fn varied(&self) -> Option<Arc<ReferenceRun>> {
-        self.run(r#"(:); (:); (:); (exec "$@"); exit"#, SHELL, OTHER_TIME)
+        self.run(r#"(:); (:); command -p sleep 0.111; (exec "$@"); exit"#, SHELL, OTHER_TIME)
     }
 
     /// Shows what the command can make without a file.

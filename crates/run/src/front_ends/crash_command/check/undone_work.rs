@@ -62,7 +62,8 @@ fn is_work(files: Comparison<'_>, path: &Path) -> Option<bool> {
     let history = reference.once.history.of(path);
     let after_twice = twice.end.at(path);
     let is_stamp = varied != after && after.len() <= MAX_STAMP_BYTES;
-    let is_log = after_twice.len() > after.len() && after_twice.starts_with(&after);
+    let is_replaced = before.exists() && history.is_rewritten;
+    let is_log = !is_replaced && after_twice.len() > after.len() && after_twice.starts_with(&after);
     // A cache is written only when it is missing or stale, and the command can make it from nothing.
     let is_cache = twice.end.ending.is_success()
         && twice.history.of(path).changes == history.changes

@@ -1,5 +1,6 @@
 //! Tests `quorate crash`.
 
+mod checks;
 mod disk;
 mod fixture;
 mod output_folder;

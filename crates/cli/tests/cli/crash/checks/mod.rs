@@ -1,0 +1,127 @@
+//! Tests what the default check reports and spares, and what `--check` is told.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+
+use quorate_testing::{NotRun, need_programs, require};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::fixture::{ATOMIC, IN_PLACE, crash, project, results};
+use crate::common::{Workdir, finish};
+
+const PRELUDE: &str = "set -e; save() { cat > $1.tmp && sync $1.tmp && mv $1.tmp $1; }";
+/// A version manager's wrapper of Python would take most of the time.
+const SYSTEM_FIRST: &str = "PATH=/usr/bin:$PATH";
+
+/// `cases.toml` explains the fields.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Case {
+    #[serde(default)]
+    prepare: String,
+    script: String,
+    harms: Option<String>,
+    quick: Option<String>,
+}
+
+fn cases() -> BTreeMap<String, Case> {
+    toml::from_str(include_str!("cases.toml")).expect("the cases are valid")
+}
+
+fn prepared(prepare: &str, script: &str) -> Result<Workdir, NotRun> {
+    let folder = project(&format!("{SYSTEM_FIRST}; {PRELUDE}\n{script}"))?;
+    folder.write("stores.py", include_str!("stores.py"));
+    finish(Command::new("sh").args(["-ec", prepare]).current_dir(folder.path()), "").expect_code(0);
+    Ok(folder)
+}
+
+fn assert_verdict(name: &str, case: &Case, flags: &[&str]) -> Result<(), NotRun> {
+    let folder = prepared(&case.prepare, &case.script)?;
+    let lines = crash(&folder, &[&["--format", "json"], flags].concat()).json_lines();
+    let first = lines.first().unwrap_or_else(|| panic!("{name} cannot be swept"));
+    match &case.harms {
+        Some(file) => assert_eq!(first["report"]["files"][0]["path"], *file, "{name}: {first}"),
+        None => assert_eq!(first["verdict"], "passed", "{name}: {first}"),
+    }
+    Ok(())
+}
+
+#[test]
+fn the_default_check_tells_each_kind_of_harm_from_a_sound_twin() {
+    require!(need_programs(&["gzip"]));
+    for (name, case) in cases() {
+        if let Some(faults) = &case.quick {
+            require!(assert_verdict(&name, &case, &["--faults", faults]));
+        }
+    }
+}
+
+#[test]
+#[ignore = "takes a minute; .ci/crash-checks runs it"]
+fn each_case_gets_its_verdict_under_all_faults() {
+    require!(need_programs(&["gzip", "python3", "sqlite3", "tar"]));
+    for (name, case) in cases() {
+        require!(assert_verdict(&name, &case, &[]));
+    }
+}
+
+#[test]
+#[ignore = "takes many seconds; .ci/crash-checks runs it"]
+fn the_empty_objects_of_git_need_a_check() {
+    require!(need_programs(&["git"]));
+    let git =
+        "GIT_CONFIG_GLOBAL=/dev/null git -c user.name=a -c user.email=a@b.test -c core.fsync=none";
+    let prepare = format!("{git} init; {git} add data; {git} commit -m1; echo new > data");
+    let folder = require!(prepared(&prepare, &format!("{git} commit -am2")));
+    let summary = results(&folder, &["--faults", "power-loss"], 0).summary;
+    assert!(summary["unjudged_files"].to_string().contains(".git/objects/"), "{summary}");
+    results(&folder, &["--faults", "power-loss", "--check", "git fsck"], 1);
+}
+
+#[test]
+fn the_summary_names_what_a_second_run_has_repaired_and_what_is_not_judged() {
+    let folder = require!(project("echo new > data; echo key > fresh"));
+    let summary = results(&folder, &["--faults", "kill"], 0).summary;
+    assert_eq!(summary["repaired_files"], json!(["data"]));
+    assert_eq!(summary["unjudged_files"], json!(["fresh"]));
+}
+
+#[test]
+fn a_check_replaces_the_default() {
+    let folder = require!(project("read -r old < data; echo $old more > data"));
+    results(&folder, &["--faults", "kill", "--check", "test -e data"], 0);
+}
+
+#[test]
+fn a_check_is_told_the_fault_the_status_and_the_output() {
+    let script = r#"echo "it's {a} \$b" >&2; printf half; exec 2>&-; echo new > data || exit 7"#;
+    let check = r#"test "$QUORATE_OUTPUT" = "$(cat printed)" &&
+        case $QUORATE_FAULT:$QUORATE_STATUS in
+            none:0 | kill:none | ctrl-c:130 | power-loss:none | power-loss:0 | disk-full:7 | io-error:7) ;;
+            *) false ;;
+        esac"#;
+    let folder = require!(project(script));
+    folder.write("printed", "it's {a} $b\nhalf");
+    results(&folder, &["--check", check], 0);
+}
+
+#[test]
+fn a_check_gets_the_last_whole_lines_of_a_long_output() {
+    let folder = require!(project(r#"seq -f "'''%g" 10000 30000; echo new > data"#));
+    let check = r#"case $QUORATE_OUTPUT in "'''2"*30000) ;; *) false ;; esac"#;
+    results(&folder, &["--faults", "kill", "--check", check], 0);
+}
+
+#[test]
+fn a_check_that_hangs_fails() {
+    let flags = ["--faults", "kill", "--timeout", "5s", "--check", "test -s data || sleep 1000"];
+    results(&require!(project(IN_PLACE)), &flags, 1);
+    results(&require!(project(ATOMIC)), &flags, 0);
+}
+
+#[test]
+fn a_check_that_fails_without_a_fault_is_refused() {
+    let run = crash(&require!(project(ATOMIC)), &["--check", "grep old data"]).expect_code(2);
+    assert!(run.stderr.contains("without any fault, the check"), "{}", run.stderr);
+}

@@ -110,7 +110,24 @@ impl FileOperation {
 }
 
 impl OperationKind {
-    /// As files have it.
+    pub const ALL: [OperationKind; 14] = [
+        OperationKind::Create,
+        OperationKind::CreateFolder,
+        OperationKind::Symlink,
+        OperationKind::Link,
+        OperationKind::Truncate,
+        OperationKind::Allocate,
+        OperationKind::Write,
+        OperationKind::Sync,
+        OperationKind::SyncFolder,
+        OperationKind::SyncAll,
+        OperationKind::Rename,
+        OperationKind::Remove,
+        OperationKind::RemoveFolder,
+        OperationKind::ChangeMode,
+    ];
+
+    /// As in files.
     pub fn name(self) -> &'static str {
         match self {
             OperationKind::Create => "create",
@@ -128,6 +145,10 @@ impl OperationKind {
             OperationKind::RemoveFolder => "remove-folder",
             OperationKind::ChangeMode => "change-mode",
         }
+    }
+
+    pub fn named(name: &str) -> Option<OperationKind> {
+        OperationKind::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
     pub fn is_sync(self) -> bool {

@@ -83,6 +83,11 @@ impl Moment {
     pub fn name(self) -> &'static str {
         Moment::NAMES[self as usize]
     }
+
+    /// Whether the moment of this name has a path.
+    pub fn is_of_file(name: &str) -> bool {
+        Moment::NAMES[..Moment::Send as usize].contains(&name)
+    }
 }
 
 /// How threads take turns.

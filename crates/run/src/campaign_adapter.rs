@@ -23,8 +23,8 @@ use quorate_history::user_text::printable;
 use crate::failures::known_failures::names_of_command;
 use crate::front_ends::crash_command::REPORT_FILE;
 use crate::front_ends::test_command::DIAGNOSIS_FILE;
-use crate::plan::output_pattern;
 use crate::plan::run_mode::RunMode;
+use crate::plan::{FaultTrigger, file_pattern, output_pattern};
 use crate::reruns::ext4_reruns;
 use crate::reruns::recording::Recording;
 use crate::simulation::{self, Run, coverage_of, drop_checkpoints};
@@ -217,16 +217,22 @@ impl Shrink for Plan {
     }
 
     fn without_one_entry(&self) -> impl Iterator<Item = (String, Plan)> {
+        let without_trigger = (0..self.triggers.len()).rev().map(|at| {
+            let mut less = self.clone();
+            (self.describe_trigger(&less.triggers.remove(at)), less)
+        });
         let without_action = (0..self.actions.len()).rev().map(|at| {
             let mut less = self.clone();
             let action = less.actions.remove(at);
             (action.describe(&self.name_of(action.node)), less)
         });
-        without_action.chain((0..self.threads.stalls.len()).rev().map(|at| {
-            let mut less = self.clone();
-            let stall = less.threads.stalls.remove(at);
-            (stall.describe(&self.name_of(stall.node)), less)
-        }))
+        without_trigger.chain(without_action).chain((0..self.threads.stalls.len()).rev().map(
+            |at| {
+                let mut less = self.clone();
+                let stall = less.threads.stalls.remove(at);
+                (stall.describe(&self.name_of(stall.node)), less)
+            },
+        ))
     }
 }
 
@@ -237,7 +243,7 @@ impl Describe for Plan {
 
     fn size(&self) -> Size {
         let injected = self.actions.iter().filter(|action| action.is_fault()).count();
-        let faults = self.world.faults.len() + injected;
+        let faults = self.world.faults.len() + self.triggers.len() + injected;
         Size { faults, changes: self.actions.len() - injected, operations: 0 }
     }
 
@@ -248,6 +254,7 @@ impl Describe for Plan {
             (action.at, format!("at {}: {text}", self.shown_time(action.at)))
         });
         let mut entries: Vec<_> = faults.chain(actions).chain(self.stalls_and_pauses()).collect();
+        entries.extend(self.triggers.iter().map(|it| (it.at, self.describe_trigger(it))));
         entries.extend(self.early_end_of_faults());
         entries.sort_by_key(|(at, _)| *at);
         let built_in = self.front_end.simulated_clients().map_or(0, |it| it.count as usize);
@@ -333,6 +340,11 @@ impl Plan {
         let output = self.merged_output(&run.outcome.trace);
         run.outcome.files.push((OUTPUT_FILE.to_owned(), output.into_bytes()));
         Ok(run)
+    }
+
+    fn describe_trigger(&self, trigger: &FaultTrigger) -> String {
+        let node = trigger.node.map_or("a node".to_owned(), |node| self.name_of(node));
+        format!("from {} on: {}", self.shown_time(trigger.at), printable(&trigger.describe(&node)))
     }
 
     /// The choices of the kernel that are not plain, with their names for `leave_out`.
@@ -449,6 +461,9 @@ impl Plan {
 
 /// What a node does at a trigger point.
 fn describe_trigger_point(name: &str) -> String {
+    if let Some((name, pattern)) = file_pattern(name) {
+        return format!("{} (`{pattern}`)", describe_trigger_point(name));
+    }
     let event = match (name, output_pattern(name)) {
         (_, Some("")) => "prints a line",
         (_, Some(pattern)) => return format!("prints a line that matches `{pattern}`"),

@@ -26,6 +26,8 @@ pub struct FileOperations {
     chunks: Vec<Arc<Vec<FileOperation>>>,
     /// By the simulation's numbers for them.
     pub triggers: BTreeMap<usize, ArmedTrigger>,
+    /// The machines whose operations no trigger counts for now.
+    pub spared: Vec<NodeId>,
     /// The call whose handler runs, if operations are watched.
     pub(super) caller: Option<Caller>,
 }
@@ -116,8 +118,9 @@ impl FileOperations {
         let mut due = Vec::new();
         let mut fails = false;
         self.triggers.retain(|number, trigger| {
-            let counts =
-                trigger.nodes.contains(&operation.node) && trigger.filter.accepts(operation);
+            let counts = trigger.nodes.contains(&operation.node)
+                && !self.spared.contains(&operation.node)
+                && trigger.filter.accepts(operation);
             trigger.left -= u32::from(counts);
             if trigger.left == 0 {
                 due.push(*number);

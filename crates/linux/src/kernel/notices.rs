@@ -23,46 +23,27 @@ pub enum Notice {
         writer: Option<Arc<Execution>>,
     },
     /// A job has printed the beginning of a line.
-    LineBegun {
-        job: JobId,
-    },
+    LineBegun { job: JobId },
     /// A job was killed within a line, which might have gone on.
-    CutLine {
-        job: JobId,
-        stream: OutputStream,
-        line: String,
-    },
+    CutLine { job: JobId, stream: OutputStream, line: String },
     /// A job's last process has ended, and not by a fault.
-    Ended {
-        job: JobId,
-        status: ExitStatus,
-    },
+    Ended { job: JobId, status: ExitStatus },
     /// A process has failed or has abandoned a service, and its job goes on.
     ProcessEnded(ProcessEnd),
     /// A job takes connections or datagrams from other machines.
-    Listening {
-        job: JobId,
-        program: Arc<Execution>,
-    },
+    Listening { job: JobId, program: Arc<Execution> },
     /// A job takes connections or datagrams from its own machine only.
-    ListeningLocally {
-        job: JobId,
-        program: Arc<Execution>,
-    },
+    ListeningLocally { job: JobId, program: Arc<Execution> },
     /// Somebody has asked in vain for what a process has abandoned.
-    Unserved {
-        node: NodeId,
-        service: Service,
-    },
+    Unserved { node: NodeId, service: Service },
     Moment {
         node: NodeId,
         moment: Moment,
+        /// The file that it is about.
+        path: Option<PathBuf>,
     },
     /// The trigger with this number is due. The operation has had no effect yet.
-    Triggered {
-        trigger: usize,
-        operation: Box<FileOperation>,
-    },
+    Triggered { trigger: usize, operation: Box<FileOperation> },
     /// A program has first done something whose timing can vary. It comes only if it is
     /// awaited, by the world's `awaited_concurrency`.
     Concurrent,

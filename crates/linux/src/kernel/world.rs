@@ -2,6 +2,7 @@
 //! the run.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use quorate_engine::campaign::Feature;
@@ -190,7 +191,11 @@ impl World {
 
     /// Tells the simulation of a moment for which faults may wait.
     pub(crate) fn reach(&mut self, node: NodeId, moment: Moment) {
-        self.notices.push_back(Notice::Moment { node, moment });
+        self.notices.push_back(Notice::Moment { node, moment, path: None });
+    }
+
+    pub(crate) fn reach_at_file(&mut self, node: NodeId, moment: Moment, path: PathBuf) {
+        self.notices.push_back(Notice::Moment { node, moment, path: Some(path) });
     }
 
     pub(crate) fn hash_bytes(&mut self, bytes: &[u8]) {

@@ -10,9 +10,10 @@ use quorate_engine::quantity::{Choices, Within};
 use quorate_linux::machine_settings::{FileSystem, User, default_disk_bytes, default_memory_bytes};
 
 use super::clients::ClientsSpec;
-use super::disruptions::{ActionSpec, TriggeredSpec};
+use super::disruptions::ActionSpec;
 use super::fault_tables::FaultTables;
 use super::node_specs::{Group, NodeOverride};
+use super::triggered_faults::TriggeredSpec;
 
 /// A front end begins with the default, and sets what its user has said. It has to add at least one
 /// group. A mistake in it is named by the path that the field has in a cluster file.

@@ -1,5 +1,4 @@
-//! What a description can ask for beside the engine's faults: an operator's actions, and faults at
-//! chosen moments.
+//! What a description can ask for beside the engine's faults: an operator's actions.
 
 use quorate_engine::Nanos;
 use quorate_engine::quantity::Within;
@@ -107,70 +106,6 @@ impl StepSpec {
     }
 }
 
-/// A fault that every run has, at a moment.
-#[derive(Clone, Debug, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(crate) struct TriggeredSpec {
-    /// The kind of fault to inject.
-    ///
-    /// Default: `"crash"`.
-    #[serde(default = "crash")]
-    pub(crate) fault: TriggeredKind,
-    /// The trigger point to wait for:
-    ///
-    /// - `"create"`, `"write"`, `"rename"`, `"remove"`: that operation on a file in `{data}`.
-    /// - `"sync"`: a sync in `{data}` has begun.
-    /// - `"synced"`: such a sync has finished, but its caller has not continued yet.
-    /// - `"send"`, `"receive"`: the node sends or reads bytes on the network.
-    /// - `"output"`: the node prints a line.
-    /// - `"output:REGEX"`: the node prints a line that matches the regular expression.
-    ///
-    /// Default: `"send"`.
-    #[serde(default = "on_send")]
-    pub(crate) on: String,
-    /// The occurrence of the trigger point at which the fault is injected, counted from 1. Give a
-    /// range, so that different runs try different ones.
-    ///
-    /// Default: `1`.
-    #[serde(default = "once")]
-    pub(crate) times: Within<u32>,
-    /// When to start counting occurrences, measured from the start of the faults. Use it to let the
-    /// system build up some state first.
-    ///
-    /// Default: `"0s"`.
-    #[serde(default = "at_once")]
-    pub(crate) after: Within<Nanos>,
-    /// How long the node stays down or paused.
-    ///
-    /// Default: one `time_unit`.
-    #[serde(alias = "down")]
-    #[cfg_attr(test, schemars(extend("x-alias" = "down")))]
-    pub(crate) lasts: Option<Within<Nanos>>,
-}
-
-#[derive(Clone, Copy, Debug, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum TriggeredKind {
-    Crash,
-    Pause,
-    PowerLoss,
-}
-
-fn crash() -> TriggeredKind {
-    TriggeredKind::Crash
-}
-
-/// Every server gets there, even one without files.
-fn on_send() -> String {
-    "send".to_owned()
-}
-
-fn once() -> Within<u32> {
+pub(super) fn once() -> Within<u32> {
     Within::exactly(1)
-}
-
-fn at_once() -> Within<Nanos> {
-    Within::exactly(Nanos::ZERO)
 }

@@ -15,7 +15,7 @@ use quorate_engine::campaign::{FeatureKind, Fork};
 use quorate_engine::{Nanos, NoiseSeed, ScheduledFault, Seed, Stream, WorldTime};
 
 use super::Cluster;
-use crate::plan::{Branch, Plan};
+use crate::plan::{Branch, FaultTrigger, Plan};
 
 /// No soak run begins after this many steps of a run, or at this age, since a failure has to be
 /// replayed from the start. The search limits the steps that each soak run adds.
@@ -103,6 +103,9 @@ impl Cluster {
         }
         for fault in future.world.faults {
             plan.world.faults.push(ScheduledFault { at: shifted(fault.at), ..fault });
+        }
+        for trigger in future.triggers {
+            plan.triggers.push(FaultTrigger { at: shifted(trigger.at), ..trigger });
         }
         plan.world.fault_time = branch.at.since(WorldTime::ZERO) + future.world.fault_time;
         plan.origin.seed = branch.seed;

@@ -2,9 +2,7 @@
 
 use quorate_engine::nemesis::{Nemesis, WorldPlan};
 use quorate_engine::quantity::Within;
-use quorate_engine::{
-    DriftPpm, Fault, Nanos, NodeId, NoiseSeed, ScheduledFault, Seed, Stream, Trigger, WorldTime,
-};
+use quorate_engine::{DriftPpm, Fault, Nanos, NodeId, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_history::Model;
 use quorate_linux::conditions::Conditions;
 use quorate_linux::host_check::new_plans_hide_host;
@@ -14,7 +12,7 @@ use quorate_linux::processor_features::ProcessorFeatures;
 use super::Cluster;
 use super::clients::{ClientsSpec, HistorySpec};
 use super::description::Description;
-use super::disruptions::{StepSpec, TriggeredKind};
+use super::disruptions::StepSpec;
 use super::groups::spare;
 use crate::plan::test_control::TestControl;
 use crate::plan::{
@@ -57,7 +55,13 @@ impl Cluster {
         ));
         world.faults.retain_mut(|planned| spare(&nodes, &mut planned.fault));
         world.faults.extend(description.faults_of_groups(seed, &nodes));
-        world.faults.extend(triggered_faults(description, draw));
+        let mut triggers = Vec::new();
+        for (spec, number) in description.triggered.iter().zip(0..) {
+            let stream = &mut draw.stream("triggered", number);
+            world.faults.extend(spec.draw_fault(description.time_unit, stream));
+            triggers.extend(spec.draw_trigger(description.time_unit, stream));
+        }
+        triggers.sort_by_key(|trigger| trigger.at);
         world.faults.sort_by_key(|fault| fault.at);
         if description.clients.kind.history().model == Some(Model::Etcd) {
             drift_by_slowing(&mut world);
@@ -138,7 +142,7 @@ impl Cluster {
                 stalls: Vec::new(),
             },
             branches: Vec::new(),
-            triggers: Vec::new(),
+            triggers,
             nodes,
             clients: clients(
                 &description.clients,
@@ -242,25 +246,6 @@ fn clients(spec: &ClientsSpec, fault_time: Nanos, stream: &mut Stream) -> Client
         think,
         timeout: spec.timeout,
     }
-}
-
-fn triggered_faults(
-    description: &Description,
-    draw: SeedStreams,
-) -> impl Iterator<Item = ScheduledFault> {
-    description.triggered.iter().zip(0..).map(move |(spec, number)| {
-        let stream = &mut draw.stream("triggered", number);
-        let lasts = spec.lasts.map_or(description.time_unit, |lasts| lasts.draw(stream));
-        // A placeholder: the node that reaches the moment replaces it.
-        let node = NodeId(0);
-        let fault = match spec.fault {
-            TriggeredKind::Crash => Fault::Crash { node, down_for: lasts },
-            TriggeredKind::Pause => Fault::Pause { node, lasts },
-            TriggeredKind::PowerLoss => Fault::PowerLoss { nodes: vec![node], down_for: lasts },
-        };
-        let on = Some(Trigger { moment: spec.on.clone(), times: spec.times.draw(stream) });
-        ScheduledFault { at: WorldTime::ZERO + spec.after.draw(stream), on, fault }
-    })
 }
 
 fn actions(

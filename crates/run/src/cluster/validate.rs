@@ -6,11 +6,14 @@ use quorate_engine::Nanos;
 use quorate_engine::document::{Lookalike, Misfit, misfit};
 use quorate_engine::quantity::{Choices, Within};
 use quorate_history::closest;
+use quorate_linux::fault_points::OperationKind;
+use quorate_linux::machine_settings::Moment;
 
 use super::conditions::CHOICES;
 use super::description::Description;
 use super::disruptions::{ActionSpec, StepSpec};
 use super::fault_tables::FaultTables;
+use super::triggered_faults::TriggeredSpec;
 use crate::plan::output_pattern;
 use crate::plan::placeholders::NAMES;
 
@@ -168,7 +171,9 @@ impl Description {
         chosen.try_for_each(|moment| check_moment("triggers.moments", moment))?;
         for (position, fault) in self.triggered.iter().enumerate() {
             let path = |field: &str| format!("triggered.{position}.{field}");
-            check_moment(&path("on"), &fault.on)?;
+            check_moment(&path("on"), fault.moment())?;
+            check_before(&path("before"), fault)?;
+            check_file_pattern(&path("path"), fault)?;
             require(
                 fault.times.least > 0,
                 &path("times"),
@@ -251,6 +256,40 @@ impl Description {
             "name nodes of that group, and a program that they have",
         )
     }
+}
+
+fn check_before(field: &str, spec: &TriggeredSpec) -> Checked {
+    let Some(name) = &spec.before else { return Ok(()) };
+    require(
+        spec.on.is_none(),
+        field,
+        "a fault cannot have both `on` and `before`",
+        "remove one of the two",
+    )?;
+    require_known(field, "operation", name, &OperationKind::ALL.map(OperationKind::name))?;
+    require(
+        OperationKind::named(name).is_some_and(|kind| spec.fault.before(kind).is_some()),
+        field,
+        format!("this fault cannot be injected before '{name}'"),
+        "use sync_error for a sync, write_error for any other operation, and `on` for pause and slow_disk",
+    )
+}
+
+fn check_file_pattern(field: &str, spec: &TriggeredSpec) -> Checked {
+    let Some(pattern) = &spec.path else { return Ok(()) };
+    require(
+        spec.before.is_some() || Moment::is_of_file(spec.moment()),
+        field,
+        format!("the trigger point '{}' has no path", spec.moment()),
+        "name an operation on a file with `on` or `before`",
+    )?;
+    let mut names = pattern.strip_prefix('/').unwrap_or(pattern).split('/');
+    require(
+        names.all(|name| !["", ".", "..", "**"].contains(&name) && !name.contains('{')),
+        field,
+        "a pattern has only names and `*`, without placeholders, dots or a final slash",
+        "give the end of the path, such as \"wal/*.log\"",
+    )
 }
 
 /// Checks the `count` and the `down` of a table.

@@ -195,6 +195,11 @@ pub(crate) fn output_pattern(moment: &str) -> Option<&str> {
     if rest.is_empty() { Some(rest) } else { rest.strip_prefix(':') }
 }
 
+/// The two parts of a moment that is limited to some paths, such as `rename:*.log`.
+pub(crate) fn file_pattern(moment: &str) -> Option<(&str, &str)> {
+    moment.split_once(':').filter(|(name, _)| *name != OUTPUT)
+}
+
 fn is_zero(number: &u32) -> bool {
     *number == 0
 }

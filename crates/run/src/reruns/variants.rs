@@ -29,6 +29,10 @@ const MAX_GAP_PERCENT: u32 = 200;
 /// times below from overflowing.
 const MAX_TIME_TO_STRETCH: Nanos = Nanos::from_secs(3600);
 
+/// Shrinking ends a plan just after its trigger has struck. In a variant the operation comes at
+/// another time, so the trigger gets at least this long to wait for it.
+const MIN_TRIGGER_WAIT: Nanos = Nanos::from_secs(1);
+
 /// The result of a search among a plan's variants.
 #[derive(Debug, Default)]
 pub struct Nearby {
@@ -129,6 +133,7 @@ impl Plan {
                 2 => plan.move_faults(1, chance),
                 _ => plan.move_faults(Within::new(2, MAX_ROUNDS).draw_magnitude(chance), chance),
             }
+            plan.wait_for_triggers();
         }
         plan
     }
@@ -172,6 +177,15 @@ impl Plan {
             at = at + pause + chance.between(Nanos::ZERO, pause);
         }
         self.world.fault_time = self.world.fault_time.max(at.since(WorldTime::ZERO));
+    }
+
+    /// Triggers keep their times, since they find their operations by themselves.
+    fn wait_for_triggers(&mut self) {
+        for trigger in &self.triggers {
+            let at = trigger.at.since(WorldTime::ZERO);
+            self.world.fault_time =
+                self.world.fault_time.max(at.saturating_add(at.max(MIN_TRIGGER_WAIT)));
+        }
     }
 
     fn last_time(&self) -> Nanos {

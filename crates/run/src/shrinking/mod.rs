@@ -40,7 +40,8 @@ pub(crate) fn reduce_all(attempts: &mut Attempts<'_>) {
     }
     simplify_start(attempts);
     // The run has changed, and may no longer need an entry that only shifted the others.
-    if attempts.best().world.faults.len() + attempts.best().actions.len() > 1 {
+    let best = attempts.best();
+    if best.world.faults.len() + best.triggers.len() + best.actions.len() > 1 {
         remove_entries(attempts);
     }
     stalls::remove_singly(attempts);
@@ -50,6 +51,7 @@ pub(crate) fn reduce_all(attempts: &mut Attempts<'_>) {
 fn remove_entries(attempts: &mut Attempts<'_>) {
     remove_faults(attempts);
     attempts.remove_from(|plan| &mut plan.actions);
+    attempts.remove_from(|plan| &mut plan.triggers);
 }
 
 pub(crate) fn remove_faults(attempts: &mut Attempts<'_>) {

@@ -1,7 +1,7 @@
 //! Cuts a plan to the time around its failure.
 //!
-//! An *entry* is a fault that has had an effect, or an action. The *lead* is the time before the
-//! first entry or stall, and the *tail* the time after the last entry.
+//! An *entry* is a fault that has had an effect, a trigger or an action. The *lead* is the time
+//! before the first entry or stall, and the *tail* the time after the last entry.
 
 use std::collections::BTreeSet;
 
@@ -150,6 +150,7 @@ pub(super) fn keep_last_entries(attempts: &mut Attempts<'_>) {
 pub(super) fn remove_entries_before(plan: &mut Plan, time: WorldTime) {
     plan.world.faults.retain(|it| it.at >= time);
     plan.actions.retain(|it| it.at >= time);
+    plan.triggers.retain(|it| it.at >= time);
 }
 
 pub(super) fn cut_lead(attempts: &mut Attempts<'_>) {
@@ -163,6 +164,7 @@ pub(super) fn cut_lead(attempts: &mut Attempts<'_>) {
 /// Returns the time that it has cut, in whole milliseconds.
 pub(super) fn divide_lead(plan: &mut Plan, divisor: u64) -> Nanos {
     let times = (plan.world.faults.iter_mut().map(|fault| &mut fault.at))
+        .chain(plan.triggers.iter_mut().map(|it| &mut it.at))
         .chain(plan.actions.iter_mut().map(|it| &mut it.at))
         .chain(plan.threads.stalls.iter_mut().map(|it| &mut it.from));
     let times = Vec::from_iter(times);
@@ -181,9 +183,9 @@ pub(super) fn shorten_faults(attempts: &mut Attempts<'_>) {
     // All faults end with the plan anyway.
     let outlasting = |at| Nanos::from_millis(end.since(at).as_millis()) + MIN_TIME;
     attempts.attempt_with(|plan| limit_durations(plan, outlasting));
-    for index in 0..attempts.best().world.faults.len() {
+    for index in 0..durations(&mut attempts.best().clone()).count() {
         while attempts.attempt_with(|plan| {
-            let Some(time) = plan.world.faults[index].fault.duration_mut() else { return };
+            let Some((_, time)) = durations(plan).nth(index) else { return };
             let shorter = Nanos::from_millis(time.as_millis() / DURATION_DIVISOR);
             if shorter >= MIN_TIME {
                 *time = shorter;
@@ -194,16 +196,22 @@ pub(super) fn shorten_faults(attempts: &mut Attempts<'_>) {
 
 /// `limit` gets the time at which a fault begins.
 fn limit_durations(plan: &mut Plan, limit: impl Fn(WorldTime) -> Nanos) {
-    for planned in &mut plan.world.faults {
-        if let Some(time) = planned.fault.duration_mut() {
-            *time = limit(planned.at).min(*time);
-        }
+    for (at, time) in durations(plan) {
+        *time = limit(at).min(*time);
     }
+}
+
+/// When each lasting fault begins, and how long it lasts.
+fn durations(plan: &mut Plan) -> impl Iterator<Item = (WorldTime, &mut Nanos)> {
+    let faults =
+        plan.world.faults.iter_mut().filter_map(|it| Some((it.at, it.fault.duration_mut()?)));
+    faults.chain(plan.triggers.iter_mut().filter_map(|it| Some((it.at, it.lasts.as_mut()?))))
 }
 
 /// Each time once, in order.
 fn entry_times(plan: &Plan) -> Vec<Nanos> {
-    let faults = plan.world.faults.iter().map(|it| it.at);
+    let faults =
+        plan.world.faults.iter().map(|it| it.at).chain(plan.triggers.iter().map(|it| it.at));
     let times = BTreeSet::from_iter(faults.chain(plan.actions.iter().map(|it| it.at)));
     times.into_iter().map(|at| at.since(WorldTime::ZERO)).collect()
 }

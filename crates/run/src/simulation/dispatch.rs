@@ -12,6 +12,7 @@ use super::agenda::{Phase, ScheduledEvent};
 use super::assertions::Request;
 use super::command_execution::is_exec_failure;
 use super::context::{Context, RunResult};
+use super::faults::Faults;
 use super::jobs::{Job, Role};
 use super::line_extent::Extent;
 use super::nodes::{Nodes, ProgramEnd};
@@ -73,7 +74,9 @@ impl Dispatcher<'_> {
             }
             Notice::Deadlock(_) if !cx.rules.fails_on_deadlock => Ok(()),
             Notice::Deadlock(threads) => Err(phases.lifecycle.judge_deadlock(cx, &threads)),
-            Notice::Moment { node, moment } => parts.reach(cx, node, |it| it.is_for(moment)),
+            Notice::Moment { node, moment, path } => parts.reach(cx, node, |it| {
+                it.is_for(moment) || path.as_ref().is_some_and(|path| it.is_for_file(moment, path))
+            }),
             Notice::Triggered { trigger, operation } => {
                 parts.faults.strike(
                     cx,
@@ -128,7 +131,7 @@ impl Dispatcher<'_> {
             Planned::Fault(number) => {
                 parts.faults.begin_or_wait(cx, &mut parts.nodes, &mut parts.actions, number)?;
             }
-            Planned::Trigger(number) => parts.faults.arm(cx, number),
+            Planned::Trigger(number) => Faults::arm(cx, number),
             Planned::Action(number) => parts.actions.begin(cx, &mut parts.nodes, number)?,
             Planned::Stall(number) => {
                 cx.supervisor.breakpoints().stalls.expect(plan.threads.stalls[number].clone());

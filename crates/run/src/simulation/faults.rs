@@ -1,12 +1,14 @@
 //! When the plan's faults begin and end, and what that means for the nodes.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Fault, NodeId, ScheduledFault};
 use quorate_linux::fault_points::{FileOperation, PointFault};
 use quorate_linux::kernel::file_operations::ArmedTrigger;
 use quorate_linux::machine_settings::Moment;
+use quorate_linux::path_shapes::matches;
 use regex_lite::Regex;
 use serde_json::json;
 
@@ -16,7 +18,7 @@ use super::context::{Context, RunResult};
 use super::line_extent::Extent;
 use super::nodes::Nodes;
 use super::operator_actions::Actions;
-use crate::plan::{FaultTrigger, output_pattern};
+use crate::plan::{FaultTrigger, Plan, file_pattern, output_pattern};
 
 /// The faults of triggers are numbered from here, since plans with different numbers of faults share
 /// checkpoints.
@@ -45,6 +47,11 @@ pub(super) struct PendingTrigger {
 impl PendingTrigger {
     pub(super) fn is_for(&self, moment: Moment) -> bool {
         self.moment == moment.name()
+    }
+
+    pub(super) fn is_for_file(&self, moment: Moment, path: &Path) -> bool {
+        file_pattern(&self.moment)
+            .is_some_and(|(name, pattern)| name == moment.name() && matches(pattern, path))
     }
 
     pub(super) fn is_for_line(&self, line: &str) -> bool {
@@ -79,27 +86,15 @@ impl Faults {
     }
 
     /// Lets the plan's trigger with this number count operations.
-    pub(super) fn arm(&self, cx: &mut Context<'_>, number: usize) {
+    pub(super) fn arm(cx: &mut Context<'_>, number: usize) {
         let trigger = &cx.plan.triggers[number];
         let armed = ArmedTrigger {
-            nodes: self.targets_of(cx, trigger),
+            nodes: targets_of(cx.plan, trigger),
             filter: trigger.filter(),
             left: trigger.times,
             fails: trigger.fault == PointFault::IoError,
         };
         cx.kernel.world.file_operations.triggers.insert(number, armed);
-    }
-
-    /// The nodes that a trigger may strike now.
-    fn targets_of(&self, cx: &Context<'_>, trigger: &FaultTrigger) -> Vec<NodeId> {
-        let mut nodes = Vec::from_iter(cx.plan.node_ids().filter(|_| !cx.is_quiet()));
-        nodes.retain(|id| {
-            let fault = trigger.world_fault(*id, trigger.operation);
-            trigger.node.is_none_or(|node| node == *id)
-                && !self.spared.contains(id)
-                && !fault.is_some_and(|it| cx.plan.nodes[id.index()].is_spared(it.kind()))
-        });
-        nodes
     }
 
     /// Injects the fault of the trigger with this number, for which the kernel holds a call back.
@@ -156,15 +151,12 @@ impl Faults {
         }
     }
 
-    /// Tells the kernel which nodes the triggers may strike, and which crash at their next write,
+    /// Tells the kernel which nodes the triggers spare, and which crash at their next write,
     /// which they may then not complete.
     pub(super) fn announce_targets(&self, cx: &mut Context<'_>) {
         let plan = cx.plan;
-        let mut triggers = std::mem::take(&mut cx.kernel.world.file_operations.triggers);
-        for (number, armed) in &mut triggers {
-            armed.nodes = self.targets_of(cx, &plan.triggers[*number]);
-        }
-        cx.kernel.world.file_operations.triggers = triggers;
+        let spared = plan.node_ids().filter(|id| cx.is_quiet() || self.spared.contains(id));
+        cx.kernel.world.file_operations.spared = spared.collect();
         let faults = self.waiting.iter().filter(|it| it.left == 1 && it.is_for(Moment::Write));
         let mut faults = faults.map(|it| &plan.world.faults[it.number].fault);
         let crash = faults.find(|fault| matches!(fault, Fault::Crash { .. }) && !cx.is_quiet());
@@ -274,6 +266,19 @@ impl Faults {
         self.announce_targets(cx);
         Ok(())
     }
+}
+
+/// The node that a trigger names, or else all that are not spared its kind of fault.
+fn targets_of(plan: &Plan, trigger: &FaultTrigger) -> Vec<NodeId> {
+    if let Some(node) = trigger.node {
+        return vec![node];
+    }
+    let mut nodes = Vec::from_iter(plan.node_ids());
+    nodes.retain(|id| {
+        let fault = trigger.world_fault(*id, trigger.operation);
+        !fault.is_some_and(|it| plan.nodes[id.index()].is_spared(it.kind()))
+    });
+    nodes
 }
 
 fn inject(

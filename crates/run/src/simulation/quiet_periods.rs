@@ -46,8 +46,8 @@ pub(super) fn begin(cx: &mut Context<'_>, parts: &mut Parts, lasts: Nanos) -> Ru
 pub(super) fn handle_end(cx: &mut Context<'_>, parts: &Parts) {
     if cx.may_disrupt() {
         cx.note(|| "the quiet period is over".to_owned());
-        parts.faults.announce_targets(cx);
     }
+    parts.faults.announce_targets(cx);
 }
 
 /// Brings forward the starts of the nodes and programs that actions have stopped.

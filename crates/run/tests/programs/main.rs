@@ -20,6 +20,7 @@ mod coverage;
 mod differential;
 mod ended_servers;
 mod ext4_reruns;
+mod fault_points;
 mod groups_and_programs;
 mod hooks;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -104,6 +105,7 @@ fn main() {
                 containers::tests(),
                 ended_servers::tests(),
                 ext4_reruns::tests(),
+                fault_points::tests(),
                 printed_errors::tests(),
                 killed_writes::tests(),
                 last_reads::tests(),

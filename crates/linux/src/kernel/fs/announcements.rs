@@ -75,7 +75,7 @@ impl Storage {
         self.announce(world, kind, id, 0..0)
     }
 
-    fn logged_path(&self, id: InodeId) -> PathBuf {
+    pub(super) fn logged_path(&self, id: InodeId) -> PathBuf {
         self.tree.path_on(self.node, id).unwrap_or_else(|| self.tree.last_path_of(id))
     }
 

@@ -33,6 +33,16 @@ pub(crate) struct FileSync {
 }
 
 impl Storage {
+    /// Tells the faults that wait for a sync that one has begun.
+    pub(crate) fn reach_sync(&self, world: &mut World, scope: &SyncScope) {
+        match scope {
+            SyncScope::Files(files) if self.tree.inodes().contains_key(&files[0].inode) => {
+                world.reach_at_file(self.node, Moment::Sync, self.logged_path(files[0].inode));
+            }
+            _ => world.reach(self.node, Moment::Sync),
+        }
+    }
+
     /// Returns whether the sync succeeded. After a failure some of the data is not on the disk and
     /// never will be, though the cache may still show it.
     pub(crate) fn make_durable(&mut self, world: &mut World, scope: &SyncScope) -> bool {

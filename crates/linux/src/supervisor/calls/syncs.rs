@@ -11,7 +11,6 @@ use crate::kernel::clocks::Deadline;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{FileSync, InodeId, Shortage, SyncKind, SyncScope, WHOLE_FILE};
 use crate::kernel::ids::FileId;
-use crate::machine_settings::Moment;
 use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, done, require};
 use crate::supervisor::arguments::Fd;
 use crate::supervisor::call::Call;
@@ -103,7 +102,6 @@ pub(super) fn resume(call: &mut Call<'_>) -> Answer {
 
 /// Takes a sync to its next stage.
 fn advance(call: &mut Call<'_>, stage: Option<SyncStage>, scope: SyncScope) -> Answer {
-    let node = call.node;
     let (storage, world) = call.storage();
     let (next, takes) = match stage {
         None | Some(SyncStage::Held) => {
@@ -114,7 +112,7 @@ fn advance(call: &mut Call<'_>, stage: Option<SyncStage>, scope: SyncScope) -> A
                 return Err(held.into());
             }
             // The faults that wait for this moment come before any effect.
-            world.reach(node, Moment::Sync);
+            storage.reach_sync(world, &scope);
             match storage.disk().next_sync_is_early() {
                 true => (SyncStage::Early, Nanos::ZERO),
                 false => (SyncStage::Late, storage.disk().sync_time(world)),

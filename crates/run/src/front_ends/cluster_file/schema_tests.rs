@@ -5,6 +5,7 @@ use std::path::Path;
 use quorate_engine::Seed;
 use quorate_engine::workload::TransactionKind;
 use quorate_history::{Consistency, Model};
+use quorate_linux::fault_points::OperationKind;
 use quorate_linux::machine_settings::{FileSystem, Moment, Stall, User};
 use quorate_testing::file_schema::{
     assert_defaults, assert_page, assert_schema_file, field_mut, normalize, render_file,
@@ -67,6 +68,8 @@ fn add_trigger_points(schema: &mut Value) {
         string["examples"] = Moment::NAMES.into_iter().chain([OUTPUT]).collect();
     };
     restrict(field_mut(schema, "triggered.*.on"));
+    field_mut(schema, "triggered.*.before")["enum"] =
+        json!(OperationKind::ALL.map(OperationKind::name));
     let choices = &mut field_mut(schema, "triggers.moments")["anyOf"];
     restrict(&mut choices[0]);
     restrict(&mut choices[1]["items"]);

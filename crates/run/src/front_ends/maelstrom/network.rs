@@ -97,6 +97,7 @@ impl Clients for MessageNetwork {
 
     fn judge(&self, plan: &Plan, history: History, _: WorldTime, outcome: &mut Outcome) {
         let has_only_partitions = plan.actions.is_empty()
+            && plan.triggers.is_empty()
             && plan.world.faults.iter().all(|it| matches!(it.fault, Fault::Partition { .. }));
         self.maelstrom.judge(history, plan.origin.seed, has_only_partitions, outcome);
     }

@@ -1,0 +1,116 @@
+//! Faults that strike at operations on files.
+
+use std::sync::{Arc, LazyLock};
+
+use libtest_mimic::Trial;
+use quorate_engine::Seed;
+use quorate_engine::campaign::Outcome;
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
+use quorate_run::{Cluster, Plan};
+
+use crate::processes_and_processor::compile;
+use crate::{cluster, output, run, tests};
+
+static PROGRAM: LazyLock<String> =
+    LazyLock::new(|| compile("file_changes", env!("CARGO_TARGET_TMPDIR").as_ref()));
+
+/// Each call of that program, with its operation and its path.
+const CHANGES: [(&str, &str, &str); 14] = [
+    ("O_CREAT", "create", "g"),
+    ("O_TRUNC", "truncate", "f"),
+    ("ftruncate", "truncate", "f"),
+    ("fallocate", "allocate", "f"),
+    ("writev", "write", "f"),
+    ("copy_file_range", "write", "f"),
+    ("sendfile", "write", "f"),
+    ("link", "link", "g"),
+    ("symlink", "symlink", "g"),
+    ("mkdir", "create-folder", "g"),
+    ("rmdir", "remove-folder", "d"),
+    ("chmod", "change-mode", "f"),
+    ("rename", "rename", "g"),
+    ("unlink", "remove", "f"),
+];
+const UNCHANGED: &str = "d f 3 644";
+const IO_ERROR: &str = "Input/output error";
+
+pub(crate) fn tests() -> Vec<Trial> {
+    tests![
+        a_crash_or_an_error_before_any_change_leaves_it_undone,
+        each_kind_of_sync_can_be_failed,
+        an_interrupt_comes_before_the_call_which_then_happens_once,
+        a_trigger_that_does_not_strike_changes_nothing,
+        a_fault_on_an_operation_comes_after_it_and_only_at_its_path,
+    ]
+}
+
+/// Its node makes one call at its first start, and then shows its files.
+fn caller(call: &str, triggered: &str) -> Cluster {
+    cluster(&format!(
+        "length = '1s'\nsettle = '1s'\nleave_out = ['stall']\n[nodes]\nready = 'up'\n\
+         prepare = 'cd {{data}}; printf old >f; mkdir d'\n\
+         command = 'cd {{data}}; trap : INT; echo up; [ {{start}} != 0 ] || (sleep 0.5; exec {} {call}); \
+         echo * $(stat -c \"%s %a\" f); exec sleep 1000'\n[[triggered]]\n{triggered}",
+        *PROGRAM
+    ))
+}
+
+fn lines(outcome: &Outcome) -> Vec<String> {
+    assert_eq!(outcome.failure, None);
+    output(outcome).into_iter().filter(|line| *line != "up").map(str::to_owned).collect()
+}
+
+fn printed(call: &str, fault: &str, place: &str) -> Vec<String> {
+    lines(&run(&caller(call, &format!("fault = '{fault}'\n{place}")), 1).unwrap())
+}
+
+fn a_crash_or_an_error_before_any_change_leaves_it_undone() {
+    for (call, operation, path) in CHANGES {
+        let place = format!("before = '{operation}'\npath = '{path}'");
+        assert_eq!(printed(call, "crash", &place), [UNCHANGED], "{call}");
+        assert_eq!(printed(call, "write_error", &place), [IO_ERROR, UNCHANGED], "{call}");
+    }
+    assert_eq!(printed("O_TRUNC", "power_loss", "before = 'truncate'"), [UNCHANGED]);
+    assert_eq!(
+        printed("fallocate", "disk_full", "before = 'allocate'"),
+        ["No space left on device", UNCHANGED]
+    );
+}
+
+fn each_kind_of_sync_can_be_failed() {
+    for (call, operation) in
+        [("msync", "sync"), ("O_SYNC", "sync"), ("fsync", "sync-folder"), ("syncfs", "sync-all")]
+    {
+        assert_eq!(
+            printed(call, "sync_error", &format!("before = '{operation}'"))[0],
+            IO_ERROR,
+            "{call}"
+        );
+    }
+}
+
+fn an_interrupt_comes_before_the_call_which_then_happens_once() {
+    for (operation, length) in [("write", 3), ("sync", 6)] {
+        let plan = caller("O_SYNC", &format!("before = '{operation}'")).schedule(Seed(1));
+        let text =
+            toml::to_string(&plan).unwrap().replace("fault = \"kill\"", "fault = \"interrupt\"");
+        let outcome = Arc::new(toml::from_str::<Plan>(&text).unwrap()).run(RunFor::Trace).unwrap();
+        assert_eq!(
+            lines(&outcome),
+            ["done", &format!("interrupted at {length} bytes"), "d f 6 644"]
+        );
+    }
+}
+
+fn a_trigger_that_does_not_strike_changes_nothing() {
+    let unwatched = run(&caller("O_SYNC", "on = 'send'"), 1).unwrap();
+    for place in ["before = 'write'\npath = 'g'", "before = 'sync'\ntimes = 2"] {
+        assert_eq!(run(&caller("O_SYNC", place), 1).unwrap().trace_hash, unwatched.trace_hash);
+    }
+}
+
+fn a_fault_on_an_operation_comes_after_it_and_only_at_its_path() {
+    assert_eq!(printed("O_TRUNC", "crash", "on = 'write'\npath = 'data/f'"), ["d f 0 644"]);
+    assert_eq!(printed("O_TRUNC", "crash", "on = 'write'\npath = 'g'"), ["done", "d f 0 644"]);
+    assert_eq!(printed("O_SYNC", "sync_error", "on = 'sync'\npath = 'f'")[0], IO_ERROR);
+}

@@ -12,8 +12,8 @@ use quorate_engine::campaign::subject::{
     Describe, Guide, RunFor, Schedule, Shrink, Store, Subject,
 };
 use quorate_engine::campaign::{
-    BranchPoint, Counted, Coverage, Expected, Fork, Limits, LineHits, Outcome, Program, RunName,
-    RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage, repro,
+    Aim, BranchPoint, Counted, Coverage, Expected, Fork, Limits, LineHits, Outcome, PointName,
+    Program, RunName, RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage, repro,
 };
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
@@ -95,6 +95,14 @@ impl Subject for Cluster {
 impl Guide<Plan> for Cluster {
     fn fork(&self, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
         self.planner.fork(self, parent, fork, seed)
+    }
+
+    fn faults_at(&self, point: &PointName) -> Vec<String> {
+        self.description.faults_at(point).iter().map(|it| it.fault.name().to_owned()).collect()
+    }
+
+    fn aim(&self, parent: &Plan, fork: &Fork, aim: &Aim, seed: Seed) -> Option<Plan> {
+        self.aimed_plan(parent, fork, aim, seed)
     }
 
     fn shares_any_start(&self) -> bool {

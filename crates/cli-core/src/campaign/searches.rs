@@ -10,7 +10,7 @@ use quorate_engine::campaign::{
 use serde_json::{Value, json};
 
 use super::coverage::Covered;
-use crate::flag_value_parsers::plural;
+use crate::flag_value_parsers::{count, plural};
 use quorate_history::Error;
 
 /// The searches by the names of their scenarios.
@@ -86,6 +86,21 @@ pub(super) fn discoveries(searches: &ByScenario) -> Option<String> {
     Some(format!("{}{last}", plural(features, "feature")))
 }
 
+/// How many faults are still to be aimed; `None` if no run has passed a fault point.
+pub(super) fn fault_points(searches: &ByScenario) -> Option<String> {
+    let counts = Vec::from_iter(searches.values().map(Search::fault_points));
+    let points = Some(counts.iter().map(|it| it.points).sum()).filter(|sum| *sum > 0)?;
+    let pairs: u64 = counts.iter().map(|it| it.pairs).sum();
+    let left: u64 = counts.iter().map(|it| it.left).sum();
+    Some(format!(
+        "{} at {}: {} tried, {} left",
+        plural(pairs, "possible fault"),
+        plural(points, "fault point"),
+        count(pairs - left),
+        count(left)
+    ))
+}
+
 pub(super) fn to_json(report: &Report, searches: &ByScenario) -> Value {
     let program = |it: &Coverage| json!({ "program": it.program, "functions": it.functions, "reached": it.reached() });
     let of_search = |name: &str, search: &Search| {
@@ -96,6 +111,7 @@ pub(super) fn to_json(report: &Report, searches: &ByScenario) -> Value {
             "fault_ns": counted(Counter::NewFaultNs),
             "features": search.features(),
             "runs_since_discovery": search.runs_since_discovery(),
+            "fault_points": search.fault_points(),
             "coverage": Vec::from_iter(search.coverage().iter().map(program)),
             "files": Covered::of([search]).files_to_json(),
         })

@@ -196,7 +196,14 @@ impl Summary<'_> {
         let mut texts = covered.own_lines(self.is_verbose);
         if self.total.seeds > 1 {
             texts.extend(
-                [covered.other_code(), searches::discoveries(searches), met].into_iter().flatten(),
+                [
+                    covered.other_code(),
+                    searches::discoveries(searches),
+                    searches::fault_points(searches),
+                    met,
+                ]
+                .into_iter()
+                .flatten(),
             );
         }
         let lines = texts.iter().flat_map(|text| self.abridged(&printable(text), 1));

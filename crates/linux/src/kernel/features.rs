@@ -4,9 +4,10 @@ use std::hash::{Hash, Hasher as _};
 use std::path::Path;
 
 use quorate_engine::campaign::{BranchPoint, Feature, FeatureKind, MAX_VALUES};
-use quorate_engine::{DigestHasher, Nanos};
+use quorate_engine::{DigestHasher, Nanos, Stream};
 
 use super::world::World;
+use crate::fault_points::FileOperation;
 
 /// The shape of a line is that of its first words, and its first numbers are values.
 const SHAPE_WORDS: usize = 16;
@@ -79,6 +80,24 @@ impl World {
         for (position, number) in numbers.take(SHAPE_NUMBERS).enumerate() {
             self.note_feature(kind, name_of((shape, position)), number.min(255) as u8);
         }
+    }
+
+    /// Notes an operation at which a fork could have a fault. Of the repeats of one point, that with
+    /// the lowest lot stays, so each is equally likely.
+    pub(in crate::kernel) fn note_point(&mut self, operation: &FileOperation) {
+        let features = &mut self.features;
+        let Some(began) = features.faults_began else { return };
+        if !features.has_points
+            || features.is_healed
+            || self.file_operations.spared.contains(&operation.node)
+        {
+            return;
+        }
+        let lot = Stream::new(self.config.seed, "fault point", self.steps, self.now.as_nanos())
+            .next_u64();
+        let repeat = (lot, BranchPoint { at: self.now.since(began), step: self.steps });
+        let kept = features.passed_points.entry(operation.point()).or_insert(repeat);
+        *kept = repeat.min(*kept);
     }
 
     /// Notes that a name was made, moved or removed.

@@ -242,7 +242,10 @@ impl Kernel {
     /// The handler of a thread's call is about to run, and may announce operations on files.
     pub(crate) fn enter_handler(&mut self, thread: ThreadId) {
         let operation = self.scheduler.call(thread).and_then(|call| call.operation.take());
-        if self.world.file_operations.are_watched() || operation.is_some() {
+        if self.world.file_operations.are_watched()
+            || self.world.features.has_points
+            || operation.is_some()
+        {
             let process = self.processes[thread].process;
             let program = self.processes[process].name.as_str().into();
             self.world.file_operations.caller =

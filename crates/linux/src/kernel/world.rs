@@ -1,11 +1,11 @@
 //! What all parts of the kernel share: the time, the future's events, the faults, and the record of
 //! the run.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorate_engine::campaign::Feature;
+use quorate_engine::campaign::{BranchPoint, Feature};
 use quorate_engine::{EventQueue, Nanos, NodeId, Stream, TraceHash, WorldTime};
 
 use super::clocks::{ClockKind, Clocks};
@@ -16,6 +16,7 @@ use super::ids::{FileId, ThreadId, TimerId};
 use super::notices::{Concurrency, Notice, UnmetRequest};
 use super::output::Printed;
 use super::randomness::{RandomUse, Randomness};
+use crate::fault_points::{FaultPoint, PointFault};
 use crate::machine_settings::Moment;
 use crate::observations::Observations;
 use crate::trace::Trace;
@@ -55,12 +56,17 @@ pub struct World {
 #[derive(Clone, Debug, Default)]
 pub struct Features {
     pub is_on: bool,
+    /// Whether fault points are collected too.
+    pub has_points: bool,
     /// When the faults began, and whether they are over.
     pub faults_began: Option<WorldTime>,
     pub is_healed: bool,
     /// The ids of those that were found.
     pub(crate) seen: BTreeSet<u64>,
     pub found: Vec<Feature>,
+    /// One repeat of each fault point, with the lot by which it was drawn.
+    pub passed_points: BTreeMap<FaultPoint, (u64, BranchPoint)>,
+    pub struck_points: Vec<(FaultPoint, PointFault)>,
 }
 
 #[derive(Clone, Debug)]

@@ -3,6 +3,7 @@
 //! A front end, such as `cluster_file`, builds a [`Description`] and has it checked. Its [`Planner`]
 //! then draws a plan for each seed. Nothing here depends on the format that the user has written.
 
+mod aimed_faults;
 mod bursts;
 mod clients;
 pub(crate) mod conditions;

@@ -111,6 +111,7 @@ impl Faults {
         let path = operation.path.to_string_lossy();
         let text = trigger.describe_at(&cx.plan.name_of(node), operation.kind.action(), &path);
         cx.count(Count::FaultTriggered.name(), 1);
+        cx.kernel.world.features.struck_points.push((operation.point(), trigger.fault));
         let Some(fault) = trigger.world_fault(node, Some(operation.kind)) else {
             let kind = trigger.fault.name();
             cx.record_fault(json!({ "at_ns": cx.now(), "kind": kind, "node": node }), text, true);

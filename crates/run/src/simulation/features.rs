@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_engine::campaign::{BranchPoint, Feature, FeatureKind};
+use quorate_engine::campaign::{Aim, BranchPoint, Feature, FeatureKind, PointName, PointsOfRun};
 use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_linux::fault_points::FaultPoint;
 use quorate_linux::kernel::Kernel;
 use quorate_linux::kernel::features::{magnitude, name_of};
 use quorate_linux::supervisor::{CodeWatch, LineWatch};
@@ -19,6 +20,8 @@ const JVM_START_STEPS: u64 = 8_000;
 /// Collects features from now on, except for the `common` ones.
 pub(super) fn collect(cx: &mut Context<'_>, common: Arc<BTreeSet<u64>>) {
     cx.kernel.world.features.is_on = true;
+    // A run from a checkpoint would not know these.
+    cx.kernel.world.features.struck_points.clear();
     let machines = NodeId(cx.plan.tested_machines());
     if cx.plan.machines.coverage {
         let lines = LineWatch::new(&cx.plan.project.directory, Arc::clone(&common), machines);
@@ -27,6 +30,7 @@ pub(super) fn collect(cx: &mut Context<'_>, common: Arc<BTreeSet<u64>>) {
     if !cx.rules.tracks_progress {
         return;
     }
+    cx.kernel.world.features.has_points = true;
     let watch = CodeWatch { common, machines, programs: Default::default() };
     cx.supervisor.breakpoints().watch(Some(watch));
 }
@@ -61,4 +65,21 @@ pub(super) fn take(kernel: &mut Kernel) -> Vec<Feature> {
         earlier.for_each(|it| it.moment = None);
     }
     features
+}
+
+/// The fault points of a run that is over.
+pub(super) fn fault_points(kernel: &Kernel) -> PointsOfRun {
+    let features = &kernel.world.features;
+    let mut points = PointsOfRun::default();
+    for (point, (_, at)) in &features.passed_points {
+        points.passed.push((name_of_point(point), *at));
+    }
+    for (point, fault) in &features.struck_points {
+        points.struck.push(Aim::new(name_of_point(point), fault.name()));
+    }
+    points
+}
+
+fn name_of_point(point: &FaultPoint) -> PointName {
+    PointName::new(point.node, point.kind.name(), &point.shape)
 }

@@ -255,6 +255,7 @@ fn with_output(mut error: Error, unmet: &str, plan: &Plan, output: &MachineOutpu
 /// Moves what the kernel has counted and traced into an outcome.
 fn record_kernel(plan: &Plan, kernel: &mut Kernel, outcome: &mut Outcome) {
     outcome.features = features::take(kernel);
+    outcome.fault_points = features::fault_points(kernel);
     let world = &mut kernel.world;
     outcome.trace = world.trace.take();
     quorate_traffic::add_exchanges(&world.trace.take_connections(), &mut outcome.trace);

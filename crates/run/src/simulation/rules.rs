@@ -22,7 +22,7 @@ pub(crate) struct Rules {
     /// one is a mistake in the command.
     pub(crate) may_lose_programs: bool,
     pub(crate) restarts_after_known_failure: bool,
-    /// Whether the search is guided by basic blocks, the clients' work and the run's age.
+    /// Whether the search is guided by basic blocks, fault points, the clients' work and the run's age.
     pub(crate) tracks_progress: bool,
     /// Whether Java and Python report their lines.
     pub(crate) reports_lines: bool,

@@ -4,12 +4,13 @@ use std::sync::{Arc, LazyLock};
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::Outcome;
-use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
+use quorate_engine::campaign::subject::{Describe as _, RunFor, Schedule as _, Subject as _};
+use quorate_engine::campaign::{Outcome, Search, shrink_schedule};
 use quorate_run::{Cluster, Plan};
 
 use crate::processes_and_processor::compile;
-use crate::{cluster, output, run, tests};
+use crate::search::search;
+use crate::{assert_replays_from_its_file, cluster, output, run, tests};
 
 static PROGRAM: LazyLock<String> =
     LazyLock::new(|| compile("file_changes", env!("CARGO_TARGET_TMPDIR").as_ref()));
@@ -41,6 +42,8 @@ pub(crate) fn tests() -> Vec<Trial> {
         an_interrupt_comes_before_the_call_which_then_happens_once,
         a_trigger_that_does_not_strike_changes_nothing,
         a_fault_on_an_operation_comes_after_it_and_only_at_its_path,
+        a_campaign_finds_a_window_between_two_calls_and_shrinks_to_it,
+        a_campaign_tries_each_named_fault_at_each_point_at_any_number_of_jobs,
     ]
 }
 
@@ -113,4 +116,40 @@ fn a_fault_on_an_operation_comes_after_it_and_only_at_its_path() {
     assert_eq!(printed("O_TRUNC", "crash", "on = 'write'\npath = 'data/f'"), ["d f 0 644"]);
     assert_eq!(printed("O_TRUNC", "crash", "on = 'write'\npath = 'g'"), ["done", "d f 0 644"]);
     assert_eq!(printed("O_SYNC", "sync_error", "on = 'sync'\npath = 'f'")[0], IO_ERROR);
+}
+
+/// Its node saves a file again and again, which must never be empty.
+fn saver(save: &str, faults: &str) -> Cluster {
+    cluster(&format!(
+        "length = '10s'\nsettle = '0s'\nleave_out = ['stall']\nfails_on = 'lost'\ntime_unit = '10ms'\n\
+         [nodes]\nready = 'up'\nprepare = 'echo old >{{data}}/f'\n\
+         command = 'cd {{data}}; [ -s f ] || echo lost; echo up; while sleep 4; do {save}; done'\n\
+         [faults.crash]\ncount = 1\ndown = '1ms'\n{faults}"
+    ))
+}
+
+fn a_campaign_finds_a_window_between_two_calls_and_shrinks_to_it() {
+    let cluster = saver("echo new >f", "");
+    let found = search(&cluster, 100, 1).0.expect("a run fails");
+    let shrunk =
+        shrink_schedule(&*found.schedule, &found.failure, cluster.limits().shrink).unwrap();
+    let text = shrunk.schedule.describe().join("\n");
+    assert_eq!(shrunk.schedule.size().faults, 1, "{text}");
+    assert!(text.contains("just before it writes to /quorate/data/f"), "{text}");
+    assert_replays_from_its_file(&shrunk);
+}
+
+fn a_campaign_tries_each_named_fault_at_each_point_at_any_number_of_jobs() {
+    let cluster = saver("echo new >f.$$; mv f.$$ f", "[faults.disk_full]\ncount = 0");
+    let (found, _, searches) = search(&cluster, 45, 1);
+    assert!(found.is_none());
+    assert_eq!(searches, search(&cluster, 45, 2).2);
+    let counts = searches["test"].fault_points();
+    assert_eq!([counts.points, counts.pairs, counts.left], [3, 3, 0]);
+
+    let mut young = search(&cluster, 2, 1).2["test"].clone();
+    assert_eq!(young.fault_points().left, 3);
+    let stored = serde_json::to_string(&searches["test"]).unwrap();
+    young.pool(&serde_json::from_str::<Search>(&stored).unwrap());
+    assert_eq!(young.fault_points(), counts);
 }

@@ -31,6 +31,7 @@ pub(super) fn run_abridged_first<S: Schedule>(
     }
     // A rerun begins at the last checkpoint of the first try, and so collects no features.
     second.features = first.features;
+    second.fault_points = first.fault_points;
     second.programs = first.programs;
     second.line_hits = first.line_hits;
     Ok((Arc::clone(whole), second))

@@ -32,6 +32,8 @@ pub enum FeatureKind {
     Work,
     /// This much time has passed.
     Age,
+    /// An operation was done at which a fault can be aimed.
+    FaultPoints,
 }
 
 impl FeatureKind {

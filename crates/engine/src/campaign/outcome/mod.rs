@@ -3,6 +3,7 @@
 pub(super) mod blame;
 pub(super) mod classified_failure;
 pub(super) mod failure;
+pub(super) mod fault_points;
 pub(super) mod features;
 pub(super) mod foreign_text;
 pub(super) mod inherited;
@@ -14,7 +15,9 @@ use std::collections::BTreeMap;
 
 use quorate_history::{EventKind, History, OperationId, Step};
 
-use super::{ClassifiedFailure, Failure, FailureKind, Feature, Inherited, LineHits, Signature};
+use super::{
+    ClassifiedFailure, Failure, FailureKind, Feature, Inherited, LineHits, PointsOfRun, Signature,
+};
 use crate::trace::TraceEvent;
 use crate::{Nanos, System, TraceHash, World, WorldTime};
 
@@ -75,6 +78,9 @@ pub struct Outcome {
     /// What a run [for a search](super::subject::RunFor::Search) did since its last fork, each
     /// thing once.
     pub features: Vec<Feature>,
+    /// Where such a run could have had a fault, and where it had one.
+    #[doc(hidden)]
+    pub fault_points: PointsOfRun,
     /// The programs whose code is among the features, for their [coverage](super::subject::Guide).
     pub programs: Vec<String>,
     /// The project's own lines that the run has executed.

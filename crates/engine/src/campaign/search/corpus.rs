@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::campaign::outcome::fault_points::Aim;
 use crate::campaign::outcome::features::{
     BranchPoint, Feature, FeatureKind, Fork, MAX_VALUES, ids_of, name_of,
 };
@@ -40,7 +41,7 @@ const MAX_REWARDED_DEPTH: u64 = 7;
 
 /// A run with this many forks does not enter the corpus: each fork makes a schedule longer, and
 /// slower to replay.
-const MAX_FORKS: usize = 64;
+pub(super) const MAX_FORKS: usize = 64;
 /// Each choice looks at all entries, and each record stores them. A full corpus is culled to three
 /// quarters, so that it is not sorted again after every run.
 const MAX_ENTRIES: usize = 2_000;
@@ -53,6 +54,9 @@ pub(crate) struct Lineage {
     pub(crate) root: Seed,
     /// Each with the seed that draws what follows its branch point.
     forks: Vec<(Fork, Seed)>,
+    /// What some of them are aimed at, with their positions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    aims: Vec<(usize, Aim)>,
     /// Whether it stands for the abridged form of its schedule. Only that of a failure does.
     #[serde(skip)]
     pub(crate) is_abridged: bool,
@@ -60,19 +64,32 @@ pub(crate) struct Lineage {
 
 impl Lineage {
     pub(crate) fn of(root: Seed) -> Lineage {
-        Lineage { root, forks: Vec::new(), is_abridged: false }
+        Lineage { root, forks: Vec::new(), aims: Vec::new(), is_abridged: false }
     }
 
     pub(crate) fn forked(&self, fork: Fork, seed: Seed) -> Lineage {
-        Lineage { forks: [&self.forks[..], &[(fork, seed)]].concat(), ..Lineage::of(self.root) }
+        Lineage {
+            forks: [&self.forks[..], &[(fork, seed)]].concat(),
+            aims: self.aims.clone(),
+            ..Lineage::of(self.root)
+        }
+    }
+
+    pub(super) fn aimed(&self, fork: Fork, aim: Aim, seed: Seed) -> Lineage {
+        let mut lineage = self.forked(fork, seed);
+        lineage.aims.push((self.forks.len(), aim));
+        lineage
     }
 
     /// `None` if the subject refuses a fork.
     pub(crate) fn schedule<S: Subject>(&self, subject: &S) -> Option<S::Schedule> {
-        let mut forks = self.forks.iter();
-        let whole = forks.try_fold(subject.schedule(self.root), |parent, (fork, seed)| {
-            subject.guide()?.fork(&parent, fork, *seed)
-        })?;
+        let mut whole = subject.schedule(self.root);
+        for (position, (fork, seed)) in self.forks.iter().enumerate() {
+            whole = match self.aims.iter().find(|(aimed, _)| *aimed == position) {
+                Some((_, aim)) => subject.guide()?.aim(&whole, fork, aim, *seed)?,
+                None => subject.guide()?.fork(&whole, fork, *seed)?,
+            };
+        }
         if self.is_abridged { whole.abridged() } else { Some(whole) }
     }
 
@@ -90,7 +107,7 @@ impl Lineage {
     }
 
     /// The number of its guided forks.
-    fn depth(&self) -> u64 {
+    pub(super) fn depth(&self) -> u64 {
         self.forks.iter().filter(|(fork, _)| fork.kind != FeatureKind::Start).count() as u64
     }
 

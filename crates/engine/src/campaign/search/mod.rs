@@ -5,7 +5,8 @@
 //! branch point, and goes on from there with another seed. This module plans each run:
 //!
 //! 1. The [budgets](self::budget) say which kind of feature gets the run.
-//! 2. The corpus draws a branch point of that kind, by its power schedule.
+//! 2. The corpus draws a branch point of that kind, by its power schedule. The branch point of an
+//!    aimed fault comes from the [table of fault points](self::point_table) instead.
 //! 3. A run without one is unguided. It shares only the start of the system with an earlier run,
 //!    or starts the system anew.
 //!
@@ -18,6 +19,7 @@
 
 mod budget;
 pub(super) mod corpus;
+mod point_table;
 pub(super) mod shared_searches;
 mod window;
 
@@ -27,7 +29,9 @@ use serde::{Deserialize, Serialize};
 
 use self::budget::{Budgets, PendingRun, RUN_OVERHEAD_STEPS};
 use self::corpus::{Corpus, Lineage};
+use self::point_table::PointTable;
 use self::window::Window;
+use super::outcome::fault_points::{PointCounts, PointsOfRun};
 use super::outcome::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork};
 use super::outcome::source_coverage::{LineHits, SourceCoverage};
 use super::seeds::seed_queue::Task;
@@ -54,6 +58,9 @@ const IDLE_SOAK_DIVISOR: u64 = 16;
 /// The most steps that one soak run adds to its parent's. Runs are counted in order, so a long one
 /// holds up those after it. The subject limits the sum over a whole lineage.
 const MAX_STEPS_ADDED_BY_SOAK: u64 = 400_000;
+/// For its [penalty](budget::penalty), each earlier attempt at a pair of a point and a fault counts as
+/// this many hits of a feature. So the second round has half of the budget, and the fifth an eighth.
+const HITS_PER_ATTEMPT: u64 = 4;
 /// The curve of discoveries has at most this many points, so that a record stays small.
 const MAX_DISCOVERY_SAMPLES: usize = 256;
 
@@ -79,6 +86,8 @@ pub struct Search {
     #[serde(skip)]
     pub(crate) is_narrow: bool,
     corpus: Corpus,
+    #[serde(default, skip_serializing_if = "PointTable::is_empty")]
+    fault_points: PointTable,
     /// The latest seeds that have started the system, each with the point at which it was up.
     starts: Vec<(Seed, BranchPoint)>,
     /// What all starts have cost, in steps.
@@ -150,6 +159,7 @@ pub(crate) struct Forecast {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Observed {
     pub(crate) features: Vec<Feature>,
+    fault_points: PointsOfRun,
     programs: Vec<String>,
     line_hits: LineHits,
     pub(crate) steps: u64,
@@ -172,9 +182,11 @@ impl Observed {
         let mut features = std::mem::take(&mut outcome.features);
         if has_failed || outcome.empty.is_some_and(|why| why != NO_CHECK) {
             features.iter_mut().for_each(|feature| feature.moment = None);
+            outcome.fault_points.passed.clear();
         }
         Observed {
             features,
+            fault_points: std::mem::take(&mut outcome.fault_points),
             programs: std::mem::take(&mut outcome.programs),
             line_hits: std::mem::take(&mut outcome.line_hits),
             steps: outcome.events,
@@ -187,6 +199,12 @@ impl Search {
     #[must_use]
     pub fn features(&self) -> u64 {
         self.corpus.len()
+    }
+
+    /// How many pairs of a fault point and a fault it knows, and has not tried.
+    #[must_use]
+    pub fn fault_points(&self) -> PointCounts {
+        self.fault_points.counts()
     }
 
     /// Samples of the number of runs, and of the features that were known after them. The last is
@@ -228,6 +246,7 @@ impl Search {
         let LineHits { programs, ids, .. } = self.line_hits.clone();
         Search {
             corpus: self.corpus.clone(),
+            fault_points: self.fault_points.clone(),
             budgets: self.budgets.clone(),
             programs: self.programs.clone(),
             line_hits: LineHits { programs, ids, ..LineHits::default() },
@@ -248,6 +267,7 @@ impl Search {
     /// Adds what another search of the same scenario has learnt.
     pub fn pool(&mut self, other: &Search) {
         self.corpus.pool(&other.corpus, self.runs);
+        self.fault_points.pool(&other.fault_points);
         self.programs.extend(other.programs.iter().cloned());
         // The ids hold only for one build. Scripts may have changed, so their lines are left out.
         self.line_hits.ids.extend(&other.line_hits.ids);
@@ -330,7 +350,7 @@ impl Search {
     /// Learns from the first of the planned runs, which has ended. Returns its lineage.
     pub(crate) fn count(&mut self, observed: Observed) -> Option<Lineage> {
         let run = self.planned.pop_front()?;
-        let Observed { mut features, programs, line_hits, steps } = observed;
+        let Observed { mut features, programs, line_hits, steps, .. } = observed;
         if run.lineage.is_new_start() {
             let start = features.iter().find(|feature| feature.kind == FeatureKind::Start);
             if let Some(point) = start.and_then(|feature| feature.moment) {
@@ -352,6 +372,14 @@ impl Search {
             self.note_discovery();
         }
         Some(run.lineage)
+    }
+
+    /// Learns the fault points of the run that was counted last.
+    fn learn_points<S>(&mut self, guide: &dyn Guide<S>, lineage: &Lineage, points: PointsOfRun) {
+        self.fault_points.learn(lineage, points, |point| guide.faults_at(point));
+        if !self.fault_points.is_empty() {
+            self.budgets.open(FeatureKind::FaultPoints);
+        }
     }
 
     /// Notes whether the run that was counted last has failed.
@@ -464,6 +492,9 @@ impl Search {
             return self.share_planned_start(subject, seed).map(PlannedRun::unguided);
         };
         let chance = &mut Stream::new(NoiseSeed(seed.0), "search", 0, 0);
+        if kind == FeatureKind::FaultPoints {
+            return self.plan_aimed_run(seed, chance);
+        }
         let soak_steps = self.draw_soak_steps(kind, chance);
         if let Some(choice) = self.corpus.choose(kind, chance) {
             let fork = Fork::new(kind, choice.point, choice.attempt, soak_steps);
@@ -481,6 +512,17 @@ impl Search {
         });
         let lineage = lineages.find(|lineage| has_schedule(lineage, subject))?;
         Some(PlannedRun { lineage, penalty: budget::penalty(kind, u64::MAX, self.runs) })
+    }
+
+    fn plan_aimed_run(&mut self, seed: Seed, chance: &mut Stream) -> Option<PlannedRun> {
+        let target = self.fault_points.choose(chance)?;
+        let kind = FeatureKind::FaultPoints;
+        let fork = Fork::new(kind, target.at, seed.0, None);
+        let hits = target.earlier_attempts.saturating_mul(HITS_PER_ATTEMPT).max(1);
+        Some(PlannedRun {
+            lineage: target.parent.aimed(fork, target.aim, seed),
+            penalty: budget::penalty(kind, hits, self.runs),
+        })
     }
 
     /// Until a run has ended, the cost of a start is unknown, and may be most of a short campaign.

@@ -117,15 +117,18 @@ impl Searches {
     pub(crate) fn count(
         &self,
         subject: &impl Subject,
-        observed: Observed,
+        mut observed: Observed,
         failure: Option<(RunName, &Failure)>,
         fails_abridged: bool,
         seed_of: impl Fn(u64) -> Seed,
     ) -> Option<Lineage> {
         let mut all = self.lock();
-        let search = all.get_mut(subject.name()).filter(|_| subject.guide().is_some())?;
+        let guide = subject.guide()?;
+        let search = all.get_mut(subject.name())?;
+        let points = std::mem::take(&mut observed.fault_points);
         let reported = observed.ids();
         let mut lineage = search.count(observed)?;
+        search.learn_points(guide, &lineage, points);
         lineage.is_abridged = fails_abridged;
         self.add_common(subject.name(), reported.into_iter().filter(|id| search.is_common(*id)));
         search.note_failure(&lineage, failure);

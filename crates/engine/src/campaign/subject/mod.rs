@@ -20,6 +20,7 @@ pub use self::describe::Describe;
 pub use self::schedule::{RunFor, Schedule};
 pub use self::shrink::Shrink;
 pub use self::store::Store;
+use super::outcome::fault_points::{Aim, PointName};
 use super::{Coverage, Fork, LineHits, ShrinkLimits, SourceCoverage, Weight};
 use crate::Seed;
 
@@ -75,6 +76,18 @@ pub trait Guide<S> {
     /// A schedule that repeats `parent` up to the fork's branch point, and then goes on as `seed`
     /// draws. `None` if an unguided run of this seed needs another start than the parent's.
     fn fork(&self, parent: &S, fork: &Fork, seed: Seed) -> Option<S>;
+
+    /// The names of the faults that can be aimed at a point which a run has reported.
+    #[doc(hidden)]
+    fn faults_at(&self, _point: &PointName) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Like [`Guide::fork`], with one of those faults at the point that follows the branch point.
+    #[doc(hidden)]
+    fn aim(&self, _parent: &S, _fork: &Fork, _aim: &Aim, _seed: Seed) -> Option<S> {
+        None
+    }
 
     /// Whether [`Guide::fork`] never returns `None`. The search then plans runs without drawing
     /// their schedules, which leaves a slow draw to the threads that can be cancelled.

@@ -110,6 +110,7 @@ impl Storage {
         if world.file_operations.release(operation.inode) {
             return Ok(());
         }
+        world.note_point(&operation);
         for trigger in world.file_operations.begin(&mut operation) {
             let operation = Box::new(operation.clone());
             world.notices.push_back(Notice::Triggered { trigger, operation });

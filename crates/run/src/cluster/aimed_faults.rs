@@ -1,0 +1,94 @@
+//! The faults that the search aims at operations on files.
+
+use quorate_engine::campaign::{Aim, Fork, PointName};
+use quorate_engine::nemesis::FaultsSpec;
+use quorate_engine::quantity::Within;
+use quorate_engine::{Nanos, NodeId, NoiseSeed, Seed, Stream, WorldTime};
+use quorate_linux::fault_points::{OperationKind, PointFault};
+
+use super::Cluster;
+use super::description::Description;
+use crate::plan::{FaultTrigger, Plan};
+
+/// Later work may overwrite what a fault has damaged, but an ignored error may show only after a
+/// further fault. So one in this many aimed runs ends with its fault, and the others go on.
+const ENDS_AT_ONCE_ONE_IN: u64 = 2;
+
+/// A fault that the description allows at a point.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AllowedFault {
+    pub(crate) fault: PointFault,
+    lasts: Option<Within<Nanos>>,
+}
+
+impl Description {
+    /// Only those that could strike the node at a random time too.
+    pub(crate) fn faults_at(&self, point: &PointName) -> Vec<AllowedFault> {
+        let Some(operation) = OperationKind::named(&point.operation) else { return Vec::new() };
+        let tables = self.fault_tables_of(point.node);
+        let errors = if operation.is_sync() { tables.sync_error } else { tables.write_error };
+        let all = [
+            tables.crash.map(|it| (PointFault::Kill, it.count, Some(it.down))),
+            tables.power_loss.map(|it| (PointFault::PowerLoss, it.count, Some(it.down))),
+            tables.disk_full.map(|it| (PointFault::DiskFull, it.count, Some(it.lasts))),
+            errors.map(|it| (PointFault::IoError, it.count, None)),
+        ];
+        all.into_iter()
+            .flatten()
+            .filter(|(fault, count, _)| count.most > 0 && fault.applies_to(operation))
+            .map(|(fault, _, lasts)| AllowedFault { fault, lasts })
+            .collect()
+    }
+
+    /// Those of the machine's group, or else the cluster's that it is not spared. A client has none.
+    fn fault_tables_of(&self, machine: NodeId) -> FaultsSpec {
+        let nodes = self.node_plans();
+        let Some(node) = nodes.get(machine.index()) else { return FaultsSpec::default() };
+        let group = self.groups.iter().find(|group| group.name == node.group);
+        if let Some(own) = group.and_then(|group| group.faults.as_ref()) {
+            return own.of_engine();
+        }
+        let mut tables = self.nemesis().faults;
+        for kind in tables.kinds().into_iter().filter(|kind| node.is_spared(kind.name())) {
+            tables.leave_out(kind);
+        }
+        tables
+    }
+}
+
+impl Cluster {
+    /// A guided fork that begins with a trigger. At the branch point a thread has made the call
+    /// already, so the trigger finds it whatever the new seed draws.
+    pub(crate) fn aimed_plan(
+        &self,
+        parent: &Plan,
+        fork: &Fork,
+        aim: &Aim,
+        seed: Seed,
+    ) -> Option<Plan> {
+        let allowed = self.description.faults_at(&aim.point);
+        let AllowedFault { fault, lasts } =
+            *allowed.iter().find(|it| it.fault.name() == aim.fault)?;
+        let chance = &mut Stream::new(NoiseSeed(seed.0), "cluster/aim", 0, 0);
+        let lasts = lasts.map(|range| range.draw_magnitude(chance));
+        let at = WorldTime::ZERO + fork.moment.at;
+        let mut plan = self.fork_plan(parent, fork, seed)?;
+        if chance.below(ENDS_AT_ONCE_ONE_IN) == 0 {
+            plan.world.faults.retain(|it| it.at < at);
+            plan.actions.retain(|it| it.at < at);
+            plan.end_after(fork.moment.at + self.description.time_unit);
+        }
+        let trigger = FaultTrigger {
+            at,
+            node: Some(aim.point.node),
+            operation: OperationKind::named(&aim.point.operation),
+            path: Some(aim.point.object.clone()),
+            times: 1,
+            fault,
+            lasts,
+            loss: None,
+        };
+        plan.triggers.insert(plan.triggers.partition_point(|it| it.at < at), trigger);
+        Some(plan)
+    }
+}

@@ -10,7 +10,7 @@ use super::super::text::in_one_line;
 use super::evidence::Evidence;
 use crate::front_ends::crash_command::check::HarmedFile;
 
-/// An atomic save has five, and with eight the longest report still has at most 40 lines.
+/// An atomic save has five, and with eight a report still has about 40 lines.
 const MAX_ENTRIES: usize = 8;
 
 /// The operations on the files, or on any if there are none, that are nearest to the mistake and

@@ -19,6 +19,7 @@ use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
 use quorate_history::Error;
 use quorate_history::user_text::printable;
+use quorate_linux::host_files::HostFiles;
 
 use crate::failures::known_failures::names_of_command;
 use crate::front_ends::crash_command::REPORT_FILE;
@@ -121,9 +122,9 @@ impl Guide<Plan> for Cluster {
 impl Schedule for Plan {
     fn run(self: &Arc<Self>, purpose: RunFor<'_, Plan>) -> Result<Outcome, Error> {
         let mode = match purpose {
-            RunFor::Verdict | RunFor::QuickVerdict
-                if self.front_end.is_sweep() && !self.origin.is_replay =>
-            {
+            RunFor::QuickVerdict if self.front_end.is_sweep() => RunMode::InSweep,
+            // A campaign without a search asks for no quick verdicts.
+            RunFor::Verdict if self.front_end.is_sweep() && self.is_of_campaign() => {
                 RunMode::InSweep
             }
             RunFor::QuickVerdict | RunFor::Shrinking { .. } => {
@@ -325,6 +326,11 @@ impl Describe for Plan {
 }
 
 impl Plan {
+    /// Whether it comes neither from a repro file nor from an archive, and does not go into one.
+    fn is_of_campaign(&self) -> bool {
+        !self.origin.is_replay && matches!(self.project.host, HostFiles::Own)
+    }
+
     /// Checks the plan, and runs it. A traced run also gets the file of all output, and notes what it
     /// has taken from the host.
     fn simulate(self: &Arc<Self>, mode: RunMode) -> Result<Run, Error> {

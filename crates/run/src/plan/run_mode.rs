@@ -36,7 +36,8 @@ pub(crate) enum RunMode {
     /// after `last_stage`, it passes without the rest.
     Candidate { best: Arc<Plan>, last_stage: Stage },
     /// The run begins at the nearest of the calling thread's checkpoints, and leaves only those at its
-    /// triggers. The next run of a sweep strikes at the same point, or soon after it.
+    /// triggers. The next run of a sweep strikes at the same point, or soon after it. A run that
+    /// repeats the one before begins at the start, and so checks the checkpoints.
     InSweep,
     /// A run that was aborted is repeated with a trace. The error ends it, but is not returned.
     UntilError,

@@ -86,7 +86,7 @@ pub(crate) use self::nodes::Nodes;
 pub(crate) use self::outcome::Run;
 pub(crate) use self::parts::Parts;
 use self::phases::Phases;
-pub(crate) use self::probe::probe;
+pub(crate) use self::probe::{Probed, probe};
 pub(crate) use self::rules::{Rules, step_budget};
 pub(crate) use self::source_lines::source_lines_of_calls;
 pub use self::strace::try_strace;

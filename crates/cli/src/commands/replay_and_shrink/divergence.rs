@@ -59,6 +59,8 @@ pub(super) struct Divergence<'a> {
     /// Whether the stored run has failed, and the replay has not in the same way.
     has_lost_failure: bool,
     search: Option<(Nearby, Duration)>,
+    /// Whether the search has tried the fault of a crash sweep at all points.
+    has_swept: bool,
 }
 
 impl Stored<'_> {
@@ -84,6 +86,7 @@ impl<'a> Divergence<'a> {
             stored,
             has_lost_failure,
             search: None,
+            has_swept: false,
         })
     }
 
@@ -95,7 +98,8 @@ impl<'a> Divergence<'a> {
         output.message(
             "searching for the failure in variants of the stored schedule; ^C ends the search",
         );
-        let runs = if args.search_for.is_some() { u32::MAX } else { DEFAULT_RUNS };
+        let is_finite = self.stored.plan.is_crash();
+        let runs = if args.search_for.is_some() || is_finite { u32::MAX } else { DEFAULT_RUNS };
         let time_limit = args.search_for.or(Some(DEFAULT_TIME));
         let progress = Progress::new(None);
         let show = |nearby: &Nearby| {
@@ -109,6 +113,7 @@ impl<'a> Divergence<'a> {
             let end = Cancellation::when(move || stop.is_due() || watch.is_over(time_limit));
             end.scope(|| search_variants(self.stored.plan, runs, &is_wanted, &show))
         });
+        self.has_swept = is_finite && !interrupt.is_raised() && !watch.is_over(time_limit);
         self.search = Some((nearby, watch.elapsed()));
     }
 
@@ -166,6 +171,10 @@ impl<'a> Divergence<'a> {
                 plural(nearby.others.len() as u64, "variant"),
                 failure.headline(),
             );
+        }
+        if self.has_swept {
+            return text
+                + "next     the stored fault was tried at each point; a new sweep tries the other faults\n";
         }
         text + "next     this does not prove a fix: try --search-for 1h, and run a new campaign\n"
     }

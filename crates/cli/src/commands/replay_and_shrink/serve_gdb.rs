@@ -25,6 +25,10 @@ pub(super) fn run(
     interrupt: &Interrupt,
     output: &Output,
 ) -> Result<Option<Outcome>, Error> {
+    // At the end of a run of `quorate crash`, the interrupted command is long gone.
+    let (time_of_fault, struck) = time.is_none().then(|| plan.struck_program()).flatten().unzip();
+    let time = time.or(time_of_fault);
+    let process = process.or(struck.as_deref());
     let wanted = time;
     let connect = |time: WorldTime, processes: &[String]| -> io::Result<UnixStream> {
         // Whoever connects can read the user's files, so the socket lies in a private folder.

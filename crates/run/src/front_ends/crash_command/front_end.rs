@@ -1,5 +1,6 @@
 //! How the plan of one pair is run, shrunk and looked for again.
 
+use quorate_engine::WorldTime;
 use quorate_engine::campaign::Shrinker;
 use quorate_engine::trace::TraceEvent;
 
@@ -75,5 +76,15 @@ impl Plan {
     #[must_use]
     pub fn is_crash(&self) -> bool {
         self.front_end.downcast::<CrashPlan>().is_some()
+    }
+
+    /// When the last fault of such a run strikes, and whose call, as `NODE/PROGRAM`. Finding out takes
+    /// a run. `None` if it strikes after the command's end, or not at all.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn struck_program(&self) -> Option<(WorldTime, String)> {
+        self.check().ok()?;
+        let operation = pairing::struck_operation(self.front_end.downcast()?, self)?;
+        Some((operation.time, format!("{}/{}", self.name_of(operation.node), operation.program)))
     }
 }

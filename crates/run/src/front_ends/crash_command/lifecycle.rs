@@ -37,7 +37,6 @@ pub(super) struct DisturbedRun {
     command: Option<RunningCommand>,
     /// The fault that has struck this command.
     fault: Option<FaultKind>,
-    /// Whether the disk is full.
     is_disk_full: bool,
     recovery: Option<Recovery>,
     report: Option<FailureReport>,

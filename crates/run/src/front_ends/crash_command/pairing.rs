@@ -15,7 +15,7 @@ use super::running_command::MACHINE;
 use super::sampling::{Sample, sample, spread};
 use super::settings::FaultKind;
 use crate::plan::{FaultTrigger, Plan};
-use crate::simulation::probe;
+use crate::simulation::{Probed, probe};
 
 /// For each kind of fault, the recoveries of this many pairs are interrupted, each at up to this many
 /// points. That adds at most 512 pairs.
@@ -55,6 +55,24 @@ pub(super) fn states_at_fault(
     let mut probed =
         probe(&undisturbed, lifecycle, times, move |cx| cx.kernel.loss_states(MACHINE, bound))?;
     Ok(probed.at_times.pop().unwrap_or(probed.at_end))
+}
+
+/// The operation for which a plan's last trigger waits.
+pub(super) fn struck_operation(crash: &CrashPlan, plan: &Plan) -> Option<FileOperation> {
+    let mut plan = plan.clone();
+    let trigger = plan.triggers.pop()?;
+    let filter = trigger.filter();
+    let log = run_for_log(crash, &plan)?.at_end;
+    let mut counted = log.into_iter().filter(|it| it.time >= trigger.at && filter.accepts(it));
+    counted.nth(trigger.times.checked_sub(1)? as usize)
+}
+
+/// `None` unless the run passes.
+fn run_for_log(crash: &CrashPlan, plan: &Plan) -> Option<Probed<DisturbedRun, Vec<FileOperation>>> {
+    let probed = probe(plan, DisturbedRun::new(crash), Vec::new(), |cx| {
+        cx.kernel.world.file_operations.iter().cloned().collect()
+    });
+    probed.ok()
 }
 
 struct Pairing<'a> {
@@ -138,7 +156,7 @@ impl Pairing<'_> {
             }
             all.push(self.choose_states(listed, &mut tried));
         }
-        // So it may once the command has ended.
+        // What was harmless before may not be so after the command has reported its success.
         all.push(self.choose_states(probed.at_end.0, &mut BTreeSet::new()));
         Ok(all)
     }
@@ -166,10 +184,7 @@ impl Pairing<'_> {
     /// There are none if the pair fails by itself, which its own run will report.
     fn pairs_in_recovery(&self, first: &Pair) -> Vec<Pair> {
         let plan = first.applied_to(self.plan);
-        let probed = probe(&plan, DisturbedRun::new(self.crash), Vec::new(), |cx| {
-            Vec::from_iter(cx.kernel.world.file_operations.iter().cloned())
-        });
-        let Ok(probed) = probed else { return Vec::new() };
+        let Some(probed) = run_for_log(self.crash, &plan) else { return Vec::new() };
         let log = probed.at_end;
         let begin = probed.lifecycle.first_operation_of_recovery().unwrap_or(log.len());
         let mut pairs = Vec::new();

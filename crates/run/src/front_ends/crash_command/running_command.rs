@@ -17,7 +17,7 @@ const POLL_INTERVAL: Nanos = Nanos::from_millis(10);
 /// Children may outlive the command, to clean up after Ctrl-C or to finish its work. Those that are
 /// left after this are daemons. It is shorter than the five seconds after which a journal commits.
 const GRACE: Cost = Cost { time: Nanos::from_secs(2), steps: 100_000 };
-/// About ten minutes of real time, beyond which a sweep of a command would take days.
+/// These take many minutes of real time, so a sweep of a longer command would take days.
 const MAX_STEPS: u64 = 20_000_000;
 
 pub(super) fn set_up(plan: &Plan, lifecycle: impl Lifecycle + 'static) -> RunSetup {
@@ -59,11 +59,6 @@ impl Cost {
 
     pub(super) fn plus(self, other: Cost) -> Cost {
         Cost { time: self.time.saturating_add(other.time), steps: self.steps + other.steps }
-    }
-
-    pub(super) fn times(self, factor: u64) -> Cost {
-        let time = Nanos::from_nanos(self.time.as_nanos().saturating_mul(factor));
-        Cost { time, steps: self.steps * factor }
     }
 
     fn reaches(self, limit: Cost) -> bool {

@@ -67,7 +67,7 @@ fn project_of(source: &str) -> Result<Workdir, NotRun> {
 }
 
 /// Returns what gdb prints, and quorate's lines of JSON.
-fn debug(folder: &Workdir, args: &str, commands: &[&str]) -> (String, Vec<Value>) {
+pub(crate) fn debug(folder: &Workdir, args: &str, commands: &[&str]) -> (String, Vec<Value>) {
     let mut replay = quorate();
     replay.current_dir(folder.path()).args(["replay", "--format", "json"]).args(args.split(' '));
     let mut replay = replay.stdout(Stdio::piped()).spawn().expect("it starts");

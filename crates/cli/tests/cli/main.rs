@@ -9,6 +9,7 @@ mod check_memory;
 mod common;
 mod convert_history;
 mod crash;
+mod crash_sweep;
 mod diverging_replay;
 mod documented_formats;
 mod failure_reports;

@@ -110,6 +110,10 @@ impl Guide<Plan> for Cluster {
         self.planner.shares_any_start()
     }
 
+    fn is_new_start(&self, plan: &Plan) -> Option<bool> {
+        self.planner.is_new_start(plan)
+    }
+
     fn source_coverage(&self, hits: &LineHits) -> SourceCoverage {
         simulation::source_coverage(&self.project.directory, hits)
     }

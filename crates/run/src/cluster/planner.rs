@@ -40,6 +40,11 @@ pub(crate) trait Planner: Any + Debug + Send + Sync + RefUnwindSafe {
         false
     }
 
+    /// Whether a plan has its own start, if a fork may have one or a drawn plan may lack it.
+    fn is_new_start(&self, _: &Plan) -> Option<bool> {
+        None
+    }
+
     /// Keeps the absolute path of a campaign's output out of the programs' listings.
     fn unlist(&self, project: &mut Project, folder: &Path) {
         project.unlist_top_of(folder);

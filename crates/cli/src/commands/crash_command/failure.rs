@@ -35,7 +35,8 @@ pub(crate) fn describe_replay(
     outcome: &Outcome,
     folder: Option<&Path>,
 ) -> Option<Description> {
-    let report = FailureReport::of_outcome(outcome)?.with_source_lines(plan).with_file_systems(plan);
+    let report =
+        FailureReport::of_outcome(outcome)?.with_source_lines(plan).with_file_systems(plan);
     let text = format!("{report}{}", remarks(outcome.failure.as_ref()?));
     let warning = folder.map(|folder| save(&report, &text, folder)).unwrap_or_default();
     Some(Description { text: format!("{text}\n{warning}"), json: report.to_json() })

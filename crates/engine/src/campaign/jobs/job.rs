@@ -50,7 +50,8 @@ impl<S: Subject> Job<S> {
         let elsewhere = schedule.delegate(&request, self.jobs);
         let mut counted = elsewhere.unwrap_or_else(|| self.runner.execute(&schedule, request))?;
         counted.tally.cpu_ns = counted.tally.cpu_ns.saturating_add(drawing_ns);
-        if lineage.as_ref().is_some_and(Lineage::is_new_start) {
+        let overruled = subject.guide().and_then(|it| it.is_new_start(&schedule));
+        if overruled.unwrap_or_else(|| lineage.as_ref().is_some_and(Lineage::is_new_start)) {
             counted.tally.runs_with.insert(Counter::NewStarts.key().to_owned(), 1);
         }
         if let Some((log, lineage)) = self.log.as_mut().zip(lineage) {

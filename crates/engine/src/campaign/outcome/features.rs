@@ -107,6 +107,11 @@ pub struct Fork {
 }
 
 impl Fork {
+    /// What a run costs apart from its steps, such as restoring a checkpoint and checking the history.
+    /// Without it, very short runs would look free.
+    #[doc(hidden)]
+    pub const OVERHEAD_STEPS: u64 = 500;
+
     pub(crate) fn new(
         kind: FeatureKind,
         point: BranchPoint,

@@ -9,11 +9,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::campaign::outcome::features::FeatureKind;
+use crate::campaign::outcome::features::{FeatureKind, Fork};
 
-/// What a run costs apart from its steps, such as restoring a checkpoint and checking the history.
-/// Without it, very short runs would look free.
-pub(super) const RUN_OVERHEAD_STEPS: u64 = 500;
 /// A checkpoint usually saves the steps that a run inherits from its parent. But some runs are
 /// repeated from the start, so this many inherited steps cost as much as one new step.
 const INHERITED_STEPS_PER_STEP: u64 = 16;
@@ -40,7 +37,7 @@ fn share(kind: FeatureKind) -> u64 {
 /// The cost, in steps, of a run that has inherited some of its `steps` from its parent.
 pub(super) fn cost_of_run(steps: u64, inherited_steps: u64) -> u64 {
     let own_steps = steps.saturating_sub(inherited_steps);
-    own_steps + inherited_steps / INHERITED_STEPS_PER_STEP + RUN_OVERHEAD_STEPS
+    own_steps + inherited_steps / INHERITED_STEPS_PER_STEP + Fork::OVERHEAD_STEPS
 }
 
 /// The factor by which a run's cost counts against the budget of its kind. A kind whose runs

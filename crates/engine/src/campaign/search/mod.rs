@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use self::budget::{Budgets, PendingRun, RUN_OVERHEAD_STEPS};
+use self::budget::{Budgets, PendingRun};
 use self::corpus::{Corpus, Lineage};
 use self::point_table::PointTable;
 use self::window::Window;
@@ -573,5 +573,5 @@ fn has_schedule(lineage: &Lineage, subject: &impl Subject) -> bool {
 /// The cost, in steps, of a start that is over at this point. It has processes to create, and a
 /// checkpoint to take, however few steps it has.
 fn cost_of_start(up: BranchPoint) -> u64 {
-    up.step.saturating_add(RUN_OVERHEAD_STEPS)
+    up.step.saturating_add(Fork::OVERHEAD_STEPS)
 }

@@ -96,6 +96,12 @@ pub trait Guide<S> {
         false
     }
 
+    /// Whether a schedule starts the system anew, if the subject overrules the search in that.
+    #[doc(hidden)]
+    fn is_new_start(&self, _schedule: &S) -> Option<bool> {
+        None
+    }
+
     /// Finds the source files for the lines that all runs have executed.
     #[doc(hidden)]
     fn source_coverage(&self, _hits: &LineHits) -> SourceCoverage {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::campaign::{NO_CHECK, Tally};
+use quorate_engine::campaign::{Counter, NO_CHECK, Tally};
 
 use crate::plan::Choice;
 
@@ -11,8 +11,6 @@ use crate::plan::Choice;
 pub(super) const CACHED_RESULTS: &str = "test-results-cached";
 /// The run has failed before its first test, in the import of a file.
 pub(super) const FAILED_IMPORT: &str = "test-import-failed";
-/// The run shares its start with no earlier one.
-pub(super) const OWN_START: &str = "test-started-anew";
 const COUNT_PREFIX: &str = "tests-counted:";
 
 /// The mark of a run with this many tests.
@@ -59,7 +57,7 @@ impl Evidence {
             tests,
             full_runs,
             // Some campaigns have only the start of their profile.
-            starts: runs.reached.get(OWN_START).copied().unwrap_or(1),
+            starts: runs.counted(Counter::NewStarts).unwrap_or(1),
             varied: choices.filter(|it| runs.reached.contains_key(&varied_mark(*it))).collect(),
             has_cached_results: runs.reached.contains_key(CACHED_RESULTS),
         }

@@ -8,8 +8,6 @@ use quorate_engine::campaign::Fork;
 
 use super::interleaving::Profile;
 
-/// What restoring a checkpoint costs, as the search counts it.
-const FORK_STEPS: u64 = 500;
 /// Starts may cost about twice as much as the forks between them. A test whose threads share memory
 /// gains more from forks, and gets this many times as many.
 const CONTENTION_FACTOR: u64 = 8;
@@ -33,7 +31,7 @@ pub(super) fn replaces_fork(profile: &Profile, fork: &Fork, seed: Seed) -> bool 
     if fork.number.is_some_and(|it| it <= 2 * (early_starts + 1)) {
         return seed.0.is_multiple_of(2 * factor);
     }
-    let forks = factor * start_steps / (2 * (first.later_steps + FORK_STEPS));
+    let forks = factor * start_steps / (2 * (first.later_steps + Fork::OVERHEAD_STEPS));
     let forks = forks.min(factor * MAX_FORKS);
     // `Draw::in_turn` needs a power of two.
     seed.0.is_multiple_of(forks.max(2).next_power_of_two())

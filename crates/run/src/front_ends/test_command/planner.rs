@@ -52,6 +52,10 @@ impl Planner for TestPlanner {
         Some(self.vary(plan, &profile))
     }
 
+    fn is_new_start(&self, plan: &Plan) -> Option<bool> {
+        Some(plan.branches.is_empty())
+    }
+
     fn shares_any_start(&self) -> bool {
         true
     }

@@ -13,7 +13,7 @@ use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::kernel::{Concurrency, ExitStatus, Kernel, RequestKind};
 
 use super::TestPlan;
-use super::evidence::{OWN_START, varied_mark};
+use super::evidence::varied_mark;
 use super::variations::varied_in;
 use crate::failures::early_exit::{EarlyExit, Symptom, TEST_HANGS};
 use crate::failures::test_output;
@@ -128,7 +128,6 @@ impl Lifecycle for TestPlan {
     fn examine(&self, run: RecordedRun<'_>) {
         let RecordedRun { plan, supervisor, kernel, jobs, marks, failure } = run;
         marks.extend(varied_in(plan).map(|choice| (varied_mark(choice), 1)));
-        marks.extend(plan.branches.is_empty().then(|| (OWN_START.to_owned(), 1)));
         // By these the diagnosis tells a test that cannot run here from one that always fails.
         for request in &kernel.world.unmet_requests {
             let mark = match request.kind {

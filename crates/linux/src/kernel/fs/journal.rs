@@ -21,6 +21,8 @@ pub(super) struct Journal {
     /// The numbers of the changes of each name in a directory. A file's own have no name.
     index: BTreeSet<(InodeId, OsString, u64)>,
     last_number: u64,
+    /// The numbers of the changes that give a directory another parent.
+    directory_moves: BTreeSet<u64>,
     /// What inodes had before the changes with these numbers.
     pub(super) old_attributes: BTreeMap<(InodeId, u64), OldAttributes>,
     /// The inodes that the running transaction has changed, and the syncs that commit it.
@@ -131,6 +133,12 @@ impl Journal {
         self.changes.insert(number, change);
     }
 
+    /// Notes that the last change has moved a directory. Such moves become durable in their order, or
+    /// a loss of power could leave two directories within each other.
+    pub(super) fn note_directory_move(&mut self) {
+        self.directory_moves.insert(self.last_number);
+    }
+
     /// Notes that a sync of this kind of an inode has to commit the running transaction.
     pub(super) fn touch(&mut self, inode: InodeId, kind: SyncKind) {
         if self.is_ordered() {
@@ -141,6 +149,7 @@ impl Journal {
     pub(super) fn take_all(&mut self) -> BTreeMap<u64, Change> {
         (self.index, self.touched, self.age, self.page_count) = Default::default();
         self.old_attributes.clear();
+        self.directory_moves.clear();
         std::mem::take(&mut self.changes)
     }
 
@@ -160,6 +169,9 @@ impl Journal {
                 self.index.remove(&key);
                 let earlier = self.index.range((key.0, key.1.clone(), 0)..key).next_back();
                 due.extend(earlier.map(|key| key.2));
+            }
+            if self.directory_moves.remove(&number) {
+                due.extend(self.directory_moves.range(..number).next_back().copied());
             }
             taken.insert(number, change);
         }

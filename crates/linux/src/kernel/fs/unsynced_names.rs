@@ -40,7 +40,13 @@ impl Tree {
             self.note_write(edit.directory, time);
         }
         if is_on_disk {
+            let moves_directory = edits.iter().any(|edit| edit.directory != directory)
+                && edits.iter().filter_map(|edit| edit.after).any(|it| self[it].is_directory());
             self.journal(directory).add(Change::Names(edits, operation));
+            // Stored runs, whose disks lack the host's files, have these in any order.
+            if moves_directory && self.has_host_on_disk {
+                self.journal(directory).note_directory_move();
+            }
         }
     }
 
@@ -131,8 +137,15 @@ impl Tree {
             && !edit.after.is_some_and(|moved| self.contains(moved, edit.directory))
     }
 
+    /// Moves that are undone out of their order can leave a cycle.
     fn contains(&self, outer: InodeId, inner: InodeId) -> bool {
-        let mut entries = self[outer].entries().into_iter().flat_map(BTreeMap::values);
-        outer == inner || entries.any(|entry| self.contains(*entry, inner))
+        let mut pending = vec![outer];
+        let mut seen = BTreeSet::new();
+        while let Some(id) = pending.pop() {
+            if seen.insert(id) {
+                pending.extend(self[id].entries().into_iter().flat_map(BTreeMap::values).copied());
+            }
+        }
+        seen.contains(&inner)
     }
 }

@@ -170,6 +170,19 @@ fn the_changes_are_the_paths_that_differ_and_a_moved_folder_is_not_walked() {
 }
 
 #[test]
+fn no_loss_leaves_two_folders_within_each_other() {
+    let host = project().unwrap();
+    let mut machine = Machine::on_host(Posix, host.path());
+    Call::RenameTo("c").on_machine(&mut machine, "a/a").unwrap();
+    Call::RenameTo("c/a").on_machine(&mut machine, "a").unwrap();
+    let outer = machine.inode("c");
+    machine.storage.tree.commit_for(outer, SyncKind::Full);
+    for loss in machine.losses(8).states {
+        assert!(machine.after(loss.state).look_up("c/a/g").unwrap().node.is_some(), "{loss:?}");
+    }
+}
+
+#[test]
 fn a_file_that_the_machine_does_not_see_is_no_original() {
     let host = project().unwrap();
     let mut machine = Machine::on_host(Ext4, host.path());

@@ -57,8 +57,15 @@ pub(super) struct Caller {
 pub(crate) struct OpenOperation {
     /// `None` if it is not in the log.
     number: Option<usize>,
-    pub(crate) is_held: bool,
+    is_held: bool,
     fails: bool,
+}
+
+impl OpenOperation {
+    /// A call that begins again is a new operation, and would escape the error that is meant for it.
+    pub(crate) fn may_begin_again(self) -> bool {
+        self.is_held && !self.fails
+    }
 }
 
 impl FileOperations {

@@ -114,8 +114,9 @@ pub(super) fn interrupt_call(
 pub(super) fn precede_held_call(kernel: &mut Kernel, tracees: &mut Tracees, id: ThreadId) -> bool {
     let call = kernel.scheduler.progress(id);
     // A write with `O_SYNC` that is held before its sync must not be repeated.
-    call.is_some_and(|call| call.operation.is_some_and(|it| it.is_held) && call.moved == 0)
-        && interrupt_call(kernel, tracees, id, OnSignal::Repeat)
+    call.is_some_and(|call| {
+        call.operation.is_some_and(|it| it.may_begin_again()) && call.moved == 0
+    }) && interrupt_call(kernel, tracees, id, OnSignal::Repeat)
 }
 
 /// Takes signals until one has a handler. One of the others may end or stop the process.

@@ -40,6 +40,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         a_crash_or_an_error_before_any_change_leaves_it_undone,
         each_kind_of_sync_can_be_failed,
         an_interrupt_comes_before_the_call_which_then_happens_once,
+        a_signal_does_not_save_a_call_from_its_error,
         a_trigger_that_does_not_strike_changes_nothing,
         a_fault_on_an_operation_comes_after_it_and_only_at_its_path,
         a_campaign_finds_a_window_between_two_calls_and_shrinks_to_it,
@@ -92,17 +93,27 @@ fn each_kind_of_sync_can_be_failed() {
     }
 }
 
+/// No cluster file can ask for an interrupt, so it takes the place of a crash.
+fn printed_with_interrupt(triggered: &str) -> Vec<String> {
+    let plan = caller("O_SYNC", triggered).schedule(Seed(1));
+    let text = toml::to_string(&plan).expect("a plan is data");
+    let text = text.replace("fault = \"kill\"", "fault = \"interrupt\"");
+    let plan = Arc::new(toml::from_str::<Plan>(&text).expect("it is still a plan"));
+    lines(&plan.run(RunFor::Trace).expect("the plan runs"))
+}
+
 fn an_interrupt_comes_before_the_call_which_then_happens_once() {
     for (operation, length) in [("write", 3), ("sync", 6)] {
-        let plan = caller("O_SYNC", &format!("before = '{operation}'")).schedule(Seed(1));
-        let text =
-            toml::to_string(&plan).unwrap().replace("fault = \"kill\"", "fault = \"interrupt\"");
-        let outcome = Arc::new(toml::from_str::<Plan>(&text).unwrap()).run(RunFor::Trace).unwrap();
         assert_eq!(
-            lines(&outcome),
+            printed_with_interrupt(&format!("before = '{operation}'")),
             ["done", &format!("interrupted at {length} bytes"), "d f 6 644"]
         );
     }
+}
+
+fn a_signal_does_not_save_a_call_from_its_error() {
+    let both = "before = 'write'\n[[triggered]]\nfault = 'write_error'\nbefore = 'write'";
+    assert_eq!(printed_with_interrupt(both)[0], IO_ERROR);
 }
 
 fn a_trigger_that_does_not_strike_changes_nothing() {

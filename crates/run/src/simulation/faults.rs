@@ -126,7 +126,7 @@ impl Faults {
             cx.count(Count::DiskFailure.name(), 1);
             return Ok(());
         }
-        if let Some(state) = trigger.loss {
+        if let Some(state) = trigger.loss.filter(|_| trigger.fault == PointFault::PowerLoss) {
             cx.kernel.choose_loss(node, state);
         }
         let number = FIRST_TRIGGER_NUMBER + number;

@@ -76,6 +76,7 @@ impl Cluster {
         if chance.below(ENDS_AT_ONCE_ONE_IN) == 0 {
             plan.world.faults.retain(|it| it.at < at);
             plan.actions.retain(|it| it.at < at);
+            plan.triggers.retain(|it| it.at < at);
             plan.end_after(fork.moment.at + self.description.time_unit);
         }
         let trigger = FaultTrigger {

@@ -15,7 +15,7 @@ use super::running_command::MACHINE;
 use super::sampling::{Sample, sample, spread};
 use super::settings::FaultKind;
 use crate::plan::{FaultTrigger, Plan};
-use crate::simulation::{Probed, probe};
+use crate::simulation::{Context, Probed, probe};
 
 /// For each kind of fault, the recoveries of this many pairs are interrupted, each at up to this many
 /// points. That adds at most 512 pairs.
@@ -139,15 +139,14 @@ impl Pairing<'_> {
         let times = samples.iter().map(|it| it.operation.time).collect();
         let lifecycle = PlainRun::new(&self.crash.command, self.crash.timeout);
         let probed = probe(self.plan, lifecycle, times, move |cx| {
-            (cx.kernel.loss_states(MACHINE, bound), cx.jobs.kept_output.len())
+            (cx.kernel.loss_states(MACHINE, bound), printed_so_far(cx))
         })?;
         let mut all = Vec::new();
         let mut tried = BTreeSet::new();
-        let mut printed = 0;
-        for (mut listed, lines) in probed.at_times {
+        let mut printed = (0, 0);
+        for (mut listed, now) in probed.at_times {
             // A user's check may ask for more once the command has said more.
-            if std::mem::replace(&mut printed, lines) != lines && self.plan.criteria.check.is_some()
-            {
+            if std::mem::replace(&mut printed, now) != now && self.plan.criteria.check.is_some() {
                 tried.clear();
             }
             if self.scope.faults.contains(&FaultKind::Kill) {
@@ -200,6 +199,12 @@ impl Pairing<'_> {
         }
         pairs
     }
+}
+
+/// The number of whole lines, and of the bytes after them.
+fn printed_so_far(cx: &Context<'_>) -> (usize, usize) {
+    let bytes = cx.kernel.unfinished_lines().map(|line| line.text.len()).sum();
+    (cx.jobs.kept_output.len(), bytes)
 }
 
 /// A power loss gives a pair for each state. A point without any pair is left out.

@@ -114,6 +114,15 @@ fn a_check_gets_the_last_whole_lines_of_a_long_output() {
 }
 
 #[test]
+fn a_promise_counts_even_without_a_newline() {
+    let check = r#"test "$QUORATE_OUTPUT" != saved || grep -q more data"#;
+    for (rest, exit_code) in [("printf saved; sync data", 1), ("sync data; printf saved", 0)] {
+        let folder = require!(project(&format!("echo more >> data; {rest}")));
+        results(&folder, &["--faults", "power-loss", "--check", check], exit_code);
+    }
+}
+
+#[test]
 fn a_check_that_hangs_fails() {
     let flags = ["--faults", "kill", "--timeout", "5s", "--check", "test -s data || sleep 1000"];
     results(&require!(project(IN_PLACE)), &flags, 1);

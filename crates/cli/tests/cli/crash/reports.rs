@@ -68,6 +68,17 @@ fn one_mistake_in_many_files_under_all_faults_is_one_failure() {
 }
 
 #[test]
+fn a_file_that_is_set_aside_hides_none_that_is_lost_with_it() {
+    let script = r#"a=$(cat data); b=$(cat other); exec 3> data 4> other
+        echo "$b x" >&4; echo "$a x" >&3"#;
+    let folder = require!(project(script));
+    folder.write("other", "pears\n");
+    let flags = ["--faults", "kill", "--known-failure", "truncate-in-place:sh:data"];
+    assert_eq!(reports(&folder, &flags)[0]["files"][0]["path"], "other");
+    results(&folder, &["--faults", "kill", "--known-failure", "truncate-in-place:sh"], 0);
+}
+
+#[test]
 fn a_call_that_begins_again_after_ctrl_c_is_shown_once() {
     let folder = require!(project("trap 'exit 1' INT; exec > key; echo k"));
     let found = reports(&folder, &["--faults", "ctrl-c", "--check", "test ! -e key -o -s key"]);

@@ -11,7 +11,7 @@ use quorate_linux::kernel::ExitStatus;
 use serde_json::json;
 
 use super::baseline::Baseline;
-use super::check::{Check, Finding, Observation, Pass, Step};
+use super::check::{Check, Finding, FindingKind, Observation, Pass, Step};
 use super::crash_plan::CrashPlan;
 use super::marks::SweepMark;
 use super::report::{Evidence, FailureReport};
@@ -200,7 +200,7 @@ impl DisturbedRun {
     fn ask_check(&mut self, cx: &mut Context<'_>, observed: Observation) -> RunResult {
         let baseline = self.baseline(cx)?;
         let recovery = self.recovery.as_mut().expect("the recovery has begun");
-        match recovery.check.advance(observed) {
+        match recovery.check.advance(observed.clone()) {
             Step::Run(words) => return self.start_in_recovery(cx, &words),
             Step::Passed(pass) => mark_files(cx, &pass),
             Step::Failed(finding) => {
@@ -209,6 +209,10 @@ impl DisturbedRun {
                 cx.checks
                     .marks
                     .insert(SweepMark::Known.key_of(&cx.plan.origin.seed.to_string()), 1);
+                // A file that is set aside must not hide another that the same fault has harmed.
+                if finding.kind == FindingKind::DataLost {
+                    return self.ask_check(cx, observed);
+                }
             }
         }
         *cx.phase = Phase::Over;

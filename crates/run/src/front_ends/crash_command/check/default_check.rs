@@ -2,7 +2,7 @@
 //! it right. And a command that exits with 0 has done its work.
 
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::iter;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,7 +29,8 @@ pub(crate) struct DefaultCheck {
 
 #[derive(Clone)]
 struct Suspects {
-    damaged: Vec<(PathBuf, Damage)>,
+    damaged: VecDeque<(PathBuf, Damage)>,
+    examined_files: usize,
     removal: Option<Removal>,
     /// The result if they are all cleared.
     pass: Pass,
@@ -50,8 +51,8 @@ impl DefaultCheck {
 
     pub(super) fn advance(&mut self, observed: Observation) -> Step {
         let reference = &*self.reference;
-        if let Some((found, suspects)) = self.pending.take() {
-            return suspects.judge(Comparison { reference, found: &found }, &observed);
+        if let Some((found, suspects)) = &mut self.pending {
+            return suspects.judge(Comparison { reference, found }, &observed);
         }
         let files = Comparison { reference, found: &observed };
         let mut pass = Pass::default();
@@ -90,19 +91,20 @@ impl Suspects {
         damaged
             .sort_by_key(|(path, _)| (!reference.is_wanted(path), reference.is_incidental(path)));
         let removal = removed_file::find(files, removed, &mut pass);
-        Suspects { damaged, removal, pass }
+        Suspects { damaged: damaged.into(), examined_files: 0, removal, pass }
     }
 
-    fn judge(self, files: Comparison<'_>, second_run: &Observation) -> Step {
-        let Suspects { damaged, removal, mut pass } = self;
-        let (repaired, remaining): (Vec<_>, Vec<_>) = damaged
-            .into_iter()
-            .partition(|(path, _)| damaged_file::is_restored(files.reference, path, second_run));
-        pass.repaired.extend(repaired.into_iter().map(|(path, _)| path));
-        for (number, (path, damage)) in remaining.into_iter().enumerate() {
-            let verdict = match number < MAX_EXAMINED_FILES {
-                true => damage.judge(files, &path, second_run),
-                false => None,
+    /// Stops at the first file that is lost. A further call goes on with the others.
+    fn judge(&mut self, files: Comparison<'_>, second_run: &Observation) -> Step {
+        let pass = &mut self.pass;
+        while let Some((path, damage)) = self.damaged.pop_front() {
+            let verdict = if damaged_file::is_restored(files.reference, &path, second_run) {
+                Some(Verdict::Repaired)
+            } else if self.examined_files < MAX_EXAMINED_FILES {
+                self.examined_files += 1;
+                damage.judge(files, &path, second_run)
+            } else {
+                None
             };
             match verdict.unwrap_or(Verdict::Undecided) {
                 Verdict::Lost => return data_lost(files, &path, &[], second_run),
@@ -110,7 +112,7 @@ impl Suspects {
                 Verdict::Undecided => pass.undecided.insert(path),
             };
         }
-        if let Some(removal) = removal {
+        if let Some(removal) = self.removal.take() {
             match removal.judge(files.reference, second_run) {
                 Verdict::Lost => {
                     return data_lost(files, &removal.path, &removal.copies, second_run);
@@ -119,7 +121,7 @@ impl Suspects {
                 Verdict::Undecided => pass.undecided.extend(removal.copies),
             }
         }
-        Step::Passed(pass)
+        Step::Passed(std::mem::take(pass))
     }
 }
 

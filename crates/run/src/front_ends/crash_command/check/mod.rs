@@ -53,7 +53,8 @@ impl Check {
         Check::User(UserCheck::new(line, fault))
     }
 
-    /// Takes what the disturbed command has left, and then what each [`Step::Run`] has.
+    /// Takes what the disturbed command has left, and then what each [`Step::Run`] has. After a
+    /// [`FindingKind::DataLost`] it can take the same again, to judge the other files.
     pub(crate) fn advance(&mut self, observed: Observation) -> Step {
         match self {
             Check::Default(check) => check.advance(observed),

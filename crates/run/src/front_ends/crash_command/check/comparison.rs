@@ -7,9 +7,6 @@ use super::contents::Contents;
 use super::finding::HarmedFile;
 use super::reference::{Observation, Reference};
 
-/// A report gets no more of a file.
-const MAX_REPORTED_BYTES: usize = 64 << 20;
-
 #[derive(Clone, Copy)]
 pub(super) struct Comparison<'a> {
     pub(super) reference: &'a Reference,
@@ -48,7 +45,7 @@ impl<'a> Comparison<'a> {
     pub(super) fn harmed(self, path: &Path) -> HarmedFile {
         let Versions { before, after, found } = self.versions(path);
         let [before, expected, found] =
-            [before, after, found].map(|it| it.read(MAX_REPORTED_BYTES).map(Arc::from));
+            [before, after, found].map(|it| it.read(HarmedFile::MAX_BYTES).map(Arc::from));
         HarmedFile { path: path.to_owned(), before, expected, found }
     }
 }

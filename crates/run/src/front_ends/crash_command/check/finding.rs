@@ -75,3 +75,8 @@ pub(crate) struct HarmedFile {
     /// After the fault, and before any second run.
     pub(crate) found: Option<Arc<[u8]>>,
 }
+
+impl HarmedFile {
+    /// A report gets no more of a file. Stores reserve sparse files that no memory could hold.
+    pub(crate) const MAX_BYTES: usize = 64 << 20;
+}

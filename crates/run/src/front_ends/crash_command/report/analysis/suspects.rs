@@ -60,7 +60,7 @@ fn versions_of(path: &Path, evidence: &Evidence<'_>) -> HarmedFile {
 }
 
 fn bytes_of(version: Option<FileVersion>) -> Option<Arc<[u8]>> {
-    Some(version?.bytes()?.read(0, usize::MAX).ok()?.into())
+    Some(version?.bytes()?.read(0, HarmedFile::MAX_BYTES).ok()?.into())
 }
 
 /// The removed file of which this one is a copy: it has the same bytes, or the same path but for

@@ -12,6 +12,8 @@ use super::reference::Reference;
 
 /// A time or a process id with a label fits into this.
 const MAX_STAMP_BYTES: u64 = 64;
+/// Each may take a run of the command, and a full disk can leave thousands of files unwritten.
+const MAX_EXAMINED_OUTPUTS: usize = 16;
 
 pub(super) fn find(files: Comparison<'_>, pass: &mut Pass) -> Option<Finding> {
     let reference = files.reference;
@@ -19,6 +21,7 @@ pub(super) fn find(files: Comparison<'_>, pass: &mut Pass) -> Option<Finding> {
     let mut lacking = Vec::from_iter(outputs.filter(|path| is_lacking(files, path)));
     pass.undecided.extend(lacking.iter().map(|path| path.to_path_buf()));
     lacking.retain(|path| reference.is_wanted(path));
+    lacking.truncate(MAX_EXAMINED_OUTPUTS);
     if lacking.is_empty() || has_synced_other_work(files) {
         return None;
     }

@@ -183,6 +183,9 @@ fn a_replay_follows_a_point_that_has_moved_and_passes_after_the_fix() {
 
     folder.write("tool.sh", BY_RENAME);
     assert_eq!(replay(&folder, repro, 0)["search"]["runs"], 3);
+    folder.write("tool.sh", "true");
+    let idle = folder.run(&format!("replay {repro}"));
+    assert!(idle.stdout.contains("does not prove a fix"), "{idle}");
     folder.write("tool.sh", "exit 3");
     folder.run(&format!("replay {repro}")).expect_code(2);
 }

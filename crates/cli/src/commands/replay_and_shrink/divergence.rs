@@ -113,7 +113,9 @@ impl<'a> Divergence<'a> {
             let end = Cancellation::when(move || stop.is_due() || watch.is_over(time_limit));
             end.scope(|| search_variants(self.stored.plan, runs, &is_wanted, &show))
         });
-        self.has_swept = is_finite && !interrupt.is_raised() && !watch.is_over(time_limit);
+        let is_cut = interrupt.is_raised() || watch.is_over(time_limit);
+        // A command that has no work left has no points, and may be as faulty as ever.
+        self.has_swept = is_finite && nearby.runs > 0 && !is_cut;
         self.search = Some((nearby, watch.elapsed()));
     }
 

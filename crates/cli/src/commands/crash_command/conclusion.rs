@@ -6,7 +6,7 @@ use quorate_cli_core::campaign::grid::{Grid, Row, Run, RunResult};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{count, plural};
 use quorate_engine::campaign::{Ended, Report};
-use quorate_history::user_text::printable;
+use quorate_history::user_text::shell_path;
 use quorate_run::crash_command::{FaultKind, Pair, PairResult, Settings, Sweep};
 use serde_json::{Value, json};
 
@@ -225,7 +225,7 @@ impl<'a> Conclusion<'a> {
 }
 
 fn first_of(files: &[&str]) -> Option<String> {
-    let named = Vec::from_iter(files.iter().take(MAX_NAMED_FILES).map(|it| printable(it)));
+    let named = Vec::from_iter(files.iter().take(MAX_NAMED_FILES).map(shell_path));
     let rest = if files.len() > named.len() { " and others" } else { "" };
     (!files.is_empty()).then(|| named.join(", ") + rest)
 }

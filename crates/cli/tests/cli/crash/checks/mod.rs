@@ -88,6 +88,13 @@ fn the_summary_names_what_a_second_run_has_repaired_and_what_is_not_judged() {
 }
 
 #[test]
+fn the_summary_names_a_file_whose_data_is_left_only_in_a_copy() {
+    let folder = require!(project("sed s/o/O/ data > tmp; cat tmp > data; rm tmp"));
+    let summary = results(&folder, &["--faults", "kill"], 0).summary;
+    assert_eq!(summary["unjudged_files"], json!(["data"]));
+}
+
+#[test]
 fn a_check_replaces_the_default() {
     let folder = require!(project("read -r old < data; echo $old more > data"));
     results(&folder, &["--faults", "kill", "--check", "test -e data"], 0);

@@ -83,7 +83,11 @@ impl Suspects {
             match state_of(files, path) {
                 FileState::Sound => {}
                 FileState::Unknown => _ = pass.undecided.insert(path.to_owned()),
-                _ if backups.has_copy_of(path) => {}
+                FileState::Removed if backups.has_copy_of(path) => {}
+                // Nothing is lost, but the user may have to find the copy and put it back by hand.
+                FileState::Damaged(_) if backups.has_copy_of(path) => {
+                    pass.undecided.insert(path.to_owned());
+                }
                 FileState::Removed => removed.push(path),
                 FileState::Damaged(damage) => damaged.push((path.to_owned(), damage)),
             }

@@ -1,8 +1,8 @@
 //! The faults that the search aims at operations on files.
 
 use quorate_engine::campaign::{Aim, Fork, PointName};
-use quorate_engine::nemesis::FaultsSpec;
-use quorate_engine::quantity::Within;
+use quorate_engine::nemesis::{Extent, FaultsSpec};
+use quorate_engine::quantity::{Choices, Within};
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_linux::fault_points::{OperationKind, PointFault};
 
@@ -22,7 +22,7 @@ pub(crate) struct AllowedFault {
 }
 
 impl Description {
-    /// Only those that could strike the node at a random time too.
+    /// Only those that could strike the node alone at a random time too.
     pub(crate) fn faults_at(&self, point: &PointName) -> Vec<AllowedFault> {
         let Some(operation) = OperationKind::named(&point.operation) else { return Vec::new() };
         let tables = self.fault_tables_of(point.node);
@@ -45,15 +45,29 @@ impl Description {
         let nodes = self.node_plans();
         let Some(node) = nodes.get(machine.index()) else { return FaultsSpec::default() };
         let group = self.groups.iter().find(|group| group.name == node.group);
-        if let Some(own) = group.and_then(|group| group.faults.as_ref()) {
-            return own.of_engine();
+        if let Some(group) = group
+            && let Some(own) = &group.faults
+        {
+            return for_single_nodes(own.of_engine(), group.count() as usize);
         }
         let mut tables = self.nemesis().faults;
         for kind in tables.kinds().into_iter().filter(|kind| node.is_spared(kind.name())) {
             tables.leave_out(kind);
         }
-        tables
+        for_single_nodes(tables, nodes.len())
     }
+}
+
+/// A trigger strikes one node, so it cannot stand for a fault that always has several victims.
+fn for_single_nodes(mut tables: FaultsSpec, node_count: usize) -> FaultsSpec {
+    let has_several = |victims: &Choices<Extent>| {
+        node_count > 1
+            && !victims.all().iter().any(|it| matches!(it, Extent::One | Extent::Minority))
+    };
+    tables.crash.take_if(|it| has_several(&it.victims));
+    tables.power_loss.take_if(|it| has_several(&it.victims));
+    tables.disk_full.take_if(|it| has_several(&it.victims));
+    tables
 }
 
 impl Cluster {

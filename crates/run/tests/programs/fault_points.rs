@@ -45,6 +45,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         a_fault_on_an_operation_comes_after_it_and_only_at_its_path,
         a_campaign_finds_a_window_between_two_calls_and_shrinks_to_it,
         a_campaign_tries_each_named_fault_at_each_point_at_any_number_of_jobs,
+        a_fault_that_always_has_several_victims_is_not_aimed_at_one,
     ]
 }
 
@@ -163,4 +164,18 @@ fn a_campaign_tries_each_named_fault_at_each_point_at_any_number_of_jobs() {
     let stored = serde_json::to_string(&searches["test"]).unwrap();
     young.pool(&serde_json::from_str::<Search>(&stored).unwrap());
     assert_eq!(young.fault_points(), counts);
+}
+
+fn a_fault_that_always_has_several_victims_is_not_aimed_at_one() {
+    for (count, victims, is_aimed) in [(2, "all", false), (2, "minority", true), (1, "all", true)] {
+        let tables = ["crash", "power_loss", "disk_full"]
+            .map(|kind| format!("[faults.{kind}]\ncount = 1\nvictims = '{victims}'\n"));
+        let cluster = cluster(&format!(
+            "length = '10s'\nsettle = '0s'\nleave_out = ['stall']\n[nodes]\ncount = {count}\n\
+             ready = 'up'\ncommand = 'echo up; while sleep 1; do echo new >>{{data}}/f; done'\n{}",
+            tables.concat()
+        ));
+        let pairs = search(&cluster, 2, 1).2["test"].fault_points().pairs;
+        assert_eq!(pairs > 0, is_aimed, "{victims} of {count}");
+    }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_engine::{Nanos, Seed, WorldTime};
 use quorate_history::Error;
-use quorate_linux::fault_points::{FileOperation, PointFault};
+use quorate_linux::fault_points::{FileOperation, OperationKind, PointFault};
 use quorate_linux::loss_states::{LossState, LossStates};
 
 use super::baseline::{Baseline, PlainRun};
@@ -100,7 +100,7 @@ impl Pairing<'_> {
         let mut losses = self.new_states(&samples)?.into_iter();
         for sample in &samples {
             let faults = self.scope.faults.iter().map(|it| it.at_point());
-            let faults = faults.filter(|it| it.applies_to(sample.operation.kind));
+            let faults = faults.filter(|it| is_tried_at(*it, sample.operation.kind));
             let number = sample.operation.number;
             let triggers = faults.map(|it| FaultTrigger::before(log, number, WorldTime::ZERO, it));
             add_point(
@@ -129,7 +129,7 @@ impl Pairing<'_> {
         Point::before(sample.operation, sample.repeats, &self.plan.shown_directory())
     }
 
-    /// For each sample and then for the end, the states that no earlier pair has. Listing them takes
+    /// For each sample and then for the end, the states that no earlier point has. Listing them takes
     /// time, so a second run does it, once the few samples are known.
     fn new_states(&self, samples: &[Sample<'_>]) -> Result<Vec<NewStates>, Error> {
         if !self.scope.faults.contains(&FaultKind::PowerLoss) {
@@ -144,14 +144,10 @@ impl Pairing<'_> {
         let mut all = Vec::new();
         let mut tried = BTreeSet::new();
         let mut printed = (0, 0);
-        for (mut listed, now) in probed.at_times {
+        for (listed, now) in probed.at_times {
             // A user's check may ask for more once the command has said more.
             if std::mem::replace(&mut printed, now) != now && self.plan.criteria.check.is_some() {
                 tried.clear();
-            }
-            if self.scope.faults.contains(&FaultKind::Kill) {
-                let as_after_kill = listed.states.extract_if(.., |it| it.summary.loses_nothing());
-                tried.extend(as_after_kill.map(|it| it.digest));
             }
             all.push(self.choose_states(listed, &mut tried));
         }
@@ -199,6 +195,11 @@ impl Pairing<'_> {
         }
         pairs
     }
+}
+
+/// `sync` cannot report an error, so no command could handle one.
+fn is_tried_at(fault: PointFault, kind: OperationKind) -> bool {
+    fault.applies_to(kind) && (fault, kind) != (PointFault::IoError, OperationKind::SyncAll)
 }
 
 /// The number of whole lines, and of the bytes after them.

@@ -167,11 +167,12 @@ impl DisturbedRun {
         };
         self.heal(cx);
         let found = self.command().observe(cx);
+        let log = &cx.kernel.world.file_operations;
         let check = match &cx.plan.criteria.check {
             Some(line) => Check::of_user(line, Some(fault)),
-            None => Check::by_default(Arc::clone(&baseline.reference), fault),
+            None => Check::by_default(Arc::clone(&baseline.reference), fault, log.iter()),
         };
-        let first_operation = cx.kernel.world.file_operations.len();
+        let first_operation = log.len();
         self.recovery = Some(Recovery {
             fault,
             found: found.clone(),

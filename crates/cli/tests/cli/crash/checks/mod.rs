@@ -7,7 +7,7 @@ use quorate_testing::{NotRun, need_programs, require};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::fixture::{ATOMIC, IN_PLACE, crash, project, results};
+use super::fixture::{ATOMIC, IN_PLACE, crash, crash_command, project, results};
 use crate::common::{Workdir, finish};
 
 const PRELUDE: &str = "set -e; save() { cat > $1.tmp && sync $1.tmp && mv $1.tmp $1; }";
@@ -92,6 +92,43 @@ fn the_summary_names_a_file_whose_data_is_left_only_in_a_copy() {
     let folder = require!(project("sed s/o/O/ data > tmp; cat tmp > data; rm tmp"));
     let summary = results(&folder, &["--faults", "kill"], 0).summary;
     assert_eq!(summary["unjudged_files"], json!(["data"]));
+}
+
+#[test]
+fn an_ignored_error_on_a_name_or_a_mode_counts_if_the_user_has_named_the_path() {
+    let sweep = |line: &str| {
+        let folder = prepared("mkdir empty; ln -s data link", "rm data || true")?;
+        Ok::<_, NotRun>(crash_command(&folder, &["--faults", "io-error"], &["sh", "-c", line]))
+    };
+    for (change, harm) in [
+        ("rm data", "data behind"),
+        ("rmdir ./empty/", "empty behind"),
+        ("chmod +x data", "data with its old mode"),
+        ("mkdir 'a b'", "a b missing"),
+        ("ln -s data new", "new missing"),
+        ("ln -sf empty link", "link unchanged"),
+    ] {
+        let run = require!(sweep(&format!("{change}; true"))).expect_code(1);
+        assert!(run.stdout.contains(&format!("leaves {harm}, and the command exits")), "{run}");
+        require!(sweep(&format!("{change} || {change}"))).expect_code(0);
+    }
+    for sound in ["mkdir a || mkdir b", "touch t && rm t; true", ". ./save.sh"] {
+        require!(sweep(sound)).expect_code(0);
+    }
+}
+
+#[test]
+fn a_power_loss_is_tried_even_where_a_kill_leaves_the_same_files() {
+    let folder = require!(project("echo new > data && sync data"));
+    let check = "test $QUORATE_FAULT != power-loss || test -s data";
+    results(&folder, &["--faults", "kill,power-loss", "--check", check], 1);
+}
+
+#[test]
+fn a_call_that_cannot_report_an_error_gets_none() {
+    let folder = require!(project("echo new > t && sync && mv t data"));
+    let grid = results(&folder, &["--faults", "io-error"], 0).summary["grid"].to_string();
+    assert!(grid.contains("rename data") && !grid.contains("sync-all"), "{grid}");
 }
 
 #[test]

@@ -66,7 +66,7 @@ fn may_back_up(files: Comparison<'_>, backup: &Path, path: &Path) -> bool {
         return found == original.before;
     }
     // A complete backup may be compressed. One between two saves has what the first and the last share.
-    found == after || original.before.words().also_in(&original.after).not_in(&found).is_empty()
+    found == after || original.kept_words().not_in(&found).is_empty()
 }
 
 /// As in an archive or a journal, or in a file that was moved away and has grown since.

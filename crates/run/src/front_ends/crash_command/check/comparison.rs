@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::contents::Contents;
+use super::contents::{Contents, Words};
 use super::finding::HarmedFile;
 use super::reference::{Observation, Reference};
 
@@ -17,6 +17,19 @@ pub(super) struct Versions {
     pub(super) before: Contents,
     pub(super) after: Contents,
     pub(super) found: Contents,
+}
+
+impl Versions {
+    /// Whether it is plain text, and lacks words that it has both before and after the command.
+    pub(super) fn lacks_kept_text(&self) -> bool {
+        [&self.before, &self.after, &self.found].into_iter().all(Contents::is_text)
+            && self.found.is_fully_examined()
+            && !self.kept_words().not_in(&self.found).is_empty()
+    }
+
+    pub(super) fn kept_words(&self) -> Words {
+        self.before.words().also_in(&self.after)
+    }
 }
 
 impl<'a> Comparison<'a> {
@@ -39,6 +52,14 @@ impl<'a> Comparison<'a> {
         self.found.files.paths().filter(move |path| {
             self.found.files.get(path).is_some()
                 && self.reference.once.end.files.get(path).is_none()
+        })
+    }
+
+    /// The files that have got new contents, apart from logs and the like.
+    pub(super) fn with_new_data(self) -> impl Iterator<Item = &'a Path> {
+        self.found.files.paths().filter(move |path| {
+            let Versions { before, found, .. } = self.versions(path);
+            !self.reference.is_incidental(path) && !found.is_blank() && found != before
         })
     }
 

@@ -3,7 +3,8 @@
 //! No experiment tells a cache that gathers entries from a database that starts anew when it is
 //! damaged. Only the user knows which one matters, and names are how programs tell their users.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
 const INCIDENTAL_WORDS: [&str; 7] = ["log", "logs", "caches", "pid", "lock", "stamp", "timestamp"];
 
@@ -24,6 +25,15 @@ pub(super) fn is_in_view(path: &Path, folder: &Path, command: &[String]) -> bool
         .enumerate()
         .filter(|(depth, name)| name.starts_with('.') || is_outside && *depth == 0)
         .all(|(_, name)| command.iter().skip(1).any(|argument| argument.contains(&name)))
+}
+
+/// Each argument as a path, and each of its words and quoted parts, since it may be a line for a shell.
+pub(super) fn named_paths(folder: &Path, command: &[String]) -> BTreeSet<PathBuf> {
+    let names = command.iter().skip(1).flat_map(|argument| {
+        let words = argument.split(|it: char| it.is_whitespace() || ";&|<>()=".contains(it));
+        words.chain(argument.split(['"', '\''])).chain([argument.as_str()])
+    });
+    names.filter(|name| !name.is_empty()).map(|name| folder.join(name)).collect()
 }
 
 /// Whether `backup` is called like `f.bak`, `f~` or `.f.1` for a file `f`.

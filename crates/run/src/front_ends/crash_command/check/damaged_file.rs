@@ -22,6 +22,8 @@ pub(super) enum Damage {
     Fragment,
     /// It was overwritten in place, and has some old and some new bytes.
     Torn,
+    /// Other text has taken the place of some that the command should have kept.
+    Replaced,
 }
 
 /// Whether the second run has left a file as no, one or two undisturbed runs do.
@@ -46,6 +48,7 @@ impl Damage {
         match self {
             Damage::Fragment => judge_fragment(files, path, second_run),
             Damage::Torn => judge_torn(files, path, second_run),
+            Damage::Replaced => judge_text(files, path, second_run),
         }
     }
 }
@@ -111,6 +114,24 @@ fn judge_torn(files: Comparison<'_>, path: &Path, second_run: &Observation) -> O
         found.is_text() && found.starts_with(&after) && files.reference.is_wanted(path);
     let is_lost =
         second_run.at(path) == found && (has_stale_tail || fails_on_damage(files, second_run)?);
+    if is_lost { Some(Verdict::Lost) } else { judge_text(files, path, second_run) }
+}
+
+/// Plain text has no free pages or spare copies, so each word of its data has to come back.
+fn judge_text(files: Comparison<'_>, path: &Path, second_run: &Observation) -> Option<Verdict> {
+    let reference = files.reference;
+    let versions = files.versions(path);
+    let left = second_run.at(path);
+    if !versions.lacks_kept_text() || !left.is_fully_examined() {
+        return Some(Verdict::Undecided);
+    }
+    let without = reference.without(path)?;
+    let data = versions
+        .kept_words()
+        .also_in(&reference.varied()?.end.at(path))
+        .also_in(&reference.twice()?.end.at(path))
+        .not_in(&without.end.at(path));
+    let is_lost = !data.not_in(&left).is_empty() && !may_have_moved_data(files, path, &without.end);
     Some(if is_lost { Verdict::Lost } else { Verdict::Undecided })
 }
 

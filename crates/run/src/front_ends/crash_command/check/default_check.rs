@@ -7,14 +7,14 @@ use std::iter;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::super::settings::FaultKind;
 use super::backups::Backups;
 use super::comparison::{Comparison, Versions};
 use super::damaged_file::{self, Damage};
+use super::error_handling::ErrorHandling;
 use super::finding::{Finding, FindingKind, Pass, Step, Verdict};
 use super::reference::{Observation, Reference};
 use super::removed_file::{self, Removal};
-use super::undone_work;
+use super::{undone_metadata, undone_work};
 
 /// Each takes a run of the command. A mistake that damages many files shows in the first few.
 const MAX_EXAMINED_FILES: usize = 3;
@@ -22,7 +22,8 @@ const MAX_EXAMINED_FILES: usize = 3;
 #[derive(Clone)]
 pub(crate) struct DefaultCheck {
     reference: Arc<Reference>,
-    fault: FaultKind,
+    /// `None` if the fault is no error of a call.
+    error: Option<ErrorHandling>,
     /// What the fault has left, while the second run goes on.
     pending: Option<(Observation, Suspects)>,
 }
@@ -36,6 +37,14 @@ struct Suspects {
     pass: Pass,
 }
 
+/// What else the fault has left, which may hold the data that a file lacks.
+#[derive(Clone, Copy)]
+struct OtherFiles {
+    has_leftovers: bool,
+    /// Whether more than one file has new data.
+    has_new_data: bool,
+}
+
 enum FileState {
     Sound,
     Unknown,
@@ -45,8 +54,8 @@ enum FileState {
 }
 
 impl DefaultCheck {
-    pub(super) fn new(reference: Arc<Reference>, fault: FaultKind) -> DefaultCheck {
-        DefaultCheck { reference, fault, pending: None }
+    pub(super) fn new(reference: Arc<Reference>, error: Option<ErrorHandling>) -> DefaultCheck {
+        DefaultCheck { reference, error, pending: None }
     }
 
     pub(super) fn advance(&mut self, observed: Observation) -> Step {
@@ -56,10 +65,10 @@ impl DefaultCheck {
         }
         let files = Comparison { reference, found: &observed };
         let mut pass = Pass::default();
-        let has_met_error = matches!(self.fault, FaultKind::DiskFull | FaultKind::IoError);
-        if has_met_error
+        if let Some(error) = &self.error
             && observed.ending.is_success()
-            && let Some(finding) = undone_work::find(files, &mut pass)
+            && let Some(finding) = undone_work::find(files, error, &mut pass)
+                .or_else(|| undone_metadata::find(files, error, &mut pass))
         {
             return Step::Failed(finding);
         }
@@ -76,11 +85,15 @@ impl Suspects {
     fn among(files: Comparison<'_>, mut pass: Pass) -> Suspects {
         let reference = files.reference;
         let backups = LazyCell::new(|| Backups::new(files));
+        let others = OtherFiles {
+            has_leftovers: files.leftovers().next().is_some(),
+            has_new_data: files.with_new_data().nth(1).is_some(),
+        };
         let mut damaged = Vec::new();
         let mut removed = Vec::new();
         let paths = files.found.files.paths().chain(reference.once.end.files.paths());
         for path in BTreeSet::from_iter(paths) {
-            match state_of(files, path) {
+            match state_of(files, path, others) {
                 FileState::Sound => {}
                 FileState::Unknown => _ = pass.undecided.insert(path.to_owned()),
                 FileState::Removed if backups.has_copy_of(path) => {}
@@ -129,7 +142,7 @@ impl Suspects {
     }
 }
 
-fn state_of(files: Comparison<'_>, path: &Path) -> FileState {
+fn state_of(files: Comparison<'_>, path: &Path, others: OtherFiles) -> FileState {
     let Versions { before, after, found } = files.versions(path);
     let history = files.reference.once.history.of(path);
     if found == before {
@@ -149,12 +162,23 @@ fn state_of(files: Comparison<'_>, path: &Path) -> FileState {
         if files.reference.is_incidental(path) { FileState::Sound } else { FileState::Unknown }
     } else if found.is_blank() || history.is_rewritten && found.is_fragment_of(&after) {
         FileState::Damaged(Damage::Fragment)
-    } else if files.leftovers().next().is_none() && found.is_mixture_of(&before, &after) {
+    } else if !others.has_leftovers && found.is_mixture_of(&before, &after) {
         // A leftover could be the journal that undoes this, or a lock that makes a second run fail.
         FileState::Damaged(Damage::Torn)
+    } else if !others.has_new_data && is_replaced(files, path) {
+        // Version control replaces text on its way too, but only after it has stored it.
+        FileState::Damaged(Damage::Replaced)
     } else {
         FileState::Unknown
     }
+}
+
+/// A file that changes only after a fault may be meant for the last error.
+fn is_replaced(files: Comparison<'_>, path: &Path) -> bool {
+    let versions = files.versions(path);
+    files.reference.is_wanted(path)
+        && versions.before != versions.after
+        && versions.lacks_kept_text()
 }
 
 fn data_lost(

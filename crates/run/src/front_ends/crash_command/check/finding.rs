@@ -59,9 +59,20 @@ pub(crate) enum FindingKind {
     /// A file's data is gone, and a second run does not bring it back.
     DataLost,
     /// The command has met an error, and exited with 0 without its work.
-    WorkNotDone,
+    WorkNotDone(Undone),
     CheckFailed,
     CheckHangs,
+}
+
+/// The part of its work on a path that a command has left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Undone {
+    Contents,
+    Sync,
+    Creation,
+    Removal,
+    Link,
+    Mode,
 }
 
 /// `None` stands for a file that does not exist.

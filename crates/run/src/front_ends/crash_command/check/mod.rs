@@ -8,7 +8,8 @@
 //! | --- | --- |
 //! | `user_check` | What does `--check` say? |
 //! | `default_check` | Which files are suspect, and does the command have to run again? |
-//! | `undone_work` | Has a command that exited with 0 done its work? |
+//! | `undone_work`, `undone_metadata` | Has a command that exited with 0 done its work? |
+//! | `error_handling` | What has it done about its error? |
 //! | `damaged_file` | Has a file that was written in part lost data? |
 //! | `removed_file` | Has a file gone before its data was safe in another? |
 //! | `backups`, `comparison` | What has the fault left? |
@@ -21,17 +22,22 @@ mod contents;
 mod conventions;
 mod damaged_file;
 mod default_check;
+mod error_handling;
 mod finding;
 mod reference;
 mod removed_file;
+mod undone_metadata;
 mod undone_work;
 mod user_check;
 mod write_history;
 
 use std::sync::Arc;
 
+use quorate_linux::fault_points::FileOperation;
+
 use self::default_check::DefaultCheck;
-pub(crate) use self::finding::{Ending, Finding, FindingKind, HarmedFile, Pass, Step};
+use self::error_handling::ErrorHandling;
+pub(crate) use self::finding::{Ending, Finding, FindingKind, HarmedFile, Pass, Step, Undone};
 pub(crate) use self::reference::{Experiment, Observation, Reference, UndisturbedRun};
 use self::user_check::UserCheck;
 use super::settings::FaultKind;
@@ -44,8 +50,15 @@ pub(crate) enum Check {
 }
 
 impl Check {
-    pub(crate) fn by_default(reference: Arc<Reference>, fault: FaultKind) -> Check {
-        Check::Default(Box::new(DefaultCheck::new(reference, fault)))
+    /// `log` has the operations of the disturbed command.
+    pub(crate) fn by_default<'a>(
+        reference: Arc<Reference>,
+        fault: FaultKind,
+        log: impl Iterator<Item = &'a FileOperation>,
+    ) -> Check {
+        let is_error = matches!(fault, FaultKind::DiskFull | FaultKind::IoError);
+        let error = is_error.then(|| ErrorHandling::new(&reference, &Vec::from_iter(log)));
+        Check::Default(Box::new(DefaultCheck::new(reference, error)))
     }
 
     /// `fault` is `None` after the undisturbed run.

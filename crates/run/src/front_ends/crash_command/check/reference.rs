@@ -1,6 +1,6 @@
 //! What the command does when nothing disturbs it: its first run, and experiments on demand.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -103,6 +103,10 @@ impl Reference {
         !self.is_incidental(path) && conventions::is_in_view(path, &self.folder, &self.command)
     }
 
+    pub(super) fn named_paths(&self) -> BTreeSet<PathBuf> {
+        conventions::named_paths(&self.folder, &self.command)
+    }
+
     /// The name alone is not enough: a formatter may be given `cache.py`, and a compressor a log.
     pub(super) fn is_expendable(&self, path: &Path) -> bool {
         self.is_incidental(path) && self.without(path).is_none_or(|run| self.has_worked(&run.end))
@@ -126,13 +130,22 @@ impl Reference {
 
     /// Shows what the command can make without a file.
     pub(super) fn without(&self, path: &Path) -> Option<Arc<ReferenceRun>> {
-        self.run(r#"command -p rm -f "$0"; exec "$@""#, path.to_str()?, Nanos::ZERO)
+        self.run_after(r#"command -p rm -f "$file""#, path)
     }
 
     /// Shows what depends on a file's contents, rather than on its existence.
     pub(super) fn with_empty(&self, path: &Path) -> Option<Arc<ReferenceRun>> {
-        let script = r#"command -p chmod u+w "$0"; true >"$0"; exec "$@""#;
-        self.run(script, path.to_str()?, Nanos::ZERO)
+        self.run_after(r#"command -p chmod u+w "$file"; true >"$file""#, path)
+    }
+
+    /// `preparation` gets the path as `$file`. Our commands are text and a path need not be, so it is
+    /// passed in octal. The slash keeps the shell from dropping newlines at its end.
+    fn run_after(&self, preparation: &str, path: &Path) -> Option<Arc<ReferenceRun>> {
+        let bytes = path.as_os_str().as_encoded_bytes();
+        let octal = Vec::from_iter(bytes.iter().map(|byte| format!("\\{byte:03o}"))).concat();
+        let script =
+            format!(r#"(file=$(printf "$0/"); file=${{file%/}}; {preparation}); exec "$@""#);
+        self.run(&script, &octal, Nanos::ZERO)
     }
 
     /// The script gets `subject` as `$0`, and the command as `$@`.

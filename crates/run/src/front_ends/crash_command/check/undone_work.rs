@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::comparison::{Comparison, Versions};
-use super::finding::{Finding, FindingKind, Pass};
+use super::error_handling::ErrorHandling;
+use super::finding::{Finding, FindingKind, Pass, Undone};
 use super::reference::Reference;
 
 /// A time or a process id with a label fits into this.
@@ -15,21 +16,31 @@ const MAX_STAMP_BYTES: u64 = 64;
 /// Each may take a run of the command, and a full disk can leave thousands of files unwritten.
 const MAX_EXAMINED_OUTPUTS: usize = 16;
 
-pub(super) fn find(files: Comparison<'_>, pass: &mut Pass) -> Option<Finding> {
+pub(super) fn find(
+    files: Comparison<'_>,
+    error: &ErrorHandling,
+    pass: &mut Pass,
+) -> Option<Finding> {
     let reference = files.reference;
     let outputs = reference.outputs().filter(|path| !reference.is_incidental(path));
-    let mut lacking = Vec::from_iter(outputs.filter(|path| is_lacking(files, path)));
+    let mut lacking = Vec::from_iter(outputs.filter(|path| is_undone(files, error, path)));
     pass.undecided.extend(lacking.iter().map(|path| path.to_path_buf()));
     lacking.retain(|path| reference.is_wanted(path));
     lacking.truncate(MAX_EXAMINED_OUTPUTS);
-    if lacking.is_empty() || has_synced_other_work(files) {
+    if lacking.is_empty() || has_synced_other_work(files, error) {
         return None;
     }
     let path = lacking.into_iter().find(|path| is_work(files, path) == Some(true))?;
-    if may_be_elsewhere(files, path) {
+    if has_fallback(files, error, path) || may_be_elsewhere(files, path) {
         return None;
     }
-    Some(Finding { kind: FindingKind::WorkNotDone, files: vec![files.harmed(path)], ending: None })
+    let undone = if is_lacking(files, path) { Undone::Contents } else { Undone::Sync };
+    let kind = FindingKind::WorkNotDone(undone);
+    Some(Finding { kind, files: vec![files.harmed(path)], ending: None })
+}
+
+fn is_undone(files: Comparison<'_>, error: &ErrorHandling, path: &Path) -> bool {
+    error.unsynced.as_deref() == Some(path) || is_lacking(files, path)
 }
 
 fn is_lacking(files: Comparison<'_>, path: &Path) -> bool {
@@ -42,11 +53,11 @@ fn is_lacking(files: Comparison<'_>, path: &Path) -> bool {
 }
 
 /// A program that syncs a file shows what it cares for. The rest may be an index or a hint.
-fn has_synced_other_work(files: Comparison<'_>) -> bool {
+fn has_synced_other_work(files: Comparison<'_>, error: &ErrorHandling) -> bool {
     let reference = files.reference;
     reference
         .outputs()
-        .any(|path| reference.once.history.of(path).is_synced && !is_lacking(files, path))
+        .any(|path| reference.once.history.of(path).is_synced && !is_undone(files, error, path))
 }
 
 /// Gives `None` if an experiment cannot be made.
@@ -77,6 +88,16 @@ fn is_work(files: Comparison<'_>, path: &Path) -> Option<bool> {
 /// Whether the user could be running the command for anything but this file.
 fn has_other_result(reference: &Reference, path: &Path) -> bool {
     !reference.once.end.ending.output.is_empty() || reference.outputs().any(|other| other != path)
+}
+
+/// Whether the command has put the file's contents, or what may be those, in another place instead.
+fn has_fallback(files: Comparison<'_>, error: &ErrorHandling, path: &Path) -> bool {
+    let expected = files.reference.after(path);
+    error.fallbacks.iter().any(|other| {
+        let found = files.found.at(other);
+        found == expected
+            || !files.reference.is_incidental(other) && !found.is_fragment_of(&expected)
+    })
 }
 
 /// If its checkpoint or compaction fails, a store keeps the data in a log beside the file.

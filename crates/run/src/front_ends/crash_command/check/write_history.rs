@@ -44,6 +44,10 @@ impl WriteHistory {
         self.0.get(path).unwrap_or(&UNTOUCHED)
     }
 
+    pub(super) fn contains(&self, path: &Path) -> bool {
+        self.0.contains_key(path)
+    }
+
     pub(super) fn paths(&self) -> impl Iterator<Item = &Path> {
         self.0.keys().map(PathBuf::as_path)
     }

@@ -10,7 +10,7 @@ const MAX_COLUMNS: usize = 60;
 /// An excerpt begins at least so many bytes before the first difference.
 const CONTEXT_BYTES: usize = 8;
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Contents {
     bytes: usize,
     /// The excerpt has the bytes from `start` up to `end`.
@@ -20,7 +20,7 @@ pub(super) struct Contents {
     excerpt: Excerpt,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Excerpt {
     Text(String),

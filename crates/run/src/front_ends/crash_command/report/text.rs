@@ -17,7 +17,10 @@ impl fmt::Display for FailureReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut paragraphs = vec![vec![self.headline.clone()], self.window_lines()];
         paragraphs.extend(self.power_loss.iter().map(PowerLossFacts::lines));
-        paragraphs.extend(self.files.iter().map(file_lines));
+        // Contents do not show what is wrong with a mode, a folder or a link.
+        let differing =
+            self.files.iter().filter(|it| it.found != it.expected || it.found != it.before);
+        paragraphs.extend(differing.map(file_lines));
         paragraphs.extend(self.check.iter().map(|it| command_lines("The check", it)));
         let second_run = "A second run does not repair it, and";
         paragraphs.extend(self.second_run.iter().map(|it| command_lines(second_run, it)));

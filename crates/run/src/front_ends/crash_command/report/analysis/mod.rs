@@ -16,7 +16,7 @@ use super::facts::{FailureReport, FileStates, LaterCommand, REPORT_FILE};
 use super::mistake::Mistake;
 use super::text::{in_one_line, short_path};
 use crate::failures::early_exit::{EarlyExit, Symptom};
-use crate::front_ends::crash_command::check::{Ending, Finding, FindingKind, HarmedFile};
+use crate::front_ends::crash_command::check::{Ending, Finding, FindingKind, HarmedFile, Undone};
 use crate::front_ends::crash_command::marks::SweepMark;
 use crate::front_ends::crash_command::settings::FaultKind;
 
@@ -92,14 +92,14 @@ fn suspects_of<'a>(finding: &Finding, evidence: &Evidence<'a>) -> Vec<Suspect<'a
             return suspects::find(evidence, finding.ending.as_ref().map_or(&[], |it| &it.output));
         }
         // The call that has failed may be on another file than the one that lacks the work.
-        FindingKind::WorkNotDone
+        FindingKind::WorkNotDone(_)
             if diagnosis.is_none_or(|it| it.mistake != Mistake::IgnoredError) =>
         {
             let error = evidence.operations.iter().find(|it| has_met_fault(it));
             diagnosis =
                 error.map(|operation| Diagnosis { mistake: Mistake::IgnoredError, operation });
         }
-        FindingKind::WorkNotDone | FindingKind::DataLost => {}
+        FindingKind::WorkNotDone(_) | FindingKind::DataLost => {}
     }
     vec![Suspect { files: finding.files.clone(), diagnosis }]
 }
@@ -130,7 +130,7 @@ fn headline(kind: FindingKind, file: Option<&HarmedFile>, evidence: &Evidence<'_
     };
     let consequence = match kind {
         FindingKind::DataLost => None,
-        FindingKind::WorkNotDone => Some("the command exits with 0"),
+        FindingKind::WorkNotDone(_) => Some("the command exits with 0"),
         FindingKind::CheckFailed => Some("the check fails"),
         FindingKind::CheckHangs => Some("the check hangs"),
     };
@@ -139,10 +139,20 @@ fn headline(kind: FindingKind, file: Option<&HarmedFile>, evidence: &Evidence<'_
     };
     let path = short_path(&evidence.shown(&file.path));
     let consequence = consequence.map(|it| format!(", and {it}")).unwrap_or_default();
-    format!("{fault} leaves {path} {}{consequence}", condition_of(file))
+    format!("{fault} leaves {path} {}{consequence}", condition_of(kind, file))
 }
 
-fn condition_of(file: &HarmedFile) -> &'static str {
+fn condition_of(kind: FindingKind, file: &HarmedFile) -> &'static str {
+    match kind {
+        FindingKind::WorkNotDone(Undone::Sync) => "unsynced",
+        FindingKind::WorkNotDone(Undone::Removal) => "behind",
+        FindingKind::WorkNotDone(Undone::Link) => "unchanged",
+        FindingKind::WorkNotDone(Undone::Mode) => "with its old mode",
+        _ => condition_of_contents(file),
+    }
+}
+
+fn condition_of_contents(file: &HarmedFile) -> &'static str {
     match (&file.found, &file.expected) {
         (None, _) => "missing",
         _ if is_left_over(file) => "behind",

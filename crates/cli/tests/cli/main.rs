@@ -9,7 +9,6 @@ mod check_memory;
 mod common;
 mod convert_history;
 mod crash;
-mod crash_sweep;
 mod diverging_replay;
 mod documented_formats;
 mod failure_reports;

@@ -5,4 +5,5 @@ mod disk;
 mod fixture;
 mod output_folder;
 mod reports;
+mod sweep;
 mod verdicts;

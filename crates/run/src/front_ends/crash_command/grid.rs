@@ -7,6 +7,7 @@ use std::path::Path;
 use quorate_engine::Seed;
 use quorate_linux::fault_points::FileOperation;
 
+use super::paths::shown_path;
 use super::settings::FaultKind;
 use crate::plan::{FaultTrigger, Plan};
 
@@ -70,14 +71,9 @@ impl Point {
     };
 
     pub(super) fn before(operation: &FileOperation, repeats: usize, folder: &Path) -> Point {
-        let path = match operation.path.strip_prefix(folder) {
-            Ok(within) if within.as_os_str().is_empty() => Path::new("."),
-            Ok(within) => within,
-            Err(_) => &operation.path,
-        };
         Point {
             operation: operation.kind.name(),
-            path: path.display().to_string(),
+            path: shown_path(&operation.path, folder),
             program: operation.program.to_string(),
             repeats,
             has_untried_states: false,

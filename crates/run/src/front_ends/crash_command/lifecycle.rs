@@ -14,6 +14,7 @@ use super::baseline::Baseline;
 use super::check::{Check, Finding, FindingKind, Observation, Pass, Step};
 use super::crash_plan::CrashPlan;
 use super::marks::SweepMark;
+use super::paths::shown_path;
 use super::report::{Evidence, FailureReport};
 use super::running_command::{Cost, MACHINE, Progress, RunningCommand, schedule_poll};
 use super::settings::FaultKind;
@@ -269,7 +270,7 @@ fn mark_files(cx: &mut Context<'_>, pass: &Pass) {
         [(SweepMark::Repaired, &pass.repaired), (SweepMark::Undecided, &pass.undecided)]
     {
         for path in paths.iter().take(MAX_MARKED_FILES) {
-            let name = path.strip_prefix(&folder).unwrap_or(path).to_string_lossy();
+            let name = shown_path(path, &folder);
             cx.checks.marks.insert(mark.key_of(&name), 1);
         }
     }

@@ -26,6 +26,7 @@ mod lifecycle;
 mod marks;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
 mod pairing;
+mod paths;
 mod planner;
 mod report;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -24,6 +24,7 @@ pub(super) use self::analysis::Evidence;
 use self::facts::Source;
 pub use self::facts::{FailureReport, REPORT_FILE};
 pub(super) use self::power_loss::{FileSystemResult, PowerLossFacts};
+use super::paths::shown_path;
 use crate::plan::Plan;
 use crate::simulation::source_lines_of_calls;
 
@@ -70,7 +71,6 @@ impl FailureReport {
 }
 
 fn source_within(folder: &Path, source: SourceLine) -> Option<Source> {
-    let path = Path::new(&source.path);
-    let file = path.strip_prefix(folder).unwrap_or(path).display().to_string();
+    let file = shown_path(Path::new(&source.path), folder);
     Some(Source { file, line: source.line?, function: source.function })
 }

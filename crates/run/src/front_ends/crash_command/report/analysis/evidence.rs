@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use quorate_linux::fault_points::{FileOperation, OperationKind, OperationResult};
 
 use crate::front_ends::crash_command::check::{Observation, UndisturbedRun};
+use crate::front_ends::crash_command::paths::shown_path;
 use crate::front_ends::crash_command::settings::FaultKind;
 
 pub(crate) struct Evidence<'a> {
@@ -58,10 +59,7 @@ impl<'a> Evidence<'a> {
     }
 
     pub(super) fn shown(&self, path: &Path) -> String {
-        match path.strip_prefix(self.folder) {
-            Ok(within) if within.as_os_str().is_empty() => ".".to_owned(),
-            within => within.unwrap_or(path).display().to_string(),
-        }
+        shown_path(path, self.folder)
     }
 }
 

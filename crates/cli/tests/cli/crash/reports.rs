@@ -187,3 +187,10 @@ fn operations_have_their_lines_in_go_and_java() {
     build(&folder, "javac", &["Save.java"]);
     assert_lines(&folder, &["java", "Save"], "Save.java");
 }
+
+#[test]
+fn a_large_file_has_its_whole_size() {
+    let folder = require!(project(": > data; truncate -s 65M data"));
+    let found = reports(&folder, &["--faults", "kill", "--check", "test -s data"]);
+    assert_eq!(found[0]["files"][0]["expected"]["bytes"], 65 << 20);
+}

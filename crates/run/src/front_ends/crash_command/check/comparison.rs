@@ -1,7 +1,6 @@
 //! The files that a fault has left, beside those before and after an undisturbed run.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use super::contents::{Contents, Words};
 use super::finding::HarmedFile;
@@ -65,8 +64,7 @@ impl<'a> Comparison<'a> {
 
     pub(super) fn harmed(self, path: &Path) -> HarmedFile {
         let Versions { before, after, found } = self.versions(path);
-        let [before, expected, found] =
-            [before, after, found].map(|it| it.read(HarmedFile::MAX_BYTES).map(Arc::from));
+        let [before, expected, found] = [before, after, found].map(|it| it.0);
         HarmedFile { path: path.to_owned(), before, expected, found }
     }
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::Arc;
 
+use quorate_linux::changed_files::FileBytes;
 use quorate_linux::kernel::ExitStatus;
 
 pub(crate) enum Step {
@@ -80,14 +80,9 @@ pub(crate) enum Undone {
 pub(crate) struct HarmedFile {
     /// It is absolute.
     pub(crate) path: PathBuf,
-    pub(crate) before: Option<Arc<[u8]>>,
+    pub(crate) before: Option<FileBytes>,
     /// After the undisturbed run.
-    pub(crate) expected: Option<Arc<[u8]>>,
+    pub(crate) expected: Option<FileBytes>,
     /// After the fault, and before any second run.
-    pub(crate) found: Option<Arc<[u8]>>,
-}
-
-impl HarmedFile {
-    /// A report gets no more of a file. Stores reserve sparse files that no memory could hold.
-    pub(crate) const MAX_BYTES: usize = 64 << 20;
+    pub(crate) found: Option<FileBytes>,
 }

@@ -68,6 +68,11 @@ impl Contents {
         Contents { bytes: all.len(), start, end, excerpt: Excerpt::Hex(digits.join(" ")) }
     }
 
+    /// For a file of which only the first part was read.
+    pub(super) fn with_size(self, bytes: usize) -> Contents {
+        Contents { bytes, ..self }
+    }
+
     pub(super) fn size(&self) -> String {
         if self.bytes == 0 { "empty".to_owned() } else { plural(self.bytes as u64, "byte") }
     }

@@ -91,7 +91,7 @@ impl<'a> Harm<'a, '_> {
 
     /// The first operation that has destroyed old bytes under the file's own name.
     fn change_in_place(&self) -> Option<&'a FileOperation> {
-        let old_len = self.file.before.as_ref()?.len() as u64;
+        let old_len = self.file.before.as_ref()?.len();
         let mut changes = self.operations().filter(|it| it.path == self.file.path && has_run(it));
         let first = changes.find(|it| {
             matches!(it.kind, Truncate | Write) && it.bytes.start < old_len.min(it.old_len)

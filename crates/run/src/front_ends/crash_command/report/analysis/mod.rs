@@ -7,6 +7,7 @@ mod window;
 
 use quorate_engine::campaign::{Case, Outcome};
 use quorate_engine::trace::{Entity, excerpt};
+use quorate_linux::changed_files::FileBytes;
 
 use self::diagnosis::{Diagnosis, has_met_fault};
 pub(crate) use self::evidence::Evidence;
@@ -25,6 +26,8 @@ const MAX_FILES: usize = 2;
 const MAX_LISTED_SUSPECTS: usize = 6;
 const MAX_OUTPUT_LINES: usize = 3;
 const MAX_OUTPUT_CHARS: usize = 120;
+/// An excerpt comes from this first part of a file. Stores reserve files that no memory could hold.
+const MAX_READ_BYTES: usize = 64 << 20;
 
 impl FailureReport {
     pub(crate) fn new(finding: &Finding, evidence: &Evidence<'_>) -> FailureReport {
@@ -164,9 +167,19 @@ fn condition_of_contents(file: &HarmedFile) -> &'static str {
 }
 
 fn states_of(file: &HarmedFile, evidence: &Evidence<'_>) -> FileStates {
-    let versions = [&file.before, &file.expected, &file.found].map(Option::as_deref);
-    let [before, expected, found] = Contents::of_versions(versions);
-    FileStates { path: evidence.shown(&file.path), before, expected, found }
+    let versions = [&file.before, &file.expected, &file.found].map(Option::as_ref);
+    let heads = versions.map(|it| Some(it?.read(0, MAX_READ_BYTES).unwrap_or_default()));
+    let [before, expected, found] = Contents::of_versions(heads.each_ref().map(Option::as_deref));
+    FileStates {
+        path: evidence.shown(&file.path),
+        before: with_size_of(file.before.as_ref(), before),
+        expected: with_size_of(file.expected.as_ref(), expected),
+        found: with_size_of(file.found.as_ref(), found),
+    }
+}
+
+fn with_size_of(whole: Option<&FileBytes>, head: Option<Contents>) -> Option<Contents> {
+    Some(head?.with_size(whole?.len() as usize))
 }
 
 fn later_command(ending: &Ending) -> LaterCommand {

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Arc;
 
-use quorate_linux::changed_files::FileVersion;
+use quorate_linux::changed_files::{FileBytes, FileVersion};
 use quorate_linux::fault_points::OperationKind;
 
 use super::diagnosis::{Diagnosis, has_met_fault, is_damaged};
@@ -59,14 +58,14 @@ fn versions_of(path: &Path, evidence: &Evidence<'_>) -> HarmedFile {
     }
 }
 
-fn bytes_of(version: Option<FileVersion>) -> Option<Arc<[u8]>> {
-    Some(version?.bytes()?.read(0, HarmedFile::MAX_BYTES).ok()?.into())
+fn bytes_of(version: Option<FileVersion>) -> Option<FileBytes> {
+    version?.bytes().cloned()
 }
 
 /// The removed file of which this one is a copy: it has the same bytes, or the same path but for
 /// one more or one less extension, as after compressing.
 fn removed_original(copy: &HarmedFile, evidence: &Evidence<'_>) -> Option<HarmedFile> {
-    let len = copy.expected.as_ref()?.len() as u64;
+    let len = copy.expected.as_ref()?.len();
     let removals = evidence.operations.iter().filter(|it| it.kind == OperationKind::Remove);
     removals.filter(|it| is_kept(it) && it.path != copy.path).find_map(|removal| {
         let is_named_alike = copy.path.with_extension("") == removal.path

@@ -12,6 +12,11 @@ const CAMPAIGN_HEAD: &[u8] = br#"{"format":"quorate-campaign""#;
 const FILES_OF_RUN: [&str; 3] = ["repro.toml", "trace.jsonl", "index.html"];
 /// The page of the last sweep in an output folder.
 pub const SWEEP_PAGE: &str = "sweep.html";
+/// That page has this within its first bytes, unlike a user's file of the same name.
+const SWEEP_TITLE: &str = "<title>quorate: a sweep</title>";
+const PAGE_HEAD_BYTES: u64 = 512;
+/// Where a sweep's results go within a folder of the user's.
+pub const RESULTS_SUBFOLDER: &str = "quorate-out";
 
 /// Turns the view that a cluster would have into the caller's, who is in `folder`.
 pub(crate) fn of_caller(
@@ -41,22 +46,40 @@ fn is_output_folder(folder: &Path) -> bool {
 }
 
 fn has_only_results(folder: &Path) -> bool {
-    is_result(folder)
-        || folder.read_dir().into_iter().flatten().flatten().all(|it| is_result(&it.path()))
+    is_result(folder) || are_entries_results(folder)
 }
 
-/// Whether this is a sweep's page, a campaign's record, or a run's folder or archive.
+fn are_entries_results(folder: &Path) -> bool {
+    folder.read_dir().into_iter().flatten().flatten().all(|it| is_result(&it.path()))
+}
+
+/// Whether this is a sweep's page, a campaign's record, a run's folder or archive, or the folder
+/// of shrunk runs.
 #[must_use]
 pub fn is_result(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let run = path.with_file_name(name.trim_end_matches(".tar.gz"));
-    name == SWEEP_PAGE
-        || name.starts_with("campaign") && name.ends_with(".json")
+    name == SWEEP_PAGE && is_sweep_page(path)
+        || name.starts_with("campaign") && name.ends_with(".json") && is_record(path)
+        || name == "shrunk" && path.is_dir() && are_entries_results(path)
         || run.join("repro.toml").is_file()
+}
+
+fn is_sweep_page(file: &Path) -> bool {
+    String::from_utf8_lossy(&head_of(file, PAGE_HEAD_BYTES)).contains(SWEEP_TITLE)
+}
+
+/// A record is empty when its campaign has only claimed the name.
+fn is_record(file: &Path) -> bool {
+    CAMPAIGN_HEAD.starts_with(&head_of(file, CAMPAIGN_HEAD.len() as u64))
 }
 
 /// The outermost path that exists only to hold `output`, or is yet to be created for it.
 pub(crate) fn outermost_for<'a>(output: &'a Path, project: &Path) -> &'a Path {
+    // Its parent is the user's, even if that holds nothing else.
+    if output.ends_with(RESULTS_SUBFOLDER) {
+        return output;
+    }
     let has_sibling = |path: &Path| {
         let Some(parent) = path.parent().filter(|it| !project.starts_with(it)) else { return true };
         parent.read_dir().into_iter().flatten().flatten().any(|entry| entry.path() != path)

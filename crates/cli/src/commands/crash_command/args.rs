@@ -65,7 +65,7 @@ pub(crate) struct CrashArgs {
     jobs: Option<NonZeroUsize>,
     /// The directory for failures, and for the results of the sweep
     ///
-    /// If it holds other files, the results go to quorate-out within it.
+    /// If it is a folder of your own, the results go to quorate-out within it.
     #[arg(long, value_name = "DIR", default_value = "out")]
     out: PathBuf,
     /// Continue a sweep that was cut short; give its command and its options again
@@ -143,7 +143,7 @@ impl CrashArgs {
             folder.pop();
             return Ok(folder);
         }
-        let folder = output_folder::choose(&self.out, self.junit.as_deref());
+        let folder = output_folder::choose(&self.out, self.junit.as_deref())?;
         if folder != self.out {
             output.message(format_args!(
                 "the results go to {}, apart from your files",

@@ -4,19 +4,32 @@
 use std::path::{Path, PathBuf};
 
 use quorate_cli_core::campaign::CampaignArgs;
-use quorate_run::crash_command::is_result;
-
-/// Where the results go within a folder that is not ours alone.
-const SUBFOLDER: &str = "quorate-out";
+use quorate_history::Error;
+use quorate_history::user_text::shell_path;
+use quorate_run::crash_command::{RESULTS_SUBFOLDER, is_result};
 
 /// The folder for the results. Many projects have an `out` of their own, which the command has to see.
-pub(super) fn choose(named: &Path, junit: Option<&Path>) -> PathBuf {
-    let Ok(folder) = named.canonicalize() else { return named.to_owned() };
+pub(super) fn choose(named: &Path, junit: Option<&Path>) -> Result<PathBuf, Error> {
+    // Without its last slash, `file/` is found too.
+    let mut above = named.components().as_path().ancestors();
+    if let Some(file) = above.find(|it| it.exists() && !it.is_dir()) {
+        let what = format!("{}: this is a file, so it cannot hold the results", shell_path(file));
+        return Err(Error::with_remedy(what, "name a directory with --out"));
+    }
+    let is_taken = named.canonicalize().is_ok_and(|folder| is_of_user(&folder, junit));
+    Ok(if is_taken { named.join(RESULTS_SUBFOLDER) } else { named.to_owned() })
+}
+
+fn is_of_user(folder: &Path, junit: Option<&Path>) -> bool {
+    let current = std::env::current_dir().unwrap_or_default();
+    let entries =
+        Vec::from_iter(folder.read_dir().into_iter().flatten().flatten().map(|it| it.path()));
+    if entries.is_empty() {
+        // One in the project may be there for the command. One elsewhere was made for `--out`.
+        return folder.starts_with(current);
+    }
     let reports = Vec::from_iter(report_files(junit));
-    let mut entries = folder.read_dir().into_iter().flatten().flatten().map(|it| it.path());
-    let is_ours = entries.all(|it| is_result(&it) || reports.contains(&it));
-    let is_current = std::env::current_dir().is_ok_and(|it| it == folder);
-    if is_ours && !is_current { named.to_owned() } else { named.join(SUBFOLDER) }
+    folder == current || entries.iter().any(|it| !is_result(it) && !reports.contains(it))
 }
 
 /// All that changes while the sweep runs.

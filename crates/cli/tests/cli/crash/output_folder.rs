@@ -56,3 +56,40 @@ fn the_command_sees_what_was_built_into_an_earlier_output_folder() {
     folder.write("save.sh", "cat out/main.js > data");
     results(&folder, &FLAGS, 1);
 }
+
+#[test]
+fn files_that_are_only_named_like_results_stay_and_are_seen() {
+    for name in ["out/sweep.html", "out/campaigns.json"] {
+        let folder = require!(project(&format!("cat {name} > data")));
+        folder.write(name, "mine");
+        results(&folder, &FLAGS, 1);
+        assert_eq!(folder.read(name), "mine");
+    }
+}
+
+#[test]
+fn the_command_sees_its_empty_folder_out() {
+    let folder = require!(project(r#"[ "$(echo out/*)" = "out/*" ] && echo new > out/new"#));
+    std::fs::create_dir(folder.join("out")).unwrap();
+    for _ in 0..2 {
+        results(&folder, &FLAGS, 0);
+    }
+}
+
+#[test]
+fn a_file_is_refused_as_the_output_folder() {
+    let folder = require!(project("cat data > copy"));
+    for out in ["data", "data/", "data/below"] {
+        let run = crash(&folder, &["--out", out]).expect_refusal();
+        assert!(run.stderr.contains("data: this is a file"), "{run}");
+    }
+}
+
+#[test]
+fn a_shrunk_failure_is_among_the_results() {
+    let folder = require!(project(IN_PLACE));
+    let first = results(&folder, &FLAGS, 1);
+    let shrunk = folder.run(&format!("shrink {}", first.failures[0]["repro"].as_str().unwrap()));
+    shrunk.expect_code(1);
+    assert_eq!(results(&folder, &FLAGS, 1).summary["page"], "out/sweep.html");
+}

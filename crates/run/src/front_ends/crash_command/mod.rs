@@ -45,4 +45,4 @@ pub use self::report::{FailureReport, REPORT_FILE};
 pub use self::settings::{FaultKind, Settings};
 pub use self::sweep::{PairResult, Sweep};
 pub use crate::front_ends::caller::Today;
-pub use crate::plan::caller_view::{SWEEP_PAGE, is_result};
+pub use crate::plan::caller_view::{RESULTS_SUBFOLDER, SWEEP_PAGE, is_result};

@@ -194,3 +194,40 @@ fn a_large_file_has_its_whole_size() {
     let found = reports(&folder, &["--faults", "kill", "--check", "test -s data"]);
     assert_eq!(found[0]["files"][0]["expected"]["bytes"], 65 << 20);
 }
+
+#[test]
+fn data_that_moves_is_lost_by_whoever_destroys_its_last_copy() {
+    for (script, name) in [
+        ("mv data g && sync && sort -o g g", "truncate-in-place:sort"),
+        ("cat data > g && rm data && sort -o g g", "truncate-in-place:sort"),
+        (r#"x=$(cat data); : > data; echo "$x" >> g"#, "remove-too-early:sh"),
+    ] {
+        let found = reports(&require!(project(script)), &["--faults", "kill"]);
+        assert_eq!(found[0]["known_failure"], name, "{script}");
+        assert_eq!(found[0]["headline"], "a kill leaves the data in neither data nor g");
+    }
+    let folder = require!(project("mv data g && sort -o g g"));
+    let flags = ["--faults", "kill", "--check", "grep -qs old data g"];
+    assert_eq!(names(&folder, &flags), ["truncate-in-place:sort"]);
+}
+
+#[test]
+fn an_interrupted_recovery_is_blamed_for_removing_its_journal() {
+    let folder = require!(project("cp data t && mv t j && sort -o data data && rm j"));
+    let check = "test -e j && { read x < j; rm j; echo $x > data; }; test -s data";
+    let run = crash(&folder, &["--interrupt-recovery", "--faults", "kill", "--check", check]);
+    for part in
+        ["remove j", "the check is killed", "remove-journal-too-early:rm", "failed: 1 failure"]
+    {
+        assert!(run.stdout.contains(part), "{part}\n{run}");
+    }
+}
+
+#[test]
+fn only_a_check_that_rejects_the_old_state_is_told_so() {
+    let folder = require!(project("mkdir a; mkdir b"));
+    for (check, has_hint) in [("test -d b", true), ("test ! -d a || test -d b", false)] {
+        let run = crash(&folder, &["--faults", "kill", "--check", check]).expect_code(1);
+        assert_eq!(run.stdout.contains("accept the old state"), has_hint, "{run}");
+    }
+}

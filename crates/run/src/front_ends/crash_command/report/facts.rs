@@ -30,6 +30,9 @@ pub struct FailureReport {
     /// The files that may have failed a check, if nothing singles one out.
     pub(super) suspects: Vec<String>,
     pub(super) check: Option<LaterCommand>,
+    /// The check has failed although no file has changed, and the command has not succeeded.
+    #[serde(default)]
+    pub(super) rejects_old_state: bool,
     pub(super) second_run: Option<LaterCommand>,
     /// It takes further runs, so only a report that is shown has it.
     pub(super) power_loss: Option<PowerLossFacts>,

@@ -12,6 +12,10 @@ use crate::front_ends::crash_command::settings::FaultKind;
 
 /// A rename has two paths in its line.
 const MAX_PATH_CHARS: usize = 44;
+const OLD_STATE_HINT: &str = "\
+No file has changed, so the check rejects the files as they were before the command.
+A fault can come before the first write: have the check accept the old state too,
+or ask for the new one only if $QUORATE_STATUS is 0.";
 
 impl fmt::Display for FailureReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -33,17 +37,16 @@ impl fmt::Display for FailureReport {
 impl FailureReport {
     fn window_lines(&self) -> Vec<String> {
         let rows = aligned(&Vec::from_iter(self.window.iter().map(cells)));
-        let fault = format!("        ---- {} ----", event_of(self.fault));
         let mut lines = Vec::new();
         let mut of_recovery = Vec::new();
         for (entry, row) in self.window.iter().zip(rows) {
             let part = if entry.in_recovery { &mut of_recovery } else { &mut lines };
-            part.extend(entry.at_fault.then(|| fault.clone()));
+            part.extend(entry.at_fault.then(|| self.fault_line(entry.in_recovery)));
             part.push(row);
         }
         lines.extend(self.exit_code.map(|code| format!("        the command exits with {code}")));
         if !self.window.iter().any(|entry| entry.at_fault && !entry.in_recovery) {
-            lines.push(fault);
+            lines.push(self.fault_line(false));
         }
         if !of_recovery.is_empty() {
             lines.push("        the recovery begins".to_owned());
@@ -52,8 +55,24 @@ impl FailureReport {
         lines
     }
 
+    fn fault_line(&self, in_recovery: bool) -> String {
+        let event = match self.fault {
+            FaultKind::Kill if !in_recovery => "the command is killed",
+            FaultKind::Kill if self.check.is_some() => "the check is killed",
+            FaultKind::Kill => "the second run is killed",
+            FaultKind::Interrupt => "Ctrl-C",
+            FaultKind::PowerLoss => "the power fails",
+            FaultKind::DiskFull => "the disk fills up",
+            FaultKind::IoError => "the disk fails one call",
+        };
+        format!("        ---- {event} ----")
+    }
+
     fn mistake_lines(&self) -> Vec<String> {
         let Some(mistake) = self.mistake else {
+            if self.rejects_old_state {
+                return vec![OLD_STATE_HINT.to_owned()];
+            }
             if self.suspects.is_empty() {
                 return vec!["The operations show none of the usual mistakes.".to_owned()];
             }
@@ -69,16 +88,6 @@ impl FailureReport {
         let steps = self.safe_sequence.iter().zip(1..);
         lines.extend(steps.map(|(step, number)| format!("  {number}. {step}")));
         lines
-    }
-}
-
-fn event_of(fault: FaultKind) -> &'static str {
-    match fault {
-        FaultKind::Kill => "the command is killed",
-        FaultKind::Interrupt => "Ctrl-C",
-        FaultKind::PowerLoss => "the power fails",
-        FaultKind::DiskFull => "the disk fills up",
-        FaultKind::IoError => "the disk fails one call",
     }
 }
 

@@ -6,7 +6,7 @@ use quorate_linux::fault_points::OperationKind::{Create, Link, Remove, Rename, T
 use quorate_linux::fault_points::{FileOperation, OperationResult};
 
 use super::super::mistake::Mistake;
-use super::evidence::{Evidence, has_run, is_kept, is_sync};
+use super::evidence::{Evidence, discards, has_run, is_kept, is_sync};
 use crate::front_ends::crash_command::check::HarmedFile;
 
 #[derive(Clone, Copy, Debug)]
@@ -19,13 +19,24 @@ impl<'a> Diagnosis<'a> {
     /// The first of the files is the harmed one, and the others should have taken over its data.
     pub(super) fn of(files: &[HarmedFile], evidence: &Evidence<'a>) -> Option<Diagnosis<'a>> {
         let (file, copies) = files.split_first()?;
-        let harm = Harm { file, copies, evidence, history: evidence.history_of(&file.path) };
+        // A recovery that is interrupted could have put right what the command did, so it comes first.
+        [evidence.recovery_start, 0].into_iter().find_map(|start| {
+            let mut history = evidence.history_of(&file.path);
+            history.retain(|it| it.number >= start);
+            let harm = Harm { file, copies, evidence, history };
+            if start < evidence.operations.len() { Diagnosis::of_harm(&harm) } else { None }
+        })
+    }
+
+    fn of_harm(harm: &Harm<'a, '_>) -> Option<Diagnosis<'a>> {
+        let in_place = harm.change_in_place().or_else(|| harm.change_of_only_copy());
         // The first that applies is the cause. A program that truncates a file seldom syncs it
         // either, but a sync would not save it.
         let rules = [
             (Mistake::IgnoredError, harm.ignored_error()),
-            (Mistake::TruncateInPlace, harm.change_in_place().filter(|it| it.kind == Truncate)),
-            (Mistake::OverwriteInPlace, harm.change_in_place()),
+            (Mistake::RemoveJournalTooEarly, harm.early_removal_of_journal()),
+            (Mistake::TruncateInPlace, in_place.filter(|it| it.kind == Truncate)),
+            (Mistake::OverwriteInPlace, in_place),
             (Mistake::RenameBeforeSync, harm.rename_before_sync()),
             (Mistake::RemoveTooEarly, harm.early_removal()),
             (Mistake::NoFileSync, harm.unsynced_write()),
@@ -91,12 +102,48 @@ impl<'a> Harm<'a, '_> {
 
     /// The first operation that has destroyed old bytes under the file's own name.
     fn change_in_place(&self) -> Option<&'a FileOperation> {
-        let old_len = self.file.before.as_ref()?.len();
-        let mut changes = self.operations().filter(|it| it.path == self.file.path && has_run(it));
-        let first = changes.find(|it| {
-            matches!(it.kind, Truncate | Write) && it.bytes.start < old_len.min(it.old_len)
+        let mut changes =
+            self.operations().filter(|it| it.path == self.file.path && overwrites(it));
+        let first = changes.find(|it| match &self.file.before {
+            Some(before) => it.bytes.start < before.len(),
+            // An old file was moved here.
+            None => !self
+                .evidence
+                .operations
+                .iter()
+                .any(|other| other.kind == Create && other.inode == it.inode),
         })?;
         is_damaged(self.file).then_some(first)
+    }
+
+    /// The same under a new name, after the data has arrived there and the original has gone.
+    fn change_of_only_copy(&self) -> Option<&'a FileOperation> {
+        let removal = self.early_removal()?;
+        self.copies.iter().filter(|it| is_damaged(it)).find_map(|copy| {
+            let history = self.evidence.history_of(&copy.path);
+            let (earlier, later) =
+                history.split_at(history.partition_point(|it| it.number <= removal.number));
+            let is_moved = earlier.contains(&removal);
+            let is_written = earlier.iter().any(|it| it.kind == Write && is_kept(it));
+            let mut changes =
+                later.iter().copied().filter(|it| it.path == copy.path && overwrites(it));
+            changes.find(|it| is_moved || is_written && discards(it) && is_kept(it))
+        })
+    }
+
+    /// A journal is another file that the command has filled, and that the recovery discards. A lock
+    /// is too, so it has to be large enough for the data, unless the file was in need of repair.
+    fn early_removal_of_journal(&self) -> Option<&'a FileOperation> {
+        let HarmedFile { path, before, expected, .. } = self.file;
+        let of_command = &self.evidence.operations[..self.evidence.recovery_start];
+        let removals = self.evidence.of_recovery().iter();
+        let removal = removals
+            .filter(|it| discards(it) && is_kept(it) && it.path != *path && it.old_len > 0)
+            .filter(|it| of_command.iter().any(|earlier| earlier.inode == it.inode))
+            .max_by_key(|it| it.old_len)?;
+        let has_room = before.iter().chain(expected).any(|it| it.len() <= removal.old_len);
+        let needed_repair = of_command.iter().any(|it| it.path == *path && overwrites(it));
+        (is_damaged(self.file) && (has_room || needed_repair)).then_some(removal)
     }
 
     fn rename_before_sync(&self) -> Option<&'a FileOperation> {
@@ -112,6 +159,7 @@ impl<'a> Harm<'a, '_> {
     fn early_removal(&self) -> Option<&'a FileOperation> {
         let removal = self.operations().filter(|it| is_kept(it)).find(|it| match it.kind {
             Remove => it.path == self.file.path,
+            Truncate => it.path == self.file.path && discards(it) && !self.copies.is_empty(),
             Rename => it.from.as_ref().is_some_and(|from| self.file.path.starts_with(from)),
             _ => false,
         })?;
@@ -159,6 +207,12 @@ impl<'a> Harm<'a, '_> {
         let mut missing = left.chain(self.operations().filter(|it| it.is_lost));
         missing.any(|it| it.kind == Write && it.path == *path).then_some(last)
     }
+}
+
+fn overwrites(operation: &FileOperation) -> bool {
+    matches!(operation.kind, Truncate | Write)
+        && has_run(operation)
+        && operation.bytes.start < operation.old_len
 }
 
 /// Whether a file is neither as before the command nor as after it.

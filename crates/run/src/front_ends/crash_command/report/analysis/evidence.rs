@@ -29,6 +29,11 @@ impl<'a> Evidence<'a> {
         self.operations.iter().find(|it| it.is_struck)
     }
 
+    /// There are none unless a second fault has struck.
+    pub(super) fn of_recovery(&self) -> &'a [FileOperation] {
+        &self.operations[self.recovery_start..]
+    }
+
     /// The operations on each file that has had this path, under any of its names, and those that
     /// have made or moved the folders above it.
     pub(super) fn history_of(&self, path: &Path) -> Vec<&'a FileOperation> {
@@ -80,4 +85,10 @@ pub(super) fn has_run(operation: &FileOperation) -> bool {
 
 pub(super) fn is_kept(operation: &FileOperation) -> bool {
     has_run(operation) && !operation.is_lost
+}
+
+/// Whether it removes or empties a file.
+pub(super) fn discards(operation: &FileOperation) -> bool {
+    operation.kind == OperationKind::Remove
+        || operation.kind == OperationKind::Truncate && operation.bytes.end == 0
 }

@@ -46,7 +46,7 @@ impl FailureReport {
             matches!(finding.kind, FindingKind::CheckFailed | FindingKind::CheckHangs);
         FailureReport {
             known_failure: name_of(culprit),
-            headline: headline(finding.kind, files.first(), evidence),
+            headline: headline(finding.kind, files, evidence),
             fault: evidence.fault,
             mistake: diagnosis.map(|it| it.mistake),
             program: diagnosis.and_then(Diagnosis::program).map(in_one_line),
@@ -56,6 +56,9 @@ impl FailureReport {
             files: files.iter().map(|file| states_of(file, evidence)).collect(),
             suspects: undecided.iter().map(|file| evidence.shown(&file.path)).collect(),
             check: later.clone().filter(|_| is_of_check),
+            rejects_old_state: is_of_check
+                && !evidence.found.ending.is_success()
+                && evidence.found.files.paths().next().is_none(),
             power_loss: None,
             second_run: later.filter(|_| !is_of_check),
         }
@@ -123,7 +126,7 @@ fn is_left_over(file: &HarmedFile) -> bool {
     file.before.is_none() && file.expected.is_none()
 }
 
-fn headline(kind: FindingKind, file: Option<&HarmedFile>, evidence: &Evidence<'_>) -> String {
+fn headline(kind: FindingKind, files: &[HarmedFile], evidence: &Evidence<'_>) -> String {
     let fault = match evidence.fault {
         FaultKind::Kill => "a kill",
         FaultKind::Interrupt => "Ctrl-C",
@@ -131,18 +134,22 @@ fn headline(kind: FindingKind, file: Option<&HarmedFile>, evidence: &Evidence<'_
         FaultKind::DiskFull => "a full disk",
         FaultKind::IoError => "an I/O error",
     };
+    let when = if evidence.of_recovery().is_empty() { "" } else { " in the recovery" };
     let consequence = match kind {
         FindingKind::DataLost => None,
         FindingKind::WorkNotDone(_) => Some("the command exits with 0"),
         FindingKind::CheckFailed => Some("the check fails"),
         FindingKind::CheckHangs => Some("the check hangs"),
     };
-    let Some(file) = file else {
-        return format!("{} after {fault}", consequence.unwrap_or("data is lost"));
+    let paths = Vec::from_iter(files.iter().map(|it| short_path(&evidence.shown(&it.path))));
+    let harm = match files {
+        [] => return format!("{} after {fault}{when}", consequence.unwrap_or("data is lost")),
+        [file] => format!("{} {}", paths[0], condition_of(kind, file)),
+        // The first is meant to be gone or empty, so its condition is not the harm.
+        _ => format!("the data in neither {}", paths.join(" nor ")),
     };
-    let path = short_path(&evidence.shown(&file.path));
     let consequence = consequence.map(|it| format!(", and {it}")).unwrap_or_default();
-    format!("{fault} leaves {path} {}{consequence}", condition_of(kind, file))
+    format!("{fault}{when} leaves {harm}{consequence}")
 }
 
 fn condition_of(kind: FindingKind, file: &HarmedFile) -> &'static str {

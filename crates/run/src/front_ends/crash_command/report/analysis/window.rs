@@ -7,7 +7,7 @@ use quorate_linux::fault_points::{FileOperation, OperationKind, OperationResult}
 
 use super::super::facts::{Effect, WindowEntry};
 use super::super::text::in_one_line;
-use super::evidence::Evidence;
+use super::evidence::{Evidence, discards};
 use crate::front_ends::crash_command::check::HarmedFile;
 
 /// An atomic save has five, and with eight a report still has about 40 lines.
@@ -27,6 +27,7 @@ pub(super) fn of(
         numbers.is_empty()
             || numbers.contains(&it.number)
             || it.is_struck
+            || it.number >= evidence.recovery_start && discards(it)
             || follows_first && syncs_name_of(it, files)
     });
     let mut entries = Vec::from_iter(relevant.map(|it| entry(it, mistake == Some(it), evidence)));

@@ -364,7 +364,14 @@ impl<'a, S: Subject> Observer<'a, S> {
     /// Whether there is something to save. A single seed that passes has nothing to resume or to
     /// show, and its file would hide the last campaign's.
     fn has_results(&self, report: &Report) -> bool {
-        self.file.is_some() || self.campaign.plan.seeds != Some(1) || !report.failures.is_empty()
+        self.file.is_some()
+            || self.campaign.plan.seeds != Some(1)
+            || !report.failures.is_empty()
+            || self.all_runs().is_some()
+    }
+
+    fn all_runs(&self) -> Option<u64> {
+        self.reporter?.all_runs()
     }
 
     /// Saves the campaign's progress.
@@ -418,6 +425,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         if let Err(error) = self.write_ending(error) {
             self.report_write_error(&error);
         }
+        let has_runs_left = self.all_runs().is_some_and(|all| report.total().seeds < all);
         drop(self.progress);
         if could_not_begin {
             return (self.exit, None);
@@ -426,7 +434,7 @@ impl<'a, S: Subject> Observer<'a, S> {
             return (self.exit, how_to_continue_shard(report.ended).map(str::to_owned));
         }
         let more = match report.ended {
-            Ended::Complete => None,
+            Ended::Complete => has_runs_left.then(String::new),
             Ended::TimeLimit => Some(" --for 1h".to_owned()),
             Ended::TooManyFailures => {
                 Some(format!(" --max-failures {}", 2 * report.failures.len()))

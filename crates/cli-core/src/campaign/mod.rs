@@ -254,7 +254,7 @@ pub fn run_with<S: Subject + 'static>(
         return merge::run(&args.merge, launch, detail, show, lcov_file, reporter, output);
     }
     let mut campaign = match &args.resume {
-        Some(path) => resume(path, find, args)?,
+        Some(path) => resume(path, find, args, reporter.and_then(|it| it.all_runs()))?,
         None => begin(names, default_seeds, find, args)
             .inspect_err(|error| record_refusal(args, error, output))?,
     };
@@ -450,10 +450,16 @@ fn resume<S: Subject>(
     path: &Path,
     find: Finder<'_, S>,
     args: &CampaignArgs,
+    all_runs: Option<u64>,
 ) -> Result<Campaign<S>, Error> {
     let file = Record::find(path)?;
     let name = file.display();
-    let Record { mut plan, runs, report, searches, diagnoses, .. } = read_own_record::<S>(&file)?;
+    let Record { mut plan, runs, mut report, searches, diagnoses, .. } =
+        read_own_record::<S>(&file)?;
+    if all_runs.is_some() && plan.seeds != all_runs {
+        plan.seeds = all_runs;
+        report.ended = Ended::Stopped;
+    }
     if let Some(more) = args.time_limit {
         plan.time_limit_ns = Some(report.wall_ns.saturating_add(nanos(more)));
     }

@@ -64,6 +64,10 @@ impl Reporter<Cluster> for CrashReporter<'_> {
         Some(self.settings.today.into())
     }
 
+    fn all_runs(&self) -> Option<u64> {
+        Some(self.sweep.pairs().len() as u64)
+    }
+
     fn grid(&self, report: &Report) -> Option<Grid> {
         Some(self.conclusion(report).grid())
     }

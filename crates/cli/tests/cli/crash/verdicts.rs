@@ -131,3 +131,13 @@ fn a_command_that_changes_a_file_and_exits_with_1_can_fail_but_not_pass() {
         assert!(found.summary["gap"].as_str().unwrap().contains("exits with 1"), "{found:?}");
     }
 }
+
+#[test]
+fn a_sweep_that_seeds_has_ended_resumes_to_its_end() {
+    for limit in ["--seeds=1", "--seeds=2"] {
+        let folder = require!(project(ATOMIC));
+        let run = crash(&folder, &["--faults", "kill", limit]).expect_code(3);
+        assert!(run.stdout.contains("to continue: quorate crash --resume"), "{run}");
+        results(&folder, &["--faults", "kill", "--resume"], 0);
+    }
+}

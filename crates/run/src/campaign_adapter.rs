@@ -331,7 +331,7 @@ impl Describe for Plan {
 
 impl Plan {
     /// Whether it comes neither from a repro file nor from an archive, and does not go into one.
-    fn is_of_campaign(&self) -> bool {
+    pub(crate) fn is_of_campaign(&self) -> bool {
         !self.origin.is_replay && matches!(self.project.host, HostFiles::Own)
     }
 

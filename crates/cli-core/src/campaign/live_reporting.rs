@@ -151,8 +151,9 @@ impl<'a, S: Subject> Observer<'a, S> {
                 if let Some((scenario, seed)) = finding.others.last()
                     && self.output.is_json()
                 {
-                    self.progress
-                        .suspend(|| self.output.json(&self.to_json(finding, scenario, *seed)));
+                    let mut line = self.to_json(finding, scenario, *seed);
+                    self.reporter.inspect(|it| it.add_to_json_of_repeat(report, *seed, &mut line));
+                    self.progress.suspend(|| self.output.json(&line));
                 }
                 if let Some(Err(error)) = self.keep_other(finding) {
                     self.report_write_error(&error);

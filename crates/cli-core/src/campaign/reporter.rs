@@ -1,5 +1,6 @@
 //! Lets a command report a campaign in words of its own.
 
+use quorate_engine::Seed;
 use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{Finding, Investigation, Report};
 use serde_json::Value;
@@ -24,6 +25,9 @@ pub trait Reporter<S: Subject> {
 
     /// Adds fields to the line of a failure's first run.
     fn add_to_json(&self, report: &Report, finding: &Finding, line: &mut Value);
+
+    /// The same for a later run, whose line has the message of the first.
+    fn add_to_json_of_repeat(&self, _: &Report, _: Seed, _line: &mut Value) {}
 
     /// An object with further fields for the line of the summary.
     fn summary_fields(&self, report: &Report) -> Value;

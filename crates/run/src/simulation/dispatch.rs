@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use quorate_engine::WorldTime;
 use quorate_engine::trace::Entity;
+use quorate_history::Error;
 use quorate_linux::kernel::{Execution, ExitStatus, JobId, Notice, OutputStream};
 use quorate_linux::machine_settings::Moment;
 
@@ -100,7 +101,7 @@ impl Dispatcher<'_> {
                     false => "cannot run here:",
                 };
                 let what = format!("{place} `{}` {}{lines}", refusal.program, refusal.action);
-                Err(EarlyExit::cannot_run(what, refusal.remedy))
+                phases.lifecycle.handle_refusal(cx, Error::with_remedy(what, refusal.remedy))
             }
         }
     }

@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 
 use dyn_clone::DynClone;
 use quorate_engine::campaign::{ClassifiedFailure, Outcome};
+use quorate_history::Error;
 use quorate_linux::fault_points::FileOperation;
 use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::kernel::{ExitStatus, Kernel};
@@ -72,6 +73,11 @@ pub(crate) trait Lifecycle: Any + DynClone {
         _: &FileOperation,
     ) -> RunResult {
         Ok(())
+    }
+
+    /// A program has done something with which the simulator cannot go on.
+    fn handle_refusal(&mut self, _: &mut Context<'_>, error: Error) -> RunResult {
+        Err(EarlyExit::CannotRun(error))
     }
 
     /// The plan has no more entries. Returns whether the recovery begins.

@@ -6,7 +6,7 @@ use quorate_cli_core::campaign::grid::{Grid, Row, Run, RunResult};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{count, plural};
 use quorate_engine::campaign::{Ended, Report};
-use quorate_history::user_text::shell_path;
+use quorate_history::user_text::{printable, shell_path};
 use quorate_run::crash_command::{FaultKind, Pair, PairResult, Settings, Sweep};
 use serde_json::{Value, json};
 
@@ -81,6 +81,9 @@ impl<'a> Conclusion<'a> {
             };
             return Some(format!("{reason}, with {} left", plural(left, "run")));
         }
+        if let Some(refusal) = self.refusal() {
+            return Some(refusal);
+        }
         if let missed @ 1.. = self.points_with(RunResult::NotRun) {
             let points = plural(missed, "point");
             return Some(format!(
@@ -96,6 +99,14 @@ impl<'a> Conclusion<'a> {
         let vacuous =
             total.empty.iter().map(|(why, runs)| format!("in {}, {why}", plural(*runs, "run")));
         Some(Vec::from_iter(vacuous).join("; ")).filter(|it| !it.is_empty())
+    }
+
+    fn refusal(&self) -> Option<String> {
+        let refusals = self.sweep.refusals(self.report);
+        let (pair, reason) = refusals.first()?;
+        let runs = plural(refusals.len() as u64, "run");
+        let first = format!("{} at '{}'", pair.fault.name(), self.sweep.points()[pair.point]);
+        Some(printable(&format!("{runs} got no verdict, first {first}: {reason}")).into_owned())
     }
 
     /// What a pass rules out.
@@ -171,7 +182,7 @@ impl<'a> Conclusion<'a> {
         done.filter(|(pair, _)| pair.fault == fault).count() as u64
     }
 
-    fn pairs_with(&self, result: RunResult) -> impl Iterator<Item = &Pair> {
+    pub(super) fn pairs_with(&self, result: RunResult) -> impl Iterator<Item = &Pair> {
         self.runs.iter().filter(move |(_, own)| *own == result).map(|(pair, _)| *pair)
     }
 

@@ -10,6 +10,7 @@ use quorate_cli_core::campaign::{LISTS, Reporter, known_failure_lines, list_line
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
+use quorate_engine::Seed;
 use quorate_engine::campaign::{Finding, Investigation, Report};
 use quorate_history::user_text::{printable, shell_path};
 use quorate_run::crash_command::{FaultKind, Settings, Sweep};
@@ -39,10 +40,14 @@ impl Reporter<Cluster> for CrashReporter<'_> {
 
     fn add_to_json(&self, _: &Report, finding: &Finding, line: &mut Value) {
         line["report"] = json!(failure::saved_report(finding));
-        if let Some(pair) = self.sweep.pairs().iter().find(|pair| pair.seed == finding.seed) {
-            line["fault"] = json!(pair.fault.name());
-            line["point"] = json!(self.sweep.points()[pair.point].to_string());
+        self.add_pair(finding.seed, line);
+    }
+
+    fn add_to_json_of_repeat(&self, report: &Report, seed: Seed, line: &mut Value) {
+        if let Some(headline) = Sweep::headline(report, seed) {
+            line["message"] = json!(headline);
         }
+        self.add_pair(seed, line);
     }
 
     fn summary_fields(&self, report: &Report) -> Value {
@@ -115,6 +120,13 @@ impl CrashReporter<'_> {
         Conclusion::new(self.sweep, self.settings, report)
     }
 
+    fn add_pair(&self, seed: Seed, line: &mut Value) {
+        if let Some(pair) = self.sweep.pairs().iter().find(|pair| pair.seed == seed) {
+            line["fault"] = json!(pair.fault.name());
+            line["point"] = json!(self.sweep.points()[pair.point].to_string());
+        }
+    }
+
     /// Lines of the summary, with a label beside the first.
     fn rows(&self, label: &str, lines: impl IntoIterator<Item = String>) -> String {
         let rows = [label].into_iter().chain(std::iter::repeat("")).zip(lines);
@@ -162,16 +174,23 @@ fn extents(conclusion: &Conclusion<'_>, report: &Report) -> Value {
     }))
 }
 
-fn junit_text(finding: &Finding, report: &Report) -> String {
-    let message =
+/// Only the first run of a failure has a report, so a later one adds its own headline.
+fn junit_text(finding: &Finding, seed: Seed, report: &Report) -> String {
+    let mut message =
         failure::saved_report(finding).map_or_else(|| finding.message.clone(), |it| it.to_string());
+    if let Some(headline) = Sweep::headline(report, seed).filter(|_| seed != finding.seed) {
+        message = format!("{headline}\n\nAnother fault has shown this failure first: {message}");
+    }
     junit::describe(&report.scenarios[0], &Finding { message, ..finding.clone() })
 }
 
 fn problem_of(fault: FaultKind, conclusion: &Conclusion<'_>, report: &Report) -> Option<Problem> {
     let has = |result| conclusion.faults_with(result).contains(&fault);
-    let own = (1..).zip(&report.failures).filter(|(number, _)| has(RunResult::Failed(*number)));
-    let texts = Vec::from_iter(own.map(|(_, it)| junit_text(it, report)));
+    let texts = Vec::from_iter((1..).zip(&report.failures).filter_map(|(number, finding)| {
+        let first =
+            conclusion.pairs_with(RunResult::Failed(number)).find(|it| it.fault == fault)?;
+        Some(junit_text(finding, first.seed, report))
+    }));
     let reason = if !texts.is_empty() {
         return Some(Problem { element: Element::Failure, text: texts.join("\n\n") });
     } else if has(RunResult::NotRun) {

@@ -1,10 +1,12 @@
 //! Tests that a sweep passes only what it has tried, and blames only what a fault has done.
 
+use std::process::Command;
+
 use insta::assert_snapshot;
 use quorate_testing::{need_programs, require};
 
 use super::fixture::{ATOMIC, IN_PLACE, crash, crash_command, project, results};
-use crate::common::{Run, Workdir};
+use crate::common::{Run, Workdir, finish};
 use crate::transcript::{refusals, transcript};
 
 #[test]
@@ -139,5 +141,35 @@ fn a_sweep_that_seeds_has_ended_resumes_to_its_end() {
         let run = crash(&folder, &["--faults", "kill", limit]).expect_code(3);
         assert!(run.stdout.contains("to continue: quorate crash --resume"), "{run}");
         results(&folder, &["--faults", "kill", "--resume"], 0);
+    }
+}
+
+#[test]
+fn each_run_and_each_junit_case_names_its_own_fault() {
+    let folder = require!(project(IN_PLACE));
+    let flags =
+        ["--faults=kill,io-error", "--check=test -s data", "--junit=r.xml", "--format=json"];
+    let lines = crash(&folder, &flags).expect_code(1).json_lines();
+    assert_eq!(lines[1]["fault"], "io-error");
+    assert!(lines[1]["like"].is_object(), "{lines:?}");
+    for (line, fault) in lines.iter().zip(["a kill", "an I/O error"]) {
+        let message = format!("{fault} leaves data empty, and the check fails");
+        assert_eq!(line["message"], message);
+        assert!(folder.read("r.xml").contains(&format!("message=\"{message}")));
+    }
+}
+
+#[test]
+fn a_refusal_after_a_fault_prevents_a_pass_and_hides_no_failure() {
+    // The simulator refuses to start a script with the line endings of Windows.
+    let folder = require!(project(&format!("mkdir new || ./refused; {IN_PLACE}")));
+    folder.write("refused", "#!/bin/sh\r\n");
+    finish(Command::new("chmod").arg("+x").arg(folder.join("refused")), "").expect_code(0);
+    let flags = ["--faults", "io-error", "--check", "test -s data"];
+    let faulty = results(&folder, &flags, 1);
+    folder.write("save.sh", &format!("mkdir new || ./refused; {ATOMIC}"));
+    for summary in [&faulty.summary, &results(&folder, &flags, 3).summary] {
+        assert!(summary["gap"].as_str().unwrap().contains("carriage return"), "{summary}");
+        assert_eq!(summary["complete"], false);
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Fault, Nanos, ScheduledFault};
+use quorate_history::Error;
 use quorate_linux::fault_points::{FileOperation, PointFault};
 use quorate_linux::kernel::ExitStatus;
 use serde_json::json;
@@ -77,6 +78,21 @@ impl Lifecycle for DisturbedRun {
         self.limit_command(cx)
     }
 
+    /// What only one fault leads to must not keep a sweep from its other pairs. A replay has no
+    /// summary that could tell of it, and would seem to pass.
+    fn handle_refusal(&mut self, cx: &mut Context<'_>, error: Error) -> RunResult {
+        let is_disturbed = self.fault.is_some() || self.recovery.is_some();
+        if !is_disturbed || !cx.plan.is_of_campaign() {
+            return Err(EarlyExit::CannotRun(error));
+        }
+        // The further lines quote the command's output, which a record must not have.
+        let reason = Vec::from_iter(error.what.lines().take(1).chain(error.remedy.as_deref()));
+        let entry = format!("{}\n{}", cx.plan.origin.seed, reason.join("; "));
+        cx.checks.marks.insert(SweepMark::Refused.key_of(&entry), 1);
+        *cx.phase = Phase::Over;
+        Ok(())
+    }
+
     fn end_faults(&mut self, _: &mut Context<'_>) -> bool {
         false
     }
@@ -102,10 +118,10 @@ impl Lifecycle for DisturbedRun {
     }
 
     /// Errors that a command prints after a fault are to be expected.
-    fn conclude(&self, _: &Plan, _: &Jobs, outcome: &mut Outcome) {
+    fn conclude(&self, plan: &Plan, _: &Jobs, outcome: &mut Outcome) {
         outcome.advice = None;
         if let Some(report) = &self.report {
-            report.add_to(outcome);
+            report.add_to(outcome, plan.origin.seed);
         }
     }
 }

@@ -14,6 +14,10 @@ pub(super) enum SweepMark {
     Undecided,
     /// The signature of a failure, and in the next line the file that it has harmed.
     Harmed,
+    /// The seed of a failing run, and in the next line the headline of its own report.
+    Headline,
+    /// The seed of a run that the simulator could not finish, and in the next line why.
+    Refused,
 }
 
 impl SweepMark {
@@ -26,9 +30,16 @@ impl SweepMark {
         marks.filter_map(move |(mark, _)| mark.name.strip_prefix(self.prefix()))
     }
 
+    /// For the marks that have two lines.
+    pub(super) fn entries_in(self, report: &Report) -> impl Iterator<Item = (&str, &str)> {
+        self.names_in(report).filter_map(|name| name.split_once('\n'))
+    }
+
     fn prefix(self) -> &'static str {
         match self {
             SweepMark::Harmed => "crash-harmed:",
+            SweepMark::Headline => "crash-headline:",
+            SweepMark::Refused => "crash-refused:",
             SweepMark::Known => "crash-known:",
             SweepMark::Missed => "crash-missed:",
             SweepMark::Repaired => "crash-repaired:",

@@ -25,7 +25,8 @@ pub struct Sweep {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PairResult {
-    /// The campaign has ended before it or left it to another shard, or its run has missed the point.
+    /// The campaign has ended before it or left it to another shard, or its run has missed the point
+    /// or was refused.
     NotRun,
     /// The check has found no harm.
     Passed,
@@ -98,13 +99,14 @@ impl Sweep {
     #[must_use]
     pub fn results(&self, report: &Report) -> Vec<PairResult> {
         let known = BTreeSet::from_iter(SweepMark::Known.names_in(report));
-        let missed = BTreeSet::from_iter(SweepMark::Missed.names_in(report));
+        let refused = SweepMark::Refused.entries_in(report).map(|(seed, _)| seed);
+        let untried = BTreeSet::from_iter(SweepMark::Missed.names_in(report).chain(refused));
         let runs = report.scenarios.first().map_or(0, |it| it.runs.seeds);
         let mut results = BTreeMap::new();
         let seeds = self.pairs().iter().map(|it| it.seed).filter(|seed| *seed >= report.from);
         let of_shard =
             seeds.skip(report.shard.number() as usize - 1).step_by(report.shard.count() as usize);
-        for seed in of_shard.take(runs as usize).filter(|it| !missed.contains(&*it.to_string())) {
+        for seed in of_shard.take(runs as usize).filter(|it| !untried.contains(&*it.to_string())) {
             let is_known = known.contains(&*seed.to_string());
             results.insert(seed, if is_known { PairResult::Known } else { PairResult::Passed });
         }
@@ -118,6 +120,23 @@ impl Sweep {
             .collect()
     }
 
+    /// What has happened in one failing run. Those of one failure differ in their faults and files.
+    #[must_use]
+    pub fn headline(report: &Report, seed: Seed) -> Option<&str> {
+        let seed = seed.to_string();
+        SweepMark::Headline.entries_in(report).find(|(of, _)| *of == seed).map(|(_, text)| text)
+    }
+
+    /// The pairs whose runs the simulator could not finish, each with the reason.
+    #[must_use]
+    pub fn refusals<'a>(&self, report: &'a Report) -> Vec<(&Pair, &'a str)> {
+        let reasons = BTreeMap::from_iter(SweepMark::Refused.entries_in(report));
+        self.pairs()
+            .iter()
+            .filter_map(|it| Some((it, *reasons.get(&*it.seed.to_string())?)))
+            .collect()
+    }
+
     /// Files that a fault has damaged, and that a second run of the command has put right.
     #[must_use]
     pub fn repaired_files(report: &Report) -> Vec<&str> {
@@ -127,7 +146,7 @@ impl Sweep {
     /// Files that the failure with this signature has harmed. Each of its runs names one.
     #[must_use]
     pub fn harmed_files<'a>(report: &'a Report, signature: &str) -> Vec<&'a str> {
-        let all = SweepMark::Harmed.names_in(report).filter_map(|name| name.split_once('\n'));
+        let all = SweepMark::Harmed.entries_in(report);
         all.filter(|(of, _)| *of == signature).map(|(_, path)| path).collect()
     }
 

@@ -5,6 +5,7 @@ mod evidence;
 mod suspects;
 mod window;
 
+use quorate_engine::Seed;
 use quorate_engine::campaign::{Case, Outcome};
 use quorate_engine::trace::{Entity, excerpt};
 use quorate_linux::changed_files::FileBytes;
@@ -79,13 +80,16 @@ impl FailureReport {
         }
     }
 
-    pub(crate) fn add_to(&self, outcome: &mut Outcome) {
+    pub(crate) fn add_to(&self, outcome: &mut Outcome, seed: Seed) {
         if let Some(signature) = outcome.signature() {
             let mark = self
                 .files
                 .first()
                 .map(|it| SweepMark::Harmed.key_of(&format!("{signature}\n{}", it.path)));
             outcome.marks.extend(mark.map(|key| (key, 1)));
+            outcome
+                .marks
+                .insert(SweepMark::Headline.key_of(&format!("{seed}\n{}", self.headline)), 1);
             outcome.files.push((REPORT_FILE.to_owned(), self.to_json().to_string().into_bytes()));
         }
     }

@@ -45,5 +45,12 @@ pub fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
         return Err(Error::with_remedy(what, "it is already minimal"));
     }
     let (schedule, expected) = repro::load::<Schedule>(&repro_file(&args.repro))?;
-    shrink::run(args, schedule, expected, shrink::Description::usual, output)
+    shrink::run(
+        args,
+        schedule,
+        expected,
+        shrink::Description::usual,
+        shrink::USUAL_ACTIVITY,
+        output,
+    )
 }

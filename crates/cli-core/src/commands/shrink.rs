@@ -26,6 +26,9 @@ Examples:
   quorate shrink out/swarm-42/repro-full.toml
   quorate shrink out/swarm-42/repro.toml --runs 20000 --for 10m";
 
+/// What the command says that it does to a failure.
+pub const USUAL_ACTIVITY: &str = "shrinking its schedule";
+
 #[derive(Debug, Args)]
 #[group(skip)]
 pub struct ShrinkArgs {
@@ -65,6 +68,7 @@ pub fn run<S: Schedule>(
     schedule: S,
     expected: Expected,
     describe: Describe<S>,
+    activity: &str,
     output: &Output,
 ) -> Result<Exit, Error> {
     let name = args.repro.display();
@@ -86,9 +90,9 @@ pub fn run<S: Schedule>(
         });
     };
     let exit = Exit::from(failure.kind);
-    output.message(format_args!("{}\n  in {name}; shrinking its schedule", failure.headline()));
+    output.message(format_args!("{}\n  in {name}; {activity}", failure.headline()));
     let progress = Progress::new(None);
-    progress.update(0, format!("shrinking {name}"));
+    progress.update(0, format!("{name}: {activity}"));
     let limits = ShrinkLimits { reruns: args.runs.get(), steps: u64::MAX, time: args.time_limit };
     let found = Found::new(schedule, failure);
     let watch = Stopwatch::start();

@@ -30,7 +30,7 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct PackArgs {
-    /// The folder of a failure of 'quorate run' or 'quorate test', or a repro file
+    /// The folder of a failure of 'quorate run', 'test' or 'crash', or a repro file
     #[arg(value_name = "FOLDER|REPRO")]
     what: PathBuf,
     /// The archive to write [default: the same name, with .tar.gz]

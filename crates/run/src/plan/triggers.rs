@@ -22,6 +22,7 @@ pub(crate) struct FaultTrigger {
     pub(crate) path: Option<String>,
     /// At which of these operations it strikes, counted from 1.
     pub(crate) times: u32,
+    #[serde(with = "StoredFault")]
     pub(crate) fault: PointFault,
     /// How long the node stays down, or its disk full. Without it no node starts again by itself,
     /// and the front end has to heal the kernel.
@@ -30,6 +31,18 @@ pub(crate) struct FaultTrigger {
     /// What a loss of power leaves. By default that is drawn.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) loss: Option<LossState>,
+}
+
+/// A repro file spells a fault as `--faults` does.
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "PointFault", rename_all = "kebab-case")]
+enum StoredFault {
+    Kill,
+    #[serde(rename = "ctrl-c", alias = "interrupt")]
+    Interrupt,
+    PowerLoss,
+    DiskFull,
+    IoError,
 }
 
 impl FaultTrigger {

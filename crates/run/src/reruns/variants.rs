@@ -108,6 +108,13 @@ impl Plan {
         Variants::of(self).get(self, number).unwrap_or_else(|| self.clone())
     }
 
+    /// `None` unless its front end lists all variants, which may take runs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn variant_count(&self) -> Option<usize> {
+        self.front_end.all_variants(self).map(|all| all.len())
+    }
+
     fn as_variant(&self, number: u32) -> Plan {
         let mut plan = self.clone();
         plan.origin.name = Some(RunName::Variant(number));

@@ -20,6 +20,7 @@ use crate::commands::caller_args::{CallerArgs, EACH_RUN, chosen_day};
 use crate::commands::known_failures::KnownFailureArgs;
 
 const DEPTH: &str = "How much is tried";
+const TIMEOUT_HELP: &str = "How much simulated time the command may take without a fault, and a check or a second run after one";
 
 const EXAMPLES: &str = "\
 The command gets this folder and your environment, but no network and no input. What it writes
@@ -39,6 +40,7 @@ check fails without a fault, 3 if it changes no file or the sweep was cut short.
     after_help = EXAMPLES,
     override_usage = "quorate crash [OPTIONS] -- COMMAND [ARGUMENT]...",
     mut_arg("names", |arg| arg.long_help(None)),
+    mut_arg("timeout", |arg| arg.help(TIMEOUT_HELP)),
 )]
 pub(crate) struct CrashArgs {
     /// The command that changes files, as you would type it

@@ -1,4 +1,4 @@
-//! The verdict on a whole sweep, and what a pass rules out.
+//! The verdict on a whole sweep, and what a pass covers.
 
 use std::collections::BTreeSet;
 
@@ -109,15 +109,14 @@ impl<'a> Conclusion<'a> {
         Some(printable(&format!("{runs} got no verdict, first {first}: {reason}")).into_owned())
     }
 
-    /// What a pass rules out.
-    pub(super) fn excluded(&self) -> Option<String> {
+    /// What a pass has shown. If files are unjudged, they may be all that the command changes.
+    pub(super) fn checked(&self) -> Option<String> {
         let is_clean = self.exit() == Exit::Success && self.points_with(RunResult::Known) == 0;
-        let harm = match self.settings.check {
-            Some(_) => "makes your check fail",
-            None if self.unjudged().is_some() => "loses data of another file that existed",
-            None => "loses data of a file that existed",
+        let text = match self.settings.check {
+            Some(_) => "your check passed after each fault",
+            None => "the default check saw no loss of old data; a --check can ask for more",
         };
-        is_clean.then(|| format!("that one of these faults at one of these points {harm}"))
+        (is_clean && self.unjudged().is_none()).then(|| text.to_owned())
     }
 
     /// What even a complete sweep leaves out.

@@ -98,7 +98,7 @@ impl Reporter<Cluster> for CrashReporter<'_> {
             text += &self.rows("bounds", conclusion.bounds());
             text += &self.rows("repaired", conclusion.repaired());
             text += &self.rows("unjudged", conclusion.unjudged());
-            text += &self.rows("excludes", conclusion.excluded());
+            text += &self.rows("checked", conclusion.checked());
             text += &self.rows("found", failure_lines(&conclusion, report));
             text += &self.rows("known", known_failure_lines(&total));
             text.extend(LISTS.map(|it| self.rows(it.label, list_lines(&total, it, false))));

@@ -95,16 +95,15 @@ impl<'a> Divergence<'a> {
         if !self.has_lost_failure || args.no_search {
             return;
         }
-        output.message(
-            "searching for the failure in variants of the stored schedule; ^C ends the search",
-        );
+        let Texts { search_area, searched, .. } = Texts::of(self.stored.plan);
+        output.message(format_args!("searching for the failure {search_area}; ^C ends the search"));
         let is_finite = self.stored.plan.is_crash();
         let runs = if args.search_for.is_some() || is_finite { u32::MAX } else { DEFAULT_RUNS };
         let time_limit = args.search_for.or(Some(DEFAULT_TIME));
         let progress = Progress::new(None);
         let show = |nearby: &Nearby| {
             let runs = nearby.runs.into();
-            progress.update(runs, format!("{} of the stored schedule", plural(runs, "variant")));
+            progress.update(runs, searched(runs));
         };
         let is_wanted = |outcome: &Outcome| self.stored.is_failure_of(outcome);
         let watch = Stopwatch::start();
@@ -115,7 +114,11 @@ impl<'a> Divergence<'a> {
         });
         let is_cut = interrupt.is_raised() || watch.is_over(time_limit);
         // A command that has no work left has no points, and may be as faulty as ever.
-        self.has_swept = is_finite && nearby.runs > 0 && !is_cut;
+        let may_have_swept = nearby.runs > 0 && nearby.found.is_none() && !is_cut;
+        // The search skips a variant that cannot run.
+        self.has_swept = may_have_swept
+            && interrupt.cancelling(|| self.stored.plan.variant_count())
+                == Some(nearby.runs as usize);
         self.search = Some((nearby, watch.elapsed()));
     }
 
@@ -152,13 +155,13 @@ impl<'a> Divergence<'a> {
             return if self.has_lost_failure { advice.to_owned() } else { String::new() };
         };
         let took = RoundedNanos(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX));
-        let effort =
-            format!("{} of the schedule, in {took}", plural(nearby.runs.into(), "variant"));
+        let texts = Texts::of(self.stored.plan);
+        let effort = format!("{}, in {took}", (texts.searched)(nearby.runs.into()));
         if let Some((number, failure)) = &nearby.found {
             let (scenario, _) = self.stored.plan.origin();
             let name = RunName::Variant(*number);
             let folder = shell_word(format!("out/{}", name.file_name(scenario)));
-            let heading = (Texts::of(self.stored.plan).heading)(failure, scenario, name);
+            let heading = (texts.heading)(failure, scenario, name);
             return format!(
                 "search   {}: {effort}\n\n{heading}\n\n\
                  next     to save it: {replay} --variant {number} --out {folder}\n",
@@ -178,7 +181,7 @@ impl<'a> Divergence<'a> {
             return text
                 + "next     the stored fault was tried at each point; a new sweep tries the other faults\n";
         }
-        text + "next     this does not prove a fix: try --search-for 1h, and run a new campaign\n"
+        format!("{text}next     this does not prove a fix: {}\n", texts.further_search)
     }
 
     /// Adds its fields to the line of a replay.

@@ -337,6 +337,6 @@ pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> 
     let (mut plan, expected) = repro::load::<Plan>(&repro_file(path))?;
     args.project.apply(&mut plan, output)?;
     warn_of_host(output);
-    let describe = Texts::of(&plan).shrunk_failure;
-    shrink::run(&args.file, plan, expected, describe, output)
+    let texts = Texts::of(&plan);
+    shrink::run(&args.file, plan, expected, texts.shrunk_failure, texts.shrinking, output)
 }

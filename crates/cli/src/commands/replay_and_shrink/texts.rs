@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use quorate_cli_core::commands::replay::Heading;
-use quorate_cli_core::commands::shrink::{Describe, Description};
+use quorate_cli_core::commands::shrink::{Describe, Description, USUAL_ACTIVITY};
+use quorate_cli_core::flag_value_parsers::plural;
 use quorate_engine::campaign::Failure;
 use quorate_run::Plan;
 
@@ -17,6 +18,14 @@ pub(super) struct Texts {
     pub(super) shrunk_failure: Describe<Plan>,
     /// Says which build a stored run was replayed with, given the saved one.
     pub(super) note_on_build: Option<fn(Option<&Path>) -> String>,
+    /// What `shrink` does to a failure.
+    pub(super) shrinking: &'static str,
+    /// Where a replay searches for a failure that it has lost.
+    pub(super) search_area: &'static str,
+    /// Counts the runs of that search.
+    pub(super) searched: fn(u64) -> String,
+    /// What to do if it has found nothing, and has not tried everything.
+    pub(super) further_search: &'static str,
 }
 
 const OF_CLUSTER: Texts = Texts {
@@ -24,6 +33,10 @@ const OF_CLUSTER: Texts = Texts {
     heading: Failure::heading_of_run,
     shrunk_failure: Description::usual,
     note_on_build: None,
+    shrinking: USUAL_ACTIVITY,
+    search_area: "in variants of the stored schedule",
+    searched: |runs| format!("{} of the schedule", plural(runs, "variant")),
+    further_search: "try --search-for 1h, and run a new campaign",
 };
 
 const OF_TEST: Texts = Texts {
@@ -31,6 +44,7 @@ const OF_TEST: Texts = Texts {
     heading: |failure, _, _| failure_text::replay_heading(failure),
     shrunk_failure: single_failure::describe,
     note_on_build: Some(failure_text::note_on_build),
+    ..OF_CLUSTER
 };
 
 const OF_CRASH: Texts = Texts {
@@ -38,6 +52,10 @@ const OF_CRASH: Texts = Texts {
     heading: |failure, _, _| failure.message.clone(),
     shrunk_failure: |written, _| crash_command::failure::describe(written),
     note_on_build: None,
+    shrinking: "checking which of its faults it needs",
+    search_area: "at each point of the command",
+    searched: |runs| format!("{} with the stored fault", plural(runs, "run")),
+    further_search: "run a new sweep",
 };
 
 impl Texts {

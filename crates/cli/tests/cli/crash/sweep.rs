@@ -269,3 +269,16 @@ fn a_jvm_is_swept() {
     finish(Command::new("javac").current_dir(folder.path()).arg("Save.java"), "").expect_code(0);
     sweep_runtime(&folder, "java Save");
 }
+
+#[test]
+fn a_stored_failure_keeps_the_words_of_its_sweep() {
+    let folder = require!(project(IN_PLACE));
+    let sweep = run_sweep(&folder, "--faults ctrl-c", None, 1);
+    assert!(folder.read(sweep.repro()).contains(r#"fault = "ctrl-c""#));
+    let shrunk = folder.run(&format!("shrink {}", sweep.repro())).expect_code(1);
+    folder.write("save.sh", BY_RENAME);
+    let fixed = folder.run(&format!("replay {}", sweep.repro())).expect_code(0);
+    assert!(fixed.stdout.contains("was tried at each point"), "{fixed}");
+    let text = format!("{shrunk}{fixed}");
+    assert!(!text.contains("schedule") && !text.contains("shrinking"), "{text}");
+}

@@ -27,14 +27,13 @@ fn an_atomic_save_passes_at_all_points() {
 }
 
 #[test]
-fn a_pass_says_what_it_rules_out_and_what_it_has_left_out() {
+fn a_pass_says_what_it_has_left_out() {
     let folder = require!(project("set -e; for i in 1 2 3 4 5 6 7 8; do echo $i; done > new"));
     let run = crash(&folder, &["--samples", "2", "--disk-states", "3", "--file-system", "xfs"]);
     let run = run.expect_code(0);
     for part in [
         " of 9 file operations were sampled, since many are alike (--samples 2)",
         "up to 3 states of xfs",
-        "\nexcludes ",
         "\npassed: no failure, ",
     ] {
         assert!(run.stdout.contains(part), "{part}\n{run}");
@@ -122,7 +121,7 @@ fn a_known_failure_is_counted_and_rules_nothing_out() {
     let known = ["--known-failure", found.failures[0]["violation"].as_str().unwrap()];
     let run = crash(&folder, &[&flags[..], &known].concat()).expect_code(0);
     assert!(run.stdout.contains("passed: only known failures"), "{run}");
-    assert!(!run.stdout.contains("excludes"), "{run}");
+    assert!(!run.stdout.contains("\nchecked "), "{run}");
 }
 
 #[test]
@@ -171,5 +170,16 @@ fn a_refusal_after_a_fault_prevents_a_pass_and_hides_no_failure() {
     for summary in [&faulty.summary, &results(&folder, &flags, 3).summary] {
         assert!(summary["gap"].as_str().unwrap().contains("carriage return"), "{summary}");
         assert_eq!(summary["complete"], false);
+    }
+    let replay = folder.run(&format!("replay {}", faulty.failures[0]["repro"].as_str().unwrap()));
+    assert!(replay.stdout.contains("does not prove a fix"), "{replay}");
+}
+
+#[test]
+fn a_pass_claims_nothing_if_a_file_is_unjudged() {
+    for (script, is_judged) in [(ATOMIC, true), ("echo a >> data; echo b >> data", false)] {
+        let run = crash(&require!(project(script)), &["--faults", "kill"]).expect_code(0);
+        assert_eq!(run.stdout.contains("\nchecked "), is_judged, "{run}");
+        assert_eq!(run.stdout.contains("\nunjudged "), !is_judged, "{run}");
     }
 }

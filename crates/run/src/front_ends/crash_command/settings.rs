@@ -42,7 +42,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// The defaults, with the host's date.
+    /// The defaults of `quorate crash`, with the host's date.
     #[must_use]
     pub fn new(command: Vec<String>) -> Settings {
         Settings {
@@ -53,7 +53,7 @@ impl Settings {
             samples: 4,
             max_states: 4,
             interrupts_recovery: false,
-            timeout: Nanos::from_secs(600),
+            timeout: Nanos::from_secs(300),
             spin_limit: Nanos::from_secs(10),
             processors: 2,
             memory_bytes: default_memory_bytes(),

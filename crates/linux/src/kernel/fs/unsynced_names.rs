@@ -118,8 +118,9 @@ impl Tree {
                     self.forget(&edits);
                 }
                 // Only a sync or the timer puts a length ahead of its data. A commit that a program's
-                // own sync has begun comes after the data, and no other program uses the disk.
-                (true, Change::File(_, FileChange::Append(_))) => {}
+                // own sync has begun comes after the data, and no other program uses a node's disk. On
+                // the host's, any other program may sync at any time.
+                (true, Change::File(_, FileChange::Append(_))) if !self.has_host_on_disk => {}
                 (true, change) => self.commit(number, change),
                 (false, Change::File(id, change)) => {
                     lost.numbers.insert(number);

@@ -127,10 +127,6 @@ impl Schedule for Plan {
     fn run(self: &Arc<Self>, purpose: RunFor<'_, Plan>) -> Result<Outcome, Error> {
         let mode = match purpose {
             RunFor::QuickVerdict if self.front_end.is_sweep() => RunMode::InSweep,
-            // A campaign without a search asks for no quick verdicts.
-            RunFor::Verdict if self.front_end.is_sweep() && self.is_of_campaign() => {
-                RunMode::InSweep
-            }
             RunFor::QuickVerdict | RunFor::Shrinking { .. } => {
                 RunMode::FromCheckpoint { common: None }
             }
@@ -158,6 +154,10 @@ impl Schedule for Plan {
             _ => RunMode::FromStart { is_traced: purpose.options().trace, until: None },
         };
         Ok(self.simulate(mode)?.outcome)
+    }
+
+    fn shares_checkpoints(&self) -> bool {
+        self.front_end.is_sweep()
     }
 
     fn abridged(&self) -> Option<Plan> {

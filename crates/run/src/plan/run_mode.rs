@@ -36,8 +36,7 @@ pub(crate) enum RunMode {
     /// after `last_stage`, it passes without the rest.
     Candidate { best: Arc<Plan>, last_stage: Stage },
     /// The run begins at the nearest of the calling thread's checkpoints, and leaves only those at its
-    /// triggers. The next run of a sweep strikes at the same point, or soon after it. A run that
-    /// repeats the one before begins at the start, and so checks the checkpoints.
+    /// triggers. The next run of a sweep strikes at the same point, or soon after it.
     InSweep,
     /// A run that was aborted is repeated with a trace. The error ends it, but is not returned.
     UntilError,

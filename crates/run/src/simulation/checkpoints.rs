@@ -31,8 +31,6 @@ pub(super) struct Checkpoints {
     last: (Instant, Duration),
     /// The plan's time of the checkpoint at which the present run has begun, or of its last one.
     saved_until: Option<WorldTime>,
-    /// The plan of the last run of a sweep.
-    pub(super) last_in_sweep: Option<Arc<Plan>>,
 }
 
 struct Checkpoint {
@@ -59,7 +57,6 @@ impl Checkpoints {
             floor: Duration::ZERO,
             last: (Instant::now(), Duration::ZERO),
             saved_until: None,
-            last_in_sweep: None,
         }
     }
 

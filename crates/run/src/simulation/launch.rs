@@ -171,9 +171,6 @@ fn saving_at(
 }
 
 fn in_sweep(plan: &Arc<Plan>, checkpoints: &mut Checkpoints) -> Result<Run, Error> {
-    if checkpoints.last_in_sweep.replace(Arc::clone(plan)).is_some_and(|last| last == *plan) {
-        return from_start(plan, false, None);
-    }
     let times = plan.times();
     let run = saving_at(plan, &times, false, checkpoints);
     checkpoints.keep_only_for([plan, plan]);

@@ -91,6 +91,7 @@ fn run_task<S: Schedule>(
     let cpu = CpuStopwatch::start();
     let run = |schedule: &Arc<S>| match common {
         Some(common) => schedule.run(RunFor::Search { common }),
+        None if schedule.shares_checkpoints() => schedule.run(RunFor::QuickVerdict),
         None => schedule.run(RunFor::Verdict),
     };
     // The first run is whole, since it may be the only one.

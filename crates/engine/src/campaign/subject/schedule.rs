@@ -32,6 +32,12 @@ pub trait Schedule: Store + Shrink + Describe + Send + Sync {
         None
     }
 
+    /// Whether a campaign without a search may begin its run at a checkpoint of another schedule.
+    #[doc(hidden)]
+    fn shares_checkpoints(&self) -> bool {
+        false
+    }
+
     /// Hands a task of this thread, which is one of so many `jobs`, to a
     /// [`Runner`](crate::campaign::Runner) in another process. `None` if the thread has to do it.
     /// [`Schedule::drop_checkpoints`] ends that process.

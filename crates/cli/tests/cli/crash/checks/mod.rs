@@ -167,6 +167,14 @@ fn a_promise_counts_even_without_a_newline() {
 }
 
 #[test]
+fn a_file_named_like_a_log_is_data_if_it_is_an_operand() {
+    let folder = require!(project(r#"old=$(cat logs.txt); echo "$old more" > logs.txt"#));
+    folder.write("logs.txt", "old");
+    folder.run("crash --faults kill -- sh save.sh --log logs.txt").expect_code(0);
+    folder.run("crash --faults kill -- sh save.sh logs.txt").expect_code(1);
+}
+
+#[test]
 fn a_check_that_hangs_fails() {
     let flags = ["--faults", "kill", "--timeout", "5s", "--check", "test -s data || sleep 1000"];
     results(&require!(project(IN_PLACE)), &flags, 1);

@@ -27,6 +27,11 @@ pub(super) fn is_in_view(path: &Path, folder: &Path, command: &[String]) -> bool
         .all(|(_, name)| command.iter().skip(1).any(|argument| argument.contains(&name)))
 }
 
+/// Whether the user has given the file to work on, and not as the value of an option such as `--log`.
+pub(super) fn is_operand(path: &Path, folder: &Path, command: &[String]) -> bool {
+    command.windows(2).any(|pair| !pair[0].starts_with('-') && folder.join(&pair[1]) == path)
+}
+
 /// Each argument as a path, and each of its words and quoted parts, since it may be a line for a shell.
 pub(super) fn named_paths(folder: &Path, command: &[String]) -> BTreeSet<PathBuf> {
     let names = command.iter().skip(1).flat_map(|argument| {

@@ -24,6 +24,8 @@ pub(super) enum Damage {
     Torn,
     /// Other text has taken the place of some that the command should have kept.
     Replaced,
+    /// All old bytes are there, and only a part of the new ones, or zeros in their place.
+    UnfinishedAppend,
 }
 
 /// Whether the second run has left a file as no, one or two undisturbed runs do.
@@ -48,6 +50,7 @@ impl Damage {
         match self {
             Damage::Fragment => judge_fragment(files, path, second_run),
             Damage::Torn => judge_torn(files, path, second_run),
+            Damage::UnfinishedAppend => judge_append(files, path, second_run),
             Damage::Replaced => judge_text(files, path, second_run),
         }
     }
@@ -132,6 +135,13 @@ fn judge_text(files: Comparison<'_>, path: &Path, second_run: &Observation) -> O
         .also_in(&reference.twice()?.end.at(path))
         .not_in(&without.end.at(path));
     let is_lost = !data.not_in(&left).is_empty() && !may_have_moved_data(files, path, &without.end);
+    Some(if is_lost { Verdict::Lost } else { Verdict::Undecided })
+}
+
+/// The old data is out of reach if the command itself can no longer read the file.
+fn judge_append(files: Comparison<'_>, path: &Path, second_run: &Observation) -> Option<Verdict> {
+    let is_lost =
+        second_run.at(path) == files.found.at(path) && fails_on_damage(files, second_run)?;
     Some(if is_lost { Verdict::Lost } else { Verdict::Undecided })
 }
 

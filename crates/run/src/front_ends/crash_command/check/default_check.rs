@@ -159,7 +159,13 @@ fn state_of(files: Comparison<'_>, path: &Path, others: OtherFiles) -> FileState
         FileState::Sound
     } else if before.is_blank() || found.starts_with(&before) {
         // Nothing old is lost, but a reader may not cope with the unfinished rest.
-        if files.reference.is_incidental(path) { FileState::Sound } else { FileState::Unknown }
+        if files.reference.is_incidental(path) {
+            FileState::Sound
+        } else if before.is_blank() || others.has_leftovers || others.has_new_data {
+            FileState::Unknown
+        } else {
+            FileState::Damaged(Damage::UnfinishedAppend)
+        }
     } else if found.is_blank() || history.is_rewritten && found.is_fragment_of(&after) {
         FileState::Damaged(Damage::Fragment)
     } else if !others.has_leftovers && found.is_mixture_of(&before, &after) {

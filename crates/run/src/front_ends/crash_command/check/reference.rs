@@ -96,6 +96,7 @@ impl Reference {
 
     pub(super) fn is_incidental(&self, path: &Path) -> bool {
         conventions::is_incidental(path, &self.folder)
+            && !conventions::is_operand(path, &self.folder, &self.command)
     }
 
     /// Whether the file's name suggests that the user runs the command for its sake.

@@ -29,6 +29,7 @@ const VOCABULARY: &[(&str, &[&str], &str)] = &[
     ("seed", &["S"], "the one seed of all random choices"),
     ("seeds", &["N"], "the number of runs of each subject"),
     ("serve", &["ADDRESS"], "where a browser can step through states"),
+    ("timeout", &["DURATION"], "the simulated time that a command may take"),
     ("verbose", &[], "the full summary"),
 ];
 

@@ -29,6 +29,13 @@ fn each_usual_mistake_is_named_and_its_safe_sequence_passes() {
     for (name, faults, check, faulty, sound) in [
         ("truncate-in-place:sh", "kill,power-loss", old_or_new, IN_PLACE, ATOMIC),
         ("overwrite-in-place:sh", "kill", old_or_new, "{ printf n; echo ew; } 1<> data", ATOMIC),
+        (
+            "overwrite-in-place:sh",
+            "kill",
+            "test $(wc -l < data) = 1 || grep -q new data",
+            "echo 2 >> data; echo new 1<> data",
+            ATOMIC,
+        ),
         ("create-in-place:sh", "kill", key_is_whole, "echo k > key", safe_key),
         ("rename-before-sync:mv", "power-loss", key_is_whole, "echo k > tmp; mv tmp key", safe_key),
         ("rename-before-sync:ln", "power-loss", key_is_whole, "echo k > tmp; ln tmp key", safe_key),

@@ -36,7 +36,7 @@ impl<'a> Diagnosis<'a> {
             (Mistake::IgnoredError, harm.ignored_error()),
             (Mistake::RemoveJournalTooEarly, harm.early_removal_of_journal()),
             (Mistake::TruncateInPlace, in_place.filter(|it| it.kind == Truncate)),
-            (Mistake::OverwriteInPlace, in_place),
+            (Mistake::OverwriteInPlace, in_place.or_else(|| harm.append_before_overwrite())),
             (Mistake::RenameBeforeSync, harm.rename_before_sync()),
             (Mistake::RemoveTooEarly, harm.early_removal()),
             (Mistake::NoFileSync, harm.unsynced_write()),
@@ -129,6 +129,16 @@ impl<'a> Harm<'a, '_> {
                 later.iter().copied().filter(|it| it.path == copy.path && overwrites(it));
             changes.find(|it| is_moved || is_written && discards(it) && is_kept(it))
         })
+    }
+
+    /// A program may secure the space first. That is a part of its overwrite, which no sync makes safe.
+    fn append_before_overwrite(&self) -> Option<&'a FileOperation> {
+        let writes_original = |it: &FileOperation| {
+            it.kind == Write && it.path == self.file.path && self.is_of_original(it)
+        };
+        let append = self.operations().find(|it| writes_original(it) && has_run(it))?;
+        let next = self.evidence.undisturbed.operations.get(append.number + 1)?;
+        (is_damaged(self.file) && writes_original(next) && overwrites(next)).then_some(append)
     }
 
     /// A journal is another file that the command has filled, and that the recovery discards. A lock

@@ -1,7 +1,7 @@
 //! Logs the operations on disks, and holds a call back when a trigger has waited for it.
 //!
 //! A handler announces an operation when it has passed its checks, and has changed nothing yet. If a
-//! trigger is due, the handler ends with [`HELD`], and its thread stays in the call. The simulation
+//! trigger is due, the handler ends with `HELD`, and its thread stays in the call. The simulation
 //! injects the fault, and the handler runs again if the thread is still alive. Until then, neither
 //! the log nor a trigger changes the run.
 

@@ -22,8 +22,11 @@ fn each_finding_has_a_cluster_file_a_schedule_a_script_and_a_row() {
     for folder in folders {
         let name = folder.file_name().unwrap().to_str().unwrap();
         let read = |file: &str| fs::read_to_string(folder.join(file)).unwrap();
-        Cluster::from_text(&folder.join("cluster.toml"), &read("cluster.toml")).unwrap();
-        repro::decode::<Plan>(name, &read("repro.toml")).unwrap();
+        // A sweep needs only its command line.
+        if !read("README.md").contains("`quorate crash -- ") {
+            Cluster::from_text(&folder.join("cluster.toml"), &read("cluster.toml")).unwrap();
+            repro::decode::<Plan>(name, &read("repro.toml")).unwrap();
+        }
         assert!(read("README.md").contains("](reproduce."), "{name}");
         assert!(table.contains(&format!("findings/{name}/README.md")), "{name}");
     }

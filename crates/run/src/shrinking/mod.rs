@@ -52,6 +52,19 @@ fn remove_entries(attempts: &mut Attempts<'_>) {
     remove_faults(attempts);
     attempts.remove_from(|plan| &mut plan.actions);
     attempts.remove_from(|plan| &mut plan.triggers);
+    keep_only_triggers(attempts);
+}
+
+/// Other entries may seem to be needed only because they delay an operation until its trigger is armed.
+fn keep_only_triggers(attempts: &mut Attempts<'_>) {
+    let best = attempts.best();
+    if !best.triggers.is_empty() && best.world.faults.len() + best.actions.len() > 0 {
+        attempts.attempt_with(|plan| {
+            plan.world.faults.clear();
+            plan.actions.clear();
+            plan.triggers.iter_mut().for_each(|it| it.at = WorldTime::ZERO);
+        });
+    }
 }
 
 pub(crate) fn remove_faults(attempts: &mut Attempts<'_>) {

@@ -38,8 +38,10 @@ pub(super) fn part_of_page(number: u64, bytes: &Range<u64>) -> Range<usize> {
 /// Zeroes some bytes of a file in one of its pages. Returns whether they leave a part of it.
 pub(super) fn zero_part(number: u64, page: &mut Page, bytes: &Range<u64>) -> bool {
     let is_left = !covered_pages(bytes).contains(&number);
-    if is_left {
-        Arc::make_mut(page)[part_of_page(number, bytes)].fill(0);
+    let part = part_of_page(number, bytes);
+    // A loss of power zeroes what lies beyond the end of each file. That must not copy all their pages.
+    if is_left && page[part.clone()] != ZEROS[part.clone()] {
+        Arc::make_mut(page)[part].fill(0);
     }
     is_left
 }

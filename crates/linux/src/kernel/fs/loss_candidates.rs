@@ -5,6 +5,7 @@
 //! and once for data.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use super::Storage;
 use super::inode::SuperblockId;
@@ -21,6 +22,9 @@ pub(super) struct Candidates {
     writes: Vec<u64>,
     /// New blocks are seen whole and in their order. Only the other writes are torn, or overtake.
     overwrites: Vec<u64>,
+    /// The writes to files that have nothing left to lose once all metadata is kept, as after a
+    /// replacement by a rename on ext4.
+    superseded: BTreeSet<u64>,
 }
 
 impl Candidates {
@@ -28,7 +32,12 @@ impl Candidates {
         let journal = &storage.tree[disk].journal;
         let mut all = Candidates { is_ordered: journal.is_ordered(), ..Candidates::default() };
         all.metadata.extend(journal.numbers());
-        for (_, file) in storage.unsynced_files(disk) {
+        let mut committed = storage.tree.clone();
+        committed.commit_all(disk);
+        for (id, file) in storage.unsynced_files(disk) {
+            if committed.file(id).is_some_and(|it| it.stored.changes().next().is_none()) {
+                all.superseded.extend(file.changes());
+            }
             all.files.extend(file.changes().max());
             all.writes.extend(file.changes());
             match all.is_ordered {
@@ -61,7 +70,21 @@ impl Candidates {
             KeptMetadata::AllBut(_) => LossState { metadata, data: KeptData::All },
             _ => LossState { metadata, data: KeptData::Nothing },
         });
-        of_metadata.chain(self.data_choices(rank).map(with_all_metadata))
+        let of_data = self.data_choices(rank).filter(|data| !self.is_superseded(*data));
+        of_metadata.chain(of_data.map(with_all_metadata))
+    }
+
+    /// With all metadata, such a choice leaves the same files as an earlier one.
+    fn is_superseded(&self, data: KeptData) -> bool {
+        match data {
+            KeptData::Nothing | KeptData::Lengths | KeptData::All => false,
+            KeptData::AllButFile(write)
+            | KeptData::OnlyFile(write)
+            | KeptData::AllButPage(write)
+            | KeptData::OnlyWrite(write)
+            | KeptData::Before(write)
+            | KeptData::TornAt(write) => self.superseded.contains(&write),
+        }
     }
 
     fn pairs(&self) -> impl Iterator<Item = LossState> {

@@ -11,7 +11,7 @@ use super::real_images::{MAX_LOSSES, draw_step};
 use crate::DATA_DIRECTORY;
 use crate::kernel::fs::SyncKind::Full;
 use crate::kernel::ids::FileId;
-use crate::loss_states::{LossState, PossibleLoss};
+use crate::loss_states::{KeptData, LossState, PossibleLoss};
 use crate::machine_settings::FileSystem::{self, Ext4, Posix, Xfs};
 
 fn after_random_steps(seed: u64, count: u8) -> Machine {
@@ -112,6 +112,22 @@ fn listed_states_differ_and_have_the_digests_of_the_files_that_they_leave() {
             assert_eq!(digests, [loss.digest], "seed {seed}: {loss:?}");
             assert!(!loss.summary.loses_nothing() || after.state() == cached, "seed {seed}");
             assert!(seen.insert(after.state()), "seed {seed}: {loss:?}");
+        }
+    }
+}
+
+#[test]
+fn no_choice_of_data_that_the_list_skips_leaves_other_files() {
+    use KeptData::{AllButFile, Before, OnlyFile};
+    for seed in 0..90 {
+        let machine = after_random_steps(seed, 6);
+        let listed = machine.listed_states(1000);
+        let files = machine.storage.unsynced_files(crate::kernel::fs::SuperblockId::DATA);
+        for write in files.flat_map(|(_, file)| file.changes()) {
+            for data in [AllButFile(write), OnlyFile(write), Before(write)] {
+                let left = machine.after(LossState { data, ..LossState::ALL_KEPT }).state();
+                assert!(listed.contains(&left), "seed {seed}: {data:?}");
+            }
         }
     }
 }

@@ -62,7 +62,7 @@ impl LossState {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LossStates {
     pub states: Vec<PossibleLoss>,
-    /// Whether the bound has ended the list.
+    /// Whether a bound has ended the list.
     pub is_cut: bool,
 }
 

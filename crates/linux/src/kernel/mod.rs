@@ -75,7 +75,7 @@ use self::terminals::Terminal;
 use self::timers::{Effect, Timers};
 use self::world::{Event, World};
 use crate::changed_files::ChangedFiles;
-use crate::loss_states::{LossState, LossStates};
+use crate::loss_states::{LossState, LossStates, PossibleLoss};
 use crate::machine_settings::{FileSystem, Scheduling, Stall};
 
 /// One branch in this many measures the lines of the JVMs and interpreters that start in it. That
@@ -165,9 +165,15 @@ impl Kernel {
     }
 
     /// Up to `bound` of the states that a loss of power can leave now, on a machine that is no
-    /// container.
-    pub fn loss_states(&self, node: NodeId, bound: usize) -> LossStates {
-        self.storage[node.index()].loss_states(&self.world.config, bound)
+    /// container. Each takes time for all files that the run has written, so the list is also cut as
+    /// soon as it `is_enough`.
+    pub fn loss_states(
+        &self,
+        node: NodeId,
+        bound: usize,
+        is_enough: impl Fn(&[PossibleLoss]) -> bool,
+    ) -> LossStates {
+        self.storage[node.index()].loss_states(&self.world.config, bound, is_enough)
     }
 
     /// Comes just before a machine's loss of power, which then leaves this state and no random one.

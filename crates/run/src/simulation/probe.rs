@@ -26,7 +26,7 @@ pub(crate) fn probe<L: Lifecycle + Clone + Send, T: Send + 'static>(
     plan: &Plan,
     lifecycle: L,
     times: Vec<WorldTime>,
-    look: impl Fn(&mut Context<'_>) -> T + Send + 'static,
+    look: impl FnMut(&mut Context<'_>) -> T + Clone + Send + 'static,
 ) -> Result<Probed<L, T>, Error> {
     let plan = plan.clone();
     let probed = on_own_thread(move || {
@@ -34,7 +34,7 @@ pub(crate) fn probe<L: Lifecycle + Clone + Send, T: Send + 'static>(
         attempts(&turns, |_| {
             let mut run = begin(&plan, false, &turns)?;
             run.state.phases.lifecycle = Box::new(lifecycle.clone());
-            let probed = run_and_look(&mut run, &times, &look);
+            let probed = run_and_look(&mut run, &times, look.clone());
             if run.supervisor.is_cancelled() {
                 return Err(cancelled());
             }
@@ -50,7 +50,7 @@ pub(crate) fn probe<L: Lifecycle + Clone + Send, T: Send + 'static>(
 fn run_and_look<L: Lifecycle + Clone, T>(
     run: &mut Simulation<'_>,
     times: &[WorldTime],
-    look: &impl Fn(&mut Context<'_>) -> T,
+    mut look: impl FnMut(&mut Context<'_>) -> T,
 ) -> RunResult<Probed<L, T>> {
     let mut at_times = Vec::new();
     for time in times {

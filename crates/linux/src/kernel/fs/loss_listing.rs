@@ -26,7 +26,12 @@ const DISK: SuperblockId = SuperblockId::DATA;
 const MAX_CANDIDATES_PER_STATE: usize = 16;
 
 impl Storage {
-    pub(in crate::kernel) fn loss_states(&self, config: &Config, bound: usize) -> LossStates {
+    pub(in crate::kernel) fn loss_states(
+        &self,
+        config: &Config,
+        bound: usize,
+        is_enough: impl Fn(&[PossibleLoss]) -> bool,
+    ) -> LossStates {
         let mut copy = Storage::new(self.node, config);
         copy.tree = self.tree.part(&self.tree.changed_inodes());
         copy.dirty = self.dirty.clone();
@@ -37,7 +42,7 @@ impl Storage {
         let mut found = BTreeSet::new();
         let candidates = Candidates::of(&copy, DISK);
         for (count, state) in candidates.states().filter(|it| tried.insert(*it)).enumerate() {
-            if count / MAX_CANDIDATES_PER_STATE >= bound {
+            if count / MAX_CANDIDATES_PER_STATE >= bound || is_enough(&states) {
                 return LossStates { states, is_cut: true };
             }
             let trial = Trial::new(&copy, state);

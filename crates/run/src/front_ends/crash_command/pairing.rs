@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_engine::{Nanos, Seed, WorldTime};
 use quorate_history::Error;
 use quorate_linux::fault_points::{FileOperation, OperationKind, PointFault};
-use quorate_linux::loss_states::{LossState, LossStates};
+use quorate_linux::loss_states::{LossState, LossStates, PossibleLoss};
 
 use super::baseline::{Baseline, PlainRun};
 use super::crash_plan::CrashPlan;
@@ -52,8 +52,9 @@ pub(super) fn states_at_fault(
     let times = Vec::from_iter(before_end.map(|trigger| trigger.at));
     let undisturbed = Plan { triggers: Vec::new(), ..plan.clone() };
     let lifecycle = PlainRun::new(&crash.command, crash.timeout);
-    let mut probed =
-        probe(&undisturbed, lifecycle, times, move |cx| cx.kernel.loss_states(MACHINE, bound))?;
+    let mut probed = probe(&undisturbed, lifecycle, times, move |cx| {
+        cx.kernel.loss_states(MACHINE, bound, |_| false)
+    })?;
     Ok(probed.at_times.pop().unwrap_or(probed.at_end))
 }
 
@@ -87,6 +88,44 @@ struct Pairing<'a> {
 struct NewStates {
     states: Vec<LossState>,
     is_cut: bool,
+}
+
+/// Visits the points of a run in their order, and then its end.
+#[derive(Clone)]
+struct StateChooser {
+    crash: CrashPlan,
+    points_left: usize,
+    /// The digests of the states that need not be tried again.
+    tried: BTreeSet<u64>,
+    printed: (usize, usize),
+}
+
+impl StateChooser {
+    fn choose(&mut self, cx: &Context<'_>) -> NewStates {
+        self.advance(cx);
+        let max_states = self.crash.max_states;
+        let is_new = |loss: &PossibleLoss| !self.tried.contains(&loss.digest);
+        // One more than is tried shows that some are left out.
+        let is_enough =
+            |all: &[PossibleLoss]| all.iter().filter(|it| is_new(it)).count() > max_states;
+        let mut listed = cx.kernel.loss_states(MACHINE, self.crash.listed_states(), is_enough);
+        listed.states.retain(is_new);
+        let is_cut = listed.is_cut || listed.states.len() > max_states;
+        listed.states.truncate(max_states);
+        self.tried.extend(listed.states.iter().map(|it| it.digest));
+        NewStates { states: listed.states.iter().map(|it| it.state).collect(), is_cut }
+    }
+
+    /// What was harmless before may not be so after the command has reported its success. And a
+    /// user's check may ask for more once the command has said more.
+    fn advance(&mut self, cx: &Context<'_>) {
+        let printed = printed_so_far(cx);
+        if self.points_left == 0 || printed != self.printed && cx.plan.criteria.check.is_some() {
+            self.tried.clear();
+        }
+        self.printed = printed;
+        self.points_left = self.points_left.saturating_sub(1);
+    }
 }
 
 impl Pairing<'_> {
@@ -135,33 +174,16 @@ impl Pairing<'_> {
         if !self.scope.faults.contains(&FaultKind::PowerLoss) {
             return Ok(Vec::new());
         }
-        let bound = self.crash.listed_states();
+        let mut chooser = StateChooser {
+            crash: self.crash.clone(),
+            points_left: samples.len(),
+            tried: BTreeSet::new(),
+            printed: (0, 0),
+        };
         let times = samples.iter().map(|it| it.operation.time).collect();
         let lifecycle = PlainRun::new(&self.crash.command, self.crash.timeout);
-        let probed = probe(self.plan, lifecycle, times, move |cx| {
-            (cx.kernel.loss_states(MACHINE, bound), printed_so_far(cx))
-        })?;
-        let mut all = Vec::new();
-        let mut tried = BTreeSet::new();
-        let mut printed = (0, 0);
-        for (listed, now) in probed.at_times {
-            // A user's check may ask for more once the command has said more.
-            if std::mem::replace(&mut printed, now) != now && self.plan.criteria.check.is_some() {
-                tried.clear();
-            }
-            all.push(self.choose_states(listed, &mut tried));
-        }
-        // What was harmless before may not be so after the command has reported its success.
-        all.push(self.choose_states(probed.at_end.0, &mut BTreeSet::new()));
-        Ok(all)
-    }
-
-    fn choose_states(&self, mut listed: LossStates, tried: &mut BTreeSet<u64>) -> NewStates {
-        listed.states.retain(|it| !tried.contains(&it.digest));
-        let is_cut = listed.is_cut || listed.states.len() > self.crash.max_states;
-        listed.states.truncate(self.crash.max_states);
-        tried.extend(listed.states.iter().map(|it| it.digest));
-        NewStates { states: listed.states.iter().map(|it| it.state).collect(), is_cut }
+        let probed = probe(self.plan, lifecycle, times, move |cx| chooser.choose(cx))?;
+        Ok(probed.at_times.into_iter().chain([probed.at_end]).collect())
     }
 
     /// Runs each of these pairs to see its recovery. Of those that do the same, the first and the last

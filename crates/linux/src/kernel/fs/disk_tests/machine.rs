@@ -182,7 +182,7 @@ impl Machine {
     }
 
     pub(super) fn losses(&self, bound: usize) -> LossStates {
-        self.storage.loss_states(&self.world.config, bound)
+        self.storage.loss_states(&self.world.config, bound, |_| false)
     }
 
     pub(super) fn listed_states(&self, bound: usize) -> BTreeSet<State> {

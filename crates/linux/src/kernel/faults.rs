@@ -14,6 +14,8 @@ pub struct Faults {
     counts: BTreeMap<&'static str, u64>,
     /// The nodes that crash at their next write.
     pub crash_at_write: Vec<NodeId>,
+    /// Whether a fault waits for a moment at certain paths only.
+    pub awaits_path: bool,
 }
 
 #[derive(Clone, Debug)]

@@ -39,7 +39,7 @@ pub enum Notice {
     Moment {
         node: NodeId,
         moment: Moment,
-        /// The file that it is about.
+        /// The file that it is about, if a fault waits for a path.
         path: Option<PathBuf>,
     },
     /// The trigger with this number is due. The operation has had no effect yet.

@@ -200,8 +200,15 @@ impl World {
         self.notices.push_back(Notice::Moment { node, moment, path: None });
     }
 
-    pub(crate) fn reach_at_file(&mut self, node: NodeId, moment: Moment, path: PathBuf) {
-        self.notices.push_back(Notice::Moment { node, moment, path: Some(path) });
+    /// `find_path` is called only if a fault needs it, since a path is costly to find.
+    pub(crate) fn reach_at_file(
+        &mut self,
+        node: NodeId,
+        moment: Moment,
+        find_path: impl FnOnce() -> PathBuf,
+    ) {
+        let path = self.faults.awaits_path.then(find_path);
+        self.notices.push_back(Notice::Moment { node, moment, path });
     }
 
     pub(crate) fn hash_bytes(&mut self, bytes: &[u8]) {

@@ -152,10 +152,12 @@ impl Faults {
         }
     }
 
-    /// Tells the kernel which nodes the triggers spare, and which crash at their next write,
-    /// which they may then not complete.
+    /// Tells the kernel whether the triggers need paths, which nodes they spare, and which crash at
+    /// their next write, which they may then not complete.
     pub(super) fn announce_targets(&self, cx: &mut Context<'_>) {
         let plan = cx.plan;
+        cx.kernel.world.faults.awaits_path =
+            self.waiting.iter().any(|it| file_pattern(&it.moment).is_some());
         let spared = plan.node_ids().filter(|id| cx.is_quiet() || self.spared.contains(id));
         cx.kernel.world.file_operations.spared = spared.collect();
         let faults = self.waiting.iter().filter(|it| it.left == 1 && it.is_for(Moment::Write));

@@ -90,7 +90,7 @@ impl Storage {
             self.tree.change(edits, operation.clone(), now);
         }
         if is_on_disk {
-            world.reach_at_file(self.node, moment, entry.path.clone());
+            world.reach_at_file(self.node, moment, || entry.path.clone());
             world.note_name(moment.name(), &entry.path.to_string_lossy());
         }
         if world.trace.has_file(is_on_disk) {

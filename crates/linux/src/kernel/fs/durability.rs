@@ -37,7 +37,7 @@ impl Storage {
     pub(crate) fn reach_sync(&self, world: &mut World, scope: &SyncScope) {
         match scope {
             SyncScope::Files(files) if self.tree.inodes().contains_key(&files[0].inode) => {
-                world.reach_at_file(self.node, Moment::Sync, self.logged_path(files[0].inode));
+                world.reach_at_file(self.node, Moment::Sync, || self.logged_path(files[0].inode));
             }
             _ => world.reach(self.node, Moment::Sync),
         }

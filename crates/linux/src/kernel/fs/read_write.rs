@@ -285,7 +285,7 @@ impl Storage {
         failure: Option<Errno>,
     ) -> Result<(), Errno> {
         if self.tree[id].is_on_disk {
-            world.reach_at_file(self.node, moment, self.logged_path(id));
+            world.reach_at_file(self.node, moment, || self.logged_path(id));
         }
         self.trace_operation(world, id, operation, failure);
         failure.map_or(Ok(()), Err)

@@ -22,8 +22,7 @@ use quorate_history::user_text::printable;
 use quorate_linux::host_files::HostFiles;
 
 use crate::failures::known_failures::names_of_command;
-use crate::front_ends::crash_command::REPORT_FILE;
-use crate::front_ends::test_command::DIAGNOSIS_FILE;
+use crate::plan::result_files::{DIAGNOSIS_FILE, REPORT_FILE};
 use crate::plan::run_mode::RunMode;
 use crate::plan::{FaultTrigger, file_pattern, output_pattern};
 use crate::reruns::ext4_reruns;
@@ -126,7 +125,7 @@ impl Guide<Plan> for Cluster {
 impl Schedule for Plan {
     fn run(self: &Arc<Self>, purpose: RunFor<'_, Plan>) -> Result<Outcome, Error> {
         let mode = match purpose {
-            RunFor::QuickVerdict if self.front_end.is_sweep() => RunMode::InSweep,
+            RunFor::QuickVerdict if self.front_end.shares_checkpoints() => RunMode::InSweep,
             RunFor::QuickVerdict | RunFor::Shrinking { .. } => {
                 RunMode::FromCheckpoint { common: None }
             }
@@ -157,7 +156,7 @@ impl Schedule for Plan {
     }
 
     fn shares_checkpoints(&self) -> bool {
-        self.front_end.is_sweep()
+        self.front_end.shares_checkpoints()
     }
 
     fn abridged(&self) -> Option<Plan> {

@@ -44,9 +44,15 @@ pub(crate) trait FrontEnd:
         None
     }
 
-    /// Whether the plans of a campaign differ only in their triggers, and come in the order of those.
-    fn is_sweep(&self) -> bool {
+    /// Whether each run of a campaign can begin at the trigger of the one before. For that the plans
+    /// have to differ only in their triggers, and come in the order of those.
+    fn shares_checkpoints(&self) -> bool {
         false
+    }
+
+    /// Whether chance decides what a power loss takes, so that a rerun can draw another loss.
+    fn draws_losses(&self) -> bool {
+        true
     }
 
     /// With these, the commands [run as their caller](Plan::runs_as_caller).

@@ -2,7 +2,7 @@
 //! it in the form of `front_ends/stored_plan.rs`.
 
 mod caller_variables;
-pub(crate) mod caller_view;
+mod caller_view;
 mod choice;
 pub(crate) mod containers;
 mod front_end;
@@ -10,6 +10,7 @@ pub(crate) mod images;
 pub(crate) mod inherited_variables;
 pub(crate) mod placeholders;
 pub(crate) mod project_folder;
+pub(crate) mod result_files;
 pub(crate) mod run_mode;
 pub(crate) mod strace_options;
 pub(crate) mod test_control;

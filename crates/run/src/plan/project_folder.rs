@@ -139,7 +139,7 @@ impl Plan {
             caller: None,
         };
         Ok(if self.runs_as_caller() {
-            caller_view::of_caller(view, project, home, self.front_end.is_sweep())
+            caller_view::of_caller(view, project, home, self.machines.has_host_on_disk)
         } else {
             view
         })

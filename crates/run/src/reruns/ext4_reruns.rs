@@ -31,9 +31,8 @@ pub(crate) fn report(
 ) -> io::Result<Option<String>> {
     let losses = [Count::DirectoryEntryLost, Count::UnsyncedWriteLost];
     let has_lost = losses.iter().any(|count| outcome.faults.contains_key(count.name()));
-    // A sweep draws no losses, and compares the file systems by itself.
     let is_in_doubt =
-        has_lost && !plan.front_end.is_sweep() && plan.machines.file_system == FileSystem::Posix;
+        has_lost && plan.front_end.draws_losses() && plan.machines.file_system == FileSystem::Posix;
     let Some(signature) = outcome.signature().filter(|_| is_in_doubt) else { return Ok(None) };
     // The first run that the limits allow only repeats the failure.
     let allowed = MAX_RERUNS.min(limits.reruns.saturating_sub(1));

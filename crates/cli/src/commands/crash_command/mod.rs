@@ -20,12 +20,15 @@ use quorate_engine::campaign::{Record, Report};
 use quorate_engine::files;
 use quorate_history::Error;
 use quorate_run::Cluster;
-use quorate_run::crash_command::{SWEEP_PAGE, Settings, Sweep};
+use quorate_run::crash_command::{Settings, Sweep};
 
 pub(crate) use self::args::CrashArgs;
 use self::conclusion::Conclusion;
 use self::reporter::CrashReporter;
 use super::doctor::warn_of_host;
+
+/// The page of the last sweep in an output folder.
+const SWEEP_PAGE: &str = "sweep.html";
 
 pub(crate) fn run(args: &CrashArgs, output: &Output) -> Result<Exit, Error> {
     junit::recording_errors(args.junit.as_deref(), &args.command.join(" "), || {

@@ -48,8 +48,13 @@ impl FrontEnd for CrashPlan {
         Some(grid.pairs.iter().map(|pair| pair.applied_to(plan)).collect())
     }
 
-    fn is_sweep(&self) -> bool {
+    fn shares_checkpoints(&self) -> bool {
         true
+    }
+
+    /// Each trigger names its loss, and `file_systems` tries those of the other file systems.
+    fn draws_losses(&self) -> bool {
+        false
     }
 
     fn inherited(&self) -> Option<&InheritedVariables> {

@@ -41,8 +41,8 @@ pub use quorate_linux::machine_settings::FileSystem;
 
 pub(super) use self::crash_plan::CrashPlan;
 pub use self::grid::{Pair, Point};
-pub use self::report::{FailureReport, REPORT_FILE};
+pub use self::report::FailureReport;
 pub use self::settings::{FaultKind, Settings};
 pub use self::sweep::{PairResult, Sweep};
 pub use crate::front_ends::caller::Today;
-pub use crate::plan::caller_view::{RESULTS_SUBFOLDER, SWEEP_PAGE, is_result};
+pub use crate::plan::result_files::{REPORT_FILE, RESULTS_SUBFOLDER, is_result};

@@ -53,14 +53,12 @@ pub use crate::failures::assertion::Assertion;
 use crate::front_ends::caller;
 pub use crate::front_ends::caller::Today;
 use crate::plan::inherited_variables::InheritedVariables;
+pub use crate::plan::result_files::DIAGNOSIS_FILE;
 use crate::plan::{Choice, Plan};
 use crate::reruns::recording::Recording;
 
 /// The scale of a test's sleeps and timeouts, from which the lengths of its stalls follow.
 const TIME_UNIT: Nanos = Nanos::from_millis(10);
-
-/// The file in the folder of a failure that has its assertion and its causes.
-pub const DIAGNOSIS_FILE: &str = "diagnosis.json";
 
 /// What the user can set for all targets.
 #[derive(Clone, Debug)]

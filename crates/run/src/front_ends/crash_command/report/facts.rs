@@ -8,9 +8,6 @@ use super::mistake::Mistake;
 use super::power_loss::PowerLossFacts;
 use crate::front_ends::crash_command::settings::FaultKind;
 
-/// The file in a failure's folder that has its [`FailureReport`].
-pub const REPORT_FILE: &str = "report.json";
-
 /// The report of one failure. Paths within the command's folder are relative to it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FailureReport {

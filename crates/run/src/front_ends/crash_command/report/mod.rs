@@ -21,11 +21,12 @@ use serde_json::{Value, json};
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub(super) use self::analysis::Evidence;
+pub use self::facts::FailureReport;
 use self::facts::Source;
-pub use self::facts::{FailureReport, REPORT_FILE};
 pub(super) use self::power_loss::{FileSystemResult, PowerLossFacts};
 use super::paths::shown_path;
 use crate::plan::Plan;
+use crate::plan::result_files::REPORT_FILE;
 use crate::simulation::source_lines_of_calls;
 
 impl FailureReport {

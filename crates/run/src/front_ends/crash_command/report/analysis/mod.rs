@@ -14,13 +14,14 @@ use self::diagnosis::{Diagnosis, has_met_fault};
 pub(crate) use self::evidence::Evidence;
 use self::suspects::Suspect;
 use super::contents::Contents;
-use super::facts::{FailureReport, FileStates, LaterCommand, REPORT_FILE};
+use super::facts::{FailureReport, FileStates, LaterCommand};
 use super::mistake::Mistake;
 use super::text::{in_one_line, short_path};
 use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::front_ends::crash_command::check::{Ending, Finding, FindingKind, HarmedFile, Undone};
 use crate::front_ends::crash_command::marks::SweepMark;
 use crate::front_ends::crash_command::settings::FaultKind;
+use crate::plan::result_files::REPORT_FILE;
 
 /// With these a report fits one screen.
 const MAX_FILES: usize = 2;

@@ -3,8 +3,7 @@
 //! No experiment tells a cache that gathers entries from a database that starts anew when it is
 //! damaged. Only the user knows which one matters, and names are how programs tell their users.
 
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 const INCIDENTAL_WORDS: [&str; 7] = ["log", "logs", "caches", "pid", "lock", "stamp", "timestamp"];
 
@@ -17,28 +16,17 @@ pub(super) fn is_incidental(path: &Path, folder: &Path) -> bool {
     })
 }
 
-/// Whether the user sees the file in their folder, or has named it. Programs keep their own state in
-/// hidden files, and elsewhere.
-pub(super) fn is_in_view(path: &Path, folder: &Path, command: &[String]) -> bool {
-    let is_outside = !path.starts_with(folder);
-    own_names(path, folder)
-        .enumerate()
-        .filter(|(depth, name)| name.starts_with('.') || is_outside && *depth == 0)
-        .all(|(_, name)| command.iter().skip(1).any(|argument| argument.contains(&name)))
-}
-
-/// Whether the user has given the file to work on, and not as the value of an option such as `--log`.
-pub(super) fn is_operand(path: &Path, folder: &Path, command: &[String]) -> bool {
-    command.windows(2).any(|pair| !pair[0].starts_with('-') && folder.join(&pair[1]) == path)
-}
-
-/// Each argument as a path, and each of its words and quoted parts, since it may be a line for a shell.
-pub(super) fn named_paths(folder: &Path, command: &[String]) -> BTreeSet<PathBuf> {
-    let names = command.iter().skip(1).flat_map(|argument| {
-        let words = argument.split(|it: char| it.is_whitespace() || ";&|<>()=".contains(it));
-        words.chain(argument.split(['"', '\''])).chain([argument.as_str()])
-    });
-    names.filter(|name| !name.is_empty()).map(|name| folder.join(name)).collect()
+/// Those of the file and its folders that keep it out of its user's view: the hidden ones, and the
+/// first outside of their folder. Programs keep their own state there.
+pub(super) fn hiding_ancestors<'a>(
+    path: &'a Path,
+    folder: &'a Path,
+) -> impl Iterator<Item = &'a Path> {
+    path.ancestors().take_while(move |it| !folder.starts_with(it)).filter(move |it| {
+        let is_hidden = it.file_name().unwrap_or_default().to_string_lossy().starts_with('.');
+        is_hidden
+            || it.parent().is_some_and(|parent| parent != folder && folder.starts_with(parent))
+    })
 }
 
 /// Whether `backup` is called like `f.bak`, `f~` or `.f.1` for a file `f`.

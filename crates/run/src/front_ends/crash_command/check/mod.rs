@@ -15,7 +15,9 @@
 //! | `backups`, `comparison` | What has the fault left? |
 //! | `reference`, `write_history` | What do undisturbed runs do? |
 //! | `conventions`, `contents` | What do a file's name and its bytes tell? |
+//! | `arguments` | Has the user named the file? |
 
+mod arguments;
 mod backups;
 mod comparison;
 mod contents;

@@ -1,6 +1,6 @@
 //! What the command does when nothing disturbs it: its first run, and experiments on demand.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -9,6 +9,7 @@ use quorate_linux::SHELL;
 use quorate_linux::changed_files::ChangedFiles;
 use quorate_linux::fault_points::FileOperation;
 
+use super::arguments::{Arguments, Mention};
 use super::contents::Contents;
 use super::conventions;
 use super::finding::Ending;
@@ -62,6 +63,7 @@ impl From<UndisturbedRun> for ReferenceRun {
 /// All runs of a sweep share it, so that each experiment is made once.
 pub(crate) struct Reference {
     pub(super) command: Vec<String>,
+    pub(super) arguments: Arguments,
     folder: PathBuf,
     pub(super) once: ReferenceRun,
     runner: Runner,
@@ -75,7 +77,15 @@ impl Reference {
         run: UndisturbedRun,
         runner: Runner,
     ) -> Reference {
-        Reference { command, folder, once: run.into(), runner, results: Mutex::default() }
+        let arguments = Arguments::of(&command, &folder);
+        Reference {
+            command,
+            arguments,
+            folder,
+            once: run.into(),
+            runner,
+            results: Mutex::default(),
+        }
     }
 
     pub(super) fn before(&self, path: &Path) -> Contents {
@@ -96,16 +106,14 @@ impl Reference {
 
     pub(super) fn is_incidental(&self, path: &Path) -> bool {
         conventions::is_incidental(path, &self.folder)
-            && !conventions::is_operand(path, &self.folder, &self.command)
+            && self.arguments.mention_of(path) < Mention::Operand
     }
 
     /// Whether the file's name suggests that the user runs the command for its sake.
     pub(super) fn is_wanted(&self, path: &Path) -> bool {
-        !self.is_incidental(path) && conventions::is_in_view(path, &self.folder, &self.command)
-    }
-
-    pub(super) fn named_paths(&self) -> BTreeSet<PathBuf> {
-        conventions::named_paths(&self.folder, &self.command)
+        !self.is_incidental(path)
+            && conventions::hiding_ancestors(path, &self.folder)
+                .all(|it| self.arguments.mention_of(it) >= Mention::Name)
     }
 
     /// The name alone is not enough: a formatter may be given `cache.py`, and a compressor a log.

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use quorate_linux::changed_files::{FileKind, FileVersion};
 
+use super::arguments::Mention;
 use super::comparison::Comparison;
 use super::error_handling::ErrorHandling;
 use super::finding::{Finding, FindingKind, Pass, Undone};
@@ -18,14 +19,13 @@ pub(super) fn find(
     pass: &mut Pass,
 ) -> Option<Finding> {
     let reference = files.reference;
-    let named = reference.named_paths();
     let has_fallback = error.fallbacks.iter().any(|path| !reference.is_incidental(path));
     for path in reference.once.end.files.paths().filter(|path| reference.is_wanted(path)) {
         let Some(undone) = undone_at(files, path) else { continue };
         // A new file with contents is judged by those, and a new folder by the files in it.
         let has_contents = || reference.outputs().any(|output| output.starts_with(path));
-        if named.contains(path) && !has_fallback && !(undone == Undone::Creation && has_contents())
-        {
+        let is_named = reference.arguments.mention_of(path) >= Mention::Path;
+        if is_named && !has_fallback && !(undone == Undone::Creation && has_contents()) {
             let kind = FindingKind::WorkNotDone(undone);
             return Some(Finding { kind, files: vec![files.harmed(path)], ending: None });
         }

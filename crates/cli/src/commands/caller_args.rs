@@ -1,6 +1,7 @@
 //! The flags of the commands that run a command in its caller's folder and environment.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use clap::Args;
@@ -9,12 +10,12 @@ use quorate_cli_core::flag_value_parsers::{parse_bytes, parse_duration};
 use quorate_engine::Nanos;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
-use quorate_run::test_command::Today;
+use quorate_run::test_command::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT, Today};
 
 pub(super) const EACH_RUN: &str = "Each run";
 
-const DEFAULT_TIMEOUT: &str = "5m";
-const DEFAULT_SPIN_LIMIT: &str = "10s";
+static TIMEOUT_TEXT: LazyLock<String> = LazyLock::new(|| flag_value(DEFAULT_TIMEOUT));
+static SPIN_LIMIT_TEXT: LazyLock<String> = LazyLock::new(|| flag_value(DEFAULT_SPIN_LIMIT));
 const DEFAULT_MEMORY: &str = "4GiB";
 /// Times of a run are nanoseconds in 64 bits, and some are multiples of the timeout.
 const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -29,11 +30,11 @@ pub(super) struct CallerArgs {
     #[arg(long, value_name = "NAME[=VALUE]", help_heading = EACH_RUN)]
     env: Vec<String>,
     /// Report a hang if the command has not finished after this much simulated time
-    #[arg(long, value_name = "DURATION", default_value = DEFAULT_TIMEOUT, value_parser = parse_timeout)]
+    #[arg(long, value_name = "DURATION", default_value = TIMEOUT_TEXT.as_str(), value_parser = parse_timeout)]
     #[arg(help_heading = EACH_RUN)]
     timeout: Duration,
     /// Assume an endless loop if a thread computes for this much real time without a system call
-    #[arg(long, value_name = "DURATION", default_value = DEFAULT_SPIN_LIMIT, value_parser = parse_timeout)]
+    #[arg(long, value_name = "DURATION", default_value = SPIN_LIMIT_TEXT.as_str(), value_parser = parse_timeout)]
     #[arg(help_heading = EACH_RUN)]
     spin_limit: Duration,
     /// How much memory the processes of a run may use together
@@ -59,10 +60,10 @@ impl CallerArgs {
     pub(super) fn repeated(&self) -> String {
         let mut text =
             String::from_iter(self.env.iter().map(|it| format!(" --env {}", shell_word(it))));
-        if parse_timeout(DEFAULT_TIMEOUT) != Ok(self.timeout) {
+        if self.timeout() != DEFAULT_TIMEOUT {
             text += &format!(" --timeout {}ms", self.timeout.as_millis());
         }
-        if parse_timeout(DEFAULT_SPIN_LIMIT) != Ok(self.spin_limit) {
+        if self.spin_limit() != DEFAULT_SPIN_LIMIT {
             text += &format!(" --spin-limit {}ms", self.spin_limit.as_millis());
         }
         if parse_bytes(DEFAULT_MEMORY) != Ok(self.memory) {
@@ -98,6 +99,14 @@ fn today_of_environment() -> Result<Option<Today>, Error> {
         let what = format!("{TODAY_VARIABLE}={}: this is no valid day", shell_word(&*text));
         Error::with_remedy(what, remedy)
     })
+}
+
+/// Whole seconds as a user would type them.
+fn flag_value(time: Nanos) -> String {
+    match Duration::from_nanos(time.as_nanos()).as_secs() {
+        seconds if seconds.is_multiple_of(60) => format!("{}m", seconds / 60),
+        seconds => format!("{seconds}s"),
+    }
 }
 
 fn parse_timeout(text: &str) -> Result<Duration, String> {

@@ -12,6 +12,11 @@ pub(super) use self::words::{file_name, folder_name, shell_line};
 use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};
 use crate::plan::{FrontEnd, Plan};
 
+/// The simulated time after which a command hangs, unless its user gives another.
+pub const DEFAULT_TIMEOUT: Nanos = Nanos::from_secs(300);
+/// The same for the real time that a thread may compute without a system call.
+pub const DEFAULT_SPIN_LIMIT: Nanos = Nanos::from_secs(10);
+
 /// With so many steps in a turn, a thread mostly runs until it waits. One that polls still has to
 /// let the others run.
 pub(super) const LONG_SLICE: u32 = 128;

@@ -7,7 +7,7 @@ use quorate_linux::fault_points::PointFault;
 use quorate_linux::machine_settings::{FileSystem, default_memory_bytes};
 use serde::{Deserialize, Serialize};
 
-use crate::front_ends::caller::Today;
+use crate::front_ends::caller::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT, Today};
 
 /// The command, its faults and its machine.
 #[derive(Clone, Debug)]
@@ -53,8 +53,8 @@ impl Settings {
             samples: 4,
             max_states: 4,
             interrupts_recovery: false,
-            timeout: Nanos::from_secs(300),
-            spin_limit: Nanos::from_secs(10),
+            timeout: DEFAULT_TIMEOUT,
+            spin_limit: DEFAULT_SPIN_LIMIT,
             processors: 2,
             memory_bytes: default_memory_bytes(),
             environment: BTreeMap::new(),

@@ -51,7 +51,7 @@ pub use self::verification::{Aim, Observed, Verification};
 use crate::cluster::{Cluster, Description, MachinesSpec};
 pub use crate::failures::assertion::Assertion;
 use crate::front_ends::caller;
-pub use crate::front_ends::caller::Today;
+pub use crate::front_ends::caller::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT, Today};
 use crate::plan::inherited_variables::InheritedVariables;
 pub use crate::plan::result_files::DIAGNOSIS_FILE;
 use crate::plan::{Choice, Plan};

@@ -1,10 +1,12 @@
 //! Runs a command in the simulation, to read its output without letting it change anything.
 
+use quorate_engine::Seed;
 use quorate_engine::trace::Output;
-use quorate_engine::{Nanos, Seed};
+use quorate_linux::machine_settings::default_memory_bytes;
 
 use super::build::Build;
 use crate::Cluster;
+use crate::front_ends::caller::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT};
 use crate::front_ends::test_command::{Settings, Target};
 
 impl Build<'_> {
@@ -12,10 +14,10 @@ impl Build<'_> {
     pub(super) fn simulate(&self, words: &[String]) -> Option<Vec<String>> {
         // These are the defaults of a test, and far more than a dry run needs.
         let settings = Settings {
-            timeout: Nanos::from_secs(300),
-            spin_limit: Nanos::from_secs(10),
+            timeout: DEFAULT_TIMEOUT,
+            spin_limit: DEFAULT_SPIN_LIMIT,
             processors: 4,
-            memory_bytes: 4 << 30,
+            memory_bytes: default_memory_bytes(),
             has_hooks: false,
             environment: self.environment.clone(),
         };

@@ -14,7 +14,7 @@ use quorate_engine::{Fault, Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 use self::machine::Step::*;
 use self::machine::{Machine, Step, describe};
 use super::SyncKind::{Data, Full};
-use super::{Allocation, Shortage, WHOLE_FILE};
+use super::{Allocation, InodeKind, Replacement, Shortage, WHOLE_FILE};
 use crate::kernel::ids::FileId;
 use crate::machine_settings::FileSystem::{self, Ext4, Posix, Xfs};
 
@@ -151,6 +151,37 @@ fn only_xfs_commits_a_rename_with_a_sync_of_the_files_data() {
     let steps = [("a", RenameTo("b")), ("b", Write(0..9, b'n')), ("b", Sync(Data))];
     assert_eq!(outcomes(&machine(Ext4, &steps)), ["9n 8183o", "gone"]);
     assert_eq!(outcomes(&machine(Xfs, &steps)), ["gone"]);
+}
+
+/// docs/limits/linux.md has this limit.
+#[test]
+fn posix_may_lose_folders_that_swap_their_nesting_if_only_the_second_move_is_synced() {
+    let may_lose_them = |file_system, synced: &[&str]| {
+        let mut machine = Machine::new(file_system);
+        for name in ["a", "a/b"] {
+            let entry = machine.look_up(name).unwrap();
+            let kind = InodeKind::Directory([].into());
+            machine.storage.create(&mut machine.world, &entry, kind, 0o755).unwrap();
+        }
+        machine.take_all(&[("a/f", Append(9, b'f')), ("a/b/g", Append(9, b'g'))]);
+        machine.storage.write_back();
+        for names in [["a/b", "b"], ["a", "b/a"]] {
+            let [old, new] = names.map(|name| machine.look_up(name).unwrap());
+            machine.storage.rename(&mut machine.world, &old, &new, Replacement::Replace).unwrap();
+        }
+        for name in synced {
+            let folder = machine.inode(name);
+            assert!(machine.sync(folder, FileId(1), WHOLE_FILE, Full));
+        }
+        let counts = BTreeSet::from_iter((0..200).map(|it| machine.after_loss_of_power(it).len()));
+        assert!(counts.is_subset(&[0, 2].into()), "{counts:?}");
+        counts.contains(&0)
+    };
+    assert!(may_lose_them(Posix, &["b"]));
+    assert!(!may_lose_them(Posix, &[]));
+    assert!(!may_lose_them(Posix, &[".", "b"]));
+    assert!(!may_lose_them(Ext4, &["b"]));
+    assert!(!may_lose_them(Xfs, &["b"]));
 }
 
 #[test]

@@ -38,6 +38,7 @@ const IO_ERROR: &str = "Input/output error";
 pub(crate) fn tests() -> Vec<Trial> {
     tests![
         a_crash_or_an_error_before_any_change_leaves_it_undone,
+        a_call_that_is_refused_anyway_is_no_point,
         each_kind_of_sync_can_be_failed,
         an_interrupt_comes_before_the_call_which_then_happens_once,
         a_signal_does_not_save_a_call_from_its_error,
@@ -52,8 +53,8 @@ pub(crate) fn tests() -> Vec<Trial> {
 /// Its node makes one call at its first start, and then shows its files.
 fn caller(call: &str, triggered: &str) -> Cluster {
     cluster(&format!(
-        "length = '1s'\nsettle = '1s'\nleave_out = ['stall']\n[nodes]\nready = 'up'\n\
-         prepare = 'cd {{data}}; printf old >f; mkdir d'\n\
+        "length = '1s'\nsettle = '1s'\nleave_out = ['stall']\nuser = 'root'\n[nodes]\nready = 'up'\n\
+         prepare = 'cd {{data}}; chmod 755 .; printf old >f; mkdir d'\n\
          command = 'cd {{data}}; trap : INT; echo up; [ {{start}} != 0 ] || (sleep 0.5; exec {} {call}); \
          echo * $(stat -c \"%s %a\" f); exec sleep 1000'\n[[triggered]]\n{triggered}",
         *PROGRAM
@@ -80,6 +81,20 @@ fn a_crash_or_an_error_before_any_change_leaves_it_undone() {
         printed("fallocate", "disk_full", "before = 'allocate'"),
         ["No space left on device", UNCHANGED]
     );
+}
+
+fn a_call_that_is_refused_anyway_is_no_point() {
+    for (call, operation, error) in [
+        ("chmod", "change-mode", "Operation not permitted"),
+        ("O_CREAT", "create", "Permission denied"),
+        ("O_TRUNC", "truncate", "Permission denied"),
+        ("rename", "rename", "Permission denied"),
+        ("unlink", "remove", "Permission denied"),
+    ] {
+        let lines =
+            printed(&format!("--other-user {call}"), "crash", &format!("before = '{operation}'"));
+        assert_eq!(lines, [error, UNCHANGED], "{call}");
+    }
 }
 
 fn each_kind_of_sync_can_be_failed() {

@@ -46,6 +46,7 @@ static long change(const char *call) {
 int main(int count, char **arguments) {
     /* Without SA_RESTART, since a signal that comes before a call does not interrupt it. */
     sigaction(SIGINT, &(struct sigaction){.sa_handler = note_length}, NULL);
+    if (!strcmp(arguments[1], "--other-user") && seteuid(12345)) return 1;
     puts(change(arguments[count - 1]) < 0 ? strerror(errno) : "done");
     if (length_at_signal >= 0) printf("interrupted at %ld bytes\n", length_at_signal);
 }

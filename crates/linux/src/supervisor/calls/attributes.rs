@@ -122,7 +122,10 @@ fn set(call: &mut Call<'_>, at: At, attribute: Result<Attribute, Errno>) -> Answ
     let is_link = call.tree()[inode].format() == libc::S_IFLNK;
     require(!(is_link && matches!(attribute, Attribute::Mode(_))), Errno::EOPNOTSUPP)?;
     call.tree().check_writable(&entry)?;
-    if let Attribute::Mode(_) = attribute {
+    // A call that is refused anyway is no fault point.
+    if matches!(attribute, Attribute::Mode(_))
+        && entry.actor.check_owner(&call.tree()[inode]).is_ok()
+    {
         let (storage, world) = call.storage();
         storage.announce(world, OperationKind::ChangeMode, inode, 0..0)?;
         storage.disk().check_trigger(world)?;

@@ -28,7 +28,7 @@ pub struct RunArgs {
     /// The seed of the scenario, decimal or 0x…
     #[arg(long, value_name = "S", value_parser = parse_seed)]
     pub seed: Option<Seed>,
-    /// Write the run's history, trace and schedule into this folder
+    /// Write the run's trace, repro file, and history or report into this folder
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
 }

@@ -31,6 +31,9 @@ const MAX_VARIABLES_LISTED: usize = 8;
 pub(super) struct SearchArgs {
     /// If the tested programs do not fail again, search variants of the stored schedule for this
     /// long [default: 200 runs, or 5 minutes]
+    ///
+    /// For a failure of 'quorate crash', the variants have the stored fault at each point of the
+    /// command. Only the time limits their number.
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     #[arg(conflicts_with_all = ["no_search", "seed", "until", "gdb", "strace"])]
     #[arg(help_heading = "If the failure does not repeat")]

@@ -51,7 +51,8 @@ Examples:
   quorate replay swarm --seed 42 --out run     its history, and a line for each step
   quorate replay cluster-42.tar.gz             an archive of 'quorate pack'; it runs its programs
   quorate replay out/cluster-42 --until 1.5s --gdb n0
-  quorate replay out/cluster-42 --strace n0    its system calls";
+  quorate replay out/cluster-42 --strace n0    its system calls
+  quorate replay out/sh-3 --gdb                a failure of 'quorate crash', just before its fault";
 
 #[derive(Debug, Args)]
 #[command(after_help = REPLAY_EXAMPLES)]
@@ -67,6 +68,9 @@ pub(crate) struct ReplayArgs {
     /// Stop at --until or at the end of the run, and wait for gdb, which can step forwards and
     /// backwards. PROCESS is a NODE (its busiest program), a NODE/PROGRAM or a process ID [default:
     /// the first node]
+    ///
+    /// Without --until, a failure of 'quorate crash' stops at the call that gets its last fault,
+    /// and PROCESS defaults to the program that makes it.
     #[arg(long, value_name = "PROCESS", conflicts_with = "out", help_heading = "Debugging")]
     pub(crate) gdb: Option<Option<String>>,
     /// Print the system calls of a NODE, a NODE/PROGRAM or a process ID, with its threads and

@@ -16,8 +16,6 @@ pub struct FileOperation {
     pub number: usize,
     /// When the call began.
     pub time: WorldTime,
-    /// How many steps the run had taken by then.
-    pub step: u64,
     pub node: NodeId,
     /// The name of the calling program.
     pub program: Arc<str>,
@@ -32,8 +30,6 @@ pub struct FileOperation {
     pub from: Option<PathBuf>,
     /// The number of the file's inode, or 0 for a sync of whole disks.
     pub inode: u64,
-    /// The inode that a rename replaces.
-    pub replaced: Option<u64>,
     /// The file's length before the operation.
     pub old_len: u64,
     /// What a write or an allocation is asked to cover. A truncation has the new length at both ends.
@@ -177,14 +173,6 @@ impl OperationKind {
 }
 
 impl PointFault {
-    pub const ALL: [PointFault; 5] = [
-        PointFault::Kill,
-        PointFault::Interrupt,
-        PointFault::PowerLoss,
-        PointFault::DiskFull,
-        PointFault::IoError,
-    ];
-
     pub fn name(self) -> &'static str {
         match self {
             PointFault::Kill => "kill",

@@ -54,7 +54,6 @@ impl Storage {
                 _ => old.map(|old| old.path.clone()),
             };
             operation.inode = self.tree[id].number;
-            operation.replaced = entry.node.filter(|it| *it != id).map(|it| self.tree[it].number);
             operation.old_len = self.tree[id].len();
         })
     }
@@ -90,7 +89,6 @@ impl Storage {
         let mut operation = FileOperation {
             number: world.file_operations.len(),
             time: world.now,
-            step: world.steps,
             node: self.node,
             program: caller.program.clone(),
             process: caller.process.0,
@@ -99,7 +97,6 @@ impl Storage {
             path: PathBuf::new(),
             from: None,
             inode: 0,
-            replaced: None,
             old_len: 0,
             bytes: 0..0,
             result: OperationResult::Unfinished,

@@ -13,7 +13,9 @@ use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Record;
 use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
-use quorate_run::crash_command::{FaultKind, FileSystem, Settings, Sweep, Today};
+use quorate_run::crash_command::{
+    FaultKind, FileSystem, RESULTS_SUBFOLDER, Settings, Sweep, Today,
+};
 
 use super::output_folder;
 use crate::commands::caller_args::{CallerArgs, EACH_RUN, chosen_day};
@@ -133,14 +135,21 @@ impl CrashArgs {
             jobs: self.jobs,
             max_failures: self.max_failures,
             out: self.output_folder(output)?,
-            resume: self.resume.clone(),
+            resume: self.resumed_path(),
             junit: self.junit.clone(),
             ..CampaignArgs::default()
         })
     }
 
+    /// In a folder of the user's, the results have a subfolder.
+    fn resumed_path(&self) -> Option<PathBuf> {
+        let path = self.resume.clone()?;
+        let within = path.join(RESULTS_SUBFOLDER);
+        Some(if within.is_dir() { within } else { path })
+    }
+
     fn output_folder(&self, output: &Output) -> Result<PathBuf, Error> {
-        if let Some(path) = &self.resume {
+        if let Some(path) = &self.resumed_path() {
             let mut folder = Record::find(path)?;
             folder.pop();
             return Ok(folder);

@@ -26,6 +26,7 @@ fn the_command_sees_a_folder_out_of_its_own() {
     for _ in 0..2 {
         assert_eq!(results(&folder, &FLAGS, 1).summary["page"], "out/quorate-out/sweep.html");
     }
+    crash(&folder, &[&FLAGS[..], &["--resume"]].concat()).expect_code(1);
 }
 
 #[test]

@@ -36,6 +36,7 @@ fn each_usual_mistake_is_named_and_its_safe_sequence_passes() {
             "echo 2 >> data; echo new 1<> data",
             ATOMIC,
         ),
+        ("truncate-in-place:sh", "kill", old_or_new, "ln data a; echo new > data; rm a", ATOMIC),
         ("create-in-place:sh", "kill", key_is_whole, "echo k > key", safe_key),
         ("rename-before-sync:mv", "power-loss", key_is_whole, "echo k > tmp; mv tmp key", safe_key),
         ("rename-before-sync:ln", "power-loss", key_is_whole, "echo k > tmp; ln tmp key", safe_key),

@@ -88,10 +88,16 @@ fn the_summary_names_what_a_second_run_has_repaired_and_what_is_not_judged() {
 }
 
 #[test]
-fn the_summary_names_a_file_whose_data_is_left_only_in_a_copy() {
-    let folder = require!(project("sed s/o/O/ data > tmp; cat tmp > data; rm tmp"));
-    let summary = results(&folder, &["--faults", "kill"], 0).summary;
-    assert_eq!(summary["unjudged_files"], json!(["data"]));
+fn the_summary_names_a_damaged_file_whose_data_may_be_safe() {
+    for script in [
+        "sed s/o/O/ data > tmp; cat tmp > data; rm tmp",
+        "x=$(cat data); : > tmp; mv tmp data; echo $x more >> data",
+        "x=$(cat data); echo x 1<> data; echo $x 1<> data; mv data moved",
+    ] {
+        let folder = require!(project(script));
+        let summary = results(&folder, &["--faults", "kill"], 0).summary;
+        assert_eq!(summary["unjudged_files"], json!(["data"]), "{script}");
+    }
 }
 
 #[test]

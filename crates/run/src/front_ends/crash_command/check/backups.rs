@@ -7,6 +7,9 @@ use super::comparison::{Comparison, Versions};
 use super::contents::Contents;
 use super::conventions::is_named_after;
 
+/// A number or a word of this length may stand in a log by chance.
+const MAX_CHANCE_MATCH_BYTES: usize = 8;
+
 pub(super) struct Backups<'a> {
     files: Comparison<'a>,
     /// The changed files. Comparing each with each would take quadratic time.
@@ -72,8 +75,10 @@ fn may_back_up(files: Comparison<'_>, backup: &Path, path: &Path) -> bool {
 /// As in an archive or a journal, or in a file that was moved away and has grown since.
 fn is_within_new_file(files: Comparison<'_>, path: &Path) -> bool {
     let old = files.reference.before(path).head();
-    let mut new_files = files.found.files.paths().filter(|it| !files.reference.before(it).exists());
-    new_files.any(|it| memchr::memmem::find(&files.found.at(it).head(), &old).is_some())
+    let new_files = files.found.files.paths().filter(|it| !files.reference.before(it).exists());
+    let mut holders = new_files
+        .filter(|it| old.len() > MAX_CHANCE_MATCH_BYTES || !files.reference.is_incidental(it));
+    holders.any(|it| memchr::memmem::find(&files.found.at(it).head(), &old).is_some())
 }
 
 fn checksum(contents: &Contents) -> u32 {

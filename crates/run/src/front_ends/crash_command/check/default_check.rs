@@ -149,14 +149,24 @@ fn state_of(files: Comparison<'_>, path: &Path, others: OtherFiles) -> FileState
         return FileState::Sound;
     }
     if after.is_blank() {
-        let is_removed = found.is_blank() && !before.is_blank();
-        return if is_removed { FileState::Removed } else { FileState::Sound };
+        return if before.is_blank() || found.starts_with(&before) {
+            FileState::Sound
+        } else if found.is_blank() {
+            FileState::Removed
+        } else if files.reference.is_incidental(path) {
+            FileState::Sound
+        } else {
+            FileState::Unknown
+        };
     }
     let has_only_zeros = found.len() > 0 && found.is_blank();
     let is_between_saves =
         found.exists() && !has_only_zeros && history.has_earlier_save(found.len());
-    if found == after || is_between_saves {
+    if found == after || is_between_saves && files.reference.is_incidental(path) {
         FileState::Sound
+    } else if is_between_saves {
+        // Only the length of an earlier save is known, and a torn file may have it too.
+        FileState::Unknown
     } else if before.is_blank() || found.starts_with(&before) {
         // Nothing old is lost, but a reader may not cope with the unfinished rest.
         if files.reference.is_incidental(path) {

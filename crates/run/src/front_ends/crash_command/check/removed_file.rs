@@ -5,14 +5,18 @@
 
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::comparison::{Comparison, Versions};
 use super::damaged_file::NOISE_BYTES;
 use super::finding::{Pass, Verdict};
-use super::reference::{Observation, Reference};
+use super::reference::{Observation, Reference, ReferenceRun};
 
 /// Each takes up to two runs of the command. The copies of the latest removals are the least durable.
 const MAX_EXAMINED_REMOVALS: usize = 2;
+const WITHOUT_DATA: [Experiment; 2] = [Reference::without, Reference::with_empty];
+
+type Experiment = fn(&Reference, &Path) -> Option<Arc<ReferenceRun>>;
 
 /// A file that is gone, while none of its copies is complete.
 #[derive(Clone)]
@@ -51,7 +55,7 @@ impl Removal {
         let mut copies = Vec::from_iter(reference.outputs().map(Path::to_owned));
         let whole_bytes = written_bytes(&reference.once.end, path);
         let mut copied_bytes = u64::MAX;
-        for experiment in [Reference::without, Reference::with_empty] {
+        for experiment in WITHOUT_DATA {
             let run = experiment(reference, path)?;
             copies.retain(|copy| run.end.at(copy) != reference.after(copy));
             copied_bytes =
@@ -88,9 +92,9 @@ impl Removal {
         if self.has_same_copies(second_run, &reference.once.end) {
             return Verdict::Repaired;
         }
-        let without = reference.without(&self.path);
+        let mut without_data = WITHOUT_DATA.iter().filter_map(|run| run(reference, &self.path));
         let is_lost = self.lacks_all_copies(files)
-            || without.is_some_and(|without| self.has_same_copies(second_run, &without.end));
+            || without_data.any(|run| self.has_same_copies(second_run, &run.end));
         if is_lost && second_run.at(&self.path).is_blank() {
             Verdict::Lost
         } else {

@@ -26,6 +26,8 @@ pub(super) fn find(
     let mut lacking = Vec::from_iter(outputs.filter(|path| is_undone(files, error, path)));
     pass.undecided.extend(lacking.iter().map(|path| path.to_path_buf()));
     lacking.retain(|path| reference.is_wanted(path));
+    // A symbolic link in its place may be the command's fallback.
+    lacking.retain(|path| files.found.files.get(path).is_none_or(|it| it.bytes().is_some()));
     lacking.truncate(MAX_EXAMINED_OUTPUTS);
     if lacking.is_empty() || has_synced_other_work(files, error) {
         return None;

@@ -6,7 +6,7 @@ use quorate_linux::fault_points::OperationKind::{Create, Link, Remove, Rename, T
 use quorate_linux::fault_points::{FileOperation, OperationResult};
 
 use super::super::mistake::Mistake;
-use super::evidence::{Evidence, discards, has_run, is_kept, is_sync};
+use super::evidence::{Evidence, discards, has_run, is_kept};
 use crate::front_ends::crash_command::check::HarmedFile;
 
 #[derive(Clone, Copy, Debug)]
@@ -81,7 +81,7 @@ impl<'a> Harm<'a, '_> {
         match error.result {
             OperationResult::Short(_) => repeats.next().is_some(),
             // The next write begins where a failed one did, so only the file could tell a retry.
-            _ if error.kind == Write || is_sync(error) => false,
+            _ if error.kind == Write || error.kind.is_sync() => false,
             _ => repeats.any(has_run),
         }
     }
@@ -100,10 +100,18 @@ impl<'a> Harm<'a, '_> {
         self.file.before.is_some() && !is_new
     }
 
+    /// A file that has got a second name may be logged under that.
+    fn linked_inode(&self) -> Option<u64> {
+        let mut links = self.operations().filter(|it| it.kind == Link);
+        links.find(|it| it.from.as_ref() == Some(&self.file.path)).map(|it| it.inode)
+    }
+
     /// The first operation that has destroyed old bytes under the file's own name.
     fn change_in_place(&self) -> Option<&'a FileOperation> {
-        let mut changes =
-            self.operations().filter(|it| it.path == self.file.path && overwrites(it));
+        let linked = self.linked_inode();
+        let mut changes = self
+            .operations()
+            .filter(|it| (it.path == self.file.path || Some(it.inode) == linked) && overwrites(it));
         let first = changes.find(|it| match &self.file.before {
             Some(before) => it.bytes.start < before.len(),
             // An old file was moved here.

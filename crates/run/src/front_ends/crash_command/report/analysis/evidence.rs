@@ -39,7 +39,7 @@ impl<'a> Evidence<'a> {
     pub(super) fn history_of(&self, path: &Path) -> Vec<&'a FileOperation> {
         let mut names = vec![path.to_owned()];
         let mut inodes = BTreeSet::new();
-        for operation in self.operations.iter().rev().filter(|it| !is_sync(it)) {
+        for operation in self.operations.iter().rev().filter(|it| !it.kind.is_sync()) {
             let mut paths = operation.from.iter().chain([&operation.path]);
             if paths.any(|it| names.iter().any(|name| name.starts_with(it))) {
                 inodes.insert(operation.inode);
@@ -59,7 +59,7 @@ impl<'a> Evidence<'a> {
         let later = self.undisturbed.operations.iter().skip(operation.number);
         operation.number >= self.recovery_start
             || later
-                .filter(|it| is_sync(it))
+                .filter(|it| it.kind.is_sync())
                 .any(|it| it.kind == OperationKind::SyncAll || is_meant(it))
     }
 
@@ -72,11 +72,6 @@ impl<'a> Evidence<'a> {
 fn path_before(operation: &FileOperation, path: &Path) -> Option<PathBuf> {
     let within = path.parent()?.strip_prefix(&operation.path).ok()?;
     Some(operation.from.as_ref()?.join(within).join(path.file_name()?))
-}
-
-pub(super) fn is_sync(operation: &FileOperation) -> bool {
-    use OperationKind::{Sync, SyncAll, SyncFolder};
-    matches!(operation.kind, Sync | SyncFolder | SyncAll)
 }
 
 pub(super) fn has_run(operation: &FileOperation) -> bool {

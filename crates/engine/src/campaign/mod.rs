@@ -48,7 +48,7 @@ pub use options::{Batch, CampaignOptions};
 #[doc(hidden)]
 pub use outcome::classified_failure::ClassifiedFailure;
 pub use outcome::failure::{Failure, FailureKind};
-pub use outcome::fault_points::{Aim, PointCounts, PointName, PointsOfRun};
+pub use outcome::fault_points::{Aim, PointClass, PointCounts, PointName, PointsOfRun};
 pub use outcome::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork, MAX_VALUES};
 #[doc(hidden)]
 pub use outcome::foreign_text::Source;

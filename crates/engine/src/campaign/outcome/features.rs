@@ -32,8 +32,13 @@ pub enum FeatureKind {
     Work,
     /// This much time has passed.
     Age,
-    /// An operation was done at which a fault can be aimed.
+    /// An operation on a file was done, at which a fault can be aimed.
     FaultPoints,
+    /// The system has done something before it was up, at which a fault can be aimed. The time of
+    /// such a branch point counts from the beginning of the run.
+    StartPoints,
+    /// A request was made, at which a fault can be aimed.
+    RequestPoints,
 }
 
 impl FeatureKind {

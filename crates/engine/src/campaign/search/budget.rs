@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::campaign::outcome::fault_points::PointClass;
 use crate::campaign::outcome::features::{FeatureKind, Fork};
 
 /// A checkpoint usually saves the steps that a run inherits from its parent. But some runs are
@@ -24,11 +25,12 @@ const WARM_UP_RUNS: u64 = 16;
 
 /// The size of a kind's budget, relative to the others.
 ///
-/// Unguided runs have the largest, about a quarter of the sum, since guidance hardly helps with a
-/// bug that a few random faults find. Idle time takes few steps, so age has the smallest.
+/// Unguided runs have a large one, since guidance hardly helps with a bug that a few random faults
+/// find. So have the points of starts and requests, which random faults meet never or seldom. Idle
+/// time takes few steps, so age has the smallest.
 fn share(kind: FeatureKind) -> u64 {
     match kind {
-        FeatureKind::Start => 3,
+        FeatureKind::Start | FeatureKind::StartPoints | FeatureKind::RequestPoints => 3,
         FeatureKind::Age => 1,
         _ => 2,
     }
@@ -52,6 +54,10 @@ pub(super) fn penalty(kind: FeatureKind, hits: u64, runs_so_far: u64) -> u64 {
     // If even the chosen feature has appeared in many runs, the kind has no rare ones left. Work
     // and age are exempt: a longer run always has new features of theirs.
     let stale = if kind.grows_by_soaking() { 1 } else { hits.div_ceil(2).min(MAX_STALE_PENALTY) };
+    // One run shows the points, and a campaign of an application may end before any warm-up does.
+    if PointClass::of(kind).is_some() {
+        return stale;
+    }
     // At first every feature looks rare, so the search begins with mostly unguided runs.
     let warm_up = 1 + WARM_UP_PENALTY * WARM_UP_RUNS / WARM_UP_RUNS.saturating_add(runs_so_far);
     stale * warm_up
@@ -153,6 +159,21 @@ mod tests {
     fn only_kinds_that_can_run_out_of_rare_features_are_penalized_for_it() {
         let kinds = [FeatureKind::Start, FeatureKind::Code, FeatureKind::Work, FeatureKind::Age];
         assert_eq!(kinds.map(|kind| penalty(kind, u64::MAX, 100)), [1, 8, 1, 1]);
+    }
+
+    #[test]
+    fn each_class_of_points_gets_its_share_of_a_short_campaign() {
+        use FeatureKind::{Code, FaultPoints, Output, RequestPoints, Start, StartPoints};
+        let kinds = [Start, StartPoints, RequestPoints, FaultPoints, Code, Output];
+        let mut budgets = Budgets::default();
+        kinds.into_iter().for_each(|kind| budgets.open(kind));
+        for runs in 0..30 {
+            let kind = budgets.least_used(&[]).unwrap_or(Start);
+            budgets.spend(kind, 900, penalty(kind, 1, runs));
+        }
+        for (kind, least) in kinds.into_iter().zip([7, 6, 6, 4, 1, 1]) {
+            assert!(budgets.0[&kind].runs >= least, "{budgets:?}");
+        }
     }
 
     #[test]

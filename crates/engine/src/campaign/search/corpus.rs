@@ -102,6 +102,12 @@ impl Lineage {
         self.forks.last().map(|(fork, _)| fork)
     }
 
+    /// What its last fork is aimed at.
+    pub(super) fn own_aim(&self) -> Option<&Aim> {
+        let (position, aim) = self.aims.last()?;
+        (position + 1 == self.forks.len()).then_some(aim)
+    }
+
     pub(super) fn last_fork_mut(&mut self) -> Option<&mut Fork> {
         self.forks.last_mut().map(|(fork, _)| fork)
     }

@@ -31,7 +31,7 @@ use self::budget::{Budgets, PendingRun};
 use self::corpus::{Corpus, Lineage};
 use self::point_table::PointTable;
 use self::window::Window;
-use super::outcome::fault_points::{PointCounts, PointsOfRun};
+use super::outcome::fault_points::{PointClass, PointCounts, PointsOfRun};
 use super::outcome::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork};
 use super::outcome::source_coverage::{LineHits, SourceCoverage};
 use super::seeds::seed_queue::Task;
@@ -376,9 +376,9 @@ impl Search {
 
     /// Learns the fault points of the run that was counted last.
     fn learn_points<S>(&mut self, guide: &dyn Guide<S>, lineage: &Lineage, points: PointsOfRun) {
-        self.fault_points.learn(lineage, points, |point| guide.faults_at(point));
-        if !self.fault_points.is_empty() {
-            self.budgets.open(FeatureKind::FaultPoints);
+        self.fault_points.learn(lineage, points, guide);
+        for class in self.fault_points.classes() {
+            self.budgets.open(class.kind());
         }
     }
 
@@ -390,9 +390,12 @@ impl Search {
 
     /// How many of a run's steps repeat its parent's, or belong to the start, which has a budget of
     /// its own. The first forks were planned before the length of their start was known, so their
-    /// branch points say 0.
+    /// branch points say 0. A run that interrupts the start pays for the rest of it.
     fn inherited_steps(&self, lineage: &Lineage) -> u64 {
         let forked_at = lineage.last_fork().map_or(0, |fork| fork.moment.step);
+        if lineage.kind() == FeatureKind::StartPoints {
+            return forked_at;
+        }
         let start = self.starts.iter().rfind(|(root, _)| *root == lineage.root);
         forked_at.max(start.map_or(0, |(_, point)| point.step))
     }
@@ -492,8 +495,8 @@ impl Search {
             return self.share_planned_start(subject, seed).map(PlannedRun::unguided);
         };
         let chance = &mut Stream::new(NoiseSeed(seed.0), "search", 0, 0);
-        if kind == FeatureKind::FaultPoints {
-            return self.plan_aimed_run(seed, chance);
+        if let Some(class) = PointClass::of(kind) {
+            return self.plan_aimed_run(class, seed, chance);
         }
         let soak_steps = self.draw_soak_steps(kind, chance);
         if let Some(choice) = self.corpus.choose(kind, chance) {
@@ -514,9 +517,14 @@ impl Search {
         Some(PlannedRun { lineage, penalty: budget::penalty(kind, u64::MAX, self.runs) })
     }
 
-    fn plan_aimed_run(&mut self, seed: Seed, chance: &mut Stream) -> Option<PlannedRun> {
-        let target = self.fault_points.choose(chance)?;
-        let kind = FeatureKind::FaultPoints;
+    fn plan_aimed_run(
+        &mut self,
+        class: PointClass,
+        seed: Seed,
+        chance: &mut Stream,
+    ) -> Option<PlannedRun> {
+        let target = self.fault_points.choose(class, chance)?;
+        let kind = class.kind();
         let fork = Fork::new(kind, target.at, seed.0, None);
         let hits = target.earlier_attempts.saturating_mul(HITS_PER_ATTEMPT).max(1);
         Some(PlannedRun {

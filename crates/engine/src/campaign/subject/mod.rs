@@ -83,6 +83,13 @@ pub trait Guide<S> {
         Vec::new()
     }
 
+    /// How little one of those faults promises. Within a class of points, lower ranks are tried
+    /// first. A point of the start adds its position among those that its run has listed.
+    #[doc(hidden)]
+    fn rank_of(&self, _aim: &Aim) -> u32 {
+        0
+    }
+
     /// Like [`Guide::fork`], with one of those faults at the point that follows the branch point.
     #[doc(hidden)]
     fn aim(&self, _parent: &S, _fork: &Fork, _aim: &Aim, _seed: Seed) -> Option<S> {

@@ -45,6 +45,7 @@ pub use investigation::shrink::{ShrinkLimits, Shrinker, Shrunk, shrink_schedule}
 pub use jobs::task::{Counted, RunRequest, Runner};
 pub use main_loop::Observer;
 pub use options::{Batch, CampaignOptions};
+pub use outcome::calls::{Call, CallTable};
 #[doc(hidden)]
 pub use outcome::classified_failure::ClassifiedFailure;
 pub use outcome::failure::{Failure, FailureKind};

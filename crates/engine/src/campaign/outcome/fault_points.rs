@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::calls::CallTable;
 use super::features::{BranchPoint, FeatureKind};
 use crate::NodeId;
 
@@ -95,6 +96,9 @@ pub struct PointsOfRun {
     pub struck: Vec<Aim>,
     /// Whether the fault at which the run was aimed was injected. It need not be listed then.
     pub has_met_aim: bool,
+    /// Those that are requests, as a summary shows them.
+    #[serde(default)]
+    pub calls: CallTable,
 }
 
 /// How far a search has got with its fault points.

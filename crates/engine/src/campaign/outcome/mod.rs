@@ -1,6 +1,7 @@
 //! The outcome of a run, whatever its subject is.
 
 pub(super) mod blame;
+pub(super) mod calls;
 pub(super) mod classified_failure;
 pub(super) mod failure;
 pub(super) mod fault_points;

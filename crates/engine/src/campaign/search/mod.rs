@@ -31,6 +31,7 @@ use self::budget::{Budgets, PendingRun};
 use self::corpus::{Corpus, Lineage};
 use self::point_table::PointTable;
 use self::window::Window;
+use super::outcome::calls::CallTable;
 use super::outcome::fault_points::{PointClass, PointCounts, PointsOfRun};
 use super::outcome::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork};
 use super::outcome::source_coverage::{LineHits, SourceCoverage};
@@ -88,6 +89,8 @@ pub struct Search {
     corpus: Corpus,
     #[serde(default, skip_serializing_if = "PointTable::is_empty")]
     fault_points: PointTable,
+    #[serde(default, skip_serializing_if = "CallTable::is_empty")]
+    calls: CallTable,
     /// The latest seeds that have started the system, each with the point at which it was up.
     starts: Vec<(Seed, BranchPoint)>,
     /// What all starts have cost, in steps.
@@ -207,6 +210,13 @@ impl Search {
         self.fault_points.counts()
     }
 
+    /// The calls that its runs have made, and the faults that those have met.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn calls(&self) -> &CallTable {
+        &self.calls
+    }
+
     /// Samples of the number of runs, and of the features that were known after them. The last is
     /// that of the last run with a new feature.
     #[must_use]
@@ -268,6 +278,7 @@ impl Search {
     pub fn pool(&mut self, other: &Search) {
         self.corpus.pool(&other.corpus, self.runs);
         self.fault_points.pool(&other.fault_points);
+        self.calls.pool(&other.calls);
         self.programs.extend(other.programs.iter().cloned());
         // The ids hold only for one build. Scripts may have changed, so their lines are left out.
         self.line_hits.ids.extend(&other.line_hits.ids);
@@ -376,6 +387,7 @@ impl Search {
 
     /// Learns the fault points of the run that was counted last.
     fn learn_points<S>(&mut self, guide: &dyn Guide<S>, lineage: &Lineage, points: PointsOfRun) {
+        self.calls.pool(&points.calls);
         self.fault_points.learn(lineage, points, guide);
         for class in self.fault_points.classes() {
             self.budgets.open(class.kind());

@@ -1,11 +1,12 @@
-//! Decodes the packets of a traced run into requests and their answers.
+//! Decodes the packets of a run into requests and their answers.
 //!
 //! A connection's first bytes choose its decoder. That reads as far as it understands, and the rest
-//! is shown as text or by its size. So no input is an error. Only `quorate-run` uses this crate, and
+//! is shown as text or by its size. So no input is an error. Only `quorate run` uses this crate, and
 //! its API may change with any release.
 //!
 //! | module | job |
 //! | --- | --- |
+//! | `live` | finds and refuses requests while a connection runs |
 //! | `exchanges` | says what became of a request, given how its connection ended |
 //! | `http` | HTTP/1, HTTP/2, gRPC and WebSocket |
 //! | `sql` | PostgreSQL and MySQL |
@@ -19,6 +20,7 @@
 mod conversation;
 mod exchanges;
 mod http;
+mod live;
 mod reader;
 mod redis;
 mod resp;
@@ -32,9 +34,13 @@ use std::sync::Arc;
 
 use quorate_page::trace::TraceEvent;
 use quorate_page::trace::capture::Connection;
+pub use quorate_page::trace::capture::Side;
 
 use crate::conversation::{Call, Conversation, Payload};
 use crate::http::{http1, http2};
+pub use crate::live::boundaries::{Boundary, Refusal, Relayed, Request, Stage};
+pub use crate::live::connection::LiveConnection;
+pub use crate::live::shapes::Shapes;
 use crate::sql::{mysql, postgres};
 
 /// Adds each request of these connections to the step that sent its last byte.

@@ -23,7 +23,7 @@ pub(crate) fn decode(conversation: &mut Conversation<'_>) {
     let mut session = Session {
         conversation,
         is_subscribed: false,
-        unanswered: 0,
+        reply_mode: ReplyMode::default(),
         transaction: None,
         has_unreadable_reply: false,
     };
@@ -40,8 +40,7 @@ pub(crate) fn decode(conversation: &mut Conversation<'_>) {
 struct Session<'c, 'a> {
     conversation: &'c mut Conversation<'a>,
     is_subscribed: bool,
-    /// For how many commands `CLIENT REPLY` has switched the replies off.
-    unanswered: usize,
+    reply_mode: ReplyMode,
     /// The index of the call with the last `MULTI`.
     transaction: Option<usize>,
     /// Such a reply may be large, so it is not parsed again for each further command.
@@ -54,7 +53,11 @@ impl<'a> Session<'_, 'a> {
         if is(words, "SYNC") || is(words, "PSYNC") {
             return self.replicate(request, words);
         }
-        let reply = if self.expects_reply(words) { self.reply(words) } else { Reply::NotExpected };
+        let reply = if self.reply_mode.expects_reply(words) {
+            self.reply(words)
+        } else {
+            Reply::NotExpected
+        };
         if is_routine(words) {
             return self.conversation.add_if_failed(request, reply);
         } else if is(words, "MULTI") {
@@ -63,16 +66,6 @@ impl<'a> Session<'_, 'a> {
             self.fold_transaction(&mut request);
         }
         self.conversation.add(request, reply);
-    }
-
-    fn expects_reply(&mut self, words: &[&[u8]]) -> bool {
-        self.unanswered = match words {
-            _ if is(words, "CLIENT REPLY OFF") => usize::MAX,
-            _ if is(words, "CLIENT REPLY SKIP") => self.unanswered.max(2),
-            _ if is(words, "CLIENT REPLY ON") => 0,
-            _ => self.unanswered.saturating_sub(1),
-        };
-        self.unanswered == 0 && !is(words, "REPLCONF ACK")
     }
 
     fn reply(&mut self, words: &[&[u8]]) -> Reply {
@@ -148,6 +141,24 @@ impl<'a> Session<'_, 'a> {
     }
 }
 
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReplyMode {
+    /// For how many commands `CLIENT REPLY` has switched the replies off.
+    unanswered: usize,
+}
+
+impl ReplyMode {
+    pub(crate) fn expects_reply(&mut self, words: &[&[u8]]) -> bool {
+        self.unanswered = match words {
+            _ if is(words, "CLIENT REPLY OFF") => usize::MAX,
+            _ if is(words, "CLIENT REPLY SKIP") => self.unanswered.max(2),
+            _ if is(words, "CLIENT REPLY ON") => 0,
+            _ => self.unanswered.saturating_sub(1),
+        };
+        self.unanswered == 0 && !is(words, "REPLCONF ACK")
+    }
+}
+
 fn next_command<'a>(conversation: &mut Conversation<'a>, from: Side) -> Option<Vec<&'a [u8]>> {
     let stream = conversation.stream(from);
     stream.skip_line_breaks();
@@ -163,13 +174,13 @@ fn snapshot<'a>(reader: &mut Reader<'a>) -> Option<&'a [u8]> {
 }
 
 /// Whether a command begins with the words of `name`.
-fn is(words: &[&[u8]], name: &str) -> bool {
+pub(crate) fn is(words: &[&[u8]], name: &str) -> bool {
     let mut words = words.iter();
     let mut parts = name.as_bytes().split(|byte| *byte == b' ');
     parts.all(|part| words.next().is_some_and(|word| word.eq_ignore_ascii_case(part)))
 }
 
-fn is_routine(words: &[&[u8]]) -> bool {
+pub(crate) fn is_routine(words: &[&[u8]]) -> bool {
     ROUTINE.iter().any(|name| is(words, name))
 }
 

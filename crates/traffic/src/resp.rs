@@ -38,9 +38,14 @@ pub(crate) fn value<'a>(reader: &mut Reader<'a>) -> Option<Value<'a>> {
     nested(reader, 0)
 }
 
-fn nested<'a>(reader: &mut Reader<'a>, depth: usize) -> Option<Value<'a>> {
+/// The type of a value, and the rest of its first line.
+pub(crate) fn header<'a>(reader: &mut Reader<'a>) -> Option<(u8, &'a [u8])> {
     let kind = reader.byte().filter(|kind| b"+-:$*_#,(!=%|~>".contains(kind))?;
-    let line = reader.line().filter(|_| depth < MAX_DEPTH)?;
+    Some((kind, reader.line()?))
+}
+
+fn nested<'a>(reader: &mut Reader<'a>, depth: usize) -> Option<Value<'a>> {
+    let (kind, line) = header(reader).filter(|_| depth < MAX_DEPTH)?;
     let mut items = |width: usize| -> Option<Vec<Value<'a>>> {
         (0..decimal(line)?.checked_mul(width)?).map(|_| nested(reader, depth + 1)).collect()
     };

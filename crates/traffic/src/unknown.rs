@@ -32,8 +32,7 @@ pub(crate) fn datagrams(sender: &Peer) -> Vec<Call> {
 /// Adds calls for all bytes that are still unread.
 pub(crate) fn decode_rest(conversation: &mut Conversation<'_>, port_answers: bool) {
     take_cut_off_messages(conversation);
-    // A handshake record, and the major version that every TLS puts there.
-    let is_tls = conversation.client.rest().starts_with(&[0x16, 3]);
+    let is_tls = is_tls(conversation.client.rest());
     let answers = unread_writes(&conversation.server, Side::Server);
     let unpaired = answer_decoded_requests(&mut conversation.calls, answers);
 
@@ -59,6 +58,11 @@ pub(crate) fn decode_rest(conversation: &mut Conversation<'_>, port_answers: boo
             }
         }
     }
+}
+
+/// A client begins with a handshake record, and the major version that every TLS puts there.
+pub(crate) fn is_tls(asked: &[u8]) -> bool {
+    asked.starts_with(&[0x16, 3])
 }
 
 /// Whether this is an alert of TLS. Version 1.3 hides the type, but not the size of 24 bytes.

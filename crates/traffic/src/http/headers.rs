@@ -25,7 +25,7 @@ const SHOWN: &[&str] = &[
 
 /// Names with their values. As in HTTP/2, `:method`, `:path` and `:status` are among them.
 #[derive(Default)]
-pub(super) struct Headers(pub(super) Vec<(Vec<u8>, Vec<u8>)>);
+pub(crate) struct Headers(pub(crate) Vec<(Vec<u8>, Vec<u8>)>);
 
 impl Headers {
     /// The last value counts, since a final status follows an interim one.
@@ -34,12 +34,16 @@ impl Headers {
         found.map(|(_, value)| value.as_slice())
     }
 
-    pub(super) fn text(&self, name: &str) -> String {
+    pub(crate) fn text(&self, name: &str) -> String {
         text::lossy(self.get(name).unwrap_or_default()).into_owned()
     }
 
-    pub(super) fn contains(&self, name: &str, word: &str) -> bool {
+    pub(crate) fn contains(&self, name: &str, word: &str) -> bool {
         self.text(name).to_ascii_lowercase().contains(word)
+    }
+
+    pub(crate) fn is_grpc(&self) -> bool {
+        self.contains("content-type", "application/grpc")
     }
 
     pub(super) fn status(&self) -> usize {

@@ -1,4 +1,4 @@
-//! Decompresses the headers of HTTP/2 (RFC 7541).
+//! Decodes and encodes the headers of HTTP/2 (RFC 7541).
 //!
 //! The tables and the Huffman code are those of `httlib`. Its decoder indexes past the end of a
 //! truncated block, so the fields are read here. `h2` keeps its decoder private, and brings tokio.
@@ -10,9 +10,29 @@ use super::headers::Headers;
 use crate::reader::Reader;
 
 /// One byte can repeat a large field, so a block's size does not bound that of its headers.
-const MAX_HEADER_BYTES: usize = 256 << 10;
+pub(crate) const MAX_HEADER_BYTES: usize = 256 << 10;
+pub(crate) const INITIAL_TABLE_BYTES: u32 = 4096;
+/// A peer must not choose how much is kept. Browsers ask for 64 KiB, and few others for as much.
+const MAX_TABLE_BYTES: u32 = 1 << 20;
+const SIZE_UPDATE: u8 = 0x20;
+const LITERAL_WITHOUT_INDEXING: u8 = 0;
 
-pub(super) fn decode(table: &mut Table<'_>, block: &[u8]) -> Option<Headers> {
+/// The fields to which the headers of one direction can refer.
+#[derive(Debug, Default)]
+pub(crate) struct HeaderTable(Table<'static>);
+
+impl Clone for HeaderTable {
+    fn clone(&self) -> HeaderTable {
+        let mut copy = Table::with_dynamic_size(self.0.max_dynamic_size());
+        let oldest_first = (1..=self.0.len() as u32).rev().take(self.0.dynamic_len());
+        for (name, value) in oldest_first.filter_map(|index| self.0.get(index)) {
+            copy.insert(name.to_vec(), value.to_vec());
+        }
+        HeaderTable(copy)
+    }
+}
+
+pub(super) fn decode(HeaderTable(table): &mut HeaderTable, block: &[u8]) -> Option<Headers> {
     let reader = &mut Reader::new(block);
     let mut headers = Headers::default();
     let mut allowed_bytes = MAX_HEADER_BYTES;
@@ -27,8 +47,8 @@ pub(super) fn decode(table: &mut Table<'_>, block: &[u8]) -> Option<Headers> {
                 table.insert(name.clone(), value.clone());
                 (name, value)
             }
-            0x20.. => {
-                table.update_max_dynamic_size(integer(reader, 5)?);
+            SIZE_UPDATE.. => {
+                table.update_max_dynamic_size(integer(reader, 5)?.min(MAX_TABLE_BYTES));
                 continue;
             }
             _ => literal(reader, table, 4)?,
@@ -64,4 +84,34 @@ fn string(reader: &mut Reader<'_>) -> Option<Vec<u8>> {
     let mut plain = Vec::new();
     httlib_huffman::decode(bytes, &mut plain, DecoderSpeed::FourBits).ok()?;
     Some(plain)
+}
+
+/// A block that neither uses a table nor adds to it. It first sets the table's size, if one is given.
+pub(crate) fn encode_literals<T: AsRef<[u8]>>(
+    table_bytes: Option<u32>,
+    fields: &[(T, T)],
+) -> Vec<u8> {
+    let mut block = Vec::new();
+    if let Some(bytes) = table_bytes {
+        push_integer(&mut block, SIZE_UPDATE, 5, bytes as usize);
+    }
+    for (name, value) in fields {
+        block.push(LITERAL_WITHOUT_INDEXING);
+        for string in [name.as_ref(), value.as_ref()] {
+            push_integer(&mut block, 0, 7, string.len());
+            block.extend_from_slice(string);
+        }
+    }
+    block
+}
+
+fn push_integer(block: &mut Vec<u8>, high_bits: u8, bits: u8, number: usize) {
+    let mask = (1 << bits) - 1;
+    block.push(high_bits | number.min(mask) as u8);
+    let Some(mut rest) = number.checked_sub(mask) else { return };
+    while rest >= 0x80 {
+        block.push(rest as u8 | 0x80);
+        rest >>= 7;
+    }
+    block.push(rest as u8);
 }

@@ -13,6 +13,12 @@ use crate::unknown;
 const MAX_HEADERS: usize = 128;
 const SWITCHING_PROTOCOLS: usize = 101;
 
+/// How the headers say where a body ends.
+pub(crate) enum Framing {
+    Chunked,
+    Length(usize),
+}
+
 #[derive(Default)]
 struct Body<'a> {
     parts: Vec<(&'a [u8], Steps)>,
@@ -37,7 +43,7 @@ pub(crate) fn decode(conversation: &mut Conversation<'_>) {
         let is_switch = answered.status() == SWITCHING_PROTOCOLS;
         if is_switch && answered.contains("upgrade", "h2c") {
             return http2::decode(conversation, Some(request));
-        } else if is_switch || asked.text(":method") == "CONNECT" && answered.status() < 300 {
+        } else if leaves_http1(&asked.text(":method"), &answered) {
             conversation.add(request, answered.response(b"", conversation.server.steps()));
             if answered.contains("upgrade", "websocket") {
                 websocket::decode(conversation);
@@ -51,7 +57,7 @@ pub(crate) fn decode(conversation: &mut Conversation<'_>) {
     }
 }
 
-fn request_head(reader: &mut Reader<'_>) -> Option<Headers> {
+pub(crate) fn request_head(reader: &mut Reader<'_>) -> Option<Headers> {
     let mut fields = [EMPTY_HEADER; MAX_HEADERS];
     let mut request = httparse::Request::new(&mut fields);
     let status = ParserConfig::default()
@@ -65,7 +71,7 @@ fn request_head(reader: &mut Reader<'_>) -> Option<Headers> {
     Some(headers(&[(":method", request.method?), (":path", request.path?)], request.headers))
 }
 
-fn response_head(reader: &mut Reader<'_>) -> Option<Headers> {
+pub(crate) fn response_head(reader: &mut Reader<'_>) -> Option<Headers> {
     let mut fields = [EMPTY_HEADER; MAX_HEADERS];
     let mut response = httparse::Response::new(&mut fields);
     let status = ParserConfig::default()
@@ -85,8 +91,27 @@ fn headers(first_line: &[(&str, &str)], fields: &[Header<'_>]) -> Headers {
 
 /// Skips interim responses, such as `100 Continue`.
 fn final_response_head(server: &mut Stream<'_>) -> Option<Headers> {
-    std::iter::from_fn(|| server.read(response_head))
-        .find(|head| head.status() >= 200 || head.status() == SWITCHING_PROTOCOLS)
+    std::iter::from_fn(|| server.read(response_head)).find(is_final)
+}
+
+pub(crate) fn is_final(answered: &Headers) -> bool {
+    answered.status() >= 200 || answered.status() == SWITCHING_PROTOCOLS
+}
+
+/// Whether another protocol follows the head of this response.
+pub(crate) fn leaves_http1(method: &str, answered: &Headers) -> bool {
+    answered.status() == SWITCHING_PROTOCOLS || method == "CONNECT" && answered.status() < 300
+}
+
+pub(crate) fn has_no_body(method: &str, answered: &Headers) -> bool {
+    method == "HEAD" || matches!(answered.status(), 204 | 304)
+}
+
+pub(crate) fn framing(headers: &Headers) -> Option<Framing> {
+    if headers.contains("transfer-encoding", "chunked") {
+        return Some(Framing::Chunked);
+    }
+    decimal(headers.get("content-length")?).map(Framing::Length)
 }
 
 fn request_body<'a>(conversation: &mut Conversation<'a>, asked: &Headers) -> Body<'a> {
@@ -106,7 +131,7 @@ fn request_body<'a>(conversation: &mut Conversation<'a>, asked: &Headers) -> Bod
 fn response(conversation: &mut Conversation<'_>, asked: &Headers, answered: &Headers) -> Reply {
     let Conversation { client, server, .. } = conversation;
     let head_steps = server.steps();
-    if asked.text(":method") == "HEAD" || matches!(answered.status(), 204 | 304) {
+    if has_no_body(&asked.text(":method"), answered) {
         return answered.response(b"", head_steps);
     }
     let body = match framed_body(server, answered) {
@@ -128,10 +153,7 @@ fn response(conversation: &mut Conversation<'_>, asked: &Headers, answered: &Hea
 
 /// Reads a body, if the headers say where it ends.
 fn framed_body<'a>(stream: &mut Stream<'a>, headers: &Headers) -> Option<Body<'a>> {
-    if headers.contains("transfer-encoding", "chunked") {
-        return Some(chunked_body(stream));
-    }
-    let len = decimal(headers.get("content-length")?)?;
+    let Framing::Length(len) = framing(headers)? else { return Some(chunked_body(stream)) };
     let bytes = stream.take_up_to(len);
     Some(Body { parts: vec![(bytes, stream.steps())], is_cut_off: bytes.len() < len })
 }

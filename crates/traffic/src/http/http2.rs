@@ -8,7 +8,7 @@ use crate::conversation::{CANCELLED, Conversation, Message, Reply};
 use crate::reader::decimal;
 use crate::unknown;
 
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 pub(crate) fn begins(asked: &[u8]) -> bool {
     asked.starts_with(PREFACE)
@@ -26,7 +26,7 @@ pub(crate) fn decode(conversation: &mut Conversation<'_>, upgraded: Option<Messa
     for (stream, asked) in requests {
         let Some(began) = asked.began else { continue };
         let answered = responses.remove(&stream).unwrap_or_default();
-        if asked.headers.contains("content-type", "application/grpc") {
+        if asked.headers.is_grpc() {
             let call = grpc::call(&asked, &answered);
             conversation.add(call.request, after_resets(call.reply, &asked, &answered));
             for (from, message) in call.streamed {

@@ -1,9 +1,9 @@
 //! HTTP in both versions, and the protocols on top of it.
 
-mod frames;
+pub(crate) mod frames;
 mod grpc;
-mod headers;
-mod hpack;
+pub(crate) mod headers;
+pub(crate) mod hpack;
 pub(crate) mod http1;
 pub(crate) mod http2;
 mod protobuf;

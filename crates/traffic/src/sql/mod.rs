@@ -5,9 +5,9 @@
 //! Rust 1.89. `mysql_common` 0.38 would add its hashes, big numbers and `regex` to every build.
 
 pub(crate) mod mysql;
-mod mysql_results;
-mod mysql_values;
+pub(crate) mod mysql_results;
+pub(crate) mod mysql_values;
 pub(crate) mod postgres;
-mod postgres_results;
+pub(crate) mod postgres_results;
 mod postgres_values;
-mod statements;
+pub(crate) mod statements;

@@ -13,36 +13,36 @@ use crate::text;
 
 const PROTOCOL_VERSION: u8 = 10;
 
-const CLIENT_COMPRESS: u64 = 1 << 5;
-const CLIENT_SSL: u64 = 1 << 11;
-const CLIENT_DEPRECATE_EOF: u64 = 1 << 24;
-const CLIENT_ZSTD_COMPRESSION: u64 = 1 << 26;
-const CLIENT_QUERY_ATTRIBUTES: u64 = 1 << 27;
+pub(crate) const CLIENT_COMPRESS: u64 = 1 << 5;
+pub(crate) const CLIENT_SSL: u64 = 1 << 11;
+pub(crate) const CLIENT_DEPRECATE_EOF: u64 = 1 << 24;
+pub(crate) const CLIENT_ZSTD_COMPRESSION: u64 = 1 << 26;
+pub(crate) const CLIENT_QUERY_ATTRIBUTES: u64 = 1 << 27;
 
-const COM_QUIT: u8 = 0x01;
-const COM_INIT_DB: u8 = 0x02;
-const COM_QUERY: u8 = 0x03;
-const COM_FIELD_LIST: u8 = 0x04;
-const COM_STATISTICS: u8 = 0x09;
-const COM_PING: u8 = 0x0e;
-const COM_CHANGE_USER: u8 = 0x11;
-const COM_BINLOG_DUMP: u8 = 0x12;
-const COM_STMT_PREPARE: u8 = 0x16;
-const COM_STMT_EXECUTE: u8 = 0x17;
-const COM_STMT_SEND_LONG_DATA: u8 = 0x18;
-const COM_STMT_CLOSE: u8 = 0x19;
-const COM_STMT_RESET: u8 = 0x1a;
-const COM_SET_OPTION: u8 = 0x1b;
-const COM_STMT_FETCH: u8 = 0x1c;
-const COM_BINLOG_DUMP_GTID: u8 = 0x1e;
-const COM_RESET_CONNECTION: u8 = 0x1f;
-const COM_STMT_BULK_EXECUTE: u8 = 0xfa;
+pub(crate) const COM_QUIT: u8 = 0x01;
+pub(crate) const COM_INIT_DB: u8 = 0x02;
+pub(crate) const COM_QUERY: u8 = 0x03;
+pub(crate) const COM_FIELD_LIST: u8 = 0x04;
+pub(crate) const COM_STATISTICS: u8 = 0x09;
+pub(crate) const COM_PING: u8 = 0x0e;
+pub(crate) const COM_CHANGE_USER: u8 = 0x11;
+pub(crate) const COM_BINLOG_DUMP: u8 = 0x12;
+pub(crate) const COM_STMT_PREPARE: u8 = 0x16;
+pub(crate) const COM_STMT_EXECUTE: u8 = 0x17;
+pub(crate) const COM_STMT_SEND_LONG_DATA: u8 = 0x18;
+pub(crate) const COM_STMT_CLOSE: u8 = 0x19;
+pub(crate) const COM_STMT_RESET: u8 = 0x1a;
+pub(crate) const COM_SET_OPTION: u8 = 0x1b;
+pub(crate) const COM_STMT_FETCH: u8 = 0x1c;
+pub(crate) const COM_BINLOG_DUMP_GTID: u8 = 0x1e;
+pub(crate) const COM_RESET_CONNECTION: u8 = 0x1f;
+pub(crate) const COM_STMT_BULK_EXECUTE: u8 = 0xfa;
 
 /// The commands whose success tells a reader nothing.
 const ROUTINE: &[u8] =
     &[COM_PING, COM_CHANGE_USER, COM_FIELD_LIST, COM_STMT_PREPARE, COM_STMT_RESET, COM_SET_OPTION];
 /// With this id a client of MariaDB executes a statement before it knows the real one.
-const LAST_PREPARED: u64 = 0xffff_ffff;
+pub(crate) const LAST_PREPARED: u64 = 0xffff_ffff;
 
 /// The server speaks first, with a greeting or a refusal.
 pub(crate) fn begins(answered: &[u8]) -> bool {
@@ -70,7 +70,7 @@ pub(crate) fn decode(conversation: &mut Conversation<'_>) {
     }
 }
 
-fn server_capabilities(greeting: &[u8]) -> Option<u64> {
+pub(crate) fn server_capabilities(greeting: &[u8]) -> Option<u64> {
     let mut reader = Reader::new(greeting.strip_prefix(&[PROTOCOL_VERSION])?);
     let version = reader.c_string().filter(|version| text::is_text(version))?;
     let _id_and_salt = reader.take(13)?;
@@ -153,7 +153,8 @@ impl Session {
                 return Some(());
             }
             COM_QUERY => {
-                (query(body, has_attributes)?, results.read(Format::Text, &mut Vec::new()))
+                let sql = Sql::new(query_text(body, has_attributes)?, Dialect::MySql);
+                (sql.with(&[]), results.read(Format::Text, &mut Vec::new()))
             }
             COM_STMT_PREPARE => {
                 let sql = Sql::new(body.rest, Dialect::MySql);
@@ -224,13 +225,13 @@ impl Statement {
     }
 }
 
-fn query(body: &mut Reader<'_>, has_attributes: bool) -> Option<String> {
+pub(crate) fn query_text<'a>(body: &mut Reader<'a>, has_attributes: bool) -> Option<&'a [u8]> {
     if has_attributes {
         let count = length(body)? as usize;
         let _sets = length(body)?;
         parameters(body, count, true, &mut Vec::new(), &BTreeSet::new())?;
     }
-    Some(Sql::new(body.rest, Dialect::MySql).with(&[]))
+    Some(body.rest)
 }
 
 fn name(command: u8, body: &[u8]) -> String {

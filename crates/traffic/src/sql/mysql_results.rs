@@ -6,18 +6,18 @@ use crate::conversation::{Conversation, Reply};
 use crate::reader::Reader;
 use crate::text;
 
-pub(super) const OK: u8 = 0x00;
-pub(super) const ERR: u8 = 0xff;
-const EOF: u8 = 0xfe;
-const LOCAL_INFILE: u8 = 0xfb;
+pub(crate) const OK: u8 = 0x00;
+pub(crate) const ERR: u8 = 0xff;
+pub(crate) const EOF: u8 = 0xfe;
+pub(crate) const LOCAL_INFILE: u8 = 0xfb;
 /// MariaDB reports the progress of a statement as an error with this code.
-const PROGRESS: [u8; 3] = [ERR, 0xff, 0xff];
+pub(crate) const PROGRESS: [u8; 3] = [ERR, 0xff, 0xff];
 
-const SERVER_MORE_RESULTS_EXISTS: u64 = 0x08;
-const SERVER_STATUS_CURSOR_EXISTS: u64 = 0x40;
+pub(crate) const SERVER_MORE_RESULTS_EXISTS: u64 = 0x08;
+pub(crate) const SERVER_STATUS_CURSOR_EXISTS: u64 = 0x40;
 
 /// A packet of this size goes on in the next one.
-const MAX_PACKET_BYTES: usize = 0xff_ffff;
+pub(crate) const MAX_PACKET_BYTES: usize = 0xff_ffff;
 
 /// Prepared statements have binary rows.
 #[derive(Clone, Copy)]
@@ -124,7 +124,7 @@ impl<'a> Results<'_, 'a> {
             *columns = self.columns(count)?;
         }
         if self.has_eof {
-            let status = self.next_packet().and_then(|end| self.status(end))?;
+            let status = self.next_packet().and_then(|end| status(end, self.has_eof))?;
             if status & SERVER_STATUS_CURSOR_EXISTS != 0 {
                 return Some(after_rows(&Rows::default(), status));
             }
@@ -142,25 +142,25 @@ impl<'a> Results<'_, 'a> {
             match (self.next_packet()?, format) {
                 ([ERR, error @ ..], _) => return Some(Outcome::Failed(show_error(error))),
                 (end @ [EOF, ..], _) if end.len() < MAX_PACKET_BYTES => {
-                    return Some(after_rows(&rows, self.status(end)?));
+                    return Some(after_rows(&rows, status(end, self.has_eof)?));
                 }
                 (row, Format::Text) => rows.push(|| text_row(row, columns)),
                 (row, Format::Binary) => rows.push(|| binary_row(row, columns)),
             }
         }
     }
+}
 
-    /// The status in the packet that ends a list.
-    fn status(&self, end: &[u8]) -> Option<u64> {
-        let mut reader = Reader::new(end.get(1..)?);
-        if self.has_eof {
-            let _warnings = reader.take(2)?;
-        } else {
-            let _affected_rows = length(&mut reader)?;
-            let _last_id = length(&mut reader)?;
-        }
-        reader.little_endian(2)
+/// The status in a packet `OK`, or in the `EOF` of the older protocol.
+pub(crate) fn status(end: &[u8], is_eof: bool) -> Option<u64> {
+    let mut reader = Reader::new(end.get(1..)?);
+    if is_eof {
+        let _warnings = reader.take(2)?;
+    } else {
+        let _affected_rows = length(&mut reader)?;
+        let _last_id = length(&mut reader)?;
     }
+    reader.little_endian(2)
 }
 
 fn after_rows(rows: &Rows, status: u64) -> Outcome {

@@ -50,7 +50,7 @@ impl Column {
 }
 
 /// A length-encoded integer.
-pub(super) fn length(reader: &mut Reader<'_>) -> Option<u64> {
+pub(crate) fn length(reader: &mut Reader<'_>) -> Option<u64> {
     match reader.byte()? {
         0xfc => reader.little_endian(2),
         0xfd => reader.little_endian(3),

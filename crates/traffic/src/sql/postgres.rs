@@ -14,11 +14,11 @@ use crate::reader::Reader;
 use crate::text;
 
 const CANCEL_REQUEST: u64 = 80_877_102;
-const SSL_REQUEST: u64 = 80_877_103;
-const GSS_REQUEST: u64 = 80_877_104;
+pub(crate) const SSL_REQUEST: u64 = 80_877_103;
+pub(crate) const GSS_REQUEST: u64 = 80_877_104;
 /// The server's own limit.
 const MAX_STARTUP_BYTES: u64 = 10_000;
-const CLIENT_TYPES: &[u8] = b"BCDEFHPQSXcdfp";
+pub(crate) const CLIENT_TYPES: &[u8] = b"BCDEFHPQSXcdfp";
 
 pub(crate) fn begins(asked: &[u8]) -> bool {
     startup(&mut Reader::new(asked)).is_some()
@@ -44,7 +44,7 @@ pub(crate) fn decode(conversation: &mut Conversation<'_>) {
 }
 
 /// The code and the body of a first message, which has no type.
-fn startup<'a>(reader: &mut Reader<'a>) -> Option<(u64, &'a [u8])> {
+pub(crate) fn startup<'a>(reader: &mut Reader<'a>) -> Option<(u64, &'a [u8])> {
     let len = reader.big_endian(4).filter(|len| (8..=MAX_STARTUP_BYTES).contains(len))?;
     let code = reader.big_endian(4)?;
     let body = reader.take(len as usize - 8)?;

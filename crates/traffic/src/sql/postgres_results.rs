@@ -11,7 +11,7 @@ use crate::reader::Reader;
 use crate::secrets::{HIDDEN, is_secret_name};
 use crate::text;
 
-const SERVER_TYPES: &[u8] = b"123ACDEGHIKNRSTVWZcdnstv";
+pub(crate) const SERVER_TYPES: &[u8] = b"123ACDEGHIKNRSTVWZcdnstv";
 /// The server allocates less than a gigabyte at once.
 const MAX_MESSAGE_BYTES: u64 = 1 << 30;
 
@@ -31,9 +31,15 @@ pub(super) struct Response {
 
 /// The type and the body of a message of either side.
 pub(super) fn message<'a>(reader: &mut Reader<'a>, types: &[u8]) -> Option<(u8, &'a [u8])> {
+    let (kind, len) = message_header(reader, types)?;
+    Some((kind, reader.take(len)?))
+}
+
+/// The type of a message, and the length of its body.
+pub(crate) fn message_header(reader: &mut Reader<'_>, types: &[u8]) -> Option<(u8, usize)> {
     let kind = reader.byte().filter(|kind| types.contains(kind))?;
     let len = reader.big_endian(4).filter(|len| (4..MAX_MESSAGE_BYTES).contains(len))?;
-    Some((kind, reader.take(len as usize - 4)?))
+    Some((kind, len as usize - 4))
 }
 
 /// Reads up to a message of `last_types`. An error ends a response too, unless `ReadyForQuery` is

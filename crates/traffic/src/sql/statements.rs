@@ -16,7 +16,7 @@ pub(super) struct Sql {
 
 /// Both have strings in single quotes, and each has one more form.
 #[derive(Clone, Copy)]
-pub(super) enum Dialect {
+pub(crate) enum Dialect {
     /// `"text"`, which is a name in PostgreSQL.
     MySql,
     /// `$$text$$` or `$tag$text$tag$`.
@@ -93,7 +93,7 @@ fn without_strings(mut sql: &str, dialect: Option<Dialect>) -> String {
 }
 
 /// The quote of the string with which `sql` begins, and the length of its contents.
-fn leading_string(sql: &str, dialect: Option<Dialect>) -> Option<(&str, usize)> {
+pub(crate) fn leading_string(sql: &str, dialect: Option<Dialect>) -> Option<(&str, usize)> {
     match (sql.chars().next()?, dialect) {
         (quote @ '\'', _) | (quote @ '"', Some(Dialect::MySql)) => {
             Some((&sql[..1], quoted_len(&sql[1..], quote)))

@@ -2,7 +2,9 @@
 //! the server after `< `, in percent-encoding.
 
 mod endings;
+mod live;
 mod recorded;
+mod refusals;
 mod unusual_peers;
 
 use std::sync::Arc;

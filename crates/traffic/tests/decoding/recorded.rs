@@ -15,7 +15,7 @@ macro_rules! recordings {
     };
 }
 
-const RECORDINGS: &[(&str, &str)] = recordings![
+pub(crate) const RECORDINGS: &[(&str, &str)] = recordings![
     "grpc",
     "http1",
     "http2",
@@ -29,11 +29,30 @@ const RECORDINGS: &[(&str, &str)] = recordings![
     "websocket"
 ];
 /// All recorded clients have used it.
-const PASSWORD: &str = "hunter2";
+pub(crate) const PASSWORD: &str = "hunter2";
 
-static CONNECTIONS: LazyLock<Vec<Vec<Write>>> = LazyLock::new(|| {
+pub(crate) static CONNECTIONS: LazyLock<Vec<Vec<Write>>> = LazyLock::new(|| {
     RECORDINGS.iter().flat_map(|(_, file)| file.split("\n\n")).map(writes).collect()
 });
+
+/// A recorded connection with a few wrong bytes.
+pub(crate) fn damaged_writes() -> impl Strategy<Value = Vec<Write>> {
+    let changes = vec(any::<(Index, Index, u8, u8)>(), 1..6);
+    (any::<Index>(), changes).prop_map(|(chosen, changes)| {
+        let mut writes = chosen.get(&CONNECTIONS).clone();
+        for (write, offset, kind, byte) in changes {
+            let (_, bytes) = write.get_mut(&mut writes);
+            let offset = offset.index(bytes.len());
+            match kind % 8 {
+                0 => bytes.truncate(offset + 1),
+                1 => bytes.insert(offset, byte),
+                2 => bytes.iter_mut().skip(offset).take(8).for_each(|it| *it = u8::MAX),
+                _ => bytes[offset] = byte,
+            }
+        }
+        writes
+    })
+}
 
 #[test]
 fn real_traffic_is_shown_as_requests_and_answers_without_passwords() {
@@ -67,21 +86,9 @@ proptest! {
 
     #[test]
     fn damaged_traffic_still_gives_short_printable_lines(
-        chosen: Index,
-        changes in vec(any::<(Index, Index, u8, u8)>(), 1..6),
+        writes in damaged_writes(),
         packet_bytes in 10..500_usize,
     ) {
-        let mut writes = chosen.get(&CONNECTIONS).clone();
-        for (write, offset, kind, byte) in changes {
-            let (_, bytes) = write.get_mut(&mut writes);
-            let offset = offset.index(bytes.len());
-            match kind % 8 {
-                0 => bytes.truncate(offset + 1),
-                1 => bytes.insert(offset, byte),
-                2 => bytes.iter_mut().skip(offset).take(8).for_each(|it| *it = u8::MAX),
-                _ => bytes[offset] = byte,
-            }
-        }
         let damaged = connection(&writes, packet_bytes);
         prop_assert!(!lines(damaged.clone()).concat().contains(char::is_control));
         prop_assert!(exchanges(damaged).iter().all(|it| it.request.chars().count() <= 200));

@@ -1,6 +1,7 @@
 //! Begins campaigns and resumes them, for any kind of [`Subject`]. The engine carries out and
 //! judges the runs.
 
+pub(crate) mod calls;
 mod counted_runs;
 pub mod coverage;
 mod fault_counts;

@@ -112,6 +112,7 @@ pub(super) fn to_json(report: &Report, searches: &ByScenario) -> Value {
             "features": search.features(),
             "runs_since_discovery": search.runs_since_discovery(),
             "fault_points": search.fault_points(),
+            "calls": search.calls(),
             "coverage": Vec::from_iter(search.coverage().iter().map(program)),
             "files": Covered::of([search]).files_to_json(),
         })

@@ -13,6 +13,7 @@ use quorate_history::user_text::{printable, shell_path};
 use quorate_judge::text::wrapped;
 use serde_json::Value;
 
+use super::calls;
 use super::counted_runs;
 use super::coverage::Covered;
 use super::fault_counts;
@@ -108,6 +109,7 @@ fn format(
         Summary { report, total: report.total(), is_verbose, cluster, paint, lines: Vec::new() };
     summary.add_runs();
     summary.add_faults();
+    summary.add_calls(searches);
     summary.add_search(searches, pairs);
     summary.add_missing();
     summary.add_counted_runs();
@@ -178,6 +180,15 @@ impl Summary<'_> {
     fn add_faults(&mut self) {
         if self.cluster.is_some() && self.report.failures.is_empty() && self.total.seeds > 0 {
             self.add("faults", Paint::bold, fault_counts::lines(&self.total, WIDTH - LABEL_WIDTH));
+        }
+    }
+
+    /// After a failure, the screen is needed for other lines.
+    fn add_calls(&mut self, searches: &ByScenario) {
+        if self.is_verbose || self.report.failures.is_empty() && self.total.seeds > 1 {
+            let texts = calls::lines(searches, self.is_verbose);
+            let lines = texts.iter().flat_map(|text| self.abridged(text, 1));
+            self.add("calls", Paint::bold, lines.collect());
         }
     }
 

@@ -1,6 +1,7 @@
 //! `quorate view`: draws a history or a simulated run as a page that opens from disk, or serves a
 //! run to step through.
 
+mod calls_section;
 mod campaign_page;
 mod coverage_section;
 pub(super) mod html;

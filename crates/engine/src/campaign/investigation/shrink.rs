@@ -108,7 +108,7 @@ pub fn shrink_schedule<S: Schedule>(
     let timeout = delayed(stop.clone(), TRACE_TIMEOUT);
     let twins = Vec::from_iter(candidates.iter().map(|(_, less)| &**less));
     let traced = timeout.scope(|| schedule.run(RunFor::Report { twins: &twins }));
-    if !traced.as_ref().is_ok_and(|it| it.failure.as_ref() == Some(&failure)) {
+    if !traced.as_ref().is_ok_and(|it| it.repeats(&failure)) {
         candidates.clear();
     }
     // The twin gets as much time as the search had, which may have used all of its own.
@@ -123,7 +123,9 @@ pub fn shrink_schedule<S: Schedule>(
         original_hash = original_hash.or(is_original.then_some(outcome.trace_hash));
         outcome
     };
-    if repeats && outcome.failure.as_ref() != Some(&failure) {
+    if outcome.repeats(&failure) {
+        failure = outcome.failure.clone().unwrap_or(failure);
+    } else if repeats {
         failure = nondeterminism::explain(&schedule, [Some(&failure), outcome.failure.as_ref()]);
     }
     Ok(Shrunk {

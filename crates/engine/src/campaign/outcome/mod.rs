@@ -110,6 +110,12 @@ pub struct Outcome {
     /// A last line for the report of the failure, which says how to set it aside.
     #[doc(hidden)]
     pub advice: Option<String>,
+    /// The failure as a run without a trace has it, if the trace has added to its message.
+    #[doc(hidden)]
+    pub untraced_failure: Option<Failure>,
+    /// Whether the message names the failure's cause, so that no variants need to be tried.
+    #[doc(hidden)]
+    pub has_known_cause: bool,
     /// The signature that was set with the failure.
     pub(crate) signature: Option<Signature>,
 }
@@ -138,6 +144,8 @@ impl Outcome {
         let (failure, about) = failure.map(|it| (it.failure, it.about)).unzip();
         self.failure = failure;
         self.advice = None;
+        self.untraced_failure = None;
+        self.has_known_cause = false;
         if let Some(last) = self.trace.last_mut() {
             last.failure = about.unwrap_or_default();
         }
@@ -150,6 +158,11 @@ impl Outcome {
         if let Some(failure) = &mut self.failure {
             failure.message += lines;
         }
+    }
+
+    /// Whether the run has exactly this failure, with or without what its trace has added.
+    pub(crate) fn repeats(&self, failure: &Failure) -> bool {
+        self.failure.iter().chain(&self.untraced_failure).any(|own| own == failure)
     }
 
     /// The signature of the run's failure.

@@ -16,7 +16,8 @@ pub(super) fn write(text: &mut String, scenario: &str, table: &CallTable) {
     let _ = write!(
         text,
         "<h2>Calls in {}</h2><p>The faults that were injected at each call. A dash means that the \
-         fault is not allowed there, or cannot happen.</p><table>",
+         fault cannot happen there. One that was not met needs a longer campaign, or is not among \
+         the faults that your file allows.</p><table>",
         escaped(scenario)
     );
     for calls in by_route(table) {
@@ -37,9 +38,9 @@ pub(super) fn write(text: &mut String, scenario: &str, table: &CallTable) {
 
 fn cell(call: &Call, fault: &str) -> &'static str {
     if call.met.contains(fault) {
-        "<td>met"
+        "<td><b>met</b>"
     } else if call.left.contains(fault) {
-        "<td class=never>not yet"
+        "<td class=never>not met"
     } else {
         "<td>–"
     }

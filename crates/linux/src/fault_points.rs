@@ -8,6 +8,7 @@ use quorate_engine::{NodeId, WorldTime};
 use serde::{Deserialize, Serialize};
 
 use crate::path_shapes::{matches, shape_of};
+use crate::request_points::RequestFault;
 
 /// A call that has changed or synced a disk, or that a fault has kept from doing so.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,6 +98,8 @@ pub enum PointFault {
     DiskFull,
     /// That one call fails with `EIO`.
     IoError,
+    #[serde(untagged)]
+    AtRequest(RequestFault),
 }
 
 impl FileOperation {
@@ -180,7 +183,16 @@ impl PointFault {
             PointFault::PowerLoss => "power-loss",
             PointFault::DiskFull => "disk-full",
             PointFault::IoError => "io-error",
+            PointFault::AtRequest(fault) => fault.name(),
         }
+    }
+
+    pub fn at_request(self) -> Option<RequestFault> {
+        if let PointFault::AtRequest(fault) = self { Some(fault) } else { None }
+    }
+
+    pub fn is_power_loss(self) -> bool {
+        matches!(self, PointFault::PowerLoss | PointFault::AtRequest(RequestFault::CalleePowerLoss))
     }
 
     /// Whether it can disturb such an operation. A full disk fails only those that need space.

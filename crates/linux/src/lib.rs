@@ -25,6 +25,7 @@
 //! | `conditions`, `listing_order`, `observations` | what differs between real machines, and which of it a run has looked at |
 //! | `container` | what makes a machine a container |
 //! | `fault_points`, `path_shapes` | the operations on files at which faults can strike |
+//! | `request_points` | the requests between machines, and their faults |
 //! | `host_files`, `changed_files`, `loss_states` | the host's files as a run sees them, how it has changed them, and what a loss of power leaves |
 //! | `machine_settings` | file systems, users, scheduling and stalls |
 //! | `places` | where threads can stall, and the log of what they do there |
@@ -58,6 +59,7 @@ pub mod observations;
 pub mod path_shapes;
 pub mod places;
 pub mod processor_features;
+pub mod request_points;
 pub mod strace_line;
 
 cfg_if::cfg_if! {

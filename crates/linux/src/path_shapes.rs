@@ -17,7 +17,7 @@ pub fn matches(pattern: &str, path: &Path) -> bool {
     pattern.rsplit('/').all(|part| names.next().is_some_and(|name| name_matches(part, name)))
 }
 
-fn name_matches(pattern: &str, name: &str) -> bool {
+pub(crate) fn name_matches(pattern: &str, name: &str) -> bool {
     let mut parts = pattern.split('*');
     let Some(rest) = name.strip_prefix(parts.next().unwrap_or_default()) else { return false };
     let Some(last) = parts.next_back() else { return rest.is_empty() };

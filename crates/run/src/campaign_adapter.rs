@@ -101,6 +101,10 @@ impl Guide<Plan> for Cluster {
         self.description.faults_at(point).iter().map(|it| it.fault.name().to_owned()).collect()
     }
 
+    fn rank_of(&self, aim: &Aim) -> u32 {
+        self.description.rank_of_request(aim).unwrap_or(0)
+    }
+
     fn aim(&self, parent: &Plan, fork: &Fork, aim: &Aim, seed: Seed) -> Option<Plan> {
         self.aimed_plan(parent, fork, aim, seed)
     }
@@ -361,7 +365,9 @@ impl Plan {
 
     fn describe_trigger(&self, trigger: &FaultTrigger) -> String {
         let node = trigger.node.map_or("a node".to_owned(), |node| self.name_of(node));
-        format!("from {} on: {}", self.shown_time(trigger.at), printable(&trigger.describe(&node)))
+        let of_request = trigger.describe_request(|service| self.name_of_service(service));
+        let text = of_request.unwrap_or_else(|| trigger.describe(&node));
+        format!("from {} on: {}", self.shown_time(trigger.at), printable(&text))
     }
 
     /// The choices of the kernel that are not plain, with their names for `leave_out`.

@@ -16,6 +16,10 @@ const CLUSTER_KINDS: [(ProgramCount, &str); 3] = [
     (ProgramCount::ConnectionReset, "reset"),
 ];
 
+/// The faults of requests that kill nobody. Their counters have the same names.
+const REQUEST_KINDS: [&str; 5] =
+    ["lost_request", "lost_answer", "late_answer", "unavailable", "too_many_requests"];
+
 /// The counts, with each fault named as in a cluster file. JSON keeps the counters' own names.
 pub(super) fn renamed(total: &Tally) -> BTreeMap<String, u64> {
     let counts = total.faults.iter().map(|(counter, times)| {
@@ -47,7 +51,12 @@ fn kind_counted_by(counter: &str) -> Option<&'static str> {
     let of_engine =
         Count::ALL.iter().filter(|it| it.is_kind_of_fault()).map(|it| (it.name(), it.name()));
     let of_cluster = CLUSTER_KINDS.map(|(count, kind)| (count.name(), kind));
-    of_engine.chain(of_cluster).find(|(own, _)| *own == counter).map(|(_, kind)| kind)
+    let of_requests = REQUEST_KINDS.map(|kind| (kind, kind));
+    of_engine
+        .chain(of_cluster)
+        .chain(of_requests)
+        .find(|(own, _)| *own == counter)
+        .map(|(_, kind)| kind)
 }
 
 /// What the power losses discarded, if there were any.

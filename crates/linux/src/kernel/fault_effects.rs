@@ -66,6 +66,7 @@ impl Kernel {
         }
         self.scheduler.end_stalls(|_| true);
         self.storage.heal();
+        self.with_network(|net, world| net.end_request_faults(world));
         self.with_network(|net, world| net.retransmit_now(world));
     }
 

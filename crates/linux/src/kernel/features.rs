@@ -8,6 +8,7 @@ use quorate_engine::{DigestHasher, Nanos, Stream};
 
 use super::world::World;
 use crate::fault_points::FileOperation;
+use crate::request_points::RequestPoint;
 
 /// The shape of a line is that of its first words, and its first numbers are values.
 const SHAPE_WORDS: usize = 16;
@@ -82,22 +83,34 @@ impl World {
         }
     }
 
-    /// Notes an operation at which a fork could have a fault. Of the repeats of one point, that with
-    /// the lowest lot stays, so each is equally likely.
+    /// Notes an operation at which a fork could have a fault.
     pub(in crate::kernel) fn note_point(&mut self, operation: &FileOperation) {
-        let features = &mut self.features;
-        let Some(began) = features.faults_began else { return };
-        if !features.has_points
-            || features.is_healed
-            || self.file_operations.spared.contains(&operation.node)
+        if !self.file_operations.spared.contains(&operation.node)
+            && let Some(repeat) = self.draw_repeat()
         {
-            return;
+            let kept = self.features.passed_points.entry(operation.point()).or_insert(repeat);
+            *kept = repeat.min(*kept);
         }
+    }
+
+    /// The same for a step of a request.
+    pub(in crate::kernel) fn note_request_point(&mut self, point: &RequestPoint) {
+        if !self.requests.are_spared
+            && let Some(repeat) = self.draw_repeat()
+        {
+            let kept = self.features.passed_requests.entry(point.clone()).or_insert(repeat);
+            *kept = repeat.min(*kept);
+        }
+    }
+
+    /// The present moment with a lot, if points are collected now. Of the repeats of one point, that
+    /// with the lowest lot stays, so each is equally likely.
+    fn draw_repeat(&self) -> Option<(u64, BranchPoint)> {
+        let features = &self.features;
+        let began = features.faults_began.filter(|_| features.has_points && !features.is_healed)?;
         let lot = Stream::new(self.config.seed, "fault point", self.steps, self.now.as_nanos())
             .next_u64();
-        let repeat = (lot, BranchPoint { at: self.now.since(began), step: self.steps });
-        let kept = features.passed_points.entry(operation.point()).or_insert(repeat);
-        *kept = repeat.min(*kept);
+        Some((lot, BranchPoint { at: self.now.since(began), step: self.steps }))
     }
 
     /// Notes that a name was made, moved or removed.

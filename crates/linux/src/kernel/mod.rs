@@ -38,6 +38,7 @@ pub(crate) mod processes;
 pub(crate) mod processor_time;
 mod provided_files;
 pub(crate) mod randomness;
+pub mod requests;
 pub(crate) mod scheduler;
 mod signal_effects;
 pub(crate) mod signals;
@@ -64,8 +65,8 @@ use self::ids::{AddressSpace, IdMap, TerminalId, ThreadId};
 use self::ipc::Ipc;
 use self::net::Network;
 pub use self::notices::{
-    Concurrency, Execution, ExitStatus, Notice, OutputStream, ProcessEnd, RequestKind, Service,
-    UnmetRequest,
+    Concurrency, Connection, Execution, ExitStatus, Notice, OutputStream, ProcessEnd, RequestKind,
+    Service, UnmetRequest,
 };
 pub use self::output::UnfinishedLine;
 use self::processes::Processes;

@@ -8,9 +8,10 @@ use nix::libc;
 use nix::sys::signal::Signal;
 use quorate_engine::{NodeId, WorldTime};
 
-use super::ids::{JobId, ThreadId};
+use super::ids::{FileId, JobId, ThreadId};
 use crate::fault_points::FileOperation;
 use crate::machine_settings::Moment;
+use crate::request_points::FiredTrigger;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
@@ -44,6 +45,8 @@ pub enum Notice {
     },
     /// The trigger with this number is due. The operation has had no effect yet.
     Triggered { trigger: usize, operation: Box<FileOperation> },
+    /// A trigger has found its request, of which nothing more has arrived yet.
+    RequestTriggered(FiredTrigger, Connection),
     /// A program has first done something whose timing can vary. It comes only if it is
     /// awaited, by the world's `awaited_concurrency`.
     Concurrent,
@@ -54,6 +57,10 @@ pub enum Notice {
     /// The run cannot go on.
     Refused(Refusal),
 }
+
+/// A connection of TCP, by one of its ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Connection(pub(super) FileId);
 
 /// Ways in which a program begins to depend on timing. Whoever awaits one, awaits the later ones too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -16,9 +16,11 @@ use super::ids::{FileId, ThreadId, TimerId};
 use super::notices::{Concurrency, Notice, UnmetRequest};
 use super::output::Printed;
 use super::randomness::{RandomUse, Randomness};
+use super::requests::Requests;
 use crate::fault_points::{FaultPoint, PointFault};
 use crate::machine_settings::Moment;
 use crate::observations::Observations;
+use crate::request_points::{RequestFault, RequestPoint};
 use crate::trace::Trace;
 
 #[derive(Clone, Debug)]
@@ -33,6 +35,7 @@ pub struct World {
     pub(super) machines: Vec<Machine>,
     pub faults: Faults,
     pub file_operations: FileOperations,
+    pub requests: Requests,
     pub(crate) notices: VecDeque<Notice>,
     /// What gives the one [`Notice::Concurrent`].
     pub awaited_concurrency: Option<Concurrency>,
@@ -67,6 +70,9 @@ pub struct Features {
     /// One repeat of each fault point, with the lot by which it was drawn.
     pub passed_points: BTreeMap<FaultPoint, (u64, BranchPoint)>,
     pub struck_points: Vec<(FaultPoint, PointFault)>,
+    /// The same for requests.
+    pub passed_requests: BTreeMap<RequestPoint, (u64, BranchPoint)>,
+    pub struck_requests: Vec<(RequestPoint, RequestFault)>,
 }
 
 #[derive(Clone, Debug)]
@@ -143,6 +149,7 @@ impl World {
             machines: (0..config.machines.len()).map(machine).collect(),
             faults: Faults::default(),
             file_operations: FileOperations::default(),
+            requests: Requests::default(),
             notices: VecDeque::new(),
             awaited_concurrency: None,
             unmet_requests: Vec::new(),

@@ -1,4 +1,4 @@
-//! The faults that the search aims at operations on files.
+//! The faults that the search aims at operations on files, and at requests.
 
 use quorate_engine::campaign::{Aim, Fork, PointName};
 use quorate_engine::nemesis::{Extent, FaultsSpec};
@@ -8,6 +8,7 @@ use quorate_linux::fault_points::{OperationKind, PointFault};
 
 use super::Cluster;
 use super::description::Description;
+use crate::plan::requests::request_named;
 use crate::plan::{FaultTrigger, Plan};
 
 /// Later work may overwrite what a fault has damaged, but an ignored error may show only after a
@@ -24,6 +25,14 @@ pub(crate) struct AllowedFault {
 impl Description {
     /// Only those that could strike the node alone at a random time too.
     pub(crate) fn faults_at(&self, point: &PointName) -> Vec<AllowedFault> {
+        if let Some(request) = request_named(point) {
+            let allowed =
+                self.faults_at_request(&request).into_iter().map(|(fault, lasts)| AllowedFault {
+                    fault: PointFault::AtRequest(fault),
+                    lasts: (!fault.is_reset()).then_some(lasts),
+                });
+            return allowed.collect();
+        }
         let Some(operation) = OperationKind::named(&point.operation) else { return Vec::new() };
         let tables = self.fault_tables_of(point.node);
         let errors = if operation.is_sync() { tables.sync_error } else { tables.write_error };
@@ -41,7 +50,7 @@ impl Description {
     }
 
     /// Those of the machine's group, or else the cluster's that it is not spared. A client has none.
-    fn fault_tables_of(&self, machine: NodeId) -> FaultsSpec {
+    pub(super) fn fault_tables_of(&self, machine: NodeId) -> FaultsSpec {
         let nodes = self.node_plans();
         let Some(node) = nodes.get(machine.index()) else { return FaultsSpec::default() };
         let group = self.groups.iter().find(|group| group.name == node.group);
@@ -91,19 +100,35 @@ impl Cluster {
             plan.world.faults.retain(|it| it.at < at);
             plan.actions.retain(|it| it.at < at);
             plan.triggers.retain(|it| it.at < at);
-            plan.end_after(fork.moment.at + self.description.time_unit);
+            // Timeouts and retries begin only while the fault of a request lasts.
+            let lasting = fault.at_request().and(lasts).unwrap_or_default();
+            plan.end_after(fork.moment.at + lasting + self.description.time_unit);
         }
-        let trigger = FaultTrigger {
-            at,
-            node: Some(aim.point.node),
-            operation: OperationKind::named(&aim.point.operation),
-            path: Some(aim.point.object.clone()),
-            times: 1,
-            fault,
-            lasts,
-            loss: None,
-        };
+        let trigger = trigger_at(&aim.point, at, fault, lasts);
         plan.triggers.insert(plan.triggers.partition_point(|it| it.at < at), trigger);
         Some(plan)
+    }
+}
+
+/// A trigger for the first repeat of a point from a time on.
+fn trigger_at(
+    point: &PointName,
+    at: WorldTime,
+    fault: PointFault,
+    lasts: Option<Nanos>,
+) -> FaultTrigger {
+    if let Some((request, fault)) = request_named(point).zip(fault.at_request()) {
+        return FaultTrigger::at_request(at, request.filter(), fault, lasts.unwrap_or_default());
+    }
+    FaultTrigger {
+        at,
+        node: Some(point.node),
+        operation: OperationKind::named(&point.operation),
+        path: Some(point.object.clone()),
+        request: None,
+        times: 1,
+        fault,
+        lasts,
+        loss: None,
     }
 }

@@ -49,6 +49,10 @@ pub(crate) struct Description {
     pub(crate) triggered: Vec<TriggeredSpec>,
     /// Kinds of faults to leave out of the default mixture.
     pub(crate) leave_out: Vec<String>,
+    /// Whether requests may get error answers, unless their callee's group says otherwise.
+    pub(crate) error_answers: bool,
+    /// Whether faults wait for random requests in runs that are aimed at none.
+    pub(crate) has_random_request_faults: bool,
     /// These replace parts of the engine's default nemesis.
     pub(crate) swarm: Option<SwarmSpec>,
     pub(crate) worlds: Option<WorldsSpec>,
@@ -106,6 +110,8 @@ impl Default for Description {
             faults: None,
             triggered: Vec::new(),
             leave_out: Vec::new(),
+            error_answers: false,
+            has_random_request_faults: false,
             swarm: None,
             worlds: None,
             triggers: None,

@@ -1,5 +1,5 @@
 //! The tables `[faults.KIND]` of a cluster or a group: those of the engine's kinds that can strike
-//! any program, and those of the kinds that are carried out as actions.
+//! any program, those of the kinds that are carried out as actions, and those of requests.
 
 use quorate_engine::Nanos;
 use quorate_engine::nemesis::{
@@ -7,6 +7,7 @@ use quorate_engine::nemesis::{
     OneWaySpec, PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec,
 };
 use quorate_engine::quantity::Within;
+use quorate_linux::request_points::RequestFault;
 use serde::Deserialize;
 
 use crate::plan::{KILL, RESET, RESTART};
@@ -57,6 +58,21 @@ pub(crate) struct FaultTables {
     sync_error: Option<DiskErrorSpec>,
     /// Fills a node's disk for a while. This tests how the node handles `ENOSPC`.
     disk_full: Option<DiskFullSpec>,
+    /// Resets a connection just before a [request](../guides/requests.md) arrives. This finds a
+    /// caller that takes a failed request for done.
+    lost_request: Option<ResetSpec>,
+    /// Resets a connection just before an answer arrives. This finds a retry that does the work
+    /// twice.
+    lost_answer: Option<ResetSpec>,
+    /// Delays an answer. This finds a caller that mishandles its timeout, or takes the answer for
+    /// that of its next request.
+    late_answer: Option<LastingRequestSpec>,
+    /// Answers a request and its repeats with 503, or with `UNAVAILABLE` in gRPC. The server does not
+    /// see them.
+    unavailable: Option<LastingRequestSpec>,
+    /// Answers a request and its repeats with 429, or with `RESOURCE_EXHAUSTED` in gRPC. The server
+    /// does not see them.
+    too_many_requests: Option<LastingRequestSpec>,
 }
 
 /// `[faults.restart]` and `[faults.kill]`
@@ -77,7 +93,7 @@ struct StopSpec {
     down: Option<Within<Nanos>>,
 }
 
-/// `[faults.reset]`
+/// `[faults.reset]`, `[faults.lost_request]` and `[faults.lost_answer]`
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
@@ -87,6 +103,22 @@ struct ResetSpec {
     /// Default: `"1..3"`.
     #[serde(default = "few")]
     count: Within<u32>,
+}
+
+/// `[faults.late_answer]`, `[faults.unavailable]` and `[faults.too_many_requests]`
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+struct LastingRequestSpec {
+    /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
+    count: Within<u32>,
+    /// How late the answer is, or for how long the request's repeats get the error too.
+    ///
+    /// Default: up to six times `time_unit`.
+    lasts: Option<Within<Nanos>>,
 }
 
 fn few() -> Within<u32> {
@@ -100,6 +132,14 @@ pub(super) struct ActionFaults {
     pub(super) count: Within<u32>,
     /// Without it they last as long as in the default mixture.
     pub(super) down: Option<Within<Nanos>>,
+}
+
+/// Faults of a kind that waits for a request.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RequestFaults {
+    pub(super) fault: RequestFault,
+    pub(super) count: Within<u32>,
+    pub(super) lasts: Option<Within<Nanos>>,
 }
 
 impl FaultTables {
@@ -130,9 +170,27 @@ impl FaultTables {
         [reset, stop(RESTART, self.restart), stop(KILL, self.kill)].into_iter().flatten().collect()
     }
 
+    pub(super) fn of_requests(&self) -> Vec<RequestFaults> {
+        let tables = [
+            (RequestFault::LostRequest, self.lost_request.map(|it| (it.count, None))),
+            (RequestFault::LostAnswer, self.lost_answer.map(|it| (it.count, None))),
+            (RequestFault::LateAnswer, self.late_answer.map(|it| (it.count, it.lasts))),
+            (RequestFault::Unavailable, self.unavailable.map(|it| (it.count, it.lasts))),
+            (RequestFault::TooManyRequests, self.too_many_requests.map(|it| (it.count, it.lasts))),
+        ];
+        tables
+            .into_iter()
+            .filter_map(|(fault, table)| {
+                table.map(|(count, lasts)| RequestFaults { fault, count, lasts })
+            })
+            .collect()
+    }
+
     /// The names of the kinds that have a table.
     pub(super) fn kinds(&self) -> Vec<&'static str> {
         let of_engine = self.of_engine().kinds().into_iter().map(|kind| kind.name());
-        of_engine.chain(self.of_actions().into_iter().map(|faults| faults.kind)).collect()
+        let of_actions = self.of_actions().into_iter().map(|faults| faults.kind);
+        let of_requests = self.of_requests().into_iter().map(|faults| faults.fault.name());
+        of_engine.chain(of_actions).chain(of_requests).collect()
     }
 }

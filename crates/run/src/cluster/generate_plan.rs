@@ -55,11 +55,17 @@ impl Cluster {
         ));
         world.faults.retain_mut(|planned| spare(&nodes, &mut planned.fault));
         world.faults.extend(description.faults_of_groups(seed, &nodes));
-        let mut triggers = Vec::new();
+        let mut triggers =
+            description.draw_request_triggers(world.fault_time, &mut draw.stream("requests", 0));
         for (spec, number) in description.triggered.iter().zip(0..) {
             let stream = &mut draw.stream("triggered", number);
             world.faults.extend(spec.draw_fault(description.time_unit, stream));
             triggers.extend(spec.draw_trigger(description.time_unit, stream));
+            triggers.extend(spec.draw_request_trigger(
+                description.routes_of(spec),
+                description.time_unit,
+                stream,
+            ));
         }
         triggers.sort_by_key(|trigger| trigger.at);
         world.faults.sort_by_key(|fault| fault.at);

@@ -16,6 +16,7 @@ mod groups;
 mod mixture;
 mod node_specs;
 mod planner;
+mod request_faults;
 mod settling;
 mod triggered_faults;
 mod validate;

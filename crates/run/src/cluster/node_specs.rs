@@ -48,6 +48,11 @@ pub(crate) struct Group {
     ///
     /// Default: the faults of the whole cluster.
     pub(crate) faults: Option<FaultTables>,
+    /// Lets some requests to these nodes get "unavailable" or "too many requests", like the
+    /// top-level `error_answers`.
+    ///
+    /// Default: as at the top level.
+    pub(crate) error_answers: Option<bool>,
     /// Runs each node of the group as a container of this image, like `nodes.image`.
     pub(crate) image: Option<String>,
     /// One for each node, or none.
@@ -100,7 +105,9 @@ impl Group {
 
     /// Whether only faults of the network strike it.
     pub(crate) fn is_spared(&self) -> bool {
-        self.faults.as_ref().is_some_and(|faults| faults.kinds().is_empty())
+        self.faults
+            .as_ref()
+            .is_some_and(|faults| faults.kinds().len() == faults.of_requests().len())
     }
 
     pub(crate) fn is_job(&self) -> bool {

@@ -3,6 +3,7 @@
 use quorate_engine::quantity::Within;
 use quorate_engine::{Fault, Nanos, NodeId, ScheduledFault, Stream, Trigger, WorldTime};
 use quorate_linux::fault_points::{OperationKind, PointFault};
+use quorate_linux::request_points::{RequestFault, RequestFilter, Route};
 use serde::Deserialize;
 
 use super::disruptions::once;
@@ -16,7 +17,8 @@ const SLOW_DISK_FACTOR: u32 = 100;
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TriggeredSpec {
-    /// The kind of fault to inject. A slow disk takes 100 times as long.
+    /// The kind of fault to inject. A slow disk takes 100 times as long. Those from `"lost_request"`
+    /// on need `request`.
     ///
     /// Default: `"crash"`.
     #[serde(default = "crash")]
@@ -41,6 +43,13 @@ pub(crate) struct TriggeredSpec {
     /// Counts only the operations on files whose path ends with these names, such as `"wal/*.log"`.
     /// A `*` stands for any part of one name. A rename counts under its new name.
     pub(crate) path: Option<String>,
+    /// Instead of `on`: the [request](../guides/requests.md) at which the fault is injected, by its
+    /// shape, such as `"POST /charges"` or `"INSERT orders"`. A `*` stands for any text.
+    pub(crate) request: Option<String>,
+    /// Counts only the requests from the group or service with this name.
+    pub(crate) caller: Option<String>,
+    /// Counts only the requests to the group or service with this name.
+    pub(crate) callee: Option<String>,
     /// The occurrence of the trigger point at which the fault is injected, counted from 1. Give a
     /// range, so that different runs try different ones.
     ///
@@ -53,7 +62,8 @@ pub(crate) struct TriggeredSpec {
     /// Default: `"0s"`.
     #[serde(default = "at_once")]
     pub(crate) after: Within<Nanos>,
-    /// How long the node stays down or paused, or its disk full or slow.
+    /// How long the node stays down or paused, its disk full or slow, an answer late, or a request
+    /// refused.
     ///
     /// Default: one `time_unit`.
     #[serde(alias = "down")]
@@ -72,6 +82,16 @@ pub(crate) enum TriggeredKind {
     SlowDisk,
     WriteError,
     SyncError,
+    LostRequest,
+    LostAnswer,
+    LateAnswer,
+    Unavailable,
+    TooManyRequests,
+    CallerCrashBefore,
+    CallerCrashAfter,
+    CalleeCrashBefore,
+    CalleeCrashAfter,
+    CalleePowerLoss,
 }
 
 fn crash() -> TriggeredKind {
@@ -83,6 +103,22 @@ fn at_once() -> Within<Nanos> {
 }
 
 impl TriggeredKind {
+    pub(super) fn at_request(self) -> Option<RequestFault> {
+        Some(match self {
+            TriggeredKind::LostRequest => RequestFault::LostRequest,
+            TriggeredKind::LostAnswer => RequestFault::LostAnswer,
+            TriggeredKind::LateAnswer => RequestFault::LateAnswer,
+            TriggeredKind::Unavailable => RequestFault::Unavailable,
+            TriggeredKind::TooManyRequests => RequestFault::TooManyRequests,
+            TriggeredKind::CallerCrashBefore => RequestFault::CallerCrashBefore,
+            TriggeredKind::CallerCrashAfter => RequestFault::CallerCrashAfter,
+            TriggeredKind::CalleeCrashBefore => RequestFault::CalleeCrashBefore,
+            TriggeredKind::CalleeCrashAfter => RequestFault::CalleeCrashAfter,
+            TriggeredKind::CalleePowerLoss => RequestFault::CalleePowerLoss,
+            _ => return None,
+        })
+    }
+
     /// `None` if it cannot be injected before such an operation.
     pub(super) fn before(self, operation: OperationKind) -> Option<PointFault> {
         match self {
@@ -102,7 +138,7 @@ impl TriggeredSpec {
         self.on.as_deref().unwrap_or("send")
     }
 
-    /// `None` if it has `before`.
+    /// `None` if it has `before` or `request`.
     pub(super) fn draw_fault(&self, unit: Nanos, stream: &mut Stream) -> Option<ScheduledFault> {
         if self.before.is_some() {
             return None;
@@ -118,6 +154,7 @@ impl TriggeredSpec {
             TriggeredKind::SlowDisk => Fault::SlowDisk { node, factor: SLOW_DISK_FACTOR, lasts },
             TriggeredKind::WriteError => Fault::WriteError { node },
             TriggeredKind::SyncError => Fault::SyncError { node },
+            _ => return None,
         };
         let moment = match &self.path {
             Some(path) => format!("{}:{path}", self.moment()),
@@ -125,6 +162,20 @@ impl TriggeredSpec {
         };
         let on = Some(Trigger { moment, times: self.times.draw(stream) });
         Some(ScheduledFault { at: WorldTime::ZERO + self.after.draw(stream), on, fault })
+    }
+
+    /// `None` unless it has `request`.
+    pub(super) fn draw_request_trigger(
+        &self,
+        routes: Vec<Route>,
+        unit: Nanos,
+        stream: &mut Stream,
+    ) -> Option<FaultTrigger> {
+        let filter = RequestFilter { routes, shape: self.request.clone()? };
+        let at = WorldTime::ZERO + self.after.draw(stream);
+        let lasts = self.lasts.map_or(unit, |lasts| lasts.draw(stream));
+        let trigger = FaultTrigger::at_request(at, filter, self.fault.at_request()?, lasts);
+        Some(FaultTrigger { times: self.times.draw(stream), ..trigger })
     }
 
     /// `None` unless it has `before`.
@@ -137,6 +188,7 @@ impl TriggeredSpec {
             node: None,
             operation: Some(operation),
             path: self.path.clone(),
+            request: None,
             times: self.times.draw(stream),
             fault,
             lasts: (fault != PointFault::IoError).then_some(lasts),

@@ -8,6 +8,7 @@ use quorate_engine::quantity::{Choices, Within};
 use quorate_history::closest;
 use quorate_linux::fault_points::OperationKind;
 use quorate_linux::machine_settings::Moment;
+use quorate_linux::request_points::RequestFault;
 
 use super::conditions::CHOICES;
 use super::description::Description;
@@ -150,7 +151,13 @@ impl Description {
         for faults in faults.into_iter().flat_map(FaultTables::of_actions) {
             check_amounts(&format!("{table}faults.{}", faults.kind), faults.count, faults.down)?;
         }
+        for faults in faults.into_iter().flat_map(FaultTables::of_requests) {
+            let path = format!("{table}faults.{}", faults.fault.name());
+            check_amounts(&path, faults.count, None)?;
+            check_duration(&format!("{path}.lasts"), faults.lasts)?;
+        }
         let mut names = self.fault_names();
+        names.extend(RequestFault::ALL.map(RequestFault::name));
         if table.is_empty() {
             names.extend(CHOICES.map(|it| it.name()));
         }
@@ -171,6 +178,8 @@ impl Description {
         chosen.try_for_each(|moment| check_moment("triggers.moments", moment))?;
         for (position, fault) in self.triggered.iter().enumerate() {
             let path = |field: &str| format!("triggered.{position}.{field}");
+            self.check_request(&format!("triggered.{position}"), fault)
+                .map_err(Misfit::depending_on_all)?;
             check_moment(&path("on"), fault.moment())?;
             check_before(&path("before"), fault)?;
             check_file_pattern(&path("path"), fault)?;
@@ -184,6 +193,44 @@ impl Description {
             check_duration(&path("lasts"), fault.lasts)?;
         }
         nemesis.check()
+    }
+
+    fn check_request(&self, table: &str, spec: &TriggeredSpec) -> Checked {
+        let is_of_request = spec.fault.at_request().is_some();
+        if spec.request.is_none() {
+            return require(
+                !is_of_request && spec.caller.is_none() && spec.callee.is_none(),
+                table,
+                "this table does not say at which request to inject its fault",
+                "add `request`, which may be \"*\" for any",
+            );
+        }
+        let field = &format!("{table}.request");
+        require(
+            spec.on.is_none() && spec.before.is_none() && spec.path.is_none(),
+            field,
+            "a fault at a request cannot have `on`, `before` or `path`",
+            "remove those, or `request`",
+        )?;
+        let names = RequestFault::ALL.map(RequestFault::name).join(", ");
+        require(
+            is_of_request,
+            field,
+            "this fault cannot be injected at a request",
+            format!("set `fault` to one of {names}"),
+        )?;
+        let groups = Vec::from_iter(self.groups.iter().filter_map(|it| it.name.as_deref()));
+        for (side, name) in [("caller", &spec.caller), ("callee", &spec.callee)] {
+            if let Some(name) = name {
+                require_known(&format!("{table}.{side}"), "group or service", name, &groups)?;
+            }
+        }
+        require(
+            !self.routes_of(spec).is_empty(),
+            field,
+            "there are no two machines whose requests may get this fault",
+            "name a `caller` and a `callee` that differ, and that do not leave the fault out",
+        )
     }
 
     fn check_actions(&self) -> Checked {

@@ -10,6 +10,7 @@ pub(crate) mod images;
 pub(crate) mod inherited_variables;
 pub(crate) mod placeholders;
 pub(crate) mod project_folder;
+pub(crate) mod requests;
 pub(crate) mod result_files;
 pub(crate) mod run_mode;
 pub(crate) mod strace_options;
@@ -29,7 +30,6 @@ use quorate_engine::{DiskConfig, Fault, Nanos, NetworkConfig, NodeId, Seed, Worl
 use quorate_history::{Consistency, Error, Model};
 use quorate_image::Image;
 use quorate_linux::conditions::Conditions;
-use quorate_linux::fault_points::PointFault;
 use quorate_linux::machine_settings::{
     ComputingThreads, FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes,
     default_memory_bytes,
@@ -619,7 +619,7 @@ impl Plan {
     pub(crate) fn first_power_loss(&self) -> Option<WorldTime> {
         let faults =
             self.world.faults.iter().filter(|it| matches!(it.fault, Fault::PowerLoss { .. }));
-        let triggers = self.triggers.iter().filter(|it| it.fault == PointFault::PowerLoss);
+        let triggers = self.triggers.iter().filter(|it| it.fault.is_power_loss());
         faults.map(|it| it.at).chain(triggers.map(|it| it.at)).min()
     }
 
@@ -665,6 +665,23 @@ impl Plan {
 
     pub(crate) fn name_of(&self, node: NodeId) -> String {
         self.machine(node).name(&self.nodes)
+    }
+
+    /// For each machine, the first one of its group or of the clients, which stands for them all.
+    pub(crate) fn services(&self) -> Vec<NodeId> {
+        let firsts = (0..self.world.nodes.len()).map(|machine| {
+            let group = self.nodes.get(machine).map(|node| &node.group);
+            self.nodes.iter().take_while(|node| Some(&node.group) != group).count()
+        });
+        firsts.map(|first| NodeId(first as u32)).collect()
+    }
+
+    /// What to call any machine of a service.
+    pub(crate) fn name_of_service(&self, first: NodeId) -> String {
+        match self.nodes.get(first.index()) {
+            Some(node) => node.group.clone().unwrap_or_else(|| "a node".to_owned()),
+            None => "a client".to_owned(),
+        }
     }
 
     pub(crate) fn address_of(&self, node: NodeId) -> Ipv4Addr {

@@ -1,9 +1,14 @@
-//! Faults that strike just before an operation on a file.
+//! Faults that strike just before an operation on a file, or at a request.
+
+use std::collections::BTreeSet;
 
 use quorate_engine::{Fault, Nanos, NodeId, WorldTime};
 use quorate_linux::fault_points::{FileOperation, OperationFilter, OperationKind, PointFault};
 use quorate_linux::loss_states::LossState;
+use quorate_linux::request_points::{RequestFault, RequestFilter};
 use serde::{Deserialize, Serialize};
+
+use super::requests::describe_request_fault;
 
 /// From its time on it counts operations, and strikes just before one of them takes effect. Until
 /// then the run equals the one without it.
@@ -20,6 +25,9 @@ pub(crate) struct FaultTrigger {
     /// A pattern for the end of the path, in which `*` is any part of a name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) path: Option<String>,
+    /// With this it counts requests instead, and has one of their faults.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) request: Option<RequestFilter>,
     /// At which of these operations it strikes, counted from 1.
     pub(crate) times: u32,
     #[serde(with = "StoredFault")]
@@ -43,6 +51,8 @@ enum StoredFault {
     PowerLoss,
     DiskFull,
     IoError,
+    #[serde(untagged)]
+    AtRequest(RequestFault),
 }
 
 impl FaultTrigger {
@@ -60,6 +70,7 @@ impl FaultTrigger {
             node: Some(target.node),
             operation: Some(target.kind),
             path: Some(target.path.to_string_lossy().into_owned()),
+            request: None,
             times: 1,
             fault,
             lasts: None,
@@ -73,17 +84,51 @@ impl FaultTrigger {
         trigger
     }
 
+    /// A trigger for the first such request from a time on.
+    pub(crate) fn at_request(
+        at: WorldTime,
+        filter: RequestFilter,
+        fault: RequestFault,
+        lasts: Nanos,
+    ) -> FaultTrigger {
+        FaultTrigger {
+            at,
+            node: None,
+            operation: None,
+            path: None,
+            request: Some(filter),
+            times: 1,
+            fault: PointFault::AtRequest(fault),
+            lasts: (!fault.is_reset()).then_some(lasts),
+            loss: None,
+        }
+    }
+
+    /// A fault of a request needs one, and no other may have one. No client may die.
+    pub(super) fn has_fitting_request(&self, node_count: usize) -> bool {
+        match (self.fault.at_request(), &self.request) {
+            (Some(fault), Some(filter)) => {
+                let mut victims = filter.routes.iter().filter_map(|route| fault.victim(*route));
+                victims.all(|node| node.index() < node_count)
+            }
+            (fault, filter) => fault.is_none() && filter.is_none(),
+        }
+    }
+
     pub(crate) fn filter(&self) -> OperationFilter {
         OperationFilter { kind: self.operation, path: self.path.clone() }
     }
 
-    /// The fault of the world as which it counts. An interrupt is none.
+    /// The fault of the world as which it counts. An interrupt is none. At a request, `node` is
+    /// the side that dies.
     pub(crate) fn world_fault(&self, node: NodeId, kind: Option<OperationKind>) -> Option<Fault> {
         let lasts = self.lasts.unwrap_or_default();
         Some(match self.fault {
-            PointFault::Kill => Fault::Crash { node, down_for: lasts },
             PointFault::Interrupt => return None,
-            PointFault::PowerLoss => Fault::PowerLoss { nodes: vec![node], down_for: lasts },
+            PointFault::PowerLoss | PointFault::AtRequest(RequestFault::CalleePowerLoss) => {
+                Fault::PowerLoss { nodes: vec![node], down_for: lasts }
+            }
+            PointFault::Kill | PointFault::AtRequest(_) => Fault::Crash { node, down_for: lasts },
             PointFault::DiskFull => Fault::DiskFull { node, lasts },
             PointFault::IoError if kind.is_some_and(OperationKind::is_sync) => {
                 Fault::SyncError { node }
@@ -96,6 +141,30 @@ impl FaultTrigger {
     pub(crate) fn describe(&self, node: &str) -> String {
         let action = self.operation.map_or("changes or syncs", OperationKind::action);
         let text = self.describe_at(node, action, self.path.as_deref().unwrap_or("*"));
+        self.with_occurrence(text)
+    }
+
+    /// `None` unless it waits for a request.
+    pub(crate) fn describe_request(
+        &self,
+        name_of_service: impl Fn(NodeId) -> String,
+    ) -> Option<String> {
+        let RequestFilter { routes, shape } = self.request.as_ref()?;
+        let callers = BTreeSet::from_iter(routes.iter().map(|it| it.caller));
+        let callees = BTreeSet::from_iter(routes.iter().map(|it| it.callee));
+        let names = [(callers, "a caller"), (callees, "a callee")].map(|(services, any)| {
+            let only = services.first().filter(|_| services.len() == 1);
+            only.map_or_else(|| any.to_owned(), |it| name_of_service(*it))
+        });
+        Some(self.with_occurrence(describe_request_fault(
+            self.fault.at_request()?,
+            self.lasts,
+            names,
+            shape,
+        )))
+    }
+
+    fn with_occurrence(&self, text: String) -> String {
         if self.times == 1 { text } else { format!("{text} (occurrence {})", self.times) }
     }
 
@@ -108,6 +177,7 @@ impl FaultTrigger {
             PointFault::PowerLoss => format!("cut the power of {node}{lasts} just before"),
             PointFault::DiskFull => format!("fill the disk of {node}{lasts} just before"),
             PointFault::IoError => format!("give {node} an I/O error when"),
+            PointFault::AtRequest(fault) => format!("give {node} {} when", fault.name()),
         };
         format!("{fault} it {action} {path}")
     }

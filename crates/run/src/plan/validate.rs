@@ -71,6 +71,12 @@ impl Plan {
             return mistake(&format!("the stall '{stall}' does not fit the nodes"));
         }
         for trigger in &self.triggers {
+            if !trigger.has_fitting_request(nodes) {
+                return mistake(&format!(
+                    "the trigger at {} has a fault and a `request` that do not fit each other or the nodes",
+                    trigger.at
+                ));
+            }
             if trigger.times == 0 || trigger.node.is_some_and(|node| node.index() >= nodes) {
                 return mistake(&format!(
                     "the trigger at {} needs one of the nodes, and `times` from 1",

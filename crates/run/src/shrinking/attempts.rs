@@ -5,6 +5,7 @@ use std::sync::Arc;
 use quorate_engine::campaign::{Failure, FailureKind, Outcome, Shrinker};
 use quorate_engine::{Nanos, WorldTime, minimize};
 use quorate_linux::machine_settings::Stall;
+use quorate_linux::request_points::FiredTrigger;
 
 use crate::plan::Plan;
 use crate::plan::run_mode::{RunMode, Stage};
@@ -45,6 +46,12 @@ impl<'a> Attempts<'a> {
     /// The stalls that have struck in that run.
     pub(crate) fn stalls(&self) -> Vec<Stall> {
         self.run.stalls()
+    }
+
+    /// The triggers that have found a request in that run, each with the plan's time of that.
+    pub(super) fn fired_triggers(&self) -> impl Iterator<Item = (WorldTime, &FiredTrigger)> {
+        let fired = self.run.fired_triggers.iter();
+        fired.map(|it| (WorldTime::ZERO + it.time.since(self.run.faults_began), it))
     }
 
     /// The tests of that run.

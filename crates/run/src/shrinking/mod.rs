@@ -1,6 +1,7 @@
 //! The smaller plans that the shrinker tries. `docs/internals/shrinking.md` explains their order.
 
 pub(crate) mod attempts;
+mod requests;
 mod stalls;
 mod times;
 
@@ -24,6 +25,7 @@ pub(crate) fn shrink(shrinker: &mut Shrinker<Plan>, reduce: fn(&mut Attempts<'_>
 /// Any change alters all that happens after it, and costs a run from there on. So the plan first
 /// gets short, then loses its entries, and only then changes in what needs a new start.
 pub(crate) fn reduce_all(attempts: &mut Attempts<'_>) {
+    requests::reduce(attempts);
     times::cut_end(attempts);
     let after_first_cut = attempts.best().clone();
     times::keep_last_entries(attempts);

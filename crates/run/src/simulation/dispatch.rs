@@ -88,6 +88,13 @@ impl Dispatcher<'_> {
                 )?;
                 phases.lifecycle.handle_trigger(cx, parts, &cx.plan.triggers[trigger], &operation)
             }
+            Notice::RequestTriggered(fired, connection) => parts.faults.inject_at_request(
+                cx,
+                &mut parts.nodes,
+                &mut parts.actions,
+                &fired,
+                connection,
+            ),
             Notice::InjectedFault(what) => Err(EarlyExit::cannot_run(
                 what,
                 "if the program unmaps or protects that address, have it leave it alone; otherwise \

@@ -6,9 +6,12 @@ use std::path::Path;
 use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Fault, NodeId, ScheduledFault};
 use quorate_linux::fault_points::{FileOperation, PointFault};
+use quorate_linux::kernel::Connection;
 use quorate_linux::kernel::file_operations::ArmedTrigger;
+use quorate_linux::kernel::requests::RequestTrigger;
 use quorate_linux::machine_settings::Moment;
 use quorate_linux::path_shapes::matches;
+use quorate_linux::request_points::{FiredTrigger, Route};
 use regex_lite::Regex;
 use serde_json::json;
 
@@ -18,6 +21,7 @@ use super::context::{Context, RunResult};
 use super::line_extent::Extent;
 use super::nodes::Nodes;
 use super::operator_actions::Actions;
+use crate::plan::requests::describe_request_fault;
 use crate::plan::{FaultTrigger, Plan, file_pattern, output_pattern};
 
 /// The faults of triggers are numbered from here, since plans with different numbers of faults share
@@ -85,9 +89,15 @@ impl Faults {
         Ok(())
     }
 
-    /// Lets the plan's trigger with this number count operations.
+    /// Lets the plan's trigger with this number count operations or requests.
     pub(super) fn arm(cx: &mut Context<'_>, number: usize) {
         let trigger = &cx.plan.triggers[number];
+        if let Some((filter, fault)) = trigger.request.clone().zip(trigger.fault.at_request()) {
+            let lasts = trigger.lasts.unwrap_or_default();
+            let armed = RequestTrigger { filter, left: trigger.times, fault, lasts };
+            cx.kernel.world.requests.triggers.insert(number, armed);
+            return;
+        }
         let armed = ArmedTrigger {
             nodes: targets_of(cx.plan, trigger),
             filter: trigger.filter(),
@@ -137,9 +147,47 @@ impl Faults {
         Ok(())
     }
 
+    /// Records the fault of a trigger that has found its request. The kernel has injected it
+    /// already, unless it is a reset or a death.
+    pub(super) fn inject_at_request(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        actions: &mut Actions,
+        fired: &FiredTrigger,
+        connection: Connection,
+    ) -> RunResult {
+        let trigger = &cx.plan.triggers[fired.number];
+        let Route { caller, callee } = fired.machines;
+        let names = [caller, callee].map(|node| cx.plan.name_of(node));
+        let text = describe_request_fault(fired.fault, trigger.lasts, names, &fired.point.shape);
+        cx.count(Count::FaultTriggered.name(), 1);
+        let victim = fired.fault.victim(fired.machines);
+        let Some(fault) = victim.and_then(|node| trigger.world_fault(node, None)) else {
+            let kind = fired.fault.name();
+            cx.count(kind, 1);
+            cx.record_fault(
+                json!({ "at_ns": cx.now(), "kind": kind, "from": caller, "to": callee }),
+                text,
+                true,
+            );
+            if fired.fault.is_reset() {
+                cx.kernel.with_network(|net, world| net.reset_connection(world, connection));
+            }
+            return Ok(());
+        };
+        let planned = ScheduledFault { at: cx.now(), on: None, fault };
+        cx.record_fault(json!(planned), text, true);
+        let number = FIRST_TRIGGER_NUMBER + fired.number;
+        inject(cx, nodes, actions, number, &planned.fault)?;
+        self.schedule_end(cx, number, planned);
+        Ok(())
+    }
+
     pub(super) fn drop_waiting(&mut self, cx: &mut Context<'_>) {
         self.waiting.clear();
         cx.kernel.world.file_operations.triggers.clear();
+        cx.kernel.world.requests.triggers.clear();
         self.announce_targets(cx);
     }
 
@@ -160,6 +208,7 @@ impl Faults {
             self.waiting.iter().any(|it| file_pattern(&it.moment).is_some());
         let spared = plan.node_ids().filter(|id| cx.is_quiet() || self.spared.contains(id));
         cx.kernel.world.file_operations.spared = spared.collect();
+        cx.kernel.world.requests.are_spared = cx.is_quiet();
         let faults = self.waiting.iter().filter(|it| it.left == 1 && it.is_for(Moment::Write));
         let mut faults = faults.map(|it| &plan.world.faults[it.number].fault);
         let crash = faults.find(|fault| matches!(fault, Fault::Crash { .. }) && !cx.is_quiet());

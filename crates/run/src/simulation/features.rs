@@ -12,6 +12,7 @@ use quorate_linux::supervisor::{CodeWatch, LineWatch};
 
 use super::agenda::Phase;
 use super::context::Context;
+use crate::plan::requests::name_of_request;
 
 /// The search takes the steps of a start for its cost. A JVM has few, but computes between them, and
 /// has a large checkpoint. That takes about as long as this many.
@@ -22,6 +23,7 @@ pub(super) fn collect(cx: &mut Context<'_>, common: Arc<BTreeSet<u64>>) {
     cx.kernel.world.features.is_on = true;
     // A run from a checkpoint would not know these.
     cx.kernel.world.features.struck_points.clear();
+    cx.kernel.world.features.struck_requests.clear();
     let machines = NodeId(cx.plan.tested_machines());
     if cx.plan.machines.coverage {
         let lines = LineWatch::new(&cx.plan.project.directory, Arc::clone(&common), machines);
@@ -76,6 +78,12 @@ pub(super) fn fault_points(kernel: &Kernel) -> PointsOfRun {
     }
     for (point, fault) in &features.struck_points {
         points.struck.push(Aim::new(name_of_point(point), fault.name()));
+    }
+    for (point, (_, at)) in &features.passed_requests {
+        points.passed.push((name_of_request(point), *at));
+    }
+    for (point, fault) in &features.struck_requests {
+        points.struck.push(Aim::new(name_of_request(point), fault.name()));
     }
     points
 }

@@ -135,6 +135,9 @@ impl<'a> Simulation<'a> {
         let RunSetup { lifecycle, clients, rules } = plan.front_end.set_up(plan);
         let mut kernel = Kernel::new(kernel_config(plan, &rules, is_traced)?);
         kernel.world.trace.has_all_files = rules.traces_all_files;
+        if rules.tracks_progress {
+            kernel.world.requests.services = plan.services();
+        }
         let state = State {
             rules,
             kernel,

@@ -12,6 +12,7 @@ use quorate_linux::kernel::{Kernel, Notice, OutputStream};
 use quorate_linux::machine_settings::Stall;
 use quorate_linux::observations::Observations;
 use quorate_linux::places::{LoggedHit, Place};
+use quorate_linux::request_points::FiredTrigger;
 use quorate_linux::supervisor::Supervisor;
 
 use super::agenda::Phase;
@@ -46,6 +47,7 @@ pub(crate) struct Run {
     /// The log of its hits, if its plan asks for one.
     pub(crate) hits: Vec<LoggedHit>,
     pub(crate) observations: Observations,
+    pub(crate) fired_triggers: Vec<FiredTrigger>,
     pub(crate) tests: ObservedTests,
 }
 
@@ -153,6 +155,7 @@ pub(super) fn conclude(
     if has_forbidden_line && !supervisor.has_debugger() {
         finish_stack_trace(&mut supervisor, &mut kernel, &mut jobs)?;
     }
+    let fired_triggers = std::mem::take(&mut kernel.world.requests.fired);
     let named_ports = std::mem::take(&mut kernel.world.trace.named_ports);
     // The programs end before the checker takes its memory.
     drop((supervisor, kernel));
@@ -178,6 +181,7 @@ pub(super) fn conclude(
         faults_began,
         fault_time,
         named_ports,
+        fired_triggers,
         stalled,
         hits,
         observations,
@@ -211,6 +215,7 @@ pub(super) fn conclude_aborted(mut simulation: Simulation<'_>, ended: RunResult)
         faults_began: WorldTime::ZERO,
         fault_time: Nanos::ZERO,
         named_ports: BTreeMap::new(),
+        fired_triggers: Vec::new(),
         stalled: Vec::new(),
         hits: Vec::new(),
         observations: Observations::default(),

@@ -13,6 +13,7 @@ use quorate_linux::host_check::unsupported;
 use quorate_linux::machine_settings::{ComputingThreads, Stall};
 use quorate_linux::observations::Observations;
 use quorate_linux::places::{LoggedHit, SourceLine};
+use quorate_linux::request_points::FiredTrigger;
 
 use crate::plan::run_mode::{RunMode, Stage};
 use crate::plan::test_control::ObservedTests;
@@ -32,6 +33,7 @@ pub(crate) struct Run {
     pub(crate) named_ports: BTreeMap<u16, WorldTime>,
     pub(crate) hits: Vec<LoggedHit>,
     pub(crate) observations: Observations,
+    pub(crate) fired_triggers: Vec<FiredTrigger>,
     pub(crate) tests: ObservedTests,
 }
 

@@ -43,6 +43,7 @@ mod preemption;
 mod printed_errors;
 mod processes_and_processor;
 mod quiet_periods;
+mod request_faults;
 mod sample_store;
 mod sdk_library;
 mod search;
@@ -131,6 +132,7 @@ fn main() {
                 with_own_layout(outer_profiles::tests()),
                 coverage::tests(),
                 quiet_periods::tests(),
+                request_faults::tests(),
                 known_failures::tests(),
                 #[cfg(unix)]
                 own_workloads::tests(),

@@ -152,6 +152,7 @@ impl Network {
         {
             socket.flow.captured = Some(capture.open(socket.node, node, to.port()));
         }
+        self.watch_requests(world, id, to.port());
         self.send_open(world, id);
         Err(Errno::EINPROGRESS)
     }

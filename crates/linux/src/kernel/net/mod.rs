@@ -19,6 +19,7 @@ mod ports;
 mod proc_tables;
 mod queue;
 mod readiness;
+mod request_faults;
 mod services;
 mod socket;
 mod tcp;

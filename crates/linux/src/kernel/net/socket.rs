@@ -7,6 +7,7 @@ use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc::{self, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP};
 use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_traffic::LiveConnection;
 
 use super::address::{Address, Family};
 use super::queue::{Queue, Ucred};
@@ -123,6 +124,11 @@ pub(super) struct Flow {
     pub(super) partial_query: Vec<u8>,
     /// This end in the capture of a traced run.
     pub(super) captured: Option<EndId>,
+    /// Finds the requests and their answers, if this end has opened the connection.
+    pub(super) decoder: Option<Box<LiveConnection>>,
+    pub(super) has_late_answer: bool,
+    /// Whether a trigger ends the writer within its present call, so that nothing more leaves.
+    pub(super) is_writer_dead: bool,
 }
 
 #[derive(Clone, Debug)]

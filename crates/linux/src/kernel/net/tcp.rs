@@ -121,7 +121,7 @@ impl Network {
         }
     }
 
-    fn transmit_at(&mut self, world: &mut World, id: FileId, at: WorldTime) {
+    pub(super) fn transmit_at(&mut self, world: &mut World, id: FileId, at: WorldTime) {
         let flow = &mut self[id].flow;
         flow.attempt += 1;
         world.events.push(at, Event::Network(NetworkEvent::Segment(id, flow.attempt)));

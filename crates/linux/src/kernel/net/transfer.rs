@@ -43,7 +43,7 @@ impl Network {
             Protocol::Tcp if self[id].asks_name_server(world) => {
                 self.answer_stream(world, id, bytes)
             }
-            Protocol::Tcp => self.send_data(world, id, bytes),
+            Protocol::Tcp => self.write_tcp(world, id, bytes),
             _ => self.send_unix_stream(id, bytes, envelope),
         }
     }

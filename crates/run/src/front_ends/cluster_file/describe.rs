@@ -76,6 +76,8 @@ impl ClusterFile {
             faults: self.faults,
             triggered: self.triggered,
             leave_out: self.leave_out,
+            error_answers: self.error_answers,
+            has_random_request_faults: false,
             swarm: self.swarm,
             worlds: self.worlds,
             triggers: self.triggers,

@@ -7,6 +7,7 @@ use quorate_engine::workload::TransactionKind;
 use quorate_history::{Consistency, Model};
 use quorate_linux::fault_points::OperationKind;
 use quorate_linux::machine_settings::{FileSystem, Moment, Stall, User};
+use quorate_linux::request_points::RequestFault;
 use quorate_testing::file_schema::{
     assert_defaults, assert_page, assert_schema_file, field_mut, normalize, render_file,
 };
@@ -38,7 +39,10 @@ pub(crate) fn schema_at(root: &str) -> Value {
 }
 
 fn fault_names() -> Vec<&'static str> {
-    [fields_of::<FaultTables>(), &[Stall::KIND]].concat()
+    let tables = fields_of::<FaultTables>();
+    let deaths =
+        RequestFault::ALL.map(RequestFault::name).into_iter().filter(|it| !tables.contains(it));
+    tables.iter().copied().chain(deaths).chain([Stall::KIND]).collect()
 }
 
 /// Lists the values of the fields that are read as strings, or as types of other crates.

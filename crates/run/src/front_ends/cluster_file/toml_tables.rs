@@ -129,6 +129,13 @@ pub(crate) struct ClusterFile {
     /// draws free ports. `"listing-order"`, `"file-tick"` and `"free-ports"` turn those off.
     #[serde(default)]
     pub(super) leave_out: Vec<String>,
+    /// Lets some requests of HTTP and gRPC get the answer "unavailable" or "too many requests",
+    /// without reaching their server. All other faults stay as they are. Set it if callers have to
+    /// survive [such answers](../guides/requests.md#error-answers).
+    ///
+    /// Default: `false`.
+    #[serde(default)]
+    pub(super) error_answers: bool,
     /// The servers under test, each on a simulated machine of its own. They are named `n0`, `n1`
     /// and so on.
     ///

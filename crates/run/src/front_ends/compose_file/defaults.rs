@@ -26,6 +26,7 @@ pub(super) fn description() -> Description {
 pub(super) fn choose_faults(description: &mut Description) {
     if description.has_default_faults() {
         description.leave_out.extend(HARSH_FAULTS.map(str::to_owned));
+        description.has_random_request_faults = true;
     }
     // PostgreSQL never starts again if it is killed between making a lock file and filling it, and
     // its users cannot mend that. But whoever names the faults gets them at any time.

@@ -27,11 +27,14 @@ impl FrontEnd for CrashPlan {
     }
 
     fn validate(&self, plan: &Plan) -> Result<(), String> {
-        let has_other_faults = !plan.world.faults.is_empty() || !plan.actions.is_empty();
+        let has_other_faults = !plan.world.faults.is_empty()
+            || !plan.actions.is_empty()
+            || plan.triggers.iter().any(|it| it.request.is_some());
         if self.command.is_empty() || self.samples == 0 || self.max_states == 0 {
             Err("`command`, `samples` and `max_states` cannot be none".to_owned())
         } else if has_other_faults || plan.triggers.iter().any(|it| it.lasts.is_some()) {
-            Err("the only faults of a crash sweep are triggers without `for_ns`".to_owned())
+            Err("the only faults of a crash sweep are triggers without `for_ns` or `request`"
+                .to_owned())
         } else {
             Ok(())
         }

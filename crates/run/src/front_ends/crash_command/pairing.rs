@@ -263,6 +263,7 @@ fn power_loss_after(last: &FileOperation) -> FaultTrigger {
         node: Some(MACHINE),
         operation: None,
         path: None,
+        request: None,
         times: 1,
         fault: PointFault::PowerLoss,
         lasts: None,

@@ -102,6 +102,7 @@ impl FaultKind {
             PointFault::PowerLoss => FaultKind::PowerLoss,
             PointFault::DiskFull => FaultKind::DiskFull,
             PointFault::IoError => FaultKind::IoError,
+            PointFault::AtRequest(_) => unreachable!("a valid plan of a sweep has no request"),
         }
     }
 

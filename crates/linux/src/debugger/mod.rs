@@ -65,6 +65,7 @@ pub fn serve(
 struct Process {
     /// `NODE/PROGRAM`.
     name: String,
+    pid: u32,
     debuggee: Debuggee,
 }
 
@@ -85,6 +86,7 @@ fn processes(name_of: impl Fn(NodeId) -> String, turns: &Turns, step: u64) -> Ve
         let (node, program) = &turns.names[&image];
         Process {
             name: format!("{}/{program}", name_of(*node)),
+            pid: turns.pids[&image],
             debuggee: Debuggee { image, first },
         }
     };
@@ -95,7 +97,7 @@ fn choose<'a>(processes: &'a [Process], wanted: Option<&str>) -> Result<&'a Proc
     let is_meant = |process: &&Process| {
         wanted.is_none_or(|wanted| {
             let node = process.name.split('/').next().unwrap_or_default();
-            [&process.name, node, &process.debuggee.image.0.0.to_string()].contains(&wanted)
+            [&process.name, node, &process.pid.to_string()].contains(&wanted)
         })
     };
     processes.iter().find(is_meant).ok_or_else(|| {

@@ -36,6 +36,8 @@ pub struct Config {
     /// Whether all machines have what a container engine provides: a name server, and the usual
     /// files of `/proc`, `/sys` and `/dev`.
     pub like_containers: bool,
+    /// Whether each start of a container has new namespaces for process ids and the network.
+    pub renews_containers: bool,
     /// Whether there are pseudo-terminals and job control. Up to 0.5.0 there were not.
     pub has_terminals: bool,
     /// Whether files can have extended attributes. Up to 0.5.0 they could not.
@@ -67,6 +69,8 @@ pub struct Config {
 #[derive(Clone, Debug)]
 pub struct MachineConfig {
     pub name: String,
+    /// The name that it shares with others of its kind. It counts only without [`Attachment`]s.
+    pub group: Option<String>,
     pub address: Ipv4Addr,
     pub clock: NodeConfig,
     pub container: Option<Container>,
@@ -104,6 +108,7 @@ impl Config {
     pub(super) fn for_tests(seed: u64) -> Config {
         let machine = |id: u8| MachineConfig {
             name: format!("n{id}"),
+            group: None,
             address: Ipv4Addr::new(10, 0, 0, id + 1),
             clock: NodeConfig::default(),
             container: None,
@@ -135,6 +140,7 @@ impl Config {
             computing_threads: Vec::new(),
             polling_takes_time: true,
             like_containers: true,
+            renews_containers: true,
             has_terminals: true,
             has_extended_attributes: true,
             hides_host: true,

@@ -39,8 +39,12 @@ impl Kernel {
         }
         let first_credentials = self.processes[id].credentials.clone();
         let is_init = role == ProcessRole::Init;
-        self.processes
-            .set_main(node, MainProcess { id, is_init, files_of_init, first_credentials });
+        let main = MainProcess { id, is_init, files_of_init, first_credentials };
+        if self.world.config.renews_containers {
+            self.processes.renew_namespace(node, &main);
+            self.with_network(|net, world| net.renew_namespace(world, node));
+        }
+        self.processes.set_main(node, main);
     }
 
     /// Sends a signal to the first process of a job, as `docker kill` does.

@@ -167,7 +167,7 @@ impl Kernel {
         self.processes[id].status = Some(status);
         self.leave_terminal(id);
         threads.iter().for_each(|thread| self.remove_thread(*thread));
-        self.to_kill.push(EndedProcess { threads, status, is_killed_by_fault: false });
+        self.to_kill.push(EndedProcess { node, threads, status, is_killed_by_fault: false });
         self.signals.forget(Recipient::Process(id));
         self.timers.remove_those_of(id, &[]);
         for file in self.descriptors.take_all(id) {
@@ -204,11 +204,12 @@ impl Kernel {
 
     /// Tells the parent and the children of a process that it has ended.
     fn notify_relatives(&mut self, id: ProcessId, status: ExitStatus) {
+        let pid = self.processes.pid_of(self.processes[id].node, id.0);
         let orphans = self.processes.abandon_children(id);
         self.notify_parent(id, status);
         for orphan in orphans {
             let Some(process) = self.processes.get(orphan) else { continue };
-            let info = SignalInfo::new(process.parent_death_signal, libc::SI_USER, id.0, 0);
+            let info = SignalInfo::new(process.parent_death_signal, libc::SI_USER, pid, 0);
             match process.status {
                 Some(status) => self.notify_parent(orphan, status),
                 None => self.raise(Recipient::Process(orphan), info),
@@ -218,7 +219,8 @@ impl Kernel {
 
     fn notify_parent(&mut self, id: ProcessId, status: ExitStatus) {
         let parent = self.processes[id].parent;
-        let info = SignalInfo { user: self.sending_user(id), ..status.as_signal(id) };
+        let pid = self.processes.pid_of(self.processes[id].node, id.0);
+        let info = SignalInfo { user: self.sending_user(id), ..status.as_signal(pid) };
         self.release_parent(id);
         if parent.is_none_or(|parent| self.signals.reaps_by_itself(parent)) {
             self.processes.reap(id);
@@ -275,13 +277,13 @@ impl Kernel {
 
 impl ExitStatus {
     /// The signal by which a parent learns of this status.
-    pub(crate) fn as_signal(self, child: ProcessId) -> SignalInfo {
+    pub(crate) fn as_signal(self, child_pid: u32) -> SignalInfo {
         let (code, value) = match (self.stop_signal(), self.code()) {
             (Some(signal), _) => (libc::CLD_STOPPED, signal),
             _ if self == ExitStatus::CONTINUED => (libc::CLD_CONTINUED, libc::SIGCONT),
             (_, Some(code)) => (libc::CLD_EXITED, code),
             (_, None) => (libc::CLD_KILLED, self.0),
         };
-        SignalInfo::new(libc::SIGCHLD, code, child.0, value as u64)
+        SignalInfo::new(libc::SIGCHLD, code, child_pid, value as u64)
     }
 }

@@ -33,6 +33,7 @@ pub(crate) mod net;
 mod notices;
 mod open_files;
 pub(crate) mod output;
+mod pid_namespace;
 pub(crate) mod placeholders;
 pub(crate) mod processes;
 pub(crate) mod processor_time;
@@ -74,6 +75,7 @@ use self::scheduler::{Scheduler, WaitKey};
 use self::signals::Signals;
 use self::terminals::Terminal;
 use self::timers::{Effect, Timers};
+pub use self::world::NameStatus;
 use self::world::{Event, World};
 use crate::changed_files::ChangedFiles;
 use crate::loss_states::{LossState, LossStates, PossibleLoss};
@@ -116,6 +118,7 @@ pub struct Kernel {
 
 #[derive(Clone, Debug)]
 pub(crate) struct EndedProcess {
+    pub(crate) node: NodeId,
     pub(crate) threads: Vec<ThreadId>,
     pub(crate) status: ExitStatus,
     pub(crate) is_killed_by_fault: bool,

@@ -1,7 +1,7 @@
 //! Jobs, processes and threads, with ids of the simulation.
 //!
-//! No id is ever used twice, on any machine. Programs see these ids, except that the init of a
-//! container is process 1 to them.
+//! No id is ever used twice, on any machine. Programs see these ids, except in a container, each
+//! start of which has a [`PidNamespace`]. In older plans only its init has another number there.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Index, IndexMut};
@@ -17,12 +17,15 @@ use super::fs::{Directory, InodeId};
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, TerminalId, ThreadId, TimerId};
 use super::limits::Limits;
 use super::notices::{Execution, ExitStatus, Service};
+use super::pid_namespace::PidNamespace;
 use super::placeholders::Placeholders;
 use super::signals::SignalSet;
 use crate::container::ProcessRole;
 
 /// Ids of threads and processes begin above this one.
 const FIRST_ID: u32 = 100;
+/// Nothing has this id.
+const UNUSED_ID: u32 = FIRST_ID;
 pub(crate) const INIT_PID: u32 = 1;
 
 #[derive(Clone, Debug, Default)]
@@ -34,6 +37,8 @@ pub struct Processes {
     created: u32,
     /// Of the containers that run.
     main: BTreeMap<NodeId, MainProcess>,
+    /// Of each container's latest start.
+    namespaces: BTreeMap<NodeId, PidNamespace>,
 }
 
 /// The process with which a container ends.
@@ -236,7 +241,11 @@ impl Processes {
 
     pub(super) fn add_thread(&mut self, process: ProcessId) -> ThreadId {
         self.created += 1;
-        let (id, node) = (ThreadId(FIRST_ID + self.created), self[process].node);
+        let id = ThreadId(FIRST_ID + self.created);
+        let node = self[process].node;
+        if let Some(namespace) = self.namespaces.get_mut(&node) {
+            namespace.add(id.0);
+        }
         let used = Nanos::ZERO;
         self.insert_thread(
             id,
@@ -438,8 +447,26 @@ impl Processes {
     }
 }
 
-/// Process 1.
+/// Process 1, and the other numbers that programs see.
 impl Processes {
+    /// Lets the pids of a container start over, with its main process.
+    pub(super) fn renew_namespace(&mut self, node: NodeId, main: &MainProcess) {
+        let mut namespace = PidNamespace::default();
+        // What quorate has started in the stopped container goes on, and knows its numbers.
+        for (id, process) in self.on(node).filter(|(id, _)| *id != main.id) {
+            let threads = process.threads.iter().map(|thread| thread.0);
+            for id in threads.chain([id.0, process.group, process.session]) {
+                namespace.insert(id, self.pid_of(node, id));
+            }
+        }
+        if !main.is_init {
+            // `docker-init` has the first.
+            namespace.take_pid();
+        }
+        namespace.add(main.id.0);
+        self.namespaces.insert(node, namespace);
+    }
+
     pub(super) fn set_main(&mut self, node: NodeId, main: MainProcess) {
         self.main.insert(node, main);
     }
@@ -459,15 +486,29 @@ impl Processes {
 
     /// What the programs of a machine see for the id of a thread, process, group or session.
     pub(crate) fn pid_of(&self, node: NodeId, id: u32) -> u32 {
-        if self.init(node) == Some(ProcessId(id)) { INIT_PID } else { id }
+        match self.namespaces.get(&node) {
+            // Linux shows 0 for a process of another namespace.
+            Some(namespace) => namespace.pid_of(id).unwrap_or(0),
+            None if self.init(node) == Some(ProcessId(id)) => INIT_PID,
+            None => id,
+        }
+    }
+
+    /// The number of a thread in traces and reports, where it has to match the programs' own logs.
+    pub(crate) fn shown_id(&self, id: ThreadId) -> u32 {
+        let namespace = self.thread(id).and_then(|thread| self.namespaces.get(&thread.node));
+        namespace.and_then(|it| it.pid_of(id.0)).unwrap_or(id.0)
     }
 
     /// The inverse of [`Processes::pid_of`].
     pub(crate) fn id_of_pid(&self, node: NodeId, pid: u32) -> u32 {
+        // In calls, 0 stands for the caller.
+        if let Some(namespace) = self.namespaces.get(&node).filter(|_| pid != 0) {
+            return namespace.id_of(pid).unwrap_or(UNUSED_ID);
+        }
         match self.init(node) {
             Some(init) if pid == INIT_PID => init.0,
-            // Nothing has this id.
-            Some(init) if pid == init.0 => FIRST_ID,
+            Some(init) if pid == init.0 => UNUSED_ID,
             _ => pid,
         }
     }

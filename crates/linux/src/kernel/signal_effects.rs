@@ -92,7 +92,8 @@ impl Kernel {
         let Some(parent) = process.parent else { return };
         self.scheduler.wake_all(WaitKey::Child(parent));
         if !self.signals.action(parent, libc::SIGCHLD).has(libc::SA_NOCLDSTOP) {
-            self.raise(Recipient::Process(parent), change.as_signal(id));
+            let pid = self.processes.pid_of(self.processes[id].node, id.0);
+            self.raise(Recipient::Process(parent), change.as_signal(pid));
         }
     }
 

@@ -83,8 +83,19 @@ pub(super) struct Machine {
     pub(super) is_paused: bool,
     /// All other machines refuse its connections and datagrams.
     pub(super) only_peer: Option<NodeId>,
+    pub(super) name_status: NameStatus,
+    /// When it has last looked up a name in vain, because its machines had stopped.
+    pub(super) missed_name_at: Option<WorldTime>,
     /// The source of all randomness that programs see.
     pub(super) random: Randomness,
+}
+
+/// Whether the name server knows a container, or counts a machine among its group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NameStatus {
+    Registered,
+    NotStarted,
+    Stopped,
 }
 
 /// What `/proc` tells of the time since a machine has got power.
@@ -138,6 +149,8 @@ impl World {
             has_power: true,
             is_paused: false,
             only_peer: None,
+            name_status: NameStatus::Registered,
+            missed_name_at: None,
             random: Randomness::new(config.conditions.random, config.seed, node),
         };
         World {
@@ -179,6 +192,15 @@ impl World {
 
     pub(crate) fn read_clock(&self, node: NodeId, kind: ClockKind) -> u64 {
         self.clocks(node).read(kind, self.now)
+    }
+
+    pub fn set_name_status(&mut self, node: NodeId, status: NameStatus) {
+        self.machines[node.index()].name_status = status;
+    }
+
+    /// Whether a machine has looked up the name of a stopped one since a time.
+    pub fn has_missed_name(&self, node: NodeId, since: WorldTime) -> bool {
+        self.machines[node.index()].missed_name_at >= Some(since)
     }
 
     pub(super) fn has_power(&self, node: NodeId) -> bool {

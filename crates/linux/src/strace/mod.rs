@@ -255,7 +255,7 @@ impl Strace {
 
     fn print(&mut self, kernel: &Kernel, id: ThreadId, part: Part, text: String) {
         if let Some(line) = self.selection.line_of(id, kernel.now(), text) {
-            self.printer.push(kernel.world.steps, part, line);
+            self.printer.push(kernel.world.steps, id, part, line);
         }
     }
 }

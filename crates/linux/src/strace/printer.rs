@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::mpsc::SyncSender;
 
+use crate::kernel::ids::ThreadId;
 use crate::strace_line::StraceLine;
 
 #[derive(Debug)]
@@ -21,11 +22,11 @@ pub(super) enum Part {
 #[derive(Debug)]
 pub(super) struct Printer {
     lines: SyncSender<StraceLine>,
-    /// Each with its step.
-    held: VecDeque<(u64, Part, StraceLine)>,
+    /// Each with its step and its thread. The `tid` of a line is unique only in its container.
+    held: VecDeque<(u64, ThreadId, Part, StraceLine)>,
     released_before: u64,
     /// A first half, which shares its line with the second if nothing comes between them.
-    unfinished: Option<StraceLine>,
+    unfinished: Option<(ThreadId, StraceLine)>,
     pub(super) is_reader_gone: bool,
 }
 
@@ -40,18 +41,18 @@ impl Printer {
         }
     }
 
-    pub(super) fn push(&mut self, step: u64, part: Part, line: StraceLine) {
+    pub(super) fn push(&mut self, step: u64, thread: ThreadId, part: Part, line: StraceLine) {
         if step >= self.released_before {
-            self.held.push_back((step, part, line));
+            self.held.push_back((step, thread, part, line));
         }
     }
 
     pub(super) fn release_before(&mut self, step: u64) {
         self.released_before = self.released_before.max(step);
         while self.held.front().is_some_and(|(own, ..)| *own < step)
-            && let Some((_, part, line)) = self.held.pop_front()
+            && let Some((_, thread, part, line)) = self.held.pop_front()
         {
-            self.print(part, line);
+            self.print(thread, part, line);
         }
     }
 
@@ -64,16 +65,16 @@ impl Printer {
         self.send_unfinished();
     }
 
-    fn print(&mut self, part: Part, line: StraceLine) {
+    fn print(&mut self, thread: ThreadId, part: Part, line: StraceLine) {
         if matches!(part, Part::Resumed { .. })
-            && let Some(first) = self.unfinished.take_if(|first| first.tid == line.tid)
+            && let Some((_, first)) = self.unfinished.take_if(|(own, _)| *own == thread)
         {
             return self.send(StraceLine { text: first.text + &line.text, ..first });
         }
         self.send_unfinished();
         match part {
             Part::Whole => self.send(line),
-            Part::Unfinished => self.unfinished = Some(line),
+            Part::Unfinished => self.unfinished = Some((thread, line)),
             Part::Resumed { name } => {
                 self.send(StraceLine {
                     text: format!("<... {name} resumed>{}", line.text),
@@ -84,7 +85,7 @@ impl Printer {
     }
 
     fn send_unfinished(&mut self) {
-        if let Some(line) = self.unfinished.take() {
+        if let Some((_, line)) = self.unfinished.take() {
             self.send(StraceLine { text: line.text + " <unfinished ...>", ..line });
         }
     }

@@ -12,12 +12,21 @@ use crate::strace_line::StraceLine;
 #[derive(Debug, Default)]
 pub(super) struct Selection {
     wanted: Option<String>,
-    /// Each with its process and `NODE/PROGRAM`, which the kernel forgets before an end is reported.
-    threads: BTreeMap<ThreadId, (ProcessId, String)>,
+    threads: BTreeMap<ThreadId, TracedThread>,
     /// Ids only grow, so a process with a higher one is new.
     newest: Option<ProcessId>,
     has_found_any: bool,
     all_names: BTreeSet<String>,
+}
+
+/// The kernel forgets all this before an end is reported.
+#[derive(Debug)]
+struct TracedThread {
+    process: ProcessId,
+    /// `NODE/PROGRAM`.
+    name: String,
+    pid: u32,
+    tid: u32,
 }
 
 impl Selection {
@@ -39,14 +48,20 @@ impl Selection {
         for (id, process) in kernel.processes.all().filter(|(_, it)| it.is_alive()) {
             let node = &kernel.world.config.machines[process.node.index()].name;
             let name = format!("{node}/{}", process.name);
+            let mut tids = process.threads.iter().map(|it| kernel.processes.shown_id(*it));
             let is_named = self.wanted.as_ref().is_none_or(|wanted| {
                 [node, &name].contains(&wanted)
-                    || wanted.parse().is_ok_and(|id| process.threads.contains(&ThreadId(id)))
+                    || wanted.parse().is_ok_and(|wanted: u32| tids.any(|tid| tid == wanted))
             });
             let is_new_child = Some(id) > self.newest
                 && process.parent.is_some_and(|parent| self.contains(parent.first_thread()));
             if is_named || is_new_child || self.contains(id.first_thread()) {
-                self.threads.extend(process.threads.iter().map(|it| (*it, (id, name.clone()))));
+                let pid = kernel.processes.shown_id(id.first_thread());
+                for thread in &process.threads {
+                    let tid = kernel.processes.shown_id(*thread);
+                    let traced = TracedThread { process: id, name: name.clone(), pid, tid };
+                    self.threads.insert(*thread, traced);
+                }
                 self.has_found_any = true;
             }
             self.newest = self.newest.max(Some(id));
@@ -59,7 +74,7 @@ impl Selection {
     }
 
     pub(super) fn process_of(&self, id: ThreadId) -> Option<ProcessId> {
-        self.threads.get(&id).map(|(process, _)| *process)
+        self.threads.get(&id).map(|thread| thread.process)
     }
 
     pub(super) fn remove(&mut self, id: ThreadId) {
@@ -72,7 +87,7 @@ impl Selection {
         let removed = self
             .threads
             .iter()
-            .filter(|(id, (process, _))| !exists(**id) && exists(process.first_thread()));
+            .filter(|(id, thread)| !exists(**id) && exists(thread.process.first_thread()));
         removed.map(|(id, _)| *id).collect()
     }
 
@@ -83,7 +98,7 @@ impl Selection {
         time: WorldTime,
         text: String,
     ) -> Option<StraceLine> {
-        let (process, name) = self.threads.get(&id)?;
-        Some(StraceLine { time, process: name.clone(), pid: process.0, tid: id.0, text })
+        let TracedThread { name, pid, tid, .. } = self.threads.get(&id)?;
+        Some(StraceLine { time, process: name.clone(), pid: *pid, tid: *tid, text })
     }
 }

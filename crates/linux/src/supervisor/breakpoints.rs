@@ -22,7 +22,6 @@ use super::line_coverage::LineWatch;
 use super::stalls::{Site, Stalls, Verdict};
 use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, ThreadId};
-use crate::kernel::world::World;
 use crate::machine_settings::Stall;
 use crate::places::{Access, Actor, Address, Hit, Place, SourceLine, WAKE_UP};
 use crate::tracee::{Stop, Tracee, Tracer};
@@ -353,7 +352,7 @@ impl Breakpoints {
         place: Place,
     ) {
         kernel.stall(thread, &stall);
-        trace_stall(&mut kernel.world, thread, &stall, &place);
+        trace_stall(kernel, thread, &stall, &place);
         self.stalls.log.begin_stall(thread, kernel.now() + stall.lasts);
         self.stalled.push((stall, place));
     }
@@ -420,7 +419,9 @@ fn judge_and_log(
 }
 
 /// The few stalls of a list are faults, which a report shows. The many that are drawn are notes.
-fn trace_stall(world: &mut World, id: ThreadId, stall: &Stall, place: &Place) {
+fn trace_stall(kernel: &mut Kernel, thread: ThreadId, stall: &Stall, place: &Place) {
+    let id = kernel.processes.shown_id(thread);
+    let world = &mut kernel.world;
     if !world.trace.is_on() {
         return;
     }
@@ -428,13 +429,13 @@ fn trace_stall(world: &mut World, id: ThreadId, stall: &Stall, place: &Place) {
     let action = stall.action(&source);
     let node = stall.node;
     if stall.place.is_empty() {
-        let note = format!("thread {} {action}", id.0);
+        let note = format!("thread {id} {action}");
         let about = vec![Entity::topic(Stall::KIND), Entity::Text(source)];
         return world.trace.step(world.now, node, Kind::Run, |step| {
             step.note(note, about);
         });
     }
-    let text = format!("thread {} of {} {action}", id.0, world.config.machines[node.index()].name);
+    let text = format!("thread {id} of {} {action}", world.config.machines[node.index()].name);
     let fault = serde_json::json!({ "kind": Stall::KIND, "node": node });
     world.trace.event(world.now, || Kind::Fault { fault, text });
 }

@@ -72,7 +72,8 @@ impl Tracees {
             let _ = write!(
                 text,
                 "\n  Thread {} of `{}` on {machine} computes without a system call, in:",
-                id.0, process.name
+                kernel.processes.shown_id(id),
+                process.name
             );
             let mut frames = stack(&self[id].tracee);
             if frames.is_empty() {
@@ -90,8 +91,10 @@ impl Tracees {
     pub(super) fn stacks(&self, kernel: &Kernel, threads: &[ThreadId]) -> String {
         let mut text = String::new();
         for id in threads.iter().take(MAX_STACKS) {
-            let owner = self.owner(kernel, *id).map(|it| format!(" for a lock of thread {}", it.0));
-            let _ = write!(text, "\n  Thread {} waits{}, in:", id.0, owner.unwrap_or_default());
+            let owner = self.owner(kernel, *id).map(|it| kernel.processes.shown_id(it));
+            let owner = owner.map(|it| format!(" for a lock of thread {it}"));
+            let waiter = kernel.processes.shown_id(*id);
+            let _ = write!(text, "\n  Thread {waiter} waits{}, in:", owner.unwrap_or_default());
             stack(&self[*id].tracee).iter().for_each(|frame| text.extend(["\n    ", frame]));
         }
         text

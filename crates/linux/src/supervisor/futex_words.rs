@@ -5,7 +5,7 @@ use nix::errno::Errno;
 
 use crate::kernel::Kernel;
 use crate::kernel::futexes::ANY_BITS;
-use crate::kernel::ids::{AddressSpace, ThreadId};
+use crate::kernel::ids::AddressSpace;
 use crate::kernel::scheduler::WaitKey;
 use crate::tracee::Tracee;
 
@@ -27,7 +27,7 @@ pub(super) fn shared_key(tracee: &Tracee, address: u64) -> Result<Option<WaitKey
 /// of its process, if other threads go on in it.
 pub(super) fn release_robust_futexes(
     kernel: &mut Kernel,
-    owner: ThreadId,
+    owner_tid: u32,
     tracee: &Tracee,
     head: u64,
     space: Option<AddressSpace>,
@@ -36,15 +36,13 @@ pub(super) fn release_robust_futexes(
     let Some(Ok([first, offset, unlisted])) = (head != 0).then(|| memory.read_words(head)) else {
         return;
     };
-    let thread = kernel.processes.thread(owner);
-    let tid = thread.map_or(owner.0, |it| kernel.processes.pid_of(it.node, owner.0));
     // The lowest bit of an entry marks a futex that inherits priorities.
     let next = |entry: &u64| memory.read_words(entry & !1).ok().map(|[next]| next);
     let listed = std::iter::successors(Some(first), next).take_while(|entry| *entry != head);
     for entry in listed.take(MAX_ROBUST_FUTEXES).chain([unlisted]).filter(|entry| *entry != 0) {
         let (address, mut word) = ((entry & !1).wrapping_add(offset), [0; 4]);
         let word = memory.read_into(address, &mut word).map_or(0, |()| u32::from_le_bytes(word));
-        if word & !(WAITERS | OWNER_DIED) != tid {
+        if word & !(WAITERS | OWNER_DIED) != owner_tid {
             continue;
         }
         let _ = memory.write(address, &(word & WAITERS | OWNER_DIED).to_le_bytes());

@@ -413,7 +413,8 @@ impl Supervisor {
                 .threads
                 .iter()
                 .map(|id| (kernel.processes.pid_of(node, id.0), &self.tracees[*id].tracee));
-            let file = folder.join(format!("core.{}.{}", process.name, id.0));
+            let pid = kernel.processes.shown_id(id.first_thread());
+            let file = folder.join(format!("core.{}.{pid}", process.name));
             let threads = Vec::from_iter(threads);
             let root = kernel.mounts[node].real_of_loaded("/".as_ref());
             core_dump::write_gdb_settings(&threads, &root, &file)?;

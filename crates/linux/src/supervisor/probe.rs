@@ -93,6 +93,7 @@ pub(crate) struct ProcessState {
 pub(crate) struct Turns {
     pub(crate) by_step: Vec<(ThreadId, Image)>,
     pub(crate) names: BTreeMap<Image, (NodeId, String)>,
+    pub(crate) pids: BTreeMap<Image, u32>,
 }
 
 /// What the debugger and the probe both have.
@@ -256,6 +257,10 @@ impl Probe {
         if turns.by_step.len() as u64 == step {
             turns.by_step.push((id, image));
             turns.names.entry(image).or_insert_with(|| (process.node, process.name.clone()));
+            turns
+                .pids
+                .entry(image)
+                .or_insert_with(|| kernel.processes.shown_id(image.0.first_thread()));
         }
         true
     }

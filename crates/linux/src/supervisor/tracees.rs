@@ -171,7 +171,8 @@ impl Tracees {
             }
             let threads = process.threads;
             for id in &threads {
-                release_robust_futexes(kernel, *id, &self[*id].tracee, self[*id].robust_list, None);
+                let tid = kernel.processes.pid_of(process.node, id.0);
+                release_robust_futexes(kernel, tid, &self[*id].tracee, self[*id].robust_list, None);
             }
             let tids = Vec::from_iter(threads.into_iter().map(|id| self.remove(id).tid));
             self.tracer.kill(&tids);

@@ -125,6 +125,7 @@ impl Cluster {
                 coverage: description.machines.coverage,
                 polling_takes_time: true,
                 like_containers: true,
+                renews_containers: true,
                 has_terminals: true,
                 has_extended_attributes: true,
                 has_host_on_disk: false,

@@ -250,6 +250,10 @@ pub(crate) struct Machines {
     /// `/proc`, `/sys` and `/dev`. Those of older plans have not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) like_containers: bool,
+    /// Whether each start of a container has new process ids and a new network, and the names of
+    /// services and groups stand for those nodes that run. Up to 0.5.0 they did not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) renews_containers: bool,
     /// Whether there are pseudo-terminals and job control. Up to 0.5.0 there were not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_terminals: bool,

@@ -34,7 +34,9 @@ impl Dispatcher<'_> {
         if self.cx.rules.begins_faults_at_once {
             self.phases.timeline.begin(&mut self.cx);
         }
-        self.phases.lifecycle.start(&mut self.cx, self.parts)
+        self.phases.lifecycle.start(&mut self.cx, self.parts)?;
+        self.parts.nodes.register_names(&mut self.cx);
+        Ok(())
     }
 
     pub(super) fn handle_notice(&mut self, notice: Notice) -> RunResult {
@@ -197,6 +199,7 @@ impl Dispatcher<'_> {
         let Dispatcher { cx, parts, phases } = self;
         parts.faults.note_spared(cx, &parts.nodes);
         phases.recover_after_procedures(cx, parts)?;
+        parts.nodes.register_names(cx);
         let plan_time = phases.timeline.plan_time(cx.now());
         features::note_work_and_age(cx, plan_time);
         Ok(())

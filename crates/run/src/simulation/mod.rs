@@ -280,8 +280,10 @@ fn check_processor(plan: &Plan) -> Result<(), Error> {
 fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Config> {
     let machine = |(clock, node): (&NodeConfig, NodeId)| {
         let image = plan.image_of(node).map(|image| image.open(&plan.project.directory));
+        let group = plan.nodes.get(node.index()).and_then(|it| it.group.clone());
         Ok(MachineConfig {
             name: plan.name_of(node),
+            group: group.filter(|_| plan.machines.renews_containers),
             address: plan.address_of(node),
             clock: clock.clone(),
             container: plan.container_of(node).map(|it| it.machine_in(&plan.project.directory)),
@@ -312,6 +314,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         computing_threads: plan.threads.computing.clone(),
         polling_takes_time: plan.machines.polling_takes_time,
         like_containers: plan.machines.like_containers,
+        renews_containers: plan.machines.renews_containers,
         has_terminals: plan.machines.has_terminals,
         has_extended_attributes: plan.machines.has_extended_attributes,
         has_host_on_disk: plan.machines.has_host_on_disk,

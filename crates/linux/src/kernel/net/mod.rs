@@ -115,7 +115,17 @@ impl Network {
 
     /// Forgets a machine's sockets, all of which are closed. The packets that have left it go on.
     pub(super) fn lose_power(&mut self, world: &mut World, node: NodeId) {
-        for id in self.sockets.ids(|socket| socket.node == node) {
+        self.forget_sockets(world, |socket| socket.node == node);
+    }
+
+    /// A container starts without the connections that it has closed before: none is in TIME_WAIT,
+    /// and none sends again what was lost.
+    pub(super) fn renew_namespace(&mut self, world: &mut World, node: NodeId) {
+        self.forget_sockets(world, |socket| socket.node == node && !socket.is_open);
+    }
+
+    fn forget_sockets(&mut self, world: &mut World, is_meant: impl Fn(&Socket) -> bool) {
+        for id in self.sockets.ids(is_meant) {
             self.release_port(id);
             if !self[id].stop_retransmission() {
                 self.remove(id);

@@ -8,16 +8,17 @@ use std::net::{Ipv4Addr, SocketAddr};
 use nix::errno::Errno;
 use nix::libc;
 use quorate_engine::NodeId;
+use quorate_engine::trace::Kind;
 use simple_dns::rdata::{PTR, RData};
 use simple_dns::{CLASS, Name, OPCODE, Packet, PacketFlag, RCODE, ResourceRecord, TYPE};
 
 use super::Network;
 use super::address::Address;
-use super::names::{NAME_SERVER, addresses_of, name_of};
+use super::names::{NAME_SERVER, addresses_of, name_of, reason_for_absence};
 use super::queue::{Envelope, IpHeader, Message};
 use super::socket::{Payload, Socket};
 use crate::kernel::ids::FileId;
-use crate::kernel::world::World;
+use crate::kernel::world::{NameStatus, World};
 
 const ENDPOINT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(NAME_SERVER), 53);
 /// Docker's.
@@ -139,6 +140,7 @@ impl Network {
             // Resolvers ask for IPv6 also if `/etc/hosts` has the name, with an address of IPv4.
             if question.qtype != TYPE::AAAA.into() {
                 self.unknown_hosts.extend(missing_host(world, asker, &name).map(str::to_owned));
+                note_absence(world, asker, &name);
             }
         }
         let record =
@@ -167,6 +169,21 @@ fn records_of(world: &World, asker: NodeId, name: &str) -> Vec<RData<'static>> {
     Vec::from_iter(host.map(|host| RData::PTR(PTR(host))))
 }
 
+/// Says in the trace why a name of the cluster has no address, since a resolver's error does not.
+fn note_absence(world: &mut World, asker: NodeId, name: &str) {
+    let reason = match reason_for_absence(world, asker, name) {
+        None | Some(NameStatus::Registered) => return,
+        Some(NameStatus::NotStarted) => "has not started yet",
+        Some(NameStatus::Stopped) => {
+            world.machines[asker.index()].missed_name_at = Some(world.now);
+            "is down"
+        }
+    };
+    world.trace.step(world.now, asker, Kind::Run, |step| {
+        step.note(format!("finds no address for {name}, which {reason}"), Vec::new());
+    });
+}
+
 /// The host that a user would have to add for an unknown name. Libraries ask by themselves for the
 /// names of addresses, and for such as `_grpc_config.HOST`.
 fn missing_host<'a>(world: &World, asker: NodeId, name: &'a str) -> Option<&'a str> {
@@ -175,6 +192,7 @@ fn missing_host<'a>(world: &World, asker: NodeId, name: &'a str) -> Option<&'a s
         host = rest;
     }
     let is_reverse = [".in-addr.arpa", ".ip6.arpa"].iter().any(|zone| host.ends_with(zone));
-    let is_known = !addresses_of(world, asker, host).is_empty();
+    let is_known = !addresses_of(world, asker, host).is_empty()
+        || reason_for_absence(world, asker, host).is_some();
     (!host.is_empty() && !is_reverse && !is_known).then_some(host)
 }

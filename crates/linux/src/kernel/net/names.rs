@@ -1,7 +1,7 @@
 //! Which names a machine can look up, and the files that tell its resolver how.
 //!
-//! A name resolves also while its machine is down. Docker's does not, but then a sound program that
-//! looks its peers up once, at its start, would fail whenever two restarts overlap.
+//! The names on a network, and that of a group, follow the [`NameStatus`] of their machines. A machine
+//! that is on no such network always has its own name, as one in `/etc/hosts` does.
 
 use std::net::Ipv4Addr;
 
@@ -10,7 +10,7 @@ use quorate_engine::NodeId;
 use super::interfaces::{ethernets, route};
 use crate::container::Attachment;
 use crate::kernel::config::{Config, MachineConfig};
-use crate::kernel::world::World;
+use crate::kernel::world::{NameStatus, World};
 
 /// Where Docker has its name server.
 pub(super) const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
@@ -61,25 +61,51 @@ fn resolver_file(config: &Config, machine: &MachineConfig) -> String {
     format!("nameserver {NAME_SERVER}\n{search}options ndots:0\n")
 }
 
-/// One address of each machine that has a name. As in Docker, only the first of the asker's networks
-/// counts that knows it.
+/// One address of each machine that has a name now.
 pub(super) fn addresses_of(world: &World, asker: NodeId, name: &str) -> Vec<Ipv4Addr> {
+    addresses_among(world, asker, name, NameStatus::Registered)
+}
+
+/// Why a name that has no address now has one at other times, if it does.
+pub(super) fn reason_for_absence(world: &World, asker: NodeId, name: &str) -> Option<NameStatus> {
+    let mut reasons = [NameStatus::Stopped, NameStatus::NotStarted].into_iter();
+    reasons.find(|status| !addresses_among(world, asker, name, *status).is_empty())
+}
+
+/// As in Docker, only the first of the asker's networks counts that knows the name.
+fn addresses_among(world: &World, asker: NodeId, name: &str, status: NameStatus) -> Vec<Ipv4Addr> {
     if name.eq_ignore_ascii_case("localhost") {
         return vec![Ipv4Addr::LOCALHOST];
     }
-    let machines = &world.config.machines;
-    let on_network = |network: Option<&str>| {
-        Vec::from_iter(machines.iter().filter_map(|machine| {
-            let attachments = machine.attachments().iter();
-            let mut visible = attachments.filter(|it| network.is_none_or(|own| own == it.network));
-            visible.find(|it| is_called_at(machine, it, name)).map(|it| it.address)
-        }))
-    };
-    let mut answers = ethernets(world, asker).map(|it| on_network(it.network));
-    answers.find(|addresses| !addresses.is_empty()).unwrap_or_else(|| {
-        let unattached = machines.iter().filter(|it| it.attachments().is_empty());
-        unattached.filter(|it| is_called(it, name)).map(|it| it.address).collect()
-    })
+    let all = &world.config.machines;
+    let machines =
+        (0..).map(NodeId).zip(all).filter(|(id, _)| status_for(world, asker, *id) == status);
+    let machines = machines.map(|(_, machine)| machine);
+    let on_networks = ethernets(world, asker).map(|own| {
+        Vec::from_iter(machines.clone().filter_map(|it| address_on(own.network, it, name)))
+    });
+    let named = all.iter().filter(|it| it.attachments().is_empty() && is_called(it, name));
+    let named = Vec::from_iter(named.map(|it| it.address));
+    let members = machines.clone().filter(|it| is_in_group(it, name));
+    let members = Vec::from_iter(members.map(|it| it.address));
+    on_networks.chain([named, members]).find(|addresses| !addresses.is_empty()).unwrap_or_default()
+}
+
+/// A machine that asks is there, even if only for a command of quorate's.
+fn status_for(world: &World, asker: NodeId, node: NodeId) -> NameStatus {
+    if node == asker { NameStatus::Registered } else { world.machines[node.index()].name_status }
+}
+
+/// The address for which a machine has a name, on this network or else on any.
+fn address_on(network: Option<&str>, machine: &MachineConfig, name: &str) -> Option<Ipv4Addr> {
+    let attachments = machine.attachments().iter();
+    let mut visible = attachments.filter(|it| network.is_none_or(|own| own == it.network));
+    visible.find(|it| is_called_at(machine, it, name)).map(|it| it.address)
+}
+
+fn is_in_group(machine: &MachineConfig, name: &str) -> bool {
+    machine.attachments().is_empty()
+        && machine.group.as_ref().is_some_and(|group| group.eq_ignore_ascii_case(name))
 }
 
 fn is_called(machine: &MachineConfig, name: &str) -> bool {
@@ -104,5 +130,6 @@ pub(super) fn name_of(world: &World, asker: NodeId, address: Ipv4Addr) -> Option
     let node = route(world, asker, address.into())?;
     let interface = ethernets(world, node).find(|it| it.ipv4 == address)?;
     let name = &world.config.machines[node.index()].name;
-    Some(interface.network.map_or_else(|| name.clone(), |network| format!("{name}.{network}")))
+    let Some(network) = interface.network else { return Some(name.clone()) };
+    (status_for(world, asker, node) == NameStatus::Registered).then(|| format!("{name}.{network}"))
 }

@@ -26,7 +26,8 @@ pub(super) fn thread(call: &mut Call<'_>, code: u8) -> Answer {
     let (word, space) =
         (processes[call.thread].clear_at_exit, processes[call.process].address_space);
     let real = &call.tracees[call.thread];
-    release_robust_futexes(call.kernel, call.thread, &real.tracee, real.robust_list, Some(space));
+    let tid = call.pid_of(call.thread.0);
+    release_robust_futexes(call.kernel, tid, &real.tracee, real.robust_list, Some(space));
     if word != 0 && call.store(Ptr::at(word), 0_u32).is_ok() {
         call.kernel.wake_futex(WaitKey::Futex(space, word), 1, ANY_BITS);
     }
@@ -57,7 +58,7 @@ pub(super) fn wait4(
     let Some((child, status)) = changed_child(call, which, options)? else { return Ok(0) };
     call.store(result, status.0)?;
     call.store(usage, Usage::default())?;
-    Ok(child.0.into())
+    Ok(call.pid_of(child.0).into())
 }
 
 pub(super) fn waitid(
@@ -74,7 +75,11 @@ pub(super) fn waitid(
         libc::P_ALL => -1,
         libc::P_PID if id > 0 => id,
         libc::P_PGID if id >= 0 => -id,
-        libc::P_PIDFD if id >= 0 => pidfd::process_of(call, Fd(id as u32))?.0 as i32,
+        libc::P_PIDFD if id >= 0 => match call.pid_of(pidfd::process_of(call, Fd(id as u32))?.0) {
+            // It belongs to another container.
+            0 => return fail(Errno::ECHILD),
+            pid => pid as i32,
+        },
         _ => return fail(Errno::EINVAL),
     };
     let must_not_block = kind == libc::P_PIDFD
@@ -94,7 +99,7 @@ pub(super) fn waitid(
         result,
         ended
             .map(|(child, status)| {
-                Siginfo::new(status.as_signal(child), call.credentials().user.real)
+                Siginfo::new(status.as_signal(call.pid_of(child.0)), call.credentials().user.real)
             })
             .unwrap_or_default(),
     )

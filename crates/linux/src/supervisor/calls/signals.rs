@@ -126,7 +126,7 @@ pub(super) fn pending(call: &mut Call<'_>, to: Ptr<u8>, len: usize) -> Answer {
 /// The processes that `kill` and `wait4` mean by a number.
 pub(super) fn selection(call: &mut Call<'_>, which: i32) -> Selection {
     match which {
-        1.. => Selection::One(ProcessId(which as u32)),
+        1.. => Selection::One(ProcessId(call.id_of_pid(which as u32))),
         0 => Selection::Group(call.caller().group),
         -1 => Selection::All,
         _ => Selection::Group(call.id_of_pid(which.unsigned_abs())),
@@ -134,10 +134,10 @@ pub(super) fn selection(call: &mut Call<'_>, which: i32) -> Selection {
 }
 
 pub(super) fn kill(call: &mut Call<'_>, which: i32, signal: i32) -> Answer {
-    let selection = selection(call, which);
-    if let Selection::One(process) = selection {
-        return to_process(call, process.0, signal, None);
+    if which > 0 {
+        return to_process(call, which as u32, signal, None);
     }
+    let selection = selection(call, which);
     let is_meant = |(id, process): &(ProcessId, &Process)| {
         let is_spared =
             selection == Selection::All && (*id == call.process || call.pid_of(id.0) == INIT_PID);

@@ -100,16 +100,17 @@ pub(super) fn clone(
     let (child_memory, scratch) = (tracee.memory(), call.tracees[call.thread].scratch);
     call.tracees.add(child, tracee, scratch);
     call.kernel.processes[child].mask = call.kernel.processes[call.thread].mask;
+    let pid = call.pid_of(child.0);
     // The child exists, so Linux passes over bad addresses for its id.
     if has(libc::CLONE_PARENT_SETTID) {
-        let _ = call.store(parent_word, child.0);
+        let _ = call.store(parent_word, pid);
     }
     if has(libc::CLONE_PIDFD) {
-        let fd = pidfd::open(call, child.0 as i32, OFlag::empty())?;
+        let fd = pidfd::open(call, pid as i32, OFlag::empty())?;
         call.store(parent_word, fd as u32)?;
     }
     if has(libc::CLONE_CHILD_SETTID) {
-        let _ = child_memory.write(child_word.address, &child.0.to_le_bytes());
+        let _ = child_memory.write(child_word.address, &pid.to_le_bytes());
     }
     if has(libc::CLONE_CHILD_CLEARTID) {
         call.kernel.processes[child].clear_at_exit = child_word.address;
@@ -130,7 +131,7 @@ fn wait_in_vfork(call: &mut Call<'_>) -> Answer {
     let child = call.progress().child.expect("the call has made one").0;
     match call.kernel.processes.get(ProcessId(child)).is_some_and(|child| child.suspends_parent) {
         true => block([WaitKey::Child(call.process)], OnSignal::Ignore),
-        false => Ok(child.into()),
+        false => Ok(call.pid_of(child).into()),
     }
 }
 

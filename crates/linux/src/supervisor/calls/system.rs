@@ -117,5 +117,5 @@ pub(super) fn setsid(call: &mut Call<'_>) -> Answer {
     process.group = id;
     process.session = id;
     process.terminal = None;
-    Ok(id.into())
+    Ok(call.pid().into())
 }

@@ -176,7 +176,7 @@ fn children(call: &Call<'_>, task: Task) -> String {
     let [thread, ..] = task.ids(call);
     let processes = &call.kernel.processes;
     let children = processes.on(call.node).filter(|(_, it)| processes.parent_pid(it) == thread);
-    children.map(|(id, _)| format!("{} ", id.0)).collect()
+    children.map(|(id, _)| format!("{} ", call.pid_of(id.0))).collect()
 }
 
 fn io(_: &Call<'_>, _: Task) -> String {

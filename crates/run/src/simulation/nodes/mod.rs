@@ -2,6 +2,7 @@
 
 mod failed_processes;
 mod known_ends;
+mod names;
 mod readiness;
 mod services;
 
@@ -316,7 +317,8 @@ impl Nodes {
             });
             return Ok(ProgramEnd::NodeLost);
         }
-        match node.service.as_mut().map(|service| service.judge_end(cx, job, status)) {
+        let is_serving = node.is_serving;
+        match node.service.as_mut().map(|it| it.judge_end(cx, job, status, is_serving)) {
             Some(ServiceEnd::Finished) => Ok(ProgramEnd::OfService),
             Some(ServiceEnd::RestartsAfter(delay)) => {
                 self.hold_program(cx, id, number, delay);

@@ -3,6 +3,7 @@
 mod compose_mistakes;
 mod lifecycle;
 mod names;
+mod namespaces;
 mod processes;
 mod replays;
 mod roots;
@@ -25,6 +26,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     all.extend(compose_mistakes::tests());
     all.extend(lifecycle::tests());
     all.extend(names::tests());
+    all.extend(namespaces::tests());
     all.extend(processes::tests());
     all.extend(replays::tests());
     all.extend(roots::tests());

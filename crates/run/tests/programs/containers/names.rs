@@ -4,7 +4,7 @@ use libtest_mimic::Trial;
 
 use quorate_engine::campaign::MarkKind;
 
-use super::{assert_fails, output_of};
+use super::{assert_fails, output_of, run_in};
 use crate::simulated_linux::script;
 use crate::{cluster, entries, output, run};
 
@@ -12,6 +12,10 @@ pub(super) fn tests() -> Vec<Trial> {
     crate::tests![
         an_alias_is_found_only_on_a_shared_network,
         a_container_has_the_network_files_of_docker,
+        a_name_resolves_only_while_its_container_runs,
+        only_the_waits_of_compose_hide_a_name,
+        a_start_that_misses_a_name_is_repeated,
+        the_name_of_a_group_stands_for_its_running_nodes,
         a_group_can_mock_a_dotted_host,
         unknown_hosts_are_listed_up_to_a_limit,
     ]
@@ -60,6 +64,74 @@ networks: {back: {}, front: {}}",
         "eth0 eth1 lo",
     ];
     assert_eq!(output, expected);
+}
+
+fn a_name_resolves_only_while_its_container_runs() {
+    let text = |fault: &str, on_failure: &str| {
+        format!(
+            "services:
+  store: {{command: sleep 999, x-quorate: {{faults: {{{fault}: {{count: 1, lasts: 9s}}}}}}}}
+  worker:
+    command: sh -c 'while sleep 2; do getent hosts store >/dev/null && echo up || {on_failure}; done'
+x-quorate: {{length: 20s, settle: 3s, faults: {{}}, leave_out: stall}}"
+        )
+    };
+    assert_fails(&text("crash", "exit 7"), &["worker has ended with exit code 7"]);
+    output_of(&text("pause", "exit 7"));
+
+    let outcome = run_in(tempfile::tempdir().unwrap().path(), &text("crash", "echo down"));
+    assert_eq!(outcome.failure, None);
+    let mut answers = output(&outcome);
+    answers.dedup();
+    assert_eq!(answers, ["up", "down", "up"]);
+    assert!(entries(&outcome, MarkKind::UnknownHost).is_empty());
+}
+
+fn only_the_waits_of_compose_hide_a_name() {
+    let output = output_of(
+        "services:
+  job: {command: sleep 5}
+  soon: {command: sleep 999, depends_on: [job]}
+  late: {command: sleep 999, depends_on: {job: {condition: service_completed_successfully}}}
+  later: {command: sleep 999, depends_on: [late]}
+  proxy:
+    command: sh -c 'ask() { echo $$(getent hosts job soon late later | tr -d 0-9.); }; ask; sleep 8; ask'",
+    );
+    assert_eq!(output, ["job soon", "soon late later"]);
+}
+
+fn a_start_that_misses_a_name_is_repeated() {
+    let text = |host: &str| {
+        format!(
+            "services:
+  api: {{command: sleep 999, init: true}}
+  proxy:
+    init: true
+    command: sh -c 'mkdir /first 2>&- || getent hosts {host} && exec sleep 999'
+x-quorate:
+  length: 100ms
+  settle: 1s
+  faults: {{}}
+  leave_out: stall
+  actions: {{long: {{group: api, down: 2s}}, short: {{group: proxy, down: 1s}}}}"
+        )
+    };
+    let outcome = run_in(tempfile::tempdir().unwrap().path(), &text("api"));
+    assert_eq!(outcome.failure, None);
+    assert_eq!(entries(&outcome, MarkKind::RestartedService), ["proxy (exit code 2)"]);
+    assert_fails(&text("misspelt"), &["no `restart` policy"]);
+}
+
+fn the_name_of_a_group_stands_for_its_running_nodes() {
+    let text = "length = '100ms'\nsettle = '0s'\nleave_out = ['stall']
+        check = 'echo $(getent hosts api | sort)'
+        [group.api]\ncount = 2\ncommand = 'echo up; exec sleep 999'\nready = 'up'
+        [group.web]\ncommand = 'echo up; sleep 1; echo $(getent hosts api api0); sleep 999'\nready = 'up'
+        [actions.stop]\nnodes = [0]\ndown = '2s'\n[faults]";
+    let outcome = run(&cluster(text), 1).unwrap();
+    let mut answers = output(&outcome);
+    answers.retain(|line| *line != "up");
+    assert_eq!(answers, ["10.0.0.2 api 10.0.0.1 api0", "10.0.0.1 api 10.0.0.2 api"]);
 }
 
 fn a_group_can_mock_a_dotted_host() {

@@ -112,7 +112,7 @@ fn a_health_check_ends_with_its_first_process() {
 }
 
 fn every_listed_file_of_the_kernel_can_be_read() {
-    let script = "find /proc /sys /dev -path '/proc/[0-9][0-9]*' -prune -o -type f -print >/tmp/all
+    let script = "find /proc /sys /dev -path '/proc/[2-9]' -prune -o -type f -print >/tmp/all
         grep -v fdinfo /tmp/all | xargs cat >/dev/null; grep -c 'cpu0/topology/core_id$' /tmp/all";
     assert_eq!(printed("", script), ["1"]);
     assert_eq!(printed("init: true", script), ["1"]);

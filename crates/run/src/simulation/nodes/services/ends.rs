@@ -1,8 +1,8 @@
 //! What follows when a service ends by itself: it is done, it starts again, or the run fails.
 
 use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV};
-use quorate_engine::Nanos;
 use quorate_engine::campaign::MarkKind;
+use quorate_engine::{Nanos, NodeId};
 use quorate_linux::kernel::ExitStatus;
 
 use super::{STABLE_TIME, Service, plan_of};
@@ -33,6 +33,7 @@ impl Service {
         cx: &mut Context<'_>,
         job: &Job,
         status: ExitStatus,
+        is_serving: bool,
     ) -> ServiceEnd {
         let plan = plan_of(cx.plan, job.node);
         let signal = status.signal().or(status.code().map(|code| code - SIGNAL_EXIT_BASE));
@@ -51,7 +52,8 @@ impl Service {
             RestartPolicy::Always => true,
             RestartPolicy::OnFailure(limit) => !status.is_success() && self.restarts < limit,
         };
-        if restarts {
+        let has_failed_to_start = !status.is_success() && !is_serving;
+        if restarts || has_failed_to_start && self.has_started_too_early(cx, job.node) {
             return ServiceEnd::RestartsAfter(self.note_restart(cx, job, status));
         }
         self.has_finished = self.has_completed;
@@ -66,6 +68,17 @@ impl Service {
             }
             _ => ServiceEnd::Failed("It has used up the attempts of its `restart` policy."),
         }
+    }
+
+    /// Whether its start has needed the name of a container that was down, as that of nginx does.
+    /// quorate has chosen the time of that start, and an operator would simply try again.
+    fn has_started_too_early(&self, cx: &Context<'_>, id: NodeId) -> bool {
+        let Some(started) = self.started else { return false };
+        let is_starting = match self.has_started_again {
+            true => self.is_server || cx.now().since(started) < STABLE_TIME,
+            false => cx.phase() == Phase::Starting,
+        };
+        is_starting && cx.kernel.world.has_missed_name(id, started)
     }
 
     /// Returns the delay.

@@ -28,6 +28,8 @@ const STABLE_TIME: Nanos = Nanos::from_secs(10);
 pub(super) struct Service {
     /// The time of its last start.
     started: Option<WorldTime>,
+    /// Whether that was not its first.
+    has_started_again: bool,
     /// Whether it has listened before the faults, and so has to listen after them.
     is_server: bool,
     /// The first of its declared ports on which it has. Others may be open only in some role.
@@ -93,6 +95,7 @@ impl Service {
             if plan_of(cx.plan, id).has_init { ProcessRole::UnderInit } else { ProcessRole::Init };
         let job = cx.start_in_container(id, Role::Program(0), process, role, start)?;
         self.started = Some(cx.now());
+        self.has_started_again = start > 0;
         self.is_ready = false;
         self.health.handle_start(cx, id);
         look_again_later(cx);

@@ -4,11 +4,14 @@
 //! it takes almost no time. So a service also waits a little for its dependencies to listen, which
 //! is one of the orders that Docker allows.
 
+use std::collections::BTreeSet;
+
 use quorate_engine::campaign::MarkKind;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::Service::Public;
 
 use super::{STABLE_TIME, STARTUP_TIME, Service, plan_of, within_timeouts};
+use crate::plan::Plan;
 use crate::plan::containers::Condition;
 use crate::simulation::agenda::Phase;
 use crate::simulation::clients::Clients;
@@ -117,13 +120,42 @@ impl Nodes {
         cx: &Context<'_>,
         id: NodeId,
     ) -> Option<NodeId> {
-        self[id].service.as_ref().filter(|service| service.started.is_none())?;
-        let conditions = &plan_of(cx.plan, id).depends_on;
-        cx.plan.node_ids().find(|other| {
-            let group = cx.plan.nodes[other.index()].group.as_ref();
-            let condition = group.and_then(|group| conditions.get(group));
-            let awaited = condition.zip(self[*other].service.as_ref());
-            awaited.is_some_and(|(condition, it)| !self.meets(cx, *other, it, *condition))
+        self.dependencies(cx.plan, id)
+            .find(|(other, service, condition)| !self.meets(cx, *other, service, *condition))
+            .map(|(other, ..)| other)
+    }
+
+    /// Whether the first start of a node still waits for a health check or a job, also through others.
+    pub(in crate::simulation::nodes) fn would_wait_in_compose(
+        &self,
+        plan: &Plan,
+        id: NodeId,
+    ) -> bool {
+        let mut seen = BTreeSet::new();
+        let mut waiting = vec![id];
+        while let Some(id) = waiting.pop() {
+            for (other, service, condition) in self.dependencies(plan, id) {
+                match condition {
+                    Condition::Healthy if !service.health.has_ever_passed => return true,
+                    Condition::Completed if !service.has_completed => return true,
+                    _ => waiting.extend(seen.insert(other).then_some(other)),
+                }
+            }
+        }
+        false
+    }
+
+    /// Only a service that has never started has any.
+    fn dependencies(
+        &self,
+        plan: &Plan,
+        id: NodeId,
+    ) -> impl Iterator<Item = (NodeId, &Service, Condition)> {
+        let is_new = self[id].service.as_ref().is_some_and(|service| service.started.is_none());
+        plan.node_ids().take_while(move |_| is_new).filter_map(move |other| {
+            let group = plan.nodes[other.index()].group.as_ref()?;
+            let condition = plan_of(plan, id).depends_on.get(group)?;
+            Some((other, self[other].service.as_ref()?, *condition))
         })
     }
 

@@ -1,10 +1,14 @@
 //! What the beginning and the end of a fault do to the parts of the kernel.
 
+use std::sync::Arc;
+
 use quorate_engine::trace::Kind;
 use quorate_engine::{DriftPpm, Fault, NodeId, Stream};
 
 use super::Kernel;
+use super::ids::{JobId, ProcessId};
 use super::ipc::Ipc;
+use super::notices::{Execution, ExitStatus};
 
 /// A write error strikes one of this many operations.
 const NEXT_OPERATIONS: u64 = 6;
@@ -94,6 +98,23 @@ impl Kernel {
             }
             _ => {}
         }
+    }
+
+    /// The living processes of a job, without its first.
+    pub fn children_of(&self, job: JobId) -> Vec<ProcessId> {
+        let mut living = self.processes.ids(|it| it.job == job && it.is_alive());
+        living.retain(|id| Some(*id) != self.processes.first_of(job));
+        living
+    }
+
+    /// Kills one process, as the OOM killer does. Returns its pid and its program.
+    pub fn kill_process(&mut self, id: ProcessId) -> (u32, Arc<Execution>) {
+        let pid = self.processes.shown_id(id.first_thread());
+        let program = Arc::clone(&self.processes[id].execution);
+        let earlier = self.to_kill.len();
+        self.end_process(id, ExitStatus::KILLED);
+        self.to_kill[earlier..].iter_mut().for_each(|it| it.is_killed_by_fault = true);
+        (pid, program)
     }
 
     /// Returns whether there was a job.

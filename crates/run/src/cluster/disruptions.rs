@@ -54,6 +54,9 @@ pub(crate) struct ActionSpec {
     /// Only one procedure runs at a time, and it continues after the faults have ended.
     #[serde(default)]
     pub(crate) steps: Vec<StepSpec>,
+    /// Whether `kills` takes only one child process of the program.
+    #[serde(skip)]
+    pub(crate) takes_child: bool,
 }
 
 /// One of an action's `steps`.
@@ -84,6 +87,23 @@ pub(crate) struct StepSpec {
 }
 
 impl ActionSpec {
+    /// An action that does nothing yet.
+    pub(super) fn empty(count: Within<u32>) -> ActionSpec {
+        ActionSpec {
+            count,
+            nodes: None,
+            group: None,
+            resets: false,
+            kills: None,
+            fails_read: None,
+            down: None,
+            command: None,
+            then: None,
+            steps: Vec::new(),
+            takes_child: false,
+        }
+    }
+
     /// The step that the action's own fields describe.
     pub(super) fn own_step(&self) -> StepSpec {
         let ActionSpec { resets, kills, fails_read, down, command, then, .. } = self.clone();

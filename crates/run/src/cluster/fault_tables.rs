@@ -28,7 +28,7 @@ pub(crate) struct FaultTables {
     /// Stops a node with SIGTERM, and restarts it later. This tests graceful shutdown.
     restart: Option<StopSpec>,
     /// Kills one `program` of a node, while its other programs keep running. `count` applies to
-    /// each program.
+    /// each program, and once more to its child processes where `kill_children` holds.
     kill: Option<StopSpec>,
     /// Splits the nodes into sides that cannot reach each other. This finds split brains and stale
     /// reads. It needs at least two nodes.
@@ -121,7 +121,7 @@ struct LastingRequestSpec {
     lasts: Option<Within<Nanos>>,
 }
 
-fn few() -> Within<u32> {
+pub(super) fn few() -> Within<u32> {
     Within::new(1, 3)
 }
 

@@ -274,7 +274,11 @@ fn actions(
                 node: NodeId(*stream.pick(&nodes)),
                 group: spec.group.clone(),
                 is_procedure: !spec.steps.is_empty(),
-                steps: spec.all_steps().into_iter().map(|spec| step(spec, stream)).collect(),
+                steps: spec
+                    .all_steps()
+                    .into_iter()
+                    .map(|it| step(it, spec.takes_child, stream))
+                    .collect(),
             });
         }
     }
@@ -282,11 +286,12 @@ fn actions(
     actions
 }
 
-fn step(spec: StepSpec, stream: &mut Stream) -> ActionStep {
+fn step(spec: StepSpec, takes_child: bool, stream: &mut Stream) -> ActionStep {
     let StepSpec { on, resets, kills, fails_read, down, command, then } = spec;
     let mut down = down.map(|it| it.draw(stream));
     let fails_read = fails_read.map(|it| it.draw(stream));
-    let kills = kills.map(|program| Kill { program, down: down.take().unwrap_or_default() });
+    let child = takes_child.then(|| stream.next_u64() as u32);
+    let kills = kills.map(|program| Kill { program, child, down: down.take().unwrap_or_default() });
     ActionStep { on, resets, kills, fails_read, down, command, then }
 }
 

@@ -1,6 +1,6 @@
 //! The faults and actions of a cluster: its own, or else the default mixture.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::Nanos;
 use quorate_engine::nemesis::{FaultKind, Nemesis};
@@ -9,8 +9,9 @@ use quorate_linux::machine_settings::Moment;
 
 use super::description::Description;
 use super::disruptions::ActionSpec;
-use super::fault_tables::{ActionFaults, FaultTables};
-use crate::plan::{KILL, NodePlan, RESET, RESTART, name_in_group};
+use super::fault_tables::{ActionFaults, FaultTables, few};
+use super::node_specs::Group;
+use crate::plan::{KILL, NodePlan, RESET, RESTART, name_in_group, name_of_child_kill};
 use crate::plan::{OUTPUT, output_pattern};
 
 impl Description {
@@ -73,8 +74,47 @@ impl Description {
                 let group = group.name.as_deref().unwrap_or_default();
                 all.extend(actions.into_iter().map(|(name, it)| (name_in_group(&name, group), it)));
             }
+            all.extend(self.child_kills(group, &nodes));
         }
         all
+    }
+
+    /// The actions that kill single child processes in a group, one for each of its programs.
+    fn child_kills(&self, group: &Group, nodes: &[NodePlan]) -> Vec<(String, ActionSpec)> {
+        let listed = self.listed_kills(group);
+        // A service has only one program, so its `kill` would otherwise be just a crash.
+        let is_service = group.containers.iter().any(|it| it.service.is_some()) && !group.is_job();
+        if !group.kill_children.unwrap_or(is_service && listed.is_some()) {
+            return Vec::new();
+        }
+        let faults = listed.unwrap_or(ActionFaults { kind: KILL, count: few(), down: None });
+        let members = nodes.iter().zip(0..).filter(|(node, _)| node.group == group.name);
+        let programs = members.clone().flat_map(|(node, _)| node.programs());
+        let mut actions = Vec::new();
+        for program in BTreeSet::from_iter(programs.map(|(name, _)| name)) {
+            let name = name_of_child_kill(&program);
+            let name = group.name.as_ref().map(|group| name_in_group(&name, group)).unwrap_or(name);
+            let action = ActionSpec {
+                nodes: Some(members.clone().map(|(_, id)| id).collect()),
+                kills: Some(program),
+                takes_child: true,
+                down: Some(faults.down.unwrap_or(self.usual_downtime())),
+                ..ActionSpec::empty(faults.count)
+            };
+            actions.push((name, action));
+        }
+        actions
+    }
+
+    /// The table `faults.kill` that applies to a group, if the file has one.
+    fn listed_kills(&self, group: &Group) -> Option<ActionFaults> {
+        let is_left_out = self.leave_out.iter().chain(&group.leave_out).any(|kind| kind == KILL);
+        let tables = group.faults.as_ref().or(self.faults.as_ref().filter(|_| !is_left_out))?;
+        tables.of_actions().into_iter().find(|faults| faults.kind == KILL)
+    }
+
+    fn usual_downtime(&self) -> Within<Nanos> {
+        Within::new(Nanos::ZERO, self.time_unit * 3)
     }
 
     /// The actions, each with its name, by which faults of one kind strike some of the nodes.
@@ -84,19 +124,8 @@ impl Description {
         nodes: &[NodePlan],
         is_struck: impl Fn(&NodePlan) -> bool,
     ) -> Vec<(String, ActionSpec)> {
-        let none = ActionSpec {
-            count,
-            nodes: None,
-            group: None,
-            resets: false,
-            kills: None,
-            fails_read: None,
-            down: None,
-            command: None,
-            then: None,
-            steps: Vec::new(),
-        };
-        let down = down.or(Some(Within::new(Nanos::ZERO, self.time_unit * 3)));
+        let none = ActionSpec::empty(count);
+        let down = down.or(Some(self.usual_downtime()));
         let kill = |(name, _)| {
             (format!("{KILL} {name}"), ActionSpec { down, kills: Some(name), ..none.clone() })
         };

@@ -53,6 +53,11 @@ pub(crate) struct Group {
     ///
     /// Default: as at the top level.
     pub(crate) error_answers: Option<bool>,
+    /// Whether single child processes are killed too, as by the OOM killer. The other faults stay as
+    /// they are. Set it for a server that has to replace its workers.
+    ///
+    /// Default: only for a service whose faults list `kill`.
+    pub(crate) kill_children: Option<bool>,
     /// Runs each node of the group as a container of this image, like `nodes.image`.
     pub(crate) image: Option<String>,
     /// One for each node, or none.
@@ -108,6 +113,7 @@ impl Group {
         self.faults
             .as_ref()
             .is_some_and(|faults| faults.kinds().len() == faults.of_requests().len())
+            && self.kill_children != Some(true)
     }
 
     pub(crate) fn is_job(&self) -> bool {

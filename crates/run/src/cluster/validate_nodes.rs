@@ -9,7 +9,7 @@ use super::groups::is_network_fault;
 use super::node_specs::{Group, path_of_group};
 use super::validate::{Checked, MAX_MACHINES, check_pattern, require};
 use crate::plan::placeholders::is_host_name;
-use crate::plan::{MAIN_PROGRAM, Machine, NodePlan, NodeProgram};
+use crate::plan::{KILL, MAIN_PROGRAM, Machine, NodePlan, NodeProgram};
 
 impl Description {
     pub(super) fn check_nodes(&self) -> Checked {
@@ -111,6 +111,7 @@ impl Description {
             "noise affects all links",
             "put it into the `leave_out` at the top of the file",
         )?;
+        check_child_kills(group)?;
         if group.faults.is_some() {
             nemesis.check().or_else(|Misfit { path, what, remedy, .. }| {
                 let path =
@@ -120,6 +121,22 @@ impl Description {
         }
         Ok(())
     }
+}
+
+fn check_child_kills(group: &Group) -> Checked {
+    if group.kill_children != Some(true) {
+        return Ok(());
+    }
+    let path = format!("{}.kill_children", group.path());
+    let what = "a job has ended before child processes are killed";
+    require(!group.is_job(), &path, what, "remove this setting")?;
+    let is_left_out = group.leave_out.iter().any(|kind| kind == KILL);
+    require(
+        !is_left_out,
+        &path,
+        "`leave_out` spares these nodes each `kill`",
+        "remove one of the two",
+    )
 }
 
 fn check_name(path: &str, name: &str) -> Checked {

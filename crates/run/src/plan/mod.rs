@@ -464,6 +464,10 @@ pub(crate) struct ActionStep {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Kill {
     pub(crate) program: String,
+    /// If set, only one of the program's child processes is killed: the one at this position,
+    /// modulo their number. `down` then counts only if the program ends with it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) child: Option<u32>,
     #[serde(rename = "down_ns")]
     pub(crate) down: Nanos,
 }
@@ -742,6 +746,11 @@ impl ScheduledAction {
         }
     }
 
+    /// An action that kills a child process does nothing else.
+    pub(crate) fn child_kill(&self) -> Option<&Kill> {
+        self.steps.first()?.kills.as_ref().filter(|kill| kill.child.is_some())
+    }
+
     /// Such as `reset of db`. A group's own fault is named after it, as a single node is too.
     pub(crate) fn title(&self, node: &str) -> String {
         let fault = self.steps.first().and_then(ActionStep::fault_name);
@@ -755,10 +764,19 @@ pub(crate) fn name_in_group(fault: &str, group: &str) -> String {
     format!("{fault} in {group}")
 }
 
+/// The name of the action that kills a child process of a program.
+pub(crate) fn name_of_child_kill(program: &str) -> String {
+    match program {
+        MAIN_PROGRAM => format!("{KILL} a child"),
+        _ => format!("{KILL} a child of {program}"),
+    }
+}
+
 impl ActionStep {
     /// The name of the fault that has such a step.
     fn fault_name(&self) -> Option<String> {
         match &self.kills {
+            Some(kill) if kill.child.is_some() => Some(name_of_child_kill(&kill.program)),
             Some(kill) => Some(format!("{KILL} {}", kill.program)),
             None if self.resets => Some(RESET.to_owned()),
             None => self.down.map(|_| RESTART.to_owned()),
@@ -772,8 +790,9 @@ impl fmt::Display for ActionStep {
             self.resets.then(|| "its connections are reset".to_owned()),
             self.fails_read.map(|number| format!("read {number} of its disk from now on fails")),
             self.down.map(|down| format!("it is told to stop and stays down for {down}")),
-            self.kills.as_ref().map(|Kill { program, down }| {
-                format!("its program '{program}' is killed and stays down for {down}")
+            self.kills.as_ref().map(|Kill { program, child, down }| match child {
+                Some(_) => "one of its child processes is killed".to_owned(),
+                None => format!("its program '{program}' is killed and stays down for {down}"),
             }),
             self.command.as_ref().map(|_| "a command runs on its machine".to_owned()),
             self.then.as_ref().map(|_| "it gets another command".to_owned()),

@@ -77,6 +77,11 @@ pub(crate) enum ActionEvent {
     Command(StepId, NodeId),
     /// The timeout of a program that was asked to stop has passed.
     Kill(JobId),
+    /// An action looks again for a child process to kill.
+    KillChild {
+        action: usize,
+        attempt: u32,
+    },
 }
 
 /// One step of one of the plan's actions, by their numbers.

@@ -17,6 +17,10 @@ const STOP_TIMEOUT: Nanos = Nanos::from_secs(10);
 /// How long an action waits when its node is down or busy with another one, or its command has
 /// failed.
 const RETRY_DELAY: Nanos = Nanos::from_millis(200);
+/// A server may fork only for a task. So the kill of a child looks for one at this interval, for
+/// five seconds.
+const CHILD_INTERVAL: Nanos = Nanos::from_millis(10);
+const CHILD_ATTEMPTS: u32 = 500;
 
 /// The actions that are under way.
 #[derive(Clone, Debug, Default)]
@@ -43,6 +47,10 @@ impl Actions {
             ActionEvent::Begin(number) => self.begin(cx, nodes, number),
             ActionEvent::Step(id, at) => self.begin_step_at(cx, nodes, id, at),
             ActionEvent::Command(id, at) => self.run_command(cx, nodes, id, at),
+            ActionEvent::KillChild { action, attempt } => {
+                kill_child(cx, nodes, action, attempt);
+                Ok(())
+            }
             ActionEvent::Kill(job) => {
                 cx.kernel.signal_job(job, Signal::SIGKILL);
                 Ok(())
@@ -57,6 +65,10 @@ impl Actions {
         number: usize,
     ) -> RunResult {
         if !cx.may_disrupt() {
+            return Ok(());
+        }
+        if cx.plan.actions[number].child_kill().is_some() {
+            kill_child(cx, nodes, number, 1);
             return Ok(());
         }
         if cx.plan.actions[number].is_procedure && self.procedure_under_way(cx.plan).is_some() {
@@ -216,6 +228,20 @@ impl Actions {
         self.unfinished_nodes.remove(&id.action);
         cx.count("procedure_done", action.is_procedure.into());
         Ok(())
+    }
+}
+
+/// Carries out the action with this number. It takes no time, so it need not wait for other steps.
+fn kill_child(cx: &mut Context<'_>, nodes: &mut Nodes, number: usize, attempt: u32) {
+    let action = &cx.plan.actions[number];
+    let Some(kill) = action.child_kill().filter(|_| cx.may_disrupt()) else { return };
+    if let Some(what) = nodes.kill_child(cx, action.node, kill) {
+        let text = format!("{}: {what}", action.title(&cx.plan.name_of(action.node)));
+        let fault = serde_json::json!({ "kind": action.name, "node": action.node });
+        cx.record_fault(fault.clone(), text.clone(), true);
+        cx.record_fault(fault, text, false);
+    } else if attempt < CHILD_ATTEMPTS {
+        cx.after(CHILD_INTERVAL, ActionEvent::KillChild { action: number, attempt: attempt + 1 });
     }
 }
 

@@ -114,13 +114,14 @@ impl NodesTable {
     fn group(&self, has_others: bool) -> Result<Option<Group>, Misfit> {
         let has_nodes = self.count.is_some() || self.command.is_some() || !self.program.is_empty();
         if has_others && !has_nodes {
-            for (path, value) in [
-                ("nodes.prepare", &self.prepare),
-                ("nodes.ready", &self.ready),
-                ("nodes.image", &self.image),
+            for (path, is_set) in [
+                ("nodes.prepare", self.prepare.is_some()),
+                ("nodes.ready", self.ready.is_some()),
+                ("nodes.image", self.image.is_some()),
+                ("nodes.kill_children", self.kill_children.is_some()),
             ] {
                 let what = "groups do not inherit this";
-                require(value.is_none(), path, what, "move it into each group")?;
+                require(!is_set, path, what, "move it into each group")?;
             }
             return Ok(None);
         }
@@ -130,6 +131,7 @@ impl NodesTable {
             prepare: self.prepare.clone(),
             ready: self.ready.clone(),
             program: self.program.clone(),
+            kill_children: self.kill_children,
             image: self.image.clone(),
             ..Group::default()
         }))

@@ -258,6 +258,11 @@ pub(super) struct NodesTable {
     /// kills single programs.
     #[serde(default)]
     pub(super) program: BTreeMap<String, NodeProgram>,
+    /// Whether single child processes are killed too, as by the OOM killer. The other faults stay as
+    /// they are. Set it for a server that has to replace its workers.
+    ///
+    /// Default: only if the faults list `kill`, and the nodes run an `image` with its own command.
+    pub(super) kill_children: Option<bool>,
     /// Environment variables for all nodes, including those of groups. Values may contain
     /// placeholders.
     #[serde(default)]

@@ -18,8 +18,16 @@ const REPLACED_FIELDS: [(&str, &str); 4] = [
     ("image", "image"),
 ];
 pub(super) const JOB: &str = "job";
-pub(super) const SERVICE_FIELDS: [&str; 7] =
-    ["faults", "leave_out", "error_answers", "ready", "prepare", "environment", JOB];
+pub(super) const SERVICE_FIELDS: [&str; 8] = [
+    "faults",
+    "leave_out",
+    "error_answers",
+    "kill_children",
+    "ready",
+    "prepare",
+    "environment",
+    JOB,
+];
 /// The fields that also take a list of words.
 pub(super) const COMMAND_FIELDS: [&str; 4] = ["command", "check", "setup", "prepare"];
 /// The lists that also take a single string.

@@ -1,6 +1,7 @@
 //! The life of a node: it is prepared, starts, is kept down, and starts again.
 
 mod failed_processes;
+mod killed_children;
 mod known_ends;
 mod names;
 mod readiness;
@@ -73,6 +74,8 @@ struct RunningProgram {
     /// How many reasons there are to keep this program down, beside those for its node.
     holds: u32,
     failed: Vec<FailedProcess>,
+    /// If a fault has killed a child since its start: how long it stays down if it ends with that.
+    down_with_child: Option<Nanos>,
     /// When one of its processes has first listened, since its start.
     first_listened: Option<WorldTime>,
     /// Whether one of its processes has ever begun to listen after another one had failed.
@@ -105,6 +108,7 @@ impl Node {
             starts: 0,
             holds: 0,
             failed: Vec::new(),
+            down_with_child: None,
             first_listened: None,
             replaces_servers: false,
         };
@@ -190,6 +194,7 @@ impl Nodes {
             program.starts += 1;
             program.ready_at = None;
             program.failed.clear();
+            program.down_with_child = None;
             program.first_listened = None;
             if is_down {
                 node.is_serving = false;
@@ -307,6 +312,9 @@ impl Nodes {
         } else if is_excused {
             cx.count(Count::Halt.name(), 1);
             self.hold_program(cx, id, number, RESTART_DELAY);
+            return Ok(ProgramEnd::Expected);
+        } else if let Some(down) = node.downtime_with_child(number, status) {
+            self.hold_program(cx, id, number, down);
             return Ok(ProgramEnd::Expected);
         } else if may_stay_down(cx, id) {
             cx.count(Count::StartRefused.name(), 1);

@@ -1,6 +1,7 @@
 //! Compose files and images. A service without an image runs the host's programs.
 
 mod compose_mistakes;
+mod killed_children;
 mod lifecycle;
 mod names;
 mod namespaces;
@@ -24,6 +25,7 @@ const CALM: &str = "x-quorate: {length: 100ms, settle: 100ms, faults: {}, leave_
 pub(crate) fn tests() -> Vec<Trial> {
     let mut all = Vec::new();
     all.extend(compose_mistakes::tests());
+    all.extend(killed_children::tests());
     all.extend(lifecycle::tests());
     all.extend(names::tests());
     all.extend(namespaces::tests());

@@ -1,6 +1,6 @@
 //! What follows when a service ends by itself: it is done, it starts again, or the run fails.
 
-use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV};
+use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS};
 use quorate_engine::campaign::MarkKind;
 use quorate_engine::{Nanos, NodeId};
 use quorate_linux::kernel::ExitStatus;
@@ -27,6 +27,12 @@ pub(in crate::simulation::nodes) enum ServiceEnd {
     Failed(&'static str),
 }
 
+/// The signal that has ended a program, or the child whose end it passes on.
+pub(in crate::simulation::nodes) fn ending_signal(status: ExitStatus) -> Option<i32> {
+    let of_child = status.code().map(|code| code - SIGNAL_EXIT_BASE);
+    status.signal().or(of_child.filter(|signal| (1..=SIGSYS).contains(signal)))
+}
+
 impl Service {
     pub(in crate::simulation::nodes) fn judge_end(
         &mut self,
@@ -36,8 +42,7 @@ impl Service {
         is_serving: bool,
     ) -> ServiceEnd {
         let plan = plan_of(cx.plan, job.node);
-        let signal = status.signal().or(status.code().map(|code| code - SIGNAL_EXIT_BASE));
-        if signal.is_some_and(|signal| CRASH_SIGNALS.contains(&signal)) {
+        if ending_signal(status).is_some_and(|signal| CRASH_SIGNALS.contains(&signal)) {
             return ServiceEnd::Failed("That is a crash, which no `restart` policy excuses.");
         }
         let is_load = plan.is_spared || self.has_completed_setup;

@@ -10,7 +10,7 @@ use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::container::ProcessRole;
 use quorate_linux::kernel::JobId;
 
-pub(super) use self::ends::ServiceEnd;
+pub(super) use self::ends::{ServiceEnd, ending_signal};
 use self::health_checks::Health;
 use super::Nodes;
 use crate::plan::Plan;

@@ -20,14 +20,34 @@ const ANNOTATION_FULL_NAME: &str = "io.containerd.image.name";
 /// Indexes that name each other many times would take exponential time.
 const MAX_MANIFESTS: usize = 10_000;
 
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Catalog {
+    pub(crate) candidates: Vec<Candidate>,
+    /// With containerd's store, `docker save` also lists an image whose blobs it leaves out (moby
+    /// issue 49473). That matters only to whoever wants this image.
+    pub(crate) unreadable: Vec<UnreadableImage>,
+}
+
+/// What an image can be asked for by.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Aliases {
+    /// Whole names, or bare tags.
+    pub(crate) names: Vec<String>,
+    /// The digests of its configuration, of its manifest, and of the indexes above that.
+    pub(crate) digests: Vec<Digest>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct UnreadableImage {
+    pub(crate) aliases: Aliases,
+    pub(crate) reason: String,
+}
+
 /// An image for one platform.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Candidate {
     pub(crate) id: Digest,
-    /// Whole names, or bare tags.
-    pub(crate) names: Vec<String>,
-    /// The digests of its manifest, and of the indexes above that.
-    pub(crate) manifests: Vec<Digest>,
+    pub(crate) aliases: Aliases,
     pub(crate) platform: String,
     pub(crate) config: Config,
     pub(crate) layers: Vec<Layer>,
@@ -68,60 +88,90 @@ struct RootFs {
     diff_ids: Option<Vec<Digest>>,
 }
 
-/// An archive of a recent Docker has both formats, and so lists each image twice.
-pub(crate) fn read(store: &Store) -> io::Result<Vec<Candidate>> {
-    if !store.has(DOCKER_MANIFEST) && !store.has(OCI_INDEX) {
-        return Err(io::Error::other(format!("it has neither {OCI_INDEX} nor {DOCKER_MANIFEST}")));
-    }
-    let mut candidates = Vec::new();
-    if store.has(DOCKER_MANIFEST) {
-        let (manifests, _) = parse::<Option<Vec<DockerManifest>>>(store, DOCKER_MANIFEST)?;
-        for manifest in manifests.unwrap_or_default() {
-            let image = candidate(store, &manifest.config, manifest.layers.unwrap_or_default())?;
-            candidates.push(Candidate { names: manifest.repo_tags.unwrap_or_default(), ..image });
+impl Catalog {
+    /// An archive of a recent Docker has both formats, and so lists each image twice.
+    pub(crate) fn read(store: &Store) -> io::Result<Catalog> {
+        if !store.has(DOCKER_MANIFEST) && !store.has(OCI_INDEX) {
+            return Err(io::Error::other(format!(
+                "it has neither {OCI_INDEX} nor {DOCKER_MANIFEST}"
+            )));
         }
+        let mut catalog = Catalog::default();
+        if store.has(DOCKER_MANIFEST) {
+            catalog.add_docker_archive(store)?;
+        }
+        if store.has(OCI_INDEX) {
+            catalog.add_layout(store)?;
+        }
+        Ok(catalog)
     }
-    if store.has(OCI_INDEX) {
-        candidates.extend(read_layout(store)?);
+
+    fn add_docker_archive(&mut self, store: &Store) -> io::Result<()> {
+        let (manifests, _) = parse::<Option<Vec<DockerManifest>>>(store, DOCKER_MANIFEST)?;
+        for DockerManifest { config, repo_tags, layers } in manifests.unwrap_or_default() {
+            let aliases = Aliases { names: repo_tags.unwrap_or_default(), digests: Vec::new() };
+            match candidate(store, &config, layers.unwrap_or_default(), aliases.clone()) {
+                Ok(image) => self.candidates.push(image),
+                Err(error) => self.add_unreadable(aliases, error)?,
+            }
+        }
+        Ok(())
     }
-    Ok(candidates)
-}
 
-/// An index or a manifest that is still to be read, with what those above it say.
-struct Pending {
-    file: String,
-    name: Option<String>,
-    above: Vec<Digest>,
-}
-
-fn read_layout(store: &Store) -> io::Result<Vec<Candidate>> {
-    let mut candidates = Vec::new();
-    let mut pending = vec![Pending { file: OCI_INDEX.into(), name: None, above: Vec::new() }];
-    let mut count = 0;
-    while let Some(Pending { file, name, mut above }) = pending.pop() {
-        let (manifest, digest) = parse::<Manifest>(store, &file)?;
-        above.push(digest);
-        for child in manifest.manifests.iter().flatten().rev() {
-            count += 1;
+    fn add_layout(&mut self, store: &Store) -> io::Result<()> {
+        let mut pending = self.add_manifest(store, OCI_INDEX, Aliases::default())?;
+        let mut count = pending.len();
+        while let Some((descriptor, aliases)) = pending.pop() {
             if count > MAX_MANIFESTS {
                 return Err(exceeded(&format!("{MAX_MANIFESTS} manifests")));
             }
-            let file = blob(child)?;
             // An engine saves the index of all platforms, but only the images that it has pulled.
-            if store.has(&file) && !is_attestation(child) {
-                let name = name.clone().or_else(|| name_of(child));
-                pending.push(Pending { file, name, above: above.clone() });
+            match blob(&descriptor)
+                .and_then(|file| self.add_manifest(store, &file, aliases.clone()))
+            {
+                Ok(children) => {
+                    count += children.len();
+                    pending.extend(children);
+                }
+                Err(error) => self.add_unreadable(aliases, error)?,
             }
         }
-        if let Some(config) = manifest.config.filter(is_configuration)
-            && store.has(&blob(&config)?)
-        {
-            let layers = manifest.layers.iter().flatten().map(blob).collect::<Result<_, _>>()?;
-            let image = candidate(store, &blob(&config)?, layers)?;
-            candidates.push(Candidate { names: Vec::from_iter(name), manifests: above, ..image });
-        }
+        Ok(())
     }
-    Ok(candidates)
+
+    /// Adds the image of a manifest. For an index it returns the entries, with the first at the end.
+    fn add_manifest(
+        &mut self,
+        store: &Store,
+        file: &str,
+        mut aliases: Aliases,
+    ) -> io::Result<Vec<(Descriptor, Aliases)>> {
+        let (manifest, digest) = parse::<Manifest>(store, file)?;
+        aliases.digests.push(digest);
+        if let Some(config) = manifest.config.filter(is_configuration) {
+            let layers = manifest.layers.iter().flatten().map(blob).collect::<Result<_, _>>()?;
+            self.candidates.push(candidate(store, &blob(&config)?, layers, aliases.clone())?);
+        }
+        let mut children = Vec::new();
+        for child in manifest.manifests.into_iter().flatten().rev().filter(|it| !is_attestation(it))
+        {
+            let mut aliases = aliases.clone();
+            if aliases.names.is_empty() {
+                aliases.names.extend(name_of(&child));
+            }
+            children.push((child, aliases));
+        }
+        Ok(children)
+    }
+
+    /// An error of this machine, or an exceeded limit, is no flaw of one image, and is passed on.
+    fn add_unreadable(&mut self, aliases: Aliases, error: io::Error) -> io::Result<()> {
+        if error.raw_os_error().is_some() || error.kind() == io::ErrorKind::FileTooLarge {
+            return Err(error);
+        }
+        self.unreadable.push(UnreadableImage { aliases, reason: error.to_string() });
+        Ok(())
+    }
 }
 
 fn blob(descriptor: &Descriptor) -> io::Result<String> {
@@ -143,7 +193,12 @@ fn is_configuration(descriptor: &Descriptor) -> bool {
         .contains(&&*descriptor.media_type().to_string())
 }
 
-fn candidate(store: &Store, config_file: &str, files: Vec<String>) -> io::Result<Candidate> {
+fn candidate(
+    store: &Store,
+    config_file: &str,
+    files: Vec<String>,
+    mut aliases: Aliases,
+) -> io::Result<Candidate> {
     let (configuration, id) = parse::<Configuration>(store, config_file)?;
     let diff_ids = configuration.rootfs.diff_ids.unwrap_or_default();
     if diff_ids.len() != files.len() {
@@ -153,10 +208,10 @@ fn candidate(store: &Store, config_file: &str, files: Vec<String>) -> io::Result
     }
     let os = configuration.os.filter(|it| !it.is_empty()).unwrap_or("linux".into());
     let architecture = configuration.architecture.filter(|it| !it.is_empty() && it != "x86_64");
+    aliases.digests.push(id.clone());
     Ok(Candidate {
         id,
-        names: Vec::new(),
-        manifests: Vec::new(),
+        aliases,
         platform: format!("{os}/{}", architecture.as_deref().unwrap_or("amd64")),
         config: configuration.config.unwrap_or_default().into(),
         layers: files

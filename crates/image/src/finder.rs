@@ -15,7 +15,7 @@ use crate::digest::Digest;
 use crate::engine::{Build, Engine};
 use crate::image::Image;
 use crate::reference::{Name, Reference, archive_stem};
-use crate::source::{Source, listed};
+use crate::source::{REMEDY_FOR_FLAW, Source, listed};
 
 /// The image that a service asks for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -166,6 +166,7 @@ impl<'a> Finder<'a> {
         // Without a cache each source fails, which would look like a missing image.
         self.cache()?;
         let mut other_names = Vec::new();
+        let mut flaws = Vec::new();
         for path in self.listed_paths() {
             let source = match self.source(&path) {
                 Err(error) if !self.settings.paths.contains(&path) => {
@@ -187,20 +188,22 @@ impl<'a> Finder<'a> {
                 });
             }
             other_names.extend(source.names());
+            if let Some(flaw) = source.flaw_of(name) {
+                flaws.push(format!("{} lists it, but {flaw}", path.display()));
+            }
         }
-        let mut tried = vec![match other_names.is_empty() {
-            true => "--images, x-quorate.images and QUORATE_IMAGES list no image".to_owned(),
-            false => format!("the listed images are {}", listed(other_names)),
-        }];
+        let mut tried = flaws.clone();
+        if !other_names.is_empty() {
+            tried.push(format!("the listed images are {}", listed(other_names)));
+        } else if flaws.is_empty() {
+            tried.push("--images, x-quorate.images and QUORATE_IMAGES list no image".to_owned());
+        }
         if let Some((engine, id)) = self.ask_engines(name, request, &mut tried)? {
             return Ok(LocatedImage { image: self.import(engine, &id, reference)?, path: None });
         }
         Err(Error::with_remedy(
             format!("cannot find the image {reference}\n  {}", tried.join("\n  ")),
-            format!(
-                "run 'docker save -o FILE {reference}' on a machine that has it, or make an OCI \
-                 layout of it, and name that with --images"
-            ),
+            if flaws.is_empty() { how_to_save(reference) } else { REMEDY_FOR_FLAW.to_owned() },
         ))
     }
 
@@ -299,5 +302,20 @@ impl<'a> Finder<'a> {
     fn cache(&self) -> Result<&Cache, Error> {
         let cache = self.cache.get_or_init(|| Cache::open(self.settings.cache.as_deref()));
         cache.as_ref().map_err(Error::clone)
+    }
+}
+
+fn how_to_save(reference: &str) -> String {
+    match reference.split_once('@') {
+        // Docker's classic store keeps no manifest of a registry, so nothing in its archive has
+        // that digest.
+        Some((name, _)) => format!(
+            "'docker save' may drop the digest, so run 'docker tag {reference} {name}' and \
+             'docker save -o FILE {name}', name that with --images, and set `image` to {name}"
+        ),
+        None => format!(
+            "run 'docker save -o FILE {reference}' on a machine that has it, or make an OCI \
+             layout of it, and name that with --images"
+        ),
     }
 }

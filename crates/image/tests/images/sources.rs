@@ -117,6 +117,34 @@ fn what_is_no_whole_image_is_refused() {
 }
 
 #[test]
+fn an_incomplete_image_matters_only_if_it_is_wanted() {
+    let mut project = Project::new();
+    let layout = project.path("image");
+    let absent = write_blob(&project.path("elsewhere"), "config.v1+json", "{}");
+    let partial = write_blob(&layout, "manifest.v1+json", json!({"config": absent}).to_string());
+    let whole = manifest(&project, "amd64", "whole");
+    write_index(&layout, &[("partial:latest", partial), ("whole:1", whole)]);
+    let of_docker = json!([{"Config": "blobs/gone", "RepoTags": ["listed:1"]}]);
+    std::fs::write(layout.join("manifest.json"), of_docker.to_string()).unwrap();
+    project.settings.paths.push("image".into());
+
+    assert_eq!(project.mark_of("whole:1"), "whole");
+    for reference in ["partial", "listed:1", "./image", "./image:listed:1"] {
+        assert_refused(project.find(reference), "it lacks blobs/");
+        assert_refused(project.find(reference), "pull or build it again");
+    }
+    marked("later").write(&project.path("later"), "listed:1");
+    project.settings.paths.push("later".into());
+    assert_eq!(project.mark_of("listed:1"), "later");
+}
+
+#[test]
+fn an_image_with_a_digest_has_to_be_saved_under_a_tag() {
+    let pinned = format!("app:1@sha256:{}", "0".repeat(64));
+    assert_refused(Project::new().find(&pinned), &format!("'docker tag {pinned} app:1'"));
+}
+
+#[test]
 fn an_image_is_found_again_only_by_its_digest() {
     let mut project = Project::new();
     project.settings.paths.push("image".into());

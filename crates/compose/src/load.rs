@@ -1,6 +1,7 @@
 //! Chooses a project's files, variables, name and profiles, as the command `docker compose` does.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use crate::files::{Context, absolute, clean, folder_of};
@@ -42,6 +43,7 @@ pub fn load(options: &Options) -> Result<Project> {
     let documents = combine::documents(&files, &mut context)?;
     let folder = folder_of(main);
     let mut variables = with_env_files(&variables, folder, options, &mut context)?;
+    let env_files = chosen_env_files(options, folder, &context);
     let name = project_name(options, &documents, &variables, place, &mut context)?;
     variables.insert("COMPOSE_PROJECT_NAME".to_owned(), name.clone());
     let scope = Scope { folder, variables: &variables };
@@ -50,6 +52,7 @@ pub fn load(options: &Options) -> Result<Project> {
         true => list(&variables, "COMPOSE_PROFILES", ","),
         false => options.profiles.clone(),
     };
+    let docker_options = docker_options(&name, &files, &env_files, &profiles);
     let mut reader =
         read::Reader { root: &root, project: &name, variables: &variables, context: &mut context };
     let (services, disabled_services) = read::services(&mut reader, &profiles, place)?;
@@ -63,12 +66,47 @@ pub fn load(options: &Options) -> Result<Project> {
         name,
         directory,
         files,
+        docker_options,
         services,
         disabled_services,
         networks,
         extension,
         warnings,
     })
+}
+
+fn docker_options(
+    name: &str,
+    files: &[(PathBuf, Place)],
+    env_files: &[PathBuf],
+    profiles: &[String],
+) -> Vec<OsString> {
+    let mut words = vec!["--project-name".into(), name.into()];
+    words.extend(files.iter().flat_map(|(file, _)| ["--file".into(), absolute(file).into()]));
+    words.extend(env_files.iter().flat_map(|file| ["--env-file".into(), absolute(file).into()]));
+    words.extend(profiles.iter().flat_map(|profile| ["--profile".into(), profile.into()]));
+    words
+}
+
+/// The files from which the project has its variables. Later ones override earlier ones.
+fn chosen_env_files(options: &Options, main_folder: &Path, context: &Context) -> Vec<PathBuf> {
+    let mut files = named_env_files(options);
+    if files.is_empty() {
+        // The `.env` of a folder may name Compose files in another, which has its own.
+        let given = options.files.iter().rev().map(PathBuf::as_path);
+        let folders = [main_folder, Path::new(".")].into_iter().chain(given);
+        files.extend(folders.map(|folder| absolute(&folder.join(".env"))));
+        files.retain(|file| context.files.contains(file));
+        files.dedup();
+    }
+    files
+}
+
+fn named_env_files(options: &Options) -> Vec<PathBuf> {
+    match options.env_files.is_empty() {
+        true => list(&options.environment, "COMPOSE_ENV_FILES", ","),
+        false => options.env_files.clone(),
+    }
 }
 
 /// The folder's Compose file and its override file, as far as it has them.
@@ -113,10 +151,7 @@ fn with_env_files(
     options: &Options,
     context: &mut Context,
 ) -> Result<Variables> {
-    let files = match options.env_files.is_empty() {
-        true => list(&options.environment, "COMPOSE_ENV_FILES", ","),
-        false => options.env_files.clone(),
-    };
+    let files = named_env_files(options);
     let disable = options.environment.get("COMPOSE_DISABLE_ENV_FILE");
     if files.is_empty()
         && disable.is_some_and(|text| text == "1" || text.eq_ignore_ascii_case("true"))

@@ -1,6 +1,7 @@
 //! What Compose files say, after they are merged and each short form is spelled out.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,6 +18,9 @@ pub struct Project {
     pub directory: PathBuf,
     /// The absolute paths of all files that were read. The main Compose file is the first.
     pub files: Vec<PathBuf>,
+    /// The options with which `docker compose` reads the same project.
+    #[serde(skip)]
+    pub docker_options: Vec<OsString>,
     /// Those that the profiles enable, in the order of the files.
     pub services: Vec<Service>,
     /// The names of the others.
@@ -40,6 +44,8 @@ pub struct Service {
     pub image: Option<String>,
     pub build: Option<Build>,
     pub platform: Option<String>,
+    #[serde(skip)]
+    pub pull_policy: Option<String>,
     /// It may be 0.
     pub replicas: u32,
 
@@ -122,6 +128,11 @@ pub struct Build {
     pub additional_contexts: BTreeMap<String, String>,
     /// Arguments of `docker build` for its other keys, such as `--network=host`.
     pub flags: Vec<String>,
+    /// The variables from which those take secrets. They may be set only in `.env`.
+    #[serde(skip)]
+    pub secret_variables: BTreeMap<String, String>,
+    #[serde(skip)]
+    pub platforms: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -3,6 +3,7 @@
 //! An error here is the reason alone: one line, and then the end of what the engine has printed.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -30,17 +31,32 @@ pub struct Build {
     pub arguments: BTreeMap<String, String>,
     /// Further options of `docker build`.
     pub options: Vec<String>,
+    /// The variables from which those options take secrets.
+    pub secret_variables: BTreeMap<String, String>,
+    /// If `docker compose` can build this service, the other fields are not used.
+    pub compose: Option<ComposeService>,
+}
+
+/// A service, as `docker compose` is told of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ComposeService {
+    /// The options that choose its project.
+    pub project_options: Vec<OsString>,
+    /// Its key in `services`.
+    pub name: String,
 }
 
 pub(crate) struct Engine {
     pub(crate) program: String,
+    /// It may be installed under the name `docker`.
+    is_podman: bool,
 }
 
 impl Engine {
     /// Fails if it is not installed, or its daemon does not answer.
     pub(crate) fn connect(program: &str) -> Result<Engine, String> {
-        let engine = Engine { program: program.to_owned() };
-        engine.run(&mut engine.command(&["version"]))?;
+        let mut engine = Engine { program: program.to_owned(), is_podman: false };
+        engine.is_podman = engine.run(&mut engine.command(&["version"]))?.contains("Podman");
         Ok(engine)
     }
 
@@ -62,11 +78,34 @@ impl Engine {
     }
 
     pub(crate) fn build(&self, name: &str, build: &Build, base: &Path) -> Result<Digest, String> {
-        let mut command = self.command(&["build", "--platform", PLATFORM, "--tag", name]);
-        // Podman's default format drops `HEALTHCHECK` and `SHELL`.
-        command.current_dir(base).env("BUILDAH_FORMAT", "docker");
+        let mut command = match &build.compose {
+            Some(service) if self.can_compose(service, name) => self.compose(service, &["build"]),
+            _ => self.plain_build(name, build, base)?,
+        };
         // An attestation has the time of the build, and would give the same image a new ID.
-        command.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1");
+        self.run(command.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1"))?;
+        self.id_of_new(name)
+    }
+
+    /// Whether Compose is installed, accepts the files, and gives the image this name. Podman only
+    /// passes the command on to another tool, which may need a service that does not run.
+    fn can_compose(&self, service: &ComposeService, image: &str) -> bool {
+        let list_images = &mut self.compose(service, &["config", "--images"]);
+        !self.is_podman && self.run(list_images).is_ok_and(|all| all.lines().any(|it| it == image))
+    }
+
+    fn compose(&self, service: &ComposeService, action: &[&str]) -> Command {
+        let mut command = self.command(&["compose"]);
+        command.args(&service.project_options).args(action).args(["--", &service.name]);
+        command.env("DOCKER_DEFAULT_PLATFORM", PLATFORM);
+        command
+    }
+
+    fn plain_build(&self, name: &str, build: &Build, base: &Path) -> Result<Command, String> {
+        let mut command = self.command(&["build", "--platform", PLATFORM, "--tag", name]);
+        command.current_dir(base).envs(&build.secret_variables);
+        // Podman's default format drops `HEALTHCHECK` and `SHELL`.
+        command.env("BUILDAH_FORMAT", "docker");
         if let Some(text) = &build.dockerfile_inline {
             let file =
                 file_with(text).map_err(|it| format!("cannot write the Dockerfile: {it}"))?;
@@ -85,8 +124,8 @@ impl Engine {
         for (name, value) in &build.arguments {
             command.args(["--build-arg", &format!("{name}={value}")]);
         }
-        self.run(command.args(&build.options).args(["--", &build.context]))?;
-        self.id_of_new(name)
+        command.args(&build.options).args(["--", &build.context]);
+        Ok(command)
     }
 
     pub(crate) fn save(&self, id: &Digest, to: &File) -> Result<(), String> {
@@ -117,7 +156,7 @@ impl Engine {
         }
         let verb = command.get_args().next().unwrap_or_default().to_string_lossy();
         let errors = String::from_utf8_lossy(&output.stderr);
-        let steps = printed.lines().filter(|_| verb == "build");
+        let steps = printed.lines().filter(|_| verb == "build" || verb == "compose");
         let lines = Vec::from_iter(steps.chain(errors.lines()).filter(|it| !it.trim().is_empty()));
         let first = format!("'{program} {verb}' has failed");
         let quoted = &lines[lines.len().saturating_sub(QUOTED_LINES)..];

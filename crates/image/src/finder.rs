@@ -24,6 +24,20 @@ pub struct Request {
     pub reference: String,
     /// How to build it, if no listed path has that name.
     pub build: Option<Build>,
+    /// It applies only without `build`.
+    pub pull: PullPolicy,
+}
+
+/// When an engine pulls an image.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PullPolicy {
+    /// If no engine has it.
+    #[default]
+    Missing,
+    /// Each time. If that fails, an image that is present has to do.
+    Always,
+    /// A registry's image of that name may be somebody else's.
+    Never,
 }
 
 /// An image, and where it came from.
@@ -211,7 +225,7 @@ impl<'a> Finder<'a> {
     fn ask_engines(
         &self,
         name: &Name,
-        Request { reference, build }: &Request,
+        Request { reference, build, pull }: &Request,
         tried: &mut Vec<String>,
     ) -> Result<Option<(&Engine, Digest)>, Error> {
         let engines = self.engines(tried);
@@ -226,11 +240,22 @@ impl<'a> Finder<'a> {
             })?;
             return Ok(Some((first, id)));
         }
-        if let Some(present) = engines.iter().find_map(|it| Some((*it, it.id_of(reference)?))) {
-            return Ok(Some(present));
+        let present = engines.iter().find_map(|it| Some((*it, it.id_of(reference)?)));
+        if present.is_some() && *pull != PullPolicy::Always {
+            return Ok(present);
+        } else if *pull == PullPolicy::Never {
+            tried.push("no engine has it, and its `pull_policy` forbids a pull".to_owned());
+            return Ok(None);
         }
         (self.progress)(&format!("pulling {reference} with {}", first.program));
-        Ok(first.pull(name).map_err(|why| tried.push(why)).ok().map(|id| (first, id)))
+        match first.pull(name) {
+            Ok(id) => return Ok(Some((first, id))),
+            Err(why) if present.is_some() => {
+                (self.progress)(&format!("keeping the present {reference}: {why}"))
+            }
+            Err(why) => tried.push(why),
+        }
+        Ok(present)
     }
 
     /// The engines that work. `tried` gets what is wrong with the others.

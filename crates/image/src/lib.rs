@@ -38,8 +38,8 @@ mod user;
 
 pub use self::cache::VERSION as CACHE_FOLDER;
 pub use self::config::{Config, HealthCheck};
-pub use self::engine::Build;
-pub use self::finder::{Finder, LocatedImage, Request, Settings};
+pub use self::engine::{Build, ComposeService};
+pub use self::finder::{Finder, LocatedImage, PullPolicy, Request, Settings};
 pub use self::image::{Entry, EntryKind, Image};
 pub use self::index::Index;
 pub use self::user::{User, resolve_user};

@@ -7,6 +7,7 @@ mod check_explanations;
 mod check_foreign_shapes;
 mod check_memory;
 mod common;
+mod compose_builds;
 mod convert_history;
 mod crash;
 mod diverging_replay;

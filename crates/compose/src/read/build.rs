@@ -21,23 +21,31 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<Build> {
             reader.root.definition("services", service, &entry.place)?;
         }
     }
-    Ok(Build {
+    let mut build = Build {
         context: node.required("context")?.text()?,
         dockerfile,
         dockerfile_inline,
         args: variables_at(node, "args")?,
         target: node.text_at("target")?,
         additional_contexts: variables_at(node, "additional_contexts")?,
-        flags: flags(reader, node)?,
-    })
+        flags: flags(node)?,
+        platforms: node.texts_at("platforms")?,
+        ..Build::default()
+    };
+    for item in node.items_at("secrets")? {
+        add_secret(&mut build, reader, item)?;
+    }
+    Ok(build)
 }
 
-fn flags(reader: &mut Reader<'_>, node: &Node) -> Result<Vec<String>> {
+fn flags(node: &Node) -> Result<Vec<String>> {
     let mut flags = Vec::new();
     for (key, flag) in [("no_cache", "--no-cache"), ("pull", "--pull")] {
         flags.extend(node.flag_at(key)?.then(|| flag.to_owned()));
     }
-    for (key, flag) in [("no_cache_filter", "--no-cache-filter"), ("entitlements", "--allow")] {
+    for (key, flag) in
+        [("no_cache_filter", "--no-cache-filter"), ("entitlements", "--allow"), ("tags", "--tag")]
+    {
         flags.extend(node.texts_at(key)?.iter().map(|value| format!("{flag}={value}")));
     }
     flags.extend(node.text_at("network")?.map(|network| format!("--network={network}")));
@@ -51,14 +59,18 @@ fn flags(reader: &mut Reader<'_>, node: &Node) -> Result<Vec<String>> {
             false => format!("--ssh={}={}", entry.key, entry.node.text()?),
         });
     }
-    for item in node.items_at("secrets")? {
-        let source = item.required("source")?.text()?;
-        let secret = &reader.resource("secrets", &source, &item.place)?.node;
-        let id = item.text_at("target")?.unwrap_or(source);
-        flags.push(match secret.text_at("environment.name")? {
-            Some(variable) => format!("--secret=id={id},env={variable}"),
-            None => format!("--secret=id={id},src={}", secret.required("file")?.text()?),
-        });
-    }
     Ok(flags)
+}
+
+fn add_secret(build: &mut Build, reader: &mut Reader<'_>, item: &Node) -> Result<()> {
+    let source = item.required("source")?.text()?;
+    let secret = &reader.resource("secrets", &source, &item.place)?.node;
+    let id = item.text_at("target")?.unwrap_or(source);
+    let variable = secret.text_at("environment.name")?;
+    build.flags.push(match &variable {
+        Some(variable) => format!("--secret=id={id},env={variable}"),
+        None => format!("--secret=id={id},src={}", secret.required("file")?.text()?),
+    });
+    build.secret_variables.extend(variable.zip(secret.text_at("environment.value")?));
+    Ok(())
 }

@@ -58,6 +58,7 @@ fn service(reader: &mut Reader<'_>, entry: &Entry) -> Result<Service> {
         image: node.text_at("image")?,
         build: node.optional("build", |node| build::read(reader, node))?,
         platform: node.text_at("platform")?,
+        pull_policy: node.text_at("pull_policy")?,
         replicas: replicas(node)?,
         entrypoint: node.optional("entrypoint", |node| words::command(node, reader.context))?,
         command: node.optional("command", |node| words::command(node, reader.context))?,

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use quorate_image::{Build, Request};
+use quorate_image::{Build, PullPolicy, Request};
 
 use crate::project::{Project, assert_refused, text};
 
@@ -50,6 +50,20 @@ fn the_engine_that_works_pulls_and_saves_an_image_once() {
 }
 
 #[test]
+fn the_policy_decides_whether_an_image_is_pulled() {
+    let project = with_engines(&[WORKING]);
+    let find =
+        |pull| project.ask(|it| it.find(&Request { reference: "app".into(), build: None, pull }));
+    assert_refused(find(PullPolicy::Never), "forbids a pull");
+    for (policy, pulls) in
+        [(PullPolicy::Missing, 1), (PullPolicy::Always, 2), (PullPolicy::Never, 2)]
+    {
+        find(policy).unwrap();
+        assert_eq!(calls(&project, "pull").len(), pulls);
+    }
+}
+
+#[test]
 fn each_start_builds_once() {
     let project = with_engines(&[WORKING]);
     let build = Build {
@@ -59,7 +73,7 @@ fn each_start_builds_once() {
         arguments: [("A".into(), "b".into())].into(),
         ..Build::default()
     };
-    let request = Request { reference: "app".into(), build: Some(build) };
+    let request = Request { reference: "app".into(), build: Some(build), ..Request::default() };
     for _ in 0..2 {
         let found = project.ask(|it| it.find(&request).and(it.find(&request))).unwrap();
         assert_eq!(text(&found.image, "mark"), "saved");
@@ -81,7 +95,8 @@ fn the_error_says_what_was_tried() {
   'engine1 pull' has failed
     denied";
     assert_refused(project.find("app"), expected);
-    let request = Request { reference: "app".into(), build: Some(Build::default()) };
+    let request =
+        Request { reference: "app".into(), build: Some(Build::default()), ..Request::default() };
     assert_refused(
         project.ask(|it| it.find(&request)),
         "cannot build the image app: 'engine1 build'",

@@ -194,7 +194,8 @@ fn several_finders_can_unpack_an_image_at_once() {
         for _ in 0..4 {
             scope.spawn(|| {
                 let finder = Finder::with_settings(base.clone(), project.settings.clone(), &wait);
-                let found = finder.find(&Request { reference: "./image".into(), build: None });
+                let found =
+                    finder.find(&Request { reference: "./image".into(), ..Request::default() });
                 assert_eq!(text(&found.unwrap().image, "c"), "c");
             });
         }

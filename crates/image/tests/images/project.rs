@@ -38,7 +38,9 @@ impl Project {
     }
 
     pub(crate) fn find(&self, reference: &str) -> Result<Arc<Image>, String> {
-        Ok(self.ask(|it| it.find(&Request { reference: reference.into(), build: None }))?.image)
+        Ok(self
+            .ask(|it| it.find(&Request { reference: reference.into(), ..Request::default() }))?
+            .image)
     }
 
     pub(crate) fn unpack(&self, image: TestImage) -> Result<Arc<Image>, String> {

@@ -45,7 +45,7 @@ impl Description {
         let mut service = Service::default();
         "the group".clone_into(&mut service.name);
         let spec = |path: &str, reference: &String| {
-            let request = Request { reference: reference.clone(), build: None };
+            let request = Request { reference: reference.clone(), ..Request::default() };
             let found =
                 ImageRef::find(finder, &request).map_err(|error| Misfit::of_error(path, error))?;
             Ok(ContainerSpec { service: &service, image: Some(found), directory })

@@ -2,6 +2,7 @@
 //! `docs/guides/compose.md` explains it.
 
 mod defaults;
+mod image_requests;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod lifecycle;
 mod networks;

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use quorate_compose::{Condition, Hook, Problem, Project, Service};
-use quorate_image::{Build, Finder, Request};
+use quorate_image::Finder;
 use quorate_linux::container::{RESOURCE_NAMES, Volume, VolumeSource};
 
+use super::image_requests::{build_order, is_foreign, request};
 use super::networks::Networks;
 use super::settings::is_declared_job;
 use crate::cluster::{MAX_MACHINES, NodeContainer};
@@ -48,9 +49,6 @@ pub(super) fn check(project: &Project) -> Result<(), Problem> {
 pub(super) fn warnings(service: &Service) -> Vec<Problem> {
     let has_optional =
         service.depends_on.values().any(|it| !it.required && it.condition != Condition::Started);
-    let is_foreign = |platform: &String| {
-        platform != "linux" && !platform.contains("amd64") && !platform.contains("x86_64")
-    };
     let is_privileged = |hooks: &[Hook]| hooks.iter().any(|hook| hook.privileged);
     let of_hook = ["`privileged` gives a hook no further rights", "give the service `cap_add`"];
     let all = [
@@ -63,7 +61,7 @@ pub(super) fn warnings(service: &Service) -> Vec<Problem> {
             ],
         ),
         (
-            service.platform.as_ref().is_some_and(is_foreign),
+            service.platform.as_deref().is_some_and(is_foreign),
             "platform",
             ["the service runs on linux/amd64, whatever its `platform`", "remove the key"],
         ),
@@ -107,49 +105,14 @@ fn check_ulimits(service: &Service) -> Result<(), Problem> {
     Ok(())
 }
 
-fn image_name(project: &Project, service: &Service) -> String {
-    service
-        .image
-        .clone()
-        .unwrap_or_else(|| format!("{}-{}", project.name, service.name.to_lowercase()))
-}
-
-fn request(project: &Project, service: &Service) -> Option<Request> {
-    let build = service.build.as_ref().map(|build| {
-        let contexts = build.additional_contexts.iter().map(|(name, source)| {
-            match source.strip_prefix("service:").and_then(|name| project.service(name)) {
-                Some(other) => {
-                    format!("--build-context={name}=docker-image://{}", image_name(project, other))
-                }
-                None => format!("--build-context={name}={source}"),
-            }
-        });
-        Build {
-            context: build.context.clone(),
-            dockerfile: build.dockerfile.as_ref().map(Into::into),
-            dockerfile_inline: build.dockerfile_inline.clone(),
-            target: build.target.clone(),
-            arguments: build.args.clone(),
-            options: contexts.chain(build.flags.clone()).collect(),
-        }
-    });
-    (service.image.is_some() || build.is_some())
-        .then(|| Request { reference: image_name(project, service), build })
-}
-
 impl<'a> Services<'a> {
     pub(super) fn find(
         project: &'a Project,
         finder: &Finder<'_>,
         directory: &'a Path,
     ) -> Result<Services<'a>, Problem> {
-        // One service may name the image that another one builds, or build on it.
-        let mut services = Vec::from_iter(&project.services);
-        services.sort_by_key(|it| {
-            it.build.as_ref().map_or(usize::MAX, |it| it.additional_contexts.len())
-        });
         let mut specs = BTreeMap::new();
-        for service in services {
+        for service in build_order(project)? {
             let found = request(project, service).map(|it| ImageRef::find(finder, &it));
             let image = found.transpose().map_err(|error| {
                 let key = if service.build.is_some() { "build" } else { "image" };

@@ -1,0 +1,89 @@
+//! How the images of a Compose file are built. Tests have no daemon, so a script plays the engine.
+#![expect(clippy::disallowed_methods, reason = "it runs real processes")]
+
+use std::process::Command;
+
+use quorate_testing::{need_programs, require};
+
+use crate::common::{Run, Workdir, finish};
+use crate::prerequisites::need_ptrace;
+
+/// It logs each build, and saves an image without files. With `COMPOSE`, the real Compose reads the
+/// project, and logs what it would build.
+const ENGINE: &str = r#"#!/bin/bash
+case $1 in
+compose)
+    shift
+    [[ " $* " != *' build '* ]] || exec >>log
+    exec "${COMPOSE:-false}" "${@/#build/config}" ;;
+build) echo "$5${WORD:+ with $WORD}" >>log ;;
+image) printf '%064d\n' 7 ;;
+save)
+    echo '{"rootfs": {}}' >config.json
+    echo '[{"Config": "config.json"}]' >manifest.json
+    tar -c config.json manifest.json ;;
+esac"#;
+
+/// The images have no command, so quorate ends when it has built them.
+fn build(folder: &Workdir, arguments: &str, compose: &str) -> Run {
+    // If this process wrote it, the child of another test could still have it open.
+    let mut write = Command::new("sh");
+    write.args(["-c", "cat >engine; chmod +x engine"]).current_dir(folder.path());
+    finish(&mut write, ENGINE).expect_code(0);
+    let mut command = folder.command(&format!("run {arguments}"));
+    command
+        .env("QUORATE_ENGINE", folder.join("engine"))
+        .env("QUORATE_CACHE", folder.join("cache"))
+        .env("DOCKER_HOST", format!("unix://{}", folder.join("no-daemon").display()))
+        .env("COMPOSE", compose)
+        .env_remove("QUORATE_IMAGES")
+        .env_remove("WORD");
+    finish(&mut command, "").expect_code(2)
+}
+
+#[test]
+fn without_compose_images_are_built_after_their_bases_and_get_their_secrets() {
+    require!(need_ptrace());
+    require!(need_programs(&["bash", "tar"]));
+    let text = "name: p
+services:
+  worker: {build: ., depends_on: [app]}
+  app: {build: {additional_contexts: {below: 'service:libraries'}}}
+  base: {build: {secrets: [word]}}
+  libraries: {build: {additional_contexts: {below: 'service:base'}}}
+secrets: {word: {environment: WORD}}";
+    let folder = Workdir::with("compose.yaml", text);
+    folder.write(".env", "WORD=tea");
+    build(&folder, "compose.yaml", "");
+    assert_eq!(folder.read("log"), "p-base with tea\np-libraries\np-app\np-worker\n");
+
+    folder.write("compose.yaml", &text.replace("service:base", "service:app"));
+    let run = build(&folder, "compose.yaml", "");
+    assert!(run.stderr.contains("built from each other"), "{run}");
+}
+
+#[test]
+fn compose_builds_the_same_project_unless_it_refuses_that() {
+    require!(need_ptrace());
+    require!(need_programs(&["bash", "tar", "docker-compose"]));
+    let text = "name: p\nservices: {app: {build: {args: [WORD]}, profiles: [web]}}";
+    let folder = Workdir::with("compose.yaml", text);
+    folder.write("more.yaml", "services: {app: {build: {target: tested}}}");
+    folder.write("host.yaml", "services: {mock: {command: 'true'}}");
+    folder.write(".env", "WORD=tea");
+    folder.write("other.env", "WORD=milk");
+    for (arguments, expected) in [
+        ("", "WORD: tea"),
+        ("--env-file other.env", "WORD: milk"),
+        ("more.yaml", "target: tested"),
+        ("host.yaml", "p-app\n"),
+    ] {
+        folder.write("log", "");
+        let run = build(
+            &folder,
+            format!("--profile web compose.yaml {arguments}").trim(),
+            "docker-compose",
+        );
+        assert!(folder.read("log").contains(expected), "{}{run}", folder.read("log"));
+    }
+}

@@ -5,7 +5,7 @@ x-shop: &shop
   build: .
   init: true
   environment:
-    DATABASE_URL: postgresql://postgres:secret@db/postgres?connect_timeout=2
+    DATABASE_URL: postgresql://postgres:secret@db/postgres
     PAYMENTS_URL: http://api.payments.test:4000
     IDEMPOTENT: ${IDEMPOTENT:-no}
 
@@ -25,6 +25,7 @@ services:
   migrate:
     <<: *shop
     command: python3 migrate.py
+    restart: on-failure
     depends_on:
       db: { condition: service_healthy }
 

@@ -10,7 +10,10 @@ from psycopg2.extensions import connection
 
 @cache
 def connect() -> connection:
-    link = psycopg2.connect(os.environ["DATABASE_URL"])
+    # A database that loses power closes no connection. Without these limits, a query would wait for hours.
+    link = psycopg2.connect(
+        os.environ["DATABASE_URL"], connect_timeout=2, keepalives_idle=5, keepalives_interval=1, tcp_user_timeout=10_000
+    )
     link.autocommit = True
     return link
 

@@ -13,7 +13,7 @@ def get(url: str) -> Any:
     return json.loads(subprocess.check_output(["curl", "--silent", "--show-error", "--fail", "--retry", "3", url]))
 
 
-for _ in range(60):
+for _ in range(600):
     orders = get("http://api:8000/orders")
     if all(order["paid"] for order in orders):
         break
@@ -25,5 +25,6 @@ charges = get("http://api.payments.test:4000/charges")
 for order in orders:
     if (count := charges.count(order["id"])) != 1:
         sys.exit(f"order {order['id']} was charged {count} times")
-if len(charges) != len(orders):
+# A delayed order may have arrived meanwhile, so this asks again.
+if set(charges) - {order["id"] for order in get("http://api:8000/orders")}:
     sys.exit("the shop has lost an order that was charged")

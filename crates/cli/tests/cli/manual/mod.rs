@@ -58,6 +58,21 @@ fn every_page_does_what_it_shows() {
     assert_all_pass(&pages, reader::follow);
 }
 
+/// `.ci/fixed-examples` gets its files from this test, in the folder `QUORATE_EXPORT`.
+#[test]
+fn each_fixed_example_has_a_long_campaign() {
+    require!(quorate_testing::need_programs(&["bash"]));
+    let scratch = tempfile::tempdir().unwrap();
+    let folder = env::var_os("QUORATE_EXPORT").map_or(scratch.path().to_owned(), PathBuf::from);
+    assert_all_pass(&all_pages(), |page| reader::export_fixed_examples(page, &folder));
+    let script = fs::read_to_string(repository().join(".ci/fixed-examples")).unwrap();
+    for example in fs::read_dir(&folder).unwrap() {
+        let name = example.unwrap().file_name().into_string().unwrap();
+        assert!(script.contains(&format!("    {name})")), ".ci/fixed-examples lacks {name}");
+    }
+    assert!(fs::read_to_string(folder.join("store/store.py")).unwrap().contains("os.fsync(log"));
+}
+
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #[test]
 #[ignore = "it downloads packages; `.ci/run containers` runs it as an ordinary user"]

@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Instant;
 
+use quorate_history::user_text::shell_path;
 use quorate_testing::need_programs;
 
 use super::excerpt;
@@ -33,6 +34,25 @@ pub(super) fn follow(page: &Path) -> Result<(), String> {
     Ok(())
 }
 
+/// Writes each fixed example of a page into a folder of its name, and runs none of the commands.
+pub(super) fn export_fixed_examples(page: &Path, to: &Path) -> Result<(), String> {
+    let steps = steps::read(page)?;
+    let Some(last) = steps.iter().rposition(|(_, step)| matches!(step, Step::Fixed(_))) else {
+        return Ok(());
+    };
+    let mut reader = Reader { page, terminal: Terminal::open(), last_output: String::new() };
+    for (_, step) in steps.into_iter().take(last + 1) {
+        match step {
+            Step::Fixed(name) => {
+                reader.terminal.run(&format!("cp -R . {}", shell_path(to.join(name))), 0)?;
+            }
+            Step::Run { .. } | Step::Output(_) | Step::Excerpt { .. } => {}
+            edit => reader.take(edit)?,
+        }
+    }
+    Ok(())
+}
+
 struct Reader<'a> {
     page: &'a Path,
     terminal: Terminal,
@@ -42,7 +62,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn take(&mut self, step: Step) -> Result<(), String> {
         match step {
-            Step::Needs(_) => {}
+            Step::Needs(_) | Step::Fixed(_) => {}
             Step::FilesOf(other) => {
                 for (_, step) in steps::read(&self.page.with_file_name(other))? {
                     if let Step::Save { file, text } = step {

@@ -11,6 +11,8 @@ pub(super) enum Step {
     Needs(String),
     /// The page builds on the files of this other page.
     FilesOf(String),
+    /// The files are now those of the fixed example with this name.
+    Fixed(String),
     Save {
         file: String,
         text: String,
@@ -69,6 +71,7 @@ fn of_directive((verb, rest): (&str, &str)) -> Option<Step> {
     match verb {
         "needs" => Some(Step::Needs(rest.into())),
         "files" => Some(Step::FilesOf(rest.strip_prefix("of ")?.into())),
+        "fixed" => Some(Step::Fixed(rest.into())),
         "run" => Some(Step::Run { commands: rest.into(), exit_code: 0, is_hidden: true }),
         _ => None,
     }

@@ -26,7 +26,7 @@ pub struct Config {
     pub exposed_ports: Vec<String>,
     /// A name or a number.
     pub stop_signal: Option<String>,
-    /// The words that come before a command in the form of one text.
+    /// Its `SHELL`, which only builds use. Releases that share the cache require the field.
     pub shell: Vec<String>,
     /// Only Docker's format has it.
     pub health_check: Option<HealthCheck>,

@@ -123,6 +123,7 @@ impl Cluster {
                 hooks: description.machines.hooks,
                 samples_coverage: true,
                 coverage: description.machines.coverage,
+                dates_health_checks_by_start: nodes.iter().any(|node| node.service.is_some()),
                 polling_takes_time: true,
                 like_containers: true,
                 renews_containers: true,

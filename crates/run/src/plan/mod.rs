@@ -254,6 +254,9 @@ pub(crate) struct Machines {
     /// services and groups stand for those nodes that run. Up to 0.5.0 they did not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) renews_containers: bool,
+    /// Whether a health check belongs to the start period if it begins there, however late it ends.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) dates_health_checks_by_start: bool,
     /// Whether there are pseudo-terminals and job control. Up to 0.5.0 there were not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_terminals: bool,

@@ -158,8 +158,11 @@ impl<'a> Services<'a> {
 
     fn check_dependencies(&self, service: &Service) -> Result<(), Problem> {
         for (name, dependency) in &service.depends_on {
+            let other = &self.specs[name.as_str()];
+            // Compose does not wait for a service without containers.
             if dependency.condition == Condition::Healthy
-                && self.specs[name.as_str()].health_check().is_none()
+                && other.service.replicas > 0
+                && other.health_check().is_none()
             {
                 return Err(service.place_of(&format!("depends_on.{name}")).problem(
                     format!("{name} has no health check, so it would never be `service_healthy`"),

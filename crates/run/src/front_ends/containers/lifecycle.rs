@@ -112,10 +112,10 @@ impl ContainerSpec<'_> {
         let image = self.config().and_then(|it| it.health_check.as_ref());
         let test = own.test.as_ref().filter(|it| !it.is_empty()).or(image.map(|it| &it.test))?;
         let (form, words) = test.split_first()?;
-        let mut arguments = match (form.as_str(), self.config()) {
-            ("CMD", _) => Vec::new(),
-            ("CMD-SHELL", Some(config)) => config.shell.clone(),
-            ("CMD-SHELL", None) => vec![SHELL.to_owned(), "-c".to_owned()],
+        let mut arguments = match form.as_str() {
+            "CMD" => Vec::new(),
+            // Docker does not copy an image's `SHELL` into its containers.
+            "CMD-SHELL" => vec![SHELL.to_owned(), "-c".to_owned()],
             _ => return None,
         };
         arguments.extend_from_slice(words);

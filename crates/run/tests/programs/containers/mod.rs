@@ -1,6 +1,7 @@
 //! Compose files and images. A service without an image runs the host's programs.
 
 mod compose_mistakes;
+mod health_checks;
 mod killed_children;
 mod lifecycle;
 mod names;
@@ -26,6 +27,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     let mut all = Vec::new();
     all.extend(compose_mistakes::tests());
     all.extend(killed_children::tests());
+    all.extend(health_checks::tests());
     all.extend(lifecycle::tests());
     all.extend(names::tests());
     all.extend(namespaces::tests());

@@ -28,6 +28,7 @@ pub(super) struct Health {
     /// A scheduled check of an earlier round is void.
     round: u64,
     round_began: WorldTime,
+    check_began: WorldTime,
     /// When a check of this round has passed.
     pub(super) passed: Option<WorldTime>,
     pub(super) has_ever_passed: bool,
@@ -73,13 +74,13 @@ impl Health {
         cx.after(Nanos::ZERO, ServiceEvent::HealthCheck(id, self.round));
     }
 
-    fn is_in_start_period(&self, cx: &Context<'_>, check: &HealthCheck) -> bool {
-        cx.now().since(self.round_began) < check.start_period
+    fn is_in_start_period(&self, time: WorldTime, check: &HealthCheck) -> bool {
+        time.since(self.round_began) < check.start_period
     }
 
     fn schedule(&self, cx: &mut Context<'_>, id: NodeId, check: &HealthCheck) {
         let interval = match is_awaited(cx, id) {
-            true if self.is_in_start_period(cx, check) => check.start_interval,
+            true if self.is_in_start_period(cx.now(), check) => check.start_interval,
             true => check.interval,
             false => check.interval.min(MAX_UNAWAITED_INTERVAL),
         };
@@ -90,6 +91,7 @@ impl Health {
         let Some(check) = check_of(cx.plan, id).filter(|_| round == self.round) else {
             return Ok(());
         };
+        self.check_began = cx.now();
         let process = main_of(cx.plan, id).with_arguments(check.arguments.clone());
         match cx.start_in_container(id, Role::HealthCheck, process, ProcessRole::Exec, 0) {
             Ok(job) => {
@@ -117,7 +119,9 @@ impl Health {
         let command = quote(&command_line(&check.arguments));
         cx.note_step(id, format!("its health check {how}"), vec![Entity::topic("health")]);
         self.last_failure = format!("\n  Its health check `{command}` {how}.{lines}");
-        self.failures += u32::from(!self.is_in_start_period(cx, check));
+        let time =
+            if cx.plan.machines.dates_health_checks_by_start { self.check_began } else { cx.now() };
+        self.failures += u32::from(!self.is_in_start_period(time, check));
         if self.failures >= check.retries && is_awaited(cx, id) && !self.has_ever_passed {
             let text = format!(
                 "{} is unhealthy after {} checks, so the services that depend on it cannot start{}\

@@ -118,6 +118,13 @@ impl ClientsSpec {
         })
     }
 
+    /// Whether they work on machines of their own during the faults.
+    pub(super) fn have_working_machines(&self) -> bool {
+        !matches!(self.kind, ClientKind::None | ClientKind::OfFrontEnd(_))
+            && self.template_nodes.is_empty()
+            && self.count() > 0
+    }
+
     /// Each command of a template is a new process, which costs more than an operation.
     pub(super) fn think(&self) -> Within<Nanos> {
         let is_template = matches!(self.kind, ClientKind::Template { .. });

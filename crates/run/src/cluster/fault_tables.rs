@@ -31,13 +31,13 @@ pub(crate) struct FaultTables {
     /// each program, and once more to its child processes where `kill_children` holds.
     kill: Option<StopSpec>,
     /// Splits the nodes into sides that cannot reach each other. This finds split brains and stale
-    /// reads. It needs at least two nodes.
+    /// reads. It needs two nodes, or one and a client.
     partition: Option<PartitionSpec>,
     /// Drops the packets in one direction only, so that nodes disagree about who is reachable. It
-    /// needs at least two nodes.
+    /// needs two nodes, or one and a client.
     one_way: Option<OneWaySpec>,
     /// Slows down one direction of one link, so that messages arrive when they are out of date. It
-    /// needs at least two nodes.
+    /// needs two nodes, or one and a client.
     slow_link: Option<SlowLinkSpec>,
     /// Degrades the whole network for a while. This tests timeouts and retries.
     noise: Option<NoiseSpec>,

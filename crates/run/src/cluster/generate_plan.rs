@@ -1,5 +1,7 @@
 //! Draws the plan of a seed from a cluster's description.
 
+use std::collections::BTreeSet;
+
 use quorate_engine::nemesis::{Nemesis, WorldPlan};
 use quorate_engine::quantity::Within;
 use quorate_engine::{DriftPpm, Fault, Nanos, NodeId, NoiseSeed, Seed, Stream, WorldTime};
@@ -16,8 +18,8 @@ use super::disruptions::StepSpec;
 use super::groups::spare;
 use crate::plan::test_control::TestControl;
 use crate::plan::{
-    ActionStep, ClientsPlan, Criteria, FrontEnd, KERNEL_REVISION, Kill, Machines, Origin, Plan,
-    ScheduledAction, Settling, Threads, WorkloadPlan,
+    ActionStep, ClientsPlan, Criteria, FaultTrigger, FrontEnd, KERNEL_REVISION, Kill, Machines,
+    Origin, Plan, ScheduledAction, Settling, Threads, WorkloadPlan, trigger_name,
 };
 
 /// Many systems look after their members at fixed intervals, mostly of up to ten seconds.
@@ -45,7 +47,7 @@ impl Cluster {
         let draw = SeedStreams(seed);
         let nemesis = description.nemesis();
         let nodes = description.node_plans();
-        let mut world = nemesis.draw(seed, nodes.len() as u32, description.clients.count());
+        let mut world = description.draw_world(seed, &nodes);
         let count = nodes.len() as u32;
         world.faults.extend(self.planner.draw_faults(seed, count, world.fault_time));
         world.faults.extend(description.draw_burst(
@@ -54,18 +56,20 @@ impl Cluster {
             &mut draw.stream("burst", 0),
         ));
         world.faults.retain_mut(|planned| spare(&nodes, &mut planned.fault));
-        world.faults.extend(description.faults_of_groups(seed, &nodes));
+        world.faults.extend(description.faults_of_groups(seed, &nodes, world.fault_time));
         let mut triggers =
             description.draw_request_triggers(world.fault_time, &mut draw.stream("requests", 0));
+        let listed = triggers.iter().filter(|it| description.lists(it.fault.name()));
+        let mut required_triggers = BTreeSet::from_iter(listed.filter_map(FaultTrigger::name));
         for (spec, number) in description.triggered.iter().zip(0..) {
             let stream = &mut draw.stream("triggered", number);
-            world.faults.extend(spec.draw_fault(description.time_unit, stream));
-            triggers.extend(spec.draw_trigger(description.time_unit, stream));
-            triggers.extend(spec.draw_request_trigger(
-                description.routes_of(spec),
-                description.time_unit,
-                stream,
-            ));
+            let unit = description.time_unit;
+            let fault = spec.draw_fault(unit, stream);
+            let trigger = spec.draw_trigger(unit, stream).or_else(|| spec.draw_request_trigger(description.routes_of(spec), unit, stream));
+            required_triggers.extend(fault.as_ref().and_then(trigger_name));
+            required_triggers.extend(trigger.as_ref().and_then(FaultTrigger::name));
+            world.faults.extend(fault);
+            triggers.extend(trigger);
         }
         triggers.sort_by_key(|trigger| trigger.at);
         world.faults.sort_by_key(|fault| fault.at);
@@ -97,6 +101,7 @@ impl Cluster {
             criteria: Criteria {
                 check: description.check.clone(),
                 fails_on: description.fails_on.clone(),
+                required_triggers,
                 known_failures: description.known_failures.iter().cloned().collect(),
             },
             settling: Settling {

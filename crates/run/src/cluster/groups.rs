@@ -1,11 +1,12 @@
 //! The nodes of all groups, and the faults that groups have or are spared.
 
 use quorate_engine::nemesis::{FaultKind, Nemesis};
-use quorate_engine::{Fault, NodeId, NoiseSeed, ScheduledFault, Seed, Stream};
+use quorate_engine::{Fault, Nanos, NodeId, NoiseSeed, ScheduledFault, Seed, Stream};
 use quorate_linux::machine_settings::Stall;
 
 use super::description::Description;
 use super::fault_tables::FaultTables;
+use super::fault_targets::Targets;
 use crate::plan::containers::ServicePlan;
 use crate::plan::{KILL, NodePlan, RESET, RESTART};
 
@@ -74,18 +75,22 @@ impl Description {
     }
 
     /// Draws each group's own faults, as if it were a cluster.
-    pub(super) fn faults_of_groups(&self, seed: Seed, nodes: &[NodePlan]) -> Vec<ScheduledFault> {
+    pub(super) fn faults_of_groups(
+        &self,
+        seed: Seed,
+        nodes: &[NodePlan],
+        fault_time: Nanos,
+    ) -> Vec<ScheduledFault> {
         let mut all = Vec::new();
         for group in &self.groups {
             let Some(faults) = &group.faults else { continue };
             let first = nodes.iter().take_while(|it| it.group != group.name).count() as u32;
             let seed = Stream::new(NoiseSeed(seed.0), "cluster/group", first.into(), 0).next_u64();
-            let mut faults =
-                self.nemesis_of_group(faults).draw(Seed(seed), group.count(), 0).faults;
-            for node in faults.iter_mut().flat_map(|planned| planned.fault.nodes_mut()) {
-                node.0 += first;
-            }
-            all.extend(faults);
+            let mut nemesis = self.nemesis_of_group(faults);
+            // The default mixture makes some runs shorter than `length`.
+            nemesis.fault_time = fault_time;
+            let victims = (first..first + group.count()).map(NodeId).collect();
+            all.extend(Targets { victims, clients: Vec::new() }.draw(&nemesis, Seed(seed)));
         }
         all
     }

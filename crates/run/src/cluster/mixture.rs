@@ -155,6 +155,8 @@ impl Description {
         let is_meant = |(node, id): &(NodePlan, u32)| {
             action.nodes.as_ref().is_none_or(|ids| ids.contains(id))
                 && (action.group.is_none() || action.group == node.group)
+                // A job has ended before any action begins.
+                && node.service.as_ref().is_none_or(|service| !service.is_job)
                 && kills.iter().all(|name| node.programs().iter().any(|it| it.0 == *name))
         };
         self.node_plans().into_iter().zip(0..).filter(is_meant).map(|(_, id)| id).collect()

@@ -10,6 +10,7 @@ pub(crate) mod conditions;
 mod description;
 mod disruptions;
 mod fault_tables;
+mod fault_targets;
 mod fork_plan;
 mod generate_plan;
 mod groups;
@@ -24,6 +25,7 @@ mod validate_clients;
 mod validate_commands;
 mod validate_nodes;
 mod validate_placeholders;
+mod validate_targets;
 mod warnings;
 
 use std::path::{Path, PathBuf};

@@ -157,6 +157,11 @@ impl Description {
         meant.map(Ends::route).collect()
     }
 
+    /// Whether a fault is allowed between any two services.
+    pub(super) fn has_route_for(&self, fault: RequestFault) -> bool {
+        all_ends(&self.services()).any(|ends| self.allowed_time(fault, ends).is_some())
+    }
+
     /// For how long a fault may last between two services, or `None` if it is not allowed there.
     fn allowed_time(&self, fault: RequestFault, ends: Ends<'_>) -> Option<Within<Nanos>> {
         let Ends { caller, callee } = ends;

@@ -1,5 +1,6 @@
 //! The tables `[[triggered]]`: faults that wait for something that a node does.
 
+use quorate_engine::nemesis::FaultKind;
 use quorate_engine::quantity::Within;
 use quorate_engine::{Fault, Nanos, NodeId, ScheduledFault, Stream, Trigger, WorldTime};
 use quorate_linux::fault_points::{OperationKind, PointFault};
@@ -115,6 +116,20 @@ impl TriggeredKind {
             TriggeredKind::CalleeCrashBefore => RequestFault::CalleeCrashBefore,
             TriggeredKind::CalleeCrashAfter => RequestFault::CalleeCrashAfter,
             TriggeredKind::CalleePowerLoss => RequestFault::CalleePowerLoss,
+            _ => return None,
+        })
+    }
+
+    /// `None` for a fault at a request.
+    pub(super) fn of_engine(self) -> Option<FaultKind> {
+        Some(match self {
+            TriggeredKind::Crash => FaultKind::Crash,
+            TriggeredKind::Pause => FaultKind::Pause,
+            TriggeredKind::PowerLoss => FaultKind::PowerLoss,
+            TriggeredKind::DiskFull => FaultKind::DiskFull,
+            TriggeredKind::SlowDisk => FaultKind::SlowDisk,
+            TriggeredKind::WriteError => FaultKind::WriteError,
+            TriggeredKind::SyncError => FaultKind::SyncError,
             _ => return None,
         })
     }

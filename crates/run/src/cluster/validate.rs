@@ -72,7 +72,8 @@ impl Description {
             self.check_nodes()?;
             self.clients.check()?;
             self.check_actions()?;
-            self.check_commands()
+            self.check_commands()?;
+            self.check_fault_targets()
         };
         relations().map_err(Misfit::depending_on_all)
     }
@@ -300,7 +301,7 @@ impl Description {
             !self.targets(action).is_empty(),
             path,
             "no node fits its `nodes`, `group` and `kills`",
-            "name nodes of that group, and a program that they have",
+            "name nodes of that group that are no jobs, and a program that they have",
         )
     }
 }

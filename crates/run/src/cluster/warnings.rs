@@ -1,7 +1,7 @@
 //! Finds what is valid in a description, but probably not meant.
 
 use quorate_engine::document::Misfit;
-use quorate_engine::nemesis::{FaultKind, NoiseSpec};
+use quorate_engine::nemesis::NoiseSpec;
 
 use super::description::Description;
 use super::fault_tables::FaultTables;
@@ -17,16 +17,6 @@ impl Description {
                 &format!("faults.{kind}"),
                 "these faults are never injected, since `leave_out` has their kind",
                 "remove one of the two",
-            );
-            warnings.extend(strikes.err());
-        }
-        let kinds = self.faults.iter().flat_map(|faults| faults.of_engine().kinds());
-        for kind in kinds.filter(|kind| kind.needs_two_servers()).map(FaultKind::name) {
-            let strikes = require(
-                self.node_plans().len() > 1,
-                &format!("faults.{kind}"),
-                "these faults need several nodes, and there is only one",
-                "raise the `count` of nodes, or remove the table",
             );
             warnings.extend(strikes.err());
         }

@@ -58,6 +58,8 @@ macro_rules! stored_plan {
             fails_on: Option<String>,
             #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
             known_failures: BTreeSet<String>,
+            #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+            required_triggers: BTreeSet<String>,
             #[serde(default, rename = "settle_ns")]
             settle: Nanos,
             #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -108,6 +110,7 @@ macro_rules! stored_plan {
                     setup: plan.workload.setup,
                     check: plan.criteria.check,
                     fails_on: plan.criteria.fails_on,
+                    required_triggers: plan.criteria.required_triggers,
                     known_failures: plan.criteria.known_failures,
                     settle: plan.settling.time,
                     may_skip_settling: plan.settling.may_be_skipped,
@@ -193,6 +196,7 @@ impl<'de> Deserialize<'de> for Plan {
             criteria: Criteria {
                 check: stored.check,
                 fails_on: stored.fails_on,
+                required_triggers: stored.required_triggers,
                 known_failures: stored.known_failures,
             },
             machines: stored.machines,

@@ -44,7 +44,7 @@ pub(crate) use self::front_end::{FrontEnd, Redraw, RunSetup, Simulated, Simulate
 use self::images::ImageRef;
 pub(crate) use self::project_folder::Project;
 use self::test_control::TestControl;
-pub(crate) use self::triggers::FaultTrigger;
+pub(crate) use self::triggers::{FaultTrigger, trigger_name};
 use crate::workloads::maelstrom::{ClientWorkload, Workload};
 
 /// The kinds of faults that are carried out as actions.
@@ -134,6 +134,9 @@ pub(crate) struct Criteria {
     pub(crate) check: Option<String>,
     /// A regular expression for the lines of output that fail the run.
     pub(crate) fails_on: Option<String>,
+    /// The names of the triggers that the file asks for. Each is a coverage point, so a campaign
+    /// tells if one has never fired.
+    pub(crate) required_triggers: BTreeSet<String>,
     /// The names of the failures that are only counted.
     pub(crate) known_failures: BTreeSet<String>,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::{Fault, Nanos, NodeId, WorldTime};
+use quorate_engine::{Fault, Nanos, NodeId, ScheduledFault, WorldTime};
 use quorate_linux::fault_points::{FileOperation, OperationFilter, OperationKind, PointFault};
 use quorate_linux::loss_states::LossState;
 use quorate_linux::request_points::{RequestFault, RequestFilter};
@@ -137,6 +137,16 @@ impl FaultTrigger {
         })
     }
 
+    /// Like [`trigger_name`].
+    pub(crate) fn name(&self) -> Option<String> {
+        if let Some(request) = &self.request {
+            return Some(format!("{} at {}", self.fault.name(), request.shape));
+        }
+        let kind = self.world_fault(NodeId(0), self.operation)?.kind();
+        let path = self.path.as_ref().map(|path| format!(":{path}")).unwrap_or_default();
+        Some(format!("{kind} before {}{path}", self.operation?.name()))
+    }
+
     /// The trigger in words. `node` is the name of its node, or says that it is any.
     pub(crate) fn describe(&self, node: &str) -> String {
         let action = self.operation.map_or("changes or syncs", OperationKind::action);
@@ -181,4 +191,9 @@ impl FaultTrigger {
         };
         format!("{fault} it {action} {path}")
     }
+}
+
+/// A fault that waits for a moment, in the words of its `[[triggered]]`. It is the same in each run.
+pub(crate) fn trigger_name(planned: &ScheduledFault) -> Option<String> {
+    Some(format!("{} on {}", planned.fault.kind(), planned.on.as_ref()?.moment))
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_engine::campaign::MarkKind;
 use quorate_engine::trace::{Entity, Kind, TraceEvent};
-use quorate_engine::{EventQueue, Nanos, NodeId, WorldTime};
+use quorate_engine::{Count, EventQueue, Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{JobId, Kernel};
 use quorate_linux::supervisor::Supervisor;
 use regex_lite::Regex;
@@ -48,15 +48,12 @@ pub(crate) struct Checks {
 
 impl Checks {
     pub(super) fn new(plan: &Plan) -> Checks {
+        let known = plan.criteria.known_failures.iter().map(|it| MarkKind::KnownFailure.key_of(it));
+        let required = plan.criteria.required_triggers.iter().map(|it| MarkKind::Named.key_of(it));
         Checks {
             fails_on: plan.criteria.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
             has_checked: plan.criteria.fails_on.is_some(),
-            marks: BTreeMap::from_iter(
-                plan.criteria
-                    .known_failures
-                    .iter()
-                    .map(|name| (MarkKind::KnownFailure.key_of(name), 0)),
-            ),
+            marks: known.chain(required).map(|key| (key, 0)).collect(),
         }
     }
 }
@@ -93,6 +90,14 @@ impl Context<'_> {
     /// Adds to one of the counts of faults and their effects.
     pub(super) fn count(&mut self, name: &'static str, amount: u64) {
         self.kernel.world.faults.count_name(name, amount);
+    }
+
+    /// Counts a trigger that has fired.
+    pub(super) fn count_trigger(&mut self, name: Option<String>) {
+        self.count(Count::FaultTriggered.name(), 1);
+        if let Some(name) = name.filter(|it| self.plan.criteria.required_triggers.contains(it)) {
+            *self.checks.marks.entry(MarkKind::Named.key_of(&name)).or_default() += 1;
+        }
     }
 
     /// Adds an event to the trace that belongs to no machine.

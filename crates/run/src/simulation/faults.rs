@@ -22,7 +22,7 @@ use super::line_extent::Extent;
 use super::nodes::Nodes;
 use super::operator_actions::Actions;
 use crate::plan::requests::describe_request_fault;
-use crate::plan::{FaultTrigger, Plan, file_pattern, output_pattern};
+use crate::plan::{FaultTrigger, Plan, file_pattern, output_pattern, trigger_name};
 
 /// The faults of triggers are numbered from here, since plans with different numbers of faults share
 /// checkpoints.
@@ -120,7 +120,7 @@ impl Faults {
         let node = operation.node;
         let path = operation.path.to_string_lossy();
         let text = trigger.describe_at(&cx.plan.name_of(node), operation.kind.action(), &path);
-        cx.count(Count::FaultTriggered.name(), 1);
+        cx.count_trigger(trigger.name());
         cx.kernel.world.features.struck_points.push((operation.point(), trigger.fault));
         let Some(fault) = trigger.world_fault(node, Some(operation.kind)) else {
             let kind = trigger.fault.name();
@@ -161,7 +161,7 @@ impl Faults {
         let Route { caller, callee } = fired.machines;
         let names = [caller, callee].map(|node| cx.plan.name_of(node));
         let text = describe_request_fault(fired.fault, trigger.lasts, names, &fired.point.shape);
-        cx.count(Count::FaultTriggered.name(), 1);
+        cx.count_trigger(trigger.name());
         let victim = fired.fault.victim(fired.machines);
         let Some(fault) = victim.and_then(|node| trigger.world_fault(node, None)) else {
             let kind = fired.fault.name();
@@ -242,7 +242,7 @@ impl Faults {
         for PendingTrigger { number, .. } in Vec::from_iter(self.waiting.extract_if(.., is_due)) {
             let mut planned = plan.world.faults[number].clone();
             planned.fault.nodes().first().inspect(|named| planned.fault.exchange(**named, node));
-            cx.count(Count::FaultTriggered.name(), 1);
+            cx.count_trigger(trigger_name(&planned));
             self.begin(cx, nodes, actions, number, planned)?;
         }
         self.announce_targets(cx);

@@ -83,7 +83,8 @@ impl Cluster {
                 description.find_images(&finder, &directory).map_err(Misfit::depending_on_all)?;
             }
             description.check()?;
-            Ok((description, file.planner()?))
+            let planner = file.planner(&description)?;
+            Ok((description, planner))
         };
         let file = document::read_all(&shown, text, |file| describe(file).map(drop))?;
         // This fails only if the folder of the templates has just changed.

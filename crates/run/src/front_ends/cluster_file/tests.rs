@@ -160,8 +160,7 @@ fn a_placeholder_where_a_program_has_braces_gets_a_warning() {
 
 #[test]
 fn faults_that_never_strike_get_a_warning() {
-    let file = "leave_out = ['reset']|NODES|[faults.reset]|count = 1|\
-                [faults.partition]|count = 1|lasts = '1s'";
+    let file = "leave_out = ['reset']|NODES|[faults.reset]|count = 1|[faults.noise]|loss = '0%'";
     let lines = Vec::from_iter(read(file).unwrap().warnings().iter().map(|it| it.place.line));
     assert_eq!(lines, [4, 6]);
 }

@@ -122,6 +122,7 @@ fn cluster_of(project: &Project, images: ImageSources<'_>) -> Result<Cluster, Pr
         )
         .map_err(locate)?;
         require_known("clients.service", "enabled service", name, &names).map_err(locate)?;
+        workload::check_faults_of_clients(&description, project, name).map_err(locate)?;
     }
     services::check(project)?;
 
@@ -142,7 +143,7 @@ fn cluster_of(project: &Project, images: ImageSources<'_>) -> Result<Cluster, Pr
         _ => None,
     };
     description.check().map_err(locate)?;
-    let planner = file.planner().map_err(locate)?;
+    let planner = file.planner(&description).map_err(locate)?;
     warnings.extend(description.warnings().into_iter().map(locate));
 
     let way_to_file = way_between(&directory, &project.files[0]);

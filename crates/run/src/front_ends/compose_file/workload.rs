@@ -3,16 +3,32 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use quorate_compose::Problem;
+use quorate_compose::{Problem, Project};
 use quorate_engine::NodeId;
 
 use super::services::Services;
-use crate::cluster::{ClientKind, Description, FaultTables, Group};
+use crate::cluster::{Checked, ClientKind, Description, FaultTables, Group, require};
 use crate::front_ends::containers::project_volume;
 use crate::workloads::test_template::{CommandKind, Template, is_leftover};
 
 /// Antithesis looks for templates here, in each container.
 const TEMPLATES: &str = "/opt/antithesis/test/v1";
+
+/// The faults of the service that the clients run as apply only to its own containers.
+pub(super) fn check_faults_of_clients(
+    description: &Description,
+    project: &Project,
+    name: &str,
+) -> Checked {
+    let group = description.groups.iter().find(|group| group.name.as_deref() == Some(name));
+    let names_faults = group.is_some_and(|group| group.faults.is_some() && !group.is_spared());
+    require(
+        !names_faults || project.service(name).is_some_and(|service| service.replicas > 0),
+        &format!("group.{name}.faults"),
+        format!("only the clients run as {name}, and they get no such faults"),
+        "remove these faults, or raise its `scale`",
+    )
+}
 
 /// Makes each client a further container of a service, as `docker compose run` does.
 pub(super) fn run_clients_as(

@@ -4,6 +4,7 @@ mod compose_mistakes;
 mod health_checks;
 mod killed_children;
 mod lifecycle;
+mod named_faults;
 mod names;
 mod namespaces;
 mod processes;
@@ -29,6 +30,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     all.extend(killed_children::tests());
     all.extend(health_checks::tests());
     all.extend(lifecycle::tests());
+    all.extend(named_faults::tests());
     all.extend(names::tests());
     all.extend(namespaces::tests());
     all.extend(processes::tests());

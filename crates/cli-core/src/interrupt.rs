@@ -57,6 +57,11 @@ impl Interrupt {
         let _ = ctrlc::set_handler(|| {});
     }
 
+    /// Asks the command to end, as ^C does.
+    pub(crate) fn raise(&self) {
+        self.0.store(true, Relaxed);
+    }
+
     /// Whether the command should end.
     pub fn is_raised(&self) -> bool {
         self.0.load(Relaxed)

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorate_engine::WorldTime;
+use quorate_engine::{NodeId, WorldTime};
 
 use crate::listing_order::ListingOrder;
 
@@ -38,6 +38,7 @@ pub struct Observations {
     /// Once it is `Some`, it collects the paths that programs look up, with or without a file.
     pub paths: Option<BTreeSet<PathBuf>>,
     date_readings: u64,
+    last_side_effects: BTreeMap<NodeId, WorldTime>,
     times_of_date_readings: Vec<WorldTime>,
     /// By their paths. Checkpoints share them.
     reordered: BTreeMap<String, Arc<ListedDirectory>>,
@@ -59,6 +60,15 @@ impl Observations {
     /// When the real-time clock was read, for the first readings.
     pub fn times_of_date_readings(&self) -> &[WorldTime] {
         &self.times_of_date_readings
+    }
+
+    /// When a machine has last changed a file, listened, or tried to reach an IP address.
+    pub fn last_side_effect(&self, machine: NodeId) -> Option<WorldTime> {
+        self.last_side_effects.get(&machine).copied()
+    }
+
+    pub(crate) fn note_side_effect(&mut self, machine: NodeId, now: WorldTime) {
+        self.last_side_effects.insert(machine, now);
     }
 
     /// Adds what another run has looked at, without its times.

@@ -46,6 +46,8 @@ mod workloads;
 pub use cluster::Cluster;
 #[expect(deprecated, reason = "the released names stay")]
 pub use deprecated::{check_machine, debug};
+#[doc(hidden)]
+pub use failures::START_FAILED;
 pub use front_ends::cluster_file::ImageSources;
 pub use front_ends::compose_file::ComposeFiles;
 #[doc(hidden)]

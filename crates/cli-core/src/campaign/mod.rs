@@ -294,7 +294,16 @@ pub fn run_with<S: Subject + 'static>(
     let mut observer = Observer::new(&campaign, &interrupt, reporter, output);
     let mut report = campaign.report.clone();
     observer.begin(&report);
-    let on_run = &mut |report: &mut _, failed| observer.on_run(report, failed);
+    let on_run = &mut |report: &mut _, failed| {
+        observer.on_run(report, failed);
+        if detail.cluster.is_some_and(|it| cannot_start(report, it))
+            && campaign.plan.seeds != Some(1)
+            && campaign.sharing.is_none()
+        {
+            output.message("the services do not start even without faults, so the campaign ends");
+            interrupt.raise();
+        }
+    };
     let Campaign { searches, options, .. } = &campaign;
     let ran = options.resume(&mut report, searches, interrupt.flag(), on_run);
     let ran = ran.map_err(|error| {
@@ -321,6 +330,12 @@ pub fn run_with<S: Subject + 'static>(
     let resume = resume.as_deref();
     searches.read(|all| summary::show(&report, all, &covered, resume, detail, reporter, output));
     Ok(Exit::of_campaign(&report).and(written))
+}
+
+/// Whether the very first run has shown that. All others would most likely only repeat it.
+fn cannot_start(report: &Report, cluster: ClusterDetail<'_>) -> bool {
+    let [only] = &report.scenarios[..] else { return false };
+    only.runs.seeds == 1 && (cluster.has_failed_start)(&only.runs)
 }
 
 /// The flags with which a resumed campaign writes the same files, each after a space.

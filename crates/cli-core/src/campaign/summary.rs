@@ -45,11 +45,13 @@ pub(crate) struct Detail<'a> {
     pub(crate) merged_by: Option<&'a str>,
 }
 
-/// What only the summary of `quorate run` needs.
+/// What only `quorate run` needs.
 #[derive(Clone, Copy)]
 pub struct ClusterDetail<'a> {
     /// The arguments with which `quorate replay --seed` repeats the first run, if it can.
     pub replay_words: Option<&'a str>,
+    /// Whether the services of one of these runs have failed to start without any fault.
+    pub has_failed_start: fn(&Tally) -> bool,
 }
 
 /// Prints a JSON line for each run that failed earlier or on another machine. The text summary

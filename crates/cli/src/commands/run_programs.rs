@@ -98,7 +98,10 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     // With a pool, the first run depends on more than its seed.
     let can_replay = names.len() == 1 && pool.is_empty();
     let replay_words = can_replay.then(|| format!("{}{repeated}", shell_path(&names[0])));
-    let cluster = Some(ClusterDetail { replay_words: replay_words.as_deref() });
+    let cluster = Some(ClusterDetail {
+        replay_words: replay_words.as_deref(),
+        has_failed_start: |runs| runs.faults.contains_key(quorate_run::START_FAILED),
+    });
     let show = &|report: &Report| {
         scopes.borrow().iter().for_each(|scope| output.message(scope));
         if report.total().reached.contains_key(&MarkKind::NodeWasATest.key()) {

@@ -335,3 +335,15 @@ fn a_failed_check_is_among_what_has_happened() {
     let (steps, _) = rest.split_once("\npage ").expect(&said);
     assert!(steps.contains("`check` ends with exit code 7"), "{said}");
 }
+
+#[test]
+fn a_campaign_ends_with_its_first_run_if_a_service_cannot_start() {
+    let folder = require!(folder_with(""));
+    folder.write("compose.yaml", "services: {app: {command: 'false', restart: always}}");
+    let run = folder.run("run compose.yaml --from 1 --seeds 4 --jobs 2").expect_code(4);
+    assert!(run.stdout.contains("1 failure in 1 run"), "{run}");
+    let replay = folder.run("replay out/compose-1").expect_code(4);
+    assert!(replay.stdout.contains("trace    the same"), "{replay}");
+    let resumed = folder.run("run --resume").expect_code(4);
+    assert!(resumed.stdout.contains("4 of 4 runs"), "{resumed}");
+}

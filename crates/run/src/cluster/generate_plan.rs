@@ -65,7 +65,9 @@ impl Cluster {
             let stream = &mut draw.stream("triggered", number);
             let unit = description.time_unit;
             let fault = spec.draw_fault(unit, stream);
-            let trigger = spec.draw_trigger(unit, stream).or_else(|| spec.draw_request_trigger(description.routes_of(spec), unit, stream));
+            let trigger = spec
+                .draw_trigger(unit, stream)
+                .or_else(|| spec.draw_request_trigger(description.routes_of(spec), unit, stream));
             required_triggers.extend(fault.as_ref().and_then(trigger_name));
             required_triggers.extend(trigger.as_ref().and_then(FaultTrigger::name));
             world.faults.extend(fault);
@@ -129,6 +131,7 @@ impl Cluster {
                 samples_coverage: true,
                 coverage: description.machines.coverage,
                 dates_health_checks_by_start: nodes.iter().any(|node| node.service.is_some()),
+                ends_restart_loops: nodes.iter().any(|node| node.service.is_some()),
                 polling_takes_time: true,
                 like_containers: true,
                 renews_containers: true,

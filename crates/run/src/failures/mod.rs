@@ -15,3 +15,7 @@ pub(crate) mod headline;
 pub(crate) mod known_failures;
 pub(crate) mod printed_errors;
 pub(crate) mod test_output;
+
+/// The count of the runs in which services have failed to start, although no fault was injected.
+#[doc(hidden)]
+pub const START_FAILED: &str = "start_failed";

@@ -115,6 +115,12 @@ pub(crate) enum RestartPolicy {
     OnFailure(u32),
 }
 
+impl RestartPolicy {
+    pub(crate) fn is_unlimited(self) -> bool {
+        matches!(self, RestartPolicy::Always | RestartPolicy::OnFailure(u32::MAX))
+    }
+}
+
 /// Its fields mean what they do in Docker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

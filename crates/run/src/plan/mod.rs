@@ -253,6 +253,9 @@ pub(crate) struct Machines {
     /// `/proc`, `/sys` and `/dev`. Those of older plans have not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) like_containers: bool,
+    /// Whether a run fails as soon as the restarts of a service are seen to be futile.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) ends_restart_loops: bool,
     /// Whether each start of a container has new process ids and a new network, and the names of
     /// services and groups stand for those nodes that run. Up to 0.5.0 they did not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

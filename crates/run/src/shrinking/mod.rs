@@ -7,12 +7,13 @@ mod times;
 
 use quorate_engine::campaign::Shrinker;
 use quorate_engine::campaign::subject::Shrink as _;
-use quorate_engine::{NodeConfig, WorldTime, minimize};
+use quorate_engine::{Nanos, NodeConfig, WorldTime, minimize};
 use quorate_linux::conditions::Conditions;
 use quorate_linux::listing_order::ListingOrder;
 
 use self::attempts::Attempts;
 use crate::Plan;
+use crate::failures::START_FAILED;
 use crate::workloads::test_template::leave_out;
 
 /// Makes the attempts that a front end has chosen, if the original plan fails again.
@@ -25,6 +26,11 @@ pub(crate) fn shrink(shrinker: &mut Shrinker<Plan>, reduce: fn(&mut Attempts<'_>
 /// Any change alters all that happens after it, and costs a run from there on. So the plan first
 /// gets short, then loses its entries, and only then changes in what needs a new start.
 pub(crate) fn reduce_all(attempts: &mut Attempts<'_>) {
+    if attempts.outcome().faults.contains_key(START_FAILED)
+        && attempts.attempt_with(keep_only_start)
+    {
+        return;
+    }
     requests::reduce(attempts);
     times::cut_end(attempts);
     let after_first_cut = attempts.best().clone();
@@ -48,6 +54,13 @@ pub(crate) fn reduce_all(attempts: &mut Attempts<'_>) {
     }
     stalls::remove_singly(attempts);
     times::shorten_faults(attempts);
+}
+
+/// Services that cannot start usually need nothing of their plan, which one run shows.
+fn keep_only_start(plan: &mut Plan) {
+    plan.end_after(Nanos::ZERO);
+    plan.change_conditions(|it| *it = Conditions::default());
+    remove_noise(plan);
 }
 
 fn remove_entries(attempts: &mut Attempts<'_>) {

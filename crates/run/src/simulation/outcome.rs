@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_engine::campaign::{NO_CHECK, Outcome, STAYED_DOWN, owned_names};
 use quorate_engine::trace::Kind;
-use quorate_engine::{Nanos, WorldTime};
+use quorate_engine::{Count, Nanos, WorldTime};
 use quorate_history::Error;
 use quorate_linux::kernel::{Kernel, Notice, OutputStream};
 use quorate_linux::machine_settings::Stall;
@@ -21,6 +21,7 @@ use super::jobs::Jobs;
 use super::lifecycle::RecordedRun;
 use super::machine_output::MachineOutput;
 use super::{Simulation, State, features, set_aside, unmet_requests};
+use crate::failures::START_FAILED;
 use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::failures::known_failures::FailureNames;
 use crate::plan::Plan;
@@ -124,6 +125,9 @@ pub(super) fn conclude(
     let ended_at = WorldTime::ZERO + outcome.lived;
     outcome.set_failure(failure.map(|failure| failure.at(ended_at, outcome.events)));
     outcome.marks = checks.marks;
+    if phase == Phase::Starting && has_failed_without_faults(plan, &outcome) {
+        outcome.faults.insert(START_FAILED.to_owned(), 1);
+    }
     let recorded = parts.clients.are_recorded().then(|| history.read(&mut outcome.trace));
     let recorded = recorded.transpose().map_err(|error| {
         let what = format!("the clients' events are not a valid history: {error}");
@@ -187,6 +191,16 @@ pub(super) fn conclude(
         observations,
         tests,
     })
+}
+
+/// Only for services. A server of a cluster file is what is tested, and may have a race in its start.
+fn has_failed_without_faults(plan: &Plan, outcome: &Outcome) -> bool {
+    let mut kinds = Count::ALL.iter().filter(|it| it.is_kind_of_fault());
+    outcome.failure.is_some()
+        && plan.nodes.iter().any(|node| node.service.is_some())
+        // Other values of `vary` may work.
+        && plan.workload.variables.is_empty()
+        && !kinds.any(|kind| outcome.faults.contains_key(kind.name()))
 }
 
 /// The time from the plan's last branch until the faults have ended. Soak runs have none.

@@ -24,6 +24,7 @@ impl Storage {
         id: InodeId,
         bytes: Range<u64>,
     ) -> Result<(), Errno> {
+        world.observations.note_side_effect(self.node, world.now);
         if !self.tree[id].is_on_disk {
             return Ok(());
         }
@@ -44,6 +45,7 @@ impl Storage {
         entry: &Entry,
         old: Option<&Entry>,
     ) -> Result<(), Errno> {
+        world.observations.note_side_effect(self.node, world.now);
         if !self.tree[id].is_on_disk {
             return Ok(());
         }

@@ -35,6 +35,7 @@ impl Network {
         backlog: u32,
         process: Ucred,
     ) -> Result<(), Errno> {
+        world.observations.note_side_effect(self[id].node, world.now);
         let socket = &self[id];
         let is_free = matches!(socket.state, State::Unconnected | State::Listening)
             && socket.stage == ConnectStage::Unconnected

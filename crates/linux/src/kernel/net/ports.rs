@@ -202,10 +202,11 @@ impl Network {
     /// Like [`Network::path`], and notes an address that is out of reach.
     pub(super) fn require_path(
         &mut self,
-        world: &World,
+        world: &mut World,
         id: FileId,
         to: SocketAddr,
     ) -> Result<(SocketAddr, SocketAddr, NodeId), Errno> {
+        world.observations.note_side_effect(self[id].node, world.now);
         let path = self.path(world, id, to);
         if path.is_err() && route(world, self[id].node, to.ip()).is_none() {
             self.unknown_hosts.push_back(to.to_string());

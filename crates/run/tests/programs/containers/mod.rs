@@ -9,6 +9,7 @@ mod names;
 mod namespaces;
 mod processes;
 mod replays;
+mod restart_loops;
 mod roots;
 mod volumes;
 mod workloads;
@@ -35,6 +36,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     all.extend(namespaces::tests());
     all.extend(processes::tests());
     all.extend(replays::tests());
+    all.extend(restart_loops::tests());
     all.extend(roots::tests());
     all.extend(volumes::tests());
     all.extend(workloads::tests());

@@ -93,6 +93,7 @@ impl Service {
         let doubled = if life >= STABLE_TIME { Nanos::ZERO } else { self.backoff * 2 };
         self.backoff = doubled.clamp(MIN_BACKOFF, MAX_BACKOFF);
         self.restarts += 1;
+        self.restart_loop.note_end(cx, job, status, self.started);
         self.last_failure =
             (!self.has_completed).then(|| job.last_lines.explain(&status.to_string()));
         let entry = format!("{} ({status})", cx.plan.name_of(job.node));

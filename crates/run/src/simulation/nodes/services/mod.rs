@@ -5,6 +5,7 @@ mod ends;
 mod health_checks;
 mod hooks;
 mod readiness;
+mod restart_loops;
 
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::container::ProcessRole;
@@ -12,6 +13,7 @@ use quorate_linux::kernel::JobId;
 
 pub(super) use self::ends::{ServiceEnd, ending_signal};
 use self::health_checks::Health;
+use self::restart_loops::RestartLoop;
 use super::Nodes;
 use crate::plan::Plan;
 use crate::plan::containers::{ProcessPlan, ServicePlan};
@@ -46,6 +48,7 @@ pub(super) struct Service {
     /// How often its policy has started it again, and how long it had to wait the last time.
     restarts: u32,
     backoff: Nanos,
+    restart_loop: RestartLoop,
     /// The rest of a sentence about its last failure, until it has run stably again.
     last_failure: Option<String>,
     /// How long it had run then, if no faults were striking. It has to outlive that, or a slow loop

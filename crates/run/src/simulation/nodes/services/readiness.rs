@@ -69,7 +69,7 @@ impl Nodes {
             }
             self.service(id).is_ready = self.obstacle(cx, id).is_none();
         }
-        Ok(())
+        self.require_no_restart_loop(cx)
     }
 
     /// Lets each service show anew that it works.

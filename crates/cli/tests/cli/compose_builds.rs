@@ -1,5 +1,4 @@
 //! How the images of a Compose file are built. Tests have no daemon, so a script plays the engine.
-#![expect(clippy::disallowed_methods, reason = "it runs real processes")]
 
 use std::process::Command;
 

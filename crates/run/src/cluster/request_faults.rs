@@ -31,7 +31,7 @@ const MAX_OCCURRENCE: u32 = 12;
 /// A delay or an outage lasts up to this many `time_unit`s by default, about as long as a pause.
 const MAX_UNITS: u64 = 6;
 /// The first words of requests that mostly change nothing, in HTTP, SQL and Redis.
-const READING_VERBS: [&str; 22] = [
+const READING_VERBS: [&str; 21] = [
     "BEGIN",
     "CLIENT",
     "EXISTS",
@@ -44,7 +44,6 @@ const READING_VERBS: [&str; 22] = [
     "LLEN",
     "LRANGE",
     "MGET",
-    "MULTI",
     "OPTIONS",
     "ROLLBACK",
     "SELECT",

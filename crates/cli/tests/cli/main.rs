@@ -1,5 +1,6 @@
 //! The real binary, run as a user would run it.
 
+mod call_table;
 mod campaign_resume_and_merge;
 mod check;
 mod check_consistency_levels;

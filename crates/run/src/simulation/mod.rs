@@ -26,6 +26,7 @@
 
 mod agenda;
 mod assertions;
+mod calls;
 mod checkpoint_memory;
 mod checkpoints;
 mod clients;

@@ -20,7 +20,7 @@ use super::context::RunResult;
 use super::jobs::Jobs;
 use super::lifecycle::RecordedRun;
 use super::machine_output::MachineOutput;
-use super::{Simulation, State, features, set_aside, unmet_requests};
+use super::{Simulation, State, calls, features, set_aside, unmet_requests};
 use crate::failures::START_FAILED;
 use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::failures::known_failures::FailureNames;
@@ -275,6 +275,7 @@ fn with_output(mut error: Error, unmet: &str, plan: &Plan, output: &MachineOutpu
 fn record_kernel(plan: &Plan, kernel: &mut Kernel, outcome: &mut Outcome) {
     outcome.features = features::take(kernel);
     outcome.fault_points = features::fault_points(kernel);
+    outcome.fault_points.calls = calls::table(plan, kernel);
     let world = &mut kernel.world;
     outcome.trace = world.trace.take();
     quorate_traffic::add_exchanges(&world.trace.take_connections(), &mut outcome.trace);

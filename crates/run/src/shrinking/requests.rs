@@ -23,11 +23,9 @@ pub(super) fn reduce(attempts: &mut Attempts<'_>) {
 /// the same.
 fn pin(attempts: &mut Attempts<'_>) {
     let mut plan = attempts.best().clone();
-    let pinned = Vec::from_iter(attempts.fired_triggers().map(|(at, fired)| FaultTrigger {
-        at,
-        request: Some(fired.point.filter()),
-        times: 1,
-        ..plan.triggers[fired.number].clone()
+    let pinned = Vec::from_iter(attempts.fired_triggers().filter_map(|(at, fired)| {
+        let listed = plan.triggers.get(fired.number)?.clone();
+        Some(FaultTrigger { at, request: Some(fired.point.filter()), times: 1, ..listed })
     }));
     plan.triggers.retain(|it| it.request.is_none());
     plan.triggers.extend(pinned);

@@ -65,7 +65,11 @@ pub fn conclude(output: &Output, command: &dyn Fn() -> Result<Exit, Error>) -> E
 /// complete without any run; the other shards have the seeds, so nothing is missing.
 pub fn shortcomings(report: &Report) -> Vec<Shortcoming> {
     let is_empty_shard = report.ended == Ended::Complete && report.total().seeds == 0;
-    if is_empty_shard { Vec::new() } else { report.shortcomings() }
+    let mut found = if is_empty_shard { Vec::new() } else { report.shortcomings() };
+    if report.failures.is_empty() {
+        found.extend(report.scenarios.iter().filter_map(crate::upgrade_counts::shortcoming));
+    }
+    found
 }
 
 impl From<FailureKind> for Exit {

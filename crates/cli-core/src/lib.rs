@@ -18,5 +18,6 @@ pub mod interrupt;
 pub mod invocation;
 pub mod output;
 pub mod progress;
+mod upgrade_counts;
 
 pub use quorate_history::Error;

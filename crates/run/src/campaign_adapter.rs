@@ -24,7 +24,7 @@ use quorate_linux::host_files::HostFiles;
 use crate::failures::known_failures::names_of_command;
 use crate::plan::result_files::{DIAGNOSIS_FILE, REPORT_FILE};
 use crate::plan::run_mode::RunMode;
-use crate::plan::{FaultTrigger, file_pattern, output_pattern};
+use crate::plan::{FaultTrigger, Version, file_pattern, output_pattern};
 use crate::reruns::ext4_reruns;
 use crate::reruns::recording::Recording;
 use crate::simulation::{self, Run, coverage_of, drop_checkpoints};
@@ -45,7 +45,7 @@ impl Subject for Cluster {
     }
 
     fn schedule(&self, seed: Seed) -> Plan {
-        self.plan(seed)
+        self.with_rollouts(self.plan(seed), None)
     }
 
     fn digest(&self) -> String {
@@ -56,7 +56,8 @@ impl Subject for Cluster {
         }
         // The text names images and other files, whose contents may have changed.
         let clients = &self.description.clients;
-        let nodes = self.description.groups.iter().flat_map(|group| &group.containers);
+        let nodes =
+            self.description.groups.iter().flat_map(|group| group.containers_of_all_versions());
         let of_nodes = nodes.map(|node| (&node.image, &node.container, node.service.as_ref()));
         let of_clients = clients.container.iter().map(|it| (&clients.found_image, it, None));
         for (image, container, service) in of_nodes.chain(of_clients) {
@@ -94,7 +95,9 @@ impl Subject for Cluster {
 
 impl Guide<Plan> for Cluster {
     fn fork(&self, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
-        self.planner.fork(self, parent, fork, seed)
+        let forked = self.planner.fork(self, parent, fork, seed);
+        let plan = forked.or_else(|| self.early_run_with_own_start(fork, seed))?;
+        Some(self.with_rollouts(plan, Some(fork)))
     }
 
     fn faults_at(&self, point: &PointName) -> Vec<String> {
@@ -106,7 +109,7 @@ impl Guide<Plan> for Cluster {
     }
 
     fn aim(&self, parent: &Plan, fork: &Fork, aim: &Aim, seed: Seed) -> Option<Plan> {
-        self.aimed_plan(parent, fork, aim, seed)
+        Some(self.with_rollouts(self.aimed_plan(parent, fork, aim, seed)?, Some(fork)))
     }
 
     fn shares_any_start(&self) -> bool {
@@ -240,7 +243,7 @@ impl Shrink for Plan {
         let without_action = (0..self.actions.len()).rev().map(|at| {
             let mut less = self.clone();
             let action = less.actions.remove(at);
-            (action.describe(&self.name_of(action.node)), less)
+            (self.describe_action(&action), less)
         });
         without_trigger.chain(without_action).chain((0..self.threads.stalls.len()).rev().map(
             |at| {
@@ -266,7 +269,7 @@ impl Describe for Plan {
     fn describe(&self) -> Vec<String> {
         let faults = self.world.faults.iter().map(|fault| (fault.at, self.describe_fault(fault)));
         let actions = self.actions.iter().map(|action| {
-            let text = action.describe(&self.name_of(action.node));
+            let text = self.describe_action(action);
             (action.at, format!("at {}: {text}", self.shown_time(action.at)))
         });
         let mut entries: Vec<_> = faults.chain(actions).chain(self.stalls_and_pauses()).collect();
@@ -290,7 +293,8 @@ impl Describe for Plan {
             Some(_) => format!("the cluster is ready at {}", self.shown_time(WorldTime::ZERO)),
             None => "times count from when the cluster is ready".to_owned(),
         };
-        let workload = format!("{who} for {time}{variables}; {start}");
+        let overtime = self.rollout_to(Version::New).map_or("", |_| " and all through the upgrade");
+        let workload = format!("{who} for {time}{overtime}{variables}; {start}");
         let template = &self.clients.template;
         let commands = (!template.is_empty()).then(|| format!("commands: {}", template.join(", ")));
         let entries = entries.into_iter().map(|(_, text)| text);
@@ -417,7 +421,9 @@ impl Plan {
             it.fault.duration().is_some_and(|lasts| it.at.saturating_add(lasts) > end)
         };
         let text = format!("at {}: end all faults that still last", self.shown_time(end));
-        self.world.faults.iter().any(is_cut_short).then_some((end, text))
+        // An upgrade puts that end off.
+        let is_certain = self.rollout_to(Version::New).is_none();
+        (is_certain && self.world.faults.iter().any(is_cut_short)).then_some((end, text))
     }
 
     /// A time of the plan as the steps of its report show it, in whole microseconds.

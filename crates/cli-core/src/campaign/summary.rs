@@ -23,6 +23,7 @@ use super::tables::{self, Pairs};
 use crate::exit_codes::shortcomings;
 use crate::flag_value_parsers::{RoundedNanos, count, plural};
 use crate::output::{Output, Paint};
+use crate::upgrade_counts::UpgradeCounts;
 
 /// The columns of a screen. Only a command may be longer, since it has to stay in one piece.
 const WIDTH: usize = 100;
@@ -79,6 +80,9 @@ pub(crate) fn show<S: Subject>(
         if !searches.is_empty() {
             line["search"] = searches::to_json(report, searches);
         }
+        if let Some(counts) = UpgradeCounts::of(&report.total()) {
+            line["upgrades"] = counts.to_json();
+        }
         counted_runs::add_to_json(&report.total(), &mut line);
         if let Some(Value::Object(fields)) = reporter.map(|it| it.summary_fields(report)) {
             fields.into_iter().for_each(|(name, value)| line[name] = value);
@@ -110,6 +114,7 @@ fn format(
     let mut summary =
         Summary { report, total: report.total(), is_verbose, cluster, paint, lines: Vec::new() };
     summary.add_runs();
+    summary.add_upgrades();
     summary.add_faults();
     summary.add_calls(searches);
     summary.add_search(searches, pairs);
@@ -176,6 +181,11 @@ impl Summary<'_> {
             lines.push(format!("{} of the cluster; {others}", plural(starts, "start")));
         }
         self.add("ran", Paint::bold, lines);
+    }
+
+    fn add_upgrades(&mut self) {
+        let line = UpgradeCounts::of(&self.total).map(UpgradeCounts::line);
+        self.add("upgrade", Paint::bold, Vec::from_iter(line));
     }
 
     /// Says what a pass has withstood. After a failure, the screen is needed for other lines.

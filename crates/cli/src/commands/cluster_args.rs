@@ -42,6 +42,13 @@ pub(crate) struct ClusterArgs {
     /// several times
     #[arg(long, value_name = "FILE", help_heading = heading::PROGRAMS)]
     env_file: Vec<PathBuf>,
+    /// Upgrade the services to those of this Compose file, one by one under the workload; may be
+    /// given several times, for files that are merged
+    #[arg(long, value_name = "FILE", help_heading = heading::PROGRAMS)]
+    upgrade_to: Vec<PathBuf>,
+    /// In some runs go back to the old version, after the upgrade or from half way
+    #[arg(long, help_heading = heading::PROGRAMS)]
+    rollback: bool,
     /// Set a placeholder from the 'vary' table to this value; may be given several times
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting)]
     #[arg(help_heading = heading::PROGRAMS)]
@@ -63,14 +70,26 @@ impl ClusterArgs {
             Some(names) => names.split(SEPARATOR).map(PathBuf::from).collect(),
             None => vec![name.to_owned()],
         };
-        let cluster = if ComposeFiles::is_meant_by(&paths[0]) {
+        let mut cluster = if ComposeFiles::is_meant_by(&paths[0]) {
             let files =
                 ComposeFiles { files: &paths, profiles: &self.profile, env_files: &self.env_file };
-            Cluster::from_compose(files, images)?
+            let next = ComposeFiles { files: &self.upgrade_to, ..files };
+            match next.files {
+                [] => Cluster::from_compose(files, images)?,
+                _ => Cluster::from_compose_with_upgrade(files, next, images)?,
+            }
+        } else if !self.upgrade_to.is_empty() {
+            return Err(Error::with_remedy(
+                format!("--upgrade-to is for Compose files, and {} is none", name.display()),
+                "describe the new version in its table [nodes.upgrade]",
+            ));
         } else {
             let text = files::read(name).map_err(|error| Error::unreadable(name, &error))?;
             Cluster::from_text_with(name, &text, images)?
         };
+        if self.rollback {
+            cluster.add_rollback()?;
+        }
         quorate_run::try_check_machine()?;
         warn_of_host(output);
         Ok(cluster)
@@ -106,6 +125,8 @@ impl ClusterArgs {
         let mut words = String::new();
         words.extend(self.profile.iter().map(|it| format!(" --profile {}", shell_word(it))));
         words.extend(self.env_file.iter().map(|it| format!(" --env-file {}", shell_word(it))));
+        words.extend(self.upgrade_to.iter().map(|it| format!(" --upgrade-to {}", shell_word(it))));
+        words.extend(self.rollback.then_some(" --rollback"));
         words += &self.known_failures.repeated();
         for (name, value) in &self.set {
             words += &format!(" --set {}", shell_word(format!("{name}={value}")));

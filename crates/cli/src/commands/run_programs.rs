@@ -49,7 +49,7 @@ Examples:
     .long_help(None)),
     mut_arg("seed", |seed| seed.help(SEED_HELP)),
     mut_arg("merge", |merge| merge
-        .conflicts_with_all(["images", "profile", "env_file", "set", "names"])))]
+        .conflicts_with_all(["images", "profile", "env_file", "upgrade_to", "rollback", "set", "names"])))]
 pub(crate) struct RunArgs {
     /// Cluster files, Compose files, or a folder with a compose.yaml. Several Compose files are merged
     #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge", "file"])]

@@ -57,6 +57,7 @@ mod test_stalls;
 mod test_verdicts;
 mod transcript;
 mod twin;
+mod upgrades;
 mod usage;
 mod validate_trace;
 mod wal;

@@ -7,7 +7,7 @@ use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NodeId, NoiseSeed};
 use quorate_image::Image;
 
 use crate::conditions::Conditions;
-use crate::container::{Attachment, Container};
+use crate::container::{Attachment, Container, Volume};
 use crate::host_files::{HostFiles, HostView};
 use crate::machine_settings::{ComputingThreads, FileSystem, Scheduling, User};
 use crate::processor_features::ProcessorFeatures;
@@ -18,6 +18,9 @@ pub struct Config {
     pub machines: Vec<MachineConfig>,
     /// The machines from this one on have their files in common, unless they are containers.
     pub last_storage: usize,
+    /// The volumes of the containers that may replace those of the machines. A folder that they bind
+    /// has to be one disk with the bound folders within it, from the start.
+    pub later_volumes: Vec<Volume>,
     pub network: NetworkConfig,
     pub disk: DiskConfig,
     pub file_system: FileSystem,
@@ -119,6 +122,7 @@ impl Config {
             seed: NoiseSeed(seed),
             machines: vec![machine(0), machine(1)],
             last_storage: 1,
+            later_volumes: Vec::new(),
             network: NetworkConfig::default(),
             disk: DiskConfig::default(),
             file_system: FileSystem::Posix,

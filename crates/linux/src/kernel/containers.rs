@@ -1,6 +1,9 @@
 //! The beginning and the end of a container's commands.
 
+use std::sync::Arc;
+
 use quorate_engine::NodeId;
+use quorate_image::Image;
 
 use super::credentials::Credentials;
 use super::ids::{JobId, ProcessId};
@@ -45,6 +48,23 @@ impl Kernel {
             self.with_network(|net, world| net.renew_namespace(world, node));
         }
         self.processes.set_main(node, main);
+    }
+
+    /// Removes a machine's container with whatever still runs in it, and creates another one. Only
+    /// the volumes keep their files.
+    pub fn replace_container(
+        &mut self,
+        node: NodeId,
+        container: Container,
+        image: Option<Arc<Image>>,
+    ) {
+        assert!(self.is_container(node), "only containers have a storage with volumes");
+        self.kill_jobs_on(node);
+        self.ipc[node.index()] = Ipc::default();
+        let machine = &mut Arc::make_mut(&mut self.world.config).machines[node.index()];
+        machine.container = Some(container);
+        machine.image = image;
+        self.storage.create_container(&self.world.config, node, &mut self.mounts);
     }
 
     /// Sends a signal to the first process of a job, as `docker kill` does.

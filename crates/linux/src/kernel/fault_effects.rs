@@ -118,7 +118,7 @@ impl Kernel {
     }
 
     /// Returns whether there was a job.
-    fn kill_jobs_on(&mut self, node: NodeId) -> bool {
+    pub(super) fn kill_jobs_on(&mut self, node: NodeId) -> bool {
         self.storage.disk_mut(node).forget_write_error();
         let mut jobs = Vec::from_iter(self.processes.on(node).map(|(_, process)| process.job));
         if self.is_container(node) {

@@ -44,6 +44,8 @@ pub(crate) struct Description {
     /// Placeholders, and the values from which each run draws one.
     pub(crate) vary: BTreeMap<String, Vec<String>>,
     pub(crate) actions: BTreeMap<String, ActionSpec>,
+    /// Whether some runs go back to the old version, after an upgrade or amid it.
+    pub(crate) has_rollback: bool,
     /// Without these two, the cluster gets the default mixture of faults.
     pub(crate) faults: Option<FaultTables>,
     pub(crate) triggered: Vec<TriggeredSpec>,
@@ -107,6 +109,7 @@ impl Default for Description {
             clients: ClientsSpec::default(),
             vary: BTreeMap::new(),
             actions: BTreeMap::new(),
+            has_rollback: false,
             faults: None,
             triggered: Vec::new(),
             leave_out: Vec::new(),

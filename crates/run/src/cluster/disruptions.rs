@@ -45,8 +45,8 @@ pub(crate) struct ActionSpec {
     /// A command that runs on the node's machine. It is allowed to fail. With `down`, it runs while
     /// the node is stopped.
     pub(crate) command: Option<String>,
-    /// The command with which the node starts from then on. Use it with `down` for an upgrade or a
-    /// change of configuration.
+    /// The command with which the node starts from then on. Use it with `down` for a change of
+    /// configuration.
     pub(crate) then: Option<String>,
     /// Makes the action a procedure, in which each step begins when the previous one has ended. Use
     /// it for work that must not be left half done, such as restoring a backup.
@@ -81,8 +81,8 @@ pub(crate) struct StepSpec {
     /// A command that runs on the node's machine. It is repeated until it succeeds, so it has to
     /// cope with whatever an earlier attempt left behind.
     pub(crate) command: Option<String>,
-    /// The command with which the node starts from then on. Use it with `down` for an upgrade or a
-    /// change of configuration.
+    /// The command with which the node starts from then on. Use it with `down` for a change of
+    /// configuration.
     pub(crate) then: Option<String>,
 }
 

@@ -283,6 +283,7 @@ fn actions(
                 node: NodeId(*stream.pick(&nodes)),
                 group: spec.group.clone(),
                 is_procedure: !spec.steps.is_empty(),
+                interrupts: false,
                 steps: spec
                     .all_steps()
                     .into_iter()
@@ -301,7 +302,7 @@ fn step(spec: StepSpec, takes_child: bool, stream: &mut Stream) -> ActionStep {
     let fails_read = fails_read.map(|it| it.draw(stream));
     let child = takes_child.then(|| stream.next_u64() as u32);
     let kills = kills.map(|program| Kill { program, child, down: down.take().unwrap_or_default() });
-    ActionStep { on, resets, kills, fails_read, down, command, then }
+    ActionStep { on, resets, kills, fails_read, down, command, then, replaces: None }
 }
 
 #[cfg(test)]

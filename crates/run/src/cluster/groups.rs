@@ -51,6 +51,8 @@ impl Description {
                     program: group.program.clone(),
                     leave_out: leave_out.iter().map(|kind| (*kind).to_owned()).collect(),
                     environment: environment.clone(),
+                    is_absent: false,
+                    upgraded: None,
                 }
             }));
         }
@@ -62,6 +64,7 @@ impl Description {
             node.ready = own.ready.or(node.ready.take());
             node.environment.extend(own.environment);
         }
+        self.add_new_versions(&mut nodes);
         nodes
     }
 

@@ -18,8 +18,10 @@ mod mixture;
 mod node_specs;
 mod planner;
 mod request_faults;
+mod rollouts;
 mod settling;
 mod triggered_faults;
+mod upgraded_nodes;
 mod validate;
 mod validate_clients;
 mod validate_commands;
@@ -40,7 +42,9 @@ pub(crate) use self::disruptions::ActionSpec;
 pub(crate) use self::fault_tables::FaultTables;
 pub(crate) use self::fork_plan::GOLDEN_RATIO;
 pub(crate) use self::groups::LINK_FAULTS;
-pub(crate) use self::node_specs::{Group, NodeContainer, NodeOverride};
+pub(crate) use self::node_specs::{
+    ContainerChange, Group, NodeContainer, NodeOverride, UpgradeSpec,
+};
 pub(crate) use self::planner::Planner;
 pub(crate) use self::triggered_faults::TriggeredSpec;
 pub(crate) use self::validate::{Checked, MAX_MACHINES, require, require_known};

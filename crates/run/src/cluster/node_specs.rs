@@ -60,9 +60,46 @@ pub(crate) struct Group {
     pub(crate) kill_children: Option<bool>,
     /// Runs each node of the group as a container of this image, like `nodes.image`.
     pub(crate) image: Option<String>,
+    /// The new version of the group's nodes, like `nodes.upgrade`.
+    pub(crate) upgrade: Option<UpgradeSpec>,
     /// One for each node, or none.
     #[serde(skip)]
     pub(crate) containers: Vec<NodeContainer>,
+}
+
+/// What differs in the new version of some nodes.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct UpgradeSpec {
+    /// The new image. A node keeps only `{data}` and the image's volumes.
+    ///
+    /// Default: that of the old version.
+    pub(crate) image: Option<String>,
+    /// The new command.
+    ///
+    /// Default: that of the old version.
+    pub(crate) command: Option<String>,
+    /// A regular expression for the line of output that shows that the new version is ready.
+    ///
+    /// Default: that of the old version.
+    pub(crate) ready: Option<String>,
+    /// Environment variables that are added to those of the old version.
+    #[serde(default)]
+    pub(crate) environment: BTreeMap<String, String>,
+    /// One for each node, or none.
+    #[serde(skip)]
+    pub(crate) containers: Vec<ContainerChange>,
+}
+
+/// What an upgrade does to one of a group's containers.
+#[derive(Clone, Debug)]
+pub(crate) enum ContainerChange {
+    Keep,
+    Replace(Box<NodeContainer>),
+    /// Only the new version has it.
+    Add,
+    Remove,
 }
 
 /// What makes one node a container.
@@ -97,6 +134,23 @@ pub(crate) struct NodeOverride {
     pub(crate) environment: BTreeMap<String, String>,
 }
 
+impl NodeContainer {
+    /// Whether Compose would leave it running in the place of another. It compares neither the names
+    /// of images nor how services depend on each other.
+    pub(crate) fn is_like(&self, other: &NodeContainer) -> bool {
+        let [own, others] = [self, other].map(|it| {
+            let service = it.service.clone().map(|service| ServicePlan {
+                depends_on: BTreeMap::new(),
+                is_job: false,
+                is_spared_at_start: false,
+                ..service
+            });
+            (it.image.as_ref().map(|image| &image.digest), &it.container, service)
+        });
+        own == others
+    }
+}
+
 impl Group {
     pub(crate) fn count(&self) -> u32 {
         self.count.unwrap_or(1)
@@ -118,6 +172,19 @@ impl Group {
 
     pub(crate) fn is_job(&self) -> bool {
         self.containers.iter().flat_map(|it| &it.service).any(|service| service.is_job)
+    }
+
+    pub(crate) fn container_changes(&self) -> &[ContainerChange] {
+        self.upgrade.as_ref().map_or(&[], |upgrade| &upgrade.containers)
+    }
+
+    /// Its containers, and those that an upgrade puts in their places.
+    pub(crate) fn containers_of_all_versions(&self) -> impl Iterator<Item = &NodeContainer> {
+        let new = self.container_changes().iter().filter_map(|change| match change {
+            ContainerChange::Replace(new) => Some(&**new),
+            _ => None,
+        });
+        self.containers.iter().chain(new)
     }
 
     pub(crate) fn path(&self) -> String {

@@ -65,6 +65,10 @@ impl Description {
             ("clients".to_owned(), &self.clients.environment),
         ];
         all.extend(self.groups.iter().map(|group| (group.path(), &group.environment)));
+        for group in &self.groups {
+            let table = format!("{}.upgrade", group.path());
+            all.extend(group.upgrade.as_ref().map(|it| (table, &it.environment)));
+        }
         all.extend(self.overrides.iter().map(|(id, it)| (format!("node.{id}"), &it.environment)));
         all
     }
@@ -94,6 +98,8 @@ impl Description {
             let table = group.path();
             texts.push((format!("{table}.command"), group.command.as_ref()));
             texts.push((format!("{table}.prepare"), group.prepare.as_ref()));
+            let new_command = group.upgrade.as_ref().and_then(|it| it.command.as_ref());
+            texts.push((format!("{table}.upgrade.command"), new_command));
             for (name, program) in &group.program {
                 all.push((format!("{table}.program.{name}.command"), &program.command));
             }

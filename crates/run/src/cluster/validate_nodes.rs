@@ -64,6 +64,7 @@ impl Description {
             let what = format!("two machines have the name {name}");
             require(names.insert(name), &table, what, "give the group another name")?;
         }
+        self.groups.iter().try_for_each(|group| check_upgrade(group, &nodes))?;
         self.check_addresses(&nodes)
     }
 
@@ -136,6 +137,35 @@ fn check_child_kills(group: &Group) -> Checked {
         &path,
         "`leave_out` spares these nodes each `kill`",
         "remove one of the two",
+    )
+}
+
+fn check_upgrade(group: &Group, nodes: &[NodePlan]) -> Checked {
+    let Some(spec) = &group.upgrade else { return Ok(()) };
+    let table = format!("{}.upgrade", group.path());
+    let own = Vec::from_iter(nodes.iter().filter(|node| node.group == group.name));
+    check_programs(&table, spec.ready.as_ref(), &BTreeMap::new())?;
+    require(
+        spec.image.is_none() || group.image.is_some(),
+        &format!("{table}.image"),
+        "the old version has no image",
+        format!("give `{}` an `image`, or upgrade only the `command`", group.path()),
+    )?;
+    if let Some(command) = &spec.command {
+        let path = format!("{table}.command");
+        require(!command.trim().is_empty(), &path, "the command is empty", "write one")?;
+        require(
+            own.iter().all(|node| node.command.is_some()),
+            &path,
+            "the old version has no command",
+            format!("give `{}` a `command` too", group.path()),
+        )?;
+    }
+    require(
+        own.iter().any(|node| node.upgraded.is_some()),
+        &table,
+        "this upgrade changes nothing",
+        "give it another `image`, `command` or `environment`",
     )
 }
 

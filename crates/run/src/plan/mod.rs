@@ -17,6 +17,7 @@ pub(crate) mod strace_options;
 pub(crate) mod test_control;
 pub(crate) mod test_harness;
 mod triggers;
+mod upgrades;
 mod validate;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,6 +46,7 @@ use self::images::ImageRef;
 pub(crate) use self::project_folder::Project;
 use self::test_control::TestControl;
 pub(crate) use self::triggers::{FaultTrigger, trigger_name};
+pub(crate) use self::upgrades::{Replacement, Version};
 use crate::workloads::maelstrom::{ClientWorkload, Workload};
 
 /// The kinds of faults that are carried out as actions.
@@ -324,6 +326,12 @@ pub(crate) struct NodePlan {
     /// If set, its only program is the main process of its container.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) service: Option<ServicePlan>,
+    /// Whether this version lacks the service, so that nothing runs on its machine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_absent: bool,
+    /// What an upgrade makes of it. Its name, its main address and its faults stay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) upgraded: Option<Box<NodePlan>>,
 }
 
 /// One of the programs that run side by side on a node.
@@ -440,12 +448,15 @@ pub(crate) struct ScheduledAction {
     /// outlasts the faults.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_procedure: bool,
+    /// Whether an upgrade that is under way ends with its present step, to let this rollback begin.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) interrupts: bool,
     #[serde(rename = "step")]
     pub(crate) steps: Vec<ActionStep>,
 }
 
 /// One step of an action on a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ActionStep {
     pub(crate) on: StepNodes,
@@ -467,6 +478,9 @@ pub(crate) struct ActionStep {
     /// The node's command from its next start on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) then: Option<String>,
+    /// A step of an upgrade or a rollback names its own node, and has no other field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) replaces: Option<Replacement>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -496,7 +510,8 @@ pub(crate) enum StepNodes {
 impl Plan {
     /// Each image once, with a name of it.
     pub(crate) fn images(&self) -> Result<Vec<(&str, Arc<Image>)>, Error> {
-        let all = self.nodes.iter().flat_map(|node| &node.image).chain(&self.clients.image);
+        let nodes = self.nodes.iter().flat_map(NodePlan::versions);
+        let all = nodes.flat_map(|node| &node.image).chain(&self.clients.image);
         let distinct = BTreeMap::from_iter(all.map(|image| (&image.digest, image)));
         distinct
             .into_values()
@@ -505,7 +520,10 @@ impl Plan {
     }
 
     pub(crate) fn images_mut(&mut self) -> impl Iterator<Item = &mut ImageRef> {
-        self.nodes.iter_mut().flat_map(|node| &mut node.image).chain(&mut self.clients.image)
+        let of_nodes = self.nodes.iter_mut().flat_map(|node| {
+            node.image.iter_mut().chain(node.upgraded.iter_mut().flat_map(|new| &mut new.image))
+        });
+        of_nodes.chain(&mut self.clients.image)
     }
 
     pub(crate) fn image_of(&self, machine: NodeId) -> Option<&ImageRef> {

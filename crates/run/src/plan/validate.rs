@@ -4,7 +4,7 @@ use quorate_engine::{Fault, Nanos, WorldConfig};
 use quorate_history::{Error, Model};
 
 use super::containers::is_service_name;
-use super::{NodePlan, Plan, Protocol};
+use super::{NodePlan, Plan, Protocol, ScheduledAction};
 use crate::workloads::test_template::CommandKind;
 
 const MAX_PARALLEL: u32 = 64;
@@ -14,7 +14,16 @@ impl NodePlan {
     fn is_consistent(&self) -> bool {
         let mut networks = self.container.iter().flat_map(|it| &it.machine.networks);
         (self.service.is_none() || self.container.is_some() && self.program.is_empty())
+            && (self.service.is_some() || !self.is_absent)
+            && self.fits_upgrade()
             && networks.all(|network| network.prefix <= 32)
+    }
+}
+
+impl ScheduledAction {
+    fn fits(&self, node_count: usize) -> bool {
+        let mut nodes = self.replacements().map(|it| it.node).chain([self.node]);
+        !self.steps.is_empty() && nodes.all(|node| node.index() < node_count)
     }
 }
 
@@ -32,7 +41,7 @@ impl Plan {
     pub(crate) fn check(&self) -> Result<(), Error> {
         let (nodes, machines) = (self.nodes.len(), self.world.nodes.len());
         let mistake = |what: &str| Err(Error::with_remedy(what, "correct it in the file"));
-        let programs = self.nodes.iter().flat_map(NodePlan::programs);
+        let programs = self.nodes.iter().flat_map(NodePlan::versions).flat_map(NodePlan::programs);
         let mut patterns =
             programs.filter_map(|it| it.1.ready).chain(self.criteria.fails_on.clone());
         let is_client = |id: &u32| nodes + (*id as usize) < machines;
@@ -113,7 +122,7 @@ impl Plan {
             || self.nodes.iter().any(|node| node.programs().is_empty())
             || self.clients.running.is_empty() && machines > nodes
             || !self.has_machine_for_each_command()
-            || !self.nodes.iter().all(NodePlan::is_consistent)
+            || !self.nodes.iter().flat_map(NodePlan::versions).all(NodePlan::is_consistent)
             || self.clients.running.is_empty() && self.clients.has_history()
             || !self.clients.running.iter().all(is_client)
         {
@@ -122,9 +131,7 @@ impl Plan {
             self.world.faults.iter().find(|planned| is_wrong(&planned.fault))
         {
             mistake(&format!("the fault '{fault}' does not fit the nodes"))
-        } else if let Some(action) =
-            self.actions.iter().find(|it| it.node.index() >= nodes || it.steps.is_empty())
-        {
+        } else if let Some(action) = self.actions.iter().find(|it| !it.fits(nodes)) {
             let action = action.describe(&action.node.to_string());
             mistake(&format!("the action '{action}' names no node, or has no step"))
         } else if self.clients.template.iter().any(|path| CommandKind::of(path).is_none())

@@ -75,6 +75,10 @@ pub(crate) enum ActionEvent {
     /// A step tries again to begin at a node, or to run its command there.
     Step(StepId, NodeId),
     Command(StepId, NodeId),
+    /// A step looks whether the node that it has replaced is ready.
+    AwaitReady(StepId),
+    /// The pause after that is over.
+    EndPause(StepId),
     /// The timeout of a program that was asked to stop has passed.
     Kill(JobId),
     /// An action looks again for a child process to kill.

@@ -67,7 +67,7 @@ impl Context<'_> {
         start: u32,
     ) -> RunResult<JobId> {
         let plan = self.plan;
-        if let Some(container) = plan.container_of(node) {
+        if let Some(container) = self.container_of(node) {
             let process = container.main.with_arguments(self.arguments_of(node, command, start)?);
             return self.start_in_container(node, role, process, ProcessRole::Exec, start);
         }
@@ -100,7 +100,7 @@ impl Context<'_> {
         role: Role,
         path: &str,
     ) -> RunResult<JobId> {
-        let Some(container) = self.plan.container_of(node) else {
+        let Some(container) = self.container_of(node) else {
             return self.start_job(node, role, &format!("exec {}", shell_word(path)), 0);
         };
         let process = container.main.with_arguments(vec![path.to_owned()]);
@@ -153,7 +153,7 @@ impl Context<'_> {
         start: u32,
     ) -> RunResult<Vec<String>> {
         let command = self.expand(node, command, start)?;
-        if self.plan.container_of(node).is_none_or(|container| container.has_shell) {
+        if self.container_of(node).is_none_or(|container| container.has_shell) {
             return Ok(vec![SHELL.to_owned(), "-c".to_owned(), command]);
         }
         let words = shlex::split(command.strip_prefix("exec ").unwrap_or(&command));
@@ -184,7 +184,7 @@ impl Context<'_> {
         match role {
             Role::Client(_) | Role::Driver => true,
             Role::Program(_) => {
-                let service = self.plan.nodes[node.index()].service.as_ref();
+                let service = self.node(node).service.as_ref();
                 self.rules.nodes_serve_on_stdio || service.is_some_and(|it| it.has_input)
             }
             _ => false,
@@ -255,7 +255,7 @@ impl Context<'_> {
     /// Those that the cluster gives a machine.
     fn variables_of(&self, node: NodeId, start: u32) -> RunResult<Vec<(String, String)>> {
         let own = match self.plan.machine(node) {
-            Machine::Node(_) => &self.plan.nodes[node.index()].environment,
+            Machine::Node(_) => &self.node(node).environment,
             Machine::Client(_) => &self.plan.clients.environment,
         };
         own.iter()

@@ -14,8 +14,10 @@ use super::agenda::{Phase, ScheduledEvent};
 use super::history::HistoryLines;
 use super::jobs::Jobs;
 use super::rules::Rules;
+use super::versions::Versions;
 use crate::failures::early_exit::EarlyExit;
-use crate::plan::Plan;
+use crate::plan::containers::ContainerPlan;
+use crate::plan::{Machine, NodePlan, Plan};
 
 /// An error ends the run early.
 pub(crate) type RunResult<T = ()> = Result<T, EarlyExit>;
@@ -31,6 +33,7 @@ pub(crate) struct Context<'a> {
     pub(super) quiet_until: &'a mut WorldTime,
     pub(super) agenda: &'a mut EventQueue<ScheduledEvent>,
     pub(crate) jobs: &'a mut Jobs,
+    pub(super) versions: &'a mut Versions,
     pub(crate) history: &'a mut HistoryLines,
     pub(crate) checks: &'a mut Checks,
 }
@@ -58,7 +61,20 @@ impl Checks {
     }
 }
 
-impl Context<'_> {
+impl<'a> Context<'a> {
+    /// The plan of a node, in the version that it runs now.
+    pub(super) fn node(&self, id: NodeId) -> &'a NodePlan {
+        self.plan.nodes[id.index()].in_version(self.versions.of(id))
+    }
+
+    /// The container that a machine has now.
+    pub(super) fn container_of(&self, machine: NodeId) -> Option<&'a ContainerPlan> {
+        match self.plan.machine(machine) {
+            Machine::Node(_) => self.node(machine).container.as_ref(),
+            Machine::Client(_) => self.plan.clients.container.as_ref(),
+        }
+    }
+
     pub(crate) fn now(&self) -> WorldTime {
         self.kernel.now()
     }

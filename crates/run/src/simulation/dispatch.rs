@@ -146,7 +146,7 @@ impl Dispatcher<'_> {
             Planned::Stall(number) => {
                 cx.supervisor.breakpoints().stalls.expect(plan.threads.stalls[number].clone());
             }
-            Planned::End => phases.end_faults(cx, parts)?,
+            Planned::End => phases.handle_end_of_plan(cx, parts)?,
         }
         Ok(())
     }
@@ -198,6 +198,7 @@ impl Dispatcher<'_> {
     pub(super) fn finish_event(&mut self) -> RunResult {
         let Dispatcher { cx, parts, phases } = self;
         parts.faults.note_spared(cx, &parts.nodes);
+        phases.end_overtime(cx, parts)?;
         phases.recover_after_procedures(cx, parts)?;
         parts.nodes.register_names(cx);
         let plan_time = phases.timeline.plan_time(cx.now());

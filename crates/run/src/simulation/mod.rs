@@ -19,10 +19,10 @@
 //! | `faults` | the faults that wait for a moment, and those that last |
 //! | `quiet_periods` | stops the faults for a time, when a program asks for that |
 //! | `set_aside` | counts the known failures, and lets the run go on after them |
-//! | `operator_actions` | the actions and procedures that are under way |
+//! | `operator_actions` | the actions, procedures and upgrades that are under way |
 //! | `nodes` | the nodes' programs: their starts, their readiness and their ends |
 //! | `clients` | each kind of clients |
-//! | `context` | what all parts borrow: the kernel, the `agenda`, the `jobs` and the `history` |
+//! | `context` | what all parts borrow: the kernel, the `agenda`, the `jobs`, the `versions` and the `history` |
 
 mod agenda;
 mod assertions;
@@ -57,6 +57,7 @@ mod strace;
 mod threads;
 mod timeline;
 mod unmet_requests;
+mod versions;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -94,6 +95,7 @@ pub use self::strace::try_strace;
 pub(crate) use self::threads::{checkpoints_of, drop_checkpoints};
 use self::timeline::Planned;
 pub(crate) use self::timeline::Timeline;
+use self::versions::Versions;
 use crate::plan::Plan;
 use crate::plan::run_mode::Stage;
 
@@ -124,6 +126,7 @@ struct State {
     quiet_until: WorldTime,
     agenda: EventQueue<ScheduledEvent>,
     jobs: Jobs,
+    versions: Versions,
     history: HistoryLines,
     checks: Checks,
     parts: Parts,
@@ -146,6 +149,7 @@ impl<'a> Simulation<'a> {
             quiet_until: WorldTime::ZERO,
             agenda: EventQueue::new(),
             jobs: Jobs::default(),
+            versions: Versions::default(),
             history: HistoryLines::new(plan),
             checks: Checks::new(plan),
             parts: Parts::new(plan, clients),
@@ -250,6 +254,7 @@ impl<'a> Simulation<'a> {
             quiet_until: &mut state.quiet_until,
             agenda: &mut state.agenda,
             jobs: &mut state.jobs,
+            versions: &mut state.versions,
             history: &mut state.history,
             checks: &mut state.checks,
         };
@@ -291,6 +296,8 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
             image: image.transpose().map_err(io::Error::other)?,
         })
     };
+    let later_containers =
+        plan.nodes.iter().flat_map(|it| &it.upgraded).flat_map(|it| &it.container);
     Ok(Config {
         seed: NoiseSeed(plan.world.noise_seed.0),
         machines: plan
@@ -304,6 +311,9 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
             true => plan.nodes.len(),
             false => plan.world.nodes.len() - 1,
         },
+        later_volumes: later_containers
+            .flat_map(|it| it.machine_in(&plan.project.directory).volumes)
+            .collect(),
         network: plan.world.network.clone(),
         disk: plan.world.disk.clone(),
         file_system: plan.machines.file_system,

@@ -70,8 +70,18 @@ pub(super) fn conclude(
     folder: Option<&Path>,
 ) -> Result<Run, Error> {
     let Simulation { plan, state, supervisor, .. } = simulation;
-    let State { rules, mut kernel, phase, mut jobs, history, mut checks, parts, phases, .. } =
-        state;
+    let State {
+        rules,
+        mut kernel,
+        phase,
+        mut jobs,
+        history,
+        mut checks,
+        parts,
+        phases,
+        versions,
+        ..
+    } = state;
     // On an early return too, the processes end before their kernel does.
     let mut supervisor = supervisor;
     // Whatever the end of a cancelled run looks like, it says nothing about the programs.
@@ -106,6 +116,7 @@ pub(super) fn conclude(
     };
     let lost = parts.nodes.lost_count();
     kernel.world.faults.count_name(STAYED_DOWN, lost);
+    kernel.world.faults.count_name("upgrade_planned", plan.is_upgradable().into());
     record_kernel(plan, &mut kernel, &mut outcome);
     checks.marks.extend(unmet_requests::marks(plan, &rules, &kernel.world.unmet_requests));
     let tests = phases.lifecycle.observed_tests(plan, &kernel, &jobs);
@@ -177,6 +188,7 @@ pub(super) fn conclude(
     let faults_began = phases.timeline.began;
     outcome.schedule_began = faults_began;
     phases.lifecycle.conclude(plan, &jobs, &mut outcome);
+    outcome.add_to_message(&versions.lines(plan));
     outcome.add_to_message(&unmet);
     Ok(Run {
         outcome,

@@ -12,6 +12,7 @@ use super::lifecycle::{Lifecycle, deadlock};
 use super::parts::Parts;
 use super::timeline::Timeline;
 use crate::failures::early_exit::{EarlyExit, Symptom};
+use crate::plan::Replacement;
 
 /// A server mostly listens before it has made its files.
 const PAUSE_BEFORE_SETUP: Nanos = Nanos::from_millis(200);
@@ -27,6 +28,8 @@ pub(super) struct Phases {
     pub(super) healed: WorldTime,
     /// When a template in an image stops waiting for `setup_complete`.
     setup_deadline: Option<WorldTime>,
+    /// Whether the plan's time is over, and the phase of the faults lasts only for an upgrade.
+    is_in_overtime: bool,
 }
 
 impl Phases {
@@ -36,6 +39,7 @@ impl Phases {
             timeline: Timeline::new(),
             healed: WorldTime::ZERO,
             setup_deadline: None,
+            is_in_overtime: false,
         }
     }
 
@@ -200,7 +204,23 @@ impl Phases {
         parts.clients.begin_faults(cx)
     }
 
-    pub(super) fn end_faults(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+    /// No plan can know how long an upgrade takes, and the clients have to work through all of it.
+    /// Nothing changes at this time then, so a fork can branch off later, and add faults there.
+    pub(super) fn handle_end_of_plan(
+        &mut self,
+        cx: &mut Context<'_>,
+        parts: &mut Parts,
+    ) -> RunResult {
+        let has_steps_left = cx.kernel.world.steps < self.timeline.last_step();
+        self.is_in_overtime = has_steps_left && parts.actions.is_rollout_advancing(cx);
+        if self.is_in_overtime { Ok(()) } else { self.end_faults(cx, parts) }
+    }
+
+    pub(super) fn end_overtime(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        if self.is_in_overtime { self.handle_end_of_plan(cx, parts) } else { Ok(()) }
+    }
+
+    fn end_faults(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
         self.timeline.end();
         cx.supervisor.breakpoints().stalls.end();
         if !self.lifecycle.end_faults(cx) {
@@ -313,8 +333,8 @@ fn has_failed_already(cx: &Context<'_>) -> bool {
 }
 
 /// How much longer a phase may take whose usual time is over. A template's commands have a time of
-/// their own, but nodes and procedures do not get more by it. After a known failure of a node the
-/// usual time begins anew.
+/// their own, but nodes and procedures do not get more by it. After a known failure of a node, and
+/// with each step of an upgrade, the usual time begins anew.
 fn extension(cx: &Context<'_>, parts: &Parts, ended: Phase) -> Option<Nanos> {
     let Parts { nodes, clients, .. } = parts;
     let usual = match ended {
@@ -328,7 +348,9 @@ fn extension(cx: &Context<'_>, parts: &Parts, ended: Phase) -> Option<Nanos> {
     let for_commands =
         clients.deadline(cx).filter(|_| !is_cluster_late && ended != Phase::Settling);
     let after_restart = nodes.last_known_restart().map(|time| time.saturating_add(usual));
-    let end = for_commands.max(after_restart)?;
+    let after_step =
+        parts.actions.last_progress_of_rollout().map(|time| time.saturating_add(usual));
+    let end = for_commands.max(after_restart).max(after_step)?;
     (end > cx.now()).then(|| end.since(cx.now()).min(usual))
 }
 
@@ -376,7 +398,10 @@ fn no_recovery(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
 /// What a run that has not recovered still waits for, and what that has printed.
 fn awaited(cx: &Context<'_>, parts: &Parts) -> RunResult<(String, String)> {
     let Parts { nodes, clients, actions, .. } = parts;
-    if let Some(action) = actions.procedure_under_way(cx.plan) {
+    if let Some(Replacement { node, version, .. }) = actions.awaited_replacement() {
+        let (what, lines) = nodes.lateness(cx, &**clients, nodes.first_awaited_by(cx, node));
+        Ok((format!("the {} had not ended: {what}", version.rollout_name()), lines))
+    } else if let Some(action) = actions.procedure_under_way(cx.plan) {
         let name = cx.plan.name_of(action.node);
         Ok((format!("the procedure '{}' of {name} had not ended", action.name), String::new()))
     } else if cx.phase() == Phase::Check {

@@ -20,7 +20,7 @@ impl Tree {
         &self,
         node: NodeId,
     ) -> impl DoubleEndedIterator<Item = (MountId, &MountPoint)> {
-        let own = self.mount_points.iter().enumerate().filter(move |(_, it)| it.node == node);
+        let own = self.mount_points.iter().enumerate().filter(move |(_, it)| it.node == Some(node));
         own.map(|(index, point)| (MountId::Volume(index), point))
     }
 
@@ -70,7 +70,7 @@ impl Tree {
     pub(super) fn users_of(&self, id: SuperblockId) -> impl Iterator<Item = NodeId> {
         let points = self.mount_points.iter();
         let points = points.filter(move |point| self[point.root].superblock == id);
-        points.map(|point| point.node).chain(self[id].visitors.iter().copied())
+        points.filter_map(|point| point.node).chain(self[id].visitors.iter().copied())
     }
 
     fn is_read_only(&self, inode: InodeId, mount: Option<MountId>) -> bool {
@@ -94,6 +94,12 @@ impl Tree {
             if self.superblock_of(point.root).medium == Medium::Memory {
                 self.keep_only_mount_points(node, point.root, &point.target);
             }
+        }
+    }
+
+    pub(super) fn unmount_all(&mut self, node: NodeId) {
+        for point in &mut self.mount_points {
+            point.node.take_if(|it| *it == node);
         }
     }
 

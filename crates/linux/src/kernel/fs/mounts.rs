@@ -34,7 +34,8 @@ pub(crate) enum MountId {
 /// Where a container has a file system, or a part of one.
 #[derive(Clone, Debug)]
 pub(crate) struct MountPoint {
-    pub(super) node: NodeId,
+    /// `None` once its container was replaced. It stays, since a [`MountId`] is a position.
+    pub(super) node: Option<NodeId>,
     /// It has no links and dots.
     pub(crate) target: PathBuf,
     pub(crate) root: InodeId,

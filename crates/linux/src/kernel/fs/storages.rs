@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use quorate_engine::NodeId;
 
+use super::Storage;
 use super::disk::Disk;
 use super::mounts::MountTables;
-use super::{Storage, volumes};
+use super::volumes::Volumes;
 use crate::PAGE_BYTES;
 use crate::kernel::config::Config;
 
@@ -18,6 +19,7 @@ pub struct Storages {
     all: Vec<Storage>,
     /// For each machine the position of its storage, and the machine whose disk it uses.
     places: Vec<(usize, NodeId)>,
+    volumes: Volumes,
 }
 
 impl Storages {
@@ -33,10 +35,22 @@ impl Storages {
                 shared.disks.insert(node, Disk::new(node, config.seed));
                 places[node.index()] = (all.len(), node);
             }
-            volumes::mount_all(&mut shared.tree, config, mounts);
             all.push(shared);
         }
-        Storages { all, places }
+        let mut storages = Storages { all, places, volumes: Volumes::new(config) };
+        config.containers().for_each(|node| storages.create_container(config, node, mounts));
+        storages
+    }
+
+    /// Gives a machine a new writable layer, and mounts the volumes that its container has now.
+    pub(in crate::kernel) fn create_container(
+        &mut self,
+        config: &Config,
+        node: NodeId,
+        mounts: &mut MountTables,
+    ) {
+        let tree = &mut self.all[self.places[node.index()].0].tree;
+        mounts.insert(node, self.volumes.create_container(tree, config, node));
     }
 
     pub fn disk(&self, machine: NodeId) -> &Disk {

@@ -10,7 +10,7 @@ use quorate_image::EntryKind;
 
 use super::contents::Contents;
 use super::inode::{Device, InodeId, InodeKind, SuperblockId, Times, Timestamp};
-use super::mounts::{MountPoint, MountTables, Mounts};
+use super::mounts::{MountPoint, Mounts};
 use super::paths::{Directory, Follow, Lookup, Walked};
 use super::permissions::Actor;
 use super::superblock::{Lower, Medium, Superblock};
@@ -27,37 +27,52 @@ const PSEUDO_FOLDERS: [&str; 3] = ["/dev", "/proc", "/sys"];
 /// By this file programs tell that they run in a container.
 const ENGINE_MARK: &str = "/.dockerenv";
 
-struct Builder<'a> {
-    tree: &'a mut Tree,
-    config: &'a Config,
+/// The disks of all containers. They outlast a container that is replaced.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Volumes {
     /// The roots of the disks so far, by their names.
     disks: BTreeMap<String, InodeId>,
+    /// The roots of the machines' data directories.
+    data_directories: BTreeMap<NodeId, InodeId>,
     /// The paths that any container binds, each with whether that is read-only.
     bound: BTreeSet<(PathBuf, bool)>,
     /// The roots of the disks that some of these have got.
     bound_disks: BTreeMap<PathBuf, InodeId>,
 }
 
-/// Adds the files of all containers to a tree.
-pub(super) fn mount_all(tree: &mut Tree, config: &Config, tables: &mut MountTables) {
-    let bound = config.machines.iter().flat_map(volumes_of).filter_map(|it| match &it.source {
-        VolumeSource::Bind { path } => Some((without_links(&config.host, path), it.is_read_only)),
-        _ => None,
-    });
-    let mut builder = Builder {
-        tree,
-        config,
-        disks: BTreeMap::new(),
-        bound: bound.collect(),
-        bound_disks: BTreeMap::new(),
-    };
-    for node in config.containers() {
+struct Builder<'a> {
+    tree: &'a mut Tree,
+    config: &'a Config,
+    volumes: &'a mut Volumes,
+}
+
+impl Volumes {
+    pub(super) fn new(config: &Config) -> Volumes {
+        let all = config.machines.iter().flat_map(volumes_of).chain(&config.later_volumes);
+        let bound = all.filter_map(|it| match &it.source {
+            VolumeSource::Bind { path } => {
+                Some((without_links(&config.host, path), it.is_read_only))
+            }
+            _ => None,
+        });
+        Volumes { bound: bound.collect(), ..Volumes::default() }
+    }
+
+    /// Adds the files of a machine's container to a tree, in the place of any earlier one.
+    pub(super) fn create_container(
+        &mut self,
+        tree: &mut Tree,
+        config: &Config,
+        node: NodeId,
+    ) -> Mounts {
+        tree.unmount_all(node);
         let machine = &config.machines[node.index()];
+        let mut builder = Builder { tree, config, volumes: self };
         let mut mounts = builder.add_layer(node, machine);
         builder.mount_name_files(&mounts, node);
         mounts.failure = builder.mount_volumes(&mounts, node, machine).err();
-        builder.tree.remount(node);
-        tables.insert(node, mounts);
+        tree.remount(node);
+        mounts
     }
 }
 
@@ -123,7 +138,7 @@ impl Builder<'_> {
             let root = self.add_root(Medium::Layer, kind, 0o644, [ROOT; 2]);
             let is_read_only = self.tree[mounts.layer].is_read_only;
             self.tree.mount_points.push(MountPoint {
-                node,
+                node: Some(node),
                 target: path.into(),
                 root,
                 is_read_only,
@@ -140,8 +155,16 @@ impl Builder<'_> {
         let mut points = Vec::new();
         for (path, medium) in [(DATA_DIRECTORY, Medium::Disk), ("/dev/shm", Medium::Memory)] {
             if volumes_of(machine).all(|volume| volume.target != Path::new(path)) {
-                let root = self.add_root(medium, directory(), 0o1777, [ROOT; 2]);
-                points.push(MountPoint { node, target: path.into(), root, is_read_only: false });
+                let root = match medium {
+                    Medium::Disk => self.data_directory(node),
+                    _ => self.add_root(medium, directory(), 0o1777, [ROOT; 2]),
+                };
+                points.push(MountPoint {
+                    node: Some(node),
+                    target: path.into(),
+                    root,
+                    is_read_only: false,
+                });
             }
         }
         let explain = |target: &Path, reason: &str| {
@@ -149,7 +172,7 @@ impl Builder<'_> {
         };
         for Volume { target, source, is_read_only } in volumes_of(machine).cloned() {
             let root = self.root_of(mounts, source).map_err(|it| explain(&target, it.desc()))?;
-            points.push(MountPoint { node, target, root, is_read_only });
+            points.push(MountPoint { node: Some(node), target, root, is_read_only });
         }
         points.sort_by_key(|point| point.target.components().count());
         for point in points {
@@ -159,6 +182,15 @@ impl Builder<'_> {
             self.tree.mount_points.push(MountPoint { target, ..point });
         }
         Ok(())
+    }
+
+    fn data_directory(&mut self, node: NodeId) -> InodeId {
+        if let Some(root) = self.volumes.data_directories.get(&node) {
+            return *root;
+        }
+        let root = self.add_root(Medium::Disk, directory(), 0o1777, [ROOT; 2]);
+        self.volumes.data_directories.insert(node, root);
+        root
     }
 
     /// Returns the target without links.
@@ -185,10 +217,12 @@ impl Builder<'_> {
 
     fn root_of(&mut self, mounts: &Mounts, source: VolumeSource) -> Result<InodeId, Errno> {
         Ok(match source {
-            VolumeSource::Disk { name, .. } if self.disks.contains_key(&name) => self.disks[&name],
+            VolumeSource::Disk { name, .. } if self.volumes.disks.contains_key(&name) => {
+                self.volumes.disks[&name]
+            }
             VolumeSource::Disk { name, .. } => {
                 let root = self.add_disk(mounts, &name)?;
-                *self.disks.entry(name).or_insert(root)
+                *self.volumes.disks.entry(name).or_insert(root)
             }
             VolumeSource::Bind { path } => self.bind(mounts, &path)?,
             VolumeSource::Tmpfs { bytes, mode, user, group } => {
@@ -246,7 +280,7 @@ impl Builder<'_> {
         }
         let path = without_links(&mounts.host, path);
         let top = self.outermost(&path, false).or(self.outermost(&path, true)).unwrap_or(&path);
-        let is_new = !self.bound_disks.contains_key(top);
+        let is_new = !self.volumes.bound_disks.contains_key(top);
         let root = self.bound_disk(mounts, top)?;
         // A read-only folder only shows the disks within it, which so lose power one by one.
         if let Some((folder, name)) = top.parent().zip(top.file_name()).filter(|_| is_new)
@@ -261,18 +295,20 @@ impl Builder<'_> {
 
     /// The first path on the way to this one that any container binds in this manner.
     fn outermost<'p>(&self, path: &'p Path, is_read_only: bool) -> Option<&'p Path> {
-        path.ancestors().filter(|it| self.bound.contains(&(it.to_path_buf(), is_read_only))).last()
+        path.ancestors()
+            .filter(|it| self.volumes.bound.contains(&(it.to_path_buf(), is_read_only)))
+            .last()
     }
 
     fn bound_disk(&mut self, mounts: &Mounts, path: &Path) -> Result<InodeId, Errno> {
-        if let Some(root) = self.bound_disks.get(path) {
+        if let Some(root) = self.volumes.bound_disks.get(path) {
             return Ok(*root);
         }
         let root = match self.import_disk(mounts, Lower::Bound, path.to_owned()) {
             Err(Errno::ENOENT) => self.add_root(Medium::Disk, directory(), 0o755, [ROOT; 2]),
             root => root?,
         };
-        self.bound_disks.insert(path.to_owned(), root);
+        self.volumes.bound_disks.insert(path.to_owned(), root);
         Ok(root)
     }
 

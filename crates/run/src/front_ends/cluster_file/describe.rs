@@ -73,6 +73,7 @@ impl ClusterFile {
             )?,
             vary: values_as_text(self.vary)?,
             actions: self.actions,
+            has_rollback: false,
             faults: self.faults,
             triggered: self.triggered,
             leave_out: self.leave_out,
@@ -119,6 +120,7 @@ impl NodesTable {
                 ("nodes.ready", self.ready.is_some()),
                 ("nodes.image", self.image.is_some()),
                 ("nodes.kill_children", self.kill_children.is_some()),
+                ("nodes.upgrade", self.upgrade.is_some()),
             ] {
                 let what = "groups do not inherit this";
                 require(!is_set, path, what, "move it into each group")?;
@@ -133,6 +135,7 @@ impl NodesTable {
             program: self.program.clone(),
             kill_children: self.kill_children,
             image: self.image.clone(),
+            upgrade: self.upgrade.clone(),
             ..Group::default()
         }))
     }

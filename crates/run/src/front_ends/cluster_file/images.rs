@@ -6,7 +6,7 @@ use quorate_compose::{Problem, Service};
 use quorate_engine::document::{Misfit, misfit};
 use quorate_image::{Finder, Request};
 
-use crate::cluster::{Checked, Description, Group, MAX_MACHINES, NodeContainer};
+use crate::cluster::{Checked, ContainerChange, Description, Group, MAX_MACHINES, NodeContainer};
 use crate::front_ends::containers::{ContainerSpec, project_volume};
 use crate::plan::images::ImageRef;
 
@@ -56,6 +56,18 @@ impl Description {
             let is_overridden = self.overrides.values().any(|node| node.command.is_some());
             group.containers = containers_of(group, &spec(&path, reference)?, is_overridden)
                 .or_else(|problem| misfit(&path, problem.what, problem.remedy))?;
+            let Some(reference) = group.upgrade.as_ref().and_then(|it| it.image.as_ref()) else {
+                continue;
+            };
+            let path = format!("{}.upgrade.image", group.path());
+            let new = containers_of(group, &spec(&path, reference)?, is_overridden)
+                .or_else(|problem| misfit(&path, problem.what, problem.remedy))?;
+            let pairs = group.containers.iter().zip(new);
+            let changes = pairs.map(|(old, new)| match old.is_like(&new) {
+                true => ContainerChange::Keep,
+                false => ContainerChange::Replace(Box::new(new)),
+            });
+            group.upgrade.get_or_insert_default().containers = changes.collect();
         }
         if let Some(reference) = &self.clients.image {
             let spec = spec("clients.image", reference)?;

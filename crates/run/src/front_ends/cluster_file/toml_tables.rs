@@ -16,7 +16,7 @@ use quorate_history::{Consistency, Error, Model, closest};
 use quorate_linux::machine_settings::{FileSystem, User};
 use serde::{Deserialize, Deserializer};
 
-use crate::cluster::{ActionSpec, FaultTables, Group, NodeOverride, TriggeredSpec};
+use crate::cluster::{ActionSpec, FaultTables, Group, NodeOverride, TriggeredSpec, UpgradeSpec};
 use crate::front_ends::maelstrom::MaelstromSpec;
 use crate::plan::{NodeProgram, Protocol};
 use crate::workloads::maelstrom::ClientWorkload;
@@ -149,7 +149,7 @@ pub(crate) struct ClusterFile {
     /// A name with dots needs quotes: `[group."api.shop.test"]`. Nodes are numbered from 0: first
     /// those of `[nodes]`, then the groups in alphabetical order.
     #[serde(default)]
-    pub(super) group: BTreeMap<String, Group>,
+    pub(crate) group: BTreeMap<String, Group>,
     /// Overrides for one node, by its number: `[node.0]` is the first. Use it for a node that
     /// bootstraps the cluster, or that runs another version.
     #[serde(default)]
@@ -267,6 +267,9 @@ pub(super) struct NodesTable {
     /// placeholders.
     #[serde(default)]
     pub(super) environment: BTreeMap<String, String>,
+    /// The new version of the nodes. Each run then [upgrades](../guides/deployments.md#upgrades) them
+    /// one after another, while the clients work.
+    pub(super) upgrade: Option<UpgradeSpec>,
     /// The number of processors that each machine reports, from 1 to 64. Raise it for a program
     /// that sizes its thread pools by that number.
     ///

@@ -38,7 +38,8 @@ pub(super) fn choose_faults(description: &mut Description) {
     }
     // The containers of one host share its clock.
     description.clocks.get_or_insert(Nemesis::calm(description.length).clocks);
-    for group in description.groups.iter_mut().filter(|group| group.is_job()) {
+    // A job that an upgrade runs meets the same faults as any service.
+    for group in description.groups.iter_mut().filter(|it| it.is_job() && it.upgrade.is_none()) {
         group.faults = Some(FaultTables::default());
         // A job is over before the faults, so a report should not name it in these either.
         group.leave_out.extend(LINK_FAULTS.map(str::to_owned));
@@ -58,7 +59,8 @@ pub(super) fn start_timeout(groups: &[Group]) -> Nanos {
 
 /// A stop may begin just before the faults end, and the start after it has its usual time.
 pub(super) fn recovery_timeout(groups: &[Group]) -> Nanos {
-    let services = groups.iter().flat_map(|group| &group.containers).flat_map(|it| &it.service);
+    let services =
+        groups.iter().flat_map(Group::containers_of_all_versions).flat_map(|it| &it.service);
     let times = services.map(|service| {
         service.stop_timeout
             + service.health_check.as_ref().map_or(Nanos::ZERO, |it| it.start_period)

@@ -10,6 +10,7 @@ mod networks;
 mod schema_tests;
 mod services;
 mod settings;
+mod upgrade;
 mod workload;
 
 use std::path::{Path, PathBuf};
@@ -18,12 +19,14 @@ use quorate_compose::{Options, Place, Problem, Project};
 use quorate_engine::campaign::Shrinker;
 use quorate_engine::document::{DocumentError, Location};
 
+use self::networks::Networks;
 use self::services::Services;
 use self::settings::Settings;
+use self::upgrade::NextVersion;
 use crate::cluster::{ClientKind, Cluster, Description, require, require_known};
 use crate::front_ends::cluster_file::{ClusterFile, ImageSources, PlainCluster};
 use crate::plan::project_folder::{resolved, way_between};
-use crate::plan::{FrontEnd, Plan, RunSetup};
+use crate::plan::{FrontEnd, Plan, RunSetup, Version};
 use crate::shrinking;
 
 /// Nodes that live as services. A group of a cluster file does so too, if it runs its image as it is.
@@ -69,7 +72,7 @@ impl ComposeFiles<'_> {
         if path.is_dir() { !quorate_compose::default_files(path).is_empty() } else { is_yaml }
     }
 
-    fn load(self) -> Result<Project, Problem> {
+    fn load(self, project_name: Option<String>) -> Result<Project, Problem> {
         let variables = std::env::vars_os();
         let as_text =
             variables.filter_map(|(name, it)| name.into_string().ok().zip(it.into_string().ok()));
@@ -77,7 +80,7 @@ impl ComposeFiles<'_> {
             files: self.files.to_vec(),
             profiles: self.profiles.to_vec(),
             env_files: self.env_files.to_vec(),
-            project_name: None,
+            project_name,
             environment: as_text.collect(),
         })?;
         if project.services.iter().all(|service| service.replicas == 0) {
@@ -97,11 +100,33 @@ impl Cluster {
         files: ComposeFiles<'_>,
         images: ImageSources<'_>,
     ) -> Result<Cluster, DocumentError> {
-        files.load().and_then(|project| cluster_of(&project, images)).map_err(document_error)
+        files
+            .load(None)
+            .and_then(|project| cluster_of(&project, None, images))
+            .map_err(document_error)
+    }
+
+    /// Like [`Cluster::from_compose`], for runs that upgrade the services to those of other files.
+    ///
+    /// # Errors
+    /// The same, or what cannot be upgraded, or that nothing changes.
+    pub fn from_compose_with_upgrade(
+        files: ComposeFiles<'_>,
+        next: ComposeFiles<'_>,
+        images: ImageSources<'_>,
+    ) -> Result<Cluster, DocumentError> {
+        let project = files.load(None).map_err(document_error)?;
+        // The name is part of those of its volumes and networks.
+        let next = next.load(Some(project.name.clone())).map_err(document_error)?;
+        cluster_of(&project, Some(&next), images).map_err(document_error)
     }
 }
 
-fn cluster_of(project: &Project, images: ImageSources<'_>) -> Result<Cluster, Problem> {
+fn cluster_of(
+    project: &Project,
+    next: Option<&Project>,
+    images: ImageSources<'_>,
+) -> Result<Cluster, Problem> {
     let settings = Settings::of(project)?;
     let locate = |misfit| settings.locate(misfit);
     let mut file = settings.read()?;
@@ -125,15 +150,24 @@ fn cluster_of(project: &Project, images: ImageSources<'_>) -> Result<Cluster, Pr
         workload::check_faults_of_clients(&description, project, name).map_err(locate)?;
     }
     services::check(project)?;
+    let next = next.map(NextVersion::read).transpose()?;
 
     let finder = images.finder(&directory, &file.images).map_err(locate)?;
     let services = Services::find(project, &finder, &directory)?;
     description.find_images(&finder, &directory).map_err(locate)?;
-    add_containers(&mut description, &file, &services)?;
+    add_containers(&mut description, &services)?;
+    let mut warnings = project.warnings.clone();
+    let mut text = settings.text.clone();
+    if let Some(next) = &next {
+        let finder = images.finder(&directory, &next.image_paths(&file)).map_err(locate)?;
+        next.add_to(&mut description, &finder, &directory)?;
+        warnings.extend(next.warnings(project, &description));
+        text += &next.source(&description);
+    }
+    apply_defaults(&mut description, &file);
     if let Some(name) = &service_of_clients {
         workload::run_clients_as(&mut description, &services, name)?;
     }
-    let mut warnings = project.warnings.clone();
     warnings.extend(project.services.iter().flat_map(services::warnings));
     let scope = match description.clients.kind {
         ClientKind::None => {
@@ -147,18 +181,14 @@ fn cluster_of(project: &Project, images: ImageSources<'_>) -> Result<Cluster, Pr
     warnings.extend(description.warnings().into_iter().map(locate));
 
     let way_to_file = way_between(&directory, &project.files[0]);
-    let mut cluster = Cluster::new(description, planner, &settings.text, directory, &way_to_file);
+    let mut cluster = Cluster::new(description, planner, &text, directory, &way_to_file);
     cluster.warnings = warnings.into_iter().map(document_error).collect();
     cluster.scope = scope;
     Ok(cluster)
 }
 
-fn add_containers(
-    description: &mut Description,
-    file: &ClusterFile,
-    services: &Services<'_>,
-) -> Result<(), Problem> {
-    let mut containers = services.containers()?;
+fn add_containers(description: &mut Description, services: &Services<'_>) -> Result<(), Problem> {
+    let mut containers = services.containers(Networks::of(services.project), Version::Old)?;
     description.groups.retain_mut(|group| {
         let Some(own) = group.name.as_deref().and_then(|name| containers.remove(name)) else {
             return true;
@@ -167,13 +197,16 @@ fn add_containers(
         group.containers = own;
         !group.containers.is_empty()
     });
+    Ok(())
+}
+
+fn apply_defaults(description: &mut Description, file: &ClusterFile) {
     description.start_timeout =
         file.start_timeout.unwrap_or_else(|| defaults::start_timeout(&description.groups));
     description.recovery_timeout =
         file.recovery_timeout.unwrap_or_else(|| defaults::recovery_timeout(&description.groups));
     description.clients.run_checks = description.setup.is_some() || description.check.is_some();
     defaults::choose_faults(description);
-    Ok(())
 }
 
 /// What is tested, where `x-quorate` has no clients. The services with these names have templates.

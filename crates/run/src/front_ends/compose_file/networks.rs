@@ -41,6 +41,18 @@ impl<'a> Networks<'a> {
         }
     }
 
+    /// Keeps the subnets of an older version's containers, and gives nobody else their addresses.
+    pub(super) fn reserve<'b>(&mut self, attachments: impl Iterator<Item = &'b Attachment>) {
+        for &Attachment { ref network, address, prefix, .. } in attachments {
+            let offset = u64::from(address.to_bits()) % size(Cidr { address, prefix });
+            let first = Ipv4Addr::from_bits(address.to_bits() - offset as u32);
+            let subnet =
+                Subnet { subnet: Cidr { address: first, prefix }, ip_range: None, gateway: None };
+            self.subnets.entry(network.clone()).or_insert_with(|| vec![subnet]);
+            self.taken.insert(address);
+        }
+    }
+
     /// `own_names` are those of one container, which has the service's names too.
     pub(super) fn attach(
         &mut self,

@@ -12,6 +12,7 @@ use super::networks::Networks;
 use super::settings::is_declared_job;
 use crate::cluster::{MAX_MACHINES, NodeContainer};
 use crate::front_ends::containers::{ContainerSpec, problem_at};
+use crate::plan::Version;
 use crate::plan::containers::{self, ServicePlan, is_service_name};
 use crate::plan::images::ImageRef;
 
@@ -20,7 +21,7 @@ const HOST_NAME_MAX: usize = 64;
 
 /// The services of a project with their images.
 pub(super) struct Services<'a> {
-    project: &'a Project,
+    pub(super) project: &'a Project,
     pub(super) specs: BTreeMap<&'a str, ContainerSpec<'a>>,
 }
 
@@ -123,14 +124,17 @@ impl<'a> Services<'a> {
         Ok(Services { project, specs })
     }
 
-    /// The containers of all services, by the names of those.
-    pub(super) fn containers(&self) -> Result<BTreeMap<&'a str, Vec<NodeContainer>>, Problem> {
-        let mut networks = Networks::of(self.project);
+    /// The containers of all services, by the names of those. Their ids differ between versions.
+    pub(super) fn containers(
+        &self,
+        mut networks: Networks<'_>,
+        version: Version,
+    ) -> Result<BTreeMap<&'a str, Vec<NodeContainer>>, Problem> {
         let mut all = BTreeMap::new();
         for (name, spec) in &self.specs {
             self.check_dependencies(spec.service)?;
-            let replicas =
-                (1..=spec.service.replicas).map(|it| self.replica(spec, it, &mut networks));
+            let replicas = (1..=spec.service.replicas)
+                .map(|it| self.replica(spec, it, version, &mut networks));
             all.insert(*name, replicas.collect::<Result<_, _>>()?);
         }
         self.start_stock_servers_first(&mut all);
@@ -178,11 +182,12 @@ impl<'a> Services<'a> {
         &self,
         spec: &ContainerSpec<'_>,
         number: u32,
+        version: Version,
         networks: &mut Networks<'_>,
     ) -> Result<NodeContainer, Problem> {
         let service = spec.service;
         let numbered = format!("{}-{number}", service.name);
-        let hostname = service.hostname.clone().unwrap_or_else(|| short_id(&numbered));
+        let hostname = service.hostname.clone().unwrap_or_else(|| short_id(&numbered, version));
         let container_name = service
             .container_name
             .clone()
@@ -225,6 +230,7 @@ impl<'a> Services<'a> {
 }
 
 /// Twelve hexadecimal digits, which Docker makes a container's host name.
-fn short_id(name: &str) -> String {
-    format!("c0de{:08x}", crc32c::crc32c(name.as_bytes()))
+fn short_id(name: &str, version: Version) -> String {
+    let prefix = if version == Version::Old { "c0de" } else { "c1de" };
+    format!("{prefix}{:08x}", crc32c::crc32c(name.as_bytes()))
 }

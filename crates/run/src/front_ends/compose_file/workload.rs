@@ -7,7 +7,9 @@ use quorate_compose::{Problem, Project};
 use quorate_engine::NodeId;
 
 use super::services::Services;
-use crate::cluster::{Checked, ClientKind, Description, FaultTables, Group, require};
+use crate::cluster::{
+    Checked, ClientKind, ContainerChange, Description, FaultTables, Group, require,
+};
 use crate::front_ends::containers::project_volume;
 use crate::workloads::test_template::{CommandKind, Template, is_leftover};
 
@@ -91,13 +93,20 @@ pub(super) fn use_templates(
 
 fn nodes_of(groups: &[Group], position: usize) -> impl Iterator<Item = NodeId> + use<> {
     let first: u32 = groups[..position].iter().map(Group::count).sum();
-    (first..first + groups[position].count()).map(NodeId)
+    (first..first + lasting_count(&groups[position])).map(NodeId)
+}
+
+/// How many of a group's nodes exist both before and after an upgrade. They are the first ones.
+fn lasting_count(group: &Group) -> u32 {
+    let changes = group.container_changes().iter();
+    let passing = changes.filter(|it| matches!(it, ContainerChange::Add | ContainerChange::Remove));
+    group.count() - passing.count() as u32
 }
 
 /// The paths of the commands that a service has in its templates. A job is over before they begin.
 fn commands_of(group: &Group, services: &Services<'_>, warnings: &mut Vec<Problem>) -> Vec<String> {
     let spec = group.name.as_deref().and_then(|name| services.specs.get(name));
-    let node = group.containers.first().filter(|_| !group.is_job());
+    let node = group.containers.first().filter(|_| !group.is_job() && lasting_count(group) > 0);
     let Some((spec, node)) = spec.zip(node) else { return Vec::new() };
     let files = spec.files(&node.container.machine.volumes);
     let is_meant = |path: &Path| {

@@ -339,8 +339,9 @@ fn machines(plan: &Plan) -> Vec<NodeId> {
 fn machines_for(cx: &Context<'_>, path: &str) -> Vec<NodeId> {
     let Some(nodes) = cx.plan.clients.template_nodes.get(path) else { return machines(cx.plan) };
     let may_be_held_down = |id: &NodeId| {
+        let node = &cx.plan.nodes[id.index()];
         cx.phase() == Phase::Faults
-            && cx.plan.nodes[id.index()].service.as_ref().is_none_or(|it| !it.is_spared)
+            && (node.service.as_ref().is_none_or(|it| !it.is_spared) || node.upgraded.is_some())
             && cx.jobs.with_role(*id, Role::Program(0)).is_none()
     };
     nodes.iter().copied().filter(|id| !may_be_held_down(id)).collect()

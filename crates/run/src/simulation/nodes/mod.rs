@@ -5,6 +5,7 @@ mod killed_children;
 mod known_ends;
 mod names;
 mod readiness;
+mod replacement;
 mod services;
 
 use std::collections::BTreeSet;
@@ -121,7 +122,7 @@ impl Node {
             shows_readiness: false,
             servers: BTreeSet::new(),
             is_lost: false,
-            service: plan.service.as_ref().map(|_| Service::default()),
+            service: plan.service.as_ref().map(|_| Service::new(plan)),
         }
     }
 

@@ -24,7 +24,7 @@ impl Nodes {
             NameStatus::Registered
         } else if programs.iter().any(|it| it.starts > 0) {
             NameStatus::Stopped
-        } else if self.would_wait_in_compose(cx.plan, id) {
+        } else if cx.plan.nodes[id.index()].is_absent || self.would_wait_in_compose(cx, id) {
             NameStatus::NotStarted
         } else {
             // Only quorate delays it. A proxy that looks it up at once would find it in Docker.

@@ -111,18 +111,21 @@ impl Nodes {
         self.is_set_up
     }
 
-    /// A node for which the run has to wait. One that has never shown that it is ready only has to
+    /// Whether the run has to wait for a node. One that has never shown that it is ready only has to
     /// run, once a node has said that the setup is complete.
-    pub(in crate::simulation) fn late_one(&self) -> Option<NodeId> {
-        let is_late = |node: &Node| match node {
+    pub(in crate::simulation) fn is_late(&self, id: NodeId) -> bool {
+        match &self[id] {
             node if node.is_lost => false,
             Node { service: Some(service), .. } => !service.is_ready,
             node if self.is_set_up && !node.shows_readiness => !node.is_running(),
             node => !node.is_ready(),
-        };
+        }
+    }
+
+    pub(in crate::simulation) fn late_one(&self) -> Option<NodeId> {
         // A service that has not started only waits for another one.
         let is_waiting = |node: &Node| node.service.is_some() && node.programs[0].starts == 0;
-        let late = (0..).map(NodeId).zip(&self.all).filter(|(_, node)| is_late(node));
+        let late = (0..).map(NodeId).zip(&self.all).filter(|(id, _)| self.is_late(*id));
         late.min_by_key(|(_, node)| is_waiting(node)).map(|(id, _)| id)
     }
 

@@ -11,6 +11,7 @@ mod processes;
 mod replays;
 mod restart_loops;
 mod roots;
+mod upgrades;
 mod volumes;
 mod workloads;
 
@@ -38,6 +39,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     all.extend(replays::tests());
     all.extend(restart_loops::tests());
     all.extend(roots::tests());
+    all.extend(upgrades::tests());
     all.extend(volumes::tests());
     all.extend(workloads::tests());
     all

@@ -2,8 +2,9 @@
 
 use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS};
 use quorate_engine::campaign::MarkKind;
-use quorate_engine::{Nanos, NodeId};
+use quorate_engine::{Count, Nanos, NetworkConfig, NodeId, ProgramCount};
 use quorate_linux::kernel::ExitStatus;
+use quorate_linux::machine_settings::Stall;
 
 use super::{STABLE_TIME, Service, plan_of};
 use crate::plan::containers::RestartPolicy;
@@ -41,7 +42,7 @@ impl Service {
         status: ExitStatus,
         is_serving: bool,
     ) -> ServiceEnd {
-        let plan = plan_of(cx.plan, job.node);
+        let plan = plan_of(cx, job.node);
         if ending_signal(status).is_some_and(|signal| CRASH_SIGNALS.contains(&signal)) {
             return ServiceEnd::Failed("That is a crash, which no `restart` policy excuses.");
         }
@@ -50,15 +51,20 @@ impl Service {
         let is_meant_to_stay = plan.is_daemon
             || self.is_server
             || self.health.has_ever_passed
-            || cx.phase() >= Phase::Faults && !self.has_completed && !is_load;
+            || cx.phase() >= Phase::Faults && !self.has_completed && !is_load && !self.is_unknown();
         self.has_completed = status.is_success() && (plan.is_job || !is_meant_to_stay);
         let restarts = match plan.restart {
             RestartPolicy::Never => false,
             RestartPolicy::Always => true,
             RestartPolicy::OnFailure(limit) => !status.is_success() && self.restarts < limit,
         };
+        // An operator repeats a deployment that has failed amid faults.
+        let is_repeated = self.is_being_introduced && !status.is_success() && has_met_faults(cx);
         let has_failed_to_start = !status.is_success() && !is_serving;
-        if restarts || has_failed_to_start && self.has_started_too_early(cx, job.node) {
+        if restarts
+            || is_repeated
+            || has_failed_to_start && self.has_started_too_early(cx, job.node)
+        {
             return ServiceEnd::RestartsAfter(self.note_restart(cx, job, status));
         }
         self.has_finished = self.has_completed;
@@ -100,4 +106,20 @@ impl Service {
         cx.checks.marks.insert(MarkKind::RestartedService.key_of(&entry), 1);
         self.backoff
     }
+}
+
+/// Whether anything but the upgrade has disturbed the run so far.
+fn has_met_faults(cx: &Context<'_>) -> bool {
+    let world = &cx.kernel.world;
+    let kinds = Count::ALL.iter().filter(|it| it.is_kind_of_fault()).map(|it| it.name());
+    let actions = [ProgramCount::Stop, ProgramCount::Kill, ProgramCount::ConnectionReset];
+    let others = [Count::FaultTriggered.name(), Stall::KIND];
+    let mut counters = kinds.chain(actions.map(ProgramCount::name)).chain(others);
+    counters.any(|name| world.faults.counts().contains_key(name))
+        || is_worse_than_usual(&world.config.network)
+}
+
+fn is_worse_than_usual(network: &NetworkConfig) -> bool {
+    let usual = NetworkConfig::default();
+    network.base > usual.base || network.tail > usual.tail || network.loss_ppm > usual.loss_ppm
 }

@@ -2,7 +2,7 @@
 //!
 //! Docker acts on a check's result only while another service waits for it, and each check costs a
 //! process. So they run only while the run waits for one: at the start, after the faults, and at
-//! the end.
+//! the end. An upgrade may wait for any service, so with one they follow each start.
 
 use quorate_engine::trace::Entity;
 use quorate_engine::{Nanos, NodeId, WorldTime};
@@ -11,7 +11,6 @@ use quorate_linux::kernel::{ExitStatus, JobId};
 
 use super::{look_again_later, main_of, plan_of};
 use crate::failures::early_exit::{EarlyExit, Symptom, quote};
-use crate::plan::Plan;
 use crate::plan::containers::{Condition, HealthCheck, command_line};
 use crate::simulation::agenda::{Phase, ServiceEvent};
 use crate::simulation::context::{Context, RunResult};
@@ -38,19 +37,24 @@ pub(super) struct Health {
     pub(super) last_failure: String,
 }
 
-fn check_of(plan: &Plan, id: NodeId) -> Option<&HealthCheck> {
-    plan_of(plan, id).health_check.as_ref()
+fn check_of<'a>(cx: &Context<'a>, id: NodeId) -> Option<&'a HealthCheck> {
+    plan_of(cx, id).health_check.as_ref()
 }
 
 /// Whether the first start of another service depends on this one's health.
 fn is_awaited(cx: &Context<'_>, id: NodeId) -> bool {
     let Some(group) = &cx.plan.nodes[id.index()].group else { return false };
-    let mut services = cx.plan.nodes.iter().flat_map(|node| &node.service);
+    let mut services = cx.plan.nodes.iter().filter(|it| !it.is_absent).flat_map(|it| &it.service);
     cx.phase() == Phase::Starting
         && services.any(|it| it.depends_on.get(group) == Some(&Condition::Healthy))
 }
 
 impl Health {
+    /// The checks that were scheduled for this container stay void.
+    pub(super) fn of_successor(&self) -> Health {
+        Health { round: self.round, ..Health::default() }
+    }
+
     /// Begins a new round, in which no check has passed.
     pub(super) fn forget(&mut self, cx: &mut Context<'_>, id: NodeId) {
         self.round += 1;
@@ -64,7 +68,8 @@ impl Health {
 
     pub(super) fn handle_start(&mut self, cx: &mut Context<'_>, id: NodeId) {
         self.forget(cx, id);
-        if let Some(check) = check_of(cx.plan, id).filter(|_| cx.phase() != Phase::Faults) {
+        let is_wanted = cx.phase() != Phase::Faults || cx.plan.is_upgradable();
+        if let Some(check) = check_of(cx, id).filter(|_| is_wanted) {
             self.schedule(cx, id, check);
         }
     }
@@ -88,11 +93,11 @@ impl Health {
     }
 
     pub(super) fn check(&mut self, cx: &mut Context<'_>, id: NodeId, round: u64) -> RunResult {
-        let Some(check) = check_of(cx.plan, id).filter(|_| round == self.round) else {
+        let Some(check) = check_of(cx, id).filter(|_| round == self.round) else {
             return Ok(());
         };
         self.check_began = cx.now();
-        let process = main_of(cx.plan, id).with_arguments(check.arguments.clone());
+        let process = main_of(cx, id).with_arguments(check.arguments.clone());
         match cx.start_in_container(id, Role::HealthCheck, process, ProcessRole::Exec, 0) {
             Ok(job) => {
                 cx.after(check.timeout, ServiceEvent::HealthTimeout(id, job));
@@ -115,7 +120,7 @@ impl Health {
     }
 
     fn fail(&mut self, cx: &mut Context<'_>, id: NodeId, how: &str, lines: &str) -> RunResult {
-        let check = check_of(cx.plan, id).expect("it has run");
+        let check = check_of(cx, id).expect("it has run");
         let command = quote(&command_line(&check.arguments));
         cx.note_step(id, format!("its health check {how}"), vec![Entity::topic("health")]);
         self.last_failure = format!("\n  Its health check `{command}` {how}.{lines}");

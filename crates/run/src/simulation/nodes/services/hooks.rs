@@ -13,7 +13,7 @@ use crate::simulation::nodes::Nodes;
 
 /// Starts the command at a position among those of a hook, or does what follows the last.
 pub(super) fn run(cx: &mut Context<'_>, id: NodeId, hook: Hook, position: usize) -> RunResult {
-    let service = plan_of(cx.plan, id);
+    let service = plan_of(cx, id);
     let commands = match hook {
         Hook::PostStart => &service.post_start,
         Hook::PreStop => &service.pre_stop,

@@ -15,8 +15,8 @@ pub(super) use self::ends::{ServiceEnd, ending_signal};
 use self::health_checks::Health;
 use self::restart_loops::RestartLoop;
 use super::Nodes;
-use crate::plan::Plan;
 use crate::plan::containers::{ProcessPlan, ServicePlan};
+use crate::plan::{NodePlan, Plan};
 use crate::simulation::agenda::{ClientEvent, Phase, ServiceEvent};
 use crate::simulation::context::{Context, RunResult};
 use crate::simulation::jobs::{Hook, Role};
@@ -57,14 +57,18 @@ pub(super) struct Service {
     /// Compose runs `post_start` when it starts a container, but the engine does not when it
     /// restarts one.
     has_run_post_start: bool,
+    /// Whether an upgrade has created it, and it has not been ready yet.
+    pub(super) is_being_introduced: bool,
+    /// Whether it has replaced a container that kept running, and so cannot turn out to be a job.
+    follows_daemon: bool,
 }
 
-fn plan_of(plan: &Plan, id: NodeId) -> &ServicePlan {
-    plan.nodes[id.index()].service.as_ref().expect("the node is a service")
+fn plan_of<'a>(cx: &Context<'a>, id: NodeId) -> &'a ServicePlan {
+    cx.node(id).service.as_ref().expect("the node is a service")
 }
 
-fn main_of(plan: &Plan, id: NodeId) -> &ProcessPlan {
-    &plan.container_of(id).expect("a service is a container").main
+fn main_of<'a>(cx: &Context<'a>, id: NodeId) -> &'a ProcessPlan {
+    &cx.container_of(id).expect("a service is a container").main
 }
 
 /// A service has to get ready within the run's timeouts, however short those are.
@@ -81,6 +85,34 @@ fn look_again_later(cx: &mut Context<'_>) {
 }
 
 impl Service {
+    /// One that its version lacks is like a job that is done.
+    pub(super) fn new(plan: &NodePlan) -> Service {
+        let is_done = plan.is_absent;
+        Service {
+            has_completed: is_done,
+            has_finished: is_done,
+            is_ready: is_done,
+            ..Service::default()
+        }
+    }
+
+    /// The service of the container that replaces this one.
+    pub(super) fn successor(&self, old: &NodePlan, new: &NodePlan) -> Service {
+        let [old_ports, ports] = [old, new].map(|it| it.service.as_ref().map(|it| &it.ports));
+        Service {
+            is_being_introduced: true,
+            follows_daemon: !self.has_completed,
+            is_server: self.is_server && ports == old_ports,
+            health: self.health.of_successor(),
+            ..Service::new(new)
+        }
+    }
+
+    /// Whether nothing has shown yet if it is a server or a job, although the faults have begun.
+    fn is_unknown(&self) -> bool {
+        self.is_being_introduced && !self.follows_daemon
+    }
+
     /// `command` is what an action has given it in the place of its own.
     pub(super) fn start(
         &mut self,
@@ -89,13 +121,13 @@ impl Service {
         command: Option<&str>,
         start: u32,
     ) -> RunResult<JobId> {
-        let main = main_of(cx.plan, id);
+        let main = main_of(cx, id);
         let process = match command {
             Some(command) => main.with_arguments(cx.arguments_of(id, command, start)?),
             None => main.clone(),
         };
         let role =
-            if plan_of(cx.plan, id).has_init { ProcessRole::UnderInit } else { ProcessRole::Init };
+            if plan_of(cx, id).has_init { ProcessRole::UnderInit } else { ProcessRole::Init };
         let job = cx.start_in_container(id, Role::Program(0), process, role, start)?;
         self.started = Some(cx.now());
         self.has_started_again = start > 0;

@@ -11,7 +11,6 @@ use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::Service::Public;
 
 use super::{STABLE_TIME, STARTUP_TIME, Service, plan_of, within_timeouts};
-use crate::plan::Plan;
 use crate::plan::containers::Condition;
 use crate::simulation::agenda::Phase;
 use crate::simulation::clients::Clients;
@@ -51,14 +50,15 @@ impl Nodes {
             let node = &mut self.all[id.index()];
             let is_running = node.is_running();
             let Some(service) = &mut node.service else { continue };
-            if cx.phase() < Phase::Faults && listens(cx, id, None) {
-                let mut declared = plan_of(cx.plan, id).ports.iter().copied();
+            if (cx.phase() < Phase::Faults || service.is_being_introduced) && listens(cx, id, None)
+            {
+                let mut declared = plan_of(cx, id).ports.iter().copied();
                 service.main_port = declared.find(|port| listens(cx, id, Some(*port)));
                 service.is_server = true;
             }
             // A server may exit once, after it has prepared its files.
             if is_running && (node.is_serving || service.health.passed.is_some()) {
-                service.has_completed &= plan_of(cx.plan, id).is_job;
+                service.has_completed &= plan_of(cx, id).is_job;
             }
             let life = service.started.map(|time| cx.now().since(time));
             if is_running && life >= Some(service.time_to_prove(cx.plan)) {
@@ -90,20 +90,17 @@ impl Nodes {
             None => has_passed(cx, STABLE_TIME, service.started),
             listened => has_passed(cx, END_OF_START, listened),
         };
-        plan_of(cx.plan, id).is_spared_at_start
-            && service.is_server
-            && node.is_running()
-            && !has_started
+        plan_of(cx, id).is_spared_at_start && service.is_server && node.is_running() && !has_started
     }
 
     /// Lists the services that have passed without a sign that they work.
     pub(crate) fn note_unchecked_services(&self, cx: &mut Context<'_>) {
         for id in cx.plan.node_ids() {
             let Some(service) = &self[id].service else { continue };
-            let plan = plan_of(cx.plan, id);
+            let plan = plan_of(cx, id);
             let has_sign = plan.health_check.is_some() || self[id].programs[0].ready.is_some();
             let what = match plan.ports.first() {
-                _ if plan.is_job => continue,
+                _ if plan.is_job || cx.node(id).is_absent => continue,
                 _ if service.has_completed => "exits with 0, and is treated as a job".to_owned(),
                 _ if has_sign || listens(cx, id, None) => continue,
                 Some(port) => format!("runs, but does not listen on port {port}"),
@@ -120,7 +117,7 @@ impl Nodes {
         cx: &Context<'_>,
         id: NodeId,
     ) -> Option<NodeId> {
-        self.dependencies(cx.plan, id)
+        self.dependencies(cx, id)
             .find(|(other, service, condition)| !self.meets(cx, *other, service, *condition))
             .map(|(other, ..)| other)
     }
@@ -128,13 +125,13 @@ impl Nodes {
     /// Whether the first start of a node still waits for a health check or a job, also through others.
     pub(in crate::simulation::nodes) fn would_wait_in_compose(
         &self,
-        plan: &Plan,
+        cx: &Context<'_>,
         id: NodeId,
     ) -> bool {
         let mut seen = BTreeSet::new();
         let mut waiting = vec![id];
         while let Some(id) = waiting.pop() {
-            for (other, service, condition) in self.dependencies(plan, id) {
+            for (other, service, condition) in self.dependencies(cx, id) {
                 match condition {
                     Condition::Healthy if !service.health.has_ever_passed => return true,
                     Condition::Completed if !service.has_completed => return true,
@@ -148,19 +145,20 @@ impl Nodes {
     /// Only a service that has never started has any.
     fn dependencies(
         &self,
-        plan: &Plan,
+        cx: &Context<'_>,
         id: NodeId,
     ) -> impl Iterator<Item = (NodeId, &Service, Condition)> {
         let is_new = self[id].service.as_ref().is_some_and(|service| service.started.is_none());
-        plan.node_ids().take_while(move |_| is_new).filter_map(move |other| {
-            let group = plan.nodes[other.index()].group.as_ref()?;
-            let condition = plan_of(plan, id).depends_on.get(group)?;
+        let present = cx.plan.node_ids().filter(|other| !cx.node(*other).is_absent);
+        present.take_while(move |_| is_new).filter_map(move |other| {
+            let group = cx.node(other).group.as_ref()?;
+            let condition = plan_of(cx, id).depends_on.get(group)?;
             Some((other, self[other].service.as_ref()?, *condition))
         })
     }
 
     fn meets(&self, cx: &Context<'_>, id: NodeId, service: &Service, wanted: Condition) -> bool {
-        let wait = if plan_of(cx.plan, id).ports.is_empty() { STARTUP_TIME } else { STABLE_TIME };
+        let wait = if plan_of(cx, id).ports.is_empty() { STARTUP_TIME } else { STABLE_TIME };
         let is_up = |since: Option<WorldTime>| {
             since.is_some() && self[id].is_serving || has_passed(cx, wait, since)
         };
@@ -170,6 +168,8 @@ impl Nodes {
             // It may fail until the service that depends on it is there.
             Condition::Started if service.has_completed || service.restarts > 0 => true,
             Condition::Started => is_up(service.started),
+            // Amid a rollback, the other version may be one without a check.
+            Condition::Healthy if plan_of(cx, id).health_check.is_none() => is_up(service.started),
             // A database's check often passes while its entrypoint still prepares it.
             Condition::Healthy => is_up(service.health.passed),
         }
@@ -178,9 +178,9 @@ impl Nodes {
     fn obstacle(&self, cx: &Context<'_>, id: NodeId) -> Option<Obstacle> {
         let node = &self[id];
         let service = node.service.as_ref().filter(|service| !service.has_completed)?;
-        let plan = plan_of(cx.plan, id);
+        let plan = plan_of(cx, id);
         let main = &node.programs[0];
-        let is_first_start = cx.phase() == Phase::Starting;
+        let is_first_start = cx.phase() == Phase::Starting || service.is_unknown();
         let is_healthy = match is_first_start {
             true => self.meets(cx, id, service, Condition::Healthy),
             false => service.health.passed.is_some(),

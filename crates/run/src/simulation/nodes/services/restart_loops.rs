@@ -74,7 +74,7 @@ impl Nodes {
             && service.restart_loop.equal_ends == starts
             && !service.restart_loop.had_side_effects
             // A policy with a limit ends the loop itself, and that failure has another name.
-            && plan_of(cx.plan, id).restart.is_unlimited();
+            && plan_of(cx, id).restart.is_unlimited();
         service.last_failure.as_deref().filter(|_| is_repeated)
     }
 

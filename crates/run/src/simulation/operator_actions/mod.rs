@@ -1,11 +1,14 @@
 //! Operator actions: stopping nodes, running commands on their machines, and restarting them.
 
+mod rollouts;
+
 use std::collections::BTreeMap;
 
 use nix::sys::signal::Signal;
 use quorate_engine::{Nanos, NodeId, ProgramCount};
 use quorate_linux::kernel::ExitStatus;
 
+use self::rollouts::Rollouts;
 use super::agenda::{ActionEvent, StepId};
 use super::context::{Context, RunResult};
 use super::jobs::Role;
@@ -29,6 +32,7 @@ pub(super) struct Actions {
     unfinished_nodes: BTreeMap<usize, usize>,
     /// A node takes part in one step at a time.
     steps: BTreeMap<NodeId, StepId>,
+    rollouts: Rollouts,
 }
 
 impl Actions {
@@ -51,6 +55,11 @@ impl Actions {
                 kill_child(cx, nodes, action, attempt);
                 Ok(())
             }
+            ActionEvent::AwaitReady(id) => {
+                self.await_readiness(cx, nodes, id);
+                Ok(())
+            }
+            ActionEvent::EndPause(id) => self.count_node_as_done(cx, nodes, id),
             ActionEvent::Kill(job) => {
                 cx.kernel.signal_job(job, Signal::SIGKILL);
                 Ok(())
@@ -64,7 +73,9 @@ impl Actions {
         nodes: &mut Nodes,
         number: usize,
     ) -> RunResult {
-        if !cx.may_disrupt() {
+        if cx.plan.actions[number].rolls_out().is_some() {
+            return self.queue_rollout(cx, nodes, number);
+        } else if !cx.may_disrupt() {
             return Ok(());
         }
         if cx.plan.actions[number].child_kill().is_some() {
@@ -84,7 +95,7 @@ impl Actions {
         let is_in_group =
             |it: &NodeId| action.group.is_none() || plan.nodes[it.index()].group == action.group;
         let targets: Vec<_> = match step(plan, id).on {
-            StepNodes::One => vec![action.node],
+            StepNodes::One => vec![step(plan, id).replaces.map_or(action.node, |it| it.node)],
             StepNodes::All => plan.node_ids().filter(is_in_group).collect(),
         };
         self.unfinished_nodes.insert(id.action, targets.len());
@@ -102,7 +113,9 @@ impl Actions {
         if !cx.may_disrupt() && !cx.plan.actions[id.action].is_procedure {
             return Ok(());
         }
-        if nodes[at].has_finished() {
+        if let Some(replacement) = step(cx.plan, id).replaces {
+            return self.begin_replacement(cx, nodes, id, replacement);
+        } else if nodes[at].has_finished() {
             return self.count_node_as_done(cx, nodes, id);
         }
         if !nodes[at].is_running() || self.steps.contains_key(&at) {
@@ -110,7 +123,6 @@ impl Actions {
             return Ok(());
         }
         let step = step(cx.plan, id);
-        let jobs = nodes[at].jobs();
         self.steps.insert(at, id);
         if let Some(command) = &step.then {
             nodes.replace_command(at, command);
@@ -129,9 +141,17 @@ impl Actions {
         if step.down.is_none() {
             return self.run_command(cx, nodes, id, at);
         }
-        nodes.begin_stop(at);
         cx.count(ProgramCount::Stop.name(), 1);
-        if cx.plan.nodes[at.index()].service.is_some() {
+        self.stop(cx, nodes, at)
+    }
+
+    /// Asks a node's programs to end, and keeps it down until its step is finished.
+    fn stop(&mut self, cx: &mut Context<'_>, nodes: &mut Nodes, at: NodeId) -> RunResult {
+        let jobs = nodes[at].jobs();
+        nodes.begin_stop(at);
+        if jobs.is_empty() {
+            return self.handle_stop(cx, nodes, at);
+        } else if cx.node(at).service.is_some() {
             return nodes.stop_service(cx, at);
         }
         for job in jobs {
@@ -202,6 +222,9 @@ impl Actions {
         at: NodeId,
     ) -> RunResult {
         self.steps.remove(&at);
+        if let Some(replacement) = step(cx.plan, id).replaces {
+            return self.replace_stopped(cx, nodes, id, replacement);
+        }
         record(cx, id, at, false);
         if let Some(down) = step(cx.plan, id).down {
             nodes.end_stop(cx, at, if cx.is_quiet() { Nanos::ZERO } else { down });
@@ -222,12 +245,16 @@ impl Actions {
             return Ok(());
         }
         let action = &cx.plan.actions[id.action];
-        if id.step + 1 < action.steps.len() {
+        let is_complete = id.step + 1 == action.steps.len();
+        if !is_complete && !self.is_interrupted(cx.plan, action) {
             return self.begin_step(cx, nodes, StepId { step: id.step + 1, ..id });
         }
         self.unfinished_nodes.remove(&id.action);
         cx.count("procedure_done", action.is_procedure.into());
-        Ok(())
+        if let Some(version) = action.rolls_out() {
+            rollouts::note_end(cx, version, is_complete);
+        }
+        self.begin_queued_rollout(cx, nodes)
     }
 }
 

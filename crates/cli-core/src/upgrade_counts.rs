@@ -1,0 +1,59 @@
+//! How many runs of a campaign have completed their upgrade.
+
+use quorate_engine::campaign::{ScenarioReport, Shortcoming, Tally};
+use serde_json::{Value, json};
+
+use crate::flag_value_parsers::{count, plural};
+
+/// Each is a number of runs.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct UpgradeCounts {
+    planned: u64,
+    completed: u64,
+    interrupted: u64,
+    rolled_back: u64,
+}
+
+impl UpgradeCounts {
+    /// `None` if these runs had no upgrade. The counters are those of `docs/formats.md`.
+    pub(crate) fn of(runs: &Tally) -> Option<UpgradeCounts> {
+        let runs_with = |counter: &str| runs.runs_with.get(counter).copied();
+        Some(UpgradeCounts {
+            planned: runs_with("upgrade_planned")?,
+            completed: runs_with("upgrade_done").unwrap_or(0),
+            interrupted: runs_with("upgrade_interrupted").unwrap_or(0),
+            rolled_back: runs_with("rollback_done").unwrap_or(0),
+        })
+    }
+
+    pub(crate) fn line(self) -> String {
+        let mut line =
+            format!("completed in {} of {}", count(self.completed), plural(self.planned, "run"));
+        if self.interrupted > 0 {
+            line += &format!(", given up half way in {}", count(self.interrupted));
+        }
+        if self.rolled_back > 0 {
+            line += &format!(", rolled back in {}", count(self.rolled_back));
+        }
+        line
+    }
+
+    pub(crate) fn to_json(self) -> Value {
+        json!({
+            "planned": self.planned,
+            "completed": self.completed,
+            "interrupted": self.interrupted,
+            "rolled_back": self.rolled_back,
+        })
+    }
+}
+
+/// Runs may pass without their upgrade, as after a known failure. That says nothing about it.
+pub(crate) fn shortcoming(scenario: &ScenarioReport) -> Option<Shortcoming> {
+    let counts = UpgradeCounts::of(&scenario.runs)?;
+    (counts.completed == 0).then(|| Shortcoming::Unreached {
+        scenario: scenario.name.clone(),
+        mark: "the end of the upgrade".to_owned(),
+        seeds: counts.planned,
+    })
+}

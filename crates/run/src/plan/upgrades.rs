@@ -1,0 +1,114 @@
+//! The parts of a plan that describe an upgrade: the two versions of a node, and the steps that
+//! replace one by the other.
+//!
+//! An upgrade and a rollback are procedures, which the code calls *rollouts*. Each of their steps
+//! is a [`Replacement`].
+
+use std::fmt;
+
+use quorate_engine::{Nanos, NodeId};
+use serde::{Deserialize, Serialize};
+
+use super::{NodePlan, Plan, ScheduledAction};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Version {
+    Old,
+    New,
+}
+
+/// A node stops, starts in a version, and gets ready.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Replacement {
+    pub(crate) node: NodeId,
+    pub(crate) version: Version,
+    /// How long the clients then work with this mixture of versions.
+    #[serde(rename = "pause_ns")]
+    pub(crate) pause: Nanos,
+}
+
+impl Version {
+    /// The name of the rollout that leads to it.
+    pub(crate) fn rollout_name(self) -> &'static str {
+        match self {
+            Version::Old => "rollback",
+            Version::New => "upgrade",
+        }
+    }
+}
+
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Version::Old => "the old version",
+            Version::New => "the new version",
+        })
+    }
+}
+
+impl NodePlan {
+    pub(crate) fn in_version(&self, version: Version) -> &NodePlan {
+        self.upgraded.as_deref().filter(|_| version == Version::New).unwrap_or(self)
+    }
+
+    /// The node itself, and what an upgrade makes of it.
+    pub(crate) fn versions(&self) -> impl Iterator<Item = &NodePlan> {
+        std::iter::once(self).chain(self.upgraded.as_deref())
+    }
+
+    /// Such as `the new version (shop:2)`.
+    pub(crate) fn describe_version(&self, version: Version) -> String {
+        match &self.in_version(version).image {
+            Some(image) => format!("{version} ({})", image.name),
+            None => version.to_string(),
+        }
+    }
+
+    /// Whether a run can put its new version in its place.
+    pub(super) fn fits_upgrade(&self) -> bool {
+        self.upgraded.as_ref().is_none_or(|new| {
+            new.upgraded.is_none()
+                && new.container.is_some() == self.container.is_some()
+                && new.service.is_some() == self.service.is_some()
+                && new.programs().len() == self.programs().len()
+        })
+    }
+}
+
+impl ScheduledAction {
+    /// The version to which it leads, if it is a rollout.
+    pub(crate) fn rolls_out(&self) -> Option<Version> {
+        self.replacements().next().map(|it| it.version)
+    }
+
+    pub(crate) fn replacements(&self) -> impl DoubleEndedIterator<Item = Replacement> {
+        self.steps.iter().filter_map(|step| step.replaces)
+    }
+}
+
+impl Plan {
+    /// Whether a node has two versions.
+    pub(crate) fn is_upgradable(&self) -> bool {
+        self.nodes.iter().any(|node| node.upgraded.is_some())
+    }
+
+    pub(crate) fn rollout_to(&self, version: Version) -> Option<&ScheduledAction> {
+        self.actions.iter().find(|action| action.rolls_out() == Some(version))
+    }
+
+    pub(crate) fn describe_action(&self, action: &ScheduledAction) -> String {
+        match action.rolls_out() {
+            None => action.describe(&self.name_of(action.node)),
+            Some(Version::New) => {
+                let names = Vec::from_iter(action.replacements().map(|it| self.name_of(it.node)));
+                format!("upgrade {}", names.join(", then "))
+            }
+            Some(Version::Old) if action.interrupts => {
+                "roll back, without waiting for the rest of the upgrade".to_owned()
+            }
+            Some(Version::Old) => "roll back, once the upgrade is complete".to_owned(),
+        }
+    }
+}

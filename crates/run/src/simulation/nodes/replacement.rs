@@ -1,0 +1,70 @@
+//! Puts another version of a node in its place.
+
+use quorate_engine::NodeId;
+
+use super::{Node, Nodes};
+use crate::failures::early_exit::EarlyExit;
+use crate::plan::Version;
+use crate::simulation::context::{Context, RunResult};
+
+impl Nodes {
+    /// A job that has done its work only runs again in its new version. A rollback leaves the data as
+    /// they are, and an old migration may rightly refuse a schema that it does not know.
+    pub(in crate::simulation) fn needs_replacement(
+        &self,
+        cx: &Context<'_>,
+        id: NodeId,
+        version: Version,
+    ) -> bool {
+        let is_finished_job = self[id].has_finished() && !cx.node(id).is_absent;
+        let has_new_work =
+            version == Version::New && !cx.plan.nodes[id.index()].in_version(version).is_absent;
+        cx.versions.of(id) != version && (!is_finished_job || has_new_work)
+    }
+
+    /// The node has stopped. Whatever keeps it down also holds for its successor.
+    pub(in crate::simulation) fn replace(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: NodeId,
+        version: Version,
+    ) -> RunResult {
+        let old_plan = cx.node(id);
+        cx.versions.set(id, version, cx.kernel.now());
+        let plan = cx.node(id);
+        if let Some(container) = &plan.container {
+            let directory = &cx.plan.project.directory;
+            let image = plan.image.as_ref().map(|image| image.open(directory));
+            let image = image.transpose().map_err(EarlyExit::CannotRun)?;
+            cx.kernel.replace_container(id, container.machine_in(directory), image);
+            cx.jobs.remove_all_on(id);
+        }
+        let old = &self[id];
+        let mut new = Node {
+            prepare: old.prepare.clone(),
+            holds: old.holds,
+            shows_readiness: old.shows_readiness,
+            is_lost: old.is_lost,
+            service: old.service.as_ref().map(|service| service.successor(old_plan, plan)),
+            ..Node::new(plan)
+        };
+        for (program, before) in new.programs.iter_mut().zip(&old.programs) {
+            program.starts = before.starts;
+            program.holds = before.holds;
+        }
+        self.all[id.index()] = new;
+        Ok(())
+    }
+
+    /// The new version has got ready.
+    pub(in crate::simulation) fn end_replacement(&mut self, id: NodeId) {
+        if let Some(service) = &mut self.all[id.index()].service {
+            service.is_being_introduced = false;
+        }
+    }
+
+    /// The node that keeps this one from starting, or else this one.
+    pub(in crate::simulation) fn first_awaited_by(&self, cx: &Context<'_>, id: NodeId) -> NodeId {
+        self.awaited_dependency(cx, id).filter(|other| self.is_late(*other)).unwrap_or(id)
+    }
+}

@@ -1,0 +1,241 @@
+//! Upgrades and rollbacks, of Compose files and of cluster files.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+use libtest_mimic::Trial;
+use quorate_engine::Seed;
+use quorate_engine::campaign::Program;
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
+use quorate_run::archive::{try_pack, try_unpack};
+use quorate_run::{Cluster, ComposeFiles, ImageSources};
+use quorate_testing::{need_programs, require};
+use tempfile::TempDir;
+
+use super::CALM;
+use super::roots::with_tools;
+use crate::search::search;
+
+pub(super) fn tests() -> Vec<Trial> {
+    crate::tests![
+        an_upgrade_keeps_only_the_volumes_and_goes_into_an_archive,
+        an_upgrade_follows_dependencies_and_health_and_a_rollback_reverses_it,
+        an_upgrade_stops_a_renamed_service_before_its_successor_starts,
+        clients_work_all_through_an_upgrade_and_meet_both_versions,
+        an_upgrade_fails_if_its_job_does_or_a_service_stays_unhealthy,
+        faults_interrupt_the_migration_of_an_upgrade,
+        the_name_of_an_added_service_resolves_only_after_its_upgrade,
+        what_cannot_be_upgraded_is_refused,
+        a_cluster_file_upgrades_its_image_node_by_node,
+    ]
+}
+
+/// Says when it starts and stops, and is healthy after three seconds.
+const SERVE: &str = r#"trap 'echo "$1 stops"; exit' TERM
+echo "$1 starts"; sleep 3; echo "$1 is up"; : >/tmp/up
+sleep infinity & wait"#;
+
+fn service(label: &str, further: &str) -> String {
+    format!(
+        "{{command: sh serve {label}, healthcheck: {{test: test -e /tmp/up, interval: 1s, retries: 9}}, {further}}}"
+    )
+}
+
+fn folder() -> TempDir {
+    let folder = tempfile::tempdir().expect("there is room");
+    fs::write(folder.path().join("serve"), SERVE).expect("it is ours");
+    folder
+}
+
+fn upgrade_in(folder: &Path, old: &str, new: &str) -> Result<Cluster, String> {
+    let settings = if old.contains("\nx-quorate:") { "" } else { CALM };
+    let paths = ["compose.yaml", "next.yaml"].map(|name| [folder.join(name)]);
+    fs::write(&paths[0][0], format!("services: {old}\n{settings}\nvolumes: {{data: }}"))
+        .expect("it is ours");
+    fs::write(&paths[1][0], format!("services: {new}\nvolumes: {{data: }}")).expect("it is ours");
+    let [files, next] =
+        paths.each_ref().map(|files| ComposeFiles { files, ..ComposeFiles::default() });
+    Cluster::from_compose_with_upgrade(files, next, ImageSources::default())
+        .map_err(|it| it.to_string())
+}
+
+/// What a run that passes prints, with commas between the lines.
+fn output_of(cluster: &Cluster) -> String {
+    let outcome = crate::run(cluster, 1).expect("it can run");
+    let output = crate::output(&outcome).join(", ");
+    assert_eq!(outcome.failure, None, "{output}");
+    output
+}
+
+fn failure_of(old: &str, new: &str) -> Option<String> {
+    let folder = folder();
+    let cluster = upgrade_in(folder.path(), old, new).expect("the files are valid");
+    crate::run(&cluster, 1).expect("it can run").failure.map(|it| it.message)
+}
+
+/// Writes the images `./v1` and `./v2`. Each leaves a mark in several folders, and lists all marks.
+fn write_images(folder: &Path) {
+    for version in ["v1", "v2"] {
+        let script = format!(
+            "#!/bin/sh\nfor at in $FOLDERS; do : >$at/{version}; echo $at/v*; done\necho up; exec sleep infinity"
+        );
+        with_tools()
+            .file("/script", 0o755, &script)
+            .file("/layer/empty", 0o644, "")
+            .config(r#"{"Cmd": ["/script"], "Volumes": {"/anonymous": {}}}"#)
+            .write(&folder.join(version), version);
+    }
+}
+
+fn an_upgrade_keeps_only_the_volumes_and_goes_into_an_archive() {
+    let [project, out, elsewhere] = [(); 3].map(|()| folder());
+    write_images(project.path());
+    // The new version binds the folder above that of the old one.
+    let [old, new] = [("v1", "./a/b:/a/b"), ("v2", "./a:/a")].map(|(image, bind)| {
+        format!("{{app: {{image: ./{image}, volumes: ['data:/named', '{bind}'], environment: [FOLDERS=/layer /named /anonymous /a/b]}}}}")
+    });
+    let cluster = upgrade_in(project.path(), &old, &new).unwrap();
+    let output = output_of(&cluster);
+    let kept = "/layer/v2, /named/v1 /named/v2, /anonymous/v1 /anonymous/v2, /a/b/v1 /a/b/v2, up";
+    assert!(output.ends_with(&format!("up, {kept}")), "{output}");
+
+    let archive = out.path().join("run.tar.gz");
+    let packed = try_pack(&cluster.schedule(Seed(1)), None, &Program::default(), &archive).unwrap();
+    assert!(packed.files.iter().any(|(path, _)| path == Path::new("./v2:/script")));
+    drop(project);
+    let plan = Arc::new(try_unpack(&archive, elsewhere.path()).unwrap().plan);
+    assert_eq!(plan.run(RunFor::Verdict).unwrap().trace_hash, packed.outcome.trace_hash);
+}
+
+fn an_upgrade_follows_dependencies_and_health_and_a_rollback_reverses_it() {
+    let api =
+        "deploy: {replicas: 2}, depends_on: {job: {condition: service_completed_successfully}}";
+    let old = format!(
+        "{{api: {}, db: {}, dropped: {}, job: {{command: echo job1}}, same: {{command: echo once}}}}",
+        service("api1", api),
+        service("db", ""),
+        service("dropped", ""),
+    );
+    let new = format!(
+        "{{api: {}, added: {}, job: {{command: echo job2, depends_on: [added]}},
+          db: {{extends: {{file: compose.yaml, service: db}}}}, same: {{command: echo once}}}}",
+        service("api2", api),
+        service("added", "depends_on: {db: {condition: service_healthy}}"),
+    );
+    let folder = folder();
+    let mut cluster = upgrade_in(folder.path(), &old, &new).unwrap();
+    cluster.add_rollback().unwrap();
+    let output = output_of(&cluster);
+    let (start, rest) = output.split_once("added starts, ").unwrap();
+    assert!(!start.contains("stops") && start.matches("is up").count() == 4, "{output}");
+    let forth = "api1 stops, api2 starts, api2 is up, ".repeat(2);
+    let back = "api2 stops, api1 starts, api1 is up, ".repeat(2);
+    let turn = "dropped stops, dropped starts, dropped is up";
+    assert_eq!(rest, format!("added is up, job2, {forth}{turn}, {back}added stops"));
+}
+
+fn an_upgrade_stops_a_renamed_service_before_its_successor_starts() {
+    let [old, new] = ["db", "store"]
+        .map(|name| format!("{{{name}: {}}}", service(name, "volumes: ['data:/data']")));
+    let folder = folder();
+    let output = output_of(&upgrade_in(folder.path(), &old, &new).unwrap());
+    assert_eq!(output, "db starts, db is up, db stops, store starts, store is up");
+}
+
+/// The replicas ignore their stop signal, so the upgrade takes twenty times the `length`.
+fn clients_work_all_through_an_upgrade_and_meet_both_versions() {
+    let [old, new] = ["old", "new"].map(|version| {
+        format!(
+            "{{app: {{command: [sh, -c, 'echo {version} >/data/$$HOSTNAME; exec sleep infinity'],
+              deploy: {{replicas: 2}}, volumes: ['data:/data']}}}}"
+        )
+    });
+    let settings = "x-quorate: {length: 1s, settle: 1s, clients: {count: 1, service: app,
+        command: '(while sleep 1; do echo $$(cat /data/*).; done) & read finish; kill $$!'}}";
+    let folder = folder();
+    let output =
+        output_of(&upgrade_in(folder.path(), &format!("{old}\n{settings}"), &new).unwrap());
+    let mut seen = Vec::from_iter(output.split(", "));
+    seen.dedup();
+    assert_eq!(seen, ["old old.", "old old new.", "old old new new."]);
+}
+
+fn an_upgrade_fails_if_its_job_does_or_a_service_stays_unhealthy() {
+    let app = service("app", "");
+    let old = format!("{{app: {app}}}");
+    let with_job = |command| format!("{{app: {app}, job: {{command: '{command}'}}}}");
+    assert_eq!(failure_of(&old, &with_job("true")), None);
+    let message = failure_of(&old, &with_job("false")).unwrap();
+    for part in ["job has ended with exit code 1", "job: none, from ", "app: the same in both"] {
+        assert!(message.contains(part), "{message}");
+    }
+    let message = failure_of(&old, &old.replace("sh serve app", "sleep infinity")).unwrap();
+    assert!(message.contains("the upgrade had not ended: app has not become healthy"), "{message}");
+}
+
+/// The faulty migration takes an empty file for a finished one.
+fn faults_interrupt_the_migration_of_an_upgrade() {
+    let app = "app: {command: sleep infinity, init: true, volumes: ['data:/data']}";
+    let old = format!(
+        "{{{app}}}\nx-quorate: {{length: 1s, settle: 1s, leave_out: [power_loss, stall],
+          clients: {{service: app}}, check: test -s /data/new}}"
+    );
+    let folder = folder();
+    for (test, is_faulty) in [("-e", true), ("-s", false)] {
+        let new = format!(
+            "{{{app}, job: {{command: [sh, -c, 'test {test} /data/new || echo rows >/data/new'],
+              volumes: ['data:/data'], x-quorate: {{job: true}}}}}}"
+        );
+        let (found, report, _) = search(&upgrade_in(folder.path(), &old, &new).unwrap(), 20, 1);
+        assert_eq!(found.is_some(), is_faulty, "{:?}", report.failures);
+        assert_eq!(report.total().runs_with["upgrade_done"], report.total().seeds);
+    }
+}
+
+fn the_name_of_an_added_service_resolves_only_after_its_upgrade() {
+    require!(need_programs(&["getent"]));
+    let old = "{job: {command: [sh, -c, 'sleep 1; ! getent hosts db']}}";
+    let new = format!(
+        "{{job: {{command: getent hosts db, depends_on: [db]}}, db: {}}}",
+        service("db", "")
+    );
+    assert_eq!(failure_of(old, &new), None);
+}
+
+fn what_cannot_be_upgraded_is_refused() {
+    let folder = folder();
+    let old = "{app: {command: sleep 1}}";
+    for (new, expected) in [
+        (old, "next.yaml:1:1: nothing would be upgraded"),
+        ("{app: {command: sleep 1, network_mode: none}}", "cannot take app away from its address"),
+        ("{app: {image: ./missing}}", "next.yaml:1:"),
+    ] {
+        let error = upgrade_in(folder.path(), old, new).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+    for (table, expected) in [
+        ("command = 'sleep 1'", "this upgrade changes nothing"),
+        ("command = 'sleep {adress}'", "no placeholder 'adress'"),
+        ("image = 'app:2'", "the old version has no image"),
+    ] {
+        let text = format!("[nodes]\ncommand = 'sleep 1'\n[nodes.upgrade]\n{table}");
+        let error = Cluster::from_text(Path::new("cluster.toml"), &text).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+fn a_cluster_file_upgrades_its_image_node_by_node() {
+    let folder = folder();
+    write_images(folder.path());
+    for command in ["", "command = '/script'"] {
+        let text = format!(
+            "[nodes]\ncount = 2\nimage = './v1'\nready = 'up'\n{command}
+            environment.FOLDERS = '/layer {{data}}'\nupgrade.image = './v2'"
+        );
+        let output =
+            output_of(&Cluster::from_text(&folder.path().join("cluster.toml"), &text).unwrap());
+        let step = ", /layer/v2, /quorate/data/v1 /quorate/data/v2, up";
+        assert!(output.ends_with(&step.repeat(2)), "{output}");
+    }
+}

@@ -12,8 +12,8 @@ use quorate_engine::campaign::subject::{
     Describe, Guide, RunFor, Schedule, Shrink, Store, Subject,
 };
 use quorate_engine::campaign::{
-    Aim, BranchPoint, Counted, Coverage, Expected, Fork, Limits, LineHits, Outcome, PointName,
-    Program, RunName, RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage, repro,
+    Aim, BranchPoint, Counted, Coverage, Expected, Fork, Limits, LineHits, Outcome, PointClass,
+    PointName, Program, RunName, RunRequest, ShrinkLimits, Shrinker, Size, SourceCoverage, repro,
 };
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
@@ -101,7 +101,11 @@ impl Guide<Plan> for Cluster {
     }
 
     fn faults_at(&self, point: &PointName) -> Vec<String> {
-        self.description.faults_at(point).iter().map(|it| it.fault.name().to_owned()).collect()
+        let allowed = match point.class {
+            PointClass::Start => self.description.faults_at_start(point),
+            _ => self.description.faults_at(point),
+        };
+        allowed.iter().map(|it| it.fault.name().to_owned()).collect()
     }
 
     fn rank_of(&self, aim: &Aim) -> u32 {
@@ -109,7 +113,10 @@ impl Guide<Plan> for Cluster {
     }
 
     fn aim(&self, parent: &Plan, fork: &Fork, aim: &Aim, seed: Seed) -> Option<Plan> {
-        Some(self.with_rollouts(self.aimed_plan(parent, fork, aim, seed)?, Some(fork)))
+        match aim.point.class {
+            PointClass::Start => self.interrupted_start(parent, aim, seed),
+            _ => Some(self.with_rollouts(self.aimed_plan(parent, fork, aim, seed)?, Some(fork))),
+        }
     }
 
     fn shares_any_start(&self) -> bool {
@@ -245,13 +252,16 @@ impl Shrink for Plan {
             let action = less.actions.remove(at);
             (self.describe_action(&action), less)
         });
-        without_trigger.chain(without_action).chain((0..self.threads.stalls.len()).rev().map(
-            |at| {
+        let undisturbed = self
+            .describe_start_fault()
+            .map(|text| (text, Plan { start_fault: None, ..self.clone() }));
+        without_trigger.chain(undisturbed).chain(without_action).chain(
+            (0..self.threads.stalls.len()).rev().map(|at| {
                 let mut less = self.clone();
                 let stall = less.threads.stalls.remove(at);
                 (stall.describe(&self.name_of(stall.node)), less)
-            },
-        ))
+            }),
+        )
     }
 }
 
@@ -262,7 +272,10 @@ impl Describe for Plan {
 
     fn size(&self) -> Size {
         let injected = self.actions.iter().filter(|action| action.is_fault()).count();
-        let faults = self.world.faults.len() + self.triggers.len() + injected;
+        let faults = self.world.faults.len()
+            + self.triggers.len()
+            + usize::from(self.start_fault.is_some())
+            + injected;
         Size { faults, changes: self.actions.len() - injected, operations: 0 }
     }
 
@@ -302,6 +315,7 @@ impl Describe for Plan {
             .into_iter()
             .chain(commands)
             .chain(self.varied_conditions())
+            .chain(self.describe_start_fault())
             .chain(entries)
             .collect()
     }
@@ -365,6 +379,11 @@ impl Plan {
         let output = self.merged_output(&run.outcome.trace);
         run.outcome.files.push((OUTPUT_FILE.to_owned(), output.into_bytes()));
         Ok(run)
+    }
+
+    fn describe_start_fault(&self) -> Option<String> {
+        let fault = self.start_fault.as_ref()?;
+        Some(format!("in the first start: {}", printable(&fault.describe(|id| self.name_of(id)))))
     }
 
     fn describe_trigger(&self, trigger: &FaultTrigger) -> String {

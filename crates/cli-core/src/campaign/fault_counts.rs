@@ -19,6 +19,8 @@ const CLUSTER_KINDS: [(ProgramCount, &str); 3] = [
 /// The faults of requests that kill nobody. Their counters have the same names.
 const REQUEST_KINDS: [&str; 5] =
     ["lost_request", "lost_answer", "late_answer", "unavailable", "too_many_requests"];
+/// A fault in a first start is counted under this name, and under that of its kind too.
+const INTERRUPTED_START: &str = "interrupted_start";
 
 /// The counts, with each fault named as in a cluster file. JSON keeps the counters' own names.
 pub(super) fn renamed(total: &Tally) -> BTreeMap<String, u64> {
@@ -55,6 +57,7 @@ fn kind_counted_by(counter: &str) -> Option<&'static str> {
     of_engine
         .chain(of_cluster)
         .chain(of_requests)
+        .chain([(INTERRUPTED_START, INTERRUPTED_START)])
         .find(|(own, _)| *own == counter)
         .map(|(_, kind)| kind)
 }

@@ -2,10 +2,12 @@
 
 use std::hash::{Hash, Hasher as _};
 use std::path::Path;
+use std::sync::Arc;
 
 use quorate_engine::campaign::{BranchPoint, Feature, FeatureKind, MAX_VALUES};
-use quorate_engine::{DigestHasher, Nanos, Stream};
+use quorate_engine::{DigestHasher, Nanos, NodeId, Stream, WorldTime};
 
+use super::start_log::{StartEntry, StartStep};
 use super::world::World;
 use crate::fault_points::FileOperation;
 use crate::request_points::RequestPoint;
@@ -111,6 +113,14 @@ impl World {
         let lot = Stream::new(self.config.seed, "fault point", self.steps, self.now.as_nanos())
             .next_u64();
         Some((lot, BranchPoint { at: self.now.since(began), step: self.steps }))
+    }
+
+    /// Logs a step of a machine's start, if a trigger would count it.
+    pub fn note_start_step(&mut self, node: NodeId, step: impl FnOnce() -> StartStep) {
+        if self.start_log.nodes.contains(&node) && !self.file_operations.spared.contains(&node) {
+            let at = BranchPoint { at: self.now.since(WorldTime::ZERO), step: self.steps };
+            self.start_log.entries.push(Arc::new(StartEntry { node, at, step: step() }));
+        }
     }
 
     /// Notes that a name was made, moved or removed.

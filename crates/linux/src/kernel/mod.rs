@@ -43,6 +43,7 @@ pub mod requests;
 pub(crate) mod scheduler;
 mod signal_effects;
 pub(crate) mod signals;
+pub mod start_log;
 mod terminal_files;
 pub(crate) mod terminals;
 pub(crate) mod timers;
@@ -254,6 +255,7 @@ impl Kernel {
         let operation = self.scheduler.call(thread).and_then(|call| call.operation.take());
         if self.world.file_operations.are_watched()
             || self.world.features.has_points
+            || self.world.start_log.is_open()
             || operation.is_some()
         {
             let process = self.processes[thread].process;

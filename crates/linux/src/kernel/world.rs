@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorate_engine::campaign::{BranchPoint, Feature};
+use quorate_engine::campaign::{BranchPoint, Feature, PointName};
 use quorate_engine::{EventQueue, Nanos, NodeId, Stream, TraceHash, WorldTime};
 
 use super::clocks::{ClockKind, Clocks};
@@ -17,6 +17,7 @@ use super::notices::{Concurrency, Notice, UnmetRequest};
 use super::output::Printed;
 use super::randomness::{RandomUse, Randomness};
 use super::requests::Requests;
+use super::start_log::StartLog;
 use crate::fault_points::{FaultPoint, PointFault};
 use crate::machine_settings::Moment;
 use crate::observations::Observations;
@@ -49,6 +50,7 @@ pub struct World {
     pub observations: Observations,
     pub trace: Trace,
     pub features: Features,
+    pub start_log: StartLog,
     /// The hash of all system calls so far, and of the bytes that they wrote.
     pub hash: TraceHash,
     /// The last number that a job, file, timer or address space has got.
@@ -69,6 +71,8 @@ pub struct Features {
     pub found: Vec<Feature>,
     /// One repeat of each fault point, with the lot by which it was drawn.
     pub passed_points: BTreeMap<FaultPoint, (u64, BranchPoint)>,
+    /// The points of the start, in the order in which to try them.
+    pub start_points: Vec<(PointName, BranchPoint)>,
     pub struck_points: Vec<(FaultPoint, PointFault)>,
     /// The same for requests.
     pub passed_requests: BTreeMap<RequestPoint, (u64, BranchPoint)>,
@@ -158,6 +162,7 @@ impl World {
             steps: 0,
             last_extra_tick: 0,
             features: Features::default(),
+            start_log: StartLog::default(),
             events: EventQueue::new(),
             machines: (0..config.machines.len()).map(machine).collect(),
             faults: Faults::default(),

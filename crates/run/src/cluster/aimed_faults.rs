@@ -19,7 +19,30 @@ const ENDS_AT_ONCE_ONE_IN: u64 = 2;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AllowedFault {
     pub(crate) fault: PointFault,
-    lasts: Option<Within<Nanos>>,
+    pub(super) lasts: Option<Within<Nanos>>,
+}
+
+impl AllowedFault {
+    pub(super) fn all_in(tables: FaultsSpec, point: &PointName) -> Vec<AllowedFault> {
+        let operation = OperationKind::named(&point.operation);
+        let is_sync = operation.is_some_and(OperationKind::is_sync);
+        let errors = if is_sync { tables.sync_error } else { tables.write_error };
+        let applies = |fault: PointFault| match operation {
+            Some(operation) => fault.applies_to(operation),
+            None => matches!(fault, PointFault::Kill | PointFault::PowerLoss),
+        };
+        let all = [
+            tables.crash.map(|it| (PointFault::Kill, it.count, Some(it.down))),
+            tables.power_loss.map(|it| (PointFault::PowerLoss, it.count, Some(it.down))),
+            tables.disk_full.map(|it| (PointFault::DiskFull, it.count, Some(it.lasts))),
+            errors.map(|it| (PointFault::IoError, it.count, None)),
+        ];
+        all.into_iter()
+            .flatten()
+            .filter(|(fault, count, _)| count.most > 0 && applies(*fault))
+            .map(|(fault, _, lasts)| AllowedFault { fault, lasts })
+            .collect()
+    }
 }
 
 impl Description {
@@ -33,20 +56,7 @@ impl Description {
                 });
             return allowed.collect();
         }
-        let Some(operation) = OperationKind::named(&point.operation) else { return Vec::new() };
-        let tables = self.fault_tables_of(point.node);
-        let errors = if operation.is_sync() { tables.sync_error } else { tables.write_error };
-        let all = [
-            tables.crash.map(|it| (PointFault::Kill, it.count, Some(it.down))),
-            tables.power_loss.map(|it| (PointFault::PowerLoss, it.count, Some(it.down))),
-            tables.disk_full.map(|it| (PointFault::DiskFull, it.count, Some(it.lasts))),
-            errors.map(|it| (PointFault::IoError, it.count, None)),
-        ];
-        all.into_iter()
-            .flatten()
-            .filter(|(fault, count, _)| count.most > 0 && fault.applies_to(operation))
-            .map(|(fault, _, lasts)| AllowedFault { fault, lasts })
-            .collect()
+        AllowedFault::all_in(self.fault_tables_of(point.node), point)
     }
 
     /// Those of the machine's group, or else the cluster's that it is not spared. A client has none.
@@ -68,7 +78,7 @@ impl Description {
 }
 
 /// A trigger strikes one node, so it cannot stand for a fault that always has several victims.
-fn for_single_nodes(mut tables: FaultsSpec, node_count: usize) -> FaultsSpec {
+pub(super) fn for_single_nodes(mut tables: FaultsSpec, node_count: usize) -> FaultsSpec {
     let has_several = |victims: &Choices<Extent>| {
         node_count > 1
             && !victims.all().iter().any(|it| matches!(it, Extent::One | Extent::Minority))

@@ -159,6 +159,7 @@ impl Cluster {
             },
             branches: Vec::new(),
             triggers,
+            start_fault: None,
             nodes,
             clients: clients(
                 &description.clients,

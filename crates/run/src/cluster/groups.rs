@@ -50,6 +50,7 @@ impl Description {
                     ready: group.ready.clone(),
                     program: group.program.clone(),
                     leave_out: leave_out.iter().map(|kind| (*kind).to_owned()).collect(),
+                    interrupt_start: self.interrupt_start_of(group),
                     environment: environment.clone(),
                     is_absent: false,
                     upgraded: None,

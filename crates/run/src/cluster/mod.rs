@@ -20,6 +20,7 @@ mod planner;
 mod request_faults;
 mod rollouts;
 mod settling;
+mod start_faults;
 mod triggered_faults;
 mod upgraded_nodes;
 mod validate;

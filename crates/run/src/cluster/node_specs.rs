@@ -58,6 +58,16 @@ pub(crate) struct Group {
     ///
     /// Default: only for a service whose faults list `kill`.
     pub(crate) kill_children: Option<bool>,
+    /// Whether some runs [interrupt the first start](../guides/deployments.md) of these nodes. The
+    /// services of a Compose file need this only if they are stock servers.
+    #[serde(default)]
+    pub(crate) interrupt_start: bool,
+    /// Whether they do so without that setting, unless a node is a stock server.
+    #[serde(skip)]
+    pub(crate) is_application: bool,
+    /// The `faults` that the file names for a job. They apply only to the start.
+    #[serde(skip)]
+    pub(crate) faults_of_job: Option<FaultTables>,
     /// Runs each node of the group as a container of this image, like `nodes.image`.
     pub(crate) image: Option<String>,
     /// The new version of the group's nodes, like `nodes.upgrade`.

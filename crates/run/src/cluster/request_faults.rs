@@ -13,7 +13,7 @@ use super::description::Description;
 use super::fault_tables::{FaultTables, RequestFaults};
 use super::node_specs::Group;
 use super::triggered_faults::TriggeredSpec;
-use crate::plan::requests::request_named;
+use crate::plan::requests::{is_read, request_named};
 use crate::plan::{FaultTrigger, RESET};
 
 /// An application has hundreds of pairs of a request and a fault, and its campaign may have only
@@ -30,30 +30,6 @@ const MAX_USUAL_COUNT: u32 = 4;
 const MAX_OCCURRENCE: u32 = 12;
 /// A delay or an outage lasts up to this many `time_unit`s by default, about as long as a pause.
 const MAX_UNITS: u64 = 6;
-/// The first words of requests that mostly change nothing, in HTTP, SQL and Redis.
-const READING_VERBS: [&str; 21] = [
-    "BEGIN",
-    "CLIENT",
-    "EXISTS",
-    "GET",
-    "HEAD",
-    "HGET",
-    "HGETALL",
-    "HMGET",
-    "INFO",
-    "LLEN",
-    "LRANGE",
-    "MGET",
-    "OPTIONS",
-    "ROLLBACK",
-    "SELECT",
-    "SHOW",
-    "SMEMBERS",
-    "TTL",
-    "WATCH",
-    "ZRANGE",
-    "ZRANGEBYSCORE",
-];
 
 /// A group of nodes, or the clients.
 struct Service<'a> {
@@ -304,7 +280,6 @@ fn rank_at_request(point: &RequestPoint, fault: RequestFault) -> u32 {
         RequestFault::CallerCrashBefore | RequestFault::CalleeCrashBefore => 4,
     };
     // A read does no harm if it is repeated, but an error in place of its value may.
-    let verb = point.shape.split(' ').next().unwrap_or_default();
-    let is_harmless = READING_VERBS.contains(&verb) && !fault.is_error_answer();
+    let is_harmless = is_read(point) && !fault.is_error_answer();
     of_fault + if is_harmless { 2 } else { 0 }
 }

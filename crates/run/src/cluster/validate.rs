@@ -17,6 +17,7 @@ use super::fault_tables::FaultTables;
 use super::triggered_faults::TriggeredSpec;
 use crate::plan::output_pattern;
 use crate::plan::placeholders::NAMES;
+use crate::plan::start_fault::INTERRUPTED_START;
 
 /// Each role's machines have their addresses in one block of 256.
 pub(crate) const MAX_MACHINES: u32 = 250;
@@ -159,6 +160,7 @@ impl Description {
         }
         let mut names = self.fault_names();
         names.extend(RequestFault::ALL.map(RequestFault::name));
+        names.push(INTERRUPTED_START);
         if table.is_empty() {
             names.extend(CHOICES.map(|it| it.name()));
         }

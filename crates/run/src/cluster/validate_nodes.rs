@@ -96,6 +96,7 @@ impl Description {
         }
         check_programs(&table, group.ready.as_ref(), &group.program)?;
         let nemesis = self.nemesis_of_group(&group.faults.clone().unwrap_or_default());
+        self.check_faults_of_job(group)?;
         self.check_kinds(&format!("{table}."), group.faults.as_ref(), &group.leave_out)?;
         let kinds = nemesis.faults.kinds();
         if let Some(kind) = kinds.iter().map(|it| it.name()).find(|it| is_network_fault(it)) {

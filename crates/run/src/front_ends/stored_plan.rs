@@ -15,6 +15,7 @@ use quorate_linux::machine_settings::{ComputingThreads, Preemption, Scheduling, 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::plan::start_fault::StartFault;
 use crate::plan::test_control::TestControl;
 use crate::plan::{
     Branch, ClientsPlan, Criteria, FaultTrigger, FrontEnd, Machines, NodePlan, Origin, Plan,
@@ -86,6 +87,8 @@ macro_rules! stored_plan {
             actions: Vec<ScheduledAction>,
             #[serde(default, rename = "trigger", skip_serializing_if = "Vec::is_empty")]
             triggers: Vec<FaultTrigger>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            start_fault: Option<StartFault>,
             #[serde(default, rename = "stall", skip_serializing_if = "Vec::is_empty")]
             stalls: Vec<Stall>,
             #[serde(default, rename = "branch", skip_serializing_if = "Vec::is_empty")]
@@ -126,6 +129,7 @@ macro_rules! stored_plan {
                     clients: plan.clients,
                     actions: plan.actions,
                     triggers: plan.triggers,
+                    start_fault: plan.start_fault,
                     stalls: plan.threads.stalls,
                     branches: plan.branches,
                     world: plan.world,
@@ -206,6 +210,7 @@ impl<'de> Deserialize<'de> for Plan {
             clients: stored.clients,
             actions: stored.actions,
             triggers: stored.triggers,
+            start_fault: stored.start_fault,
             branches: stored.branches,
             world: stored.world,
             ready_at: None,

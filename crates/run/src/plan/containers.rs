@@ -74,7 +74,8 @@ pub(crate) struct ServicePlan {
     pub(crate) is_daemon: bool,
     /// Whether only faults of the network strike it.
     pub(crate) is_spared: bool,
-    /// Whether no fault kills it from a start until shortly after it listens.
+    /// Whether no fault kills it from a start until shortly after it listens. That holds only
+    /// while its first start may not be interrupted either.
     pub(crate) is_spared_at_start: bool,
     /// Those that it declares, and then those of its image.
     pub(crate) ports: Vec<u16>,

@@ -13,6 +13,7 @@ pub(crate) mod project_folder;
 pub(crate) mod requests;
 pub(crate) mod result_files;
 pub(crate) mod run_mode;
+pub(crate) mod start_fault;
 pub(crate) mod strace_options;
 pub(crate) mod test_control;
 pub(crate) mod test_harness;
@@ -44,6 +45,7 @@ use self::containers::{ContainerPlan, ServicePlan, command_line};
 pub(crate) use self::front_end::{FrontEnd, Redraw, RunSetup, Simulated, SimulatedClients};
 use self::images::ImageRef;
 pub(crate) use self::project_folder::Project;
+use self::start_fault::{InterruptStart, StartFault};
 use self::test_control::TestControl;
 pub(crate) use self::triggers::{FaultTrigger, trigger_name};
 pub(crate) use self::upgrades::{Replacement, Version};
@@ -76,6 +78,7 @@ pub struct Plan {
     pub(crate) world: WorldPlan,
     pub(crate) actions: Vec<ScheduledAction>,
     pub(crate) triggers: Vec<FaultTrigger>,
+    pub(crate) start_fault: Option<StartFault>,
     pub(crate) branches: Vec<Branch>,
     pub(crate) settling: Settling,
     pub(crate) criteria: Criteria,
@@ -316,6 +319,8 @@ pub(crate) struct NodePlan {
     /// The kinds of faults that never strike it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) leave_out: Vec<String>,
+    #[serde(default, skip_serializing_if = "InterruptStart::is_never")]
+    pub(crate) interrupt_start: InterruptStart,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) environment: BTreeMap<String, String>,
     /// Its other programs, by their names.
@@ -623,12 +628,26 @@ impl Plan {
         start.origin.name = None;
         // A trial has a lower limit, but ends when a turn reaches it.
         start.machines.spin_limit = Nanos::ZERO;
-        start.machines.loss_seed = 0;
+        if self.start_fault.is_none() {
+            start.machines.loss_seed = 0;
+        }
         start.settling.time = Nanos::ZERO;
         start.settling.may_be_skipped = false;
         start.clients.floor = 0;
         start.tests.keep_only_start();
         start
+    }
+
+    /// The part that decides how the run goes until its start is interrupted.
+    pub(crate) fn undisturbed_start(&self) -> Plan {
+        Plan { start_fault: None, ..self.clone() }.start()
+    }
+
+    pub(crate) fn trigger(&self, number: usize) -> &FaultTrigger {
+        match &self.start_fault {
+            Some(fault) if number == StartFault::TRIGGER_NUMBER => &fault.trigger,
+            _ => &self.triggers[number],
+        }
     }
 
     /// Whether two plans with the same start have the same entries before a time.

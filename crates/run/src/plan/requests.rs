@@ -6,6 +6,38 @@ use quorate_linux::request_points::{RequestFault, RequestPoint, RequestStep, Rou
 
 const STEPS: [RequestStep; 4] =
     [RequestStep::Admission, RequestStep::Request, RequestStep::Answer, RequestStep::EndOfAnswer];
+/// The first words of requests that mostly change nothing, in HTTP, SQL and Redis.
+const READING_VERBS: [&str; 21] = [
+    "BEGIN",
+    "CLIENT",
+    "EXISTS",
+    "GET",
+    "HEAD",
+    "HGET",
+    "HGETALL",
+    "HMGET",
+    "INFO",
+    "LLEN",
+    "LRANGE",
+    "MGET",
+    "OPTIONS",
+    "ROLLBACK",
+    "SELECT",
+    "SHOW",
+    "SMEMBERS",
+    "TTL",
+    "WATCH",
+    "ZRANGE",
+    "ZRANGEBYSCORE",
+];
+
+pub(crate) fn verb_of(point: &RequestPoint) -> &str {
+    point.shape.split(' ').next().unwrap_or_default()
+}
+
+pub(crate) fn is_read(point: &RequestPoint) -> bool {
+    READING_VERBS.contains(&verb_of(point))
+}
 
 /// Its node is the caller, so a request comes later in the search if another caller has had it.
 pub(crate) fn name_of_request(point: &RequestPoint) -> PointName {

@@ -79,7 +79,13 @@ impl Plan {
             let stall = stall.describe(&stall.node.to_string());
             return mistake(&format!("the stall '{stall}' does not fit the nodes"));
         }
-        for trigger in &self.triggers {
+        if self.start_fault.as_ref().is_some_and(|it| !it.is_valid()) {
+            return mistake(
+                "the `start_fault` needs a node and `at_ns = 0`; with `at_exit` it needs \
+                 `times = 1`, and a kill or a power loss; at a request, `caller_crash_after`",
+            );
+        }
+        for trigger in self.triggers.iter().chain(self.start_fault.iter().map(|it| &it.trigger)) {
             if !trigger.has_fitting_request(nodes) {
                 return mistake(&format!(
                     "the trigger at {} has a fault and a `request` that do not fit each other or the nodes",

@@ -126,7 +126,12 @@ impl Plan {
         let seed = NoiseSeed(self.world.noise_seed.0);
         let chance = &mut Stream::new(seed, "variant", number.into(), 0);
         let mut plan = self.as_variant(number);
-        if let start @ 1.. = number / VARIANTS_PER_START {
+        // A failure after an interrupted start depends on little but that start.
+        let per_start = if self.start_fault.is_some() { 1 } else { VARIANTS_PER_START };
+        if let Some(fault) = plan.start_fault.as_mut().filter(|it| !it.at_exit) {
+            fault.trigger.times = nearby_count(fault.trigger.times, number);
+        }
+        if let start @ 1.. = number / per_start {
             let mut chance = Stream::new(seed, "variant/start", start.into(), 0);
             plan.world.noise_seed = Seed(chance.next_u64());
         }
@@ -209,6 +214,14 @@ fn moved(fault: &ScheduledFault, at: WorldTime, chance: &mut Stream) -> Schedule
         trigger.times = u32::try_from(1 + chance.below(most.max(1))).unwrap_or(u32::MAX);
     }
     moved
+}
+
+/// The count itself for the variant 1, and then one more, one less, two more, and so on.
+fn nearby_count(count: u32, variant: u32) -> u32 {
+    match variant.is_multiple_of(2) {
+        true => count.saturating_add(variant / 2),
+        false => count.saturating_sub(variant / 2).max(1),
+    }
 }
 
 fn vary(gap: Nanos, chance: &mut Stream) -> Nanos {

@@ -64,6 +64,7 @@ fn keep_only_start(plan: &mut Plan) {
 }
 
 fn remove_entries(attempts: &mut Attempts<'_>) {
+    attempts.attempt_with(|plan| plan.start_fault = None);
     remove_faults(attempts);
     attempts.remove_from(|plan| &mut plan.actions);
     attempts.remove_from(|plan| &mut plan.triggers);

@@ -13,7 +13,7 @@ use quorate_linux::host_check::has_checkpoints;
 use quorate_linux::supervisor::SavedSupervisor;
 
 use super::checkpoint_memory::{MemoryBudget, max_processes};
-use super::{Simulation, State};
+use super::{Simulation, State, first_start};
 use crate::Plan;
 
 /// Beside those that it is asked for, a run takes one after this many times the last one's cost.
@@ -69,15 +69,29 @@ impl Checkpoints {
         self.begin_run();
         let start = plan.start();
         let fits = |it: &Checkpoint| {
-            Some(it.until) <= latest
+            !it.state.is_in_undisturbed_start()
+                && Some(it.until) <= latest
                 && it.plan.agrees_until(plan, it.until)
                 && it.plan.start() == start
         };
         self.all.sort_by_key(|it| std::cmp::Reverse(it.until));
-        let position = self.all.iter().position(fits)?;
+        let Some(position) = self.all.iter().position(fits) else {
+            return self.restore_in_start(plan);
+        };
         let until = self.all[position].until;
         let mut run = self.resume(position, plan)?;
         run.state.phases.timeline.plan_from(plan, until);
+        Arc::make_mut(&mut run.state.kernel.world.config).loss_seed = plan.machines.loss_seed;
+        Some(run)
+    }
+
+    /// The run of a plan from the latest checkpoint before the fault that interrupts its start.
+    fn restore_in_start<'a>(&mut self, plan: &'a Plan) -> Option<Simulation<'a>> {
+        let fitting = self.all.iter().enumerate().filter(|(_, it)| it.precedes_start_fault(plan));
+        let (position, _) = fitting.max_by_key(|(_, it)| it.state.kernel.world.steps)?;
+        let mut run = self.resume(position, plan)?;
+        self.saved_until = None;
+        first_start::arm(&mut run.dispatcher().cx);
         Arc::make_mut(&mut run.state.kernel.world.config).loss_seed = plan.machines.loss_seed;
         Some(run)
     }
@@ -119,9 +133,8 @@ impl Checkpoints {
     pub(super) fn drop_after(&mut self, plan: &Plan, step: u64) {
         let start = plan.start();
         self.all.retain(|it| {
-            it.state.kernel.world.steps <= step
-                || !it.plan.agrees_until(plan, it.until)
-                || it.plan.start() != start
+            let fits = it.plan.agrees_until(plan, it.until) && it.plan.start() == start;
+            it.state.kernel.world.steps <= step || !(fits || it.precedes_start_fault(plan))
         });
     }
 
@@ -168,6 +181,12 @@ impl Checkpoints {
         if is_needed || self.is_due() {
             self.save(run, plan, run.state.plan_time());
         }
+    }
+
+    /// Saves a run before its plan's times begin, which therefore cannot tell its checkpoints apart.
+    pub(super) fn save_in_start(&mut self, run: &mut Simulation<'_>, plan: &Arc<Plan>) {
+        self.save(run, plan, WorldTime::ZERO);
+        self.saved_until = None;
     }
 
     /// Saves a run that has had its plan's entries before `until`.
@@ -218,6 +237,14 @@ impl Checkpoints {
 }
 
 impl Checkpoint {
+    fn precedes_start_fault(&self, plan: &Plan) -> bool {
+        let Some(fault) = &plan.start_fault else { return false };
+        let log = &self.state.kernel.world.start_log;
+        fault.trigger.node.is_some_and(|node| log.nodes.contains(&node))
+            && first_start::steps_left(fault, log).is_some()
+            && self.plan.undisturbed_start() == plan.undisturbed_start()
+    }
+
     fn proportional_bytes(&mut self) -> u64 {
         let files = self.state.kernel.storage.proportional_bytes();
         self.supervisor.proportional_bytes() + files + self.state.history.bytes()

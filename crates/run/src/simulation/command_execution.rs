@@ -18,7 +18,7 @@ use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, OTHER
 use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
 use super::quiet_periods;
-use crate::failures::early_exit::{EarlyExit, quote};
+use crate::failures::early_exit::{EarlyExit, Symptom, quote};
 use crate::plan::Machine;
 use crate::plan::containers::{ProcessPlan, command_line};
 use crate::plan::placeholders::Values;
@@ -169,6 +169,11 @@ impl Context<'_> {
 
     /// Aborts the run for a command whose end says nothing about the system. `what` names it.
     pub(crate) fn broken_command(&self, what: &str, job: &Job, status: ExitStatus) -> EarlyExit {
+        // The same command has worked in the run whose start this one has interrupted.
+        if self.checks.interruption.is_some() {
+            let text = job.last_lines.explain(&format!("{what} has ended with {status}"));
+            return EarlyExit::NoRecovery(Symptom::new(text).on([job.node]));
+        }
         let remedy = match self.plan.origin.is_replay {
             true => {
                 "install or build what it lacks, name the folder of the programs with --directory, \

@@ -47,6 +47,18 @@ pub(crate) struct Checks {
     pub(crate) has_checked: bool,
     /// How often the run has reached each situation that some run has to reach.
     pub(crate) marks: BTreeMap<String, u64>,
+    /// After one, a start that fails is a bug of the system, and no mistake in its description.
+    pub(super) interruption: Option<Interruption>,
+}
+
+/// The fault that has interrupted a first start.
+#[derive(Clone, Debug)]
+pub(super) struct Interruption {
+    pub(super) node: NodeId,
+    /// When the fault is over.
+    pub(super) ends: WorldTime,
+    /// When the node has become ready after it, if it is a service.
+    pub(super) recovered: Option<WorldTime>,
 }
 
 impl Checks {
@@ -55,6 +67,7 @@ impl Checks {
         let required = plan.criteria.required_triggers.iter().map(|it| MarkKind::Named.key_of(it));
         Checks {
             fails_on: plan.criteria.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
+            interruption: None,
             has_checked: plan.criteria.fails_on.is_some(),
             marks: known.chain(required).map(|key| (key, 0)).collect(),
         }

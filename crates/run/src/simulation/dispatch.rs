@@ -20,7 +20,7 @@ use super::nodes::{Nodes, ProgramEnd};
 use super::parts::Parts;
 use super::phases::Phases;
 use super::timeline::Planned;
-use super::{assertions, features, output_lines, quiet_periods};
+use super::{assertions, features, first_start, output_lines, quiet_periods};
 use crate::failures::early_exit::{EarlyExit, Symptom};
 
 pub(super) struct Dispatcher<'a> {
@@ -36,6 +36,7 @@ impl Dispatcher<'_> {
         }
         self.phases.lifecycle.start(&mut self.cx, self.parts)?;
         self.parts.nodes.register_names(&mut self.cx);
+        first_start::begin(&mut self.cx, self.parts);
         Ok(())
     }
 
@@ -88,15 +89,20 @@ impl Dispatcher<'_> {
                     trigger,
                     &operation,
                 )?;
-                phases.lifecycle.handle_trigger(cx, parts, &cx.plan.triggers[trigger], &operation)
+                first_start::handle_trigger(cx, parts, trigger, operation.node);
+                phases.lifecycle.handle_trigger(cx, parts, cx.plan.trigger(trigger), &operation)
             }
-            Notice::RequestTriggered(fired, connection) => parts.faults.inject_at_request(
-                cx,
-                &mut parts.nodes,
-                &mut parts.actions,
-                &fired,
-                connection,
-            ),
+            Notice::RequestTriggered(fired, connection) => {
+                parts.faults.inject_at_request(
+                    cx,
+                    &mut parts.nodes,
+                    &mut parts.actions,
+                    &fired,
+                    connection,
+                )?;
+                first_start::handle_trigger(cx, parts, fired.number, fired.machines.caller);
+                Ok(())
+            }
             Notice::InjectedFault(what) => Err(EarlyExit::cannot_run(
                 what,
                 "if the program unmaps or protects that address, have it leave it alone; otherwise \
@@ -258,6 +264,12 @@ impl Dispatcher<'_> {
             return Ok(());
         }
         require_success(cx, &job, status)?;
+        if job.role == Role::Program(0)
+            && status.is_success()
+            && first_start::interrupt_exit(cx, parts, job.node)?
+        {
+            return Ok(());
+        }
         match job.role {
             Role::Prepare => {
                 parts.nodes.start(cx, &mut *parts.clients, job.node)?;

@@ -22,6 +22,7 @@ use super::line_extent::Extent;
 use super::nodes::Nodes;
 use super::operator_actions::Actions;
 use crate::plan::requests::describe_request_fault;
+use crate::plan::start_fault::StartFault;
 use crate::plan::{FaultTrigger, Plan, file_pattern, output_pattern, trigger_name};
 
 /// The faults of triggers are numbered from here, since plans with different numbers of faults share
@@ -91,17 +92,27 @@ impl Faults {
 
     /// Lets the plan's trigger with this number count operations or requests.
     pub(super) fn arm(cx: &mut Context<'_>, number: usize) {
-        let trigger = &cx.plan.triggers[number];
+        Faults::arm_for(cx, number, cx.plan.trigger(number).times);
+    }
+
+    pub(super) fn disarm(cx: &mut Context<'_>) {
+        cx.kernel.world.file_operations.triggers.clear();
+        cx.kernel.world.requests.triggers.clear();
+    }
+
+    /// Like [`Faults::arm`], for a trigger that has only this many operations `left` to count.
+    pub(super) fn arm_for(cx: &mut Context<'_>, number: usize, left: u32) {
+        let trigger = cx.plan.trigger(number);
         if let Some((filter, fault)) = trigger.request.clone().zip(trigger.fault.at_request()) {
             let lasts = trigger.lasts.unwrap_or_default();
-            let armed = RequestTrigger { filter, left: trigger.times, fault, lasts };
+            let armed = RequestTrigger { filter, left, fault, lasts };
             cx.kernel.world.requests.triggers.insert(number, armed);
             return;
         }
         let armed = ArmedTrigger {
             nodes: targets_of(cx.plan, trigger),
             filter: trigger.filter(),
-            left: trigger.times,
+            left,
             fails: trigger.fault == PointFault::IoError,
         };
         cx.kernel.world.file_operations.triggers.insert(number, armed);
@@ -116,7 +127,7 @@ impl Faults {
         number: usize,
         operation: &FileOperation,
     ) -> RunResult {
-        let trigger = &cx.plan.triggers[number];
+        let trigger = cx.plan.trigger(number);
         let node = operation.node;
         let path = operation.path.to_string_lossy();
         let text = trigger.describe_at(&cx.plan.name_of(node), operation.kind.action(), &path);
@@ -157,7 +168,7 @@ impl Faults {
         fired: &FiredTrigger,
         connection: Connection,
     ) -> RunResult {
-        let trigger = &cx.plan.triggers[fired.number];
+        let trigger = cx.plan.trigger(fired.number);
         let Route { caller, callee } = fired.machines;
         let names = [caller, callee].map(|node| cx.plan.name_of(node));
         let text = describe_request_fault(fired.fault, trigger.lasts, names, &fired.point.shape);
@@ -184,10 +195,32 @@ impl Faults {
         Ok(())
     }
 
+    /// Injects a fault in the place of the successful end of a node's program.
+    pub(super) fn inject_at_exit(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        actions: &mut Actions,
+        start_fault: &StartFault,
+        node: NodeId,
+    ) -> RunResult {
+        let Some(fault) = start_fault.trigger.world_fault(node, None) else { return Ok(()) };
+        let planned = ScheduledFault { at: cx.now(), on: None, fault };
+        cx.record_fault(json!(planned), start_fault.describe(|id| cx.plan.name_of(id)), true);
+        // The kernel finds no process left to kill, and so records no crash.
+        if start_fault.trigger.fault == PointFault::Kill {
+            cx.count(Count::Crash.name(), 1);
+            cx.trace_step(node, Kind::Crash, |_| {});
+        }
+        let number = FIRST_TRIGGER_NUMBER + StartFault::TRIGGER_NUMBER;
+        inject(cx, nodes, actions, number, &planned.fault)?;
+        self.schedule_end(cx, number, planned);
+        Ok(())
+    }
+
     pub(super) fn drop_waiting(&mut self, cx: &mut Context<'_>) {
         self.waiting.clear();
-        cx.kernel.world.file_operations.triggers.clear();
-        cx.kernel.world.requests.triggers.clear();
+        Faults::disarm(cx);
         self.announce_targets(cx);
     }
 

@@ -73,6 +73,10 @@ pub(super) fn take(kernel: &mut Kernel) -> Vec<Feature> {
 pub(super) fn fault_points(kernel: &Kernel) -> PointsOfRun {
     let features = &kernel.world.features;
     let mut points = PointsOfRun::default();
+    if !features.is_on {
+        return points;
+    }
+    points.passed.clone_from(&features.start_points);
     for (point, (_, at)) in &features.passed_points {
         points.passed.push((name_of_point(point), *at));
     }

@@ -217,6 +217,11 @@ fn save_if_due(
     if wanted.is_some() || run.state.phase == Phase::Faults && checkpoints.is_due() {
         let until = wanted.unwrap_or(run.state.plan_time() + Nanos::from_nanos(1));
         checkpoints.save(run, plan, until);
+    } else if plan.start_fault.is_some()
+        && run.state.is_in_undisturbed_start()
+        && checkpoints.is_due()
+    {
+        checkpoints.save_in_start(run, plan);
     }
 }
 

@@ -16,6 +16,7 @@
 //! | `phases`, `timeline` | lead from the start through the faults to the last check |
 //! | `lifecycle`, `rules` | what the front end decides on that way, and before it |
 //! | `output_lines` | logs what the jobs print, with or without a newline |
+//! | `first_start`, `start_points` | interrupt the first start, and find the points for that |
 //! | `faults` | the faults that wait for a moment, and those that last |
 //! | `quiet_periods` | stops the faults for a time, when a program asks for that |
 //! | `set_aside` | counts the known failures, and lets the run go on after them |
@@ -35,6 +36,7 @@ mod context;
 mod dispatch;
 mod faults;
 mod features;
+mod first_start;
 mod history;
 mod job_process;
 mod jobs;
@@ -53,6 +55,7 @@ mod quiet_periods;
 mod rules;
 mod set_aside;
 mod source_lines;
+mod start_points;
 mod strace;
 mod threads;
 mod timeline;
@@ -192,7 +195,8 @@ impl<'a> Simulation<'a> {
 
     fn go_until(&mut self, until: WorldTime, pause: Pause<'_>) -> RunResult {
         let budget = self.state.rules.max_steps;
-        if self.plan.branches.is_empty() {
+        // No run goes on from an interrupted start, so its features would guide nothing.
+        if self.plan.branches.is_empty() && self.plan.start_fault.is_none() {
             self.collect_features();
         }
         if self.state.phase == Phase::Starting && self.state.kernel.world.steps == 0 {
@@ -263,6 +267,11 @@ impl<'a> Simulation<'a> {
 }
 
 impl State {
+    /// Whether the nodes have begun their first start, and no fault has interrupted it.
+    fn is_in_undisturbed_start(&self) -> bool {
+        self.kernel.world.start_log.is_open() && self.kernel.world.steps > 0
+    }
+
     /// The present time, as the plan counts.
     fn plan_time(&self) -> WorldTime {
         self.phases.timeline.plan_time(self.kernel.now())

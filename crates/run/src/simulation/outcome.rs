@@ -20,7 +20,7 @@ use super::context::RunResult;
 use super::jobs::Jobs;
 use super::lifecycle::RecordedRun;
 use super::machine_output::MachineOutput;
-use super::{Simulation, State, calls, features, set_aside, unmet_requests};
+use super::{Simulation, State, calls, features, first_start, set_aside, unmet_requests};
 use crate::failures::START_FAILED;
 use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::failures::known_failures::FailureNames;
@@ -89,7 +89,12 @@ pub(super) fn conclude(
         return Err(cancelled());
     }
     let mut outcome = Outcome::default();
-    let mut ended = ended;
+    let mut ended = match ended {
+        Err(EarlyExit::NotReady(symptom)) if checks.interruption.is_some() => {
+            Err(EarlyExit::NoRecovery(symptom))
+        }
+        other => other,
+    };
     if let Err(
         EarlyExit::NotReady(Symptom { message, .. })
         | EarlyExit::NoRecovery(Symptom { message, .. })
@@ -187,6 +192,12 @@ pub(super) fn conclude(
     let stage = phase.stage();
     let faults_began = phases.timeline.began;
     outcome.schedule_began = faults_began;
+    if let Some(interruption) = &checks.interruption {
+        outcome.fault_points.has_met_aim = true;
+        outcome.add_to_message(&first_start::explain(plan, interruption));
+        // A known failure that has ended the start has been reached by a fault.
+        outcome.empty.take_if(|_| known.is_some());
+    }
     phases.lifecycle.conclude(plan, &jobs, &mut outcome);
     outcome.add_to_message(&versions.lines(plan));
     outcome.add_to_message(&unmet);

@@ -7,6 +7,7 @@ use quorate_linux::machine_settings::Moment;
 use super::agenda::{Phase, ScheduledEvent, ServiceEvent};
 use super::clients::Report;
 use super::context::{Context, RunResult};
+use super::first_start;
 use super::jobs::Role;
 use super::lifecycle::{Lifecycle, deadlock};
 use super::parts::Parts;
@@ -149,6 +150,12 @@ impl Phases {
     }
 
     pub(super) fn begin_setup(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        // The pause before the setup is still a part of the start.
+        if cx.checks.interruption.is_some() && parts.nodes.late_one().is_some() {
+            *cx.phase = Phase::Starting;
+            return Ok(());
+        }
+        first_start::end(cx, parts)?;
         match &cx.plan.workload.setup {
             Some(command) => {
                 cx.start_job(cx.plan.machine_of_checks(), Role::Setup, command, 0).map(drop)
@@ -350,8 +357,19 @@ fn extension(cx: &Context<'_>, parts: &Parts, ended: Phase) -> Option<Nanos> {
     let after_restart = nodes.last_known_restart().map(|time| time.saturating_add(usual));
     let after_step =
         parts.actions.last_progress_of_rollout().map(|time| time.saturating_add(usual));
-    let end = for_commands.max(after_restart).max(after_step)?;
+    let interruption = cx.checks.interruption.as_ref().filter(|_| ended == Phase::Starting);
+    let after_interruption = interruption.map(|it| it.ends.saturating_add(start_timeout(cx)));
+    let end = for_commands.max(after_restart).max(after_step).max(after_interruption)?;
     (end > cx.now()).then(|| end.since(cx.now()).min(usual))
+}
+
+/// What follows an interrupted start is both a start and a recovery.
+fn start_timeout(cx: &Context<'_>) -> Nanos {
+    let machines = &cx.plan.machines;
+    match cx.checks.interruption {
+        Some(_) => machines.start_timeout.max(machines.recovery_timeout),
+        None => machines.start_timeout,
+    }
 }
 
 fn not_ready(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
@@ -365,10 +383,10 @@ fn not_ready(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
             ("`setup` has not ended".to_owned(), lines)
         }
     };
-    let timeout = clients.exceeded_timeout(cx).unwrap_or(cx.plan.machines.start_timeout);
+    let timeout = clients.exceeded_timeout(cx).unwrap_or(start_timeout(cx));
     let ended = nodes.failed_processes(cx);
     let mut text = format!("{what} within {timeout}{lines}{ended}");
-    if let Some(remedy) = cx.rules.remedy_for_start {
+    if let Some(remedy) = cx.rules.remedy_for_start.filter(|_| cx.checks.interruption.is_none()) {
         text += &format!("\n  No fault was injected yet. If all runs fail like this, {remedy}.");
     }
     EarlyExit::NotReady(Symptom::new(text).on(nodes.late_one()))

@@ -13,6 +13,7 @@ use super::paths::Entry;
 use crate::fault_points::{FileOperation, OperationKind, OperationResult};
 use crate::kernel::file_operations::HELD;
 use crate::kernel::notices::Notice;
+use crate::kernel::start_log::StartStep;
 use crate::kernel::world::World;
 
 impl Storage {
@@ -110,6 +111,7 @@ impl Storage {
             return Ok(());
         }
         world.note_point(&operation);
+        world.note_start_step(self.node, || StartStep::File(operation.clone()));
         for trigger in world.file_operations.begin(&mut operation) {
             let operation = Box::new(operation.clone());
             world.notices.push_back(Notice::Triggered { trigger, operation });

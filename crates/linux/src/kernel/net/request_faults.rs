@@ -16,6 +16,7 @@ use crate::capture::Capture;
 use crate::kernel::ids::FileId;
 use crate::kernel::notices::{Connection, Notice};
 use crate::kernel::requests::RequestTrigger;
+use crate::kernel::start_log::StartStep;
 use crate::kernel::world::World;
 use crate::request_points::{FiredTrigger, RequestFault, RequestPoint, RequestStep, Route};
 
@@ -183,6 +184,9 @@ impl Write {
     }
 
     fn fire_at(self, world: &mut World, point: &RequestPoint) -> Option<RequestTrigger> {
+        if point.step == RequestStep::Answer {
+            world.note_start_step(self.machines.caller, || StartStep::Answer(point.clone()));
+        }
         let spared = &world.file_operations.spared;
         let (number, trigger) = world.requests.take_due(point, self.machines, spared)?;
         let fired = FiredTrigger {

@@ -121,6 +121,7 @@ impl NodesTable {
                 ("nodes.image", self.image.is_some()),
                 ("nodes.kill_children", self.kill_children.is_some()),
                 ("nodes.upgrade", self.upgrade.is_some()),
+                ("nodes.interrupt_start", self.interrupt_start),
             ] {
                 let what = "groups do not inherit this";
                 require(!is_set, path, what, "move it into each group")?;
@@ -136,6 +137,7 @@ impl NodesTable {
             kill_children: self.kill_children,
             image: self.image.clone(),
             upgrade: self.upgrade.clone(),
+            interrupt_start: self.interrupt_start,
             ..Group::default()
         }))
     }

@@ -19,6 +19,7 @@ use super::toml_tables::ClusterFile;
 use crate::cluster::conditions::CHOICES;
 use crate::cluster::{Cluster, FaultTables, LINK_FAULTS};
 use crate::plan::placeholders::NAMES;
+use crate::plan::start_fault::INTERRUPTED_START;
 use crate::plan::{OUTPUT, Plan};
 use crate::workloads::maelstrom::Workload;
 
@@ -42,7 +43,7 @@ fn fault_names() -> Vec<&'static str> {
     let tables = fields_of::<FaultTables>();
     let deaths =
         RequestFault::ALL.map(RequestFault::name).into_iter().filter(|it| !tables.contains(it));
-    tables.iter().copied().chain(deaths).chain([Stall::KIND]).collect()
+    tables.iter().copied().chain(deaths).chain([Stall::KIND, INTERRUPTED_START]).collect()
 }
 
 /// Lists the values of the fields that are read as strings, or as types of other crates.

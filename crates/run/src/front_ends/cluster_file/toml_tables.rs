@@ -123,7 +123,8 @@ pub(crate) struct ClusterFile {
     #[serde(default)]
     pub(super) floors: FloorsTable,
     /// The kinds of faults that are not injected. List those that your system does not promise to
-    /// survive. `"stall"` turns off the stalls of threads between system calls.
+    /// survive. `"stall"` turns off the stalls of threads between system calls, and
+    /// `"interrupted_start"` the faults in first starts and jobs.
     ///
     /// One run in five also shuffles the listings of directories, dates files in ticks of 4 ms, and
     /// draws free ports. `"listing-order"`, `"file-tick"` and `"free-ports"` turn those off.
@@ -301,6 +302,10 @@ pub(super) struct NodesTable {
     /// once your system passes without it.
     #[serde(default)]
     pub(super) strict_disks: bool,
+    /// Whether some runs [interrupt the first start](../guides/deployments.md) of these nodes. Groups
+    /// do not inherit it.
+    #[serde(default)]
+    pub(super) interrupt_start: bool,
     /// Whether [Java and Python threads](../guides/java-and-python.md) also stall within their own
     /// code. Turn it on to look for data races in those languages.
     #[serde(default)]

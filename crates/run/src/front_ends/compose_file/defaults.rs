@@ -32,6 +32,7 @@ pub(super) fn choose_faults(description: &mut Description) {
     // its users cannot mend that. But whoever names the faults gets them at any time.
     let has_default_faults = description.has_default_faults();
     for group in &mut description.groups {
+        group.is_application = group.containers.iter().any(|it| it.service.is_some());
         for service in group.containers.iter_mut().flat_map(|it| &mut it.service) {
             service.is_spared_at_start &= has_default_faults && group.faults.is_none();
         }
@@ -40,7 +41,7 @@ pub(super) fn choose_faults(description: &mut Description) {
     description.clocks.get_or_insert(Nemesis::calm(description.length).clocks);
     // A job that an upgrade runs meets the same faults as any service.
     for group in description.groups.iter_mut().filter(|it| it.is_job() && it.upgrade.is_none()) {
-        group.faults = Some(FaultTables::default());
+        group.faults_of_job = group.faults.replace(FaultTables::default());
         // A job is over before the faults, so a report should not name it in these either.
         group.leave_out.extend(LINK_FAULTS.map(str::to_owned));
     }

@@ -18,11 +18,12 @@ const REPLACED_FIELDS: [(&str, &str); 4] = [
     ("image", "image"),
 ];
 pub(super) const JOB: &str = "job";
-pub(super) const SERVICE_FIELDS: [&str; 8] = [
+pub(super) const SERVICE_FIELDS: [&str; 9] = [
     "faults",
     "leave_out",
     "error_answers",
     "kill_children",
+    "interrupt_start",
     "ready",
     "prepare",
     "environment",

@@ -7,6 +7,7 @@ mod names;
 mod readiness;
 mod replacement;
 mod services;
+mod stock_servers;
 
 use std::collections::BTreeSet;
 use std::ops::Index;
@@ -54,6 +55,8 @@ pub(crate) struct Node {
     shows_readiness: bool,
     /// The arguments of all processes that have ever listened on it.
     servers: BTreeSet<Vec<u8>>,
+    /// Whether one of those is a well-known database or broker.
+    is_stock: bool,
     /// Whether it has refused its damaged disk, and stays down.
     is_lost: bool,
     service: Option<Service>,
@@ -121,6 +124,7 @@ impl Node {
             is_serving: false,
             shows_readiness: false,
             servers: BTreeSet::new(),
+            is_stock: false,
             is_lost: false,
             service: plan.service.as_ref().map(|_| Service::new(plan)),
         }
@@ -366,7 +370,7 @@ impl Node {
             text += "\n  Its files have filled its disk or its temporary folders. If it needs more \
                      space, raise `nodes.disk_size`, which applies to groups too.";
         }
-        if cx.phase() == Phase::Starting {
+        if cx.phase() == Phase::Starting && cx.checks.interruption.is_none() {
             let what = if self.service.is_some() { "the service" } else { "the node's command" };
             text += &format!(
                 "\n  No fault was injected yet. If all runs fail like this, correct {what}."

@@ -6,7 +6,7 @@ use quorate_engine::{NodeId, WorldTime};
 use quorate_linux::kernel::Execution;
 use regex_lite::Regex;
 
-use super::{Node, Nodes, RunningProgram};
+use super::{Node, Nodes, RunningProgram, stock_servers};
 use crate::failures::early_exit::LastLines;
 use crate::simulation::clients::Clients;
 use crate::simulation::context::Context;
@@ -59,6 +59,7 @@ impl Nodes {
         server: &Execution,
     ) {
         let node = &mut self.all[id.index()];
+        node.is_stock |= stock_servers::is_stock(cx, id, &server.arguments);
         node.servers.insert(server.arguments.clone());
         let program = &mut node.programs[number];
         program.first_listened.get_or_insert(cx.now());

@@ -1,6 +1,7 @@
 //! Compose files and images. A service without an image runs the host's programs.
 
 mod compose_mistakes;
+mod first_starts;
 mod health_checks;
 mod killed_children;
 mod lifecycle;
@@ -29,6 +30,7 @@ const CALM: &str = "x-quorate: {length: 100ms, settle: 100ms, faults: {}, leave_
 pub(crate) fn tests() -> Vec<Trial> {
     let mut all = Vec::new();
     all.extend(compose_mistakes::tests());
+    all.extend(first_starts::tests());
     all.extend(killed_children::tests());
     all.extend(health_checks::tests());
     all.extend(lifecycle::tests());

@@ -128,21 +128,23 @@ fn only_named_faults_kill_a_stock_server_amid_its_start() {
     let start = "#!/bin/sh
         [ ! -e /lock ] || [ -s /lock ] || exit 1
         : >/lock; sleep 2; echo 1 >/lock
-        exec /server @listener 80 9999 tcp";
+        exec /server @listener $1 9999 tcp";
     TestImage::new().file("/start", 0o755, start).write(&folder.path().join("image"), "v1");
     // This executable is too large to be packed quickly.
     let server = format!("{}:/server:ro", std::env::current_exe().unwrap().display());
     let volumes = [&server, "/bin:/bin:ro", "/lib:/lib:ro", "/lib64:/lib64:ro", "/usr:/usr:ro"];
-    let fails = |settings: &str| {
+    let fails = |port: u16, settings: &str| {
         let text = format!(
-            "services: {{db: {{image: ./image, command: /start, volumes: {volumes:?}}}}}
+            "services: {{db: {{image: ./image, command: /start {port}, volumes: {volumes:?}}}}}
 x-quorate: {{settle: 1s, {settings}}}"
         );
         let cluster = compose_in(folder.path(), &text).unwrap();
         (1..=6).any(|seed| crate::run(&cluster, seed).unwrap().failure.is_some())
     };
-    assert!(!fails("leave_out: [stall, restart, pause]"));
-    assert!(fails("leave_out: stall, faults: {crash: {count: 8, down: 1ms}}"));
+    assert!(!fails(5432, "leave_out: [stall, restart, pause]"));
+    assert!(fails(80, "leave_out: [stall, restart, pause]"));
+    assert!(!fails(80, "leave_out: [stall, restart, pause, interrupted_start]"));
+    assert!(fails(5432, "leave_out: stall, faults: {crash: {count: 8, down: 1ms}}"));
 }
 
 fn a_built_service_starts_after_the_stock_servers() {

@@ -15,6 +15,9 @@ use crate::simulation::jobs::Job;
 /// Docker's delay before a restart doubles from the first of these to the second.
 const MIN_BACKOFF: Nanos = Nanos::from_millis(100);
 const MAX_BACKOFF: Nanos = Nanos::from_secs(60);
+/// After an interrupted start, the operator runs `docker compose up` again this much later. That
+/// starts each container that has failed, whatever its policy.
+const NEXT_UP_DELAY: Nanos = Nanos::from_secs(5);
 /// No program ends by one of these on purpose, so a restart policy does not excuse them.
 const CRASH_SIGNALS: [i32; 4] = [SIGBUS, SIGFPE, SIGILL, SIGSEGV];
 /// A shell or an init exits with this plus the signal that has ended its child.
@@ -70,6 +73,7 @@ impl Service {
         self.has_finished = self.has_completed;
         match plan.restart {
             _ if self.has_finished => ServiceEnd::Finished,
+            _ if self.has_met_interruption(cx, job) => ServiceEnd::RestartsAfter(NEXT_UP_DELAY),
             _ if status.is_success() => ServiceEnd::Failed(
                 "Nothing starts it again. If it is meant to end before the faults, give it \
                  `x-quorate: {job: true}`; a load that ends amid them needs `x-quorate: {faults: {}}`.",
@@ -90,6 +94,14 @@ impl Service {
             false => cx.phase() == Phase::Starting,
         };
         is_starting && cx.kernel.world.has_missed_name(id, started)
+    }
+
+    /// Whether it may have failed only because another service's start was interrupted.
+    fn has_met_interruption(&self, cx: &Context<'_>, job: &Job) -> bool {
+        let Some(other) = &cx.checks.interruption else { return false };
+        cx.phase() <= Phase::Setup
+            && other.node != job.node
+            && (other.recovered.is_none() || self.started < other.recovered)
     }
 
     /// Returns the delay.

@@ -127,7 +127,9 @@ impl Health {
         let time =
             if cx.plan.machines.dates_health_checks_by_start { self.check_began } else { cx.now() };
         self.failures += u32::from(!self.is_in_start_period(time, check));
-        if self.failures >= check.retries && is_awaited(cx, id) && !self.has_ever_passed {
+        // After an interrupted start, the operator tries again until the time for a recovery is over.
+        let may_take_longer = self.has_ever_passed || cx.checks.interruption.is_some();
+        if self.failures >= check.retries && is_awaited(cx, id) && !may_take_longer {
             let text = format!(
                 "{} is unhealthy after {} checks, so the services that depend on it cannot start{}\
                  \n  No fault was injected yet. If it only needs more time, raise the check's \

@@ -175,6 +175,16 @@ impl Nodes {
         self.all[id.index()].service.as_mut().expect("the node is a service")
     }
 
+    /// The services that depend on an interrupted one wait for it as if it had never started.
+    pub(in crate::simulation) fn forget_start(&mut self, id: NodeId) {
+        let node = &mut self.all[id.index()];
+        if !node.is_running()
+            && let Some(service) = &mut node.service
+        {
+            service.started = None;
+        }
+    }
+
     pub(in crate::simulation) fn note_setup_by(&mut self, id: NodeId) {
         if let Some(service) = &mut self.all[id.index()].service {
             service.has_completed_setup = true;

@@ -68,6 +68,12 @@ impl Nodes {
                 self.start(cx, clients, id)?;
             }
             self.service(id).is_ready = self.obstacle(cx, id).is_none();
+            if self.service(id).is_ready
+                && let Some(interruption) =
+                    cx.checks.interruption.as_mut().filter(|it| it.node == id)
+            {
+                interruption.recovered.get_or_insert(cx.kernel.now());
+            }
         }
         self.require_no_restart_loop(cx)
     }
@@ -85,12 +91,20 @@ impl Nodes {
     /// Whether a node is a server that is spared while it starts, and does start.
     pub(in crate::simulation) fn is_spared_now(&self, cx: &Context<'_>, id: NodeId) -> bool {
         let node = &self[id];
+        // Nothing would run `prepare` again.
+        if cx.phase() == Phase::Starting && cx.jobs.with_role(id, Role::Prepare).is_some() {
+            return true;
+        }
         let Some(service) = &node.service else { return false };
         let has_started = match node.programs[0].first_listened {
             None => has_passed(cx, STABLE_TIME, service.started),
             listened => has_passed(cx, END_OF_START, listened),
         };
-        plan_of(cx, id).is_spared_at_start && service.is_server && node.is_running() && !has_started
+        plan_of(cx, id).is_spared_at_start
+            && !self.may_interrupt_start(cx, id)
+            && service.is_server
+            && node.is_running()
+            && !has_started
     }
 
     /// Lists the services that have passed without a sign that they work.

@@ -47,7 +47,9 @@ impl RestartLoop {
 impl Nodes {
     /// Fails if a service could only go on restarting until `start_timeout`.
     pub(super) fn require_no_restart_loop(&self, cx: &Context<'_>) -> RunResult {
-        if cx.phase() != Phase::Starting || !cx.plan.machines.ends_restart_loops {
+        // After a fault, a service may rightly wait for a stale lock to expire.
+        let is_undisturbed = cx.phase() == Phase::Starting && cx.checks.interruption.is_none();
+        if !is_undisturbed || !cx.plan.machines.ends_restart_loops {
             return Ok(());
         }
         for id in cx.plan.node_ids() {

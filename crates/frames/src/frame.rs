@@ -34,6 +34,12 @@ impl fmt::Display for Frame<'_> {
     }
 }
 
+/// Shortens `function (folder/file:line)`.
+pub fn without_folders(frame: &str) -> String {
+    let Some((function, place)) = frame.rsplit_once(" (") else { return frame.to_owned() };
+    format!("{function} ({}", place.rsplit('/').next().unwrap_or(place))
+}
+
 /// The place that a crash's message and signature name. The innermost frame comes first.
 pub fn place_of_crash<'a>(frames: impl IntoIterator<Item = Frame<'a>>) -> Option<String> {
     frames.into_iter().find(|it| it.origin != Origin::Platform).map(|it| it.place)

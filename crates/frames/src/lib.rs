@@ -26,7 +26,7 @@ pub mod rust;
 mod text;
 mod thread_stack;
 
-pub use frame::{Frame, Origin, is_place, place_of_crash};
+pub use frame::{Frame, Origin, is_place, place_of_crash, without_folders};
 pub use thread_stack::ThreadStack;
 
 /// Whether a line amid any output is a frame of some language.

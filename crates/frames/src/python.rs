@@ -43,3 +43,24 @@ pub(crate) fn thread(heading: &str, stack: &[&str]) -> Option<ThreadStack> {
     let called = frames.clone().take_while(|it| !it.is_own()).last();
     Some(ThreadStack::new("a thread", called.map_or("in Python", |it| it.function), frames))
 }
+
+/// The stack that a dump has for the thread with this `pthread_t`, the innermost frame first.
+pub fn frames_of_thread(dump: &[String], thread: u64) -> Vec<Frame<'_>> {
+    let name = format!(" {thread:#018x} ");
+    let below = dump.iter().skip_while(|line| !line.contains(&name));
+    below.take_while(|line| !line.is_empty()).filter_map(|line| frame(line)).collect()
+}
+
+/// The project's own frames, after the function that they have called. An installed application has
+/// none but a launcher in a folder `bin`, so all of its frames count.
+pub fn telling_frames<'a>(stack: &'a [Frame<'a>]) -> Vec<&'a Frame<'a>> {
+    let is_own = |frame: &Frame<'_>| frame.is_own() && !frame.place.contains("/bin/");
+    let Some(first) = stack.iter().position(is_own) else { return stack.iter().collect() };
+    stack[..first].last().into_iter().chain(stack.iter().filter(|it| is_own(it))).collect()
+}
+
+/// For a thread that waits for another one. A lock is written in C and has no frame, while queues,
+/// events and semaphores all end in `Condition.wait`.
+pub fn is_locking(stack: &[Frame<'_>]) -> bool {
+    stack.first().is_some_and(Frame::is_own) || stack.iter().any(|it| it.function == "acquire")
+}

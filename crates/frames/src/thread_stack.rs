@@ -1,6 +1,10 @@
 //! Where a thread stands, in any language.
 
 use crate::frame::Frame;
+use crate::text::contains_any;
+
+/// In the words of Go and Java.
+const BLOCKED_STATES: [&str; 3] = ["Mutex.", "chan send", "blocked"];
 
 /// A thread, and the frames of the project's own code in its stack.
 #[derive(Debug, PartialEq, Eq)]
@@ -20,6 +24,11 @@ impl ThreadStack {
     ) -> ThreadStack {
         let frames = frames.filter(Frame::is_own).map(|it| it.to_string()).collect();
         ThreadStack { name: name.to_owned(), state: state.to_owned(), frames }
+    }
+
+    /// Whether it waits for a lock or for room in a channel, as no idle thread does.
+    pub fn is_blocked(&self) -> bool {
+        contains_any(&self.state, &BLOCKED_STATES)
     }
 
     /// The test that the thread runs, by the conventions for their names.

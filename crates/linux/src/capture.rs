@@ -19,6 +19,13 @@ pub(crate) struct EndId {
     pub(crate) side: Side,
 }
 
+impl EndId {
+    /// The number that the connection's exchanges have in the trace.
+    pub(crate) fn connection(self) -> u64 {
+        self.connection as u64
+    }
+}
+
 type Endpoint = (NodeId, SocketAddr);
 
 #[derive(Clone, Debug, Default)]

@@ -145,6 +145,10 @@ impl Binary {
         Some(&contents.functions[all[choose(all.len() as u64) as usize]])
     }
 
+    pub(crate) fn offset_of(&self, symbol: &str) -> Option<u32> {
+        self.contents().functions.iter().find(|it| it.symbol == symbol).map(|it| it.offset)
+    }
+
     pub(crate) fn function_at(&self, offset: u32) -> Option<&Function> {
         let functions = &self.contents().functions;
         let before = &functions[..functions.partition_point(|it| it.offset <= offset)];

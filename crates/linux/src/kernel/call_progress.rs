@@ -28,7 +28,7 @@ pub(crate) struct Progress {
     pub(crate) moved: u64,
     /// Whether `SIGSTOP` has stopped the process during the wait.
     pub(crate) was_stopped: bool,
-    /// The lock for which the call waits.
+    /// The lock that the call has not got.
     pub(crate) lock: Option<Lock>,
     /// How many messages it has sent or received.
     pub(crate) messages: u32,

@@ -34,6 +34,11 @@ impl Epoll {
         self.interests.contains_key(&key)
     }
 
+    /// Those whose events would end a wait.
+    pub(crate) fn files(&self) -> impl Iterator<Item = FileId> {
+        self.interests.iter().filter(|(_, it)| it.events != 0).map(|((file, _), _)| *file)
+    }
+
     /// Returns whether the interest is new.
     pub(super) fn set(&mut self, key: Key, mut interest: Interest) -> bool {
         interest.events |= ALWAYS_REPORTED_EVENTS;

@@ -5,6 +5,7 @@
 //! `inode_uses`, `lifecycle`, `containers`, `terminal_files`, `job_control`, `signal_effects` and
 //! `fault_effects` carry one part's effects to the others.
 
+pub(crate) mod activity;
 pub(crate) mod call_progress;
 pub(crate) mod capabilities;
 pub(crate) mod clocks;
@@ -48,6 +49,7 @@ mod terminal_files;
 pub(crate) mod terminals;
 pub(crate) mod timers;
 mod unmet_requests;
+pub mod waits;
 pub(crate) mod world;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,6 +58,7 @@ use std::sync::Arc;
 
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
+use self::activity::Activity;
 pub use self::capabilities::is_capability;
 pub use self::config::{Config, MachineConfig, SdkFiles};
 use self::descriptors::Descriptors;
@@ -63,7 +66,7 @@ use self::file_operations::Caller;
 use self::fs::{MountTables, Storage, Storages};
 use self::futexes::Futexes;
 pub use self::ids::JobId;
-use self::ids::{AddressSpace, IdMap, TerminalId, ThreadId};
+use self::ids::{AddressSpace, IdMap, ProcessId, TerminalId, ThreadId};
 use self::ipc::Ipc;
 use self::net::Network;
 pub use self::notices::{
@@ -113,6 +116,8 @@ pub struct Kernel {
     jvms: BTreeMap<AddressSpace, Option<ThreadId>>,
     /// Whether programs that start now do without the library of coverage.
     pub(crate) skips_coverage: bool,
+    /// Only a traced run has it.
+    pub(crate) activity: Option<Box<Activity>>,
     /// The processes that have ended here, and still exist in Linux.
     pub(crate) to_kill: Vec<EndedProcess>,
 }
@@ -145,6 +150,7 @@ impl Kernel {
             jvms: BTreeMap::new(),
             ipc: vec![Ipc::default(); config.machines.len()],
             skips_coverage: false,
+            activity: config.is_traced.then(Box::default),
             to_kill: Vec::new(),
             world: World::new(config),
         };
@@ -287,6 +293,20 @@ impl Kernel {
     /// Like [`Kernel::stall`], but it is no fault.
     pub(crate) fn suspend(&mut self, thread: ThreadId, lasts: Nanos) {
         self.scheduler.stall(&mut self.world, thread, lasts, false);
+    }
+
+    /// Stops a process or lets it go on, unless it is gone. No program learns of that.
+    pub(crate) fn set_frozen(&mut self, id: ProcessId, is_stopped: bool) {
+        if self.processes.get(id).is_some() {
+            self.processes[id].is_stopped = is_stopped;
+            self.scheduler.reconsider_paused(self.processes[id].node);
+        }
+    }
+
+    /// Lets a thread go on whose registers no longer lead back into its call.
+    pub(crate) fn abandon_call(&mut self, thread: ThreadId) {
+        self.scheduler.interrupt_call(thread);
+        self.scheduler.wake(thread);
     }
 
     /// Lets a thread stand still where it is. Not even a signal ends that.

@@ -1,7 +1,7 @@
 //! Opens and closes files of every kind, and tells those who wait for them.
 
 use std::collections::btree_map::Entry;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::fcntl::OFlag;
 use nix::libc::{EPOLLIN, EPOLLOUT, IN_OPEN};
@@ -117,6 +117,13 @@ impl Kernel {
         {
             self.scheduler.wake_all(WaitKey::Locks(self.host_of(node)));
         }
+    }
+
+    pub(crate) fn path_of_file(&self, file: FileId) -> Option<PathBuf> {
+        let node = self.descriptors[file].node;
+        let storage = &self.storage[node.index()];
+        let inode = storage.inode_of(file)?;
+        Some(storage.tree.shown_path_of(&self.mounts[node], inode, storage.mount_of(file)))
     }
 
     pub(crate) fn network(&self) -> &Network {

@@ -229,6 +229,14 @@ impl Scheduler {
         (!task.keys.is_empty() && task.call.as_ref()?.deadline.is_none()).then_some(task.since)
     }
 
+    /// What a thread waits for in its call, and since when. A wait for its disk is work.
+    pub(crate) fn blocked_on(&self, id: ThreadId) -> Option<(&[WaitKey], WorldTime)> {
+        let task = &self.tasks[id];
+        let is_working = task.is_busy && task.keys.is_empty();
+        (task.is_waiting && !is_working && task.call.as_ref()?.is_retry)
+            .then_some((&task.keys, task.since))
+    }
+
     /// Follows shared memory to its copies, by Linux's numbers of the inodes.
     pub(crate) fn rename_shared_memory(&mut self, inodes: &BTreeMap<u64, u64>) {
         let renamed = |key| match key {

@@ -302,6 +302,11 @@ impl Call<'_> {
         }
     }
 
+    /// The simulated file behind the first descriptor that the handler has looked up.
+    pub(super) fn first_used_file(&self) -> Option<FileId> {
+        self.kernel.descriptors.get(self.process, *self.used.borrow().first()?)
+    }
+
     /// The file that was behind a descriptor when the call began to wait.
     pub(super) fn held_file(&self, fd: Fd) -> Option<FileId> {
         self.kernel.scheduler.progress(self.thread)?.held.get(&fd.0).copied()

@@ -28,7 +28,7 @@ impl Tracees {
     }
 
     /// The thread that has the lock for which another one waits. Only glibc says that.
-    fn owner(&self, kernel: &Kernel, waiter: ThreadId) -> Option<ThreadId> {
+    pub(super) fn owner(&self, kernel: &Kernel, waiter: ThreadId) -> Option<ThreadId> {
         let (lock, _) = self.awaited_lock(kernel, waiter)?;
         let [owner] = self[waiter].tracee.memory().read_words(lock + OWNER_OFFSET).ok()?;
         let owner =

@@ -5,6 +5,7 @@
 //! programs, and what the simulation does between two calls of [`Supervisor::run_until`].
 
 mod abi;
+mod activity;
 mod answer;
 mod arguments;
 mod breakpoints;
@@ -30,9 +31,11 @@ mod processor;
 mod signal_delivery;
 mod signal_frames;
 mod slow_machine;
+mod stack_dumps;
 mod stalls;
 mod time_slices;
 mod tracees;
+mod waits;
 mod xsave_area;
 
 use std::cell::RefCell;
@@ -55,6 +58,7 @@ pub use self::endless_turns::{EndlessTurn, EndlessTurns};
 pub use self::hangs::{LivingProcess, NativeStack, Runtime};
 pub use self::line_coverage::{LineWatch, source_coverage};
 use self::probe::{Link, Probe};
+pub use self::stack_dumps::{Stack, Stacks};
 use self::time_slices::{Pause, TimeSlices};
 use self::tracees::Tracees;
 use crate::SHELL;
@@ -349,6 +353,7 @@ impl Supervisor {
             call.kernel.world.file_operations.end(result);
         }
         call.kernel.leave_handler(id);
+        activity::note_call(&mut call, number, &answer);
         if let Err(NoResult::Passed) = answer
             && let Some(name) = syscalls::Sysno::new(number as usize)
         {

@@ -3,6 +3,7 @@
 
 mod address;
 mod capturing;
+mod channels;
 mod closing;
 mod connect;
 mod interfaces;

@@ -232,7 +232,7 @@ impl Network {
     }
 
     /// The listener to which a socket connects.
-    fn listener(&self, world: &World, id: FileId) -> Option<FileId> {
+    pub(super) fn listener(&self, world: &World, id: FileId) -> Option<FileId> {
         let (socket, to) = (&self[id], self[id].remote()?.internet()?);
         self.receiver(world, (socket.flow.to, Protocol::Tcp), socket.endpoint(), to)
             .filter(|_| !world.refuses(socket.node, socket.flow.to))

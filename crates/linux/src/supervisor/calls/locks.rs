@@ -136,9 +136,9 @@ fn set(call: &mut Call<'_>, lock: Lock, may_wait: bool) -> Answer {
     let (key, locks) =
         (WaitKey::Locks(call.kernel.host_of(call.node)), &mut call.storage().0.locks);
     if locks.conflict(&lock).is_some() {
+        call.progress().lock = Some(lock.clone());
         require(may_wait, Errno::EAGAIN)?;
         require(!would_deadlock(call, &lock), Errno::EDEADLK)?;
-        call.progress().lock = Some(lock);
         return block([key], OnSignal::Restart);
     }
     locks.set(lock);

@@ -136,6 +136,9 @@ fn walk(call: &mut Call<'_>, start: &Directory, path: &Path, mut lookup: Lookup)
                 if let Some(paths) = &mut call.kernel.world.observations.paths {
                     paths.insert(entry.path.clone());
                 }
+                if let Some(activity) = &mut call.kernel.activity {
+                    activity.looked_up = Some((entry.path.clone(), entry.node));
+                }
                 return Ok(Target::Entry(entry));
             }
             Walked::Pseudo(plain, ending) => (plain, ending),

@@ -55,12 +55,23 @@ pub(crate) struct Symptom {
     pub(crate) message: String,
     pub(crate) case: Case,
     pub(crate) about: Vec<Entity>,
+    /// A report advises raising it, unless the programs are stuck.
+    pub(crate) timeout: Option<Timeout>,
+}
+
+/// A limit of time that a run has exceeded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Timeout {
+    Start,
+    HealthChecks,
+    Command,
+    Recovery,
 }
 
 impl Symptom {
     /// A symptom that counts as the same bug as all others of its kind of exit.
     pub(crate) fn new(message: String) -> Symptom {
-        Symptom { message, case: Case::Any, about: Vec::new() }
+        Symptom { message, case: Case::Any, about: Vec::new(), timeout: None }
     }
 
     /// The end of a program, which its name, its signal and its last error tell from others.
@@ -75,7 +86,12 @@ impl Symptom {
             message,
             case: Case::of_exit(program, signal, &error),
             about: vec![Entity::Text(error)],
+            timeout: None,
         }
+    }
+
+    pub(crate) fn after(self, timeout: Timeout) -> Symptom {
+        Symptom { timeout: Some(timeout), ..self }
     }
 
     /// The same symptom, seen on these machines.
@@ -169,7 +185,7 @@ impl EarlyExit {
             EarlyExit::Storm(text) => return Ok(Some(Failure::of_storm(text).in_case(Case::Any))),
             EarlyExit::CannotRun(error) => return Err(error),
         };
-        let Symptom { message, case, about } = symptom;
+        let Symptom { message, case, about, .. } = symptom;
         Ok(Some(Failure::new(kind, violation, statement, message).in_case(case).about(about)))
     }
 }

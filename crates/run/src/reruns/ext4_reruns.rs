@@ -31,8 +31,10 @@ pub(crate) fn report(
 ) -> io::Result<Option<String>> {
     let losses = [Count::DirectoryEntryLost, Count::UnsyncedWriteLost];
     let has_lost = losses.iter().any(|count| outcome.faults.contains_key(count.name()));
-    let is_in_doubt =
-        has_lost && plan.front_end.draws_losses() && plan.machines.file_system == FileSystem::Posix;
+    let is_in_doubt = !outcome.has_known_cause
+        && has_lost
+        && plan.front_end.draws_losses()
+        && plan.machines.file_system == FileSystem::Posix;
     let Some(signature) = outcome.signature().filter(|_| is_in_doubt) else { return Ok(None) };
     // The first run that the limits allow only repeats the failure.
     let allowed = MAX_RERUNS.min(limits.reruns.saturating_sub(1));

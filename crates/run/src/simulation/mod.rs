@@ -12,6 +12,7 @@
 //! | `probe` | lets a front end look into a run of its own |
 //! | `launch`, `threads`, `checkpoints` | begin a run at its start or at a checkpoint |
 //! | this one, `outcome` | advance the run from event to event, and conclude it |
+//! | `hangs` | says who waits for whom at the end of a failed run |
 //! | `dispatch` | hands each event to the part that it is for |
 //! | `phases`, `timeline` | lead from the start through the faults to the last check |
 //! | `lifecycle`, `rules` | what the front end decides on that way, and before it |
@@ -37,6 +38,7 @@ mod dispatch;
 mod faults;
 mod features;
 mod first_start;
+mod hangs;
 mod history;
 mod job_process;
 mod jobs;

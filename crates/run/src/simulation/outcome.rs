@@ -17,6 +17,7 @@ use quorate_linux::supervisor::Supervisor;
 
 use super::agenda::Phase;
 use super::context::RunResult;
+use super::hangs::Suspect;
 use super::jobs::Jobs;
 use super::lifecycle::RecordedRun;
 use super::machine_output::MachineOutput;
@@ -103,6 +104,7 @@ pub(super) fn conclude(
     {
         *message += &supervisor.stacks_of_loops(&kernel);
     }
+    let suspect = ended.as_ref().err().and_then(|exit| Suspect::of(exit, phase, &rules));
     let has_forbidden_line = matches!(ended, Err(EarlyExit::ForbiddenOutput(_)));
     // The budget of steps depends on `settle`.
     outcome.has_ended_early = phase <= Phase::Healed && !matches!(ended, Err(EarlyExit::Storm(_)));
@@ -176,6 +178,12 @@ pub(super) fn conclude(
         finish_stack_trace(&mut supervisor, &mut kernel, &mut jobs)?;
     }
     let fired_triggers = std::mem::take(&mut kernel.world.requests.fired);
+    let explanation = suspect
+        .filter(|_| known.is_none())
+        .and_then(|it| it.explain(plan, &mut supervisor, &mut kernel, &jobs, &outcome.trace));
+    if explanation.is_some() && supervisor.is_cancelled() {
+        return Err(cancelled());
+    }
     let named_ports = std::mem::take(&mut kernel.world.trace.named_ports);
     // The programs end before the checker takes its memory.
     drop((supervisor, kernel));
@@ -201,6 +209,9 @@ pub(super) fn conclude(
     phases.lifecycle.conclude(plan, &jobs, &mut outcome);
     outcome.add_to_message(&versions.lines(plan));
     outcome.add_to_message(&unmet);
+    if let Some(explanation) = explanation {
+        explanation.add_to(&mut outcome);
+    }
     Ok(Run {
         outcome,
         core_files,

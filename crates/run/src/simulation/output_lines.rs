@@ -55,6 +55,7 @@ pub(super) fn log_line(
             message,
             case: Case::of_foreign_text(&cx.plan.within_group(node, &line), Source::Output),
             about: vec![Entity::Text(line)],
+            timeout: None,
         };
         return cx.fail_unless_known(EarlyExit::ForbiddenOutput(symptom.on([node])));
     }

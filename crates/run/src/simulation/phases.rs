@@ -12,7 +12,7 @@ use super::jobs::Role;
 use super::lifecycle::{Lifecycle, deadlock};
 use super::parts::Parts;
 use super::timeline::Timeline;
-use crate::failures::early_exit::{EarlyExit, Symptom};
+use crate::failures::early_exit::{EarlyExit, Symptom, Timeout};
 use crate::plan::Replacement;
 
 /// A server mostly listens before it has made its files.
@@ -385,11 +385,13 @@ fn not_ready(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
     };
     let timeout = clients.exceeded_timeout(cx).unwrap_or(start_timeout(cx));
     let ended = nodes.failed_processes(cx);
-    let mut text = format!("{what} within {timeout}{lines}{ended}");
-    if let Some(remedy) = cx.rules.remedy_for_start.filter(|_| cx.checks.interruption.is_none()) {
-        text += &format!("\n  No fault was injected yet. If all runs fail like this, {remedy}.");
-    }
-    EarlyExit::NotReady(Symptom::new(text).on(nodes.late_one()))
+    let symptom =
+        Symptom::new(format!("{what} within {timeout}{lines}{ended}")).on(nodes.late_one());
+    EarlyExit::NotReady(match clients.exceeded_timeout(cx) {
+        Some(_) => symptom.after(Timeout::Command),
+        None if cx.checks.interruption.is_none() => symptom.after(Timeout::Start),
+        None => symptom,
+    })
 }
 
 fn no_recovery(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
@@ -409,7 +411,11 @@ fn no_recovery(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
             symptom.message += &format!("\n  {text}");
             EarlyExit::Deadlock(symptom)
         }
-        None => EarlyExit::NoRecovery(Symptom::new(text).on(parts.nodes.late_one())),
+        None => {
+            let exceeded = parts.clients.exceeded_timeout(cx);
+            let limit = exceeded.map_or(Timeout::Recovery, |_| Timeout::Command);
+            EarlyExit::NoRecovery(Symptom::new(text).on(parts.nodes.late_one()).after(limit))
+        }
     }
 }
 

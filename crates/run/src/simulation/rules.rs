@@ -32,6 +32,8 @@ pub(crate) struct Rules {
     pub(crate) keeps_output: bool,
     /// Whether messages say on which machine something has happened.
     pub(crate) names_machines: bool,
+    /// Whether a failure says who waits for whom.
+    pub(crate) explains_waits: bool,
     /// What the user can do if a command cannot be executed.
     pub(crate) remedy_for_command: &'static str,
     /// The same if no run gets ready.
@@ -54,6 +56,7 @@ impl Rules {
             traces_all_files: false,
             keeps_output: false,
             names_machines: true,
+            explains_waits: true,
             remedy_for_command: "correct the command, or install what it lacks",
             remedy_for_start: None,
         }

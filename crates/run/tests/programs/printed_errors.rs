@@ -50,12 +50,13 @@ fn each_kind_of_failure_shows_a_stack_trace_of_a_node_that_lives_on() {
         ),
     ];
     for (violation, text) in files {
-        let failure = run(&cluster(&text), 1).unwrap().failure.unwrap();
+        let traced = run(&cluster(&text), 1).unwrap();
+        let failure = traced.failure.unwrap();
         assert_eq!(failure.violation, violation);
         let expected = format!("The last errors of db:\n  | {TRACEBACK}");
         assert!(failure.message.ends_with(&expected), "{failure}");
         let untraced = Arc::new(cluster(&text).schedule(Seed(1))).run(RunFor::Verdict);
-        assert_eq!(untraced.unwrap().failure, Some(failure));
+        assert_eq!(untraced.unwrap().failure, traced.untraced_failure.or(Some(failure)));
     }
     let aborted = run(&cluster(&troubled("", &answering("nonsense"))), 1).unwrap_err();
     assert!(aborted.ends_with(&format!("The last errors of db:\n  | {TRACEBACK}")), "{aborted}");

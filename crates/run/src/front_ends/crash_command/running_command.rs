@@ -31,6 +31,7 @@ pub(super) fn set_up(plan: &Plan, lifecycle: impl Lifecycle + 'static) -> RunSet
         tracks_progress: false,
         keeps_output: true,
         names_machines: false,
+        explains_waits: false,
         ..usual.rules
     };
     RunSetup { rules, ..usual }

@@ -49,6 +49,8 @@ impl FrontEnd for MaelstromPlan {
         setup.rules.restarts_after_known_failure = false;
         // The user of `quorate maelstrom` has no file to correct.
         setup.rules.remedy_for_start = None;
+        // Its messages pass through quorate, so no node waits for another one in the kernel.
+        setup.rules.explains_waits = false;
         setup
     }
 

@@ -296,12 +296,7 @@ pub(super) fn unfinished(cx: &Context<'_>) -> Option<(String, String)> {
     let job = cx.jobs.find(works).or_else(|| cx.jobs.find(|job| job.role == PREPARING))?;
     let hint = match job.role {
         Role::Driver => {
-            "\n  It has been given `finish`. A client that answers operations needs a `model`.\
-             \n  If it only takes longer, raise `recovery_timeout`."
-        }
-        Role::Template(_) => {
-            "\n  If it only takes longer, raise `command_timeout`, which is ten times \
-             `recovery_timeout` by default."
+            "\n  It has been given `finish`. A client that answers operations needs a `model`."
         }
         PREPARING => {
             "\n  It has to call `setup_complete`, to exit, or to go on to `sleep infinity`."

@@ -2,6 +2,7 @@
 
 mod compose_mistakes;
 mod first_starts;
+mod hangs;
 mod health_checks;
 mod killed_children;
 mod lifecycle;
@@ -33,6 +34,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     all.extend(first_starts::tests());
     all.extend(killed_children::tests());
     all.extend(health_checks::tests());
+    all.extend(hangs::tests());
     all.extend(lifecycle::tests());
     all.extend(named_faults::tests());
     all.extend(names::tests());

@@ -43,6 +43,7 @@ pub(super) fn set_up(test: &TestPlan, plan: &Plan) -> RunSetup {
         traces_all_files: true,
         keeps_output: true,
         names_machines: false,
+        explains_waits: false,
         ..usual.rules
     };
     RunSetup { rules, ..usual }

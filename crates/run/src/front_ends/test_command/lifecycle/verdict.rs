@@ -141,6 +141,7 @@ fn of_command(plan: &Plan, status: ExitStatus, lines: &[String], has_reason: boo
             .into_iter()
             .chain(status.code().map(Entity::ExitCode))
             .collect(),
+        timeout: None,
     }
 }
 

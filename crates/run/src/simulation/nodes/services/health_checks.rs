@@ -10,7 +10,7 @@ use quorate_linux::container::ProcessRole;
 use quorate_linux::kernel::{ExitStatus, JobId};
 
 use super::{look_again_later, main_of, plan_of};
-use crate::failures::early_exit::{EarlyExit, Symptom, quote};
+use crate::failures::early_exit::{EarlyExit, Symptom, Timeout, quote};
 use crate::plan::containers::{Condition, HealthCheck, command_line};
 use crate::simulation::agenda::{Phase, ServiceEvent};
 use crate::simulation::context::{Context, RunResult};
@@ -131,15 +131,14 @@ impl Health {
         let may_take_longer = self.has_ever_passed || cx.checks.interruption.is_some();
         if self.failures >= check.retries && is_awaited(cx, id) && !may_take_longer {
             let text = format!(
-                "{} is unhealthy after {} checks, so the services that depend on it cannot start{}\
-                 \n  No fault was injected yet. If it only needs more time, raise the check's \
-                 `retries` \
-                 or `start_period`.",
+                "{} is unhealthy after {} checks, so the services that depend on it cannot start{}",
                 cx.plan.name_of(id),
                 self.failures,
                 self.last_failure
             );
-            return Err(EarlyExit::NotReady(Symptom::new(text).on([id])));
+            return Err(EarlyExit::NotReady(
+                Symptom::new(text).on([id]).after(Timeout::HealthChecks),
+            ));
         }
         self.schedule(cx, id, check);
         Ok(())

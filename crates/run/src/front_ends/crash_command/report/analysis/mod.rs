@@ -73,6 +73,7 @@ impl FailureReport {
             message: self.headline.clone(),
             case: Case::Assertion(self.known_failure.clone()),
             about: Vec::from_iter(self.files.first().map(|it| Entity::File(it.path.clone()))),
+            timeout: None,
         };
         match self.mistake {
             _ if self.check.is_some() => EarlyExit::CheckOfCommandFailed(symptom),

@@ -17,7 +17,7 @@ const HISTORY: &str = r#"{"format":"quorate-history","version":1,"model":"regist
 "#;
 
 /// The data that the page's script reads.
-fn data(page: &[u8]) -> Value {
+pub(crate) fn data(page: &[u8]) -> Value {
     let page = str::from_utf8(page).expect("it is text");
     let (_, data) = page.split_once("id=\"data\">").expect("it has data");
     let (data, _) = data.split_once("</script>").expect("they end");

@@ -289,6 +289,8 @@ pub struct DiskOperation {
     /// The length that was asked for, if a fault has cut the write short.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub requested: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    text: Option<String>,
 }
 
 /// The kinds of disk operations.
@@ -406,6 +408,7 @@ impl DiskOperation {
             fate: None,
             error: None,
             requested: None,
+            text: None,
         }
     }
 
@@ -426,6 +429,23 @@ impl DiskOperation {
     #[must_use]
     pub fn rename(from: impl fmt::Display, to: impl fmt::Display) -> DiskOperation {
         DiskOperation { to: Some(to.to_string()), ..DiskOperation::new(DiskAction::Rename, from) }
+    }
+
+    /// What a program has asked to write, in one line and without credentials.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn text(&self) -> Option<&str> {
+        self.text.as_deref()
+    }
+
+    /// Sets the [text](DiskOperation::text) of a write.
+    #[doc(hidden)]
+    pub fn set_text(&mut self, text: String) {
+        self.text = Some(text);
+    }
+
+    pub(crate) fn without_text(&self) -> DiskOperation {
+        DiskOperation { text: None, ..self.clone() }
     }
 
     /// The same operation, struck by a fault.

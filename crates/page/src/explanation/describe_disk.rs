@@ -6,12 +6,15 @@ use crate::trace::{DiskAction, DiskOperation, DiskOutcome};
 
 /// A series of operations is told in at most so many clauses.
 const MAX_CLAUSES: usize = 5;
+/// A report quotes so much of a write, which is a record or two. The page has the rest.
+const MAX_QUOTE_CHARS: usize = 80;
 
 /// The clauses for the operations of a machine in these events, around those of the `main` event, and
-/// whether later ones are left out.
+/// whether later ones are left out. `offset` is the place that matters in the text of its write.
 pub(super) fn of_series(
     events: &[usize],
     main: usize,
+    offset: Option<usize>,
     links: &CausalLinks<'_>,
 ) -> (Vec<String>, bool) {
     let all = Vec::from_iter(
@@ -35,10 +38,44 @@ pub(super) fn of_series(
         operations.dedup_by_key(|it| it.action);
         // A file that is written and synced in a loop needs only the last rounds.
         let last = &operations[operations.len().saturating_sub(MAX_CLAUSES)..];
-        text(last, true) + outcome(group[0].0).map_or("", later_outcome)
+        let quote = quote_of_group(group, main, offset).unwrap_or_default();
+        text(last, true) + &quote + outcome(group[0].0).map_or("", later_outcome)
     });
     let ellipsis = (end > MAX_CLAUSES).then(|| "…".to_owned());
     (ellipsis.into_iter().chain(clauses).collect(), end < groups.len())
+}
+
+/// Quotes a deciding write around its `offset`. Any other is quoted only if it is the group's only
+/// one and is short, since an arbitrary part of a database's page tells nothing.
+fn quote_of_group(
+    group: &[(usize, &DiskOperation)],
+    main: usize,
+    offset: Option<usize>,
+) -> Option<String> {
+    let (_, own) = group.iter().find(|(at, _)| *at == main)?;
+    let operations = group.iter().map(|(_, it)| it);
+    let writes = Vec::from_iter(operations.filter(|it| it.action == DiskAction::Write));
+    match (offset, &writes[..]) {
+        (Some(offset), [_]) => Some(quote(&around(own.text()?, offset))),
+        (Some(offset), _) => Some(quote(&around(own.text()?, offset)) + " among other writes"),
+        (None, [only]) => only.text().filter(|it| it.chars().count() <= MAX_QUOTE_CHARS).map(quote),
+        (None, _) => None,
+    }
+}
+
+pub(super) fn quote(written: &str) -> String {
+    format!(": “{written}”")
+}
+
+fn around(text: &str, offset: usize) -> String {
+    let len = text.chars().count();
+    let middle = text.char_indices().take_while(|(at, _)| *at < offset).count();
+    let end = (middle + MAX_QUOTE_CHARS / 2).max(MAX_QUOTE_CHARS).min(len);
+    let start = end.saturating_sub(MAX_QUOTE_CHARS);
+    let mut shown = String::from_iter((start > 0).then_some('…'));
+    shown.extend(text.chars().take(end).skip(start));
+    shown.extend((end < len).then_some('…'));
+    shown
 }
 
 /// The remark on an operation that a fault undoes later.

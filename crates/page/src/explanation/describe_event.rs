@@ -392,7 +392,9 @@ impl Writer<'_> {
             let about = files.map(|path| Entity::File(path.to_owned()));
             let about =
                 about.chain(all.iter().map(|it| topic_of(it.action))).chain(fate.map(topic_of));
-            Clause::new(describe_disk::text(&all, self.links.has_machines()), about)
+            let mut text = describe_disk::text(&all, self.links.has_machines());
+            text.extend(all.iter().find_map(|it| it.text()).map(describe_disk::quote));
+            Clause::new(text, about)
         };
         files.into_iter().map(clause).collect()
     }

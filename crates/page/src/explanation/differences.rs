@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::observation::{Category, Observation};
-use crate::trace::TraceEvent;
+use crate::trace::{DiskOperation, TraceEvent};
 
 /// What happens more often than this is periodic, so its count says only how long a run was.
 pub(super) const MAX_OCCASIONAL: usize = 3;
@@ -17,9 +17,15 @@ pub(super) fn shared_events(one: &[TraceEvent], other: &[TraceEvent]) -> usize {
     // An exchange knows its future, which may differ for a request that both runs have sent.
     let is_same = |(one, other): &(&TraceEvent, &TraceEvent)| {
         (one.time, one.node, &one.kind) == (other.time, other.node, &other.kind)
-            && (&one.sent, &one.disk, &one.output) == (&other.sent, &other.disk, &other.output)
+            && (&one.sent, &one.output) == (&other.sent, &other.output)
+            && disk_operations(one).eq(disk_operations(other))
     };
     one.iter().zip(other).take_while(is_same).count()
+}
+
+/// Only a run's latest writes have their texts, so the longer run may lack some that the other has.
+fn disk_operations(event: &TraceEvent) -> impl Iterator<Item = DiskOperation> {
+    event.disk.iter().map(DiskOperation::without_text)
 }
 
 /// The positions of those of `ours` that have no counterpart among `theirs`.

@@ -166,13 +166,14 @@ impl<'a> DescribedRun<'a> {
         let positions = BTreeSet::from_iter(chosen.iter().map(|it| it.position));
         let connections = describe_exchange::number_connections(&positions, &self.links);
         let mut steps = Vec::new();
-        for (rank, Chosen { position, events, times }) in chosen.iter().enumerate() {
+        for (rank, Chosen { position, events, times, offset }) in chosen.iter().enumerate() {
             let sentence = &self.sentences[*position];
+            let has_text = self.links.events[*position].disk.iter().any(|it| it.text().is_some());
             let mut text = match events.len() {
-                1 => sentence.to_text(in_common),
+                1 if !has_text => sentence.to_text(in_common),
                 _ => {
                     let (clauses, is_cut) =
-                        describe_disk::of_series(events, *position, &self.links);
+                        describe_disk::of_series(events, *position, *offset, &self.links);
                     sentence.join(&Vec::from_iter(clauses.iter().map(String::as_str)), is_cut)
                 }
             };

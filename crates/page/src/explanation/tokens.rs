@@ -22,6 +22,14 @@ pub(super) fn of(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
+/// Where a text has a phrase, other than inside a longer word or number.
+pub(super) fn offsets_of(phrase: &str, text: &str) -> impl Iterator<Item = usize> {
+    text.match_indices(phrase).map(|(offset, _)| offset).filter(move |offset| {
+        !text[..*offset].ends_with(char::is_alphanumeric)
+            && !text[offset + phrase.len()..].starts_with(char::is_alphanumeric)
+    })
+}
+
 /// Whether a token is a number or an id, such as `17` or `k0`.
 pub(super) fn is_value(token: &str) -> bool {
     token.bytes().any(|it| it.is_ascii_digit())

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use quorate_history::Step;
+use quorate_history::{OperationId, Step};
 
 use super::evidence::{Evidence, Steps, few_of_each_kind};
 use super::turns::in_turns;
@@ -130,11 +130,17 @@ pub(super) fn end_of_workload<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
 
 /// The positions at which the finding's operations begin and end: the wrong one, and then the latest.
 fn operations(evidence: &Evidence<'_>) -> Vec<RangeInclusive<usize>> {
+    operations_with_ids(evidence).into_iter().map(|(_, span)| span).collect()
+}
+
+pub(super) fn operations_with_ids(
+    evidence: &Evidence<'_>,
+) -> Vec<(OperationId, RangeInclusive<usize>)> {
     let mut spans = BTreeMap::new();
     for (position, id, _) in steps_of(evidence.links, evidence.finding) {
         spans.entry(id).or_insert((position, position)).1 = position;
     }
     let mut spans = Vec::from_iter(spans);
     spans.sort_by_key(|(id, (_, last))| Reverse((evidence.finding.wrong == Some(*id), *last)));
-    spans.into_iter().take(MAX_OPERATIONS).map(|(_, (first, last))| first..=last).collect()
+    spans.into_iter().take(MAX_OPERATIONS).map(|(id, (first, last))| (id, first..=last)).collect()
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::evidence::{Evidence, Steps};
+use super::writes::DecidingWrite;
 use crate::explanation::differences::MAX_OCCASIONAL;
 use crate::explanation::observation::{Category, Observation};
 use crate::trace::Kind;
@@ -22,16 +23,22 @@ pub(crate) struct Chosen {
     pub(crate) events: Vec<usize>,
     /// How often its node has taken such a step, if it repeats without end.
     pub(crate) times: Option<usize>,
+    /// Of a deciding write, where its text has what the failure is about.
+    pub(crate) offset: Option<usize>,
 }
 
 impl Chosen {
     pub(super) fn single(position: usize) -> Chosen {
-        Chosen { position, events: vec![position], times: None }
+        Chosen { position, events: vec![position], times: None, offset: None }
     }
 }
 
 /// The ranked steps, without those that an earlier one stands for.
-pub(super) fn fold(evidence: &Evidence<'_>, ranked: Steps<'_>) -> impl Iterator<Item = Chosen> {
+pub(super) fn fold(
+    evidence: &Evidence<'_>,
+    ranked: Steps<'_>,
+    writes: &[DecidingWrite<'_>],
+) -> impl Iterator<Item = Chosen> {
     let mut shown = Steps::new();
     let mut covered = BTreeSet::new();
     ranked.into_iter().filter_map(move |step| {
@@ -41,10 +48,14 @@ pub(super) fn fold(evidence: &Evidence<'_>, ranked: Steps<'_>) -> impl Iterator<
         if covered.contains(&step.position) || copies >= allowed {
             return None;
         }
-        let events = with_adjacent_disk_operations(evidence, step);
+        // A step quotes only one write, so each deciding one needs its own.
+        let events = with_adjacent_disk_operations(evidence, step, |at| {
+            !covered.contains(at) && writes.iter().all(|it| it.step.position != *at)
+        });
+        let offset = writes.iter().find(|it| it.step.position == step.position).map(|it| it.offset);
         covered.extend(events.iter().copied());
         shown.push(step);
-        Some(Chosen { position: step.position, events, times })
+        Some(Chosen { position: step.position, events, times, offset })
     })
 }
 
@@ -85,13 +96,20 @@ fn copies_between_faults(evidence: &Evidence<'_>, step: &Observation) -> usize {
 }
 
 /// A node's operations on its disk belong together until it does anything else, or a fault strikes.
-fn with_adjacent_disk_operations(evidence: &Evidence<'_>, step: &Observation) -> Vec<usize> {
+fn with_adjacent_disk_operations(
+    evidence: &Evidence<'_>,
+    step: &Observation,
+    may_join: impl Fn(&usize) -> bool,
+) -> Vec<usize> {
     if !step.is_on_disk() {
         return vec![step.position];
     }
-    let mut joined = leading_disk_operations(evidence, step.node, (0..step.position).rev());
+    let earlier = (0..step.position).rev().take_while(&may_join);
+    let later = (step.position + 1..evidence.end).take_while(&may_join);
+    let mut joined = leading_disk_operations(evidence, step.node, earlier);
     joined.reverse();
-    joined.extend(leading_disk_operations(evidence, step.node, step.position..evidence.end));
+    joined.push(step.position);
+    joined.extend(leading_disk_operations(evidence, step.node, later));
     joined
 }
 

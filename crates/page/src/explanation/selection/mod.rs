@@ -11,6 +11,7 @@
 //! | `failure` | Where does it show, and which messages led there? What did the servers do last? |
 //! | `faults` | Which faults struck? What did they interrupt, and what followed? |
 //! | `values` | What happened to the order, key or file that the failure names? |
+//! | `writes` | Which write brought the wrong value, and what became of the right one? |
 //! | `anomalies` | What happened neither in the twin nor before the faults? What twice, or rarely? |
 //! | `omissions` | What did only the twin do? |
 
@@ -22,18 +23,24 @@ mod faults;
 mod folding;
 mod named_value;
 mod omissions;
+mod sought_data;
 mod turns;
 mod values;
+mod writes;
 
 use self::evidence::Steps;
 pub(super) use self::evidence::{Evidence, TwinEvidence};
 pub(super) use self::folding::Chosen;
 use self::named_value::NamedValue;
 use self::turns::Priority::{High, Low, Normal};
+use self::writes::DecidingWrite;
 use crate::trace::Kind;
 
 /// A page shows at most this many steps, and a terminal as many of them as fit.
 const MAX_STEPS: usize = 26;
+/// So many writes go before all other answers: those of the wrong and the right value, or a write
+/// and its duplicate.
+const LEADING_WRITES: usize = 2;
 
 /// The steps of each run, the most telling first.
 pub(super) struct Selection {
@@ -48,20 +55,27 @@ pub(super) fn choose(evidence: &Evidence<'_>) -> Selection {
         // A trace of notes alone is an account that its subject has already chosen.
         (0..events.len()).rev().take(MAX_STEPS).map(Chosen::single).collect()
     } else {
-        folding::fold(evidence, rank(evidence, &values)).take(MAX_STEPS).collect()
+        let writes = writes::deciding(evidence, &values);
+        folding::fold(evidence, rank(evidence, &values, &writes), &writes).take(MAX_STEPS).collect()
     };
     let omissions = omissions::choose(evidence, &values);
     Selection { failing, passing: omissions.iter().map(|it| Chosen::single(it.position)).collect() }
 }
 
 /// The answers to all questions, the most telling first.
-fn rank<'a>(evidence: &Evidence<'a>, values: &[NamedValue]) -> Steps<'a> {
+fn rank<'a>(
+    evidence: &Evidence<'a>,
+    values: &[NamedValue],
+    writes: &[DecidingWrite<'a>],
+) -> Steps<'a> {
     let symptoms = failure::symptoms(evidence);
     let repeats = anomalies::repeats(evidence);
     let mentions = values::mentions(evidence, values, &repeats);
     let faults = faults::by_relevance(evidence, &mentions);
     // The operations of an invalid history tell more than other steps with their keys.
     let subject = [failure::work_for_operations(evidence), mentions.clone()].concat();
+    let mut writes = writes.iter().map(|it| it.step);
+    let leading_writes = Vec::from_iter(writes.by_ref().take(LEADING_WRITES));
 
     // A shrunk run needs each of its faults, and the failure itself names its subject. So those two
     // lists surely matter, while the others only may.
@@ -74,13 +88,14 @@ fn rank<'a>(evidence: &Evidence<'a>, values: &[NamedValue]) -> Steps<'a> {
         (Normal, anomalies::novelties(evidence)),
         (Normal, faults::consequences(evidence, &faults)),
         (Normal, anomalies::with_their_reads(evidence, &repeats, &mentions)),
+        (Normal, writes.collect()),
         (Low, values::origins(evidence, values)),
         (Low, anomalies::rare_transitions(evidence)),
         (Low, failure::last_steps(evidence)),
         (Low, failure::end_of_workload(evidence)),
     ]);
     // Even the shortest report has to show the failure. The context only fills what room is left.
-    [symptoms, answers, values::requests_around(evidence, &mentions)].concat()
+    [symptoms, leading_writes, answers, values::requests_around(evidence, &mentions)].concat()
 }
 
 #[cfg(test)]

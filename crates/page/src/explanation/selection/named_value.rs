@@ -116,7 +116,7 @@ fn is_count(words: &[&str], index: usize) -> bool {
         && words.get(index + 1).is_some_and(|it| is_plural(it))
 }
 
-fn is_small_number(word: &str) -> bool {
+pub(super) fn is_small_number(word: &str) -> bool {
     word.len() < MIN_DIGITS_OF_ID && word.bytes().all(|it| it.is_ascii_digit())
 }
 

@@ -1,3 +1,5 @@
+mod deciding_writes;
+
 use quorate_history::{Model, Recorder};
 use serde_json::json;
 

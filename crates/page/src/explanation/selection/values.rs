@@ -40,7 +40,7 @@ pub(super) fn of_failure(evidence: &Evidence<'_>) -> Vec<NamedValue> {
 }
 
 /// Each value once.
-fn named_by(about: &[Entity]) -> impl Iterator<Item = NamedValue> {
+pub(super) fn named_by(about: &[Entity]) -> impl Iterator<Item = NamedValue> {
     let mut seen = BTreeSet::new();
     about
         .iter()

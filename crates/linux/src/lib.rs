@@ -21,6 +21,7 @@
 //! | `ranges` | sets of blocks or of addresses |
 //! | `trace` | collects the events of a run |
 //! | `capture` | keeps the payloads of a traced run's packets |
+//! | `written_bytes` | keeps what a traced run writes to its files |
 //! | `host_check` | tries what runs need of the host, and names what it lacks |
 //! | `conditions`, `listing_order`, `observations` | what differs between real machines, and which of it a run has looked at |
 //! | `container` | what makes a machine a container |
@@ -78,6 +79,7 @@ cfg_if::cfg_if! {
         pub mod supervisor;
         mod trace;
         mod tracee;
+        mod written_bytes;
     }
 }
 

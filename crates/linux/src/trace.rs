@@ -11,6 +11,7 @@ use quorate_engine::{NodeId, WorldTime};
 
 use crate::DATA_DIRECTORY;
 use crate::capture::Capture;
+use crate::written_bytes::WrittenBytes;
 
 const SYSTEM_FOLDERS: [&str; 3] = ["/proc/", "/sys/", "/etc/"];
 /// Parts of the paths at which Python, pytest and the JVM keep files for themselves.
@@ -26,6 +27,9 @@ pub struct Trace {
     pub max_events_at_each_end: Option<usize>,
     /// Whether files that lie on no disk, such as those in `/tmp`, are traced too.
     pub has_all_files: bool,
+    /// Whether the bytes of writes to files are kept.
+    pub has_written_bytes: bool,
+    written: WrittenBytes,
     /// When each port was first bound by its number.
     pub named_ports: BTreeMap<u16, WorldTime>,
 }
@@ -38,6 +42,8 @@ impl Trace {
             capture: is_on.then(Capture::default),
             max_events_at_each_end: None,
             has_all_files: false,
+            has_written_bytes: false,
+            written: WrittenBytes::default(),
             named_ports: BTreeMap::new(),
         }
     }
@@ -63,6 +69,22 @@ impl Trace {
 
     pub fn take_connections(&mut self) -> Vec<Arc<Connection>> {
         self.capture.take().unwrap_or_default().connections
+    }
+
+    /// The beginnings of the latest writes to files, each with its step.
+    pub fn take_written_bytes(&mut self) -> Vec<(u64, Arc<[u8]>)> {
+        std::mem::take(&mut self.written).writes.into()
+    }
+
+    /// Keeps the bytes of a write, if it has entered the trace as this step.
+    pub(crate) fn add_written_bytes(&mut self, step: u64, bytes: &[u8]) {
+        if self.has_written_bytes && step < self.steps {
+            self.written.add(step, bytes);
+        }
+    }
+
+    pub(crate) fn next_step(&self) -> u64 {
+        self.steps
     }
 
     pub(crate) fn last_step(&self) -> u64 {

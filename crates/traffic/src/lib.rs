@@ -14,11 +14,13 @@
 //! | `unknown` | all other bytes |
 //! | `conversation` | the two streams of a connection, and the calls that were found in them |
 //! | `reader` | takes numbers and strings from bytes |
+//! | `file_writes` | gives the writes to files a line of text too |
 //! | `text`, `secrets` | make one short line without passwords |
 #![doc(hidden)]
 
 mod conversation;
 mod exchanges;
+mod file_writes;
 mod http;
 mod live;
 mod reader;
@@ -37,6 +39,7 @@ use quorate_page::trace::capture::Connection;
 pub use quorate_page::trace::capture::Side;
 
 use crate::conversation::{Call, Conversation, Payload};
+pub use crate::file_writes::add_written_texts;
 use crate::http::{http1, http2};
 pub use crate::live::boundaries::{Boundary, Refusal, Relayed, Request, Stage};
 pub use crate::live::connection::LiveConnection;

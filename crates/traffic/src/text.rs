@@ -81,7 +81,7 @@ pub(crate) fn binary(beginning: &[u8], len: usize) -> String {
     if words.is_empty() { size } else { format!("{size}: {}", words.join("·")) }
 }
 
-fn has_word(run: &[u8]) -> bool {
+pub(crate) fn has_word(run: &[u8]) -> bool {
     let mut words = run.split(|byte| !byte.is_ascii_alphanumeric() && !b"/_-.".contains(byte));
     words.any(|word| word.len() >= MIN_WORD_BYTES)
 }

@@ -11,6 +11,7 @@ mod common;
 mod compose_builds;
 mod convert_history;
 mod crash;
+mod deciding_writes;
 mod diverging_replay;
 mod documented_formats;
 mod failure_reports;

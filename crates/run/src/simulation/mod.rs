@@ -144,6 +144,7 @@ impl<'a> Simulation<'a> {
         let RunSetup { lifecycle, clients, rules } = plan.front_end.set_up(plan);
         let mut kernel = Kernel::new(kernel_config(plan, &rules, is_traced)?);
         kernel.world.trace.has_all_files = rules.traces_all_files;
+        kernel.world.trace.has_written_bytes = rules.quotes_writes;
         if rules.tracks_progress {
             kernel.world.requests.services = plan.services();
         }

@@ -313,6 +313,7 @@ fn record_kernel(plan: &Plan, kernel: &mut Kernel, outcome: &mut Outcome) {
     let world = &mut kernel.world;
     outcome.trace = world.trace.take();
     quorate_traffic::add_exchanges(&world.trace.take_connections(), &mut outcome.trace);
+    quorate_traffic::add_written_texts(&world.trace.take_written_bytes(), &mut outcome.trace);
     if let Some(first) = outcome.trace.first_mut() {
         first.names = Vec::from_iter(world.config.machines.iter().map(|it| it.name.clone()));
     }

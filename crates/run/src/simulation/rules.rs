@@ -28,6 +28,9 @@ pub(crate) struct Rules {
     pub(crate) reports_lines: bool,
     /// Whether the trace also has the files outside of the nodes' disks.
     pub(crate) traces_all_files: bool,
+    /// Whether the trace has the text of writes. A command that works on its caller's own files and
+    /// variables may write real secrets.
+    pub(crate) quotes_writes: bool,
     /// Whether all lines of output are kept, and not only the last ones.
     pub(crate) keeps_output: bool,
     /// Whether messages say on which machine something has happened.
@@ -54,6 +57,7 @@ impl Rules {
             tracks_progress: true,
             reports_lines: plan.machines.coverage,
             traces_all_files: false,
+            quotes_writes: true,
             keeps_output: false,
             names_machines: true,
             explains_waits: true,

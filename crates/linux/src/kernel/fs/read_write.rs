@@ -120,7 +120,10 @@ impl Storage {
             write.requested = Some(bytes.len() as u64).filter(|requested| *requested > len);
             write
         };
-        self.note_operation(world, id, Moment::Write, operation, end.err()).map(|()| len)
+        let step = world.trace.next_step();
+        let result = self.note_operation(world, id, Moment::Write, operation, end.err());
+        world.trace.add_written_bytes(step, bytes);
+        result.map(|()| len)
     }
 
     /// How far a write gets before a fault or the disk's size stops it.

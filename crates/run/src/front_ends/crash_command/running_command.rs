@@ -29,6 +29,7 @@ pub(super) fn set_up(plan: &Plan, lifecycle: impl Lifecycle + 'static) -> RunSet
         needs_faults: false,
         begins_faults_at_once: true,
         tracks_progress: false,
+        quotes_writes: false,
         keeps_output: true,
         names_machines: false,
         explains_waits: false,

@@ -41,6 +41,7 @@ pub(super) fn set_up(test: &TestPlan, plan: &Plan) -> RunSetup {
         reports_lines: plan.machines.coverage && plan.machines.hooks,
         // No disk fails, but threads may race for any file.
         traces_all_files: true,
+        quotes_writes: false,
         keeps_output: true,
         names_machines: false,
         explains_waits: false,

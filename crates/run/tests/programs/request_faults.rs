@@ -28,7 +28,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     ]
 }
 
-static PROGRAM: LazyLock<String> =
+pub(crate) static PROGRAM: LazyLock<String> =
     LazyLock::new(|| compile("shop_and_bank", env!("CARGO_TARGET_TMPDIR").as_ref()));
 const CHARGE: &str = "request = 'POST /charges/*'";
 

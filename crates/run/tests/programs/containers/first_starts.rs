@@ -8,6 +8,7 @@ use quorate_engine::campaign::subject::{Describe as _, Subject as _};
 use quorate_run::Cluster;
 
 use super::compose_in;
+use crate::request_faults::PROGRAM as SHOP_AND_BANK;
 use crate::search::search;
 use crate::{assert_replays_from_its_file, cluster, tests};
 
@@ -114,8 +115,9 @@ fn a_first_start_that_cannot_be_resumed_is_a_failure_however_it_shows() {
 fn a_first_start_is_spared_if_it_is_stock_or_left_out() {
     let left_out = "leave_out: interrupted_start";
     let stock =
-        &format!("{KEY_IN_PLACE}; ln -sf {} postgres; exec ./postgres @web-server", own_program());
-    let with = |start: &str, own: &str| server(start, &format!("x-quorate: {{{own}}}"));
+        &format!("{KEY_IN_PLACE}; ln -sf {} postgres; exec ./postgres bank sound", *SHOP_AND_BANK);
+    let with =
+        |start: &str, own: &str| server(start, &format!("hostname: bank, x-quorate: {{{own}}}"));
     assert_eq!(campaign(&with(stock, ""), CRASHES), Ok(0));
     assert_eq!(campaign(&with(KEY_IN_PLACE, left_out), CRASHES), Ok(0));
     assert_eq!(campaign(&with(KEY_IN_PLACE, ""), &format!("{CRASHES}, {left_out}")), Ok(0));
@@ -145,10 +147,10 @@ fn a_first_start_of_a_job_gets_the_faults_that_are_named_for_it() {
 }
 
 fn a_first_start_is_interrupted_at_its_requests() {
-    let program = own_program();
+    let program = &*SHOP_AND_BANK;
     let with = |manner: &str| {
-        let bank = service("bank", &format!("exec {program} @bank {manner}"), "");
-        let start = format!("[ -e done ] || {program} @shop http 3; : >done");
+        let bank = service("bank", &format!("exec {program} bank {manner}"), "");
+        let start = format!("[ -e done ] || timeout 5 {program} shop http 3; : >done");
         let app = server(&start, "depends_on: [bank]");
         campaign(&(bank + &app), &format!("{CRASHES}, fails_on: again"))
     };

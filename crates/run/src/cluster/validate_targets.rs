@@ -28,10 +28,9 @@ impl Description {
         let mut kinds = faults.kinds();
         // A second file may turn a kind off on purpose, which only gets a warning.
         kinds.retain(|kind| self.leave_out.iter().all(|it| it != kind));
-        for kind in faults.of_engine().kinds() {
-            if kind.needs_two_servers() && kinds.contains(&kind.name()) {
-                self.check_links(kind, &nodes)?;
-            }
+        // Releases have accepted a single node with a warning, and it still gets only that.
+        if nodes.len() > 1 {
+            self.check_link_faults(&nodes)?;
         }
         let of_groups = self.groups.iter().flat_map(|group| &group.faults);
         let overridden = Vec::from_iter(of_groups.flat_map(|faults| faults.kinds()));
@@ -48,6 +47,15 @@ impl Description {
                 format!("every request is spared the fault '{kind}'"),
                 SPARED_REMEDY,
             )?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_link_faults(&self, nodes: &[NodePlan]) -> Checked {
+        for kind in self.faults.iter().flat_map(|faults| faults.of_engine().kinds()) {
+            if kind.needs_two_servers() && self.leave_out.iter().all(|it| it != kind.name()) {
+                self.check_links(kind, nodes)?;
+            }
         }
         Ok(())
     }

@@ -20,6 +20,7 @@ impl Description {
             );
             warnings.extend(strikes.err());
         }
+        warnings.extend(self.check_link_faults(&self.node_plans()).err());
         let noise = self.faults.as_ref().and_then(|faults| faults.of_engine().noise);
         let strikes = require(
             noise.as_ref().is_none_or(has_effect),

@@ -83,8 +83,7 @@ impl Cluster {
                 description.find_images(&finder, &directory).map_err(Misfit::depending_on_all)?;
             }
             description.check()?;
-            let planner = file.planner(&description)?;
-            Ok((description, planner))
+            Ok((description, file.planner()?))
         };
         let file = document::read_all(&shown, text, |file| describe(file).map(drop))?;
         // This fails only if the folder of the templates has just changed.

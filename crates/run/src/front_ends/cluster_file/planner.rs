@@ -6,14 +6,14 @@ use quorate_engine::Seed;
 use quorate_engine::document::Misfit;
 
 use super::toml_tables::ClusterFile;
-use crate::cluster::{Cluster, Description, Planner};
+use crate::cluster::{Cluster, Planner};
 use crate::front_ends::of_nodes;
 use crate::plan::Plan;
 
 impl ClusterFile {
-    pub(crate) fn planner(&self, description: &Description) -> Result<Arc<dyn Planner>, Misfit> {
+    pub(crate) fn planner(&self) -> Result<Arc<dyn Planner>, Misfit> {
         let Some(maelstrom) = &self.maelstrom else { return Ok(Arc::new(AsDescribed)) };
-        maelstrom.check(description.node_plans().len()).map_err(Misfit::depending_on_all)?;
+        maelstrom.check().map_err(Misfit::depending_on_all)?;
         Ok(Arc::new(maelstrom.clone()))
     }
 }

@@ -177,7 +177,7 @@ fn cluster_of(
         _ => None,
     };
     description.check().map_err(locate)?;
-    let planner = file.planner(&description).map_err(locate)?;
+    let planner = file.planner().map_err(locate)?;
     warnings.extend(description.warnings().into_iter().map(locate));
 
     let way_to_file = way_between(&directory, &project.files[0]);

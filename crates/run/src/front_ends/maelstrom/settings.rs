@@ -138,11 +138,7 @@ impl MaelstromSpec {
         }
     }
 
-    pub(crate) fn check(&self, nodes: usize) -> Result<(), Misfit> {
-        if nodes < 2 && self.nemesis.contains(&FaultKind::Partition) {
-            let remedy = "add a node, or leave the partition out";
-            return misfit("maelstrom.nemesis", "one node cannot be partitioned", remedy);
-        }
+    pub(crate) fn check(&self) -> Result<(), Misfit> {
         require(self.rate.is_none_or(|rate| rate >= 0.0), "rate", "give 0 or more")?;
         let is_share = self.availability.is_none_or(|share| (0.0..=1.0).contains(&share));
         require(is_share, "availability", "give a number from 0 to 1")?;

@@ -56,18 +56,15 @@ impl Service {
             || self.health.has_ever_passed
             || cx.phase() >= Phase::Faults && !self.has_completed && !is_load && !self.is_unknown();
         self.has_completed = status.is_success() && (plan.is_job || !is_meant_to_stay);
+        let has_failed_to_start = !status.is_success() && !is_serving;
         let restarts = match plan.restart {
-            RestartPolicy::Never => false,
+            RestartPolicy::Never => has_failed_to_start && self.has_started_too_early(cx, job.node),
             RestartPolicy::Always => true,
             RestartPolicy::OnFailure(limit) => !status.is_success() && self.restarts < limit,
         };
         // An operator repeats a deployment that has failed amid faults.
         let is_repeated = self.is_being_introduced && !status.is_success() && has_met_faults(cx);
-        let has_failed_to_start = !status.is_success() && !is_serving;
-        if restarts
-            || is_repeated
-            || has_failed_to_start && self.has_started_too_early(cx, job.node)
-        {
+        if restarts || is_repeated {
             return ServiceEnd::RestartsAfter(self.note_restart(cx, job, status));
         }
         self.has_finished = self.has_completed;
@@ -86,7 +83,8 @@ impl Service {
     }
 
     /// Whether its start has needed the name of a container that was down, as that of nginx does.
-    /// quorate has chosen the time of that start, and an operator would simply try again.
+    /// Without a policy only quorate has chosen the time of that start, and an operator would simply
+    /// try again.
     fn has_started_too_early(&self, cx: &Context<'_>, id: NodeId) -> bool {
         let Some(started) = self.started else { return false };
         let is_starting = match self.has_started_again {

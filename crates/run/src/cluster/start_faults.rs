@@ -65,6 +65,17 @@ impl Description {
         Ok(())
     }
 
+    pub(super) fn check_start_has_fault(&self, group: &Group) -> Checked {
+        let has_fault = !self.interrupt_start_of(group).is_never()
+            && (group.faults_of_job.is_some() || !self.tables_at_start(group).kinds().is_empty());
+        require(
+            has_fault || !group.interrupt_start,
+            &format!("{}.interrupt_start", group.path()),
+            "no fault is allowed that could interrupt this start",
+            "list `crash` among the `faults`, and keep it and `interrupted_start` out of `leave_out`",
+        )
+    }
+
     pub(crate) fn faults_at_start(&self, point: &PointName) -> Vec<AllowedFault> {
         let of_nodes = |group| std::iter::repeat_n(group, Group::count(group) as usize);
         let Some(group) = self.groups.iter().flat_map(of_nodes).nth(point.node.index()) else {

@@ -5,7 +5,8 @@ use quorate_engine::nemesis::NoiseSpec;
 
 use super::description::Description;
 use super::fault_tables::FaultTables;
-use super::validate::require;
+use super::node_specs::Group;
+use super::validate::{Checked, require};
 
 impl Description {
     /// It has to have been [checked](Description::check).
@@ -21,6 +22,10 @@ impl Description {
             warnings.extend(strikes.err());
         }
         warnings.extend(self.check_link_faults(&self.node_plans()).err());
+        for group in &self.groups {
+            warnings.extend(self.check_start_has_fault(group).err());
+            warnings.extend(check_faults_of_upgraded_job(group).err());
+        }
         let noise = self.faults.as_ref().and_then(|faults| faults.of_engine().noise);
         let strikes = require(
             noise.as_ref().is_none_or(has_effect),
@@ -31,6 +36,18 @@ impl Description {
         warnings.extend(strikes.err());
         warnings
     }
+}
+
+/// Such a job keeps its faults as a service does, but no action chooses a job.
+fn check_faults_of_upgraded_job(group: &Group) -> Checked {
+    group.faults.iter().flat_map(FaultTables::of_actions).try_for_each(|faults| {
+        require(
+            !group.is_job() || group.upgrade.is_none(),
+            &format!("{}.faults.{}", group.path(), faults.kind),
+            "these faults are never injected into a job that an upgrade runs",
+            "list `crash` instead",
+        )
+    })
 }
 
 fn has_effect(noise: &NoiseSpec) -> bool {

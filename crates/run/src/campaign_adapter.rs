@@ -113,10 +113,11 @@ impl Guide<Plan> for Cluster {
     }
 
     fn aim(&self, parent: &Plan, fork: &Fork, aim: &Aim, seed: Seed) -> Option<Plan> {
-        match aim.point.class {
+        let plan = match aim.point.class {
             PointClass::Start => self.interrupted_start(parent, aim, seed),
-            _ => Some(self.with_rollouts(self.aimed_plan(parent, fork, aim, seed)?, Some(fork))),
-        }
+            _ => self.aimed_plan(parent, fork, aim, seed),
+        };
+        Some(self.with_rollouts(plan?, Some(fork)))
     }
 
     fn shares_any_start(&self) -> bool {

@@ -82,8 +82,7 @@ impl Description {
             return Vec::new();
         };
         // The test of an upgrade should not spend its runs on the old version.
-        let has_upgrade = self.groups.iter().any(|it| it.upgrade.is_some());
-        if has_upgrade && self.interrupt_start_of(group) != InterruptStart::Always {
+        if self.has_upgrade() && self.interrupt_start_of(group) != InterruptStart::Always {
             return Vec::new();
         }
         let mut faults = AllowedFault::all_in(self.tables_at_start(group), point);

@@ -44,6 +44,7 @@ impl Nodes {
             prepare: old.prepare.clone(),
             holds: old.holds,
             shows_readiness: old.shows_readiness,
+            is_stock: old.is_stock,
             is_lost: old.is_lost,
             service: old.service.as_ref().map(|service| service.successor(old_plan, plan)),
             ..Node::new(plan)
@@ -57,7 +58,12 @@ impl Nodes {
     }
 
     /// The new version has got ready.
-    pub(in crate::simulation) fn end_replacement(&mut self, id: NodeId) {
+    pub(in crate::simulation) fn end_replacement(&mut self, cx: &mut Context<'_>, id: NodeId) {
+        // The first files of an added server are durable, like those of the others.
+        let is_added_server = cx.plan.nodes[id.index()].is_absent && !self[id].has_finished();
+        if is_added_server && !cx.plan.machines.strict_disks {
+            cx.kernel.storage[id.index()].write_back();
+        }
         if let Some(service) = &mut self.all[id.index()].service {
             service.is_being_introduced = false;
         }

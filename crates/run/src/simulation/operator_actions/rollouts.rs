@@ -110,7 +110,7 @@ impl Actions {
         let Some(replacement) = self.rollouts.awaited.take_if(|it| !nodes.is_late(it.node)) else {
             return cx.after(RETRY_DELAY, ActionEvent::AwaitReady(id));
         };
-        nodes.end_replacement(replacement.node);
+        nodes.end_replacement(cx, replacement.node);
         record(cx, replacement, false);
         self.note_progress(cx, replacement.pause);
         cx.after(replacement.pause, ActionEvent::EndPause(id));

@@ -12,6 +12,7 @@ use quorate_linux::kernel::Service::Public;
 
 use super::{STABLE_TIME, STARTUP_TIME, Service, plan_of, within_timeouts};
 use crate::plan::containers::Condition;
+use crate::plan::start_fault::InterruptStart;
 use crate::simulation::agenda::Phase;
 use crate::simulation::clients::Clients;
 use crate::simulation::context::{Context, RunResult};
@@ -96,6 +97,11 @@ impl Nodes {
             return true;
         }
         let Some(service) = &node.service else { return false };
+        // An upgrade may add a stock server, and nothing shows that before it listens.
+        if service.is_unknown() && !plan_of(cx, id).is_job {
+            return plan_of(cx, id).is_spared_at_start
+                && cx.node(id).interrupt_start != InterruptStart::Always;
+        }
         let has_started = match node.programs[0].first_listened {
             None => has_passed(cx, STABLE_TIME, service.started),
             listened => has_passed(cx, END_OF_START, listened),

@@ -110,6 +110,9 @@ fn plans(mut file: Value) -> Vec<Plan> {
         file["nodes"]["count"] = 3.into();
     }
     file["nodes"]["command"] = "server".into();
+    if let Some(group) = file.pointer_mut("/group/example") {
+        group["command"] = "server".into();
+    }
     if let Some(clients) = file.get_mut("clients") {
         clients["model"] = "etcd".into();
     }

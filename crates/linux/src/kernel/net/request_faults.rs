@@ -174,7 +174,11 @@ impl Write {
 
     /// Reports points to the search and the triggers. Returns the first trigger that is due.
     fn pass(self, world: &mut World, points: &[RequestPoint]) -> Option<RequestTrigger> {
-        let bounded = Vec::from_iter(points.iter().map(|it| world.requests.bounded(it)));
+        let bounded = match world.features.faults_began {
+            Some(_) => Vec::from_iter(points.iter().map(|it| world.requests.bounded(it))),
+            // A migration names every table, and would leave no shapes for the workload.
+            None => points.to_vec(),
+        };
         bounded.iter().for_each(|it| world.note_request_point(it));
         let trigger = points.iter().find_map(|it| self.fire_at(world, it))?;
         // The requests of a pipeline meet the fault together, so the search need not try each.

@@ -215,6 +215,12 @@ impl Description {
             "a fault at a request cannot have `on`, `before` or `path`",
             "remove those, or `request`",
         )?;
+        require(
+            spec.request.as_deref() != Some(""),
+            field,
+            "no request has an empty shape",
+            "give one such as \"POST /orders/*\", or \"*\" for any",
+        )?;
         let names = RequestFault::ALL.map(RequestFault::name).join(", ");
         require(
             is_of_request,
@@ -232,7 +238,8 @@ impl Description {
             !self.routes_of(spec).is_empty(),
             field,
             "there are no two machines whose requests may get this fault",
-            "name a `caller` and a `callee` that differ, and that do not leave the fault out",
+            "name a `caller` and a `callee` that differ, and that do not leave the fault out; the \
+             machine of a client never crashes",
         )
     }
 

@@ -220,7 +220,10 @@ impl Store for Plan {
     }
 
     fn saved_in(&self, folder: &Path) -> Cow<'_, Plan> {
-        Cow::Owned(self.relative_to(folder))
+        let mut plan = self.relative_to(folder);
+        // Only the jobs of a campaign need them.
+        plan.criteria.allowed_request_faults.clear();
+        Cow::Owned(plan)
     }
 
     fn read_from(self, file: &Path) -> Plan {

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::run_programs::folder_with;
 
-/// The only fault is the one that the trigger names.
+/// The only faults are those that the triggers name, and the second never gets its turn.
 const BANK: &str = r#"
 length = "2s"
 settle = "0s"
@@ -22,6 +22,10 @@ done; true' '''
 [[triggered]]
 fault = "lost_answer"
 request = "POST *"
+[[triggered]]
+fault = "lost_request"
+request = "POST *"
+times = 100
 "#;
 const SERVER: &str = r#"
 use Socket;
@@ -48,16 +52,12 @@ fn the_calls_and_their_faults_survive_resuming_and_merging() {
     assert!(verbose.contains("a client → bank: GET /stock met no fault\n"), "{verbose}");
 
     let summary = folder.run("run --merge a b --format json").json_lines().pop().unwrap();
-    // The shell writes each line by itself, so its requests cannot be refused.
     let charge = json!({
         "caller": "a client",
         "callee": "bank",
         "request": "POST /charges/*",
         "met": ["lost_answer"],
-        "left": [
-            "callee_crash_after", "callee_crash_before", "callee_power_loss", "late_answer",
-            "lost_request",
-        ],
+        "left": ["lost_request"],
     });
     assert_eq!(summary["search"]["cluster"]["calls"][1], charge);
 
@@ -65,4 +65,16 @@ fn the_calls_and_their_faults_survive_resuming_and_merging() {
     let page = folder.read("page.html");
     assert!(page.contains("<th>lost answer<th>lost request<tr>"), "{page}");
     assert!(page.contains("<td><b>met</b><td class=never>not met</table>"), "{page}");
+}
+
+#[test]
+fn only_the_faults_that_the_file_allows_are_left() {
+    require!(need_programs(&["bash", "perl"]));
+    let folder = require!(folder_with(&BANK.replace("[faults]", "[faults.reset]")));
+    folder.write("bank.pl", SERVER);
+    let args = "run cluster.toml --from 1 --seeds 1 --format json";
+    let summary = folder.run(args).json_lines().pop().unwrap();
+    let stock = &summary["search"]["cluster"]["calls"][0];
+    assert_eq!(stock["request"], "GET /stock");
+    assert_eq!(stock["left"], json!(["lost_answer", "lost_request"]));
 }

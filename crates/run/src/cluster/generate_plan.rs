@@ -104,6 +104,7 @@ impl Cluster {
                 check: description.check.clone(),
                 fails_on: description.fails_on.clone(),
                 required_triggers,
+                allowed_request_faults: Vec::new(),
                 known_failures: description.known_failures.iter().cloned().collect(),
             },
             settling: Settling {

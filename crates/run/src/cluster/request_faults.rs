@@ -3,6 +3,8 @@
 //! Most follow from the faults that the file allows anyway, since they are those faults at a chosen
 //! moment. So they ask nothing new of the system under test.
 
+use std::collections::BTreeMap;
+
 use quorate_engine::campaign::Aim;
 use quorate_engine::nemesis::FaultsSpec;
 use quorate_engine::quantity::Within;
@@ -13,7 +15,7 @@ use super::description::Description;
 use super::fault_tables::{FaultTables, RequestFaults};
 use super::node_specs::Group;
 use super::triggered_faults::TriggeredSpec;
-use crate::plan::requests::{is_read, request_named};
+use crate::plan::requests::{AllowedRequestFaults, is_read, request_named};
 use crate::plan::{FaultTrigger, RESET};
 
 /// An application has hundreds of pairs of a request and a fault, and its campaign may have only
@@ -58,6 +60,37 @@ impl Description {
         let ends = Ends { caller: &caller, callee: &callee };
         let faults = RequestFault::ALL.into_iter().filter(|fault| fault.step() == point.step);
         faults.filter_map(|fault| Some((fault, self.allowed_time(fault, ends)?))).collect()
+    }
+
+    /// Services with the same faults share an entry, since each plan of a campaign holds the list.
+    pub(crate) fn allowed_request_faults(&self) -> Vec<AllowedRequestFaults> {
+        let services = self.services();
+        let mut callers = BTreeMap::<_, Vec<NodeId>>::new();
+        for caller in &services {
+            for faults_and_callees in self.callees_by_faults(caller, &services) {
+                callers.entry(faults_and_callees).or_default().push(caller.first);
+            }
+        }
+        callers
+            .into_iter()
+            .map(|((faults, callees), callers)| AllowedRequestFaults { callers, callees, faults })
+            .collect()
+    }
+
+    fn callees_by_faults(
+        &self,
+        caller: &Service<'_>,
+        services: &[Service<'_>],
+    ) -> BTreeMap<Vec<RequestFault>, Vec<NodeId>> {
+        let mut callees = BTreeMap::<_, Vec<NodeId>>::new();
+        for callee in services {
+            let mut faults = RequestFault::ALL.to_vec();
+            faults.retain(|fault| self.allowed_time(*fault, Ends { caller, callee }).is_some());
+            if !faults.is_empty() {
+                callees.entry(faults).or_default().push(callee.first);
+            }
+        }
+        callees
     }
 
     /// The search tries low ranks first. `None` if the aim is no request.

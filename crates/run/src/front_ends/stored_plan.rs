@@ -15,6 +15,7 @@ use quorate_linux::machine_settings::{ComputingThreads, Preemption, Scheduling, 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::plan::requests::AllowedRequestFaults;
 use crate::plan::start_fault::StartFault;
 use crate::plan::test_control::TestControl;
 use crate::plan::{
@@ -61,6 +62,8 @@ macro_rules! stored_plan {
             known_failures: BTreeSet<String>,
             #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
             required_triggers: BTreeSet<String>,
+            #[serde(default, skip_serializing_if = "Vec::is_empty")]
+            allowed_request_faults: Vec<AllowedRequestFaults>,
             #[serde(default, rename = "settle_ns")]
             settle: Nanos,
             #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -114,6 +117,7 @@ macro_rules! stored_plan {
                     check: plan.criteria.check,
                     fails_on: plan.criteria.fails_on,
                     required_triggers: plan.criteria.required_triggers,
+                    allowed_request_faults: plan.criteria.allowed_request_faults,
                     known_failures: plan.criteria.known_failures,
                     settle: plan.settling.time,
                     may_skip_settling: plan.settling.may_be_skipped,
@@ -201,6 +205,7 @@ impl<'de> Deserialize<'de> for Plan {
                 check: stored.check,
                 fails_on: stored.fails_on,
                 required_triggers: stored.required_triggers,
+                allowed_request_faults: stored.allowed_request_faults,
                 known_failures: stored.known_failures,
             },
             machines: stored.machines,

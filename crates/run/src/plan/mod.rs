@@ -45,6 +45,7 @@ use self::containers::{ContainerPlan, ServicePlan, command_line};
 pub(crate) use self::front_end::{FrontEnd, Redraw, RunSetup, Simulated, SimulatedClients};
 use self::images::ImageRef;
 pub(crate) use self::project_folder::Project;
+use self::requests::AllowedRequestFaults;
 use self::start_fault::{InterruptStart, StartFault};
 use self::test_control::TestControl;
 pub(crate) use self::triggers::{FaultTrigger, trigger_name};
@@ -142,6 +143,8 @@ pub(crate) struct Criteria {
     /// The names of the triggers that the file asks for. Each is a coverage point, so a campaign
     /// tells if one has never fired.
     pub(crate) required_triggers: BTreeSet<String>,
+    /// A campaign tells which of these its calls have not met. No run depends on them.
+    pub(crate) allowed_request_faults: Vec<AllowedRequestFaults>,
     /// The names of the failures that are only counted.
     pub(crate) known_failures: BTreeSet<String>,
 }

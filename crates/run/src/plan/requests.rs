@@ -3,6 +3,7 @@
 use quorate_engine::campaign::{PointClass, PointName};
 use quorate_engine::{Nanos, NodeId};
 use quorate_linux::request_points::{RequestFault, RequestPoint, RequestStep, Route};
+use serde::{Deserialize, Serialize};
 
 const STEPS: [RequestStep; 4] =
     [RequestStep::Admission, RequestStep::Request, RequestStep::Answer, RequestStep::EndOfAnswer];
@@ -30,6 +31,21 @@ const READING_VERBS: [&str; 21] = [
     "ZRANGE",
     "ZRANGEBYSCORE",
 ];
+
+/// The faults that a file allows at the requests from each of some services to each of others.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct AllowedRequestFaults {
+    pub(crate) callers: Vec<NodeId>,
+    pub(crate) callees: Vec<NodeId>,
+    pub(crate) faults: Vec<RequestFault>,
+}
+
+impl AllowedRequestFaults {
+    pub(crate) fn covers(&self, route: Route) -> bool {
+        self.callers.contains(&route.caller) && self.callees.contains(&route.callee)
+    }
+}
 
 pub(crate) fn verb_of(point: &RequestPoint) -> &str {
     point.shape.split(' ').next().unwrap_or_default()

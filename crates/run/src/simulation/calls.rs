@@ -6,14 +6,12 @@ use quorate_linux::request_points::{RequestFault, RequestPoint};
 
 use crate::plan::Plan;
 
-/// A fault counts as left also if the user's file does not allow it, since it is just as untested.
 pub(super) fn table(plan: &Plan, kernel: &Kernel) -> CallTable {
     let features = &kernel.world.features;
     let mut table = CallTable::default();
     for point in features.passed_requests.keys() {
-        let possible = RequestFault::ALL.into_iter().filter(|it| can_happen(plan, point, *it));
         let mut call = call_at(plan, point);
-        call.left.extend(possible.map(|fault| fault.name().to_owned()));
+        call.left.extend(allowed_at(plan, point).map(|fault| fault.name().to_owned()));
         table.add(&call);
     }
     for (point, fault) in &features.struck_requests {
@@ -30,8 +28,13 @@ fn call_at(plan: &Plan, point: &RequestPoint) -> Call {
     Call::new(&caller, &callee, &point.shape)
 }
 
-/// The machine of a client never dies.
-fn can_happen(plan: &Plan, point: &RequestPoint, fault: RequestFault) -> bool {
-    fault.step() == point.step
-        && fault.victim(point.route).is_none_or(|victim| victim.index() < plan.nodes.len())
+/// The faults of the point's route, and those that a table `[[triggered]]` asks for.
+fn allowed_at(plan: &Plan, point: &RequestPoint) -> impl Iterator<Item = RequestFault> {
+    let entries = plan.criteria.allowed_request_faults.iter().filter(|it| it.covers(point.route));
+    let of_route = entries.flat_map(|it| &it.faults).copied();
+    let of_triggers = plan.triggers.iter().filter_map(|trigger| {
+        let filter = trigger.request.as_ref()?;
+        trigger.fault.at_request().filter(|_| filter.accepts(point))
+    });
+    of_route.chain(of_triggers).filter(|fault| fault.step() == point.step)
 }

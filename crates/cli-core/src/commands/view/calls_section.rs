@@ -16,8 +16,8 @@ pub(super) fn write(text: &mut String, scenario: &str, table: &CallTable) {
     let _ = write!(
         text,
         "<h2>Calls in {}</h2><p>The faults that were injected at each call. A dash means that the \
-         fault cannot happen there. One that was not met needs a longer campaign, or is not among \
-         the faults that your file allows.</p><table>",
+         fault cannot happen there, or that your file does not allow it. One that was not met needs \
+         a longer campaign.</p><table>",
         escaped(scenario)
     );
     for calls in by_route(table) {

@@ -25,6 +25,7 @@ impl Planner for AsDescribed {
     fn draw(&self, cluster: &Cluster, seed: Seed) -> Plan {
         let mut plan = cluster.draw_plan(seed, of_nodes(&cluster.description.node_plans()));
         plan.conditions = cluster.description.draw_conditions(seed);
+        plan.criteria.allowed_request_faults = cluster.description.allowed_request_faults();
         cluster.draw_settling(&mut plan);
         plan
     }

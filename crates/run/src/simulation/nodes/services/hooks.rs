@@ -46,7 +46,12 @@ impl Nodes {
         status: ExitStatus,
     ) -> RunResult {
         let Role::Hook(hook, position) = job.role else { return Ok(()) };
-        if status.is_success() || cx.phase() >= Phase::Faults {
+        let may_have_missed_peer = cx
+            .checks
+            .interruption
+            .as_ref()
+            .is_some_and(|it| it.node != job.node && it.recovered.is_none());
+        if status.is_success() || cx.phase() >= Phase::Faults || may_have_missed_peer {
             return run(cx, job.node, hook, position + 1);
         }
         let name = cx.plan.name_of(job.node);

@@ -27,7 +27,7 @@ pub fn replay(args: &RunArgs, mistake: &MistakeArg, output: &Output) -> Result<E
     let options = mistake.to_words();
     let (schedule, expected) =
         args.load(|_| Ok(Scenario::find(&mistake.plant_in(&name))?), &options)?;
-    let replay = Replay::run(args, schedule, expected, None)?;
+    let replay = Replay::run(args, schedule, expected, None, false)?;
     if output.is_json() {
         output.json(&replay.to_json());
     } else {

@@ -113,11 +113,13 @@ impl Default for Wording {
 
 impl<'a, S: Schedule> Replay<'a, S> {
     /// Runs the schedule, unless there is an outcome already, and writes its files into `--out`.
+    /// With `traces_failures`, a run that is expected to fail is traced even without that flag.
     pub fn run(
         args: &'a RunArgs,
         schedule: S,
         expected: Option<Expected>,
         outcome: Option<Outcome>,
+        traces_failures: bool,
     ) -> Result<Self, Error> {
         let schedule = Arc::new(schedule);
         let program = build_info::current();
@@ -135,7 +137,8 @@ impl<'a, S: Schedule> Replay<'a, S> {
                 Expected::new(first.failure.as_ref(), first.trace_hash, &program)
             }
         };
-        let outcome = outcome.map_or_else(|| run(args.out.is_some()), Ok)?;
+        let is_traced = args.out.is_some() || traces_failures && expected.violation.is_some();
+        let outcome = outcome.map_or_else(|| run(is_traced), Ok)?;
         if let Some(out) = &args.out {
             campaign::write_run(out, &*schedule, &outcome, &program)
                 .map_err(|error| cannot_write(out, &error))?;

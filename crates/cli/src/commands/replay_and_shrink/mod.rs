@@ -265,7 +265,9 @@ fn compare(
     output: &Output,
 ) -> Result<Exit, Error> {
     let is_stored = expected.is_some() && args.search.variant.is_none();
-    let replay = Replay::run(&args.run, schedule, expected, outcome)?;
+    // Only a traced run of a cluster says who waits for whom.
+    let traces_failures = !schedule.is_test() && !schedule.is_crash();
+    let replay = Replay::run(&args.run, schedule, expected, outcome, traces_failures)?;
     let Replay { schedule: plan, outcome, expected, .. } = &replay;
     let recording = recording.as_ref();
     let texts = Texts::of(plan);

@@ -44,6 +44,7 @@ use crate::http::{http1, http2};
 pub use crate::live::boundaries::{Boundary, Refusal, Relayed, Request, Stage};
 pub use crate::live::connection::LiveConnection;
 pub use crate::live::shapes::Shapes;
+pub use crate::secrets::hide_in as hide_secrets_in;
 use crate::sql::{mysql, postgres};
 
 /// Adds each request of these connections to the step that sent its last byte.

@@ -33,7 +33,7 @@ pub(crate) fn is_secret_name(name: &[u8]) -> bool {
 }
 
 /// Hides the values in `password=x`, `"password": "x"`, `Cookie: x` and `scheme://user:x@host`.
-pub(crate) fn hide_in(text: &str) -> String {
+pub fn hide_in(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     let mut copied = 0;
     for separator in memchr::memchr2_iter(b':', b'=', text.as_bytes()) {

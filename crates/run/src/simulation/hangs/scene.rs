@@ -16,6 +16,9 @@ use crate::simulation::jobs::Jobs;
 /// Enough for an interpreter and its script.
 const MAX_COMMAND_WORDS: usize = 2;
 const MAX_WORD_CHARACTERS: usize = 40;
+/// A dot alone does not tell a script from a password or a token.
+const SCRIPT_ENDINGS: [&str; 10] =
+    [".cjs", ".jar", ".js", ".mjs", ".php", ".pl", ".py", ".rb", ".sh", ".ts"];
 
 pub(super) struct Scene<'a> {
     pub(super) plan: &'a Plan,
@@ -180,7 +183,7 @@ pub(super) fn command(thread: &ThreadState) -> String {
         is_plain
             && it.contains(char::is_alphanumeric)
             && !it.starts_with('-')
-            && (*index == 0 || it.contains('.'))
+            && (*index == 0 || SCRIPT_ENDINGS.iter().any(|ending| it.ends_with(ending)))
     });
     let words = std::iter::once(program).chain(operands.map(|(_, it)| it));
     let names = words.filter_map(|it| it.rsplit('/').next()).take(MAX_COMMAND_WORDS);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_linux::kernel::waits::{ThreadState, Wait};
+use quorate_traffic::hide_secrets_in;
 
 use super::chain::{Chain, Entry};
 use super::link::Cause;
@@ -124,7 +125,8 @@ fn subject(scene: &Scene<'_>, thread: &ThreadState, others: usize) -> String {
 fn stack(scene: &Scene<'_>, thread: &ThreadState) -> Vec<String> {
     let Some(stack) = scene.stacks.of_threads.get(&thread.id) else { return Vec::new() };
     let place = (!stack.frames.is_empty()).then(|| format!("in {}", frames(&stack.frames)));
-    place.into_iter().chain(stack.statement.iter().map(|it| format!("| {it}"))).collect()
+    let statement = stack.statement.as_ref().map(|it| format!("| {}", hide_secrets_in(it)));
+    place.into_iter().chain(statement).collect()
 }
 
 /// The blocked ones come first, and then the youngest, which serve requests.

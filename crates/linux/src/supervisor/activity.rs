@@ -123,7 +123,13 @@ impl HandledCall<'_> {
         let progress = kernel.scheduler.progress(self.call.thread);
         let lock = progress.and_then(|it| it.lock.clone());
         match self.answer {
-            Ok(_) => _ = activity.note_use(file, self.author(), kernel.now()),
+            Ok(_) => {
+                activity.note_use(file, self.author(), kernel.now());
+                // A successful `fcntl` may have set a flag, or locked another part of the file.
+                if self.name == Sysno::flock {
+                    activity.streaks.remove(&self.attempt(kernel.path_of_file(file)));
+                }
+            }
             Err(NoResult::Failed(_)) if lock.is_some() => {
                 let attempt = self.attempt(kernel.path_of_file(file));
                 activity.note_attempt(attempt, Streak { lock, ..self.streak(CallResult::Locked) });

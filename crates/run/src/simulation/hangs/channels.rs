@@ -20,6 +20,8 @@ pub(super) fn link(scene: &Scene<'_>, thread: &ThreadState, channel: &Channel) -
         ChannelKind::Tcp(_) => channel.traffic.last(),
         _ => channel.traffic.last().max(thread.program.began),
     };
+    // A slow reader fills a buffer too, and the answer to a datagram may be on its way.
+    let cause = cause.filter(|it| *it == Cause::HalfOpen || scene.is_long_ago(since));
     let request = match (unanswered, requests.last()) {
         (Some(it), _) => Some(format!("unanswered: {}", it.exchange.request)),
         (None, last) => last.map(|it| format!("last, at {}: {}", shown(it.at), it.with_answer())),
@@ -60,7 +62,7 @@ fn describe(
         (_, OtherEnd::Unaccepted) => format!("waits for {other} to accept its {what}"),
         (Need::Connection, _) => format!("waits for a {what} of {other}"),
         (Need::Space, OtherEnd::Open { .. }) => {
-            let clause = format!("waits to write to a full {what}, which {other} does not read");
+            let clause = format!("waits to write to a full {what}, which {other} has yet to read");
             return (clause, Some(Cause::Unread));
         }
         (Need::Space, _) => format!("waits to write to its {what} of {other}"),

@@ -25,13 +25,17 @@ use quorate_linux::kernel::Kernel;
 use quorate_linux::supervisor::Supervisor;
 
 use self::chain::Chain;
-use self::link::{Cause, Suspicion};
+use self::link::Suspicion;
 use self::scene::Scene;
 use super::agenda::Phase;
 use super::jobs::{Job, Jobs, Role};
 use super::rules::Rules;
 use crate::failures::early_exit::{EarlyExit, Symptom, Timeout};
 use crate::plan::Plan;
+
+/// For a start in which nothing is stuck or at work, as when a server prints another line than `ready`.
+const ADVICE_IF_IDLE: &str = "No fault was injected yet. If all runs fail like this, correct the \
+                              command, or the condition for being ready.";
 
 /// A failure that a wait may explain.
 pub(super) struct Suspect {
@@ -45,7 +49,7 @@ pub(super) struct Explanation {
     /// The beginning of the failure's message, which the lines follow.
     symptom: String,
     lines: String,
-    cause: Option<Cause>,
+    has_known_cause: bool,
 }
 
 impl Suspect {
@@ -79,11 +83,15 @@ impl Suspect {
         let chain = self.chain(&scene);
         let advice = match chain.cause() {
             Some(cause) => Some(cause.advice()),
-            None => self.advice_if_slow.as_deref().filter(|_| chain.may_end()),
+            None if chain.may_end() => self.advice_if_slow.as_deref(),
+            None => (self.symptom.timeout == Some(Timeout::Start)).then_some(ADVICE_IF_IDLE),
         };
         let mut lines = text::describe(&scene, &chain);
         lines.extend(advice.map(|advice| format!("\n  {advice}")));
-        Some(Explanation { symptom: self.symptom.message, lines, cause: chain.cause() })
+        // A stuck thread elsewhere does not explain a check that got a wrong answer at once.
+        let has_waited = self.is_timeout || chain.entries.iter().any(|it| !it.is_aside);
+        let has_known_cause = has_waited && !chain.has_loose_end();
+        Some(Explanation { symptom: self.symptom.message, lines, has_known_cause })
     }
 
     fn chain<'a>(&self, scene: &'a Scene<'a>) -> Chain<'a> {
@@ -151,7 +159,7 @@ impl Explanation {
         let Some(failure) = &mut outcome.failure else { return };
         let Some(rest) = failure.message.strip_prefix(&self.symptom) else { return };
         outcome.untraced_failure = Some(failure.clone());
-        outcome.has_known_cause = self.cause.is_some_and(Cause::is_complete);
+        outcome.has_known_cause = self.has_known_cause;
         failure.message = format!("{}{}{rest}", self.symptom, self.lines);
     }
 }

@@ -7,11 +7,11 @@ use super::channels::forgetting;
 use super::link::{Cause, Link, Suspicion};
 use super::scene::{Request, Scene, shown};
 
-const BEGINNINGS: [&str; 2] = ["BEGIN", "START TRANSACTION"];
-const ENDS: [&str; 2] = ["COMMIT", "ROLLBACK"];
+const BEGINNINGS: &[&str] = &["BEGIN", "START TRANSACTION"];
+const ENDS: &[&str] = &["COMMIT", "END", "ROLLBACK", "ABORT"];
 /// The functions of PostgreSQL and MySQL for locks that outlast a transaction.
-const LOCKS: [&str; 2] = ["ADVISORY_LOCK(", "GET_LOCK("];
-const UNLOCKS: [&str; 2] = ["ADVISORY_UNLOCK", "RELEASE_LOCK("];
+const LOCKS: &[&str] = &["ADVISORY_LOCK(", "GET_LOCK("];
+const UNLOCKS: &[&str] = &["ADVISORY_UNLOCK", "RELEASE_LOCK("];
 const MAX_STATEMENTS: usize = 3;
 
 /// For a thread that owes an answer, the sessions of its server that sit on their locks.
@@ -48,15 +48,15 @@ fn link(scene: &Scene<'_>, owed: &Request<'_>, session: &Channel) -> Option<Link
 /// The statements from the last one that opens something, unless one of them closes it.
 fn since_open<'a>(
     statements: &'a [Request<'a>],
-    opening: [&str; 2],
-    closing: [&str; 2],
+    opening: &[&str],
+    closing: &[&str],
 ) -> Option<&'a [Request<'a>]> {
     let since = &statements[statements.iter().rposition(|it| has_any(it, opening))?..];
     (!since.iter().any(|it| has_any(it, closing))).then_some(since)
 }
 
 /// A keyword has to begin a statement, and a function can stand anywhere.
-fn has_any(request: &Request<'_>, words: [&str; 2]) -> bool {
+fn has_any(request: &Request<'_>, words: &[&str]) -> bool {
     let text = request.exchange.request.to_uppercase();
     words.iter().any(|word| match word.contains('_') {
         true => text.contains(word),

@@ -108,12 +108,8 @@ impl Description {
         stream: &mut Stream,
     ) -> Vec<FaultTrigger> {
         let mut triggers = Vec::new();
-        for (fault, count) in self.draw_request_counts(stream) {
-            let services = self.services();
-            let allowed = Vec::from_iter(
-                all_ends(&services)
-                    .filter_map(|it| Some((it.route(), self.allowed_time(fault, it)?))),
-            );
+        for (fault, listed_by, count) in self.draw_request_counts(stream) {
+            let allowed = self.allowed_routes(fault, listed_by);
             for _ in (0..count).filter(|_| !allowed.is_empty()) {
                 // A trigger has one duration, and the groups may allow different ones.
                 let (_, range) = *stream.pick(&allowed);
@@ -129,15 +125,19 @@ impl Description {
         triggers
     }
 
-    fn draw_request_counts(&self, stream: &mut Stream) -> Vec<(RequestFault, u32)> {
-        let tables = self.faults.iter().chain(self.groups.iter().flat_map(|group| &group.faults));
-        let named = tables.flat_map(FaultTables::of_requests);
-        let mut counts = Vec::from_iter(named.map(|it| (it.fault, it.count.draw(stream))));
+    /// Each with the group that lists it, unless it is the cluster's.
+    fn draw_request_counts(&self, stream: &mut Stream) -> Vec<(RequestFault, Option<&Group>, u32)> {
+        let of_groups = self.groups.iter().map(|group| (Some(group), &group.faults));
+        let mut counts = Vec::new();
+        for (group, tables) in [(None, &self.faults)].into_iter().chain(of_groups) {
+            let named = tables.iter().flat_map(FaultTables::of_requests);
+            counts.extend(named.map(|it| (it.fault, group, it.count.draw(stream))));
+        }
         if self.has_random_request_faults {
             for fault in USUAL_FAULTS {
                 // As with the other kinds, some runs lack each, so that none always hides another.
                 if stream.below(2) == 0 {
-                    counts.push((fault, Within::new(1, MAX_USUAL_COUNT).draw(stream)));
+                    counts.push((fault, None, Within::new(1, MAX_USUAL_COUNT).draw(stream)));
                 }
             }
         }
@@ -165,9 +165,18 @@ impl Description {
         meant.map(Ends::route).collect()
     }
 
-    /// Whether a fault is allowed between any two services.
-    pub(super) fn has_route_for(&self, fault: RequestFault) -> bool {
-        all_ends(&self.services()).any(|ends| self.allowed_time(fault, ends).is_some())
+    /// Each with the time for which the fault may last there. A group's own table applies only to
+    /// the requests from it and to it, and an error answer only to the latter.
+    pub(super) fn allowed_routes(
+        &self,
+        fault: RequestFault,
+        listed_by: Option<&Group>,
+    ) -> Vec<(Route, Within<Nanos>)> {
+        let name = listed_by.and_then(|group| group.name.as_ref());
+        all_ends(&self.services())
+            .filter(|it| it.callee.fits(name) || it.caller.fits(name) && !fault.is_error_answer())
+            .filter_map(|it| Some((it.route(), self.allowed_time(fault, it)?)))
+            .collect()
     }
 
     /// For how long a fault may last between two services, or `None` if it is not allowed there.
@@ -315,4 +324,29 @@ fn rank_at_request(point: &RequestPoint, fault: RequestFault) -> u32 {
     // A read does no harm if it is repeated, but an error in place of its value may.
     let is_harmless = is_read(point) && !fault.is_error_answer();
     of_fault + if is_harmless { 2 } else { 0 }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use quorate_engine::Seed;
+
+    use crate::Cluster;
+
+    #[test]
+    fn a_fault_that_a_group_lists_waits_only_for_its_requests() {
+        for (kind, route_count) in [("lost_answer", 4), ("unavailable", 2)] {
+            let text = format!(
+                "error_answers = true\n[faults.reset]\n\
+                 [group.a]\ncommand = 'x'\nfaults.{kind}.count = 1\n\
+                 [group.b]\ncommand = 'x'\n[group.c]\ncommand = 'x'"
+            );
+            let plan = Cluster::from_text(Path::new("c.toml"), &text).unwrap().plan(Seed(1));
+            let routes = &plan.triggers[0].request.as_ref().unwrap().routes;
+            assert!(routes.iter().all(|it| it.caller.0 == 0 || it.callee.0 == 0), "{kind}");
+            let between_nodes = routes.iter().filter(|it| it.caller.0 < 3);
+            assert_eq!(between_nodes.count(), route_count, "{kind}");
+        }
+    }
 }

@@ -6,6 +6,7 @@ use quorate_engine::nemesis::{FaultKind, PartitionShape};
 use super::description::Description;
 use super::fault_tables::FaultTables;
 use super::fault_targets::MIN_RING_NODES;
+use super::node_specs::Group;
 use super::triggered_faults::TriggeredSpec;
 use super::validate::{Checked, require};
 use crate::plan::NodePlan;
@@ -21,10 +22,13 @@ impl Description {
         }
         for group in &self.groups {
             let table = format!("{}.faults", group.path());
-            group.faults.iter().try_for_each(|faults| self.check_routes(&table, faults))?;
+            group
+                .faults
+                .iter()
+                .try_for_each(|faults| self.check_routes(&table, faults, Some(group)))?;
         }
         let Some(faults) = &self.faults else { return Ok(()) };
-        self.check_routes("faults", faults)?;
+        self.check_routes("faults", faults, None)?;
         let mut kinds = faults.kinds();
         // A second file may turn a kind off on purpose, which only gets a warning.
         kinds.retain(|kind| self.leave_out.iter().all(|it| it != kind));
@@ -38,11 +42,12 @@ impl Description {
         kinds.iter().try_for_each(|kind| require_victim(&format!("faults.{kind}"), kind, &nodes))
     }
 
-    fn check_routes(&self, table: &str, faults: &FaultTables) -> Checked {
+    fn check_routes(&self, table: &str, faults: &FaultTables, group: Option<&Group>) -> Checked {
         for named in faults.of_requests().into_iter().filter(|it| it.count.most > 0) {
             let kind = named.fault.name();
             require(
-                self.has_route_for(named.fault) || self.leave_out.iter().any(|it| it == kind),
+                !self.allowed_routes(named.fault, group).is_empty()
+                    || self.leave_out.iter().any(|it| it == kind),
                 &format!("{table}.{kind}"),
                 format!("every request is spared the fault '{kind}'"),
                 SPARED_REMEDY,

@@ -228,6 +228,12 @@ impl Description {
             "this fault cannot be injected at a request",
             format!("set `fault` to one of {names}"),
         )?;
+        require(
+            spec.lasts.is_none() || !spec.fault.at_request().is_some_and(RequestFault::is_reset),
+            &format!("{table}.lasts"),
+            "this fault resets one connection, and has no duration",
+            "remove the duration, or use \"late_answer\" for a delay",
+        )?;
         let groups = Vec::from_iter(self.groups.iter().filter_map(|it| it.name.as_deref()));
         for (side, name) in [("caller", &spec.caller), ("callee", &spec.callee)] {
             if let Some(name) = name {

@@ -76,8 +76,8 @@ fn printed(outcome: &Outcome) -> String {
 
 fn each_request_fault_shows_to_both_sides_as_its_name_says() {
     for (fault, lasts, counter, expected) in [
-        ("lost_request", "1ms", "lost_request", "up reset charged 200"),
-        ("lost_answer", "1ms", "lost_answer", "up charged reset again 200"),
+        ("lost_request", "", "lost_request", "up reset charged 200"),
+        ("lost_answer", "", "lost_answer", "up charged reset again 200"),
         ("late_answer", "1s", "late_answer", "up charged 200"),
         ("late_answer", "3s", "late_answer", "up charged timeout again 200"),
         ("unavailable", "1ms", "unavailable", "up 503 charged 200"),
@@ -88,7 +88,8 @@ fn each_request_fault_shows_to_both_sides_as_its_name_says() {
         ("callee_crash_after", "1ms", "crash", "up charged 200"),
         ("callee_power_loss", "1ms", "power_loss", "up charged timeout charged 200"),
     ] {
-        let outcome = SHOP.run_with(fault, &format!("{CHARGE}\nlasts = '{lasts}'"));
+        let lasts = if lasts.is_empty() { String::new() } else { format!("lasts = '{lasts}'") };
+        let outcome = SHOP.run_with(fault, &format!("{CHARGE}\n{lasts}"));
         let mut lines = printed(&outcome);
         if fault == "callee_crash_before" {
             // It depends on whether the bank has accepted the connection.
@@ -186,6 +187,7 @@ fn a_mistake_about_a_request_is_refused() {
     for (fields, expected) in [
         ("fault = 'lost_answer'", "add `request`"),
         ("request = '*'", "caller_crash_after"),
+        ("fault = 'lost_answer'\nrequest = '*'\nlasts = '1s'", "has no duration"),
         ("fault = 'lost_answer'\nrequest = '*'\non = 'send'", "cannot have `on`"),
         ("fault = 'lost_answer'\nrequest = '*'\ncallee = 'bnak'", "bank"),
         (

@@ -186,6 +186,34 @@ impl FaultTables {
             .collect()
     }
 
+    /// Without the tables that `count = 0` turns off.
+    pub(super) fn enabled(&self) -> FaultTables {
+        let own = self.clone();
+        FaultTables {
+            crash: own.crash.filter(|it| it.count.most > 0),
+            power_loss: own.power_loss.filter(|it| it.count.most > 0),
+            pause: own.pause.filter(|it| it.count.most > 0),
+            partition: own.partition.filter(|it| it.count.most > 0),
+            one_way: own.one_way.filter(|it| it.count.most > 0),
+            slow_link: own.slow_link.filter(|it| it.count.most > 0),
+            noise: own.noise.filter(|it| it.count.most > 0),
+            clock_jump: own.clock_jump.filter(|it| it.count.most > 0),
+            clock_drift: own.clock_drift.filter(|it| it.count.most > 0),
+            slow_disk: own.slow_disk.filter(|it| it.count.most > 0),
+            write_error: own.write_error.filter(|it| it.count.most > 0),
+            sync_error: own.sync_error.filter(|it| it.count.most > 0),
+            disk_full: own.disk_full.filter(|it| it.count.most > 0),
+            restart: own.restart.filter(|it| it.count.most > 0),
+            kill: own.kill.filter(|it| it.count.most > 0),
+            reset: own.reset.filter(|it| it.count.most > 0),
+            lost_request: own.lost_request.filter(|it| it.count.most > 0),
+            lost_answer: own.lost_answer.filter(|it| it.count.most > 0),
+            late_answer: own.late_answer.filter(|it| it.count.most > 0),
+            unavailable: own.unavailable.filter(|it| it.count.most > 0),
+            too_many_requests: own.too_many_requests.filter(|it| it.count.most > 0),
+        }
+    }
+
     /// The names of the kinds that have a table.
     pub(super) fn kinds(&self) -> Vec<&'static str> {
         let of_engine = self.of_engine().kinds().into_iter().map(|kind| kind.name());

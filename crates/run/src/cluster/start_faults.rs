@@ -49,7 +49,7 @@ impl Description {
     }
 
     pub(super) fn check_faults_of_job(&self, group: &Group) -> Checked {
-        for kind in group.faults_of_job.iter().flat_map(FaultTables::kinds) {
+        for kind in group.faults_of_job.iter().flat_map(|faults| faults.enabled().kinds()) {
             let path = format!("{}.faults.{kind}", group.path());
             let remedy = format!("give a job only {}", KINDS_FOR_JOBS.join(", "));
             let what = "these faults cannot be injected into a job";

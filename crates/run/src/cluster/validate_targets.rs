@@ -29,7 +29,7 @@ impl Description {
         }
         let Some(faults) = &self.faults else { return Ok(()) };
         self.check_routes("faults", faults, None)?;
-        let mut kinds = faults.kinds();
+        let mut kinds = faults.enabled().kinds();
         // A second file may turn a kind off on purpose, which only gets a warning.
         kinds.retain(|kind| self.leave_out.iter().all(|it| it != kind));
         // Releases have accepted a single node with a warning, and it still gets only that.
@@ -43,7 +43,7 @@ impl Description {
     }
 
     fn check_routes(&self, table: &str, faults: &FaultTables, group: Option<&Group>) -> Checked {
-        for named in faults.of_requests().into_iter().filter(|it| it.count.most > 0) {
+        for named in faults.enabled().of_requests() {
             let kind = named.fault.name();
             require(
                 !self.allowed_routes(named.fault, group).is_empty()
@@ -57,7 +57,7 @@ impl Description {
     }
 
     pub(super) fn check_link_faults(&self, nodes: &[NodePlan]) -> Checked {
-        for kind in self.faults.iter().flat_map(|faults| faults.of_engine().kinds()) {
+        for kind in self.faults.iter().flat_map(|faults| faults.enabled().of_engine().kinds()) {
             if kind.needs_two_servers() && self.leave_out.iter().all(|it| it != kind.name()) {
                 self.check_links(kind, nodes)?;
             }

@@ -58,6 +58,13 @@ fn a_fault_that_no_run_could_have_is_refused() {
         let error = compose_in(folder.path(), &project(own, top)).map(drop).expect_err(top);
         assert!(error.contains("compose.yaml:9:") && error.contains(expected), "{error}");
     }
+    for (own, top) in [
+        ("leave_out: crash", "faults: {crash: {count: 0}}"),
+        ("", "faults: {partition: {count: 0}}"),
+        ("job: true, faults: {pause: {count: 0}}", "faults: {}"),
+    ] {
+        compose_in(folder.path(), &project(own, top)).expect(top);
+    }
     let text =
         project("faults: {crash: {}}", "faults: {crash: {}}, clients: {service: app, command: a}");
     compose_in(folder.path(), &text).unwrap();

@@ -59,6 +59,18 @@ impl Description {
         AllowedFault::all_in(self.fault_tables_of(point.node), point)
     }
 
+    /// For how long a run goes on after the fault of a request, since timeouts and retries begin only
+    /// while that lasts. A `down` beyond `length` just means until the faults end.
+    fn time_to_wait(
+        &self,
+        point: &PointName,
+        fault: PointFault,
+        lasts: Option<Nanos>,
+    ) -> Option<Nanos> {
+        let is_death = fault.at_request()?.victim(request_named(point)?.route).is_some();
+        lasts.map(|lasts| if is_death { lasts.min(self.length) } else { lasts })
+    }
+
     /// Those of the machine's group, or else the cluster's that it is not spared. A client has none.
     pub(super) fn fault_tables_of(&self, machine: NodeId) -> FaultsSpec {
         let nodes = self.node_plans();
@@ -110,8 +122,8 @@ impl Cluster {
             plan.world.faults.retain(|it| it.at < at);
             plan.actions.retain(|it| it.at < at);
             plan.triggers.retain(|it| it.at < at);
-            // Timeouts and retries begin only while the fault of a request lasts.
-            let lasting = fault.at_request().and(lasts).unwrap_or_default();
+            let lasting =
+                self.description.time_to_wait(&aim.point, fault, lasts).unwrap_or_default();
             plan.end_after(fork.moment.at + lasting + self.description.time_unit);
         }
         let trigger = trigger_at(&aim.point, at, fault, lasts);

@@ -45,6 +45,11 @@ impl Network {
         }
         let Some(write) = self.watched_write(id) else { return self.send_data(world, id, bytes) };
         let relayed = self.decode(world, write, bytes);
+        // Such a request fails anyway, so a fault would be spent on it and test nothing.
+        let is_callee_gone = self.peer(write.client).is_none_or(|it| !self[it].is_open);
+        if is_callee_gone {
+            return self.relay(world, write, bytes, &relayed);
+        }
         let trigger = write.pass_boundaries(world, &relayed.boundaries);
         match trigger.map(|it| (it.fault, it.lasts)) {
             Some((RequestFault::CallerCrashBefore | RequestFault::CalleePowerLoss, _)) => {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 const STEPS: [RequestStep; 4] =
     [RequestStep::Admission, RequestStep::Request, RequestStep::Answer, RequestStep::EndOfAnswer];
 /// The first words of requests that mostly change nothing, in HTTP, SQL and Redis.
-const READING_VERBS: [&str; 21] = [
+const READING_VERBS: [&str; 22] = [
     "BEGIN",
     "CLIENT",
     "EXISTS",
@@ -26,6 +26,7 @@ const READING_VERBS: [&str; 21] = [
     "SELECT",
     "SHOW",
     "SMEMBERS",
+    "START",
     "TTL",
     "WATCH",
     "ZRANGE",
@@ -48,11 +49,16 @@ impl AllowedRequestFaults {
 }
 
 pub(crate) fn verb_of(point: &RequestPoint) -> &str {
-    point.shape.split(' ').next().unwrap_or_default()
+    first_word(&point.shape)
 }
 
+fn first_word(text: &str) -> &str {
+    text.split(' ').next().unwrap_or_default()
+}
+
+/// A request of SQL may have several statements, and then all of them have to be reads.
 pub(crate) fn is_read(point: &RequestPoint) -> bool {
-    READING_VERBS.contains(&verb_of(point))
+    point.shape.split("; ").all(|statement| READING_VERBS.contains(&first_word(statement)))
 }
 
 /// Its node is the caller, so a request comes later in the search if another caller has had it.
@@ -122,6 +128,26 @@ pub(crate) fn describe_request_fault(
             format!(
                 "cut the power of {callee} for {lasts} just before it answers {request} from {caller}"
             )
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_is_a_read_if_all_its_statements_are() {
+        let route = Route { caller: NodeId(0), callee: NodeId(1) };
+        for (shape, expected) in [
+            ("GET /orders/*", true),
+            ("START TRANSACTION", true),
+            ("BEGIN; SELECT orders", true),
+            ("SELECT orders; UPDATE orders", false),
+            ("COMMIT", false),
+        ] {
+            let point = RequestPoint { route, shape: shape.into(), step: RequestStep::Answer };
+            assert_eq!(is_read(&point), expected, "{shape}");
         }
     }
 }

@@ -75,8 +75,7 @@ impl Description {
     pub(super) fn fault_tables_of(&self, machine: NodeId) -> FaultsSpec {
         let nodes = self.node_plans();
         let Some(node) = nodes.get(machine.index()) else { return FaultsSpec::default() };
-        let group = self.groups.iter().find(|group| group.name == node.group);
-        if let Some(group) = group
+        if let Some(group) = self.group_of(machine)
             && let Some(own) = &group.faults
         {
             return for_single_nodes(own.of_engine(), group.count() as usize);

@@ -213,7 +213,7 @@ fn preemption(
     fault_time: Nanos,
     stream: &mut Stream,
 ) -> Option<Preemption> {
-    let is_left_out = |kind: &str| description.leave_out.iter().any(|name| name == kind);
+    let is_left_out = |kind: &str| description.leaves_out(kind);
     // A system that cannot bear a pause cannot bear a stall of that length either.
     let longest = if is_left_out("pause") {
         description.time_unit.as_nanos() / 25

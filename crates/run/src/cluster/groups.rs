@@ -7,6 +7,7 @@ use quorate_linux::machine_settings::Stall;
 use super::description::Description;
 use super::fault_tables::FaultTables;
 use super::fault_targets::Targets;
+use super::node_specs::Group;
 use crate::plan::containers::ServicePlan;
 use crate::plan::{KILL, NodePlan, RESET, RESTART};
 
@@ -25,13 +26,24 @@ impl Description {
         usual.into_iter().map(FaultKind::name).chain([RESET, RESTART, KILL, Stall::KIND]).collect()
     }
 
+    /// Whether the cluster's own `leave_out` has this kind.
+    pub(super) fn leaves_out(&self, kind: &str) -> bool {
+        self.leave_out.iter().any(|it| it == kind)
+    }
+
+    /// A client has none.
+    pub(super) fn group_of(&self, machine: NodeId) -> Option<&Group> {
+        let mut by_node =
+            self.groups.iter().flat_map(|it| std::iter::repeat_n(it, it.count() as usize));
+        by_node.nth(machine.index())
+    }
+
     pub(crate) fn node_plans(&self) -> Vec<NodePlan> {
         let mut nodes = Vec::new();
         for group in &self.groups {
             let mut leave_out = self.fault_names();
             leave_out.retain(|kind| {
-                group.leave_out.iter().any(|it| it == kind)
-                    || group.faults.is_some() && !is_network_fault(kind)
+                group.leaves_out(kind) || group.faults.is_some() && !is_network_fault(kind)
             });
             let mut environment = self.machines.environment.clone();
             environment.extend(group.environment.clone());

@@ -28,7 +28,7 @@ impl Description {
             nemesis.worlds = None;
             nemesis.triggers = None;
         }
-        let is_left_out = |kind: &FaultKind| self.leave_out.iter().any(|name| name == kind.name());
+        let is_left_out = |kind: &FaultKind| self.leaves_out(kind.name());
         nemesis
             .faults
             .kinds()
@@ -64,7 +64,7 @@ impl Description {
         };
         let mut all = BTreeMap::new();
         for faults in of_cluster {
-            if !self.leave_out.iter().any(|kind| kind == faults.kind) {
+            if !self.leaves_out(faults.kind) {
                 all.extend(self.actions_for(faults, &nodes, |node| !node.is_spared(faults.kind)));
             }
         }
@@ -108,7 +108,7 @@ impl Description {
 
     /// The table `faults.kill` that applies to a group, if the file has one.
     fn listed_kills(&self, group: &Group) -> Option<ActionFaults> {
-        let is_left_out = self.leave_out.iter().chain(&group.leave_out).any(|kind| kind == KILL);
+        let is_left_out = self.leaves_out(KILL) || group.leaves_out(KILL);
         let tables = group.faults.as_ref().or(self.faults.as_ref().filter(|_| !is_left_out))?;
         tables.of_actions().into_iter().find(|faults| faults.kind == KILL)
     }

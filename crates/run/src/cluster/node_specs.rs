@@ -180,6 +180,11 @@ impl Group {
             && self.kill_children != Some(true)
     }
 
+    /// Whether its own `leave_out` has this kind.
+    pub(super) fn leaves_out(&self, kind: &str) -> bool {
+        self.leave_out.iter().any(|it| it == kind)
+    }
+
     pub(crate) fn is_job(&self) -> bool {
         self.containers.iter().flat_map(|it| &it.service).any(|service| service.is_job)
     }

@@ -183,7 +183,7 @@ impl Description {
     fn allowed_time(&self, fault: RequestFault, ends: Ends<'_>) -> Option<Within<Nanos>> {
         let Ends { caller, callee } = ends;
         let callee_group = callee.group?;
-        if has(&self.leave_out, fault.name()) || ends.leave_out(fault.name()) {
+        if self.leaves_out(fault.name()) || ends.leave_out(fault.name()) {
             return None;
         }
         let of_caller = self.named_faults(caller, fault).filter(|_| !fault.is_error_answer());
@@ -238,7 +238,7 @@ impl Description {
                 None => service.group.is_some() && self.has_default_faults(),
             }
         });
-        has_resets && !has(&self.leave_out, RESET) && !ends.leave_out(RESET)
+        has_resets && !self.leaves_out(RESET) && !ends.leave_out(RESET)
     }
 
     /// For how long a pause or a partition may keep an answer from its caller.
@@ -261,9 +261,7 @@ impl Description {
     }
 
     fn service_at(&self, first: NodeId) -> Service<'_> {
-        let mut by_node =
-            self.groups.iter().flat_map(|it| std::iter::repeat_n(it, it.count() as usize));
-        Service { first, group: by_node.nth(first.index()), tables: self.fault_tables_of(first) }
+        Service { first, group: self.group_of(first), tables: self.fault_tables_of(first) }
     }
 }
 
@@ -281,7 +279,7 @@ impl Ends<'_> {
 
     /// Whether either has this kind in its own `leave_out`.
     fn leave_out(self, kind: &str) -> bool {
-        self.caller.group.into_iter().chain(self.callee.group).any(|it| has(&it.leave_out, kind))
+        self.caller.group.into_iter().chain(self.callee.group).any(|it| it.leaves_out(kind))
     }
 }
 
@@ -293,10 +291,6 @@ fn all_ends<'a>(services: &'a [Service<'a>]) -> impl Iterator<Item = Ends<'a>> {
     pairs.filter(|Ends { caller, callee }| {
         callee.group.is_some_and(|group| caller.first != callee.first || group.count() > 1)
     })
-}
-
-fn has(kinds: &[String], kind: &str) -> bool {
-    kinds.iter().any(|it| it == kind)
 }
 
 fn kind_of_death(fault: RequestFault) -> &'static str {

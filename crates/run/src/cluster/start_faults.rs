@@ -35,13 +35,12 @@ impl Group {
 
 impl Description {
     pub(super) fn interrupt_start_of(&self, group: &Group) -> InterruptStart {
-        let is_left_out = |names: &[String]| names.iter().any(|it| it == INTERRUPTED_START);
         let has_no_faults = group.own_faults_at_start().is_some_and(|it| it.kinds().is_empty());
-        if is_left_out(&group.leave_out) || has_no_faults {
+        if group.leaves_out(INTERRUPTED_START) || has_no_faults {
             InterruptStart::Never
         } else if group.interrupt_start || group.faults_of_job.is_some() {
             InterruptStart::Always
-        } else if group.is_application && !is_left_out(&self.leave_out) {
+        } else if group.is_application && !self.leaves_out(INTERRUPTED_START) {
             InterruptStart::UnlessStock
         } else {
             InterruptStart::Never
@@ -77,8 +76,7 @@ impl Description {
     }
 
     pub(crate) fn faults_at_start(&self, point: &PointName) -> Vec<AllowedFault> {
-        let of_nodes = |group| std::iter::repeat_n(group, Group::count(group) as usize);
-        let Some(group) = self.groups.iter().flat_map(of_nodes).nth(point.node.index()) else {
+        let Some(group) = self.group_of(point.node) else {
             return Vec::new();
         };
         // The test of an upgrade should not spend its runs on the old version.
@@ -116,7 +114,7 @@ impl Description {
         tables.crash = usual.crash;
         tables.power_loss = usual.power_loss.filter(|_| self.machines.strict_disks);
         for kind in tables.kinds() {
-            if group.leave_out.iter().any(|it| it == kind.name()) {
+            if group.leaves_out(kind.name()) {
                 tables.leave_out(kind);
             }
         }

@@ -108,7 +108,7 @@ impl Description {
             )?;
         }
         require(
-            group.leave_out.iter().all(|kind| kind != "noise"),
+            !group.leaves_out("noise"),
             &format!("{table}.leave_out"),
             "noise affects all links",
             "put it into the `leave_out` at the top of the file",
@@ -132,7 +132,7 @@ fn check_child_kills(group: &Group) -> Checked {
     let path = format!("{}.kill_children", group.path());
     let what = "a job has ended before child processes are killed";
     require(!group.is_job(), &path, what, "remove this setting")?;
-    let is_left_out = group.leave_out.iter().any(|kind| kind == KILL);
+    let is_left_out = group.leaves_out(KILL);
     require(
         !is_left_out,
         &path,

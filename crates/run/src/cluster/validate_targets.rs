@@ -31,7 +31,7 @@ impl Description {
         self.check_routes("faults", faults, None)?;
         let mut kinds = faults.enabled().kinds();
         // A second file may turn a kind off on purpose, which only gets a warning.
-        kinds.retain(|kind| self.leave_out.iter().all(|it| it != kind));
+        kinds.retain(|kind| !self.leaves_out(kind));
         // Releases have accepted a single node with a warning, and it still gets only that.
         if nodes.len() > 1 {
             self.check_link_faults(&nodes)?;
@@ -46,8 +46,7 @@ impl Description {
         for named in faults.enabled().of_requests() {
             let kind = named.fault.name();
             require(
-                !self.allowed_routes(named.fault, group).is_empty()
-                    || self.leave_out.iter().any(|it| it == kind),
+                !self.allowed_routes(named.fault, group).is_empty() || self.leaves_out(kind),
                 &format!("{table}.{kind}"),
                 format!("every request is spared the fault '{kind}'"),
                 SPARED_REMEDY,
@@ -58,7 +57,7 @@ impl Description {
 
     pub(super) fn check_link_faults(&self, nodes: &[NodePlan]) -> Checked {
         for kind in self.faults.iter().flat_map(|faults| faults.enabled().of_engine().kinds()) {
-            if kind.needs_two_servers() && self.leave_out.iter().all(|it| it != kind.name()) {
+            if kind.needs_two_servers() && !self.leaves_out(kind.name()) {
                 self.check_links(kind, nodes)?;
             }
         }

@@ -14,7 +14,7 @@ impl Description {
         let mut warnings = self.check_placeholders().unwrap_or_default();
         for kind in self.faults.iter().flat_map(FaultTables::kinds) {
             let strikes = require(
-                !self.leave_out.iter().any(|other| other == kind),
+                !self.leaves_out(kind),
                 &format!("faults.{kind}"),
                 "these faults are never injected, since `leave_out` has their kind",
                 "remove one of the two",

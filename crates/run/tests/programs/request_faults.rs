@@ -187,6 +187,7 @@ fn a_mistake_about_a_request_is_refused() {
     for (fields, expected) in [
         ("fault = 'lost_answer'", "add `request`"),
         ("request = '*'", "caller_crash_after"),
+        ("fault = 'lost_answer'\nrequest = ''", "empty shape"),
         ("fault = 'lost_answer'\nrequest = '*'\nlasts = '1s'", "has no duration"),
         ("fault = 'lost_answer'\nrequest = '*'\non = 'send'", "cannot have `on`"),
         ("fault = 'lost_answer'\nrequest = '*'\ncallee = 'bnak'", "bank"),

@@ -120,6 +120,8 @@ x-quorate:
     assert_eq!(outcome.failure, None);
     assert_eq!(entries(&outcome, MarkKind::RestartedService), ["proxy (exit code 2)"]);
     assert_fails(&text("misspelt"), &["no `restart` policy"]);
+    let limited = text("api").replace("  proxy:\n", "  proxy:\n    restart: on-failure:1\n");
+    assert_fails(&limited, &["used up the attempts"]);
 }
 
 fn the_name_of_a_group_stands_for_its_running_nodes() {

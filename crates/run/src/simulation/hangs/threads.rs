@@ -51,15 +51,15 @@ fn of_call(scene: &Scene<'_>, thread: &ThreadState) -> Link {
         Wait::FileLock(FileLock { path, holders }) => {
             let holder = scene.name_for(thread, holders);
             let clause = format!("waits for a lock on {}, which {holder} holds", path.display());
-            return Link::new(Suspicion::Stuck, since, clause).to(holders).because(Cause::Lock);
+            return for_lock(scene, thread, clause).to(holders);
         }
         Wait::Mutex(owner) => {
             let clause =
                 format!("waits for a lock that {} holds", scene.name_for(thread, &[*owner]));
-            return Link::new(Suspicion::Stuck, since, clause).to(&[*owner]).because(Cause::Lock);
+            return for_lock(scene, thread, clause).to(&[*owner]);
         }
         Wait::Futex { .. } if is_locking && scene.is_long_ago(since) => {
-            return Link::new(Suspicion::Stuck, since, "waits for a lock").because(Cause::Lock);
+            return for_lock(scene, thread, "waits for a lock".to_owned());
         }
         Wait::Children(children) => {
             let clause = format!("waits for its child {} to end", scene.name_for(thread, children));
@@ -83,6 +83,12 @@ fn of_call(scene: &Scene<'_>, thread: &ThreadState) -> Link {
     };
     let suspicion = if has_given_up(scene, thread) { Suspicion::Waiting } else { Suspicion::Idle };
     Link::new(suspicion, since, idle)
+}
+
+/// A sound program too may have just begun to wait when the run ends.
+fn for_lock(scene: &Scene<'_>, thread: &ThreadState, clause: String) -> Link {
+    let cause = scene.is_long_ago(thread.since).then_some(Cause::Lock);
+    Link { cause, ..Link::new(Suspicion::Stuck, thread.since, clause) }
 }
 
 /// Whether it has sent no request since one has failed.

@@ -156,7 +156,7 @@ fn mistakes_of_a_cluster_file_have_a_place_and_a_remedy() {
 
     c.toml:5:10: an action with `steps` does nothing beside them; move its other fields into a step
 
-    c.toml:2:1: unknown field 'cuont'; did you mean 'count'? (known here: count, command, prepare, ready, program, environment, processors, file_system, disk_size, memory_size, strict_disks, hooks, coverage, image)
+    c.toml:2:1: unknown field 'cuont'; did you mean 'count'? (known here: count, command, prepare, ready, program, kill_children, environment, upgrade, processors, file_system, disk_size, memory_size, strict_disks, interrupt_start, hooks, coverage, image)
 
     c.toml:2:9: there cannot be 0 nodes; give 1 to 250, in all tables together
 

@@ -66,8 +66,9 @@ fn a_kill_waits_for_a_child() {
 fn children_are_killed_only_on_request_and_beside_the_other_faults() {
     let folder = tempfile::tempdir().unwrap();
     let child_kills_and_others = |own: &str, top: &str| -> (Vec<String>, Vec<String>) {
+        let other = "other: {command: b, x-quorate: {kill_children: false}}";
         let text = format!(
-            "services: {{app: {{command: a, x-quorate: {{{own}}}}}}}\nx-quorate: {{{top}}}"
+            "services: {{app: {{command: a, x-quorate: {{{own}}}}}, {other}}}\nx-quorate: {{{top}}}"
         );
         let cluster = compose_in(folder.path(), &text).unwrap();
         let entries = (0..9).flat_map(|seed| cluster.schedule(Seed(seed)).describe());

@@ -64,6 +64,7 @@ impl Network {
         match self[id].state {
             State::Listening => None,
             State::Connecting => Some(Need::Connection),
+            _ if access == libc::O_WRONLY && !self.has_met_partner(id) => Some(Need::Connection),
             _ if access != libc::O_RDONLY && lacking & EPOLLOUT != 0 => Some(Need::Space),
             _ if access != libc::O_WRONLY && lacking & EPOLLIN != 0 => Some(Need::Data),
             _ => None,
@@ -73,7 +74,7 @@ impl Network {
     /// Also returns the files whose holders could meet the need.
     fn other_end(&self, world: &World, id: FileId, need: Need) -> (OtherEnd, Vec<FileId>) {
         if let Some(pipe) = self.pipe_of(id).map(|pipe| &self.pipes[pipe]) {
-            let ends = if need == Need::Space { &pipe.readers } else { &pipe.writers };
+            let ends = if need == Need::Data { &pipe.writers } else { &pipe.readers };
             return (OtherEnd::Open { unread_bytes: pipe.queue.bytes }, ends.clone());
         }
         let peer = self.peer(id);

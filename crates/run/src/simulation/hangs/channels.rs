@@ -60,6 +60,9 @@ fn describe(
             format!("waits for {other} to accept its {what}, whose backlog is full")
         }
         (_, OtherEnd::Unaccepted) => format!("waits for {other} to accept its {what}"),
+        (Need::Connection, _) if channel.kind == ChannelKind::Pipe => {
+            "waits to open a named pipe that has no reader".to_owned()
+        }
         (Need::Connection, _) => format!("waits for a {what} of {other}"),
         (Need::Space, OtherEnd::Open { .. }) => {
             let clause = format!("waits to write to a full {what}, which {other} has yet to read");

@@ -95,6 +95,11 @@ def full_pipe() -> None:
     serve(handle)
 
 
+def named_pipe() -> None:
+    os.mkfifo("/tmp/events")
+    serve(lambda _: os.open("/tmp/events", os.O_RDWR if FIXED else os.O_WRONLY))
+
+
 def stopped_holder() -> None:
     def lock(_: bytes) -> None:
         fcntl.flock(os.open("/tmp/orders.lock", os.O_CREAT), fcntl.LOCK_EX)

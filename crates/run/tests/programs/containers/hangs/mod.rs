@@ -22,7 +22,7 @@ type Services = &'static [[&'static str; 3]];
 const HALF_OPEN: Services = &[["store", "store", POWER_LOSS], ["api", "half_open", ""]];
 
 /// The name of each test, and the parts of its message in their order.
-const HANGS: [(&str, Services, &[&str]); 9] = [
+const HANGS: [(&str, Services, &[&str]); 10] = [
     (
         "a_half_open_connection_has_its_request_its_fault_and_its_line",
         HALF_OPEN,
@@ -43,6 +43,11 @@ const HANGS: [(&str, Services, &[&str]); 9] = [
         "a_child_with_a_full_pipe_forms_a_cycle",
         &[["api", "full_pipe", ""]],
         &["waits for its child `seq 20000`", "a full pipe", "closes a cycle"],
+    ),
+    (
+        "a_named_pipe_is_said_to_lack_its_reader",
+        &[["api", "named_pipe", ""]],
+        &["waits to open a named pipe that has no reader"],
     ),
     (
         "a_file_lock_leads_to_its_stopped_holder",

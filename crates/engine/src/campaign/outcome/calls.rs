@@ -20,7 +20,7 @@ pub struct Call {
     pub request: String,
     /// The faults that some run has injected there.
     pub met: BTreeSet<String>,
-    /// The other faults that could happen there.
+    /// The other faults that are allowed there.
     pub left: BTreeSet<String>,
 }
 

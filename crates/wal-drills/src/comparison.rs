@@ -120,22 +120,34 @@ impl<'a> Compared<'a> {
             .any(|it| it.is_none_or(|bits| bits > 1 && bits % 2 == 1))
     }
 
-    /// Whether the file looks as if its writer had stopped between two frames.
+    /// Whether the file looks as if its writer had stopped between two frames. That writer may be
+    /// etcd, which puts the next record where a seal would be.
     pub(super) fn is_cut_cleanly(&self) -> bool {
         let first = self.changed.first().filter(|frame| **frame >= format::HEADER_FRAMES);
-        first.is_some_and(|frame| is_zero(&self.held[self.segment.offset(*frame)..]))
+        first.is_some_and(|&frame| {
+            if self.segment.frames[frame].is_seal() {
+                self.missing_records(frame).is_some()
+            } else {
+                is_zero(&self.held[self.segment.offset(frame)..])
+            }
+        })
     }
 
     /// Whether the file has all its records, and from some frame on no seals, as if etcd had gone on.
     pub(super) fn lacks_only_seals(&self) -> bool {
-        let Some(&first) = self.changed.first() else { return false };
-        let mut records = self.segment.frames[first..].iter().filter(|frame| !frame.is_seal());
-        let held = &self.held[self.segment.offset(first)..];
-        records
-            .try_fold(held, |rest, frame| {
-                rest.strip_prefix(&self.segment.bytes[frame.at..frame.end])
-            })
-            .is_some_and(is_zero)
+        self.changed.first().is_some_and(|&frame| self.missing_records(frame) == Some(0))
+    }
+
+    /// How many of its last records the file lacks. `None` unless, from this frame on, it has only
+    /// the records before those, without their seals.
+    fn missing_records(&self, frame: usize) -> Option<usize> {
+        let records = self.segment.frames[frame..].iter().filter(|it| !it.is_seal());
+        let mut records = records.map(|it| &self.segment.bytes[it.at..it.end]).peekable();
+        let mut rest = &self.held[self.segment.offset(frame)..];
+        while let Some(record) = records.next_if(|it| rest.starts_with(it)) {
+            rest = &rest[record.len()..];
+        }
+        is_zero(rest).then(|| records.count())
     }
 
     /// Whether a seal's batch has more sectors of zeros than it was written with.

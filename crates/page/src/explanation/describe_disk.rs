@@ -112,7 +112,7 @@ pub(super) fn text(all: &[&DiskOperation], is_of_machine: bool) -> String {
             format!("has bytes {offset} to {last} of {path} changed")
         }
         (Some(DiskOutcome::Lost), Some((_, bytes))) => {
-            format!("loses {bytes} unsynced bytes of {path}")
+            format!("loses {bytes} unsynced {} of {path}", unit_of(bytes))
         }
         (Some(DiskOutcome::Lost), None) => {
             format!("loses the unsynced {} of {path}{to}", join(noun))
@@ -129,13 +129,17 @@ pub(super) fn text(all: &[&DiskOperation], is_of_machine: bool) -> String {
 fn with_length(operation: &DiskOperation, path: &str) -> Option<String> {
     let bytes = operation.bytes?;
     Some(match operation.action {
-        DiskAction::SetLen => format!("resizes {path} to {bytes} bytes"),
-        DiskAction::Read => format!("reads {bytes} bytes of {path}"),
+        DiskAction::SetLen => format!("resizes {path} to {bytes} {}", unit_of(bytes)),
+        DiskAction::Read => format!("reads {bytes} {} of {path}", unit_of(bytes)),
         _ => {
             let (requested, offset) = operation.requested.zip(operation.offset)?;
             format!("writes only {bytes} of {requested} bytes at offset {offset} of {path}")
         }
     })
+}
+
+const fn unit_of(bytes: u64) -> &'static str {
+    if bytes == 1 { "byte" } else { "bytes" }
 }
 
 fn name_with_folder(path: &str) -> String {

@@ -95,7 +95,8 @@ fn a_fork_does_not_count_the_start_that_it_inherits() {
     assert!(run(&cluster, 1).unwrap().lived > Nanos::from_secs(50));
     let total = search(&cluster, 4, 1).1.total();
     assert_eq!(total.runs_with[Counter::NewStarts.key()], 1);
-    assert_eq!(total.runs_with[Counter::NewFaultNs.key()], 4_000_000_000);
+    // The faults end between two steps, which can be some microseconds after their planned end.
+    assert_eq!(total.runs_with[Counter::NewFaultNs.key()] / 1_000_000, 4_000);
     assert!((54..70).contains(&(total.virtual_ns / 1_000_000_000)), "{total:?}");
     assert!(total.reached[ANSWERED] > 0);
 }

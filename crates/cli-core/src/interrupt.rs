@@ -23,9 +23,12 @@ const KILLED_BY_INTERRUPT: i32 = 130;
 /// group.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
-/// A flag that ^C raises.
+/// Whether ^C was pressed, and whether work should stop for that or another reason.
 #[derive(Clone, Default)]
-pub struct Interrupt(Arc<AtomicBool>);
+pub struct Interrupt {
+    raised: Arc<AtomicBool>,
+    stop: Arc<AtomicBool>,
+}
 
 impl Interrupt {
     /// Starts to listen for ^C.
@@ -34,14 +37,15 @@ impl Interrupt {
     /// If the system refuses the handler.
     pub fn listen() -> Result<Self, Error> {
         let interrupt = Self::default();
-        let flag = Arc::clone(&interrupt.0);
+        let shared = interrupt.clone();
         let mut first: Option<Instant> = None;
         let handler = move || match first {
             Some(first) if first.elapsed() < SIGNAL_DEBOUNCE => {}
             Some(_) => process::exit(KILLED_BY_INTERRUPT),
             None => {
                 first = Some(Instant::now());
-                flag.store(true, Relaxed);
+                shared.raised.store(true, Relaxed);
+                shared.stop_work();
                 let _ = writeln!(io::stderr(), "\nstopping; press ^C again to quit at once");
             }
         };
@@ -57,14 +61,14 @@ impl Interrupt {
         let _ = ctrlc::set_handler(|| {});
     }
 
-    /// Asks the command to end, as ^C does.
-    pub(crate) fn raise(&self) {
-        self.0.store(true, Relaxed);
+    /// Sets the [flag](Interrupt::flag), but cancels nothing else.
+    pub(crate) fn stop_work(&self) {
+        self.stop.store(true, Relaxed);
     }
 
     /// Whether the command should end.
     pub fn is_raised(&self) -> bool {
-        self.0.load(Relaxed)
+        self.raised.load(Relaxed)
     }
 
     /// Does `work`, whose runs and whose shrinking ^C cuts short.
@@ -73,8 +77,8 @@ impl Interrupt {
         Cancellation::when(move || interrupt.is_raised()).scope(work)
     }
 
-    /// The flag itself, for other threads.
+    /// The flag at which other threads stop their work.
     pub fn flag(&self) -> &AtomicBool {
-        &self.0
+        &self.stop
     }
 }

@@ -296,12 +296,12 @@ pub fn run_with<S: Subject + 'static>(
     observer.begin(&report);
     let on_run = &mut |report: &mut _, failed| {
         observer.on_run(report, failed);
-        if detail.cluster.is_some_and(|it| cannot_start(report, it))
+        if detail.cluster.is_some_and(|it| it.cannot_start(report))
             && campaign.plan.seeds != Some(1)
             && campaign.sharing.is_none()
         {
-            output.message("the services do not start even without faults, so the campaign ends");
-            interrupt.raise();
+            // `Ended` is released, also in files, so this reason cannot have a variant of its own.
+            interrupt.stop_work();
         }
     };
     let Campaign { searches, options, .. } = &campaign;
@@ -330,12 +330,6 @@ pub fn run_with<S: Subject + 'static>(
     let resume = resume.as_deref();
     searches.read(|all| summary::show(&report, all, &covered, resume, detail, reporter, output));
     Ok(Exit::of_campaign(&report).and(written))
-}
-
-/// Whether the very first run has shown that. All others would most likely only repeat it.
-fn cannot_start(report: &Report, cluster: ClusterDetail<'_>) -> bool {
-    let [only] = &report.scenarios[..] else { return false };
-    only.runs.seeds == 1 && (cluster.has_failed_start)(&only.runs)
 }
 
 /// The flags with which a resumed campaign writes the same files, each after a space.

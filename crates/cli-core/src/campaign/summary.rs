@@ -55,6 +55,14 @@ pub struct ClusterDetail<'a> {
     pub has_failed_start: fn(&Tally) -> bool,
 }
 
+impl ClusterDetail<'_> {
+    /// Whether the very first run has shown that. All others would most likely only repeat it.
+    pub(super) fn cannot_start(self, report: &Report) -> bool {
+        let [only] = &report.scenarios[..] else { return false };
+        only.runs.seeds == 1 && (self.has_failed_start)(&only.runs)
+    }
+}
+
 /// Prints a JSON line for each run that failed earlier or on another machine. The text summary
 /// lists these runs anyway.
 pub(crate) fn failed_runs(report: &Report, searches: &ByScenario, output: &Output) {
@@ -374,6 +382,9 @@ impl Summary<'_> {
             Ended::TimeLimit => ", until time ran out",
             Ended::TooManyFailures => ", until --max-failures was reached",
             Ended::InPart => ", in only some of the shards",
+            Ended::Stopped if self.cluster.is_some_and(|it| it.cannot_start(report)) => {
+                ", where the services do not start even without faults"
+            }
             Ended::Stopped => ", until it was stopped",
         };
         let mut runs = plural(total.seeds, "run");

@@ -342,6 +342,8 @@ fn a_campaign_ends_with_its_first_run_if_a_service_cannot_start() {
     folder.write("compose.yaml", "services: {app: {command: 'false', restart: always}}");
     let run = folder.run("run compose.yaml --from 1 --seeds 4 --jobs 2").expect_code(4);
     assert!(run.stdout.contains("1 failure in 1 run"), "{run}");
+    assert!(run.stdout.contains("where the services do not start"), "{run}");
+    assert!(!run.stderr.contains("to continue"), "{run}");
     let replay = folder.run("replay out/compose-1").expect_code(4);
     assert!(replay.stdout.contains("trace    the same"), "{replay}");
     let resumed = folder.run("run --resume").expect_code(4);

@@ -1,5 +1,6 @@
 //! How many runs of a campaign have completed their upgrade.
 
+use quorate_engine::ProgramCount;
 use quorate_engine::campaign::{ScenarioReport, Shortcoming, Tally};
 use serde_json::{Value, json};
 
@@ -15,14 +16,14 @@ pub(crate) struct UpgradeCounts {
 }
 
 impl UpgradeCounts {
-    /// `None` if these runs had no upgrade. The counters are those of `docs/formats.md`.
+    /// `None` if these runs had no upgrade.
     pub(crate) fn of(runs: &Tally) -> Option<UpgradeCounts> {
-        let runs_with = |counter: &str| runs.runs_with.get(counter).copied();
+        let runs_with = |counter: ProgramCount| runs.runs_with.get(counter.name()).copied();
         Some(UpgradeCounts {
-            planned: runs_with("upgrade_planned")?,
-            completed: runs_with("upgrade_done").unwrap_or(0),
-            interrupted: runs_with("upgrade_interrupted").unwrap_or(0),
-            rolled_back: runs_with("rollback_done").unwrap_or(0),
+            planned: runs_with(ProgramCount::UpgradePlanned)?,
+            completed: runs_with(ProgramCount::UpgradeDone).unwrap_or(0),
+            interrupted: runs_with(ProgramCount::UpgradeInterrupted).unwrap_or(0),
+            rolled_back: runs_with(ProgramCount::RollbackDone).unwrap_or(0),
         })
     }
 

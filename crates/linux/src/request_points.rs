@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use quorate_engine::{NodeId, WorldTime};
+use quorate_engine::{NodeId, ProgramCount, WorldTime};
 use serde::{Deserialize, Serialize};
 
 use crate::path_shapes::name_matches;
@@ -123,14 +123,14 @@ impl RequestFault {
         RequestFault::CalleePowerLoss,
     ];
 
-    /// As in files.
+    /// As in files. The faults that kill nobody are also counted under these names.
     pub fn name(self) -> &'static str {
         match self {
-            RequestFault::LostRequest => "lost_request",
-            RequestFault::LostAnswer => "lost_answer",
-            RequestFault::LateAnswer => "late_answer",
-            RequestFault::Unavailable => "unavailable",
-            RequestFault::TooManyRequests => "too_many_requests",
+            RequestFault::LostRequest => ProgramCount::LostRequest.name(),
+            RequestFault::LostAnswer => ProgramCount::LostAnswer.name(),
+            RequestFault::LateAnswer => ProgramCount::LateAnswer.name(),
+            RequestFault::Unavailable => ProgramCount::Unavailable.name(),
+            RequestFault::TooManyRequests => ProgramCount::TooManyRequests.name(),
             RequestFault::CallerCrashBefore => "caller_crash_before",
             RequestFault::CallerCrashAfter => "caller_crash_after",
             RequestFault::CalleeCrashBefore => "callee_crash_before",

@@ -18,7 +18,7 @@ macro_rules! counts {
             pub const ALL: &[Self] = &[$(Self::$variant),+];
 
             /// The count's name, as in summaries.
-            pub fn name(self) -> &'static str {
+            pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$variant => $name,)+
                 }
@@ -123,6 +123,26 @@ counts! {
     ConnectionReset => "connection_reset",
     /// A read of a disk has failed.
     ReadError => "read_error",
+    /// A request was lost with its connection.
+    LostRequest => "lost_request",
+    /// An answer was lost with its connection.
+    LostAnswer => "lost_answer",
+    /// An answer was held back.
+    LateAnswer => "late_answer",
+    /// A request got the answer "unavailable".
+    Unavailable => "unavailable",
+    /// A request got the answer "too many requests".
+    TooManyRequests => "too_many_requests",
+    /// A fault interrupted a first start or a job. It is counted under its own kind too.
+    InterruptedStart => "interrupted_start",
+    /// The run has a next version to upgrade to.
+    UpgradePlanned => "upgrade_planned",
+    /// An upgrade was completed.
+    UpgradeDone => "upgrade_done",
+    /// An upgrade was given up half way.
+    UpgradeInterrupted => "upgrade_interrupted",
+    /// A rollback was completed.
+    RollbackDone => "rollback_done",
 }
 
 impl Count {

@@ -9,18 +9,18 @@ use quorate_judge::text::wrapped;
 
 use crate::flag_value_parsers::{count, plural};
 
-/// The kinds of fault that only a cluster has, each with its name in a cluster file.
-const CLUSTER_KINDS: [(ProgramCount, &str); 3] = [
-    (ProgramCount::Stop, "restart"),
-    (ProgramCount::Kill, "kill"),
-    (ProgramCount::ConnectionReset, "reset"),
+/// The kinds of fault that only a cluster has.
+const CLUSTER_KINDS: [ProgramCount; 9] = [
+    ProgramCount::Stop,
+    ProgramCount::Kill,
+    ProgramCount::ConnectionReset,
+    ProgramCount::LostRequest,
+    ProgramCount::LostAnswer,
+    ProgramCount::LateAnswer,
+    ProgramCount::Unavailable,
+    ProgramCount::TooManyRequests,
+    ProgramCount::InterruptedStart,
 ];
-
-/// The faults of requests that kill nobody. Their counters have the same names.
-const REQUEST_KINDS: [&str; 5] =
-    ["lost_request", "lost_answer", "late_answer", "unavailable", "too_many_requests"];
-/// A fault in a first start is counted under this name, and under that of its kind too.
-const INTERRUPTED_START: &str = "interrupted_start";
 
 /// The counts, with each fault named as in a cluster file. JSON keeps the counters' own names.
 pub(super) fn renamed(total: &Tally) -> BTreeMap<String, u64> {
@@ -52,14 +52,12 @@ pub(super) fn lines(total: &Tally, width: usize) -> Vec<String> {
 fn kind_counted_by(counter: &str) -> Option<&'static str> {
     let of_engine =
         Count::ALL.iter().filter(|it| it.is_kind_of_fault()).map(|it| (it.name(), it.name()));
-    let of_cluster = CLUSTER_KINDS.map(|(count, kind)| (count.name(), kind));
-    let of_requests = REQUEST_KINDS.map(|kind| (kind, kind));
-    of_engine
-        .chain(of_cluster)
-        .chain(of_requests)
-        .chain([(INTERRUPTED_START, INTERRUPTED_START)])
-        .find(|(own, _)| *own == counter)
-        .map(|(_, kind)| kind)
+    let of_cluster = CLUSTER_KINDS.map(|count| match count {
+        ProgramCount::Stop => (count.name(), "restart"),
+        ProgramCount::ConnectionReset => (count.name(), "reset"),
+        _ => (count.name(), count.name()),
+    });
+    of_engine.chain(of_cluster).find(|(own, _)| *own == counter).map(|(_, kind)| kind)
 }
 
 /// What the power losses discarded, if there were any.

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_engine::campaign::{NO_CHECK, Outcome, STAYED_DOWN, owned_names};
 use quorate_engine::trace::Kind;
-use quorate_engine::{Count, Nanos, WorldTime};
+use quorate_engine::{Count, Nanos, ProgramCount, WorldTime};
 use quorate_history::Error;
 use quorate_linux::kernel::{Kernel, Notice, OutputStream};
 use quorate_linux::machine_settings::Stall;
@@ -123,7 +123,10 @@ pub(super) fn conclude(
     };
     let lost = parts.nodes.lost_count();
     kernel.world.faults.count_name(STAYED_DOWN, lost);
-    kernel.world.faults.count_name("upgrade_planned", plan.is_upgradable().into());
+    kernel
+        .world
+        .faults
+        .count_name(ProgramCount::UpgradePlanned.name(), plan.is_upgradable().into());
     record_kernel(plan, &mut kernel, &mut outcome);
     checks.marks.extend(unmet_requests::marks(plan, &rules, &kernel.world.unmet_requests));
     let tests = phases.lifecycle.observed_tests(plan, &kernel, &jobs);

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use quorate_engine::{Nanos, WorldTime};
+use quorate_engine::{Nanos, ProgramCount, WorldTime};
 
 use super::{Actions, RETRY_DELAY};
 use crate::plan::{Plan, Replacement, ScheduledAction, Version};
@@ -128,14 +128,13 @@ fn max_wait(plan: &Plan) -> Nanos {
     Nanos::from_nanos(plan.machines.recovery_timeout.as_nanos() / OVERTIME_DIVISOR)
 }
 
-/// A campaign's summary reads these counts, and `docs/formats.md` lists them.
 pub(super) fn note_end(cx: &mut Context<'_>, version: Version, is_complete: bool) {
     let (counter, text) = match version {
-        Version::New if is_complete => ("upgrade_done", "the upgrade is complete"),
-        Version::New => ("upgrade_interrupted", "the upgrade is given up half way"),
-        Version::Old => ("rollback_done", "the rollback is complete"),
+        Version::New if is_complete => (ProgramCount::UpgradeDone, "the upgrade is complete"),
+        Version::New => (ProgramCount::UpgradeInterrupted, "the upgrade is given up half way"),
+        Version::Old => (ProgramCount::RollbackDone, "the rollback is complete"),
     };
-    cx.count(counter, 1);
+    cx.count(counter.name(), 1);
     cx.note(|| text.to_owned());
 }
 

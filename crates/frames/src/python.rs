@@ -6,6 +6,8 @@ use crate::thread_stack::ThreadStack;
 
 /// The first line of a traceback.
 pub const TRACEBACK: &str = "Traceback (most recent call last)";
+/// A part of each sentence that stands between the tracebacks of a chain of errors.
+pub const CHAIN_LINK: &str = " above exception";
 /// The standard library and the installed packages mostly have this in their paths.
 const PLATFORM_FOLDER: &str = "/lib/python";
 const LIBRARY_PATHS: [&str; 5] =

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use quorate_frames::python::TRACEBACK;
+use quorate_frames::python::{CHAIN_LINK, TRACEBACK};
 use quorate_frames::{go, is_frame, is_own, rust};
 
 use crate::trace::{Output, TraceEvent};
@@ -54,7 +54,7 @@ pub(super) fn find(events: &[TraceEvent]) -> BTreeMap<LineId, Option<StackTrace>
     let is_close = |one: &_, next: &_| time(next).saturating_sub(time(one)) <= MAX_GAP_NS;
     let mut found = BTreeMap::new();
     for burst in streams.values().flat_map(|stream| stream.chunk_by(is_close)) {
-        let lines: Vec<&str> = burst.iter().map(|(_, line)| *line).collect();
+        let lines = without_log_prefixes(burst.iter().map(|(_, line)| *line));
         let mut done = 0;
         while let Some((range, trace)) = first_trace(&lines[done..]) {
             let own = &burst[done..][range.clone()];
@@ -64,6 +64,27 @@ pub(super) fn find(events: &[TraceEvent]) -> BTreeMap<LineId, Option<StackTrace>
         }
     }
     found
+}
+
+/// A logger that has taken over Python's stderr begins each line of a traceback as it does the first.
+fn without_log_prefixes<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    let mut prefix = "";
+    let mut bare_lines = Vec::new();
+    for line in lines {
+        if let Some((before, _)) = line.split_once(TRACEBACK) {
+            // The members of an exception group are indented, and have to stay so.
+            prefix = if before.contains(char::is_alphanumeric) { before } else { "" };
+        }
+        bare_lines.push(strip_log_prefix(line, prefix).unwrap_or(line));
+    }
+    bare_lines
+}
+
+/// The digits of the prefix may differ, as those of a time do.
+fn strip_log_prefix<'a>(line: &'a str, prefix: &str) -> Option<&'a str> {
+    let words = |text: &str| text.trim_end().replace(char::is_numeric, "");
+    let (start, rest) = line.split_at_checked(prefix.len().min(line.len()))?;
+    (words(start) == words(prefix)).then_some(rest)
 }
 
 fn first_trace(lines: &[&str]) -> Option<(Range<usize>, StackTrace)> {
@@ -102,7 +123,7 @@ fn of_python(lines: &[&str], first: usize) -> (Range<usize>, StackTrace) {
         if awaits_error && !line.starts_with(char::is_whitespace) && !line.is_empty() {
             errors.push(*line);
             awaits_error = false;
-        } else if !awaits_error && line.contains(" above exception") {
+        } else if !awaits_error && line.contains(CHAIN_LINK) {
             let next = lines[end..].iter().take(3).position(|line| line.contains(TRACEBACK));
             end += next.unwrap_or(0);
             awaits_error = next.is_some();

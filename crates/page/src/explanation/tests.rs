@@ -240,7 +240,7 @@ fn a_trace_that_contradicts_itself_is_explained_all_the_same() {
 }
 
 /// What a node prints before it ends, and the one step that shows it.
-const STACK_TRACES: [(&str, &str); 7] = [
+const STACK_TRACES: [(&str, &str); 8] = [
     (
         "panic: no entry\n\ngoroutine 1 [running]:\nmain.step(0x1)\n\t/src/log.go:7 +0x1d\n\
          created by main.main\n\t/src/main.go:3 +0x2\nexit status 2",
@@ -263,6 +263,12 @@ const STACK_TRACES: [(&str, &str); 7] = [
          Traceback (most recent call last):\n  File \"s.py\", line 9, in <module>\n    get()\n  \
          File \"s.py\", line 4, in get\n    raise Torn()\nTorn: no entry",
         "“Torn: no entry” at File \"s.py\", line 4, in get, caused by “KeyError: 7”",
+    ),
+    (
+        "09:00:01 ERROR Traceback (most recent call last):\n\
+         09:00:01 ERROR   File \"s.py\", line 2, in get\n09:00:02 ERROR     log[7]\n\
+         09:00:02 ERROR Torn: no entry\n09:00:02 ERROR",
+        "“Torn: no entry” at File \"s.py\", line 2, in get",
     ),
     (
         "thread 'main' panicked at src/log.rs:7:5:\nno entry\nstack backtrace:\n   0: log::read\n\

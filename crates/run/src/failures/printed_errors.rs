@@ -5,7 +5,7 @@
 use std::sync::LazyLock;
 
 use quorate_engine::trace::excerpt;
-use quorate_frames::python::TRACEBACK;
+use quorate_frames::python::{CHAIN_LINK, TRACEBACK};
 use regex_lite::Regex;
 
 pub(crate) const QUOTED_CHARACTERS: usize = 300;
@@ -49,6 +49,8 @@ pub(crate) struct PrintedError {
     pub(crate) summary: String,
     /// The error as it was printed, with a part of its stack trace.
     pub(crate) lines: Vec<String>,
+    /// Whether Python has raised the next error while it handled this one.
+    pub(crate) is_cause: bool,
 }
 
 /// The kinds of lines in a stack trace, the most telling first.
@@ -105,6 +107,9 @@ impl PrintedErrors {
     }
 
     fn add_other(&mut self, line: &str, follows_error: bool) -> Awaited {
+        if let Some(error) = self.fatal.last_mut().filter(|_| line.contains(CHAIN_LINK)) {
+            error.is_cause = true;
+        }
         let lower = line.to_ascii_lowercase();
         if ERROR_WORDS.iter().any(|word| lower.contains(word)) {
             if FATAL_ERROR_PATTERN.is_match(line) {
@@ -112,7 +117,7 @@ impl PrintedErrors {
                 let is_place = line.contains("panicked at") && line.ends_with(':');
                 return if is_place { Awaited::Message } else { Awaited::Frames };
             } else if ERROR_LEVELS.iter().any(|level| line.contains(level)) {
-                self.logged = Some(PrintedError { summary: quote(line), lines: vec![quote(line)] });
+                self.logged = Some(PrintedError::new(Vec::new(), line));
             }
         }
         if follows_error && is_of_stack(line) {
@@ -122,9 +127,8 @@ impl PrintedErrors {
         Awaited::Anything
     }
 
-    fn add_error(&mut self, mut lines: Vec<String>, line: &str) {
-        lines.push(quote(line));
-        let error = PrintedError { summary: quote(line), lines };
+    fn add_error(&mut self, frames: Vec<String>, line: &str) {
+        let error = PrintedError::new(frames, line);
         self.fatal.retain(|earlier| !earlier.is_like(&error));
         if self.fatal.len() == MAX_ERRORS {
             // A stack trace says more than the lines that follow from it.
@@ -194,6 +198,12 @@ fn is_of_stack(line: &str) -> bool {
 }
 
 impl PrintedError {
+    /// The error that `line` names, after these lines of its stack trace.
+    fn new(mut lines: Vec<String>, line: &str) -> PrintedError {
+        lines.push(quote(line));
+        PrintedError { summary: quote(line), lines, is_cause: false }
+    }
+
     pub(crate) fn has_stack(&self) -> bool {
         self.lines.len() > 1
     }

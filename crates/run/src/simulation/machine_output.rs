@@ -64,10 +64,13 @@ impl MachineOutput {
         for (node, mut errors) in nodes {
             errors
                 .retain(|it| !it.is_quoted_in(message) && !shown.iter().any(|one| one.is_like(it)));
-            let Some(last) = errors.last() else { continue };
+            if errors.is_empty() {
+                continue;
+            }
             // Only one stack trace of a node is shown, and the other errors have a line each.
-            let with_stack = errors.iter().rfind(|it| it.has_stack()).unwrap_or(last);
-            let lines = errors.iter().flat_map(|it| match it == with_stack {
+            // The last error of a chain stands for it, here or in the message.
+            let with_stack = errors.iter().rfind(|it| it.has_stack() && !it.is_cause);
+            let lines = errors.iter().flat_map(|it| match Some(it) == with_stack {
                 true => it.brief(),
                 false => vec![it.summary.as_str()],
             });

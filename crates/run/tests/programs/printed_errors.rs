@@ -13,6 +13,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     tests![
         each_kind_of_failure_shows_a_stack_trace_of_a_node_that_lives_on,
         a_stack_trace_does_not_change_the_signature,
+        a_chain_of_errors_has_one_stack_trace,
         machines_have_their_names_before_their_programs_start,
         an_aborted_run_shows_the_last_lines_of_the_machine_that_it_blames,
     ]
@@ -60,6 +61,17 @@ fn each_kind_of_failure_shows_a_stack_trace_of_a_node_that_lives_on() {
     }
     let aborted = run(&cluster(&troubled("", &answering("nonsense"))), 1).unwrap_err();
     assert!(aborted.ends_with(&format!("The last errors of db:\n  | {TRACEBACK}")), "{aborted}");
+}
+
+fn a_chain_of_errors_has_one_stack_trace() {
+    let text = "[group.db]\nready = 'up'\ncommand = '''printf '%s\\n' \
+        'Traceback (most recent call last):' '  File driver.py' 'Locked: table 3' \
+        'The above exception was the direct cause of the following exception:' \
+        'Traceback (most recent call last):' '  File app.py' '    migrate()' '  File schema.py' \
+        'Failed: no schema' >&2; exit 1'''";
+    let message = run(&cluster(text), 1).unwrap().failure.unwrap().message;
+    assert!(message.contains("schema.py") && message.contains("Locked: table 3"), "{message}");
+    assert!(!message.contains("driver.py"), "{message}");
 }
 
 fn a_stack_trace_does_not_change_the_signature() {

@@ -116,7 +116,10 @@ impl Replay {
     /// segment and had a valid checksum.
     pub(crate) fn drop_buffered(&mut self) {
         // A record's checksum leaves out its type, so only its place in a header proves that.
-        if let [UnsealedRecord { at: 0, .. }, metadata, ..] = &self.buffered[..] {
+        // Without data it proves nothing: a stray copy of the header's first record would pass.
+        if let [UnsealedRecord { at: 0, .. }, metadata, ..] = &self.buffered[..]
+            && self.buffered.iter().any(|record| !record.data.is_empty())
+        {
             self.metadata.get_or_insert_with(|| metadata.data.clone());
         }
         self.buffered.clear();

@@ -204,6 +204,24 @@ fn with_segments() -> (MemDisk, Vec<DiskPath>) {
 }
 
 #[test]
+fn a_record_without_data_does_not_pass_for_the_metadata() {
+    // The first frame has 16 bytes, of which the tenth is its type.
+    let misdirect = |disk: &mut MemDisk, file: &DiskPath| {
+        let mut frame = content(disk, file)[..16].to_vec();
+        frame[9] = 1;
+        overwrite(disk, file, frame.len(), &frame);
+    };
+    let (mut disk, files) = with_segments();
+    misdirect(&mut disk, &files[0]);
+    assert_eq!(read(&disk).metadata(), "member");
+
+    let (mut disk, only_file, _) = with_batches(1, 10);
+    misdirect(&mut disk, &only_file);
+    let refused = open(&mut disk).expect_err("the metadata is lost").to_string();
+    assert!(refused.contains("no other header has the log's metadata"), "{refused}");
+}
+
+#[test]
 fn an_earlier_segment_is_never_torn() {
     let (disk, files) = with_segments();
     let earlier = &files[1];

@@ -32,8 +32,8 @@ x-quorate: {{length: 10s, settle: 100ms, faults: {{}}, leave_out: [stall]}}"
 }
 
 fn a_container_has_its_user_and_its_capabilities() {
-    let script = "id -G; grep CapEff /proc/1/status | cut -f2; touch /tmp/f
-        chown 5 /tmp/f 2>/dev/null; stat -c %u /tmp/f >/dev/stdout";
+    let script = "id -G; grep CapEff /proc/1/status | cut -f2; touch /tmp/not-of-the-host
+        chown 5 /tmp/not-of-the-host 2>/dev/null; stat -c %u /tmp/not-of-the-host >/dev/stdout";
     for (keys, expected) in [
         ("", ["0", "00000000a80425fb", "5"]),
         ("user: '7:8', group_add: ['9']", ["8 9", "0000000000000000", "7"]),

@@ -92,13 +92,16 @@ fn the_edges_of_volumes_have_the_errors_of_linux() {
 }
 
 fn a_restart_empties_only_the_volumes_in_memory() {
-    let script = "for file in /f /tmp/f /memory/f /memory/a/disk/f /dev/shm/f; do
+    let script = "for file in /f /tmp/not-of-the-host /memory/f /memory/a/disk/f /dev/shm/f; do
             [ -f $file ] && echo $file; : >$file
         done
         grep added /etc/hosts; echo added >>/etc/hosts
         [ -f /again ] || { : >/again; exit 1; }";
     let keys = "user: root, restart: on-failure, tmpfs: [/memory], volumes: [/memory/a/disk]";
-    assert_eq!(printed(&folder_made_by(""), keys, script), ["/f", "/tmp/f", "/memory/a/disk/f"]);
+    assert_eq!(
+        printed(&folder_made_by(""), keys, script),
+        ["/f", "/tmp/not-of-the-host", "/memory/a/disk/f"]
+    );
 }
 
 /// The different lines of several runs with these faults.

@@ -66,7 +66,7 @@ impl Interrupt {
         self.stop.store(true, Relaxed);
     }
 
-    /// Whether the command should end.
+    /// Whether ^C, or a signal like it, has come.
     pub fn is_raised(&self) -> bool {
         self.raised.load(Relaxed)
     }

@@ -302,6 +302,9 @@ pub fn run_with<S: Subject + 'static>(
         {
             // `Ended` is released, also in files, so this reason cannot have a variant of its own.
             interrupt.stop_work();
+            if output.is_json() {
+                output.message("the campaign ends: the services do not start even without faults");
+            }
         }
     };
     let Campaign { searches, options, .. } = &campaign;

@@ -348,4 +348,6 @@ fn a_campaign_ends_with_its_first_run_if_a_service_cannot_start() {
     assert!(replay.stdout.contains("trace    the same"), "{replay}");
     let resumed = folder.run("run --resume").expect_code(4);
     assert!(resumed.stdout.contains("4 of 4 runs"), "{resumed}");
+    let json = folder.run("run compose.yaml --from 1 --seeds 4 --format json").expect_code(4);
+    assert!(json.stderr.contains("the services do not start"), "{json}");
 }

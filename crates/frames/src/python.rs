@@ -6,12 +6,36 @@ use crate::thread_stack::ThreadStack;
 
 /// The first line of a traceback.
 pub const TRACEBACK: &str = "Traceback (most recent call last)";
-/// A part of each sentence that stands between the tracebacks of a chain of errors.
-pub const CHAIN_LINK: &str = " above exception";
+const CHAIN_LINKS: [&str; 2] = [
+    "During handling of the above exception, another exception occurred:",
+    "The above exception was the direct cause of the following exception:",
+];
 /// The standard library and the installed packages mostly have this in their paths.
 const PLATFORM_FOLDER: &str = "/lib/python";
 const LIBRARY_PATHS: [&str; 5] =
     ["/lib64/python", "/site-packages/", "/dist-packages/", "<frozen ", "/bin/pytest"];
+
+/// Whether the line stands between the tracebacks of a chain of errors.
+pub fn is_chain_link(line: &str) -> bool {
+    CHAIN_LINKS.iter().any(|sentence| line.trim_end().ends_with(sentence))
+}
+
+/// What stands before the traceback that begins in this line. A logger that has taken over stderr
+/// begins each further line so.
+pub fn log_prefix(line: &str) -> Option<&str> {
+    let before = line.trim_end().strip_suffix(':')?.strip_suffix(TRACEBACK)?;
+    // The members of an exception group are indented, and have to stay so.
+    Some(if before.starts_with(char::is_whitespace) { "" } else { before })
+}
+
+/// The line without a [`log_prefix`], whose digits may differ, as those of a time do.
+pub fn without_log_prefix<'a>(line: &'a str, prefix: &str) -> &'a str {
+    let words = |text: &str| text.trim_end().replace(char::is_numeric, "");
+    match line.split_at_checked(prefix.len().min(line.len())) {
+        Some((start, rest)) if words(start) == words(prefix) => rest,
+        _ => line,
+    }
+}
 
 /// Reads `File "path", line 7, in function`. A dump lacks the second comma, and a syntax error the
 /// function.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use quorate_frames::python::{CHAIN_LINK, TRACEBACK};
+use quorate_frames::python::{self, TRACEBACK};
 use quorate_frames::{go, is_frame, is_own, rust};
 
 use crate::trace::{Output, TraceEvent};
@@ -14,10 +14,8 @@ const MAX_GAP_NS: u64 = 1_000_000_000;
 /// An error's message has at most this many lines.
 const MAX_MESSAGE_LINES: usize = 6;
 /// How the lines of a stack trace begin that are neither indented nor frames.
-const INTERLUDES: [&str; 11] = [
+const INTERLUDES: [&str; 9] = [
     "Caused by: ",
-    "During handling of the above exception",
-    "The above exception was the direct cause",
     "note: run with `RUST_BACKTRACE",
     "note: Some details are omitted",
     "Node.js v",
@@ -66,25 +64,14 @@ pub(super) fn find(events: &[TraceEvent]) -> BTreeMap<LineId, Option<StackTrace>
     found
 }
 
-/// A logger that has taken over Python's stderr begins each line of a traceback as it does the first.
 fn without_log_prefixes<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     let mut prefix = "";
     let mut bare_lines = Vec::new();
     for line in lines {
-        if let Some((before, _)) = line.split_once(TRACEBACK) {
-            // The members of an exception group are indented, and have to stay so.
-            prefix = if before.contains(char::is_alphanumeric) { before } else { "" };
-        }
-        bare_lines.push(strip_log_prefix(line, prefix).unwrap_or(line));
+        prefix = python::log_prefix(line).unwrap_or(prefix);
+        bare_lines.push(python::without_log_prefix(line, prefix));
     }
     bare_lines
-}
-
-/// The digits of the prefix may differ, as those of a time do.
-fn strip_log_prefix<'a>(line: &'a str, prefix: &str) -> Option<&'a str> {
-    let words = |text: &str| text.trim_end().replace(char::is_numeric, "");
-    let (start, rest) = line.split_at_checked(prefix.len().min(line.len()))?;
-    (words(start) == words(prefix)).then_some(rest)
 }
 
 fn first_trace(lines: &[&str]) -> Option<(Range<usize>, StackTrace)> {
@@ -123,7 +110,7 @@ fn of_python(lines: &[&str], first: usize) -> (Range<usize>, StackTrace) {
         if awaits_error && !line.starts_with(char::is_whitespace) && !line.is_empty() {
             errors.push(*line);
             awaits_error = false;
-        } else if !awaits_error && line.contains(CHAIN_LINK) {
+        } else if !awaits_error && python::is_chain_link(line) {
             let next = lines[end..].iter().take(3).position(|line| line.contains(TRACEBACK));
             end += next.unwrap_or(0);
             awaits_error = next.is_some();
@@ -180,6 +167,7 @@ fn continues(lines: &[&str]) -> bool {
     let line = lines[0];
     line.is_empty()
         || line.starts_with(char::is_whitespace)
+        || python::is_chain_link(line)
         || INTERLUDES.iter().any(|start| line.starts_with(start))
         || is_stack(lines) && !line.contains(TRACEBACK)
 }

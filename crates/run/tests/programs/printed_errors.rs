@@ -14,6 +14,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         each_kind_of_failure_shows_a_stack_trace_of_a_node_that_lives_on,
         a_stack_trace_does_not_change_the_signature,
         a_chain_of_errors_has_one_stack_trace,
+        a_logged_traceback_is_shown_without_its_prefixes,
         machines_have_their_names_before_their_programs_start,
         an_aborted_run_shows_the_last_lines_of_the_machine_that_it_blames,
     ]
@@ -72,6 +73,15 @@ fn a_chain_of_errors_has_one_stack_trace() {
     let message = run(&cluster(text), 1).unwrap().failure.unwrap().message;
     assert!(message.contains("schema.py") && message.contains("Locked: table 3"), "{message}");
     assert!(!message.contains("driver.py"), "{message}");
+}
+
+fn a_logged_traceback_is_shown_without_its_prefixes() {
+    let text = "length = '1ms'\nsettle = '1ms'\ncheck = 'false'\n[faults]\n\
+        [group.db]\nready = 'up'\ncommand = '''printf '09:00:01 ERROR %s\\n' \
+        'Traceback (most recent call last):' '  File driver.py' 'Locked: table 3' \
+        'ignoring the above exception' >&2; echo up; exec sleep 999'''";
+    let message = run(&cluster(text), 1).unwrap().failure.unwrap().message;
+    assert!(message.contains("|   File driver.py\n  | Locked: table 3"), "{message}");
 }
 
 fn a_stack_trace_does_not_change_the_signature() {

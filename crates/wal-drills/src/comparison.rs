@@ -4,7 +4,11 @@
 
 use std::ops::Range;
 
+use crc32c::crc32c_append;
+use prost::Message as _;
+use quorate_proto::walpb::Record;
 use quorate_vfs::{MemDisk, ReadDisk};
+use quorate_wal::inspect::ItemKind;
 
 use super::files::{Files, FrameBoundary};
 use super::format::{self, SECTOR, Segment, TYPE_AT, WORD, is_zero};
@@ -175,6 +179,17 @@ impl<'a> Compared<'a> {
     pub(super) fn has_its_length(&self, frame: usize) -> bool {
         let at = self.segment.offset(frame);
         self.is_unchanged(at..at + WORD)
+    }
+
+    /// Whether changes to the chain's first value and to the metadata cancel in its checksum.
+    pub(super) fn has_other_valid_metadata(&self) -> bool {
+        let frames = &self.segment.frames;
+        let held = |it: &format::Frame| Record::decode(&self.held[it.at + WORD..it.padding_at]);
+        let (Ok(chain), Ok(metadata)) = (held(&frames[0]), held(&frames[1])) else { return false };
+        metadata.data.is_some_and(|data| {
+            crc32c_append(chain.crc, &data) == metadata.crc
+                && ItemKind::Metadata(data) != frames[1].item
+        })
     }
 
     /// Whether a frame may pass for another. etcd's checksum leaves out a record's type, and does

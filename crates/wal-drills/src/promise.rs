@@ -6,12 +6,13 @@ use std::ops::Range;
 
 use quorate_drill::Checked;
 use quorate_drill::verdict::require;
+use quorate_proto::raftpb::HardState;
 use quorate_wal::Contents;
 use quorate_wal::inspect::ItemKind;
 
 use super::comparison::Compared;
 use super::files::{Files, FrameBoundary};
-use super::format::{Frame, HEADER_FRAMES, SECTOR};
+use super::format::{Frame, HEADER_FRAMES, SECTOR, Segment};
 use super::log_state::id;
 
 /// The manual promises to correct a flipped bit in batches and records up to this length.
@@ -43,7 +44,9 @@ impl Promise {
     ) -> Option<Promise> {
         // The loss of the oldest files looks like their release.
         let files = &all[all.iter().position(|file| file.len.is_some()).unwrap_or(0)..];
-        if files.iter().any(Compared::may_deceive) {
+        let has_lost_vote = files.len() < all.len() && !repeats_hard_state(files[0].segment);
+        let has_false_metadata = files[0].has_other_valid_metadata() && !has_metadata(files);
+        if has_lost_vote || has_false_metadata || files.iter().any(Compared::may_deceive) {
             return None;
         }
         let tail = first_change(files, proven_end(files));
@@ -205,6 +208,14 @@ fn is_corrected(file: &Compared<'_>, is_alone: bool) -> bool {
             && file.flipped_bits(batch) == Some(1)
             && (!file.is_intact(seal) || is_alone && is_short)
     })
+}
+
+/// A header that was torn after its metadata has the hard state only in its seal, and so a copy
+/// without seals has none.
+fn repeats_hard_state(segment: &Segment) -> bool {
+    let mut header = segment.frames.iter().take_while(|it| !matches!(it.item, ItemKind::Entry(_)));
+    segment.before.hard_state == HardState::default()
+        || header.any(|it| matches!(it.item, ItemKind::HardState(_) | ItemKind::Seal(_)))
 }
 
 fn has_metadata(files: &[Compared<'_>]) -> bool {

@@ -112,17 +112,14 @@ impl Replay {
         Ok(())
     }
 
-    /// Discards the buffered records of a damaged batch. Keeps metadata, which is the same in every
-    /// segment and had a valid checksum.
-    pub(crate) fn drop_buffered(&mut self) {
+    /// Discards the buffered records of a damaged batch. Returns its metadata, if that had a valid
+    /// checksum.
+    pub(crate) fn drop_buffered(&mut self) -> Option<Bytes> {
+        let dropped = std::mem::take(&mut self.buffered);
         // A record's checksum leaves out its type, so only its place in a header proves that.
+        let [UnsealedRecord { at: 0, .. }, metadata, ..] = &dropped[..] else { return None };
         // Without data it proves nothing: a stray copy of the header's first record would pass.
-        if let [UnsealedRecord { at: 0, .. }, metadata, ..] = &self.buffered[..]
-            && self.buffered.iter().any(|record| !record.data.is_empty())
-        {
-            self.metadata.get_or_insert_with(|| metadata.data.clone());
-        }
-        self.buffered.clear();
+        dropped.iter().any(|record| !record.data.is_empty()).then(|| metadata.data.clone())
     }
 
     fn record(&mut self, kind: RecordType, data: Bytes) -> Result<(), Corruption> {

@@ -5,7 +5,7 @@
 use std::sync::LazyLock;
 
 use quorate_engine::trace::excerpt;
-use quorate_frames::python::{self, TRACEBACK};
+use quorate_frames::python::{CHAIN_LINK, TRACEBACK};
 use regex_lite::Regex;
 
 pub(crate) const QUOTED_CHARACTERS: usize = 300;
@@ -41,8 +41,6 @@ pub(crate) struct PrintedErrors {
     /// Whether the program has printed something else since the last of the fatal ones.
     has_gone_on: bool,
     awaits: Awaited,
-    /// What a logger has put before the last traceback.
-    log_prefix: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,7 +81,6 @@ pub(crate) fn quote(line: &str) -> String {
 
 impl PrintedErrors {
     pub(crate) fn push(&mut self, line: &str) {
-        let line = self.without_log_prefix(line);
         if line.trim().is_empty() {
             return;
         }
@@ -109,18 +106,8 @@ impl PrintedErrors {
         };
     }
 
-    /// Outside of a traceback the prefix stays, since it has the line's level.
-    fn without_log_prefix<'a>(&mut self, line: &'a str) -> &'a str {
-        match python::log_prefix(line) {
-            Some(prefix) => prefix.clone_into(&mut self.log_prefix),
-            None if matches!(self.awaits, Awaited::Error(_)) => {}
-            None => return line,
-        }
-        python::without_log_prefix(line, &self.log_prefix)
-    }
-
     fn add_other(&mut self, line: &str, follows_error: bool) -> Awaited {
-        if let Some(error) = self.fatal.last_mut().filter(|_| python::is_chain_link(line)) {
+        if let Some(error) = self.fatal.last_mut().filter(|_| line.contains(CHAIN_LINK)) {
             error.is_cause = true;
         }
         let lower = line.to_ascii_lowercase();

@@ -3,6 +3,7 @@
 //! Walks through the segments and [replays](crate::replay) the records, and where frames end the
 //! [recovery table](crate::torn_tail_or_damage) decides how to continue. Changes nothing.
 
+use bytes::Bytes;
 use quorate_proto::walpb;
 
 use crate::batch_reader::{HEADER, Item, Resume, Scan};
@@ -40,6 +41,9 @@ pub(super) struct LogReader<'a> {
     before: Option<Replay>,
     /// The snapshots recorded between the first damage and the last.
     between: Vec<walpb::Snapshot>,
+    /// That of the last damaged header. It counts only if no header is intact: damage to the value
+    /// that the chain begins with can hide damage to the metadata.
+    unsealed_metadata: Option<Bytes>,
     damage: Vec<Damage>,
     flipped: Vec<FlippedBit>,
 }
@@ -99,6 +103,7 @@ impl<'a> LogReader<'a> {
             replay,
             before: None,
             between: Vec::new(),
+            unsealed_metadata: None,
             damage: Vec::new(),
             flipped: Vec::new(),
         })
@@ -112,8 +117,7 @@ impl<'a> LogReader<'a> {
         if self.before.is_none() && !self.replay.agrees {
             return Err(corrupt(&file, ending.at, Corruption::Statement));
         }
-        let known = self.before.as_ref().and_then(|before| before.metadata.clone());
-        let Some(metadata) = known.or_else(|| self.replay.metadata.clone()) else {
+        let Some(metadata) = self.replay.metadata.clone().or(self.unsealed_metadata) else {
             return Err(match self.damage.first() {
                 Some(damage) => WalError::Corrupt {
                     segment: damage.segment.clone(),
@@ -204,7 +208,7 @@ impl<'a> LogReader<'a> {
                 }
                 Decision::RemoveSegment => {
                     self.segments.pop();
-                    self.replay.drop_buffered();
+                    self.drop_buffered();
                     let ending = previous.expect("the segment before was read to its end");
                     LogTail { ending, torn: None, half_created: Some(file.clone()) }
                 }
@@ -234,6 +238,12 @@ impl<'a> LogReader<'a> {
 
     fn apply_buffered(&mut self, file: &DiskPath) -> Result<(), WalError> {
         self.replay.apply_buffered().map_err(|(at, found)| corrupt(file, at, found))
+    }
+
+    fn drop_buffered(&mut self) {
+        if let Some(metadata) = self.replay.drop_buffered() {
+            self.unsealed_metadata = Some(metadata);
+        }
     }
 
     /// Gathers the evidence where frames end, and looks up the decision.
@@ -334,7 +344,7 @@ impl<'a> LogReader<'a> {
             let found = Corruption::TermGoesBack { known, found: said };
             return Err(corrupt(stop.file, stop.scan.at, found));
         }
-        self.replay.drop_buffered();
+        self.drop_buffered();
         let resumed = next.resume().at;
         let first = self.replay.last_known() + 1;
         let lost = (first <= statement.last_index).then_some((first, statement.last_index));

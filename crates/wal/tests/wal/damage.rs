@@ -222,6 +222,18 @@ fn a_record_without_data_does_not_pass_for_the_metadata() {
 }
 
 #[test]
+fn an_intact_header_overrules_the_metadata_of_a_damaged_one() {
+    let (mut disk, files) = with_segments();
+    let image = content(&disk, &files[0]);
+    let metadata = image.windows(6).position(|bytes| bytes == b"member").expect("a header");
+    // The same bit of the chain's first value and of the first data leaves the checksum as it is.
+    for at in [11, metadata] {
+        overwrite(&mut disk, &files[0], at, &[image[at] ^ 4]);
+    }
+    assert_eq!(read(&disk).metadata(), "member");
+}
+
+#[test]
 fn an_earlier_segment_is_never_torn() {
     let (disk, files) = with_segments();
     let earlier = &files[1];

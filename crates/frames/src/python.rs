@@ -28,13 +28,13 @@ pub fn log_prefix(line: &str) -> Option<&str> {
     Some(if before.starts_with(char::is_whitespace) { "" } else { before })
 }
 
-/// The line without a [`log_prefix`], whose digits may differ, as those of a time do.
-pub fn without_log_prefix<'a>(line: &'a str, prefix: &str) -> &'a str {
-    let words = |text: &str| text.trim_end().replace(char::is_numeric, "");
-    match line.split_at_checked(prefix.len().min(line.len())) {
-        Some((start, rest)) if words(start) == words(prefix) => rest,
-        _ => line,
-    }
+/// What follows a [`log_prefix`], whose numbers may differ, as those of a time do.
+pub fn strip_log_prefix<'a>(line: &'a str, prefix: &str) -> Option<&'a str> {
+    prefix.chars().try_fold(line, |rest, expected| match expected {
+        '0'..='9' => Some(rest.trim_start_matches(char::is_numeric)),
+        ' ' if rest.is_empty() => Some(rest),
+        _ => rest.strip_prefix(expected),
+    })
 }
 
 /// Reads `File "path", line 7, in function`. A dump lacks the second comma, and a syntax error the

@@ -67,9 +67,15 @@ pub(super) fn find(events: &[TraceEvent]) -> BTreeMap<LineId, Option<StackTrace>
 fn without_log_prefixes<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     let mut prefix = "";
     let mut bare_lines = Vec::new();
-    for line in lines {
-        prefix = python::log_prefix(line).unwrap_or(prefix);
-        bare_lines.push(python::without_log_prefix(line, prefix));
+    let mut lines = lines.peekable();
+    while let Some(line) = lines.next() {
+        // Text that the next line does not repeat is a message, which quotes the traceback.
+        if let Some(before) = python::log_prefix(line)
+            && lines.peek().is_some_and(|next| python::strip_log_prefix(next, before).is_some())
+        {
+            prefix = before;
+        }
+        bare_lines.push(python::strip_log_prefix(line, prefix).unwrap_or(line));
     }
     bare_lines
 }

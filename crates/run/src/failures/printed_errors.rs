@@ -5,7 +5,7 @@
 use std::sync::LazyLock;
 
 use quorate_engine::trace::excerpt;
-use quorate_frames::python::{CHAIN_LINK, TRACEBACK};
+use quorate_frames::python::{self, TRACEBACK};
 use regex_lite::Regex;
 
 pub(crate) const QUOTED_CHARACTERS: usize = 300;
@@ -69,6 +69,8 @@ enum Awaited {
     Anything,
     /// Python names the error after its frames, of which these have come.
     Error(Vec<String>),
+    /// The same, for as long as a logger begins each line with this prefix.
+    LoggedError { prefix: String, lines: Vec<String> },
     /// Rust names the place of a panic, and then its message.
     Message,
     /// Other languages print the frames after the error.
@@ -79,6 +81,14 @@ pub(crate) fn quote(line: &str) -> String {
     excerpt(line, QUOTED_CHARACTERS).replace(char::is_control, " ")
 }
 
+fn with_inner_frame(mut traceback: Vec<String>, line: &str) -> Vec<String> {
+    if traceback.len() > MAX_STACK_LINES {
+        traceback.remove(1);
+    }
+    traceback.push(quote(line));
+    traceback
+}
+
 impl PrintedErrors {
     pub(crate) fn push(&mut self, line: &str) {
         if line.trim().is_empty() {
@@ -86,13 +96,18 @@ impl PrintedErrors {
         }
         let is_indented = line.starts_with(char::is_whitespace);
         self.awaits = match std::mem::take(&mut self.awaits) {
-            Awaited::Error(mut lines) if is_indented => {
-                if lines.len() > MAX_STACK_LINES {
-                    lines.remove(1);
+            Awaited::LoggedError { prefix, lines } => match python::strip_log_prefix(line, &prefix)
+            {
+                Some(frame) if frame.starts_with(char::is_whitespace) => {
+                    Awaited::LoggedError { prefix, lines: with_inner_frame(lines, frame) }
                 }
-                lines.push(quote(line));
-                Awaited::Error(lines)
-            }
+                Some(error) if !error.is_empty() => {
+                    self.add_error(lines, error);
+                    Awaited::Anything
+                }
+                _ => return self.push(line),
+            },
+            Awaited::Error(lines) if is_indented => Awaited::Error(with_inner_frame(lines, line)),
             Awaited::Frames if is_indented => self.add_frame(line),
             awaited if is_indented => awaited,
             _ if line.starts_with(CAUSE) => self.add_cause(line),
@@ -107,7 +122,7 @@ impl PrintedErrors {
     }
 
     fn add_other(&mut self, line: &str, follows_error: bool) -> Awaited {
-        if let Some(error) = self.fatal.last_mut().filter(|_| line.contains(CHAIN_LINK)) {
+        if let Some(error) = self.fatal.last_mut().filter(|_| python::is_chain_link(line)) {
             error.is_cause = true;
         }
         let lower = line.to_ascii_lowercase();
@@ -124,7 +139,10 @@ impl PrintedErrors {
             return self.add_frame(line);
         }
         self.has_gone_on |= !TRAILERS.iter().any(|start| line.starts_with(start));
-        Awaited::Anything
+        python::log_prefix(line).map_or(Awaited::Anything, |prefix| Awaited::LoggedError {
+            prefix: prefix.to_owned(),
+            lines: vec![quote(&line[prefix.len()..])],
+        })
     }
 
     fn add_error(&mut self, frames: Vec<String>, line: &str) {
@@ -281,6 +299,16 @@ mod tests {
             assert_eq!(kept(trace), trace);
         }
         assert_eq!(kept("0 errors so far"), "");
+    }
+
+    #[test]
+    fn only_text_that_each_line_repeats_is_a_log_prefix() {
+        let logged = format!("1.25 ERROR {TRACEBACK}:\n1.3 ERROR   File a.py\n1.3125 ERROR Torn");
+        assert_eq!(kept(&logged), format!("{TRACEBACK}:\n  File a.py\nTorn"));
+        let group = format!("ERROR + Exception Group {TRACEBACK}:\nERROR |  File\nERROR | Torn");
+        assert_eq!(kept(&group), "ERROR | Torn");
+        let quoted = format!("{TRACEBACK}:\n  File a.py\nFailed: {TRACEBACK}:");
+        assert_eq!(kept(&format!("{quoted}\n  File b.py")), quoted);
     }
 
     #[test]

@@ -109,7 +109,7 @@ fn whatever_is_corrupted_in_a_valid_history_is_seen() {
 fn a_holder_that_nobody_put_is_refuted_among_many_unknown_outcomes() {
     assert_refuted(
         include_str!("holder-among-unknown-outcomes.toml"),
-        "a lock held by a key that nobody put",
+        named("a lock held by a key that nobody put"),
     );
 }
 
@@ -117,18 +117,29 @@ fn a_holder_that_nobody_put_is_refuted_among_many_unknown_outcomes() {
 fn a_range_that_contradicts_its_count_is_refuted_among_many_unknown_outcomes() {
     assert_refuted(
         include_str!("count-among-unknown-outcomes.toml"),
-        "a key left out, and counted",
+        named("a key left out, and counted"),
     );
+}
+
+#[test]
+fn a_transaction_that_lacks_an_answer_is_refuted_among_many_unknown_outcomes() {
+    assert_refuted(include_str!("transaction-among-unknown-outcomes.toml"), |history, at| {
+        // The search reaches its limit long before this operation.
+        (history.calls[at].id.0 == 770).then_some(())?;
+        named("a transaction with an answer too few")(history, at)
+    });
+}
+
+fn named(name: &str) -> Corruption {
+    wrong_answers::ALL.iter().find(|it| it.0 == name).expect("it is listed").1
 }
 
 /// The history of such a run has so many writes of unknown outcome that a search through them
 /// reaches its limit.
-fn assert_refuted(repro: &str, corruption: &str) {
-    let Repro { schedule, .. } = Repro::parse(corruption, repro).expect("it is a repro file");
+fn assert_refuted(repro: &str, corruption: Corruption) {
+    let Repro { schedule, .. } = Repro::parse("repro.toml", repro).expect("it is a repro file");
     let outcome = cluster::run(&schedule, RunOptions::default()).expect("it is possible");
     let subject = EditableHistory::of(&outcome.history);
-    let named = wrong_answers::ALL.iter().find(|it| it.0 == corruption);
-    let corruption = named.expect("it is listed").1;
     let mut random = Random::new(schedule.seed.0);
     for _ in 0..40 {
         let (index, corrupted) = subject.corrupted(corruption, &mut random).expect("it fits");

@@ -1,5 +1,4 @@
-//! Finds an answer to a range that contradicts itself. It is wrong whatever the store held, so the
-//! search need not try other writers.
+//! Finds an answer to a range that contradicts itself.
 
 use quorate_history::{Range, RangeResponse, SortOrder, SortTarget};
 

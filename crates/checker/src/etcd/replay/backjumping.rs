@@ -3,10 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_history::EtcdResponse;
-
 use super::{Choice, Failure, Replay};
-use crate::etcd::constraints::range_shape;
+use crate::etcd::constraints::answer_shape;
 use crate::etcd::model::ranked_requests::{Call, Span};
 use crate::etcd::report::findings::Difference;
 
@@ -41,13 +39,10 @@ impl<'a> Replay<'_, 'a> {
                 {
                     return Conflict::default();
                 }
-                let call = &history.items[*item].call;
-                if let Call::Range(_, range) = call
-                    && let Some(EtcdResponse::Range(answer)) = history.items[*item].response
-                    && range_shape::is_impossible(range, answer)
-                {
+                if answer_shape::is_wrong(&history.items[*item]) {
                     return Conflict::default();
                 }
+                let call = &history.items[*item].call;
                 match mismatch.span {
                     Some(span) => self.conflict_about(*revision, &[span], earliest_seen(call)),
                     None => self.conflict_with(*revision, [call].into_iter()),

@@ -17,8 +17,8 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::constraints::compaction;
-use super::constraints::garbage_reads;
 use super::constraints::real_time::RealTimeBounds;
+use super::constraints::{answer_shape, garbage_reads};
 use super::inference::possible_key_changes::KeyChange;
 use super::inference::revision_gaps::GapFacts;
 use super::inference::search_heuristic::likely_changes;
@@ -122,8 +122,9 @@ impl<'p, 'a> Replay<'p, 'a> {
                     Ok((writers, snapshot_at.map(left)))
                 });
                 if matches!(found, Err(CheckError::Unknown(_))) && std::mem::take(&mut is_first) {
-                    // A garbage read refutes the history even if the search cannot decide.
+                    // These refute the history even if the search cannot decide.
                     garbage_reads::check(history)?;
+                    answer_shape::check(history)?;
                 }
                 if !may_go_on {
                     return found;

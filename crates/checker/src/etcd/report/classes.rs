@@ -91,7 +91,9 @@ const fn of_answer(wrong: &WrongAnswer<'_>) -> Class {
         Difference::Holder { holder: Some(_), .. } => Class::WrongHolder,
         Difference::Holder { holder: None, .. } => Class::NoHolder,
         Difference::Impossible(why) => match why {
-            Impossibility::AnswerOfAnotherKind => Class::AnswerOfAnotherKind,
+            Impossibility::AnswerOfAnotherKind | Impossibility::WrongShape => {
+                Class::AnswerOfAnotherKind
+            }
             Impossibility::KeptNothing => Class::KeptNothing,
             Impossibility::FutureRevision => Class::FutureRevision,
             Impossibility::RevisionWithoutChange => Class::RevisionWithoutChange,

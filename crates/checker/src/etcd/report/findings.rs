@@ -390,6 +390,8 @@ pub(crate) enum Difference<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Impossibility {
     AnswerOfAnotherKind,
+    /// The answer contradicts itself or its request.
+    WrongShape,
     /// A put keeps the value or lease of a key that did not exist.
     KeptNothing,
     FutureRevision,

@@ -453,6 +453,7 @@ fn differs(difference: &Difference<'_>, by: impl Fn(&u64) -> String) -> String {
 const fn describe_impossibility(why: Impossibility) -> &'static str {
     match why {
         Impossibility::AnswerOfAnotherKind => "it is the answer to another kind of operation",
+        Impossibility::WrongShape => "the number or the order of its parts fits no such request",
         Impossibility::KeptNothing => "it keeps a value or lease of a key that did not exist",
         Impossibility::FutureRevision => "it asked for a revision that did not exist yet",
         Impossibility::RevisionWithoutChange => "it changed nothing, so that it made no revision",

@@ -389,7 +389,10 @@ impl System for Cluster {
         }
         let history = self.shared.recorder.events();
         let seen = Observation { step, cluster: view, history };
-        if let Some(reason) = self.refusals.get(&step.node) {
+        // A refusal is judged by the disk that caused it. A later fault may undo the damage.
+        if matches!(step.cause, Cause::Boot { .. })
+            && let Some(reason) = self.refusals.get(&step.node)
+        {
             self.invariants.on(Event::Refused(reason), seen)?;
         }
         self.invariants.observe(seen)

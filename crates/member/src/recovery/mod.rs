@@ -17,6 +17,7 @@ mod dry_run;
 mod error;
 mod known_peers;
 mod operator_remedy;
+mod owner;
 mod plan;
 
 use std::collections::VecDeque;
@@ -30,7 +31,6 @@ use quorate_raft::{
     EntryMeta, HardState, Log, LogIndex, MembershipChange, NodeId, Raft, Restored, Snapshot, Term,
 };
 use quorate_vfs::{Disk, DiskOp, DiskPath};
-use quorate_wal::inspect::{self, ItemKind};
 use quorate_wal::snap::DamagedSnapshot;
 use quorate_wal::{Contents, FlippedBit, Recovered, SnapshotId, TornTail, Wal, WalError, snap};
 
@@ -77,23 +77,6 @@ pub struct Recovery {
 }
 
 impl Member {
-    /// The cluster id and member id in the log's metadata, if the disk has a readable log.
-    #[must_use]
-    pub fn owner_of(disk: &dyn Disk) -> Option<(u64, NodeId)> {
-        let (segments, _) = inspect::segments(disk, &Layout::default().wal).ok()?;
-        let owner = std::cell::Cell::new(None);
-        let note = |found: inspect::SegmentItem| {
-            if let ItemKind::Metadata(metadata) = found.what
-                && let Ok(Metadata { node_id, cluster_id }) = Metadata::decode(metadata)
-            {
-                owner.set(Some((cluster_id, NodeId(node_id))));
-            }
-        };
-        let is_found = || owner.get().is_some();
-        inspect::segment_until(disk, segments.first()?, None, note, is_found).ok()?;
-        owner.get()
-    }
-
     /// Whether `path` is the store's directory or lies in it.
     #[must_use]
     pub fn is_of_store(path: &DiskPath) -> bool {

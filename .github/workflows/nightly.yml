@@ -11,28 +11,28 @@ on:
       - crates/auth/src/**
       - crates/base/src/**
       - crates/checker/src/**
-      - crates/cluster/src/**
-      - crates/document/src/**
-      - crates/drill/src/**
-      - crates/drills/src/**
+      - crates/sim/cluster/src/**
+      - crates/engine/toml/src/**
+      - crates/sim/drill-kit/src/**
+      - crates/member/drills/src/**
       - crates/engine/src/**
-      - crates/events/src/**
+      - crates/history/events/src/**
       - crates/history/src/**
-      - crates/kv-model/src/**
+      - crates/mvcc/reference/src/**
       - crates/member/src/**
       - crates/mvcc/src/**
-      - crates/mvcc-drills/src/**
-      - crates/oracle/src/**
+      - crates/mvcc/drills/src/**
+      - crates/sim/oracle/src/**
       - crates/proto/src/**
       - crates/raft/src/**
-      - crates/raft-drills/src/**
-      - crates/shrink/src/**
+      - crates/raft/drills/src/**
+      - crates/engine/shrink/src/**
       - crates/sim/src/**
       - crates/spec/src/**
       - crates/vfs/src/**
       - crates/wal/src/**
-      - crates/wal-drills/src/**
-      - crates/world/src/**
+      - crates/wal/drills/src/**
+      - crates/engine/world/src/**
       - sim-scenarios/*.toml
   workflow_dispatch:
 

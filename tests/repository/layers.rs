@@ -11,10 +11,10 @@ use quorate_testing::rust_files;
 const ALLOWED: &[(&str, &[&str])] = &[
     ("proto", &[]),
     ("raft", &[]),
-    ("events", &[]),
+    ("history-events", &[]),
     ("base", &[]),
-    ("document", &["base"]),
-    ("history", &["base", "events"]),
+    ("toml", &["base"]),
+    ("history", &["base", "history-events"]),
     ("vfs", &[]),
     ("wal", &["proto", "vfs"]),
     ("disk", &["vfs"]),
@@ -35,10 +35,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("embed", &["disk", "server"]),
     ("judge", &["checker", "history", "page", "verifier"]),
     ("world", &["history", "page", "vfs"]),
-    (
-        "engine",
-        &["base", "checker", "document", "history", "judge", "page", "shrink", "vfs", "world"],
-    ),
+    ("engine", &["base", "checker", "toml", "history", "judge", "page", "shrink", "vfs", "world"]),
     ("tokio", &["engine"]),
     ("hooks", &[]),
     ("traffic", &["page"]),
@@ -47,24 +44,34 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("compose", &["base"]),
     ("run", &["checker", "compose", "engine", "frames", "history", "image", "linux", "traffic"]),
     ("shrink", &[]),
-    ("drill", &["shrink", "vfs"]),
-    ("kv-model", &["mvcc"]),
+    ("drill-kit", &["shrink", "vfs"]),
+    ("mvcc-reference", &["mvcc"]),
     // The tests of the core's crates use these, and must not have to build the simulator.
-    ("raft-drills", &["drill", "raft"]),
-    ("wal-drills", &["drill", "proto", "vfs", "wal"]),
-    ("mvcc-drills", &["drill", "kv-model", "mvcc", "vfs", "wal"]),
+    ("raft-drills", &["drill-kit", "raft"]),
+    ("wal-drills", &["drill-kit", "proto", "vfs", "wal"]),
+    ("mvcc-drills", &["drill-kit", "mvcc-reference", "mvcc", "vfs", "wal"]),
     (
         "oracle",
         &[
-            "auth", "drill", "kv-model", "member", "mvcc", "page", "proto", "raft", "spec", "vfs",
-            "wal", "world",
+            "auth",
+            "drill-kit",
+            "mvcc-reference",
+            "member",
+            "mvcc",
+            "page",
+            "proto",
+            "raft",
+            "spec",
+            "vfs",
+            "wal",
+            "world",
         ],
     ),
     (
-        "drills",
+        "member-drills",
         &[
             "auth",
-            "drill",
+            "drill-kit",
             "member",
             "mvcc",
             "mvcc-drills",
@@ -79,13 +86,26 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "cluster",
+        "sim-cluster",
         &[
-            "auth", "checker", "drill", "drills", "engine", "history", "member", "mvcc", "oracle",
-            "page", "proto", "raft", "spec", "vfs", "wal",
+            "auth",
+            "checker",
+            "drill-kit",
+            "member-drills",
+            "engine",
+            "history",
+            "member",
+            "mvcc",
+            "oracle",
+            "page",
+            "proto",
+            "raft",
+            "spec",
+            "vfs",
+            "wal",
         ],
     ),
-    ("sim", &["cluster", "engine", "history", "member", "oracle", "vfs"]),
+    ("sim", &["sim-cluster", "engine", "history", "member", "oracle", "vfs"]),
     ("verifier", &["history"]),
     ("testing", &[]),
     ("cli-core", &["checker", "engine", "history", "judge", "page"]),
@@ -105,11 +125,11 @@ const STORE: &[&str] = &[
     "auth",
     "backup",
     "cli-sim",
-    "cluster",
+    "sim-cluster",
     "disk",
-    "drills",
+    "member-drills",
     "embed",
-    "kv-model",
+    "mvcc-reference",
     "member",
     "models",
     "mvcc",
@@ -261,10 +281,12 @@ fn the_workbench_knows_nothing_of_the_store() {
 fn only_the_hooks_may_have_unsafe_code() {
     let read = |path: &str| std::fs::read_to_string(root().join(path)).expect("it has a manifest");
     assert!(read("Cargo.toml").contains("[workspace.lints.rust]\nunsafe_code = \"forbid\""));
-    for (name, _) in ALLOWED {
-        let manifest = read(&format!("crates/{name}/Cargo.toml"));
+    let metadata = MetadataCommand::new().no_deps().exec().expect("cargo metadata runs");
+    for package in metadata.packages {
+        let Some(name) = package.name.strip_prefix("quorate-") else { continue };
+        let manifest = read(package.manifest_path.as_str());
         let ways = ["[lints]\nworkspace = true", "unsafe_code = \"forbid\""];
-        assert_eq!(ways.iter().any(|it| manifest.contains(it)), *name != "hooks", "{name}");
+        assert_eq!(ways.iter().any(|it| manifest.contains(it)), name != "hooks", "{name}");
     }
 }
 
@@ -305,7 +327,7 @@ fn the_checker_reaches_only_the_history_among_ours() {
         .into_iter()
         .filter(|package| package.starts_with("quorate-"))
         .collect();
-    assert_eq!(ours, ["quorate-base", "quorate-events", "quorate-history"]);
+    assert_eq!(ours, ["quorate-base", "quorate-history", "quorate-history-events"]);
 }
 
 #[test]
@@ -352,8 +374,12 @@ fn no_module_imports_one_that_imports_it() {
         let path =
             file.strip_prefix(root().join("crates")).expect("it is there").with_extension("");
         let parts = path.iter().map(|part| part.to_string_lossy().into_owned());
-        let module =
+        let mut module =
             Vec::from_iter(parts.filter(|it| !["mod", "lib", "main"].contains(&it.as_str())));
+        if module.get(2).is_some_and(|part| part == "src") {
+            let outer = module.remove(0);
+            module[0] = format!("{outer}/{}", module[0]);
+        }
         if module[1..].first().is_none_or(|it| it != "src")
             || module.iter().any(|it| it.ends_with("tests"))
         {

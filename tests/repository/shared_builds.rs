@@ -57,7 +57,7 @@ fn assert_is_part_of(part: &[&str], whole: &[&str], manifest: &str) {
 
 #[test]
 fn the_whole_program_reuses_the_workbench() {
-    assert_is_part_of(WORKBENCH, WHOLE_PROGRAM, "crates/cli-core/Cargo.toml");
+    assert_is_part_of(WORKBENCH, WHOLE_PROGRAM, "crates/cli/core/Cargo.toml");
 }
 
 #[test]

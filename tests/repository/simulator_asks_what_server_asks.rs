@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-const SIMULATOR: [&str; 3] = ["cluster/src", "drills/src", "oracle/src"];
+const SIMULATOR: [&str; 3] = ["sim/cluster/src", "member/drills/src", "sim/oracle/src"];
 /// The enums whose variants a driver hands to a member.
 const INPUTS: [&str; 6] =
     ["Input", "StreamRequest", "Request", "LeaseRequest", "MembersRequest", "AlarmRequest"];
@@ -38,7 +38,7 @@ fn the_simulator_sends_each_input_that_the_server_sends() {
     let api = code("member/src/api");
     let server = code("server/src");
     // The models and the invariants name inputs without sending them.
-    let drivers = code("cluster/src/nodes") + &code("drills/src");
+    let drivers = code("sim/cluster/src/nodes") + &code("member/drills/src");
     let mut inputs = Vec::new();
     for input in INPUTS {
         let head = format!("pub enum {input} {{");

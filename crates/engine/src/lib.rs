@@ -33,9 +33,9 @@ pub use quorate_base::files;
 /// The crates for histories, their checker, and disks, so that a system in a world needs no
 /// dependency but this crate.
 pub use quorate_checker as checker;
-pub use quorate_document as document;
 pub use quorate_history as history;
 pub use quorate_judge as judge;
 pub use quorate_shrink::{minimize, panics};
+pub use quorate_toml as document;
 pub use quorate_vfs as vfs;
 pub use quorate_world::*;

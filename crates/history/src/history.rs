@@ -2,7 +2,7 @@
 //! well formed: a client has one open at a time, a completion follows its invocation, and time
 //! never goes back.
 
-use quorate_events::well_formed::Validator;
+use quorate_history_events::well_formed::Validator;
 use serde_json::{Map, Value as Json};
 
 use crate::{ClientId, Event, EventKind, Model, Problem, Step, Time};

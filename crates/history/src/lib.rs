@@ -2,7 +2,7 @@
 //! histories in others' formats.
 //!
 //! The format (JSON Lines, version 1) is a contract: a header, then one event a line. The crate
-//! `quorate-events` defines the events, and this one re-exports them. Neither knows a store, and both
+//! `quorate-history-events` defines the events, and this one re-exports them. Neither knows a store, and both
 //! leave verdicts to the checker.
 //!
 //! A [`History`] comes from `recorder`, `reader` or `import`, and `writer` writes it.
@@ -32,7 +32,7 @@ pub use jepsen_workload_names::WorkloadKind;
 pub use quorate_base::{Error, ErrorKind, Location, units};
 #[doc(hidden)]
 pub use quorate_base::{program_name, spelling::closest, user_text};
-pub use quorate_events::{
+pub use quorate_history_events::{
     AlarmAction, AlarmKind, Allows, AuthChange, ClientId, Compare, CompareTarget, Data,
     DeleteRange, DeleteRangeResponse, EtcdOp, EtcdResponse, EtcdResult, Event, EventKind, KeyValue,
     KvOp, KvResult, LeaseId, LeaseResponse, LockResponse, MemberId, Model, Op, OpResult,

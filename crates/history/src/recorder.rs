@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use quorate_events::well_formed::answers;
+use quorate_history_events::well_formed::answers;
 use serde_json::{Map, Value as Json};
 
 use crate::{

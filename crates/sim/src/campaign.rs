@@ -3,8 +3,8 @@
 mod deprecated;
 
 #[doc(hidden)]
-pub use quorate_cluster::feature_pairs;
-pub use quorate_cluster::{PAIR_PREFIX, pairs};
+pub use quorate_sim_cluster::feature_pairs;
+pub use quorate_sim_cluster::{PAIR_PREFIX, pairs};
 
 pub use self::deprecated::*;
 use crate::Seed;

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_cluster::run::simulate;
-pub use quorate_cluster::run::{Failure, FailureKind, RunOptions, rewind};
-pub use quorate_cluster::{ClientCounts, Connection, Frame, Message};
 use quorate_engine::history::History;
 use quorate_engine::{Counters, Nanos, NodeId, TraceHash, trace};
+use quorate_sim_cluster::run::simulate;
+pub use quorate_sim_cluster::run::{Failure, FailureKind, RunOptions, rewind};
+pub use quorate_sim_cluster::{ClientCounts, Connection, Frame, Message};
 use serde_json::Value;
 
 use crate::schedule::Schedule;

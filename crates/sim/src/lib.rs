@@ -5,7 +5,7 @@
 //! seeds; [`shrink`], [`chronicle`], [`repro`] and [`artifacts`] reduce and report a failure.
 //!
 //! This crate has the files and the draws that come before and after a run. The run itself is in
-//! `quorate-cluster`, and the drills of single components are in `quorate-drills`. A workload, such
+//! `quorate-sim-cluster`, and the drills of single components are in `quorate-member-drills`. A workload, such
 //! as `leases`, has a module of its name in each layer: `scenario` has its settings, `generate` its
 //! draws, the cluster's `schedule` its entries, and the cluster's `nodes` its clients and requests.
 //!
@@ -20,7 +20,7 @@ pub mod repro;
 pub mod scenario;
 pub mod shrink;
 
-pub use quorate_cluster::{chronicle, schedule};
+pub use quorate_sim_cluster::{chronicle, schedule};
 
 /// The safety invariants of Raft, for any implementation.
 ///

@@ -6,7 +6,7 @@
 
 use std::borrow::Cow;
 
-use quorate_events::as_whole;
+use quorate_history_events::as_whole;
 
 use super::ImportError;
 

@@ -9,7 +9,7 @@
 //! A watch event for a put says only whether it created the key. If it did not, the event gets a
 //! `prev_kv` with only the key, which means that the key existed.
 
-use quorate_events::ReadError;
+use quorate_history_events::ReadError;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Deserializer, Map, Value as Json};

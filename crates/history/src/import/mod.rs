@@ -42,7 +42,7 @@ use std::io::{BufRead, Read};
 
 use edn::Forms;
 pub use etcd_robustness_report::{ReportError, ReportFile};
-use quorate_events::{Problem, ReadError};
+use quorate_history_events::{Problem, ReadError};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 

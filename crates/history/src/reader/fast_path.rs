@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use quorate_events::well_formed::Validator;
+use quorate_history_events::well_formed::Validator;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, Visitor};
 

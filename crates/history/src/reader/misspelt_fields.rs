@@ -3,8 +3,8 @@
 //! The reader skips unknown fields, since newer writers may add some. But a result without a known
 //! field proves nothing, and a verdict would claim to cover it.
 
-use quorate_events::is_bare;
-use quorate_events::well_formed::Validator;
+use quorate_history_events::is_bare;
+use quorate_history_events::well_formed::Validator;
 use serde_json::Value as Json;
 
 use super::result_fields::{ResultFields, answer};

@@ -13,8 +13,8 @@ pub(crate) mod unchecked_input;
 use std::borrow::Cow;
 use std::io::BufRead;
 
-use quorate_events::well_formed::Validator;
-use quorate_events::{Problem, ReadError};
+use quorate_history_events::well_formed::Validator;
+use quorate_history_events::{Problem, ReadError};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;

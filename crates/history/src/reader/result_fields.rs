@@ -1,7 +1,7 @@
 //! The untyped fields of a result, and their conversion to a typed result. Their meaning depends on
 //! the operation.
 
-use quorate_events::observed;
+use quorate_history_events::observed;
 use serde::Deserialize;
 
 use crate::{

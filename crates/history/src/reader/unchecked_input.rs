@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_events::well_formed::Validator;
+use quorate_history_events::well_formed::Validator;
 use serde::Serialize;
 
 use super::event_counts::{self, EventCount, Reason};

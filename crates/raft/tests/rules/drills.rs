@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_drill::Drill;
+use quorate_drill_kit::Drill;
 use quorate_raft_drills::COMPONENT;
 use quorate_testing::{seed, size};
 

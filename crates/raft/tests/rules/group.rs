@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::script_output::Narration;
-use quorate_drill::Breach;
+use quorate_drill_kit::Breach;
 use quorate_raft::{
     Body, Change, Configuration, Effect, EntryMeta, Event, LogIndex, MembershipChange, Message,
     NodeId, Options, ProtocolView, Raft, ReadId, Role, Round, Snapshot, Term, TimerKind,

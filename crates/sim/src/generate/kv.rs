@@ -1,7 +1,7 @@
 //! Generates the clients' KV operations.
 
-use quorate_cluster::MAX_REQUEST_BYTES;
 use quorate_oracle::etcd_model::validation::MAX_OPERATIONS;
+use quorate_sim_cluster::MAX_REQUEST_BYTES;
 
 use crate::engine::{Nanos, NodeId, Stream};
 use crate::generate::membership::Churn;

@@ -17,7 +17,7 @@ mod locks;
 mod membership;
 mod watches;
 
-use quorate_cluster::store_segment_bytes;
+use quorate_sim_cluster::store_segment_bytes;
 
 use crate::Seed;
 use crate::engine::nemesis::SeededNemesis;

@@ -14,7 +14,7 @@ mod snapshots;
 mod written_by_etcd;
 
 use bytes::Bytes;
-use quorate_drill::Drill;
+use quorate_drill_kit::Drill;
 use quorate_proto::raftpb::{Entry, HardState};
 use quorate_vfs::{Disk, DiskOp, DiskPath, MemDisk, ReadDisk};
 use quorate_wal::{Contents, Recovered, Wal, WalError, WalOptions};

@@ -1,4 +1,4 @@
-//! JUnit 4 and 5. The adapter's code is in the agent that each JVM of a test gets (`crates/hooks/java`),
+//! JUnit 4 and 5. The adapter's code is in the agent that each JVM of a test gets (`crates/run/hooks/java`),
 //! since the JVM announces its variables, and build tools replace the class path.
 
 use super::Framework;

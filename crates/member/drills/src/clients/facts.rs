@@ -1,0 +1,128 @@
+//! What the checks know besides a member's step: the committed log with the model's outcomes.
+
+use prost::Message as _;
+use quorate_auth::{AuthRevision, Identity};
+use quorate_drill_kit::Checked;
+use quorate_drill_kit::verdict::require;
+use quorate_member::{EntryKind, Error, Input, Member, Request, Timer};
+use quorate_oracle::etcd_model::{Model, Outcome};
+use quorate_proto::etcdserverpb::InternalRaftRequest;
+use quorate_raft::{LogIndex, NodeId};
+
+use crate::harness::{SECOND, State};
+
+/// The interval of the members' periodic tasks.
+pub(super) const TICK: u64 = SECOND / 4;
+
+pub(super) type Step<'a> = crate::harness::Step<'a, Facts<'a>>;
+
+pub(super) struct Facts<'a> {
+    /// When the last pause of all members ended.
+    pub(super) resumed_at: u64,
+    pub(super) step_limit: u64,
+    /// Whether the drill has damaged this member's store.
+    pub(super) has_rot: bool,
+    pub(super) log: &'a CommittedLog,
+}
+
+impl Step<'_> {
+    /// `text` describes the member's mistake, as a sentence without its subject.
+    pub(super) fn require(
+        &self,
+        holds: bool,
+        case: &str,
+        text: impl FnOnce() -> String,
+    ) -> Checked {
+        require(holds, case, || format!("n{} {}", self.record.node, text()))
+    }
+
+    /// Whether a wait is over, and the member has had two ticks to notice that.
+    pub(super) fn is_well_past(&self, since: u64, wait: u64) -> bool {
+        self.now.saturating_sub(since.saturating_add(wait).max(self.facts.resumed_at)) > 2 * TICK
+    }
+
+    pub(super) fn changes_leadership(&self) -> bool {
+        let leadership =
+            |it: &State| (it.term, it.leader, it.transfer.is_some(), it.is_vote_durable);
+        leadership(&self.before) != leadership(self.after)
+    }
+
+    pub(super) fn continues_long_write(&self) -> bool {
+        matches!(self.input, Some(Input::Timer(Timer::Compaction)))
+            && self.before.is_in_long_write
+            && self.after.applied < self.after.commit
+    }
+
+    /// The requests that the step has applied, or skipped by a snapshot.
+    pub(super) fn applied(&self) -> &[Logged] {
+        let end = |last| self.facts.log.entries.partition_point(|entry| entry.index <= last);
+        &self.facts.log.entries[end(self.before.applied)..end(self.after.applied)]
+    }
+
+    pub(super) fn has_restored(&self) -> bool {
+        self.after.applied > self.before.applied
+            && self.member.view().snapshot.index > self.before.applied
+    }
+
+    /// The member's states from an entry on, the newest first.
+    pub(super) fn states_from(&self, first: LogIndex) -> impl Iterator<Item = LogIndex> + use<> {
+        (first.0..=self.after.applied.0).rev().map(LogIndex)
+    }
+}
+
+pub(super) struct CommittedLog {
+    pub(super) model: Model,
+    pub(super) entries: Vec<Logged>,
+}
+
+pub(super) struct Logged {
+    pub(super) index: LogIndex,
+    /// The member that a client has asked; `None` for a member's own request.
+    pub(super) asked: Option<NodeId>,
+    pub(super) sender: Option<Identity>,
+    pub(super) request: Request,
+    pub(super) outcome: Outcome,
+}
+
+impl CommittedLog {
+    /// Feeds the model with the entries that this member is the first to apply.
+    pub(super) fn follow(&mut self, member: &Member) {
+        while self.model.last_index() < member.applied() {
+            let index = self.model.last_index().next();
+            let entry = member.entry(index).expect("the first to apply an entry still has it");
+            if entry.kind == EntryKind::Change {
+                self.model.reconfigure(member.view().configuration.clone(), &[]);
+                continue;
+            }
+            let Some(request) = entry.request() else {
+                self.model.skip();
+                continue;
+            };
+            let decoded = InternalRaftRequest::decode(entry.payload.clone()).ok();
+            let header = decoded.and_then(|it| it.header).expect("a request has a header");
+            let revision = AuthRevision(header.auth_revision);
+            let asked = (revision.0 != u64::MAX).then_some(NodeId(header.requester_member_id));
+            let sender = (revision.0 > 0).then_some(Identity { user: header.username, revision });
+            let outcome = self.model.apply(sender.as_ref(), &request);
+            self.entries.push(Logged { index, asked, sender, request, outcome });
+        }
+    }
+
+    pub(super) fn has_auth(&self, at: LogIndex) -> bool {
+        self.model.state(at).auth.enabled
+    }
+
+    pub(super) fn admit(
+        &self,
+        at: LogIndex,
+        credential: Option<&str>,
+        request: &Request,
+    ) -> Result<(), Error> {
+        self.model.admit(at, self.model.identify(at, credential)?.as_ref(), request)
+    }
+}
+
+/// Whether a token claims to come from an entry after this one.
+pub(super) fn is_issued_after(credential: Option<&str>, at: LogIndex) -> bool {
+    credential.and_then(|token| token.rsplit_once('.')?.1.parse::<u64>().ok()) > Some(at.0)
+}

@@ -1,0 +1,273 @@
+//! Drills locks and elections against the reference model alone, with refusals and lost answers.
+//!
+//! Each client mixes both services. It waits only while it has to, and the watch that it asks for
+//! wakes it when there is news, and not before.
+
+use bytes::Bytes;
+use quorate_auth::Error as AuthError;
+use quorate_drill_kit::verdict::require;
+use quorate_drill_kit::{Checked, Drill};
+use quorate_member::recipes::{
+    Acquisition, Departure, LockKey, Observation, RecipeError, Step, proclaim,
+};
+use quorate_member::{Error, Request, Response};
+use quorate_mvcc::{Error as StoreError, EventKind, KeyValue, LeaseId, WatchRequest};
+use quorate_oracle::etcd_model::{Model, Route, contains};
+use quorate_raft::Term;
+
+use super::requests::present;
+use crate::harness::{describe, grant, id_of, put, revoke};
+
+const STEPS: u32 = 400;
+const LOCK: Bytes = Bytes::from_static(b"lock");
+const CLIENTS: usize = 3;
+/// The errors after which a client asks again.
+const TRANSIENT: [Error; 5] = [
+    Error::TimedOut,
+    Error::TooManyRequests,
+    Error::NoLeader,
+    Error::NotLeader,
+    Error::Auth(AuthError::OldRevision),
+];
+
+#[derive(Default)]
+enum Client {
+    #[default]
+    Idle,
+    /// With the value that its key is to have.
+    Acquiring(Acquisition, Bytes),
+    Holding(LockKey),
+    Leaving(Departure),
+}
+
+struct Election<'a> {
+    drill: &'a mut Drill,
+    model: Model,
+    observation: Observation,
+    observed: Option<KeyValue>,
+}
+
+pub(super) fn run(drill: &mut Drill) -> Checked {
+    let mut election =
+        Election { drill, model: Model::new(), observation: Observation::of(LOCK), observed: None };
+    let mut clients: [Client; CLIENTS] = Default::default();
+    let shift = election.drill.pick(&[0, 4, 32, 62]);
+    while election.drill.next_step(STEPS) {
+        let index = election.drill.below(CLIENTS as u64) as usize;
+        let lease = LeaseId::from_wire(((index as i64) << shift) + 10).expect("it is not 0");
+        let neighbour = election.drill.pick(&["lock", "lock.", "lock0"]);
+        match election.drill.within(0..=23) {
+            0 => drop(election.apply(&revoke(lease))),
+            1 => drop(election.apply(&put(neighbour, ""))),
+            2..=7 => election.observe()?,
+            _ => election.advance(&mut clients[index], lease)?,
+        }
+    }
+    Ok(())
+}
+
+impl Election<'_> {
+    fn advance(&mut self, client: &mut Client, lease: LeaseId) -> Checked {
+        let value = Bytes::from(self.drill.pick(&["", "a", "b"]));
+        match client {
+            Client::Acquiring(acquisition, value) => match acquisition.next() {
+                Step::Done(result) => *client = result.map_or(Client::Idle, Client::Holding),
+                _ => self.acquire(acquisition, value, lease)?,
+            },
+            Client::Leaving(departure) => match departure.next() {
+                Step::Ask(request) => self.leave(departure, &request, lease)?,
+                _ => *client = Client::Idle,
+            },
+            Client::Holding(place) if self.drill.one_in(2) => {
+                self.apply(&proclaim(place, value.clone())).ok();
+                let is_right = self.key_of(lease).is_none_or(|own| own.value == value);
+                require(is_right, "proclamation", || {
+                    "a leader's proclamation has no effect".to_owned()
+                })?;
+            }
+            Client::Holding(place) if !self.drill.one_in(3) => {
+                *client = Client::Leaving(
+                    self.drill
+                        .pick(&[Departure::resign(place), Departure::unlock(place.key.clone())]),
+                );
+            }
+            _ => {
+                self.apply(&grant(Some(lease), 1)).ok();
+                let acquisition = match value.is_empty() {
+                    true => Acquisition::lock(LOCK, lease),
+                    false => Acquisition::campaign(LOCK, lease, value.clone()),
+                };
+                *client = Client::Acquiring(acquisition, value);
+            }
+        }
+        Ok(())
+    }
+
+    fn acquire(&mut self, acquisition: &mut Acquisition, value: &Bytes, lease: LeaseId) -> Checked {
+        let before = acquisition.next();
+        if let Step::Wait(watch) = &before {
+            self.wait(acquisition, watch, lease)?;
+        }
+        let Step::Ask(request) = &before else { return Ok(()) };
+        let earlier = self.key_of(lease).filter(|own| own.value == value).cloned();
+        let result = self.send(request);
+        acquisition.answered(result.clone());
+        let queue = self.queue();
+        let position = queue.iter().position(|kv| kv.lease == Some(lease));
+        let is_right = match (result, acquisition.next()) {
+            (Err(error), next) => next == failure(error).map_or(before, |it| Step::Done(Err(it))),
+            (_, Step::Done(Ok(place))) => {
+                position == Some(0)
+                    && (&place.key, place.revision, value)
+                        == (&queue[0].key, queue[0].create_revision, &queue[0].value)
+            }
+            (_, Step::Done(Err(error))) => {
+                error == RecipeError::SessionExpired && position.is_none()
+            }
+            (_, Step::Wait(watch)) => {
+                position.is_some_and(|at| at > 0 && queue[at - 1].key == watch.key)
+                    && self.first_event(&watch).is_none()
+            }
+            // A key that has the right value is not written again, which would wake observers.
+            (_, next) => {
+                next != before && position.is_some() && (earlier.is_none() || !writes(&next))
+            }
+        };
+        require(is_right, "acquisition", || {
+            format!(
+                "a client that wants the lock takes a wrong step\n{acquisition:?}\nits place: {position:?}"
+            )
+        })
+    }
+
+    fn wait(
+        &mut self,
+        acquisition: &mut Acquisition,
+        watch: &WatchRequest,
+        lease: LeaseId,
+    ) -> Checked {
+        let event = self.first_event(watch);
+        require(event != Some(EventKind::Put), "needless-wake", || {
+            "a waiter is woken by a write".to_owned()
+        })?;
+        let is_first = self.queue().first().is_some_and(|first| first.lease == Some(lease));
+        require(event.is_some() || !is_first, "missed-wake", || {
+            "the first in the queue is not woken".to_owned()
+        })?;
+        if event.is_some() || self.drill.one_in(8) {
+            acquisition.woken();
+            require(matches!(acquisition.next(), Step::Ask(_)), "no-second-look", || {
+                "a woken waiter does not read the queue".to_owned()
+            })?;
+        }
+        Ok(())
+    }
+
+    fn leave(&mut self, departure: &mut Departure, request: &Request, lease: LeaseId) -> Checked {
+        let before = departure.next();
+        let result = self.send(request);
+        departure.answered(result.clone());
+        let is_right = match (result, departure.next()) {
+            (Err(error), next) => next == failure(error).map_or(before, |it| Step::Done(Err(it))),
+            (_, next) if self.key_of(lease).is_none() => next == Step::Done(Ok(())),
+            (_, next) => next != before && writes(&next),
+        };
+        require(is_right, "departure", || {
+            format!("a leaving client takes a wrong step\n{departure:?}")
+        })
+    }
+
+    fn observe(&mut self) -> Checked {
+        let news =
+            self.queue().first().copied().filter(|it| Some(*it) != self.observed.as_ref()).cloned();
+        let before = self.observation.next();
+        match &before {
+            Step::Ask(request) => {
+                let result = self.send(request);
+                let reported = self.observation.answered(result.clone());
+                let is_right = match (result, self.observation.next()) {
+                    (Err(error), next) => {
+                        reported.is_none() && next == failure(error).map_or(before, Step::Done)
+                    }
+                    (_, Step::Wait(watch)) => {
+                        reported == news && self.first_event(&watch).is_none()
+                    }
+                    _ => false,
+                };
+                self.observed = reported.or(self.observed.take());
+                require(is_right, "observation", || {
+                    "an observer misses or repeats the leader's value".to_owned()
+                })
+            }
+            Step::Wait(watch) if self.first_event(watch).is_some() || self.drill.one_in(4) => {
+                self.observation.woken();
+                require(matches!(self.observation.next(), Step::Ask(_)), "no-second-look", || {
+                    "a woken observer does not read".to_owned()
+                })
+            }
+            Step::Wait(_) => require(news.is_none(), "missed-wake", || {
+                "an observer is not woken for news".to_owned()
+            }),
+            Step::Done(_) => {
+                self.observation = Observation::of(LOCK);
+                self.observed = None;
+                Ok(())
+            }
+        }
+    }
+
+    fn send(&mut self, request: &Request) -> Result<Response, Error> {
+        let error = match self.drill.within(0..=19) {
+            0 => Error::Corrupt,
+            1 | 2 => self.drill.pick(&TRANSIENT),
+            3 => self.apply(request).err().unwrap_or(Error::TimedOut),
+            _ => return self.apply(request),
+        };
+        self.drill.note(|| format!("a client gets '{error}'"));
+        Err(error)
+    }
+
+    fn apply(&mut self, request: &Request) -> Result<Response, Error> {
+        self.drill.note(|| format!("the store gets {}", describe(request)));
+        self.model.apply(None, request).map(|body| Response {
+            member: id_of(0),
+            term: Term(1),
+            body,
+        })
+    }
+
+    /// The keys under the name, the oldest first.
+    fn queue(&self) -> Vec<&KeyValue> {
+        let mut keys =
+            Vec::from_iter(self.model.keys((b"lock/", b"lock0"), present(&self.model).revision));
+        keys.sort_by_key(|kv| kv.create_revision);
+        keys
+    }
+
+    fn key_of(&self, lease: LeaseId) -> Option<&KeyValue> {
+        self.model.attached(lease, self.model.last_index()).next()
+    }
+
+    /// A watch without a start may be created after any event, and so has none for certain.
+    fn first_event(&self, watch: &WatchRequest) -> Option<EventKind> {
+        let start = watch.start?;
+        let events = self.model.events.iter().filter(|it| {
+            it.kv.mod_revision >= start && contains((&watch.key, &watch.range_end), &it.kv.key)
+        });
+        events
+            .map(|it| it.kind)
+            .find(|kind| !if *kind == EventKind::Put { watch.no_put } else { watch.no_delete })
+    }
+}
+
+/// How an error ends a recipe, if it does.
+fn failure(error: Error) -> Option<RecipeError> {
+    match error {
+        Error::Store(StoreError::LeaseNotFound) => Some(RecipeError::SessionExpired),
+        _ => (!TRANSIENT.contains(&error)).then_some(RecipeError::Refused(error)),
+    }
+}
+
+fn writes<T>(step: &Step<T>) -> bool {
+    matches!(step, Step::Ask(request) if Route::of(request) == Route::Log)
+}

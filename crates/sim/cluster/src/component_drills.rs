@@ -1,0 +1,128 @@
+//! The drills of a single component, which come before a run's cluster and do not affect it.
+
+use std::collections::BTreeMap;
+
+use quorate_drill_kit::{Component, Drill, Note, Shrunk};
+use quorate_engine::WorldTime;
+use quorate_engine::campaign::{Case, ClassifiedFailure, Failure, FailureKind};
+use quorate_engine::trace::{Kind, TraceEvent};
+use quorate_history::{Header, History, Recorder, Time};
+use quorate_member_drills::COMPONENTS;
+
+/// The drills of one run.
+#[derive(Clone, Copy, Debug)]
+pub struct Drills {
+    /// Chooses the component. They take turns, so that a short campaign has them all.
+    pub(crate) turn: u64,
+    /// Draws the steps.
+    pub(crate) seed: u64,
+    /// How many drills there are.
+    pub count: u32,
+    /// Whether a drill that fails is cut down to the steps that its failure needs.
+    pub(crate) shrinks: bool,
+}
+
+/// The outcome of a run's drills.
+#[derive(Default)]
+pub(crate) struct Drilled {
+    /// The last drill, if it has failed.
+    pub(crate) failed: Option<FailedDrill>,
+    /// The marks that the drills reached, and how often.
+    pub(crate) marks: BTreeMap<&'static str, u64>,
+    /// A digest of each drill, for the run's trace hash.
+    pub(crate) digests: Vec<u64>,
+}
+
+pub(crate) struct FailedDrill {
+    pub(crate) failure: ClassifiedFailure,
+    notes: Vec<Note>,
+}
+
+impl Drills {
+    /// Runs the drills, up to the first that fails.
+    pub(crate) fn run(self) -> Drilled {
+        let mut drilled = Drilled::default();
+        for number in 0..self.count {
+            let mut drill = Drill::new(self.seed, number);
+            let failure = self.component().judge(&mut drill);
+            drilled.digests.push(drill.digest());
+            for (mark, count) in drill.marks() {
+                *drilled.marks.entry(mark).or_default() += count;
+            }
+            if let Some(failure) = failure {
+                drilled.failed = Some(self.explain(&drill, failure));
+                break;
+            }
+        }
+        drilled
+    }
+
+    /// Whether one of the drills fails.
+    pub(crate) fn fail(self) -> bool {
+        Drills { shrinks: false, ..self }.run().failed.is_some()
+    }
+
+    /// Whether this is a failure of these drills, and not of the cluster.
+    pub(crate) fn have_caused(self, failure: &Failure) -> bool {
+        failure.statement == self.component().statement
+    }
+
+    /// The name of the component that the drills are of.
+    pub fn component_name(self) -> &'static str {
+        self.component().name
+    }
+
+    fn component(self) -> &'static Component {
+        &COMPONENTS[(self.turn % COMPONENTS.len() as u64) as usize]
+    }
+
+    fn explain(self, drill: &Drill, failure: quorate_drill_kit::Failure) -> FailedDrill {
+        let component = self.component();
+        let steps = match self.shrinks {
+            true => component.needed_steps(drill, &failure),
+            false => drill.steps_taken(),
+        };
+        let Shrunk { notes, failure, time_ns } =
+            component.repeat_with_notes(drill, &steps, failure);
+        let failure =
+            classify(component, failure).at(WorldTime::from_nanos(time_ns), notes.len() as u64);
+        FailedDrill { failure, notes }
+    }
+}
+
+fn classify(component: &Component, failure: quorate_drill_kit::Failure) -> ClassifiedFailure {
+    let Component { invariant, statement, .. } = *component;
+    match failure {
+        quorate_drill_kit::Failure::Breach(breach) => {
+            let message = breach.text.replace('\n', "\n  ");
+            Failure::new(FailureKind::Invariant, invariant, statement, message)
+                .in_case(Case::Named(breach.case))
+        }
+        quorate_drill_kit::Failure::Panic(panic) => {
+            let mut classified = ClassifiedFailure::of_panic(panic);
+            classified.failure.statement = statement.into();
+            classified
+        }
+    }
+}
+
+impl FailedDrill {
+    pub(crate) fn trace(&self) -> Vec<TraceEvent> {
+        let events = self.notes.iter().zip(1..).map(|(note, step)| {
+            let mut event =
+                TraceEvent::of_world(note.time_ns, Kind::Note { text: note.text.clone() });
+            event.step = Some(step);
+            event
+        });
+        events.collect()
+    }
+
+    /// A drill's checks judge its answers at once, so its history has only notes.
+    pub(crate) fn history(&self, header: &Header) -> History {
+        let mut recorder = Recorder::new(header.model, header.source.clone());
+        for note in &self.notes {
+            recorder.note(Time(note.time_ns), &note.text);
+        }
+        recorder.into_history()
+    }
+}

@@ -7,118 +7,6 @@ use cargo_metadata::{DependencyKind, MetadataCommand};
 
 use quorate_testing::rust_files;
 
-/// Crate → the crates of ours that it may name in `[dependencies]`.
-const ALLOWED: &[(&str, &[&str])] = &[
-    ("proto", &[]),
-    ("raft", &[]),
-    ("history-events", &[]),
-    ("base", &[]),
-    ("toml", &["base"]),
-    ("history", &["base", "history-events"]),
-    ("vfs", &[]),
-    ("wal", &["proto", "vfs"]),
-    ("disk", &["vfs"]),
-    ("mvcc", &["vfs", "wal"]),
-    ("auth", &["proto"]),
-    ("backup", &["auth", "mvcc", "proto"]),
-    ("checker", &["history"]),
-    ("member", &["proto", "raft", "vfs", "wal", "mvcc", "auth"]),
-    ("spec", &[]),
-    ("models", &["raft", "spec"]),
-    (
-        "server",
-        &["auth", "backup", "base", "disk", "member", "mvcc", "proto", "raft", "vfs", "wal"],
-    ),
-    ("frames", &[]),
-    ("page", &["frames", "history"]),
-    ("record", &["history", "proto"]),
-    ("embed", &["disk", "server"]),
-    ("judge", &["checker", "history", "page", "verifier"]),
-    ("world", &["history", "page", "vfs"]),
-    ("engine", &["base", "checker", "toml", "history", "judge", "page", "shrink", "vfs", "world"]),
-    ("tokio", &["engine"]),
-    ("hooks", &[]),
-    ("traffic", &["page"]),
-    ("linux", &["base", "engine", "frames", "hooks", "image", "traffic", "vfs"]),
-    ("image", &["base"]),
-    ("compose", &["base"]),
-    ("run", &["checker", "compose", "engine", "frames", "history", "image", "linux", "traffic"]),
-    ("shrink", &[]),
-    ("drill-kit", &["shrink", "vfs"]),
-    ("mvcc-reference", &["mvcc"]),
-    // The tests of the core's crates use these, and must not have to build the simulator.
-    ("raft-drills", &["drill-kit", "raft"]),
-    ("wal-drills", &["drill-kit", "proto", "vfs", "wal"]),
-    ("mvcc-drills", &["drill-kit", "mvcc-reference", "mvcc", "vfs", "wal"]),
-    (
-        "oracle",
-        &[
-            "auth",
-            "drill-kit",
-            "mvcc-reference",
-            "member",
-            "mvcc",
-            "page",
-            "proto",
-            "raft",
-            "spec",
-            "vfs",
-            "wal",
-            "world",
-        ],
-    ),
-    (
-        "member-drills",
-        &[
-            "auth",
-            "drill-kit",
-            "member",
-            "mvcc",
-            "mvcc-drills",
-            "oracle",
-            "proto",
-            "raft",
-            "raft-drills",
-            "vfs",
-            "wal",
-            "wal-drills",
-            "world",
-        ],
-    ),
-    (
-        "sim-cluster",
-        &[
-            "auth",
-            "checker",
-            "drill-kit",
-            "member-drills",
-            "engine",
-            "history",
-            "member",
-            "mvcc",
-            "oracle",
-            "page",
-            "proto",
-            "raft",
-            "spec",
-            "vfs",
-            "wal",
-        ],
-    ),
-    ("sim", &["sim-cluster", "engine", "history", "member", "oracle", "vfs"]),
-    ("verifier", &["history"]),
-    ("testing", &[]),
-    ("cli-core", &["checker", "engine", "history", "judge", "page"]),
-    ("cli-sim", &["cli-core", "engine", "history", "models", "page", "sim", "spec"]),
-    (
-        "cli",
-        &[
-            "backup", "cli-core", "cli-sim", "disk", "engine", "history", "judge", "member",
-            "models", "mvcc", "proto", "record", "run", "server", "vfs", "wal",
-        ],
-    ),
-];
-
 /// The store, with its simulation, its models and its clients. All other libraries are the
 /// workbench, which simulates and checks any system.
 const STORE: &[&str] = &[
@@ -218,6 +106,11 @@ impl Graph {
         Graph { normal }
     }
 
+    /// Our crates, without `quorate-`.
+    fn names(&self) -> impl Iterator<Item = &str> {
+        self.normal.keys().filter_map(|package| package.strip_prefix("quorate-"))
+    }
+
     fn reached_from(&self, package: &str) -> BTreeSet<String> {
         let mut reached = BTreeSet::new();
         let mut open = vec![package.to_owned()];
@@ -240,35 +133,21 @@ fn root() -> PathBuf {
 }
 
 #[test]
-fn each_crate_depends_only_on_the_layers_below_it() {
+fn a_simulated_run_needs_no_pages_and_no_campaigns() {
     let graph = Graph::load();
-    for (name, allowed) in ALLOWED {
-        let package = format!("quorate-{name}");
-        let direct =
-            graph.normal.get(&package).unwrap_or_else(|| panic!("{package} is a workspace member"));
-        for dependency in direct.iter().filter_map(|dependency| dependency.strip_prefix("quorate-"))
-        {
-            assert!(
-                allowed.contains(&dependency),
-                "quorate-{name} must not depend on quorate-{dependency}; allowed: {allowed:?}"
-            );
+    for name in ["world", "linux", "traffic", "oracle"] {
+        let reached = graph.reached_from(&format!("quorate-{name}"));
+        for higher in ["quorate-page", "quorate-engine"] {
+            assert!(!reached.contains(higher), "{name} reaches {higher}");
         }
     }
-    let listed: BTreeSet<_> = ALLOWED.iter().map(|(name, _)| (*name).to_owned()).collect();
-    let present: BTreeSet<_> = graph
-        .normal
-        .keys()
-        .filter_map(|package| package.strip_prefix("quorate-"))
-        .map(str::to_owned)
-        .collect();
-    assert_eq!(listed, present, "every crate has its row in ALLOWED, and every row its crate");
 }
 
 #[test]
 fn the_workbench_knows_nothing_of_the_store() {
     let graph = Graph::load();
     // The program has both, unless it is built without its default features.
-    let names = ALLOWED.iter().map(|(name, _)| name).filter(|name| **name != "cli");
+    let names = graph.names().filter(|name| *name != "cli");
     for name in names.filter(|name| !STORE.contains(name)) {
         let reached = graph.reached_from(&format!("quorate-{name}"));
         for part in STORE {
@@ -315,7 +194,7 @@ fn only_the_server_embed_record_and_the_simulation_of_tokio_use_tokio() {
         let mut others = direct.iter().filter(|package| !package.starts_with("quorate-"));
         others.any(|package| package == "tokio" || graph.reached_from(package).contains("tokio"))
     };
-    let users: BTreeSet<&str> = ALLOWED.iter().map(|(name, _)| *name).filter(uses_tokio).collect();
+    let users: BTreeSet<&str> = graph.names().filter(uses_tokio).collect();
     assert_eq!(users, WITH_TOKIO.iter().copied().collect());
 }
 

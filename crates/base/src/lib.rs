@@ -1,4 +1,4 @@
-//! What all parts of quorate need to deal with their users.
+//! What all parts of quorate need to deal with their users, and with the machine.
 //!
 //! | module | owns |
 //! | --- | --- |
@@ -7,13 +7,18 @@
 //! | [`units`] | durations and sizes as text |
 //! | [`user_text`], [`program_name`] | the commands that a message names |
 //! | [`files`], [`encoding`] | text files as editors save them |
+//! | [`stopwatch`], `cancellation`, [`cgroup`] | the real time and the memory that work may take |
 
+mod cancellation;
+pub mod cgroup;
 pub mod encoding;
 mod error;
 pub mod files;
 pub mod program_name;
 pub mod spelling;
+pub mod stopwatch;
 pub mod units;
 pub mod user_text;
 
+pub use cancellation::Cancellation;
 pub use error::{Error, ErrorKind, Location};

@@ -18,18 +18,15 @@
 //! | input files | [`quantity`], `quantity_schemas`, and the re-exported [`document`] and [`files`] |
 
 pub mod campaign;
-mod cancellation;
 pub mod fuzz;
 pub mod nemesis;
 pub mod quantity;
 #[cfg(feature = "file-schemas")]
 mod quantity_schemas;
 pub mod service;
-pub mod stopwatch;
 pub mod workload;
 
-pub use cancellation::Cancellation;
-pub use quorate_base::files;
+pub use quorate_base::{Cancellation, files, stopwatch};
 /// The crates for histories, their checker, and disks, so that a system in a world needs no
 /// dependency but this crate.
 pub use quorate_checker as checker;
@@ -39,3 +36,12 @@ pub use quorate_shrink::{minimize, panics};
 pub use quorate_toml as document;
 pub use quorate_vfs as vfs;
 pub use quorate_world::*;
+
+/// The trace of a run: a hash over every step, and events that people can read.
+///
+/// A subject without a [`World`] makes its own [events](trace::TraceEvent). A
+/// [`TracedRun`](trace::TracedRun) turns any trace into an explanation and a page.
+pub mod trace {
+    pub use quorate_page::{Comparison, ExplainedStep, Explanation, Finding, TracedRun, Twin};
+    pub use quorate_world::trace::*;
+}

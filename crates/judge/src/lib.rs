@@ -23,7 +23,7 @@
 //!
 //! | stage | modules |
 //! | --- | --- |
-//! | options | `judge`, `limits`, `memory_budget`, `cgroup` |
+//! | options | `judge`, `limits`, `memory_budget` |
 //! | reading | [`input`], `decompress_and_decode`, `jepsen_store` |
 //! | checking | `streaming`, `by_model`, `by_consistency_level` |
 //! | certificates | `find_and_verify_evidence`, `certificate_files`, `verification` |
@@ -34,8 +34,6 @@ mod anomaly_report;
 mod by_consistency_level;
 mod by_model;
 mod certificate_files;
-#[doc(hidden)]
-pub mod cgroup;
 mod counterexample_report;
 mod decompress_and_decode;
 mod explain_violation;

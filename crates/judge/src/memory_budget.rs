@@ -5,7 +5,7 @@
 use std::fs;
 use std::io::{self, BufRead, ErrorKind, Read};
 
-use crate::cgroup::Cgroups;
+use quorate_base::cgroup::Cgroups;
 
 /// A history in memory, with its explanation, usually takes up to this many times the size of its
 /// text.

@@ -10,42 +10,37 @@
 //!
 //! | module | owns |
 //! | --- | --- |
-//! | [`trace`] | the typed events of a run |
+//! | [`trace`] | the typed events of a run, which are a crate of their own |
 //! | `explanation` | the search for the steps that led to a failure, their sentences, and the comparison with its twin |
 //! | `describe_operations` | descriptions of operations and values |
-//! | `excerpt`, `log_line` | the part of a line that a report quotes |
 //! | `page_data` | the scripts' data, with parts from `timeline_lanes`, `space_time_diagram` and `transaction_anomalies` |
 //! | `perfetto_and_mermaid` | exports for other tools |
 
 mod describe_operations;
-mod entity;
-mod excerpt;
-mod exchange;
 mod explanation;
-mod log_line;
 mod page_data;
 mod perfetto_and_mermaid;
 mod space_time_diagram;
 mod string_table;
 mod timeline_lanes;
-pub mod trace;
 mod transaction_anomalies;
 
 use std::io::{self, Write};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use flate2::Compression;
-use flate2::write::GzEncoder;
-use quorate_history::{History, OperationId};
-use serde_json::Value as Json;
-
 #[doc(hidden)]
 pub use describe_operations::{Ending, Phrase};
 pub use describe_operations::{NO_ANSWER, Wording, format_of};
 #[doc(hidden)]
 pub use explanation::tokens::list;
 pub use explanation::{Comparison, ExplainedStep, Explanation, message_in_words};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use quorate_history::{History, OperationId};
+#[doc(inline)]
+pub use quorate_trace as trace;
+use serde_json::Value as Json;
 use trace::TraceEvent;
 pub use transaction_anomalies::Anomaly;
 

@@ -49,21 +49,24 @@ pub use outcome::calls::{Call, CallTable};
 #[doc(hidden)]
 pub use outcome::classified_failure::ClassifiedFailure;
 pub use outcome::failure::{Failure, FailureKind};
-pub use outcome::fault_points::{Aim, PointClass, PointCounts, PointName, PointsOfRun};
-pub use outcome::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork, MAX_VALUES};
+pub use outcome::fault_points::{Aim, PointCounts, PointsOfRun};
 #[doc(hidden)]
 pub use outcome::foreign_text::Source;
+pub use outcome::fork::Fork;
 #[doc(hidden)]
 pub use outcome::inherited::Inherited;
 #[doc(hidden)]
 pub use outcome::mark::{Mark, MarkKind};
 #[doc(hidden)]
 pub use outcome::signature::{Case, Signature};
-#[doc(hidden)]
-pub use outcome::source_coverage::{FileCoverage, LineHits, SourceCoverage, SourceFile};
 pub use outcome::{
     ANSWERED, CHECKPOINT_DIFFERED, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, RunOptions,
     STAYED_DOWN, UNDECIDED, owned_names,
+};
+pub use quorate_coverage::{BranchPoint, Coverage, Feature, FeatureKind, MAX_VALUES};
+#[doc(hidden)]
+pub use quorate_coverage::{
+    FileCoverage, LineHits, PointClass, PointName, SourceCoverage, SourceFile,
 };
 pub use report::merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use report::resume_file::{Plan, Record, RecordError};

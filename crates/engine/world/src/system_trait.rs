@@ -121,7 +121,7 @@ pub trait System: Sized {
     /// What the message is about. Without it, an explanation searches the message's text for names.
     /// Called only while a trace is recorded.
     #[doc(hidden)]
-    fn message_entities(&self, _message: &Self::Message) -> Vec<quorate_page::trace::Entity> {
+    fn message_entities(&self, _message: &Self::Message) -> Vec<quorate_trace::Entity> {
         Vec::new()
     }
 

@@ -3,16 +3,14 @@
 //! The hash costs a few nanoseconds a step and is always on; two runs with the same hash went the
 //! same way. Events are recorded only when asked for, and cost nothing otherwise.
 //!
-//! A subject without a [`World`](crate::World) makes its own [`TraceEvent`]s. [`TracedRun`] turns
-//! any trace into an explanation and a page.
+//! A subject without a [`World`](crate::World) makes its own [`TraceEvent`]s.
 
 mod disks;
 mod recorder;
 
 use std::fmt;
 
-pub use quorate_page::trace::*;
-pub use quorate_page::{Comparison, ExplainedStep, Explanation, Finding, TracedRun, Twin};
+pub use quorate_trace::*;
 
 pub use self::disks::{disk_changes, lost_at_power_loss};
 pub(crate) use self::recorder::{Recorder, SentMessage};

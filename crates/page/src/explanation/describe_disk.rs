@@ -39,7 +39,7 @@ pub(super) fn of_series(
         // A file that is written and synced in a loop needs only the last rounds.
         let last = &operations[operations.len().saturating_sub(MAX_CLAUSES)..];
         let quote = quote_of_group(group, main, offset).unwrap_or_default();
-        text(last, true) + &quote + outcome(group[0].0).map_or("", later_outcome)
+        text(last, true) + &quote + outcome(group[0].0).map_or("", DiskOutcome::remark)
     });
     let ellipsis = (end > MAX_CLAUSES).then(|| "…".to_owned());
     (ellipsis.into_iter().chain(clauses).collect(), end < groups.len())
@@ -78,16 +78,6 @@ fn around(text: &str, offset: usize) -> String {
     shown
 }
 
-/// The remark on an operation that a fault undoes later.
-pub(super) const fn later_outcome(fate: DiskOutcome) -> &'static str {
-    match fate {
-        DiskOutcome::Lost => " (not synced before the power loss)",
-        DiskOutcome::Cancelled => " (which the disk never finishes)",
-        DiskOutcome::Failed => " (which fails)",
-        DiskOutcome::Damaged => " (which is damaged later)",
-    }
-}
-
 /// Describes operations on one file that have one outcome; there has to be at least one. A reader does
 /// not know where a program keeps its files, so those of a machine are named with their folder.
 pub(super) fn text(all: &[&DiskOperation], is_of_machine: bool) -> String {
@@ -102,7 +92,7 @@ pub(super) fn text(all: &[&DiskOperation], is_of_machine: bool) -> String {
     match (first.fate, first.offset.zip(first.bytes)) {
         (None, _) => {
             let detailed = with_length(first, &path).filter(|_| is_of_machine && all.len() == 1);
-            detailed.unwrap_or_else(|| format!("{} {path}{to}", join(verb)))
+            detailed.unwrap_or_else(|| format!("{} {path}{to}", join(DiskAction::verb)))
         }
         (Some(DiskOutcome::Damaged), Some((offset, 1))) => {
             format!("has byte {offset} of {path} changed")
@@ -115,12 +105,14 @@ pub(super) fn text(all: &[&DiskOperation], is_of_machine: bool) -> String {
             format!("loses {bytes} unsynced {} of {path}", unit_of(bytes))
         }
         (Some(DiskOutcome::Lost), None) => {
-            format!("loses the unsynced {} of {path}{to}", join(noun))
+            format!("loses the unsynced {} of {path}{to}", join(DiskAction::noun))
         }
-        (Some(DiskOutcome::Cancelled), _) => format!("never finishes the {} of {path}", join(noun)),
+        (Some(DiskOutcome::Cancelled), _) => {
+            format!("never finishes the {} of {path}", join(DiskAction::noun))
+        }
         (Some(_), _) => {
             let error = first.error.as_ref().map_or_else(String::new, |it| format!(" with {it}"));
-            format!("fails in the {} of {path}{error}", join(noun))
+            format!("fails in the {} of {path}{error}", join(DiskAction::noun))
         }
     }
 }
@@ -147,31 +139,6 @@ fn name_with_folder(path: &str) -> String {
         Some(folder) => format!("{folder}/{}", file_name(path)),
         None if path == "." => "the data directory".to_owned(),
         None => file_name(path),
-    }
-}
-
-const fn verb(action: DiskAction) -> &'static str {
-    match action {
-        DiskAction::Create => "creates",
-        DiskAction::Write => "writes",
-        DiskAction::SetLen => "resizes",
-        DiskAction::Sync => "syncs",
-        DiskAction::SyncDir => "syncs the entries of",
-        DiskAction::Rename => "renames",
-        DiskAction::Remove => "removes",
-        DiskAction::Read => "reads",
-    }
-}
-
-const fn noun(action: DiskAction) -> &'static str {
-    match action {
-        DiskAction::Create => "creation",
-        DiskAction::Write => "write",
-        DiskAction::SetLen => "new length",
-        DiskAction::Sync | DiskAction::SyncDir => "sync",
-        DiskAction::Rename => "renaming",
-        DiskAction::Remove => "removal",
-        DiskAction::Read => "read",
     }
 }
 

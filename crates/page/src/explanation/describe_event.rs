@@ -161,7 +161,7 @@ impl Writer<'_> {
         if let (Some(last), Some((_, fate))) =
             (submitted.last_mut(), self.links.undone.get(&position))
         {
-            last.text += describe_disk::later_outcome(*fate);
+            last.text += fate.remark();
             last.about.push(topic_of(fate));
         }
         clauses.extend(submitted);

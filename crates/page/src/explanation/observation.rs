@@ -6,8 +6,7 @@ use quorate_history::Step;
 use super::causal_links::{CausalLinks, nodes_of};
 use super::describe_event::Sentence;
 use super::tokens;
-use crate::log_line::{is_informative, tells_of_trouble};
-use crate::trace::{Answer, DiskAction, Entity, Exchange, Kind};
+use crate::trace::{Answer, DiskAction, Entity, Exchange, Kind, is_informative, tells_of_trouble};
 
 /// An event that a report could show.
 #[derive(Debug)]

@@ -74,8 +74,8 @@ pub(super) fn of_event<'a>(
     }
     rows.extend(packet.map(|sent| Row::new(Mark::PacketReceived, text_of(sent), from)));
     rows.extend(event.output.iter().map(|line| match line {
-        Output::Stdout(text) => Row::new(Mark::Stdout, text, None),
         Output::Stderr(text) => Row::new(Mark::Stderr, text, None),
+        _ => Row::new(Mark::Stdout, line.text(), None),
     }));
     rows.extend(event.exchanges.iter().map(|exchange| {
         let text = describe_exchange::whole_text(exchange, event.time, links);

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use quorate_engine::NodeId;
-use quorate_engine::trace::capture::{Connection, Packet, Peer, Side};
+use quorate_world::NodeId;
+use quorate_world::trace::capture::{Connection, Packet, Peer, Side};
 
 /// After this many bytes a capture is full, and keeps only the beginning of each packet.
 const MAX_WHOLE_BYTES: usize = 128 << 20;

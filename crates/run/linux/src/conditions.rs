@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::{Nanos, WorldTime};
+use quorate_world::{Nanos, WorldTime};
 use serde::{Deserialize, Serialize};
 
 use crate::listing_order::ListingOrder;

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorate_engine::{NodeId, WorldTime};
+use quorate_world::{NodeId, WorldTime};
 use serde::{Deserialize, Serialize};
 
 use crate::path_shapes::{matches, shape_of};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::{NoiseSeed, Stream};
+use quorate_world::{NoiseSeed, Stream};
 use serde::{Deserialize, Serialize};
 
 /// Each is an order of the names alone, so no entry moves when others come and go.

@@ -6,7 +6,7 @@
 
 use std::path::{Path, PathBuf};
 
-use quorate_engine::trace::{DiskAction, DiskOperation};
+use quorate_world::trace::{DiskAction, DiskOperation};
 use serde::{Deserialize, Serialize};
 
 /// Which of the changes that nobody has synced survive. Repro files hold it.

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_world::{Nanos, NodeId, WorldTime};
 use serde::{Deserialize, Serialize};
 
 use crate::places::LogRequest;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorate_engine::{NodeId, WorldTime};
+use quorate_world::{NodeId, WorldTime};
 
 use crate::listing_order::ListingOrder;
 

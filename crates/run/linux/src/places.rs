@@ -7,7 +7,7 @@ use std::fmt;
 use std::hash::{Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use quorate_engine::{DigestHasher, WorldTime};
+use quorate_world::{DigestHasher, WorldTime};
 
 /// It stands in for the name of a system call at the place where a thread wakes from a sleep or a
 /// timeout. A stall before the call would not move a deadline that is a time of the clock.

@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use quorate_engine::campaign::{FileCoverage, SourceFile};
+use quorate_coverage::{FileCoverage, SourceFile};
 use quorate_frames::files;
 use quorate_image::CACHE_FOLDER;
 

@@ -76,7 +76,7 @@ impl Ranges {
 mod tests {
     use std::collections::BTreeSet;
 
-    use quorate_engine::{NoiseSeed, Stream};
+    use quorate_world::{NoiseSeed, Stream};
 
     use super::*;
 

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use quorate_engine::{NodeId, ProgramCount, WorldTime};
+use quorate_world::{NodeId, ProgramCount, WorldTime};
 use serde::{Deserialize, Serialize};
 
 use crate::path_shapes::name_matches;

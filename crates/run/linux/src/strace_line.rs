@@ -1,6 +1,6 @@
 //! A line of `quorate replay --strace`.
 
-use quorate_engine::WorldTime;
+use quorate_world::WorldTime;
 use serde::Serialize;
 
 #[derive(Clone, Debug, Serialize)]

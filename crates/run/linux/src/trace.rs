@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use nix::errno::Errno;
-use quorate_engine::trace::capture::Connection;
-use quorate_engine::trace::{DiskAction, DiskOperation, DiskOutcome, Kind, TraceEvent};
-use quorate_engine::{NodeId, WorldTime};
+use quorate_world::trace::capture::Connection;
+use quorate_world::trace::{DiskAction, DiskOperation, DiskOutcome, Kind, TraceEvent};
+use quorate_world::{NodeId, WorldTime};
 
 use crate::DATA_DIRECTORY;
 use crate::capture::Capture;

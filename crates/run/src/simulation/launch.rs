@@ -268,13 +268,15 @@ pub fn try_debug(
 ) -> Result<Option<Outcome>, Error> {
     plan.check()?;
     let own = Arc::new(plan.clone());
-    let run = move |link| drop(on_own_thread(move || simulate_for_debugger(&own, link)));
-    debugger::serve(run, |node| plan.name_of(node), time, process, connect)
+    let mut outcome = None;
+    let run = |link| outcome = on_own_thread(move || simulate_for_debugger(&own, link)).ok();
+    let has_ended = debugger::serve(run, |node| plan.name_of(node), time, process, connect)?;
+    Ok(outcome.flatten().filter(|_| has_ended))
 }
 
 /// Runs a plan as far and as often as a debugger asks, until that has gone. The calling thread must
-/// have no other children.
-fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
+/// have no other children. Returns the outcome of the last run.
+fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) -> Option<Outcome> {
     let link = Rc::new(link);
     let mut checkpoints = Checkpoints::new();
     let mut wanted = 0;
@@ -298,8 +300,10 @@ fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
                 }
             })
         });
-        let Some(step) = link.end_run(result.map(|run| run.outcome)) else { return };
-        wanted = step;
+        match link.end_run(result.as_ref().map(drop).map_err(Error::clone)) {
+            Some(step) => wanted = step,
+            None => return result.ok().map(|run| run.outcome),
+        }
     }
 }
 

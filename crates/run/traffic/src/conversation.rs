@@ -1,6 +1,6 @@
 //! The two streams of a connection, and the calls that decoders have found in them.
 
-use quorate_page::trace::capture::{Packet, Peer, Side};
+use quorate_trace::capture::{Packet, Peer, Side};
 
 use crate::reader::Reader;
 

@@ -1,7 +1,7 @@
 //! Says what became of each request, given how its connection has ended.
 
-use quorate_page::trace::capture::{Connection, Ending, Side};
-use quorate_page::trace::{Answer, Exchange, TraceEvent};
+use quorate_trace::capture::{Connection, Ending, Side};
+use quorate_trace::{Answer, Exchange, TraceEvent};
 
 use crate::conversation::{CANCELLED, Call, Reply, Steps};
 use crate::text;

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use quorate_page::trace::TraceEvent;
+use quorate_trace::TraceEvent;
 
 use crate::secrets::{self, HIDDEN};
 use crate::text;

@@ -34,9 +34,9 @@ mod unknown;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_page::trace::TraceEvent;
-use quorate_page::trace::capture::Connection;
-pub use quorate_page::trace::capture::Side;
+use quorate_trace::TraceEvent;
+use quorate_trace::capture::Connection;
+pub use quorate_trace::capture::Side;
 
 use crate::conversation::{Call, Conversation, Payload};
 pub use crate::file_writes::add_written_texts;

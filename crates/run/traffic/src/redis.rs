@@ -1,6 +1,6 @@
 //! Pairs the commands of Redis with their replies, which come in the same order.
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use crate::conversation::{Call, Conversation, Message, Reply};
 use crate::reader::{Reader, decimal};

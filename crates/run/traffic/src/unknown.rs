@@ -1,7 +1,7 @@
 //! Shows the bytes that no decoder has understood. A program's writes stand in for its messages,
 //! and are paired if the two sides take turns.
 
-use quorate_page::trace::capture::{Peer, Side};
+use quorate_trace::capture::{Peer, Side};
 
 use crate::conversation::{Call, Conversation, Message, Reply, Steps, Stream};
 use crate::secrets::HIDDEN;

@@ -1,8 +1,8 @@
 //! The entities that the simulator's values stand for in the explanation of a failure.
 
 use quorate_mvcc::{LeaseId, Revision};
-use quorate_page::trace::Entity;
 use quorate_raft::{LogIndex, Term};
+use quorate_trace::Entity;
 use quorate_vfs::DiskPath;
 use quorate_world::NodeId;
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use quorate_page::trace::Entity;
+use quorate_trace::Entity;
 
 use crate::mention::{self, About};
 

@@ -5,12 +5,11 @@ pub(super) mod calls;
 pub(super) mod classified_failure;
 pub(super) mod failure;
 pub(super) mod fault_points;
-pub(super) mod features;
 pub(super) mod foreign_text;
+pub(super) mod fork;
 pub(super) mod inherited;
 pub(super) mod mark;
 pub(super) mod signature;
-pub(super) mod source_coverage;
 
 use std::collections::BTreeMap;
 

@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::campaign::outcome::fault_points::PointClass;
-use crate::campaign::outcome::features::{FeatureKind, Fork};
+use crate::campaign::{FeatureKind, Fork, PointClass};
 
 /// A checkpoint usually saves the steps that a run inherits from its parent. But some runs are
 /// repeated from the start, so this many inherited steps cost as much as one new step.

@@ -9,12 +9,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_coverage::{BranchPoint, Feature, FeatureKind, MAX_VALUES, ids_of, name_of};
 use serde::{Deserialize, Serialize};
 
+use crate::campaign::Fork;
 use crate::campaign::outcome::fault_points::Aim;
-use crate::campaign::outcome::features::{
-    BranchPoint, Feature, FeatureKind, Fork, MAX_VALUES, ids_of, name_of,
-};
 use crate::campaign::subject::{Schedule as _, Subject};
 use crate::{Nanos, Seed, Stream};
 
@@ -334,7 +333,7 @@ impl Corpus {
         let mut changed = BTreeSet::new();
         let noisy_before = self.noisy.len();
         let mut has_new_feature = false;
-        for &Feature { kind, id, moment: point } in features {
+        for &Feature { kind, id, moment: point, .. } in features {
             if self.common.contains(&id) || self.noisy.contains(&name_of(id)) {
                 continue;
             }

@@ -32,12 +32,12 @@ use self::corpus::{Corpus, Lineage};
 use self::point_table::PointTable;
 use self::window::Window;
 use super::outcome::calls::CallTable;
-use super::outcome::fault_points::{PointClass, PointCounts, PointsOfRun};
-use super::outcome::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork};
-use super::outcome::source_coverage::{LineHits, SourceCoverage};
 use super::seeds::seed_queue::Task;
 use super::subject::{Guide, Subject};
-use super::{Failure, NO_CHECK, Outcome, RunName};
+use super::{
+    BranchPoint, Coverage, Failure, Feature, FeatureKind, Fork, LineHits, NO_CHECK, Outcome,
+    PointClass, PointCounts, PointsOfRun, RunName, SourceCoverage,
+};
 use crate::{Nanos, NoiseSeed, Seed, Stream};
 
 /// New starts of the system may use one in this many of the campaign's steps. See

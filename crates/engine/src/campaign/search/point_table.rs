@@ -5,15 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_coverage::BranchPoint;
 use serde::{Deserialize, Serialize};
 
 use super::corpus::{Lineage, MAX_FORKS};
 use crate::Stream;
-use crate::campaign::outcome::fault_points::{
-    Aim, PointClass, PointCounts, PointName, PointsOfRun,
-};
-use crate::campaign::outcome::features::BranchPoint;
 use crate::campaign::subject::Guide;
+use crate::campaign::{Aim, PointClass, PointCounts, PointName, PointsOfRun};
 
 /// Each choice looks at all points, and each record stores them. A program gets this many only if
 /// it names its files after its data.

@@ -20,8 +20,7 @@ pub use self::describe::Describe;
 pub use self::schedule::{RunFor, Schedule};
 pub use self::shrink::Shrink;
 pub use self::store::Store;
-use super::outcome::fault_points::{Aim, PointName};
-use super::{Coverage, Fork, LineHits, ShrinkLimits, SourceCoverage, Weight};
+use super::{Aim, Coverage, Fork, LineHits, PointName, ShrinkLimits, SourceCoverage, Weight};
 use crate::Seed;
 
 /// A source of schedules: a scenario, a fuzzed system, a cluster of programs.

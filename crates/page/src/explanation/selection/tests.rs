@@ -42,8 +42,9 @@ impl Machines {
     fn ask(&mut self, from: u32, to: u32, request: &str, answer: &str) -> &mut Exchange {
         let first = self.0.len() as u64;
         for (sender, receiver) in [(from, to), (to, from)] {
-            let packet = Sent::new(receiver, first, SendOutcome::Sent, "some bytes");
-            self.step(sender, Kind::Run).sent.push(Sent { is_packet: true, ..packet });
+            let mut packet = Sent::new(receiver, first, SendOutcome::Sent, "some bytes");
+            packet.is_packet = true;
+            self.step(sender, Kind::Run).sent.push(packet);
             self.step(receiver, Kind::message(sender, first));
         }
         let exchanges = &mut self.0[first as usize].exchanges;

@@ -8,8 +8,7 @@ use super::turns::{Priority, by_priority, in_turns};
 use crate::explanation::differences::MAX_OCCASIONAL;
 use crate::explanation::observation::{Category, Observation};
 use crate::explanation::tokens;
-use crate::log_line::log_message;
-use crate::trace::Entity;
+use crate::trace::{Entity, log_message};
 
 /// A failure is followed by at most so many of its values.
 const MAX_VALUES: usize = 3;

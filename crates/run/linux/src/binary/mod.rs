@@ -20,11 +20,10 @@ use gimli::{BaseAddresses, CieOrFde, EhFrame, LittleEndian, UnwindSection as _};
 use nix::libc::user_regs_struct;
 use object::read::elf::ElfFile64;
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SectionKind, SymbolKind};
-use quorate_engine::DigestHasher;
 use quorate_frames::{files, native};
+use quorate_world::DigestHasher;
 
-pub(crate) use self::disassembly::Access;
-pub(crate) use self::disassembly::is_xsave;
+pub(crate) use self::disassembly::{Access, is_xsave};
 use self::go_table::GoTable;
 pub(crate) use self::own_lines::OwnLines;
 pub(crate) use self::symbols::Frame;

@@ -9,8 +9,8 @@ use std::hash::{Hash as _, Hasher as _};
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError};
 
-use quorate_engine::DigestHasher;
-use quorate_engine::campaign::FileCoverage;
+use quorate_coverage::FileCoverage;
+use quorate_world::DigestHasher;
 
 use super::disassembly::ControlFlow;
 use super::line_tables::{LineTable, Row};

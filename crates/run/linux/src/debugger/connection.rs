@@ -4,7 +4,7 @@ use std::io::{self, BufReader, BufWriter, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 
 use gdbstub::conn::{Connection, ConnectionExt};
-use quorate_engine::Cancellation;
+use quorate_base::Cancellation;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };

@@ -14,17 +14,16 @@ use std::collections::BTreeMap;
 use std::os::unix::net::UnixStream;
 use std::sync::{Arc, mpsc};
 
-use quorate_base::Error;
-use quorate_engine::campaign::Outcome;
-use quorate_engine::{Cancellation, NodeId, WorldTime};
+use quorate_base::{Cancellation, Error};
+use quorate_world::{NodeId, WorldTime};
 
 use self::replay::Replay;
 pub use crate::supervisor::probe::Link;
 use crate::supervisor::probe::{Debuggee, Image, Shared, Turns};
 
 /// Stops a run at `time` or at its end, and serves gdb for a process: `NODE`, `NODE/PROGRAM` or its
-/// id, by default the busiest program of the first node. Returns the run's outcome if gdb lets it go
-/// on.
+/// id, by default the busiest program of the first node. Returns whether gdb has let the run go on
+/// to its end.
 ///
 /// `run` is called on another thread, and repeats the run for as long as [`Link::end_run`] asks for
 /// that. `connect` gets the time of the stop, and the names of the process and then of others.
@@ -34,7 +33,7 @@ pub fn serve(
     time: Option<WorldTime>,
     process: Option<&str>,
     connect: impl FnOnce(WorldTime, &[String]) -> Result<UnixStream, Error>,
-) -> Result<Option<Outcome>, Error> {
+) -> Result<bool, Error> {
     let (to_run, requests) = mpsc::channel();
     let (replies, from_run) = mpsc::channel();
     let shared = Arc::<Shared>::default();

@@ -28,7 +28,6 @@ use gdbstub::target::ext::thread_extra_info::{ThreadExtraInfo, ThreadExtraInfoOp
 use gdbstub::target::{Target, TargetError, TargetResult};
 use nix::sys::signal::Signal as LinuxSignal;
 use quorate_base::Error;
-use quorate_engine::campaign::Outcome;
 
 use super::connection::{Socket, has_input};
 use super::registers::{Amd64Linux, Registers};
@@ -58,8 +57,8 @@ struct Move {
     is_locked: bool,
 }
 
-/// Serves one gdb. Returns the run's outcome unless gdb kills it.
-pub(super) fn serve(mut replay: Replay, stream: UnixStream) -> Result<Option<Outcome>, Error> {
+/// Serves one gdb. Returns whether the run has gone on to its end, which it does unless gdb kills it.
+pub(super) fn serve(mut replay: Replay, stream: UnixStream) -> Result<bool, Error> {
     let broken = |error: &dyn std::fmt::Display| {
         Error::with_remedy(
             format!("the connection to gdb has failed: {error}"),
@@ -72,10 +71,10 @@ pub(super) fn serve(mut replay: Replay, stream: UnixStream) -> Result<Option<Out
     let (state, (files, breakpoints, next)) = (inspect(&mut replay)?, Default::default());
     let mut target = RemoteTarget { replay, state, files, breakpoints, next };
     match stub.map_err(|error| broken(&error))?.run_blocking::<RemoteTarget>(&mut target) {
-        Ok(DisconnectReason::Disconnect) => target.replay.finish().map(Some),
-        Ok(_) => Ok(None),
+        Ok(DisconnectReason::Disconnect) => target.replay.finish().map(|()| true),
+        Ok(_) => Ok(false),
         // gdb has gone without a word.
-        Err(error) if error.is_connection_error() => Ok(None),
+        Err(error) if error.is_connection_error() => Ok(false),
         Err(error) => {
             let otherwise = broken(&error);
             Err(error.into_target_error().unwrap_or(otherwise))

@@ -11,8 +11,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_base::Error;
-use quorate_engine::WorldTime;
-use quorate_engine::campaign::Outcome;
+use quorate_world::WorldTime;
 
 use crate::kernel::ids::ThreadId;
 use crate::supervisor::probe::{
@@ -64,8 +63,7 @@ pub(super) struct Replay {
     debuggee: Option<Debuggee>,
     position: Position,
     time: WorldTime,
-    /// The outcome, while the run is at its end.
-    outcome: Option<Outcome>,
+    is_at_end: bool,
     /// Whether the user wants a move to stop.
     pub(super) wants_stop: Box<dyn FnMut() -> bool>,
 }
@@ -78,17 +76,15 @@ impl Replay {
         shared: Arc<Shared>,
         time: Option<WorldTime>,
     ) -> Result<Replay, Error> {
-        let (debuggee, position, outcome) = Default::default();
-        let (now, wants_stop) = (WorldTime::ZERO, Box::new(|| false));
         let mut replay = Replay {
             requests,
             replies,
             shared,
-            debuggee,
-            position,
-            time: now,
-            outcome,
-            wants_stop,
+            debuggee: None,
+            position: Position::default(),
+            time: WorldTime::ZERO,
+            is_at_end: false,
+            wants_stop: Box::new(|| false),
         };
         match replay.wait(None).and_then(|_| replay.go(Goal { time, ..Goal::default() })) {
             Err(Cut::Failed(reason)) => return Err(reason),
@@ -101,7 +97,7 @@ impl Replay {
     /// Chooses the process, and goes back to its last moment if it has ended.
     pub(super) fn attach(&mut self, debuggee: Debuggee) -> Result<(), Error> {
         self.debuggee = Some(debuggee);
-        match self.outcome.is_none() && self.inspect().is_some() {
+        match !self.is_at_end && self.inspect().is_some() {
             true => Ok(()),
             false => self.conclude(Err(Cut::Over)).map(drop),
         }
@@ -128,11 +124,12 @@ impl Replay {
     }
 
     /// Lets the run go to its end.
-    pub(super) fn finish(mut self) -> Result<Outcome, Error> {
+    pub(super) fn finish(mut self) -> Result<(), Error> {
         (self.debuggee, self.wants_stop) = (None, Box::new(|| false));
-        match (self.go(Goal::default()), self.outcome) {
-            (_, Some(outcome)) => Ok(outcome),
-            (cut, None) => Err(if let Err(Cut::Failed(reason)) = cut { reason } else { lost() }),
+        match self.go(Goal::default()) {
+            _ if self.is_at_end => Ok(()),
+            Err(Cut::Failed(reason)) => Err(reason),
+            _ => Err(lost()),
         }
     }
 
@@ -313,13 +310,14 @@ impl Replay {
     /// Waits for the run to halt, and follows it with the position.
     fn wait(&mut self, stepped: Option<ThreadId>) -> Result<StopReason, Cut> {
         let is_interrupted = &self.shared.is_interrupted;
-        self.outcome = None;
+        self.is_at_end = false;
         let Halt { step, time, reason } = loop {
             is_interrupted.fetch_or((self.wants_stop)(), Relaxed);
             match self.replies.recv_timeout(INTERRUPT_POLL_INTERVAL) {
                 Ok(Reply::Halted(halt)) => break halt,
                 Ok(Reply::Ended(result)) => {
-                    self.outcome = Some(result.map_err(Cut::Failed)?);
+                    result.map_err(Cut::Failed)?;
+                    self.is_at_end = true;
                     return Err(Cut::Over);
                 }
                 Err(RecvTimeoutError::Timeout) => {}

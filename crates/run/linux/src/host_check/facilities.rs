@@ -4,8 +4,7 @@ use std::panic::resume_unwind;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use quorate_base::Error;
-use quorate_engine::Cancellation;
+use quorate_base::{Cancellation, Error};
 
 use super::finding::{Finding, Status, remedy_for_limit};
 use crate::SHELL;

@@ -1,7 +1,7 @@
 //! The host's limits and settings. They are read, since to try one would be to exhaust it.
 
 use quorate_base::Error;
-use quorate_engine::judge::cgroup::Cgroups;
+use quorate_base::cgroup::Cgroups;
 use rustix::process::{Resource, getrlimit};
 
 use super::finding::Finding;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use quorate_engine::{NodeId, WorldTime};
+use quorate_world::{NodeId, WorldTime};
 
 use super::fs::{InodeId, Lock};
 use super::ids::{FileId, JobId, ProcessId, ThreadId};

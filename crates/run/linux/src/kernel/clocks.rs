@@ -1,6 +1,6 @@
 //! A machine's clocks, and deadlines by them.
 
-use quorate_engine::{Clock, DriftPpm, LocalTime, NodeConfig, SignedNanos, WorldTime};
+use quorate_world::{Clock, DriftPpm, LocalTime, NodeConfig, SignedNanos, WorldTime};
 
 pub(crate) const SECOND: u64 = 1_000_000_000;
 /// What the monotonic clock shows when the first program starts after a loss of power.

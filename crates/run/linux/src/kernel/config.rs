@@ -3,8 +3,8 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NodeId, NoiseSeed};
 use quorate_image::Image;
+use quorate_world::{DiskConfig, NetworkConfig, NodeConfig, NodeId, NoiseSeed};
 
 use crate::conditions::Conditions;
 use crate::container::{Attachment, Container, Volume};
@@ -117,7 +117,7 @@ impl Config {
             container: None,
             image: None,
         };
-        let zero = quorate_engine::Nanos::ZERO;
+        let zero = quorate_world::Nanos::ZERO;
         Config {
             seed: NoiseSeed(seed),
             machines: vec![machine(0), machine(1)],

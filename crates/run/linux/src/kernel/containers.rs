@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_engine::NodeId;
 use quorate_image::Image;
+use quorate_world::NodeId;
 
 use super::credentials::Credentials;
 use super::ids::{JobId, ProcessId};

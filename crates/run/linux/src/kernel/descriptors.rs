@@ -9,7 +9,7 @@ use std::ops::{Index, IndexMut};
 
 use nix::fcntl::OFlag;
 use nix::libc;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::epoll::{Epoll, Events, Interest, Key, with_synonyms};
 use super::ids::{FileId, IdMap, JobId, ProcessId, TerminalId, TimerId};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_engine::trace::Kind;
-use quorate_engine::{DriftPpm, Fault, NodeId, Stream};
+use quorate_world::trace::Kind;
+use quorate_world::{DriftPpm, Fault, NodeId, Stream};
 
 use super::Kernel;
 use super::ids::{JobId, ProcessId};

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engine::{Count, Fault, NodeId};
+use quorate_world::{Count, Fault, NodeId};
 
 #[derive(Clone, Debug, Default)]
 pub struct Faults {
@@ -95,7 +95,7 @@ impl Faults {
 
 #[cfg(test)]
 mod tests {
-    use quorate_engine::NodeId;
+    use quorate_world::NodeId;
 
     use super::*;
 

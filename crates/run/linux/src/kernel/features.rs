@@ -4,8 +4,8 @@ use std::hash::{Hash, Hasher as _};
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_engine::campaign::{BranchPoint, Feature, FeatureKind, MAX_VALUES};
-use quorate_engine::{DigestHasher, Nanos, NodeId, Stream, WorldTime};
+use quorate_coverage::{BranchPoint, Feature, FeatureKind, MAX_VALUES};
+use quorate_world::{DigestHasher, Nanos, NodeId, Stream, WorldTime};
 
 use super::start_log::{StartEntry, StartStep};
 use super::world::World;

@@ -1,7 +1,7 @@
 //! The clock that dates files. Linux advances it only at the timer's tick, so it lags behind
 //! `clock_gettime`, and changes in quick succession get the same time.
 
-use quorate_engine::{Nanos, NodeId};
+use quorate_world::{Nanos, NodeId};
 
 use super::clocks::ClockKind;
 use super::world::World;

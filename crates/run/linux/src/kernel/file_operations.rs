@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use nix::errno::Errno;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::ids::{ProcessId, ThreadId};
 use super::lost_operations::Losses;

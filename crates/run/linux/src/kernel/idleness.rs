@@ -8,7 +8,7 @@
 //! - It watches a thread that is held up in short sleeps, and does nothing about it.
 //! - It alternates between short sleeps and timed waits for a futex, as a runtime's monitor does.
 
-use quorate_engine::Nanos;
+use quorate_world::Nanos;
 
 use super::call_progress::{Progress, WaitKind};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut, Index, IndexMut};
 
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 /// The id of a process is that of its first thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,7 +5,7 @@ use std::io;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc::{EPOLLIN, IN_CLOSE_NOWRITE, IN_CLOSE_WRITE};
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::Kernel;
 use super::descriptors::OpenFile;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use nix::fcntl::OFlag;
 use nix::libc;
 use nix::sys::signal::Signal;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::clocks::ClockKind;
 use super::credentials::Credentials;

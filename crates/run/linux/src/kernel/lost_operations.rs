@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use quorate_engine::trace::{DiskAction, DiskOperation};
+use quorate_world::trace::{DiskAction, DiskOperation};
 
 use crate::fault_points::{FileOperation, OperationKind, OperationResult};
 use crate::trace::shown_path;

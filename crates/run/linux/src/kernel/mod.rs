@@ -56,7 +56,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
+use quorate_world::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
 use self::activity::Activity;
 pub use self::capabilities::is_capability;

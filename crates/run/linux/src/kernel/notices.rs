@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use nix::libc;
 use nix::sys::signal::Signal;
-use quorate_engine::{NodeId, WorldTime};
+use quorate_world::{NodeId, WorldTime};
 
 use super::ids::{FileId, JobId, ThreadId};
 use crate::fault_points::FileOperation;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use nix::fcntl::OFlag;
 use nix::libc::{EPOLLIN, EPOLLOUT, IN_OPEN};
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::Kernel;
 use super::descriptors::{FileKind, MAX_EVENT_COUNT};

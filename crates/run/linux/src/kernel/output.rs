@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_engine::WorldTime;
+use quorate_world::WorldTime;
 use serde::de::IgnoredAny;
 
 use super::ids::{JobId, ProcessId, ThreadId};

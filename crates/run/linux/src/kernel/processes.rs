@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use nix::errno::Errno;
 use nix::libc;
-use quorate_engine::{Nanos, NodeId};
+use quorate_world::{Nanos, NodeId};
 
 use super::credentials::Credentials;
 use super::fs::{Directory, InodeId};

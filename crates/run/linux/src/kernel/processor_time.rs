@@ -5,13 +5,12 @@
 //! or a limit waits for its time.
 
 use nix::libc;
-use quorate_engine::Nanos;
+use quorate_world::Nanos;
 
-use super::Kernel;
 use super::clocks::SECOND;
 use super::ids::{ProcessId, ThreadId};
-use super::limits;
 use super::signals::{Recipient, SignalInfo};
+use super::{Kernel, limits};
 
 /// The thread or the process whose time a clock counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

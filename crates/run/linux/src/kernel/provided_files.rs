@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::Kernel;
 use super::fs::{Contents, InodeId, InodeKind};

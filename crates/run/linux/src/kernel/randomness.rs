@@ -1,7 +1,7 @@
 //! The random bytes that the programs of a machine get.
 
 use nix::libc;
-use quorate_engine::{NoiseSeed, Stream};
+use quorate_world::{NoiseSeed, Stream};
 
 use crate::conditions::RandomSeeds;
 

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_traffic::Shapes;
+use quorate_world::{Nanos, NodeId, WorldTime};
 
 use crate::request_points::{
     FiredTrigger, RequestFault, RequestFilter, RequestPoint, RequestStep, Route,

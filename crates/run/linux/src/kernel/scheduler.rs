@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
+use quorate_world::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
 use super::call_progress::{Progress, WaitKind};
 use super::idleness::Idleness;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_engine::NodeId;
-use quorate_engine::campaign::BranchPoint;
+use quorate_coverage::BranchPoint;
+use quorate_world::NodeId;
 
 use crate::fault_points::FileOperation;
 use crate::request_points::RequestPoint;

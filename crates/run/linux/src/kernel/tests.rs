@@ -2,7 +2,7 @@
 
 use nix::fcntl::OFlag;
 use nix::libc;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::descriptors::FileKind;
 use super::epoll::{Epoll, Interest};

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use nix::errno::Errno;
 use nix::libc;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::clocks::{ClockKind, Deadline};
 use super::ids::{FileId, IdMap, ProcessId, TimerId};
@@ -332,7 +332,7 @@ impl Timers {
 
 #[cfg(test)]
 mod tests {
-    use quorate_engine::Nanos;
+    use quorate_world::Nanos;
 
     use super::*;
 

@@ -1,6 +1,6 @@
 //! Records what programs ask for in vain, since that may be why a run fails.
 
-use quorate_engine::trace::Kind;
+use quorate_world::trace::Kind;
 
 use super::Kernel;
 use super::notices::{RequestKind, UnmetRequest};

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use nix::errno::Errno;
-use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_world::{Nanos, NodeId, WorldTime};
 
 use super::ids::{JobId, ProcessId, ThreadId};
 use super::notices::Execution;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorate_engine::campaign::{BranchPoint, Feature, PointName};
-use quorate_engine::{EventQueue, Nanos, NodeId, Stream, TraceHash, WorldTime};
+use quorate_coverage::{BranchPoint, Feature, PointName};
+use quorate_world::{EventQueue, Nanos, NodeId, Stream, TraceHash, WorldTime};
 
 use super::clocks::{ClockKind, Clocks};
 use super::config::Config;

@@ -13,7 +13,7 @@ use std::ops::Range;
 use std::sync::mpsc::SyncSender;
 
 use nix::libc;
-use quorate_engine::WorldTime;
+use quorate_world::WorldTime;
 use syscalls::Sysno;
 
 use self::decode::DecodedCall;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engine::WorldTime;
+use quorate_world::WorldTime;
 
 use crate::kernel::Kernel;
 use crate::kernel::ids::{ProcessId, ThreadId};

@@ -11,8 +11,8 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use quorate_engine::trace::{Entity, Kind};
 use quorate_frames::files;
+use quorate_world::trace::{Entity, Kind};
 use syscalls::Sysno;
 
 use super::code_copy::CodeCopy;

@@ -8,7 +8,7 @@ use bytemuck::Pod;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 use syscalls::Sysno;
 
 use super::abi::Time;
@@ -17,18 +17,17 @@ use super::answer::{
 };
 use super::arguments::{Fd, Ptr, Text};
 use super::tracees::Tracees;
-use crate::kernel::Kernel;
 use crate::kernel::call_progress::Progress;
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::credentials::Credentials;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Actor, Mounts, Storage, Tree};
 use crate::kernel::ids::{FileId, ProcessId, ThreadId};
-use crate::kernel::limits;
 use crate::kernel::processes::{INIT_PID, Process};
 use crate::kernel::scheduler::WaitKey;
 use crate::kernel::signals::{Recipient, SignalInfo};
 use crate::kernel::world::World;
+use crate::kernel::{Kernel, limits};
 use crate::tracee::{Memory, host_limit};
 
 /// No process has a descriptor of this number.

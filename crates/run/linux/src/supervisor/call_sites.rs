@@ -1,8 +1,8 @@
 //! Finds the line of the user's source from which a thread makes its system call.
 
 use nix::libc;
-use quorate_engine::Nanos;
 use quorate_frames::{Frame, frame_of_exception, python};
+use quorate_world::Nanos;
 
 use super::Supervisor;
 use super::code_map::CodeMap;

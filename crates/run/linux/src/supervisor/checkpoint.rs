@@ -6,7 +6,7 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::Supervisor;
 use super::breakpoints::Breakpoints;

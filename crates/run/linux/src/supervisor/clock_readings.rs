@@ -1,7 +1,7 @@
 //! Lets time pass for a thread that reads clocks again and again.
 
 use nix::libc;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 use syscalls::Sysno;
 
 use super::{date_readings, processor};

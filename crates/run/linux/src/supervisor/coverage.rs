@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_engine::NodeId;
-use quorate_engine::campaign::{Coverage, FeatureKind};
+use quorate_coverage::{Coverage, FeatureKind};
+use quorate_world::NodeId;
 
 use crate::binary::Binary;
 use crate::kernel::Kernel;

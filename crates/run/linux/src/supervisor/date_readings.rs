@@ -2,8 +2,8 @@
 //!
 //! The vDSO answers most readings, and counts them down. For a late one it makes the system call.
 
-use quorate_engine::trace::Kind;
-use quorate_engine::{Nanos, NodeId};
+use quorate_world::trace::Kind;
+use quorate_world::{Nanos, NodeId};
 
 use crate::conditions::LateReadings;
 use crate::kernel::clocks::ClockKind;

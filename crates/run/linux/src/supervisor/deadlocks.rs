@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use quorate_engine::WorldTime;
+use quorate_world::WorldTime;
 use syscalls::Sysno;
 
 use super::code_map::CodeMap;

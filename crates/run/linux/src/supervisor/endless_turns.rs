@@ -4,7 +4,7 @@
 //! that no other attempt would reach. So that attempt is given up. The next one knows the turn, and
 //! counts its instructions from the beginning. When the turn was found out makes no difference.
 
-use quorate_engine::WorldTime;
+use quorate_world::WorldTime;
 
 use crate::machine_settings::ComputingThreads;
 

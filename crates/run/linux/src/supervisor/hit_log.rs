@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::WorldTime;
+use quorate_world::WorldTime;
 
 use crate::kernel::ids::{AddressSpace, ThreadId};
 use crate::places::{Hit, LogRequest, LoggedHit, LoggedStall, SourceLine};

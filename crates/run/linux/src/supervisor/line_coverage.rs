@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_engine::NodeId;
-use quorate_engine::campaign::{FileCoverage, LineHits, SourceCoverage};
+use quorate_coverage::{FileCoverage, LineHits, SourceCoverage};
+use quorate_world::NodeId;
 
 use super::code_map::Code;
 use crate::binary::{Binary, OwnLines};

@@ -44,8 +44,8 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate_engine::campaign::LineHits;
-use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_coverage::LineHits;
+use quorate_world::{Nanos, NodeId, WorldTime};
 
 use self::answer::{NoResult, OnSignal};
 use self::breakpoints::Breakpoints;

@@ -6,14 +6,14 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{Receiver, Sender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use nix::sys::signal::Signal;
 use quorate_base::Error;
-use quorate_engine::campaign::Outcome;
-use quorate_engine::{NodeId, WorldTime};
+use quorate_world::{NodeId, WorldTime};
 
 use super::tracees::Tracees;
 use crate::kernel::Kernel;
@@ -56,7 +56,7 @@ pub(crate) enum Reply {
     Halted(Halt),
     /// `None` if the process has ended, or runs another program.
     Inspected(Box<Option<ProcessState>>),
-    Ended(Box<Result<Outcome, Error>>),
+    Ended(Result<(), Error>),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -130,9 +130,9 @@ impl Link {
 
     /// Reports the end of a run, unless the debugger has abandoned that run. Returns the step up to
     /// which the next one may begin at a checkpoint, or `None` once the debugger has gone.
-    pub fn end_run(&self, result: Result<Outcome, Error>) -> Option<u64> {
+    pub fn end_run(&self, result: Result<(), Error>) -> Option<u64> {
         self.restart.take().or_else(|| {
-            self.replies.send(Reply::Ended(Box::new(result))).ok()?;
+            self.replies.send(Reply::Ended(result)).ok()?;
             match self.requests.recv() {
                 Ok(Request::Restart(step)) => Some(step),
                 _ => None,

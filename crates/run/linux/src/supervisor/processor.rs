@@ -2,7 +2,7 @@
 //! the level x86-64-v3 with AES, less the features that the plan names as missing.
 
 use nix::libc::{self, user_regs_struct};
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::xsave_area::{self, X87_AND_SSE, XSAVE_LEAF};
 use crate::kernel::Config;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::Nanos;
+use quorate_world::Nanos;
 
 use crate::conditions::MAX_SLOW_WORK;
 use crate::kernel::Kernel;

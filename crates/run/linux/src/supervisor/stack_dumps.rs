@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use nix::libc;
-use quorate_engine::Nanos;
 use quorate_frames::{Frame, ThreadStack, python, threads_in_dump};
+use quorate_world::Nanos;
 use syscalls::Sysno;
 
 use super::Supervisor;

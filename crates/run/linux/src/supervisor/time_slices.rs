@@ -12,7 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engine::{Nanos, WorldTime};
+use quorate_world::{Nanos, WorldTime};
 
 use super::endless_turns::EndlessTurn;
 use super::slow_machine::SlowMachine;

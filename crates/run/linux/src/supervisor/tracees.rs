@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use nix::libc;
 use nix::sys::signal::Signal;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::breakpoints::{Breakpoints, Trap};
 use super::futex_words::release_robust_futexes;

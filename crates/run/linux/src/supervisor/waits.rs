@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engine::NodeId;
-use quorate_engine::trace::capture::Side;
+use quorate_world::NodeId;
+use quorate_world::trace::capture::Side;
 use syscalls::Sysno;
 
 use super::Supervisor;

@@ -125,7 +125,7 @@ impl Tracer {
         self.watchdog.take_tick()
     }
 
-    /// Whether the run's [`Cancellation`](quorate_engine::Cancellation) was found to be due.
+    /// Whether the run's [`Cancellation`](quorate_base::Cancellation) was found to be due.
     pub(crate) fn is_cancelled(&self) -> bool {
         self.watchdog.is_cancelled()
     }
@@ -292,5 +292,5 @@ pub fn adopt_orphans() {
 
 /// Campaigns report the processor time of the programs as well.
 fn charge_process_of(thread: Pid) {
-    state_of(thread).into_iter().for_each(|state| quorate_engine::stopwatch::charge(state.used));
+    state_of(thread).into_iter().for_each(|state| quorate_base::stopwatch::charge(state.used));
 }

@@ -2,7 +2,8 @@
 //! the only part of a run that reads real time, so it also looks out for the run's [`Cancellation`].
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use std::time::Duration;
 use nix::libc;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use quorate_engine::Cancellation;
+use quorate_base::Cancellation;
 use rustix::process::{WaitOptions, waitpid};
 
 use super::Tracee;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::headers::Headers;
 use super::hpack::{self, HeaderTable};

@@ -2,7 +2,7 @@
 //! messages of a stream stand alone.
 
 use percent_encoding::percent_decode_str;
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::frames::HalfStream;
 use super::headers::decompress;

@@ -1,7 +1,7 @@
 //! HTTP/1.0 and 1.1 (RFC 9112), whose responses come in the order of the requests.
 
 use httparse::{EMPTY_HEADER, Header, ParserConfig, Status};
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::headers::Headers;
 use super::{http2, websocket};

@@ -1,6 +1,6 @@
 //! HTTP/2 without TLS, where a request and its response share a stream.
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::frames::{HalfStream, read_streams};
 use super::grpc;

@@ -1,7 +1,7 @@
 //! The messages of a WebSocket (RFC 6455). A client masks its own, so they are no text on the wire.
 
 use flate2::{Decompress, FlushDecompress, Status};
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use crate::conversation::Conversation;
 use crate::reader::Reader;

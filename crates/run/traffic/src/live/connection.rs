@@ -1,6 +1,6 @@
 //! Chooses the protocol of a live connection, and feeds it the units of each write.
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::boundaries::{Refusal, Relayed, Request};
 use super::http1::Http1;

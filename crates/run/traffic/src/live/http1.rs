@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use httparse::Status;
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::boundaries::{Refusal, Request};
 use super::protocol::{Answer, Output, Protocol, enqueue};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::mem::take;
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::boundaries::Request;
 use super::http2_refusals::Refusals;

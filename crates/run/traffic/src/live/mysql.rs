@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::mem::replace;
 use std::sync::Arc;
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::protocol::{Answer, MAX_ENTRIES, Output, Protocol, enqueue};
 use super::sql_shapes::shape_of;

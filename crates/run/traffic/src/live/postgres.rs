@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::boundaries::Request;
 use super::protocol::{Answer, MAX_ENTRIES, Output, Protocol, enqueue};

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::boundaries::{Boundary, Refusal, Relayed, Request, Stage};
 use super::units::Unit;

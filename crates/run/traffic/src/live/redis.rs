@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::protocol::{Answer, Output, Protocol, enqueue};
 use super::shapes;

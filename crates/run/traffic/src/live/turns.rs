@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::protocol::{Answer, Output, Protocol};
 use super::units::Unit;

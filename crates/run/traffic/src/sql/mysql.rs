@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::mysql_results::{ERR, Format, OK, Results, packet, show_error};
 use super::mysql_values::{Column, length, parameters};

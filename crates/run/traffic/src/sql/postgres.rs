@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::postgres_results::{Description, Response, message, read_response};
 use super::postgres_values::{numbers, values};

@@ -2,7 +2,7 @@
 
 use std::mem::take;
 
-use quorate_page::trace::capture::Side;
+use quorate_trace::capture::Side;
 
 use super::postgres_values::{numbers, values};
 use super::statements::Rows;

@@ -1,6 +1,6 @@
 //! What is said of a request when its connection or the run ends.
 
-use quorate_page::trace::capture::{Connection, Ending};
+use quorate_trace::capture::{Connection, Ending};
 
 use crate::{connection, exchanges, exchanges_with_steps_of, lines, writes};
 

@@ -10,8 +10,8 @@ mod unusual_peers;
 use std::sync::Arc;
 
 use percent_encoding::percent_decode_str;
-use quorate_page::trace::capture::{Connection, Packet, Side};
-use quorate_page::trace::{Answer, Exchange, Kind, TraceEvent};
+use quorate_trace::capture::{Connection, Packet, Side};
+use quorate_trace::{Answer, Exchange, Kind, TraceEvent};
 
 type Write = (Side, Vec<u8>);
 

@@ -1,6 +1,6 @@
 //! Peers that bend a protocol, or speak one of their own.
 
-use quorate_page::trace::capture::Ending;
+use quorate_trace::capture::Ending;
 
 use crate::{connection, exchanges, lines, writes};
 

@@ -9,9 +9,9 @@ use std::iter::successors;
 
 use bytes::Bytes;
 use prost::Message;
-use quorate_page::trace::Entity;
 use quorate_proto::raftpb::{ConfChangeTransition, ConfChangeType, ConfChangeV2};
 use quorate_raft::{Configuration, NodeId as RaftId};
+use quorate_trace::Entity;
 use quorate_world::NodeId;
 
 use crate::mention::Mention;

@@ -10,7 +10,7 @@ use std::num::Wrapping;
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_engine::DigestHasher;
+use quorate_world::DigestHasher;
 
 use super::inode::{Inode, InodeId, InodeKind, SuperblockId};
 use super::pages::{Page, Pages, ZEROS};

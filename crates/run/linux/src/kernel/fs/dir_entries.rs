@@ -4,7 +4,7 @@ use std::path::Path;
 
 use nix::errno::Errno;
 use nix::libc::{S_ISGID, S_IXGRP};
-use quorate_engine::trace::{DiskAction, DiskOperation};
+use quorate_world::trace::{DiskAction, DiskOperation};
 
 use super::Storage;
 use super::disk::Space;

@@ -1,7 +1,7 @@
 //! The device below a machine's data directory and volumes: how long it takes, and when it fails.
 
 use nix::errno::Errno;
-use quorate_engine::{Fault, Nanos, NodeId, NoiseSeed, Stream, WorldTime};
+use quorate_world::{Fault, Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
 use crate::kernel::world::World;
 use crate::loss_states::LossState;

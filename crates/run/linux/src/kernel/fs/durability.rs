@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use nix::errno::Errno;
-use quorate_engine::trace::{DiskAction, DiskOperation};
+use quorate_world::trace::{DiskAction, DiskOperation};
 
 use super::Storage;
 use super::inode::{InodeId, SuperblockId};

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 
-use quorate_engine::trace::DiskOperation;
+use quorate_world::trace::DiskOperation;
 
 use super::inode::{InodeId, Times};
 use super::stored::FileChange;

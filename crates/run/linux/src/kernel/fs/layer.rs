@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use nix::errno::Errno;
-use quorate_engine::DigestHasher;
 use quorate_image::{EntryKind, Image};
+use quorate_world::DigestHasher;
 use rustix::fs::FileType;
 
 use super::Storage;

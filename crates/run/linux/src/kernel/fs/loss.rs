@@ -1,6 +1,6 @@
 //! The choices of one loss of power on one disk, be they drawn or given by a [`LossState`].
 
-use quorate_engine::Stream;
+use quorate_world::Stream;
 
 use super::Storage;
 use super::contents::Contents;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::trace::DiskOperation;
+use quorate_world::trace::DiskOperation;
 
 use super::Storage;
 use super::digests::Digests;

@@ -2,7 +2,7 @@
 //!
 //! Independent choices alone would practically never spare, or take, many changes in a row.
 
-use quorate_engine::Stream;
+use quorate_world::Stream;
 
 /// Some of the eight sectors of a page, a bit for each.
 pub(super) type Sectors = u8;

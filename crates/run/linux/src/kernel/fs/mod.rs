@@ -43,7 +43,7 @@ mod write_back;
 
 use std::collections::BTreeSet;
 
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 pub(crate) use self::attributes::{Attribute, NewTime};
 pub(crate) use self::contents::Contents;

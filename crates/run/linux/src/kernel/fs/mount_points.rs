@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::contents::Contents;
 use super::inode::{InodeId, InodeKind, SuperblockId};

@@ -10,8 +10,8 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use nix::libc::S_IWUSR;
-use quorate_engine::NodeId;
 use quorate_image::Image;
+use quorate_world::NodeId;
 use rustix::fs::Access;
 
 use super::inode::{InodeId, SuperblockId};

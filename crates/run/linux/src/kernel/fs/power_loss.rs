@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
-use quorate_engine::trace::{DiskOperation, DiskOutcome, Kind};
-use quorate_engine::{Count, NodeId, Stream};
 use quorate_vfs::SECTOR_BYTES;
+use quorate_world::trace::{DiskOperation, DiskOutcome, Kind};
+use quorate_world::{Count, NodeId, Stream};
 
 use super::Storage;
 use super::contents::Contents;

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use nix::errno::Errno;
 use nix::libc;
-use quorate_engine::ProgramCount;
-use quorate_engine::trace::{DiskAction, DiskOperation};
 use quorate_vfs::SECTOR_BYTES;
+use quorate_world::ProgramCount;
+use quorate_world::trace::{DiskAction, DiskOperation};
 
 use super::Storage;
 use super::disk::Space;
@@ -15,14 +15,13 @@ use super::inode::{Device, InodeId, InodeKind};
 use super::layer::errno_of;
 use super::pages::touched_pages;
 use super::stored::FileChange;
-use crate::PAGE_BYTES;
-use crate::TEST_ORDER_FILE;
 use crate::fault_points::OperationKind;
 use crate::kernel::ids::FileId;
 use crate::kernel::randomness::RandomUse;
 use crate::kernel::world::World;
 use crate::machine_settings::Moment;
 use crate::trace::shown_path;
+use crate::{PAGE_BYTES, TEST_ORDER_FILE};
 
 const MAX_DEVICE_READ_BYTES: usize = 1 << 20;
 /// ext4's limit.

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::ops::{Index, IndexMut};
 use std::sync::Arc;
 
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::Storage;
 use super::disk::Disk;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use quorate_engine::Stream;
 use quorate_vfs::SECTOR_BYTES;
+use quorate_world::Stream;
 
 use super::manner::{Manner, Sectors};
 use super::pages::{Page, Pages, WHOLE_FILE, covered_pages, touched_pages, zero_part};

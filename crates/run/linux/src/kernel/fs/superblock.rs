@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::sync::Arc;
 
-use quorate_engine::NodeId;
 use quorate_image::Image;
+use quorate_world::NodeId;
 
 use super::inode::{InodeId, SuperblockId};
 use super::journal::Journal;

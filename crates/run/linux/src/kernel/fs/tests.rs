@@ -2,13 +2,12 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use nix::errno::Errno;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::{
-    Actor, Contents, Directory, Entry, Follow, InodeId, InodeKind, Lookup, Mounts, Replacement,
-    Storage, Walked,
+    Actor, Contents, Directory, Entry, FileSync, Follow, InodeId, InodeKind, Lookup, Mounts,
+    Replacement, Storage, SyncKind, SyncScope, WHOLE_FILE, Walked,
 };
-use super::{FileSync, SyncKind, SyncScope, WHOLE_FILE};
 use crate::DATA_DIRECTORY;
 use crate::kernel::config::Config;
 use crate::kernel::ids::FileId;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 
-use quorate_engine::trace::DiskOperation;
+use quorate_world::trace::DiskOperation;
 
 use super::contents::Contents;
 use super::inode::{InodeId, SuperblockId};

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use nix::errno::Errno;
-use quorate_engine::NodeId;
 use quorate_image::EntryKind;
+use quorate_world::NodeId;
 
 use super::contents::Contents;
 use super::inode::{Device, InodeId, InodeKind, SuperblockId, Times, Timestamp};

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 
-use quorate_engine::WorldTime;
+use quorate_world::WorldTime;
 
 use super::Storage;
 use super::inode::{InodeId, SuperblockId};

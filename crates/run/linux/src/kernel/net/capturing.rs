@@ -1,9 +1,9 @@
 //! Tells the capture of a traced run what happens to a connection of TCP.
 
 use nix::errno::Errno;
-use quorate_engine::NodeId;
-use quorate_engine::trace::Kind;
-use quorate_engine::trace::capture::Ending;
+use quorate_world::NodeId;
+use quorate_world::trace::Kind;
+use quorate_world::trace::capture::Ending;
 
 use super::socket::{Payload, Socket};
 use crate::capture::{Capture, EndId};

@@ -1,8 +1,8 @@
 //! What a socket or a pipe lacks to become ready, and what has become of its other end.
 
 use nix::libc::{self, EPOLLIN, EPOLLOUT};
-use quorate_engine::Nanos;
-use quorate_engine::trace::capture::Side;
+use quorate_world::Nanos;
+use quorate_world::trace::capture::Side;
 
 use super::Network;
 use super::socket::{Protocol, Socket, State};

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nix::libc::{self, IFF_BROADCAST, IFF_LOOPBACK, IFF_LOWER_UP, IFF_RUNNING, IFF_UP};
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use crate::container::Attachment;
 use crate::kernel::world::World;

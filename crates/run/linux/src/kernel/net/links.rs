@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::trace::{self, Kind, Sent};
-use quorate_engine::{Count, Delivery, Fault, Nanos, NodeId, Noise, Stream};
+use quorate_world::trace::{self, Kind, Sent};
+use quorate_world::{Count, Delivery, Fault, Nanos, NodeId, Noise, Stream};
 
 use crate::kernel::world::World;
 use crate::machine_settings::Moment;

@@ -32,7 +32,7 @@ mod unix;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Index, IndexMut};
 
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 pub(crate) use self::address::{Address, Family};
 pub(crate) use self::interfaces::{Interface, interfaces};

@@ -7,8 +7,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use nix::errno::Errno;
 use nix::libc;
-use quorate_engine::NodeId;
-use quorate_engine::trace::Kind;
+use quorate_world::NodeId;
+use quorate_world::trace::Kind;
 use simple_dns::rdata::{PTR, RData};
 use simple_dns::{CLASS, Name, OPCODE, Packet, PacketFlag, RCODE, ResourceRecord, TYPE};
 

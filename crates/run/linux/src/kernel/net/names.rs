@@ -5,7 +5,7 @@
 
 use std::net::Ipv4Addr;
 
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::interfaces::{ethernets, route};
 use crate::container::Attachment;

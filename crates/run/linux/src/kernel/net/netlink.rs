@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use nix::errno::Errno;
 use nix::libc::{self, RTM_GETADDR, RTM_GETLINK, RTM_GETROUTE};
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::Network;
 use super::address::Address;

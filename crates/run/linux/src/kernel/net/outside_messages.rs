@@ -1,6 +1,6 @@
 //! Lets messages that use no socket share the links' delays, losses and faults.
 
-use quorate_engine::{Nanos, NodeId};
+use quorate_world::{Nanos, NodeId};
 
 use super::links::gets_through;
 use crate::kernel::Kernel;

@@ -3,7 +3,7 @@
 //! For TCP, `bind` draws an odd port and `connect` counts through the even ones. So no connection takes
 //! the port that a program has found by binding to 0, and has released for its server.
 
-use quorate_engine::{NodeId, NoiseSeed, Stream};
+use quorate_world::{NodeId, NoiseSeed, Stream};
 
 use super::socket::{Protocol, Socket, State};
 use crate::conditions::FreePorts;

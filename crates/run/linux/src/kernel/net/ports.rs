@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use nix::errno::Errno;
 use nix::libc::{SO_REUSEADDR, SO_REUSEPORT, SOL_SOCKET};
-use quorate_engine::{NodeId, Stream};
+use quorate_world::{NodeId, Stream};
 
 use super::Network;
 use super::address::Address;

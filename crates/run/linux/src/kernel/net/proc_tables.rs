@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use nix::libc;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::Network;
 use super::address::{Address, Family, as_ipv6};

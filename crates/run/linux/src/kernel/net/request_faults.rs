@@ -6,8 +6,8 @@
 //! writer's call is over, and before any packet moves.
 
 use nix::errno::Errno;
-use quorate_engine::Nanos;
 use quorate_traffic::{Boundary, LiveConnection, Refusal, Relayed, Request, Side, Stage};
+use quorate_world::Nanos;
 
 use super::Network;
 use super::links::{describe, note_arrival};

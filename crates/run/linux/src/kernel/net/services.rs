@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path};
 
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::Network;
 use super::address::Address;

@@ -6,8 +6,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc::{self, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP};
-use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_traffic::LiveConnection;
+use quorate_world::{Nanos, NodeId, WorldTime};
 
 use super::address::{Address, Family};
 use super::queue::{Queue, Ucred};

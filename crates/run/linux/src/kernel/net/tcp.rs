@@ -7,8 +7,8 @@
 
 use nix::errno::Errno;
 use nix::libc;
-use quorate_engine::trace::capture::Ending;
-use quorate_engine::{Nanos, WorldTime};
+use quorate_world::trace::capture::Ending;
+use quorate_world::{Nanos, WorldTime};
 
 use super::Network;
 use super::address::Address;

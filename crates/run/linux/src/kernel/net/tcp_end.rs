@@ -1,8 +1,8 @@
 //! How a connection of TCP ends: by a FIN from each side, by a reset, or by a timeout.
 
 use nix::errno::Errno;
-use quorate_engine::trace::capture::Ending;
-use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_world::trace::capture::Ending;
+use quorate_world::{Nanos, NodeId, WorldTime};
 
 use super::Network;
 use super::links::gets_through;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use nix::errno::Errno;
 use nix::libc;
-use quorate_engine::{Count, NodeId};
+use quorate_world::{Count, NodeId};
 
 use super::Network;
 use super::address::Address;

@@ -3,7 +3,7 @@
 
 use nix::errno::Errno;
 use nix::libc::{self, EPOLLIN, EPOLLOUT};
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use super::Network;
 use super::address::{Address, Family};

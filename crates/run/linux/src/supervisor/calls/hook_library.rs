@@ -5,8 +5,8 @@
 
 use std::path::Path;
 
-use quorate_engine::{Nanos, NodeId};
 use quorate_hooks::protocol::Reply;
+use quorate_world::{Nanos, NodeId};
 
 use crate::bytecode::Class;
 use crate::kernel::Config;

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use nix::libc::S_IFDIR;
-use quorate_engine::NodeId;
+use quorate_world::NodeId;
 
 use crate::kernel::Kernel;
 use crate::kernel::fs::{InodeId, InodeKind, Tree};

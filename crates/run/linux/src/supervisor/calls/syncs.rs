@@ -3,7 +3,7 @@
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
-use quorate_engine::Nanos;
+use quorate_world::Nanos;
 
 use super::copy_up::take_over_on_disk;
 use crate::kernel::call_progress::SyncStage;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_engine::campaign::FileCoverage;
+use quorate_coverage::FileCoverage;
 use quorate_frames::java;
 
 use crate::bytecode::{Class, Probe};

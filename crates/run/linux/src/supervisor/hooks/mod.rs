@@ -11,7 +11,7 @@ mod python_lines;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_engine::campaign::FeatureKind;
+use quorate_coverage::FeatureKind;
 use quorate_hooks::protocol::{
     BEGIN_STALL, HAS_HOOKS, HASH_ORDER, JAVA_EVENT, JAVA_REACHED, NO_PLACE, PYTHON_EVENT, Reply,
 };

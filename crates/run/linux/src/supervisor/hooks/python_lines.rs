@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use quorate_engine::NodeId;
-use quorate_engine::campaign::{FileCoverage, LineHits};
+use quorate_coverage::{FileCoverage, LineHits};
 use quorate_hooks::protocol::{
     MAX_PYTHON_FILES, PYTHON_FILE, PYTHON_FUNCTION, PYTHON_LINES, PYTHON_REACHED, PYTHON_UNTRACED,
 };
+use quorate_world::NodeId;
 
 use crate::PAGE_BYTES;
 use crate::kernel::Kernel;

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
+use quorate_world::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
 use super::conflicts::Conflicts;
 use super::verdict::Verdict;

@@ -11,7 +11,7 @@ mod verdict;
 
 use std::collections::BTreeSet;
 
-use quorate_engine::{NodeId, NoiseSeed, WorldTime};
+use quorate_world::{NodeId, NoiseSeed, WorldTime};
 
 pub(super) use self::epochs::Site;
 use self::epochs::{Epochs, Learnt};

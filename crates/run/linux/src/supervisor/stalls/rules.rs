@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::campaign::FeatureKind;
-use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
+use quorate_coverage::FeatureKind;
+use quorate_world::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
 use super::conflicts::Conflicts;
 use super::verdict::Verdict;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use nix::errno::Errno;
-use quorate_engine::{NoiseSeed, Stream};
+use quorate_world::{NoiseSeed, Stream};
 use tempfile::TempDir;
 
 use super::machine::{Machine, Step};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use quorate_engine::{NoiseSeed, Stream};
+use quorate_world::{NoiseSeed, Stream};
 
 use super::machine::Step::*;
 use super::machine::{Machine, Step, describe};

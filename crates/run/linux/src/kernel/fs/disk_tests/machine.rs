@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
+use quorate_world::{Nanos, NodeId, NoiseSeed, Stream};
 
 use crate::DATA_DIRECTORY;
 use crate::kernel::config::Config;

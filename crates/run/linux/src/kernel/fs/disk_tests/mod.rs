@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::os::unix::fs::FileExt as _;
 
 use nix::errno::Errno;
-use quorate_engine::{Fault, Nanos, NodeId, NoiseSeed, Stream, WorldTime};
+use quorate_world::{Fault, Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
 use self::machine::Step::*;
 use self::machine::{Machine, Step, describe};

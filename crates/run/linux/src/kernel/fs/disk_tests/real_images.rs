@@ -12,7 +12,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use nix::libc;
-use quorate_engine::{NoiseSeed, Stream};
+use quorate_world::{NoiseSeed, Stream};
 use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate};
 
 use super::machine::{Machine, STEP_MILLIS, State, Step, describe};

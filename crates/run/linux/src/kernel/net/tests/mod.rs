@@ -2,7 +2,7 @@ mod names;
 
 use nix::errno::Errno;
 use nix::libc::{self, EPOLLHUP, EPOLLIN, EPOLLOUT, SOL_SOCKET};
-use quorate_engine::{Nanos, NodeId};
+use quorate_world::{Nanos, NodeId};
 
 use super::{Address, Envelope, Family, Network, PIPE_BYTES, PassedFile, Protocol, State};
 use crate::kernel::ids::FileId;

@@ -1,10 +1,9 @@
-//! What a run tells the [search](crate::campaign::Search), and what the search asks of a subject in return.
+//! What a run tells the search of its campaign.
 
 use std::ops::RangeInclusive;
 
+use quorate_world::Nanos;
 use serde::{Deserialize, Serialize};
-
-use crate::Nanos;
 
 /// A name with more values than these is a counter or a checksum, and guides nothing: each of its
 /// values would look rare. The number is a guess at how many values a state or a type of record has.
@@ -42,8 +41,9 @@ pub enum FeatureKind {
 }
 
 impl FeatureKind {
-    /// Whether a run gets such features just by going on, as a [soak run](Fork::soak_steps) does.
-    pub(crate) fn grows_by_soaking(self) -> bool {
+    /// Whether a run gets such features just by going on, as a soak run does.
+    #[doc(hidden)]
+    pub fn grows_by_soaking(self) -> bool {
         matches!(self, FeatureKind::Work | FeatureKind::Age)
     }
 }
@@ -70,12 +70,12 @@ impl Feature {
 }
 
 /// The name within a feature's [id](Feature::id).
-pub(crate) fn name_of(id: u64) -> u64 {
+pub fn name_of(id: u64) -> u64 {
     id >> VALUE_BITS
 }
 
 /// The ids of all features with a name.
-pub(crate) fn ids_of(name: u64) -> RangeInclusive<u64> {
+pub fn ids_of(name: u64) -> RangeInclusive<u64> {
     let first = name << VALUE_BITS;
     first..=first | u64::from(u8::MAX)
 }
@@ -88,50 +88,6 @@ pub struct BranchPoint {
     pub at: Nanos,
     /// The number of the run's steps until then.
     pub step: u64,
-}
-
-/// Where a run leaves an earlier one, and why.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Fork {
-    /// The kind of features that the run is to look for.
-    pub kind: FeatureKind,
-    /// The branch point, up to which the run repeats the earlier one.
-    pub moment: BranchPoint,
-    /// It grows by one with each fork at this point, so that a subject can spread them evenly.
-    pub attempt: u64,
-    /// The same as [`Fork::soak_steps`], under the name that campaign records have.
-    pub life: Option<u64>,
-    /// Whether no other run of the search has branched off at this point.
-    #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_first: bool,
-    /// How many forks the search has planned before, so that a subject can go through a list.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub number: Option<u64>,
-}
-
-impl Fork {
-    /// What a run costs apart from its steps, such as restoring a checkpoint and checking the history.
-    /// Without it, very short runs would look free.
-    #[doc(hidden)]
-    pub const OVERHEAD_STEPS: u64 = 500;
-
-    pub(crate) fn new(
-        kind: FeatureKind,
-        point: BranchPoint,
-        attempt: u64,
-        soak_steps: Option<u64>,
-    ) -> Fork {
-        Fork { kind, moment: point, attempt, life: soak_steps, is_first: false, number: None }
-    }
-
-    /// If set, the run is a soak run: it goes on without faults for up to this many steps, with busy
-    /// clients for [work](FeatureKind::Work), and with idle ones for [age](FeatureKind::Age).
-    #[must_use]
-    pub fn soak_steps(&self) -> Option<u64> {
-        self.life
-    }
 }
 
 /// How much of a program's code a campaign has executed.

@@ -10,7 +10,7 @@ thread_local! {
 
 /// A condition under which the work of a thread is abandoned, such as ^C. The default is never due.
 ///
-/// A [run](crate::campaign::subject::Schedule::run) that may take long asks for the
+/// A run that may take long asks for the
 /// [current](Cancellation::current) one, and returns an error once it is due. So a cancellation
 /// never changes the outcome of a run.
 #[derive(Clone, Default)]

@@ -3,37 +3,41 @@
 //! Anything that runs nodes can make a trace, and gets explanations and pages for it:
 //!
 //! ```
-//! use quorate_page::trace::{DiskAction, DiskOperation, Kind, SendOutcome, Sent, TraceEvent};
+//! use quorate_trace::{DiskAction, DiskOperation, Kind, SendOutcome, Sent, TraceEvent};
 //!
 //! let mut asks = TraceEvent::of_node(1_000, 0, 1, Kind::Run);
 //! asks.sent.push(Sent::new(0, 0, SendOutcome::Sent, "SET x 1"));
 //! let mut writes = TraceEvent::of_node(2_000, 1, 0, Kind::message(1, 0));
 //! writes.disk.push(DiskOperation::write("appendonly.aof", 0, 27));
 //! writes.disk.push(DiskOperation::new(DiskAction::Sync, "appendonly.aof"));
-//! let lines = quorate_page::trace::to_lines(&[asks, writes]);
+//! let lines = quorate_trace::to_lines(&[asks, writes]);
 //! assert_eq!(lines[1]["disk"][1]["action"], "sync");
 //! ```
 
 #[doc(hidden)]
 pub mod capture;
+mod disk_words;
+mod entity;
+mod excerpt;
+mod exchange;
+mod log_line;
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+#[deprecated(note = "use `DiskOutcome`")]
+pub use self::DiskOutcome as DiskFate;
+#[deprecated(note = "use `SendOutcome`")]
+pub use self::SendOutcome as Fate;
 #[doc(hidden)]
 pub use crate::entity::{Annotation, Entity};
 pub use crate::excerpt::excerpt;
 #[doc(hidden)]
 pub use crate::exchange::{Answer, Exchange};
 #[doc(hidden)]
-pub use crate::log_line::log_message;
-
-#[deprecated(note = "use `DiskOutcome`")]
-pub use self::DiskOutcome as DiskFate;
-#[deprecated(note = "use `SendOutcome`")]
-pub use self::SendOutcome as Fate;
+pub use crate::log_line::{is_informative, log_message, tells_of_trouble};
 
 /// A step of a node, or an event of the world between steps.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -96,7 +100,8 @@ pub struct TraceEvent {
 }
 
 /// The name of a node that has not been named by its start.
-pub(crate) fn name_of(events: &[TraceEvent], node: u32) -> String {
+#[doc(hidden)]
+pub fn name_of(events: &[TraceEvent], node: u32) -> String {
     let listed = events.first().and_then(|first| first.names.get(node as usize));
     listed.cloned().unwrap_or_else(|| format!("n{node}"))
 }
@@ -444,7 +449,8 @@ impl DiskOperation {
         self.text = Some(text);
     }
 
-    pub(crate) fn without_text(&self) -> DiskOperation {
+    #[doc(hidden)]
+    pub fn without_text(&self) -> DiskOperation {
         DiskOperation { text: None, ..self.clone() }
     }
 

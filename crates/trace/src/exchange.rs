@@ -33,7 +33,8 @@ pub struct Exchange {
 
 impl Exchange {
     /// Whether an answer was sent, and never got to whoever had asked.
-    pub(crate) fn is_answer_lost(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_answer_lost(&self) -> bool {
         self.answered_in.is_some() && self.completed_in.is_none() && !self.is_in_flight
     }
 }

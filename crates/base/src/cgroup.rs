@@ -66,7 +66,7 @@ impl Cgroups {
     }
 
     /// The bytes that the process can take before one of the cgroups is full.
-    pub(crate) fn memory_left(&self) -> Option<u64> {
+    pub fn memory_left(&self) -> Option<u64> {
         let left_in = |folder: &PathBuf| MEMORY_FILES.iter().find_map(|it| it.left_in(folder));
         self.0.iter().filter_map(left_in).min()
     }

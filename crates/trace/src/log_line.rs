@@ -36,13 +36,13 @@ pub fn log_message(line: &str) -> String {
 }
 
 /// Whether a line looks like a warning or an error.
-pub(crate) fn tells_of_trouble(line: &str) -> bool {
+pub fn tells_of_trouble(line: &str) -> bool {
     let line = line.to_ascii_lowercase();
     TROUBLE_MARKERS.iter().any(|marker| line.contains(marker))
 }
 
 /// Whether a line has words, and is not of an access log, which only repeats the decoded requests.
-pub(crate) fn is_informative(line: &str) -> bool {
+pub fn is_informative(line: &str) -> bool {
     line.contains(char::is_alphanumeric) && !line.contains(" HTTP/1.1\" ")
 }
 

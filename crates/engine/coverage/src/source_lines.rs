@@ -7,13 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher as _;
 use std::sync::Arc;
 
+use quorate_world::DigestHasher;
 use serde::{Deserialize, Serialize};
-
-use crate::DigestHasher;
 
 /// The lines and functions of one file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FileCoverage {
     /// Whether each line that has code has run, by its number.
     pub lines: BTreeMap<u32, bool>,
@@ -53,7 +51,6 @@ impl FileCoverage {
 
 /// What runs have observed, before the subject has looked for the source files.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LineHits {
     /// The paths of the compiled programs that have some of the project's lines.
     pub programs: BTreeSet<String>,
@@ -69,7 +66,8 @@ pub struct LineHits {
 }
 
 impl LineHits {
-    pub(crate) fn add(&mut self, other: LineHits) {
+    /// Adds what other runs have observed.
+    pub fn add(&mut self, other: LineHits) {
         self.programs.extend(other.programs);
         self.ids.extend(other.ids);
         self.shown_paths.extend(other.shown_paths);
@@ -85,7 +83,6 @@ impl LineHits {
 
 /// One of the project's files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SourceFile {
     /// Its path within the project, if it lies there.
     pub name: String,
@@ -118,7 +115,6 @@ fn digest_of(text: &[u8]) -> u64 {
 
 /// The coverage of all of the project's files that were loaded.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SourceCoverage {
     /// In the order of their names. Two versions of a file stay apart.
     pub files: Vec<SourceFile>,

@@ -77,7 +77,8 @@ impl Entity {
     }
 
     /// Its words and values, as a program would print them.
-    pub(crate) fn to_text(&self) -> Cow<'_, str> {
+    #[doc(hidden)]
+    pub fn to_text(&self) -> Cow<'_, str> {
         match self {
             Entity::Topic(text) | Entity::File(text) | Entity::Text(text) => text.into(),
             Entity::Node(node) => format!("n{node}").into(),

@@ -42,7 +42,7 @@ fn main() -> ExitCode {
     if env::args_os().skip(1).eq([JOB_ARGUMENT]) {
         return serve_as_job().into();
     }
-    quorate_run::use_job_processes(JOB_ARGUMENT);
+    quorate_run_core::use_job_processes(JOB_ARGUMENT);
     program_name::set(invocation::as_started());
     let grammar = args::grammar().color(help::color());
     let line = help::with_help_flag(env::args_os().collect());
@@ -68,7 +68,7 @@ fn main() -> ExitCode {
 
 fn serve_as_job() -> Exit {
     Interrupt::leave_to_parent();
-    let Err(error) = quorate_run::serve_as_job() else { return Exit::Success };
+    let Err(error) = quorate_run_core::serve_as_job() else { return Exit::Success };
     Output::new(Format::default(), ColorWhen::default()).error(&error);
     Exit::Error
 }

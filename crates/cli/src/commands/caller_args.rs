@@ -10,7 +10,7 @@ use quorate_cli_core::flag_value_parsers::{parse_bytes, parse_duration};
 use quorate_engine::Nanos;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
-use quorate_run::test_command::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT, Today};
+use quorate_run_test::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT, Today};
 
 pub(super) const EACH_RUN: &str = "Each run";
 

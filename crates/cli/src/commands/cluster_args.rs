@@ -8,7 +8,7 @@ use quorate_cli_core::output::Output;
 use quorate_engine::files;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
-use quorate_run::{Cluster, ComposeFiles, ImageSources};
+use quorate_run_core::{Cluster, ComposeFiles, ImageSources};
 
 use super::doctor::warn_of_host;
 use super::known_failures::KnownFailureArgs;
@@ -90,7 +90,7 @@ impl ClusterArgs {
         if self.rollback {
             cluster.add_rollback()?;
         }
-        quorate_run::try_check_machine()?;
+        quorate_run_core::try_check_machine()?;
         warn_of_host(output);
         Ok(cluster)
     }

@@ -9,7 +9,7 @@ use quorate_cli_core::build_info;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_judge::text::{Paint, wrapped};
-use quorate_run::host_check::{self, Finding, Status};
+use quorate_run_core::host_check::{self, Finding, Status};
 use serde::Serialize;
 
 const EXAMPLES: &str = "\
@@ -50,7 +50,7 @@ pub(crate) fn run(output: &Output) -> Exit {
         architecture: ARCH,
         kernel: host_check::kernel_release(),
         processor: host_check::processor_name(),
-        runs_programs: quorate_run::try_check_machine().is_ok(),
+        runs_programs: quorate_run_core::try_check_machine().is_ok(),
         checks: host_check::findings(),
     };
     match output.is_json() {

@@ -8,7 +8,7 @@ use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{MarkKind, Record};
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct KnownFailureArgs {

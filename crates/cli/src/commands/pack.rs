@@ -14,8 +14,8 @@ use quorate_cli_core::output::Output;
 use quorate_engine::campaign::repro;
 use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
-use quorate_run::Plan;
-use quorate_run::archive::{Packed, try_pack};
+use quorate_run_core::Plan;
+use quorate_run_core::archive::{Packed, try_pack};
 use serde_json::json;
 
 use super::doctor::warn_of_host;

@@ -11,7 +11,7 @@ use quorate_cli_core::output::Output;
 use quorate_engine::campaign::{MarkKind, Report};
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 
 use super::cluster_args::{ClusterArgs, ImageArgs, cluster_names};
 use super::coverage_args::CoverageArgs;
@@ -100,7 +100,7 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     let replay_words = can_replay.then(|| format!("{}{repeated}", shell_path(&names[0])));
     let cluster = Some(ClusterDetail {
         replay_words: replay_words.as_deref(),
-        has_failed_start: |runs| runs.faults.contains_key(quorate_run::START_FAILED),
+        has_failed_start: |runs| runs.faults.contains_key(quorate_run_core::START_FAILED),
     });
     let show = &|report: &Report| {
         scopes.borrow().iter().for_each(|scope| output.message(scope));

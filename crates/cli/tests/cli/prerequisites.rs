@@ -3,5 +3,6 @@
 use quorate_testing::{NotRun, need};
 
 pub(crate) fn need_ptrace() -> Result<(), NotRun> {
-    quorate_run::try_check_machine().or_else(|reason| need(&format!("ptrace: {reason}"), false))
+    quorate_run_core::try_check_machine()
+        .or_else(|reason| need(&format!("ptrace: {reason}"), false))
 }

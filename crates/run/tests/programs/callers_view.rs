@@ -11,7 +11,7 @@ use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_engine::{Nanos, Seed};
 use quorate_run::Cluster;
 use quorate_run::archive::{try_pack, try_unpack};
-use quorate_run::test_command::{Settings, prepare};
+use quorate_run_test::{Settings, prepare};
 
 use crate::writable_layer::folder_made_by;
 use crate::{output, run, tests};
@@ -37,7 +37,7 @@ fn test_in(home: &Path) -> Cluster {
     let words = ["/bin/sh", "-ec", "cd; . ./test.sh"].map(str::to_owned);
     let out = home.join("reports/out");
     let targets = prepare(&words, &settings.environment, &out, &|_| {}).unwrap();
-    Cluster::of_test(&targets[0], &settings).without_listing(&out)
+    quorate_run_test::cluster_of(&targets[0], &settings, &Default::default()).without_listing(&out)
 }
 
 fn a_test_has_the_callers_home_without_the_output_folder() {

@@ -9,8 +9,8 @@ use libtest_mimic::Trial;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_engine::campaign::{Shrunk, shrink_schedule};
 use quorate_engine::{Nanos, Seed};
-use quorate_run::test_command::{Settings, prepare};
-use quorate_run::{Access, Cluster, Plan, Switch, WAKE_UP, search_variants};
+use quorate_run_core::{Access, Cluster, Plan, WAKE_UP, search_variants};
+use quorate_run_test::{Settings, Switch, deciding_switches, prepare};
 use quorate_testing::{need_programs, require};
 
 use crate::processes_and_processor::compile;
@@ -66,7 +66,7 @@ pub(crate) fn test_of(words: &[&str]) -> Cluster {
     };
     let words = Vec::from_iter(words.iter().map(|word| (*word).to_owned()));
     let targets = prepare(&words, &settings.environment, Path::new(FOLDER), &|_| {}).unwrap();
-    Cluster::of_test(&targets[0], &settings)
+    quorate_run_test::cluster_of(&targets[0], &settings, &Default::default())
 }
 
 fn find_and_shrink(words: &[&str]) -> Shrunk<Plan> {
@@ -86,7 +86,7 @@ fn is_between(switch: &Switch, store: &str, load: &str) -> bool {
 
 fn interleaving_of_many_writers_is_found_and_told_as_two_lines() {
     let shrunk = find_and_shrink(&[&PROGRAM, "many-writers"]);
-    let switches = shrunk.schedule.deciding_switches();
+    let switches = deciding_switches(&shrunk.schedule);
     assert!(switches.iter().any(|it| is_between(it, "late store", "early load")), "{switches:?}");
     assert!(switches.iter().all(|it| it.stall < Some(Nanos::from_millis(3))), "{switches:?}");
     assert_replays_from_its_file(&shrunk);
@@ -101,27 +101,27 @@ fn interleaving_that_needs_no_stall_is_told_as_two_lines() {
         run.failure.is_some() && !run.faults.contains_key("stall")
     };
     let plan = (1..1_000).map(|seed| Arc::new(test.schedule(Seed(seed)))).find(fails_without_stall);
-    let switches = plan.expect("a run fails").deciding_switches();
+    let switches = deciding_switches(&plan.expect("a run fails"));
     let [switch] = &switches[..] else { panic!("{switches:?}") };
     assert!(switch.stall.is_none() && is_between(switch, "the setup", "the use"), "{switch:?}");
 }
 
 fn interleaving_with_a_timeout_keeps_a_stall_of_just_that_length() {
-    let switches = find_and_shrink(&[&PROGRAM, "timeout"]).schedule.deciding_switches();
+    let switches = deciding_switches(&find_and_shrink(&[&PROGRAM, "timeout"]).schedule);
     let stalled: u64 = switches.iter().filter_map(|it| it.stall).map(Nanos::as_millis).sum();
     assert!((48..58).contains(&stalled), "{switches:?}");
 }
 
 fn interleaving_with_a_late_wake_up_stalls_after_the_sleep() {
     let shrunk = find_and_shrink(&[&PROGRAM, "oversleep"]);
-    let switches = shrunk.schedule.deciding_switches();
+    let switches = deciding_switches(&shrunk.schedule);
     assert_eq!(switches[0].waiting.system_call.as_deref(), Some(WAKE_UP), "{switches:?}");
     assert_replays_from_its_file(&shrunk);
 }
 
 fn interleaving_of_processes_is_found_at_a_system_call() {
     let shrunk = find_and_shrink(&["sh", "-c", ": > /tmp/made & sleep 0.003; test -e /tmp/made"]);
-    let switches = shrunk.schedule.deciding_switches();
+    let switches = deciding_switches(&shrunk.schedule);
     assert!(switches.first().is_some_and(|it| it.waiting.system_call.is_some()), "{switches:?}");
 }
 
@@ -135,7 +135,7 @@ fn interleaving_of_goroutines_names_them() {
         .unwrap();
     assert!(built.success());
     let program = format!("{FOLDER}/stock");
-    let switches = find_and_shrink(&[&program]).schedule.deciding_switches();
+    let switches = deciding_switches(&find_and_shrink(&[&program]).schedule);
     let at_add = switches.iter().find(|it| it.waiting.source.line == Some(8));
     let Some(Switch { waiting, overtaking: Some(other), is_same_memory: true, .. }) = at_add else {
         panic!("{switches:?}")

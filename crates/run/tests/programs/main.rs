@@ -50,6 +50,7 @@ mod search;
 mod shipped_files;
 mod signal_frames;
 mod simulated_linux;
+mod stored_plans;
 mod strace;
 mod syscall_probes;
 mod terminals;
@@ -119,6 +120,7 @@ fn main() {
                 writable_layer::tests(),
                 search::tests(),
                 with_own_layout(signal_frames::tests()),
+                stored_plans::tests(),
                 strace::tests(),
                 preemption::tests(),
                 interleavings::tests(),

@@ -8,7 +8,7 @@ use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subje
 use quorate_engine::campaign::{repro, shrink_schedule};
 use quorate_engine::{Nanos, Seed};
 use quorate_run::Cluster;
-use quorate_run::test_command::{Settings, prepare};
+use quorate_run_test::{Settings, prepare};
 
 use crate::processes_and_processor::compile;
 use crate::search::search;
@@ -139,7 +139,7 @@ fn computing_threads_of_a_test_are_named_in_its_plans() {
     for (scenario, is_named) in [("sleeps", true), ("finite", false)] {
         let words = [PROGRAM.as_str(), scenario, "sorts", "3"].map(str::to_owned);
         let targets = prepare(&words, &settings.environment, out.path(), &|_| {}).unwrap();
-        let cluster = Cluster::of_test(&targets[0], &settings);
+        let cluster = quorate_run_test::cluster_of(&targets[0], &settings, &Default::default());
         let outcome = run(&cluster, 1).unwrap();
         assert_eq!(outcome.failure, None);
         let expected = repro::Expected::new(None, outcome.trace_hash, &repro::Program::default());

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
-use quorate_run::{Cluster, Plan, StraceLine, StraceOptions, try_strace};
+use quorate_run_core::{Cluster, Plan, StraceLine, StraceOptions, try_strace};
 use quorate_testing::{need_programs, require};
 use regex_lite::Regex;
 

@@ -13,9 +13,7 @@ use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Record;
 use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
-use quorate_run::crash_command::{
-    FaultKind, FileSystem, RESULTS_SUBFOLDER, Settings, Sweep, Today,
-};
+use quorate_run_crash::{FaultKind, FileSystem, RESULTS_SUBFOLDER, Settings, Sweep, Today};
 
 use super::output_folder;
 use crate::commands::caller_args::{CallerArgs, EACH_RUN, chosen_day};

@@ -7,7 +7,7 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{count, plural};
 use quorate_engine::campaign::{Ended, Report};
 use quorate_history::user_text::{printable, shell_path};
-use quorate_run::crash_command::{FaultKind, Pair, PairResult, Settings, Sweep};
+use quorate_run_crash::{FaultKind, Pair, PairResult, Settings, Sweep};
 use serde_json::{Value, json};
 
 use super::args::command_line;

@@ -8,8 +8,8 @@ use quorate_cli_core::commands::shrink::Description;
 use quorate_engine::campaign::{Failure, Finding, Investigation, Outcome};
 use quorate_engine::files;
 use quorate_history::user_text::{shell_path, shell_word};
-use quorate_run::Plan;
-use quorate_run::crash_command::{FailureReport, REPORT_FILE};
+use quorate_run_core::Plan;
+use quorate_run_crash::{FailureReport, REPORT_FILE};
 
 /// Also completes the failure's folder.
 pub(crate) fn describe(written: &Investigation<Plan>) -> Description {

@@ -19,8 +19,7 @@ use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Record, Report};
 use quorate_engine::files;
 use quorate_history::Error;
-use quorate_run::Cluster;
-use quorate_run::crash_command::{Settings, Sweep};
+use quorate_run_crash::{Settings, Sweep};
 
 pub(crate) use self::args::CrashArgs;
 use self::conclusion::Conclusion;
@@ -48,9 +47,9 @@ fn find_points(
     options: &CampaignArgs,
     output: &Output,
 ) -> Result<Sweep, Error> {
-    quorate_run::try_check_machine()?;
+    quorate_run_core::try_check_machine()?;
     warn_of_host(output);
-    let mut cluster = Cluster::of_crash(settings)?;
+    let mut cluster = quorate_run_crash::cluster_of(settings)?;
     for path in output_folder::written_paths(options) {
         cluster = cluster.without_listing(&path);
     }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use quorate_cli_core::campaign::CampaignArgs;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
-use quorate_run::crash_command::{RESULTS_SUBFOLDER, is_result};
+use quorate_run_crash::{RESULTS_SUBFOLDER, is_result};
 
 /// The folder for the results. Many projects have an `out` of their own, which the command has to see.
 pub(super) fn choose(named: &Path, junit: Option<&Path>) -> Result<PathBuf, Error> {

@@ -13,8 +13,8 @@ use quorate_cli_core::output::Paint;
 use quorate_engine::Seed;
 use quorate_engine::campaign::{Finding, Investigation, Report};
 use quorate_history::user_text::{printable, shell_path};
-use quorate_run::crash_command::{FaultKind, Settings, Sweep};
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::{Cluster, Plan};
+use quorate_run_crash::{FaultKind, Settings, Sweep};
 use serde_json::{Value, json};
 
 use super::conclusion::Conclusion;

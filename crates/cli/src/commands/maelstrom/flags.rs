@@ -251,7 +251,7 @@ impl Flags {
         let file = table([
             (
                 "directory",
-                Some(quorate_run::way_between(out, ".".as_ref()).display().to_string().into()),
+                Some(quorate_run_core::way_between(out, ".".as_ref()).display().to_string().into()),
             ),
             ("length", Some(seconds(self.length))),
             ("time_unit", Some(TIME_UNIT.into())),

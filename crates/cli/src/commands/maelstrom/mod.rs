@@ -13,7 +13,7 @@ use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Report;
 use quorate_engine::files;
 use quorate_history::Error;
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 
 use self::flags::Flags;
 use self::report::Logs;

@@ -13,7 +13,7 @@ use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{shell_path, shell_word};
-use quorate_run::{Cluster, RunFigures};
+use quorate_run_core::{Cluster, RunFigures};
 use serde_json::json;
 
 #[derive(Clone, Copy, Debug, Args)]

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
-use quorate_run::archive::{Unpacked, is_archive, try_unpack};
-use quorate_run::host_check::require_executable_folder;
+use quorate_run_core::archive::{Unpacked, is_archive, try_unpack};
+use quorate_run_core::host_check::require_executable_folder;
 use tempfile::TempDir;
 
 use super::ReplayArgs;

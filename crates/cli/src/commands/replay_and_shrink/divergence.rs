@@ -13,7 +13,8 @@ use quorate_engine::campaign::subject::Store as _;
 use quorate_engine::campaign::{Expected, Failure, Outcome, RunName};
 use quorate_engine::stopwatch::Stopwatch;
 use quorate_history::user_text::{printable, shell_word};
-use quorate_run::{Change, Nearby, Plan, Recording, search_variants};
+use quorate_run_core::{Change, Nearby, Plan, Recording, search_variants};
+use quorate_run_crash::is_crash;
 use serde_json::{Value, json};
 
 use super::texts::Texts;
@@ -100,7 +101,7 @@ impl<'a> Divergence<'a> {
         }
         let Texts { search_area, searched, .. } = Texts::of(self.stored.plan);
         output.message(format_args!("searching for the failure {search_area}; ^C ends the search"));
-        let is_finite = self.stored.plan.is_crash();
+        let is_finite = is_crash(self.stored.plan);
         let runs = if args.search_for.is_some() || is_finite { u32::MAX } else { DEFAULT_RUNS };
         let time_limit = args.search_for.or(Some(DEFAULT_TIME));
         let progress = Progress::new(None);

@@ -27,8 +27,10 @@ use quorate_engine::campaign::{Expected, Outcome};
 use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
-use quorate_run::archive::{Unpacked, is_archive, is_extracted};
-use quorate_run::{Plan, Recording, StraceOptions};
+use quorate_run_core::archive::{Unpacked, is_archive, is_extracted};
+use quorate_run_core::{Plan, Recording, StraceOptions};
+use quorate_run_crash::is_crash;
+use quorate_run_test::{is_test, saved_binary};
 use serde_json::json;
 
 pub(super) use self::archive::refuse_archive;
@@ -266,7 +268,7 @@ fn compare(
 ) -> Result<Exit, Error> {
     let is_stored = expected.is_some() && args.search.variant.is_none();
     // Only a traced run of a cluster says who waits for whom.
-    let traces_failures = !schedule.is_test() && !schedule.is_crash();
+    let traces_failures = !is_test(&schedule) && !is_crash(&schedule);
     let replay = Replay::run(&args.run, schedule, expected, outcome, traces_failures)?;
     let Replay { schedule: plan, outcome, expected, .. } = &replay;
     let recording = recording.as_ref();
@@ -310,7 +312,7 @@ fn compare(
         divergence.iter().for_each(|it| it.add_to_json(&mut line));
         output.json(&line);
     } else if is_stored && let Some(note_on_build) = texts.note_on_build {
-        let saved_binary = recording.and_then(|it| it.saved_binary(plan));
+        let saved_binary = recording.and_then(|it| saved_binary(it, plan));
         output.message(note_on_build(saved_binary.as_deref()));
     }
     replay.explain_seed(&args.options_of_run(), output);

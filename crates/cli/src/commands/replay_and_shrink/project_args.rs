@@ -8,7 +8,7 @@ use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
-use quorate_run::Plan;
+use quorate_run_core::Plan;
 
 use crate::commands::cluster_args::ImageArgs;
 

@@ -11,7 +11,8 @@ use quorate_engine::WorldTime;
 use quorate_engine::campaign::Outcome;
 use quorate_history::Error;
 use quorate_history::user_text::{printable, shell_word};
-use quorate_run::Plan;
+use quorate_run_core::Plan;
+use quorate_run_crash::struck_program;
 use serde_json::json;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -26,7 +27,7 @@ pub(super) fn run(
     output: &Output,
 ) -> Result<Option<Outcome>, Error> {
     // At the end of a run of `quorate crash`, the interrupted command is long gone.
-    let (time_of_fault, struck) = time.is_none().then(|| plan.struck_program()).flatten().unzip();
+    let (time_of_fault, struck) = time.is_none().then(|| struck_program(plan)).flatten().unzip();
     let time = time.or(time_of_fault);
     let process = process.or(struck.as_deref());
     let wanted = time;
@@ -50,7 +51,7 @@ pub(super) fn run(
             }
         }
     };
-    let result = quorate_run::try_debug(plan, time, process, |time, processes| {
+    let result = quorate_run_core::try_debug(plan, time, process, |time, processes| {
         connect(time, processes).map_err(|error| {
             Error::with_remedy(format!("cannot wait for gdb: {error}"), "check TMPDIR")
         })

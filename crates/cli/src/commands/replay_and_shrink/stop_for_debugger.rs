@@ -10,7 +10,7 @@ use quorate_engine::WorldTime;
 use quorate_engine::campaign::{self as engine};
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
-use quorate_run::Plan;
+use quorate_run_core::Plan;
 use serde_json::json;
 
 /// The folder for the nodes' files, if no other run has used it.

@@ -6,7 +6,7 @@ use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Outcome;
 use quorate_history::Error;
-use quorate_run::{Plan, StraceLine, StraceOptions};
+use quorate_run_core::{Plan, StraceLine, StraceOptions};
 
 /// Returns the run's outcome, unless `--until`, ^C or a closed pipe has stopped it.
 pub(super) fn run(
@@ -15,7 +15,7 @@ pub(super) fn run(
     interrupt: &Interrupt,
     output: &Output,
 ) -> Result<Option<Outcome>, Error> {
-    let result = quorate_run::try_strace(plan, options, |line| {
+    let result = quorate_run_core::try_strace(plan, options, |line| {
         match output.is_json() {
             true => output.json(&line),
             false => output.data(format_text(&line)),

@@ -6,7 +6,9 @@ use quorate_cli_core::commands::replay::Heading;
 use quorate_cli_core::commands::shrink::{Describe, Description, USUAL_ACTIVITY};
 use quorate_cli_core::flag_value_parsers::plural;
 use quorate_engine::campaign::Failure;
-use quorate_run::Plan;
+use quorate_run_core::Plan;
+use quorate_run_crash::is_crash;
+use quorate_run_test::is_test;
 
 use crate::commands::crash_command;
 use crate::commands::test_command::{failure_text, single_failure};
@@ -60,9 +62,9 @@ const OF_CRASH: Texts = Texts {
 
 impl Texts {
     pub(super) fn of(plan: &Plan) -> &'static Texts {
-        if plan.is_test() {
+        if is_test(plan) {
             &OF_TEST
-        } else if plan.is_crash() {
+        } else if is_crash(plan) {
             &OF_CRASH
         } else {
             &OF_CLUSTER

@@ -12,8 +12,8 @@ use quorate_cli_core::flag_value_parsers::parse_duration;
 use quorate_engine::Nanos;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
-use quorate_run::Choice;
-use quorate_run::test_command::Settings;
+use quorate_run_core::Choice;
+use quorate_run_test::Settings;
 
 use super::choice_args::ChoiceArgs;
 use crate::commands::caller_args::{CallerArgs, EACH_RUN};

@@ -6,8 +6,8 @@ use quorate_engine::campaign::Investigation;
 use quorate_engine::stopwatch::Stopwatch;
 use quorate_engine::{Cancellation, Nanos};
 use quorate_history::user_text::printable;
-use quorate_run::Plan;
-use quorate_run::test_command::{Cause, Explanation};
+use quorate_run_core::Plan;
+use quorate_run_test::{Cause, Explanation, explain_failure};
 
 /// A busy Linux lets a thread wait for a time slice of a few milliseconds at any moment. A failure
 /// that needs more depends on some timer, and not only on the order of two accesses.
@@ -26,7 +26,7 @@ pub(super) fn explain(
     let stop = Cancellation::current();
     let watch = Stopwatch::start();
     let end = Cancellation::when(move || stop.is_due() || watch.is_over(time));
-    let explanation = end.scope(|| written.schedule.explain_failure(others));
+    let explanation = end.scope(|| explain_failure(&written.schedule, others));
     // An experiment that was cut short looks like one that has found nothing.
     (!end.is_due()).then_some(explanation)
 }

@@ -7,8 +7,8 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use quorate_cli_core::campaign::CampaignArgs;
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
-use quorate_run::Choice;
-use quorate_run::test_command::Today;
+use quorate_run_core::Choice;
+use quorate_run_test::Today;
 
 use crate::commands::caller_args::chosen_day;
 

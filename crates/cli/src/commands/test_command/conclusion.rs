@@ -8,7 +8,7 @@ use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::{Paint, wrapped};
 use quorate_engine::campaign::{Ended, MarkKind, Report};
 use quorate_history::user_text::printable;
-use quorate_run::test_command::{Evidence, Margin, NativeRun, SimpleSchedules, Today};
+use quorate_run_test::{Evidence, Margin, NativeRun, SimpleSchedules, Today};
 use serde_json::{Value, json};
 
 use super::args::DEFAULT_TIME;

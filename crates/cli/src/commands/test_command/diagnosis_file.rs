@@ -7,8 +7,8 @@ use quorate_engine::files;
 use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
-use quorate_run::test_command::{Aim, Assertion, Cause, DIAGNOSIS_FILE, Explanation};
-use quorate_run::{Plan, SourceLine};
+use quorate_run_core::{Plan, SourceLine};
+use quorate_run_test::{Aim, Assertion, Cause, DIAGNOSIS_FILE, Explanation};
 use serde::{Deserialize, Serialize};
 
 use super::anchor::Anchor;

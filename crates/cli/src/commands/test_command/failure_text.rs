@@ -9,8 +9,8 @@ use quorate_engine::files;
 use quorate_engine::trace::excerpt;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path};
-use quorate_run::test_command::{Explanation, Rate, Switches, Verdict};
-use quorate_run::{Access, Plan, SourceLine, Switch, SwitchSide, WAKE_UP};
+use quorate_run_core::{Access, Plan, SourceLine, WAKE_UP};
+use quorate_run_test::{Explanation, Rate, Switch, SwitchSide, Switches, Verdict};
 
 use super::causes;
 use super::source_excerpts::{self, MAX_SOURCE_CHARACTERS, Place, find_source, shown_path};

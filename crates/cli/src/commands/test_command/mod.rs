@@ -24,8 +24,8 @@ use quorate_cli_core::progress::Progress;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Record, Report};
 use quorate_history::Error;
-use quorate_run::Cluster;
-use quorate_run::test_command::{NativeRun, Today, no_tests, prepare, survey};
+use quorate_run_core::Cluster;
+use quorate_run_test::{CampaignSettings, NativeRun, Today, cluster_of, no_tests, prepare, survey};
 
 use self::args::DEFAULT_RUNS;
 pub(crate) use self::args::TestArgs;
@@ -104,7 +104,7 @@ fn clusters(
     today: Today,
     output: &Output,
 ) -> Result<Vec<Cluster>, Error> {
-    quorate_run::try_check_machine()?;
+    quorate_run_core::try_check_machine()?;
     warn_of_host(output);
     let settings = args.settings()?;
     let record = options.resume.as_deref().map(Record::find).transpose()?;
@@ -115,13 +115,14 @@ fn clusters(
     let progress = Progress::new(None);
     progress.update(0, "looking for the test runner");
     let say = |activity: &str| announce(activity, &progress, output);
+    let campaign = CampaignSettings {
+        command: Some(args.command.clone()),
+        today,
+        margin: Some(args.margin()),
+        left_out: args.left_out(),
+    };
     for target in prepare(&args.command, &settings.environment, out, &say)? {
-        let mut cluster = Cluster::of_test(&target, &settings)
-            .with_command(&args.command)
-            .with_today(today)
-            .with_margin(args.margin())
-            .leaving_out(&args.left_out())
-            .without_listing(out);
+        let mut cluster = cluster_of(&target, &settings, &campaign).without_listing(out);
         for file in options.junit.iter().chain(&args.coverage.lcov) {
             cluster = cluster.without_listing(file);
         }

@@ -14,8 +14,10 @@ use quorate_engine::campaign::{
 };
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};
-use quorate_run::test_command::{Assertion, Explanation, Rate, Verdict, test_of};
-use quorate_run::{Cluster, Plan, Switch, SwitchSide};
+use quorate_run_core::{Cluster, Plan};
+use quorate_run_test::{
+    Assertion, Explanation, Rate, Switch, SwitchSide, Verdict, plans_beside, sample, test_of,
+};
 use serde_json::{Value, json};
 
 use super::conclusion::{Circumstances, Conclusion};
@@ -163,9 +165,9 @@ impl Reporter<Cluster> for TestReporter {
     fn failure(&self, cluster: &Cluster, report: &Report, written: &Investigation<Plan>) -> String {
         let finding = report.failures.last().expect("it was just found");
         let known = self.rate(report, finding);
-        let sample = cluster.sample_like(Some(&written.schedule), finding, known, self.is_quick);
+        let sample = sample(cluster, &written.schedule, finding, known, self.is_quick);
         let rate = known.and(sample);
-        let others = &mut cluster.plans_beside(&written.schedule);
+        let others = &mut plans_beside(cluster, &written.schedule);
         let explanation = match rate.verdict() {
             Verdict::Flaky => causes::explain(written, others, self.shrink_time),
             _ => None,

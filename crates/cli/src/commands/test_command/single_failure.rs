@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use quorate_cli_core::commands::shrink::Description;
 use quorate_engine::campaign::Investigation;
-use quorate_run::Plan;
-use quorate_run::test_command::Assertion;
+use quorate_run_core::Plan;
+use quorate_run_test::{Assertion, plans_beside_stored};
 use serde_json::json;
 
 use super::diagnosis_file::Diagnosis;
 use super::{causes, failure_text};
 
 pub(crate) fn describe(written: &Investigation<Plan>, time: Option<Duration>) -> Description {
-    let explanation = causes::explain(written, &mut written.schedule.plans_beside(), time);
+    let explanation = causes::explain(written, &mut plans_beside_stored(&written.schedule), time);
     let mut text = failure_text::format(written, None, explanation.as_ref());
     let explanation = explanation.unwrap_or_default();
     if let Some(signature) = &explanation.signature {

@@ -5,7 +5,7 @@ use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::Finding;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path};
-use quorate_run::test_command::{Assertion, Cause, Rate};
+use quorate_run_test::{Assertion, Cause, Rate};
 
 const HEADINGS: [&str; 4] = ["flaky test", "cause", "rate", "replay"];
 

@@ -131,7 +131,7 @@ fn each_simulated_call_is_tested() {
     let others = OWN_CALLS.into_iter().chain(crate::host_answers::COMPARED_CALLS);
     let tested = BTreeSet::from_iter(described.chain(fixed).chain(others).map(|call| call.name()));
     let untested =
-        Vec::from_iter(quorate_run::simulated_calls().filter(|name| !tested.contains(name)));
+        Vec::from_iter(quorate_run_core::simulated_calls().filter(|name| !tested.contains(name)));
     assert!(untested.is_empty(), "no area describes {untested:?}");
 }
 

@@ -8,6 +8,7 @@ use quorate_engine::Nanos;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Found, shrink_schedule};
 use quorate_run::{Cluster, Plan};
+use quorate_run_test::deciding_switches;
 use quorate_testing::{NotRun, need, need_programs, require};
 
 use crate::search::search;
@@ -94,7 +95,7 @@ fn is_told_by_its_lines(program: &Program, race: &str) {
     let shrunk = shrink_schedule(&*found.schedule, &found.failure, test.limits().shrink).unwrap();
     let source = std::fs::read_to_string(program.source).unwrap();
     let line = source.lines().position(|it| it.ends_with(&format!(" {race}"))).unwrap() as u32 + 1;
-    let switches = shrunk.schedule.deciding_switches();
+    let switches = deciding_switches(&shrunk.schedule);
     let switch = switches.iter().find(|it| it.waiting.source.line == Some(line));
     let overtaking = switch.and_then(|it| it.overtaking.as_ref());
     assert!(overtaking.is_some_and(|it| program.source.ends_with(&it.source.path)), "{switches:?}");

@@ -5,7 +5,7 @@ use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::Found;
 use quorate_history::user_text::printable;
-use quorate_run::Plan;
+use quorate_run_core::Plan;
 use serde::Serialize;
 use serde_json::{Value, json};
 

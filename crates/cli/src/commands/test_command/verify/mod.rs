@@ -19,9 +19,9 @@ use quorate_engine::stopwatch::Stopwatch;
 use quorate_engine::{Cancellation, Seed};
 use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
-use quorate_run::archive::is_archive;
-use quorate_run::test_command::{Observed, Settings, Verification, prepare};
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::archive::is_archive;
+use quorate_run_core::{Cluster, Plan};
+use quorate_run_test::{CampaignSettings, Observed, Settings, Verification, cluster_of, prepare};
 
 use self::answer::Results;
 use super::args::TestArgs;
@@ -66,8 +66,9 @@ pub(super) fn run(failure: &Path, args: &TestArgs, output: &Output) -> Result<Ex
 fn command_of(stored: &Plan, failure: &Path, args: &TestArgs) -> Result<Vec<String>, Error> {
     let mut command = args.command.clone();
     if command.is_empty() {
-        let (words, folder) =
-            stored.test_command().filter(|it| !it.0.is_empty()).ok_or_else(|| {
+        let (words, folder) = quorate_run_test::command_of(stored)
+            .filter(|it| !it.0.is_empty())
+            .ok_or_else(|| {
                 let what = format!("{} does not have its command", failure.display());
                 Error::with_remedy(what, "give the command after --")
             })?;
@@ -96,14 +97,14 @@ fn build(
     args: &TestArgs,
     output: &Output,
 ) -> Result<Vec<Cluster>, Error> {
-    quorate_run::try_check_machine()?;
+    quorate_run_core::try_check_machine()?;
+    let campaign = CampaignSettings { command: Some(command.to_vec()), ..Default::default() };
     let line = Vec::from_iter(command.iter().map(shell_word)).join(" ");
     output.message(format_args!("verifying with: {line}"));
     let out = &args.campaign().out;
     let mut programs = Vec::new();
     for target in prepare(command, &settings.environment, out, &|text| output.message(text))? {
-        let mut program =
-            Cluster::of_test(&target, settings).with_command(command).without_listing(out);
+        let mut program = cluster_of(&target, settings, &campaign).without_listing(out);
         args.known_failures.apply(&mut program, None)?;
         programs.push(program);
     }

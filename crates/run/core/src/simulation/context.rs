@@ -1,0 +1,166 @@
+//! What each part of a run borrows while it handles an event.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::campaign::MarkKind;
+use quorate_engine::trace::{Entity, Kind, TraceEvent};
+use quorate_engine::{Count, EventQueue, Nanos, NodeId, WorldTime};
+use quorate_linux::kernel::{JobId, Kernel};
+use quorate_linux::supervisor::Supervisor;
+use regex_lite::Regex;
+use serde_json::Value;
+
+use super::agenda::{Phase, ScheduledEvent};
+use super::history::HistoryLines;
+use super::jobs::Jobs;
+use super::rules::Rules;
+use super::versions::Versions;
+use crate::failures::early_exit::EarlyExit;
+use crate::plan::containers::ContainerPlan;
+use crate::plan::{Machine, NodePlan, Plan};
+
+/// An error ends the run early.
+pub type RunResult<T = ()> = Result<T, EarlyExit>;
+
+pub struct Context<'a> {
+    pub plan: &'a Plan,
+    pub(crate) rules: &'a Rules,
+    pub(crate) supervisor: &'a mut Supervisor,
+    pub kernel: &'a mut Kernel,
+    /// All parts read it, and only [`Phases`](super::phases::Phases) and its lifecycle change it.
+    pub phase: &'a mut Phase,
+    /// The end of the last quiet period that a program has asked for.
+    pub(super) quiet_until: &'a mut WorldTime,
+    pub(super) agenda: &'a mut EventQueue<ScheduledEvent>,
+    pub jobs: &'a mut Jobs,
+    pub(super) versions: &'a mut Versions,
+    pub(crate) history: &'a mut HistoryLines,
+    pub checks: &'a mut Checks,
+}
+
+/// What judges a run beside its history.
+#[derive(Clone, Debug)]
+pub struct Checks {
+    /// A line of output that matches this fails the run.
+    pub(super) fails_on: Option<Regex>,
+    /// Whether anything but a history could have failed the run.
+    pub has_checked: bool,
+    /// How often the run has reached each situation that some run has to reach.
+    pub marks: BTreeMap<String, u64>,
+    /// After one, a start that fails is a bug of the system, and no mistake in its description.
+    pub(super) interruption: Option<Interruption>,
+}
+
+/// The fault that has interrupted a first start.
+#[derive(Clone, Debug)]
+pub(super) struct Interruption {
+    pub(super) node: NodeId,
+    /// When the fault is over.
+    pub(super) ends: WorldTime,
+    /// When the node has become ready after it, if it is a service.
+    pub(super) recovered: Option<WorldTime>,
+}
+
+impl Checks {
+    pub(super) fn new(plan: &Plan) -> Checks {
+        let known = plan.criteria.known_failures.iter().map(|it| MarkKind::KnownFailure.key_of(it));
+        let required = plan.criteria.required_triggers.iter().map(|it| MarkKind::Named.key_of(it));
+        Checks {
+            fails_on: plan.criteria.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
+            interruption: None,
+            has_checked: plan.criteria.fails_on.is_some(),
+            marks: known.chain(required).map(|key| (key, 0)).collect(),
+        }
+    }
+}
+
+impl<'a> Context<'a> {
+    /// The plan of a node, in the version that it runs now.
+    pub(super) fn node(&self, id: NodeId) -> &'a NodePlan {
+        self.plan.nodes[id.index()].in_version(self.versions.of(id))
+    }
+
+    /// The container that a machine has now.
+    pub(super) fn container_of(&self, machine: NodeId) -> Option<&'a ContainerPlan> {
+        match self.plan.machine(machine) {
+            Machine::Node(_) => self.node(machine).container.as_ref(),
+            Machine::Client(_) => self.plan.clients.container.as_ref(),
+        }
+    }
+
+    pub fn now(&self) -> WorldTime {
+        self.kernel.now()
+    }
+
+    pub(crate) fn phase(&self) -> Phase {
+        *self.phase
+    }
+
+    pub(super) fn is_quiet(&self) -> bool {
+        self.now() < *self.quiet_until
+    }
+
+    /// Whether a fault or an action may begin.
+    pub(super) fn may_disrupt(&self) -> bool {
+        self.phase() == Phase::Faults && !self.is_quiet()
+    }
+
+    /// Schedules an event. Those of one time come in the order of these calls.
+    pub fn after(&mut self, time: Nanos, event: impl Into<ScheduledEvent>) {
+        self.agenda.push(self.kernel.now().saturating_add(time), event.into());
+    }
+
+    /// Kills a job. Its end is not reported.
+    pub fn kill_job(&mut self, job: JobId) {
+        self.kernel.kill_job(job);
+        self.jobs.remove(job);
+    }
+
+    /// Adds to one of the counts of faults and their effects.
+    pub(super) fn count(&mut self, name: &'static str, amount: u64) {
+        self.kernel.world.faults.count_name(name, amount);
+    }
+
+    /// Counts a trigger that has fired.
+    pub(super) fn count_trigger(&mut self, name: Option<String>) {
+        self.count(Count::FaultTriggered.name(), 1);
+        if let Some(name) = name.filter(|it| self.plan.criteria.required_triggers.contains(it)) {
+            *self.checks.marks.entry(MarkKind::Named.key_of(&name)).or_default() += 1;
+        }
+    }
+
+    /// Adds an event to the trace that belongs to no machine.
+    pub(crate) fn trace_event(&mut self, kind: impl FnOnce() -> Kind) {
+        self.kernel.world.trace.event(self.kernel.now(), kind);
+    }
+
+    /// Adds a step of a machine to the trace.
+    pub(crate) fn trace_step(
+        &mut self,
+        node: NodeId,
+        kind: Kind,
+        fill: impl FnOnce(&mut TraceEvent),
+    ) {
+        self.kernel.world.trace.step(self.kernel.now(), node, kind, fill);
+    }
+
+    pub fn note(&mut self, text: impl FnOnce() -> String) {
+        self.trace_event(|| Kind::Note { text: text() });
+    }
+
+    pub(super) fn note_step(&mut self, node: NodeId, text: String, about: Vec<Entity>) {
+        self.trace_step(node, Kind::Run, |step| {
+            step.note(text, about);
+        });
+    }
+
+    /// Records the beginning or the end of a fault, or of a step of an action.
+    pub fn record_fault(&mut self, fault: Value, text: String, begins: bool) {
+        if begins {
+            self.history.fault(self.kernel.now(), &fault);
+            self.trace_event(|| Kind::Fault { fault, text });
+        } else {
+            self.trace_event(|| Kind::FaultOver { fault, text });
+        }
+    }
+}

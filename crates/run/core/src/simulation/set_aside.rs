@@ -1,0 +1,80 @@
+//! What a run does about the failures that its plan knows: it counts them, and goes on if it can.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::campaign::{ClassifiedFailure, FailureKind, MarkKind, Outcome};
+
+use super::agenda::Phase;
+use super::context::{Context, RunResult};
+use super::rules::Rules;
+use crate::failures::early_exit::EarlyExit;
+use crate::failures::known_failures::FailureNames;
+use crate::plan::Plan;
+use crate::workloads::maelstrom::Workload;
+
+/// Why a run is empty that has not got as far as its faults.
+const ENDED_BEFORE_FAULTS: &str = "a known failure ended the run before its faults";
+
+type Marks = BTreeMap<String, u64>;
+
+/// Counts a failure under each of its names that the plan knows. Returns whether there is one.
+pub(super) fn count(plan: &Plan, marks: &mut Marks, failure: &ClassifiedFailure) -> bool {
+    let names = FailureNames::of(failure);
+    let known =
+        Vec::from_iter(plan.criteria.known_failures.iter().filter(|name| names.include(name)));
+    marks.extend(known.iter().map(|name| (MarkKind::KnownFailure.key_of(name), 1)));
+    !known.is_empty()
+}
+
+impl Context<'_> {
+    fn known_failures_so_far(&self) -> usize {
+        let names = self.plan.criteria.known_failures.iter();
+        names.filter(|name| self.checks.marks[&MarkKind::KnownFailure.key_of(name)] > 0).count()
+    }
+
+    /// Ends the run, unless the failure is a known one.
+    pub fn fail_unless_known(&mut self, exit: EarlyExit) -> RunResult {
+        let Ok(Some(failure)) = exit.clone().into_failure() else { return Err(exit) };
+        let before = self.known_failures_so_far();
+        if !count(self.plan, &mut self.checks.marks, &failure) {
+            return Err(exit);
+        }
+        // An assertion may be false a million times.
+        if self.known_failures_so_far() > before {
+            self.note(|| format!("a known failure is set aside: {}", failure.failure.headline()));
+        }
+        Ok(())
+    }
+}
+
+/// Corrects the judgement of a run that a known failure has ended in this phase. Of its history only
+/// a wrong answer counts: answers and final reads may be missing just because the run was cut short.
+pub(super) fn excuse_early_end(plan: &Plan, rules: &Rules, phase: Phase, outcome: &mut Outcome) {
+    let has_wrong_answer =
+        outcome.failure.as_ref().is_some_and(|it| it.kind == FailureKind::History);
+    let lacks_final_reads =
+        phase < Phase::Check && plan.maelstrom_workload().is_some_and(Workload::has_final_reads);
+    if !has_wrong_answer || lacks_final_reads {
+        drop_failure(outcome);
+    }
+    outcome.empty = (phase < Phase::Faults && rules.needs_faults).then_some(ENDED_BEFORE_FAULTS);
+}
+
+/// Sets the failure of a judged run aside if it is known, and otherwise says how to do that.
+/// `names` are those of a failure that has ended the run.
+pub(super) fn conclude(plan: &Plan, names: Option<FailureNames>, outcome: &mut Outcome) {
+    if let Some(names) = names {
+        outcome.advice = Some(names.advice());
+    } else if let Some((failure, signature)) = outcome.failure.clone().zip(outcome.signature()) {
+        let failure = failure.in_case(signature.case);
+        match count(plan, &mut outcome.marks, &failure) {
+            true => drop_failure(outcome),
+            false => outcome.advice = Some(FailureNames::of(&failure).advice()),
+        }
+    }
+}
+
+fn drop_failure(outcome: &mut Outcome) {
+    outcome.set_failure(None);
+    outcome.refuting.clear();
+}

@@ -1,0 +1,97 @@
+//! The points of a sweep, and their pairs with faults.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::path::Path;
+
+use quorate_engine::Seed;
+use quorate_linux::fault_points::FileOperation;
+use quorate_run_core::plan::{FaultTrigger, Plan};
+
+use super::paths::shown_path;
+use super::settings::FaultKind;
+
+pub(super) const FIRST_SEED: Seed = Seed(1);
+
+/// Which pairs are wanted.
+#[derive(Clone, Debug)]
+pub(super) struct Scope {
+    pub(super) faults: BTreeSet<FaultKind>,
+    pub(super) interrupts_recovery: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Grid {
+    /// Of the undisturbed run.
+    pub(super) operations: usize,
+    pub(super) sampled_operations: usize,
+    pub(super) exit_code: i32,
+    pub(super) points: Vec<Point>,
+    pub(super) pairs: Vec<Pair>,
+}
+
+/// The moment just before a file operation, or just after the command's end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Point {
+    /// Such as `write` or `rename`. The last point has `end`.
+    pub operation: &'static str,
+    /// It is relative if it lies in the caller's folder.
+    pub path: String,
+    /// The name of the program that makes the call.
+    pub program: String,
+    /// How many operations have its shape.
+    pub repeats: usize,
+    /// Whether a power loss can leave more states here than are tried.
+    pub has_untried_states: bool,
+}
+
+/// One run of a sweep.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Pair {
+    /// The seed of its run.
+    pub seed: Seed,
+    /// The position of its point.
+    pub point: usize,
+    /// A power loss has a pair for each state of the disk.
+    pub fault: FaultKind,
+    /// Where the same fault strikes again, in the recovery.
+    pub in_recovery: Option<Point>,
+    pub(super) triggers: Vec<FaultTrigger>,
+}
+
+impl Point {
+    pub(super) const END: Point = Point {
+        operation: "end",
+        path: String::new(),
+        program: String::new(),
+        repeats: 1,
+        has_untried_states: false,
+    };
+
+    pub(super) fn before(operation: &FileOperation, repeats: usize, folder: &Path) -> Point {
+        Point {
+            operation: operation.kind.name(),
+            path: shown_path(&operation.path, folder),
+            program: operation.program.to_string(),
+            repeats,
+            has_untried_states: false,
+        }
+    }
+}
+
+impl fmt::Display for Point {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.operation == Point::END.operation {
+            true => f.write_str("after the end"),
+            false => write!(f, "{} {}", self.operation, self.path),
+        }
+    }
+}
+
+impl Pair {
+    pub(super) fn applied_to(&self, plan: &Plan) -> Plan {
+        Plan { triggers: self.triggers.clone(), ..plan.clone() }
+    }
+}

@@ -1,0 +1,293 @@
+//! The run of one pair: the command, its fault, and whatever the check wants to run after that.
+
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use quorate_engine::campaign::Outcome;
+use quorate_engine::{Fault, Nanos, ScheduledFault};
+use quorate_history::Error;
+use quorate_linux::fault_points::{FileOperation, PointFault};
+use quorate_linux::kernel::ExitStatus;
+use quorate_run_core::failures::early_exit::EarlyExit;
+use quorate_run_core::plan::{FaultTrigger, Plan};
+use quorate_run_core::simulation::{Context, Job, Jobs, Lifecycle, Parts, Phase, RunResult};
+use serde_json::json;
+
+use super::baseline::Baseline;
+use super::check::{Check, Finding, FindingKind, Observation, Pass, Step};
+use super::crash_plan::CrashPlan;
+use super::marks::SweepMark;
+use super::paths::shown_path;
+use super::report::{Evidence, FailureReport};
+use super::running_command::{Cost, MACHINE, Progress, RunningCommand, schedule_poll};
+use super::settings::FaultKind;
+
+/// After its fault a command may take what the whole baseline took, and this for retries and for
+/// cleaning up. A loop that retries for ever costs each pair that much.
+const AFTER_FAULT: Cost = Cost { time: Nanos::from_secs(60), steps: 20_000 };
+/// A recovery may have to rebuild a cache or wait for a stale lock, and to cut it short would be a
+/// false alarm. So it gets this multiple of the baseline's steps, these further ones, and all its time.
+const RECOVERY_FACTOR: u64 = 10;
+const RECOVERY_STEPS: u64 = 100_000;
+/// A summary names only a few files.
+const MAX_MARKED_FILES: usize = 8;
+
+#[derive(Clone)]
+pub(super) struct DisturbedRun {
+    crash: CrashPlan,
+    command: Option<RunningCommand>,
+    /// The fault that has struck this command.
+    fault: Option<FaultKind>,
+    is_disk_full: bool,
+    recovery: Option<Recovery>,
+    report: Option<FailureReport>,
+}
+
+/// What follows the command that the first fault has struck.
+#[derive(Clone)]
+struct Recovery {
+    fault: FaultKind,
+    /// How that command has ended, and the files after the last fault.
+    found: Observation,
+    /// The length of the log of operations after that command.
+    first_operation: usize,
+    /// The same after the last command that a fault has struck.
+    disturbed_operations: usize,
+    check: Check,
+}
+
+impl Lifecycle for DisturbedRun {
+    fn start(&mut self, cx: &mut Context<'_>, _: &mut Parts) -> RunResult {
+        self.command = Some(RunningCommand::first(cx, &self.crash.command, self.crash.timeout)?);
+        Ok(())
+    }
+
+    fn handle_trigger(
+        &mut self,
+        cx: &mut Context<'_>,
+        _: &mut Parts,
+        trigger: &FaultTrigger,
+        _: &FileOperation,
+    ) -> RunResult {
+        self.fault = Some(FaultKind::of(trigger.fault));
+        self.is_disk_full = trigger.fault == PointFault::DiskFull;
+        if matches!(trigger.fault, PointFault::Kill | PointFault::PowerLoss) {
+            self.command().note_end(None);
+        }
+        self.limit_command(cx)
+    }
+
+    /// What only one fault leads to must not keep a sweep from its other pairs. A replay has no
+    /// summary that could tell of it, and would seem to pass.
+    fn handle_refusal(&mut self, cx: &mut Context<'_>, error: Error) -> RunResult {
+        let is_disturbed = self.fault.is_some() || self.recovery.is_some();
+        if !is_disturbed || !cx.plan.is_of_campaign() {
+            return Err(EarlyExit::CannotRun(error));
+        }
+        // The further lines quote the command's output, which a record must not have.
+        let reason = Vec::from_iter(error.what.lines().take(1).chain(error.remedy.as_deref()));
+        let entry = format!("{}\n{}", cx.plan.origin.seed, reason.join("; "));
+        cx.checks.marks.insert(SweepMark::Refused.key_of(&entry), 1);
+        *cx.phase = Phase::Over;
+        Ok(())
+    }
+
+    fn end_faults(&mut self, _: &mut Context<'_>) -> bool {
+        false
+    }
+
+    fn handle_end(
+        &mut self,
+        _: &mut Context<'_>,
+        _: &Job,
+        status: ExitStatus,
+    ) -> RunResult<ControlFlow<()>> {
+        self.command().note_end(Some(status));
+        Ok(ControlFlow::Continue(()))
+    }
+
+    fn handle_timeout(&mut self, cx: &mut Context<'_>) -> RunResult {
+        schedule_poll(cx);
+        match self.command().poll(cx) {
+            Progress::Running => Ok(()),
+            Progress::Overdue => self.handle_hang(cx),
+            Progress::Gone if self.recovery.is_none() => self.begin_recovery(cx),
+            Progress::Gone => self.continue_recovery(cx),
+        }
+    }
+
+    /// Errors that a command prints after a fault are to be expected.
+    fn conclude(&self, plan: &Plan, _: &Jobs, outcome: &mut Outcome) {
+        outcome.advice = None;
+        if let Some(report) = &self.report {
+            report.add_to(outcome, plan.origin.seed);
+        }
+    }
+}
+
+impl DisturbedRun {
+    pub(super) fn new(crash: &CrashPlan) -> DisturbedRun {
+        DisturbedRun {
+            crash: crash.clone(),
+            command: None,
+            fault: None,
+            is_disk_full: false,
+            recovery: None,
+            report: None,
+        }
+    }
+
+    pub(super) fn first_operation_of_recovery(&self) -> Option<usize> {
+        self.recovery.as_ref().map(|it| it.first_operation)
+    }
+
+    fn command(&mut self) -> &mut RunningCommand {
+        self.command.as_mut().expect("the run has started")
+    }
+
+    fn baseline(&self, cx: &Context<'_>) -> RunResult<Arc<Baseline>> {
+        Baseline::of(&self.crash, cx.plan).map_err(EarlyExit::CannotRun)
+    }
+
+    fn limit_command(&mut self, cx: &Context<'_>) -> RunResult {
+        let limit = self.baseline(cx)?.cost.plus(AFTER_FAULT);
+        self.command().allow(cx, limit);
+        Ok(())
+    }
+
+    /// Does what a user would do: makes room on the disk, or else kills the command.
+    fn handle_hang(&mut self, cx: &mut Context<'_>) -> RunResult {
+        if self.is_disk_full {
+            cx.note(|| "the command does not end, so the disk gets space again".to_owned());
+            self.heal(cx);
+            return self.limit_command(cx);
+        }
+        cx.note(|| "the command hangs, and is killed".to_owned());
+        self.command().kill(cx);
+        Ok(())
+    }
+
+    fn heal(&mut self, cx: &mut Context<'_>) {
+        cx.kernel.heal();
+        self.is_disk_full = false;
+    }
+
+    fn begin_recovery(&mut self, cx: &mut Context<'_>) -> RunResult {
+        // Even a run without a fault needs it, or a program that no longer works would pass.
+        let baseline = self.baseline(cx)?;
+        let Some(fault) = self.fault.take().or_else(|| cut_power_after_end(cx)) else {
+            cx.note(|| "the command has ended, and no fault has struck".to_owned());
+            cx.checks.marks.insert(SweepMark::Missed.key_of(&cx.plan.origin.seed.to_string()), 1);
+            *cx.phase = Phase::Over;
+            return Ok(());
+        };
+        self.heal(cx);
+        let found = self.command().observe(cx);
+        let log = &cx.kernel.world.file_operations;
+        let check = match &cx.plan.criteria.check {
+            Some(line) => Check::of_user(line, Some(fault)),
+            None => Check::by_default(Arc::clone(&baseline.reference), fault, log.iter()),
+        };
+        let first_operation = log.len();
+        self.recovery = Some(Recovery {
+            fault,
+            found: found.clone(),
+            first_operation,
+            disturbed_operations: first_operation,
+            check,
+        });
+        self.ask_check(cx, found)
+    }
+
+    /// A command that a second fault has struck runs once more, and only that run is judged.
+    fn continue_recovery(&mut self, cx: &mut Context<'_>) -> RunResult {
+        if self.fault.take().is_some()
+            && let Some(recovery) = &mut self.recovery
+        {
+            recovery.found.files = cx.kernel.changed_files(MACHINE);
+            recovery.disturbed_operations = cx.kernel.world.file_operations.len();
+            self.heal(cx);
+            let words = self.command().words.clone();
+            return self.start_in_recovery(cx, &words);
+        }
+        let observed = self.command().observe(cx);
+        self.ask_check(cx, observed)
+    }
+
+    fn ask_check(&mut self, cx: &mut Context<'_>, observed: Observation) -> RunResult {
+        let baseline = self.baseline(cx)?;
+        let recovery = self.recovery.as_mut().expect("the recovery has begun");
+        match recovery.check.advance(observed.clone()) {
+            Step::Run(words) => return self.start_in_recovery(cx, &words),
+            Step::Passed(pass) => mark_files(cx, &pass),
+            Step::Failed(finding) => {
+                let report = self.report.insert(recovery.report(cx, &finding, &baseline));
+                cx.fail_unless_known(report.to_exit())?;
+                cx.checks
+                    .marks
+                    .insert(SweepMark::Known.key_of(&cx.plan.origin.seed.to_string()), 1);
+                // A file that is set aside must not hide another that the same fault has harmed.
+                if finding.kind == FindingKind::DataLost {
+                    return self.ask_check(cx, observed);
+                }
+            }
+        }
+        *cx.phase = Phase::Over;
+        Ok(())
+    }
+
+    fn start_in_recovery(&mut self, cx: &mut Context<'_>, words: &[String]) -> RunResult {
+        let steps = self.baseline(cx)?.cost.steps * RECOVERY_FACTOR + RECOVERY_STEPS;
+        let limit = Cost { time: self.crash.timeout, steps };
+        cx.kernel.world.observations.paths = cx.plan.criteria.check.is_some().then(BTreeSet::new);
+        self.command = Some(RunningCommand::start(cx, words, limit)?);
+        Ok(())
+    }
+}
+
+impl Recovery {
+    fn report(
+        &self,
+        cx: &mut Context<'_>,
+        finding: &Finding,
+        baseline: &Baseline,
+    ) -> FailureReport {
+        let world = &mut cx.kernel.world;
+        let operations = world.file_operations.iter().take(self.disturbed_operations);
+        let evidence = Evidence {
+            folder: &cx.plan.shown_directory(),
+            fault: self.fault,
+            operations: &Vec::from_iter(operations.cloned()),
+            recovery_start: self.first_operation,
+            found: &self.found,
+            undisturbed: &baseline.run,
+            checked_paths: &world.observations.paths.take().unwrap_or_default(),
+        };
+        FailureReport::new(finding, &evidence)
+    }
+}
+
+/// The last point is a power loss that waits for any operation, when none is left to come.
+fn cut_power_after_end(cx: &mut Context<'_>) -> Option<FaultKind> {
+    let trigger = cx.plan.triggers.first().filter(|it| it.operation.is_none())?;
+    cx.kernel.choose_loss(MACHINE, trigger.loss?);
+    cx.kernel.world.file_operations.triggers.clear();
+    let fault = Fault::PowerLoss { nodes: vec![MACHINE], down_for: Nanos::ZERO };
+    let planned = ScheduledFault { at: cx.now(), on: None, fault };
+    cx.record_fault(json!(planned), "cut the power after the command's end".to_owned(), true);
+    cx.kernel.begin_fault(0, &planned.fault);
+    Some(FaultKind::PowerLoss)
+}
+
+fn mark_files(cx: &mut Context<'_>, pass: &Pass) {
+    let folder = cx.plan.shown_directory();
+    for (mark, paths) in
+        [(SweepMark::Repaired, &pass.repaired), (SweepMark::Undecided, &pass.undecided)]
+    {
+        for path in paths.iter().take(MAX_MARKED_FILES) {
+            let name = shown_path(path, &folder);
+            cx.checks.marks.insert(mark.key_of(&name), 1);
+        }
+    }
+}

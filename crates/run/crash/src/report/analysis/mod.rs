@@ -1,0 +1,206 @@
+//! Makes the report of a finding, within the run that has failed.
+
+mod diagnosis;
+mod evidence;
+mod suspects;
+mod window;
+
+use quorate_engine::Seed;
+use quorate_engine::campaign::{Case, Outcome};
+use quorate_engine::trace::{Entity, excerpt};
+use quorate_linux::changed_files::FileBytes;
+use quorate_run_core::failures::early_exit::{EarlyExit, Symptom};
+use quorate_run_core::plan::result_files::REPORT_FILE;
+
+use self::diagnosis::{Diagnosis, has_met_fault};
+pub(crate) use self::evidence::Evidence;
+use self::suspects::Suspect;
+use super::contents::Contents;
+use super::facts::{FailureReport, FileStates, LaterCommand};
+use super::mistake::Mistake;
+use super::text::{in_one_line, short_path};
+use crate::check::{Ending, Finding, FindingKind, HarmedFile, Undone};
+use crate::marks::SweepMark;
+use crate::settings::FaultKind;
+
+/// With these a report fits one screen.
+const MAX_FILES: usize = 2;
+const MAX_LISTED_SUSPECTS: usize = 6;
+const MAX_OUTPUT_LINES: usize = 3;
+const MAX_OUTPUT_CHARS: usize = 120;
+/// An excerpt comes from this first part of a file. Stores reserve files that no memory could hold.
+const MAX_READ_BYTES: usize = 64 << 20;
+
+impl FailureReport {
+    pub(crate) fn new(finding: &Finding, evidence: &Evidence<'_>) -> FailureReport {
+        let suspects = suspects_of(finding, evidence);
+        // Which of several files it was does not matter if one mistake has harmed them all.
+        let names = Vec::from_iter(suspects.iter().map(|it| name_of(Some(it))));
+        let culprit = suspects.first().filter(|_| names.iter().all(|it| *it == names[0]));
+        let undecided = suspects.iter().filter(|_| culprit.is_none()).take(MAX_LISTED_SUSPECTS);
+        let undecided = Vec::from_iter(undecided.map(|it| it.files[0].clone()));
+        let files = culprit.map_or(&[][..], |it| &it.files[..it.files.len().min(MAX_FILES)]);
+        let diagnosis = culprit.and_then(|it| it.diagnosis);
+        let steps = diagnosis.iter().flat_map(|it| it.mistake.safe_sequence());
+        let in_window = if culprit.is_some() { files } else { &undecided };
+        let later = finding.ending.as_ref().map(later_command);
+        let is_of_check =
+            matches!(finding.kind, FindingKind::CheckFailed | FindingKind::CheckHangs);
+        FailureReport {
+            known_failure: name_of(culprit),
+            headline: headline(finding.kind, files, evidence),
+            fault: evidence.fault,
+            mistake: diagnosis.map(|it| it.mistake),
+            program: diagnosis.and_then(Diagnosis::program).map(in_one_line),
+            safe_sequence: steps.map(|step| (*step).to_owned()).collect(),
+            window: window::of(in_window, diagnosis.map(|it| it.operation), evidence),
+            exit_code: evidence.found.ending.status.and_then(|status| status.code()),
+            files: files.iter().map(|file| states_of(file, evidence)).collect(),
+            suspects: undecided.iter().map(|file| evidence.shown(&file.path)).collect(),
+            check: later.clone().filter(|_| is_of_check),
+            rejects_old_state: is_of_check
+                && !evidence.found.ending.is_success()
+                && evidence.found.files.paths().next().is_none(),
+            power_loss: None,
+            second_run: later.filter(|_| !is_of_check),
+        }
+    }
+
+    /// The violation is a part of the signature, so one mistake always gets the same. The message
+    /// quotes no file, since records that users pass on have it.
+    pub(crate) fn to_exit(&self) -> EarlyExit {
+        let symptom = Symptom {
+            message: self.headline.clone(),
+            case: Case::Assertion(self.known_failure.clone()),
+            about: Vec::from_iter(self.files.first().map(|it| Entity::File(it.path.clone()))),
+            timeout: None,
+        };
+        match self.mistake {
+            _ if self.check.is_some() => EarlyExit::CheckOfCommandFailed(symptom),
+            Some(Mistake::IgnoredError) => EarlyExit::WorkNotDone(symptom),
+            _ => EarlyExit::DataLost(symptom),
+        }
+    }
+
+    pub(crate) fn add_to(&self, outcome: &mut Outcome, seed: Seed) {
+        if let Some(signature) = outcome.signature() {
+            let mark = self
+                .files
+                .first()
+                .map(|it| SweepMark::Harmed.key_of(&format!("{signature}\n{}", it.path)));
+            outcome.marks.extend(mark.map(|key| (key, 1)));
+            outcome
+                .marks
+                .insert(SweepMark::Headline.key_of(&format!("{seed}\n{}", self.headline)), 1);
+            outcome.files.push((REPORT_FILE.to_owned(), self.to_json().to_string().into_bytes()));
+        }
+    }
+}
+
+fn suspects_of<'a>(finding: &Finding, evidence: &Evidence<'a>) -> Vec<Suspect<'a>> {
+    let mut diagnosis = Diagnosis::of(&finding.files, evidence);
+    match finding.kind {
+        FindingKind::CheckFailed | FindingKind::CheckHangs => {
+            return suspects::find(evidence, finding.ending.as_ref().map_or(&[], |it| &it.output));
+        }
+        // The call that has failed may be on another file than the one that lacks the work.
+        FindingKind::WorkNotDone(_)
+            if diagnosis.is_none_or(|it| it.mistake != Mistake::IgnoredError) =>
+        {
+            let error = evidence.operations.iter().find(|it| has_met_fault(it));
+            diagnosis =
+                error.map(|operation| Diagnosis { mistake: Mistake::IgnoredError, operation });
+        }
+        FindingKind::WorkNotDone(_) | FindingKind::DataLost => {}
+    }
+    vec![Suspect { files: finding.files.clone(), diagnosis }]
+}
+
+/// It has no path, line or fault, so that it outlasts changes of the program and of its input.
+fn name_of(suspect: Option<&Suspect<'_>>) -> String {
+    let Some(diagnosis) = suspect.and_then(|it| it.diagnosis) else {
+        let is_left_over = suspect.and_then(|it| it.files.first()).is_some_and(is_left_over);
+        return if is_left_over { "left-over-file" } else { "unexplained" }.to_owned();
+    };
+    match diagnosis.program() {
+        Some(program) => format!("{}:{}", diagnosis.mistake.name(), in_one_line(program)),
+        None => diagnosis.mistake.name().to_owned(),
+    }
+}
+
+fn is_left_over(file: &HarmedFile) -> bool {
+    file.before.is_none() && file.expected.is_none()
+}
+
+fn headline(kind: FindingKind, files: &[HarmedFile], evidence: &Evidence<'_>) -> String {
+    let fault = match evidence.fault {
+        FaultKind::Kill => "a kill",
+        FaultKind::Interrupt => "Ctrl-C",
+        FaultKind::PowerLoss => "a power loss",
+        FaultKind::DiskFull => "a full disk",
+        FaultKind::IoError => "an I/O error",
+    };
+    let when = if evidence.of_recovery().is_empty() { "" } else { " in the recovery" };
+    let consequence = match kind {
+        FindingKind::DataLost => None,
+        FindingKind::WorkNotDone(_) => Some("the command exits with 0"),
+        FindingKind::CheckFailed => Some("the check fails"),
+        FindingKind::CheckHangs => Some("the check hangs"),
+    };
+    let paths = Vec::from_iter(files.iter().map(|it| short_path(&evidence.shown(&it.path))));
+    let harm = match files {
+        [] => return format!("{} after {fault}{when}", consequence.unwrap_or("data is lost")),
+        [file] => format!("{} {}", paths[0], condition_of(kind, file)),
+        // The first is meant to be gone or empty, so its condition is not the harm.
+        _ => format!("the data in neither {}", paths.join(" nor ")),
+    };
+    let consequence = consequence.map(|it| format!(", and {it}")).unwrap_or_default();
+    format!("{fault}{when} leaves {harm}{consequence}")
+}
+
+fn condition_of(kind: FindingKind, file: &HarmedFile) -> &'static str {
+    match kind {
+        FindingKind::WorkNotDone(Undone::Sync) => "unsynced",
+        FindingKind::WorkNotDone(Undone::Removal) => "behind",
+        FindingKind::WorkNotDone(Undone::Link) => "unchanged",
+        FindingKind::WorkNotDone(Undone::Mode) => "with its old mode",
+        _ => condition_of_contents(file),
+    }
+}
+
+fn condition_of_contents(file: &HarmedFile) -> &'static str {
+    match (&file.found, &file.expected) {
+        (None, _) => "missing",
+        _ if is_left_over(file) => "behind",
+        _ if file.found == file.before => "unchanged",
+        (Some(found), _) if found.is_empty() => "empty",
+        (Some(found), Some(expected)) if expected.starts_with(found) => "incomplete",
+        _ => "damaged",
+    }
+}
+
+fn states_of(file: &HarmedFile, evidence: &Evidence<'_>) -> FileStates {
+    let versions = [&file.before, &file.expected, &file.found].map(Option::as_ref);
+    let heads = versions.map(|it| Some(it?.read(0, MAX_READ_BYTES).unwrap_or_default()));
+    let [before, expected, found] = Contents::of_versions(heads.each_ref().map(Option::as_deref));
+    FileStates {
+        path: evidence.shown(&file.path),
+        before: with_size_of(file.before.as_ref(), before),
+        expected: with_size_of(file.expected.as_ref(), expected),
+        found: with_size_of(file.found.as_ref(), found),
+    }
+}
+
+fn with_size_of(whole: Option<&FileBytes>, head: Option<Contents>) -> Option<Contents> {
+    Some(head?.with_size(whole?.len() as usize))
+}
+
+fn later_command(ending: &Ending) -> LaterCommand {
+    let lines = Vec::from_iter(ending.output.iter().filter(|line| !line.trim().is_empty()));
+    let last = &lines[lines.len().saturating_sub(MAX_OUTPUT_LINES)..];
+    LaterCommand {
+        exit_code: ending.status.and_then(|status| status.code()),
+        hangs: ending.status.is_none(),
+        output: last.iter().map(|line| excerpt(line, MAX_OUTPUT_CHARS)).collect(),
+    }
+}

@@ -1,0 +1,90 @@
+//! Finds the files that may have failed a user's check, which itself only says that something is wrong.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use quorate_linux::changed_files::{FileBytes, FileVersion};
+use quorate_linux::fault_points::OperationKind;
+
+use super::diagnosis::{Diagnosis, has_met_fault, is_damaged};
+use super::evidence::{Evidence, is_kept};
+use crate::check::HarmedFile;
+
+/// Each takes a pass over the log, and a power loss may have harmed thousands of files.
+const MAX_SUSPECTS: usize = 32;
+
+pub(super) struct Suspect<'a> {
+    /// The harmed file, and then any copy that should have taken over its data.
+    pub(super) files: Vec<HarmedFile>,
+    pub(super) diagnosis: Option<Diagnosis<'a>>,
+}
+
+/// The files against which there is the most evidence. `output` is that of the check.
+pub(super) fn find<'a>(evidence: &Evidence<'a>, output: &[String]) -> Vec<Suspect<'a>> {
+    let mut files = affected_files(evidence);
+    // A check can miss a file without asking for it, as when it lists a folder.
+    files.retain(|it| it.found.is_none() || evidence.checked_paths.contains(&it.path));
+    let words = BTreeSet::from_iter(output.iter().flat_map(|line| file_names_in(line)));
+    prefer(&mut files, |it| {
+        it.path.file_name().is_some_and(|name| words.contains(&*name.to_string_lossy()))
+    });
+    prefer(&mut files, |it| evidence.checked_paths.contains(&it.path));
+    // Temporary files are left over at nearly every point.
+    prefer(&mut files, |it| it.before.is_some() || it.expected.is_some());
+    prefer(&mut files, is_damaged);
+    Vec::from_iter(files.into_iter().take(MAX_SUSPECTS).map(|file| {
+        let files = Vec::from_iter(removed_original(&file, evidence).into_iter().chain([file]));
+        Suspect { diagnosis: Diagnosis::of(&files, evidence), files }
+    }))
+}
+
+/// The files that are damaged, or that lack a change which the command has made or tried.
+fn affected_files(evidence: &Evidence<'_>) -> Vec<HarmedFile> {
+    let undone = evidence.operations.iter().filter(|it| it.is_lost || has_met_fault(it));
+    let undone = BTreeSet::from_iter(undone.map(|it| it.path.as_path()));
+    let paths = BTreeSet::from_iter(evidence.found.files.paths().chain(undone.iter().copied()));
+    let expected = &evidence.undisturbed.end.files;
+    let differing = paths.into_iter().filter(|it| evidence.found.files.get(it) != expected.get(it));
+    let files = differing.map(|path| versions_of(path, evidence));
+    files.filter(|it| it.found != it.expected).collect()
+}
+
+fn versions_of(path: &Path, evidence: &Evidence<'_>) -> HarmedFile {
+    HarmedFile {
+        path: path.to_owned(),
+        before: bytes_of(evidence.found.files.original(path)),
+        expected: bytes_of(evidence.undisturbed.end.files.get(path)),
+        found: bytes_of(evidence.found.files.get(path)),
+    }
+}
+
+fn bytes_of(version: Option<FileVersion>) -> Option<FileBytes> {
+    version?.bytes().cloned()
+}
+
+/// The removed file of which this one is a copy: it has the same bytes, or the same path but for
+/// one more or one less extension, as after compressing.
+fn removed_original(copy: &HarmedFile, evidence: &Evidence<'_>) -> Option<HarmedFile> {
+    let len = copy.expected.as_ref()?.len();
+    let removals = evidence.operations.iter().filter(|it| it.kind == OperationKind::Remove);
+    removals.filter(|it| is_kept(it) && it.path != copy.path).find_map(|removal| {
+        let is_named_alike = copy.path.with_extension("") == removal.path
+            || removal.path.with_extension("") == copy.path;
+        let may_be_it = is_named_alike || removal.old_len == len;
+        let original = may_be_it.then(|| versions_of(&removal.path, evidence))?;
+        let is_gone = original.before.is_some() && original.found.is_none();
+        (is_gone && (is_named_alike || original.before == copy.expected)).then_some(original)
+    })
+}
+
+fn file_names_in(line: &str) -> impl Iterator<Item = &str> {
+    let words = line.split(|it: char| it.is_whitespace() || "/'\"`‘’:,;()[]".contains(it));
+    words.map(|word| word.trim_end_matches('.'))
+}
+
+/// Keeps only the files with a property, if there are any.
+fn prefer(files: &mut Vec<HarmedFile>, has_property: impl Fn(&HarmedFile) -> bool) {
+    if files.iter().any(&has_property) {
+        files.retain(has_property);
+    }
+}

@@ -1,0 +1,22 @@
+//! Stands in for `pairing` on systems that cannot simulate.
+
+use quorate_history::Error;
+use quorate_linux::fault_points::FileOperation;
+use quorate_linux::host_check::unsupported;
+use quorate_linux::loss_states::LossStates;
+use quorate_run_core::plan::Plan;
+
+use super::crash_plan::CrashPlan;
+use super::grid::{Grid, Scope};
+
+pub(super) fn grid_of(_: &CrashPlan, _: &Plan, _: &Scope) -> Result<Grid, Error> {
+    Err(unsupported())
+}
+
+pub(super) fn states_at_fault(_: &CrashPlan, _: &Plan, _: usize) -> Result<LossStates, Error> {
+    Err(unsupported())
+}
+
+pub(super) fn struck_operation(_: &CrashPlan, _: &Plan) -> Option<FileOperation> {
+    None
+}

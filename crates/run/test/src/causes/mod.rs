@@ -1,0 +1,134 @@
+//! Finds the cause of a test's failure by experiment. `docs/internals/causes.md` has the design.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `shrink` | resets the choices that one failing run does not need |
+//! | `comparison` | tells whether a choice matters under other seeds too |
+//! | `seeded` | tells random bytes from the order of threads |
+
+mod comparison;
+mod seeded;
+mod shrink;
+
+use quorate_engine::campaign::Signature;
+use quorate_engine::campaign::subject::Schedule as _;
+use quorate_engine::minimize;
+use quorate_run_core::plan::{Choice, Plan};
+use serde::{Deserialize, Serialize};
+
+use self::comparison::{Effect, compare};
+pub(super) use self::shrink::shrink;
+use super::experiments::Experiments;
+use super::interleaving::Switches;
+use super::variations::{VARIATIONS, Variation, is_among, resettable_in, with_reset};
+
+/// If so many other seeds all fail, a plain value is the likelier cause. Each costs a new start.
+const ROUNDS_BEFORE_PLAIN_VALUES: u64 = 3;
+/// So many plans are tried in search of one that passes. A broken test has none.
+const MAX_OTHER_PLANS: usize = 32;
+
+/// A choice that a failure needs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Cause {
+    /// Which one it is.
+    pub choice: Choice,
+    /// What the failure needs of it, such as "fails on the 31st of a month".
+    pub text: String,
+}
+
+/// What experiments have shown about a failure.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Explanation {
+    /// In the order of [`Choice::ALL`]. There are none if the experiments cannot tell.
+    pub causes: Vec<Cause>,
+    /// The choices that were neither confirmed nor ruled out.
+    pub undecided: Vec<Choice>,
+    /// There are none unless stalls or the order of threads are a cause.
+    pub switches: Switches,
+    /// That of the failure, unless the plan could not be run.
+    pub signature: Option<Signature>,
+}
+
+/// Explains the failure of a shrunk plan of a test. `others` are further plans of that test, some
+/// of which should pass. They are only drawn if no choice of this plan explains the failure.
+#[must_use]
+pub fn explain_failure(plan: &Plan, others: &mut dyn Iterator<Item = Plan>) -> Explanation {
+    let explanation = Experiments::begin(plan).map(|mut it| explain(&mut it, others));
+    Plan::drop_checkpoints();
+    explanation.unwrap_or_default()
+}
+
+fn explain(experiments: &mut Experiments, others: &mut dyn Iterator<Item = Plan>) -> Explanation {
+    let plan = experiments.plan().clone();
+    let mut needed = Vec::new();
+    let mut undecided = Vec::new();
+    for variation in resettable_in(&plan) {
+        match compare(experiments, &plan, &with_reset(&plan, &[variation])) {
+            Effect::Confirmed => needed.push(variation.choice()),
+            Effect::Unknown => undecided.push(variation.choice()),
+            Effect::Refuted => {}
+        }
+    }
+    if needed.is_empty() {
+        needed = seeded::needed_choices(experiments, ROUNDS_BEFORE_PLAIN_VALUES);
+    }
+    let mut causes = Vec::new();
+    if needed.is_empty() {
+        causes = plain_values(experiments, others).unwrap_or_default();
+    }
+    if needed.is_empty() && causes.is_empty() {
+        needed = seeded::needed_choices(experiments, seeded::MAX_ROUNDS);
+    }
+    undecided.retain(|choice| !needed.contains(choice));
+    for variation in VARIATIONS.iter().filter(|it| needed.contains(&it.choice())) {
+        experiments.renew_budget();
+        causes.push(Cause { choice: variation.choice(), text: variation.explain(experiments) });
+    }
+    let is_of_threads = needed.contains(&Choice::Stalls) || needed.contains(&Choice::ThreadOrder);
+    let switches = if is_of_threads { experiments.switches().clone() } else { Switches::default() };
+    Explanation { causes, undecided, switches, signature: Some(experiments.signature().clone()) }
+}
+
+/// A failure may need the plain value of a choice, such as a sorted listing. The roles are then
+/// swapped: a run that passes is reset, and the causes are the choices that it needs to pass.
+fn plain_values(
+    experiments: &mut Experiments,
+    others: &mut dyn Iterator<Item = Plan>,
+) -> Option<Vec<Cause>> {
+    experiments.renew_budget();
+    let mut others = others.take(MAX_OTHER_PLANS);
+    let mut passing = others.next()?;
+    while experiments.plan_fails(&passing)? {
+        passing = others.next()?;
+    }
+    experiments.renew_budget();
+    let needed = minimize(&resettable_in(&passing), |kept| {
+        let plan = with_only(&passing, kept);
+        // An early time of day needs a later date than today, which may be what lets the run pass.
+        resettable_in(&with_reset(&plan, kept)).iter().all(|it| is_among(*it, kept))
+            && experiments.plan_fails(&plan) == Some(false)
+    });
+    let passing = with_only(&passing, &needed);
+    let mut causes = Vec::new();
+    for variation in needed {
+        let failing = with_reset(&passing, &[variation]);
+        if compare(experiments, &failing, &passing) == Effect::Confirmed {
+            experiments.renew_budget();
+            let text = variation.explain_plain(experiments, &passing);
+            causes.push(Cause { choice: variation.choice(), text });
+        }
+    }
+    Some(causes)
+}
+
+fn with_only(plan: &Plan, kept: &[&dyn Variation]) -> Plan {
+    let reset_others = |plan: &Plan| {
+        let mut others = resettable_in(plan);
+        others.retain(|other| !is_among(*other, kept));
+        with_reset(plan, &others)
+    };
+    // The date can become today only after the time of day is plain.
+    reset_others(&reset_others(plan))
+}

@@ -1,0 +1,98 @@
+//! The first run of a profile that passes, or else its very first. It has only plain values.
+//!
+//! Later runs share its start if that is
+//! costly, aim at its readings of the clock, and keep to the dates on which it still passes.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use quorate_engine::campaign::subject::{RunFor, Schedule as _};
+use quorate_engine::campaign::{MarkKind, Outcome};
+use quorate_engine::{Cancellation, WorldTime};
+use quorate_run_core::plan::Plan;
+use quorate_run_core::simulation::Run;
+use time::{Date, Duration, UtcDateTime};
+
+/// A bare interpreter starts in fewer steps, and one with a test framework in more.
+const COSTLY_START_STEPS: u64 = 1_500;
+/// How far ahead the test is tried, until it passes. These spans hold a leap day, each day of a
+/// year, a 31st, and a weekend. Whole weeks keep the day of the week.
+const PROBED_WEEKS: [i64; 4] = [209, 53, 10, 1];
+
+#[derive(Debug)]
+pub(crate) struct FirstRun {
+    pub(crate) plan: Plan,
+    /// The steps before its time zero; `None` if it has ended without one.
+    pub(crate) start_steps: Option<u64>,
+    pub(crate) later_steps: u64,
+    pub(crate) time_zero: WorldTime,
+    /// When it has read the real-time clock.
+    pub(crate) date_readings: Vec<WorldTime>,
+    failures: BTreeSet<String>,
+    horizon: Mutex<Option<Date>>,
+}
+
+impl FirstRun {
+    pub(super) fn new(plan: Plan, run: &Run) -> FirstRun {
+        let start_steps = run.outcome.inherited.events;
+        FirstRun {
+            plan,
+            start_steps: (start_steps > 0).then_some(start_steps),
+            later_steps: run.outcome.events.saturating_sub(start_steps),
+            time_zero: run.faults_began,
+            date_readings: run.observations.times_of_date_readings().to_vec(),
+            failures: failures_of(&run.outcome),
+            horizon: Mutex::default(),
+        }
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        !self.failures.is_empty()
+    }
+
+    pub(crate) fn has_costly_start(&self) -> bool {
+        self.start_steps
+            .is_some_and(|it| it >= COSTLY_START_STEPS || self.plan.tests.awaits_first_test)
+    }
+
+    pub(crate) fn shares_start_with(&self, plan: &Plan) -> bool {
+        plan.world.noise_seed == self.plan.world.noise_seed
+            && plan.world.nodes == self.plan.world.nodes
+    }
+
+    /// The day before which nothing expires that the test needs. A certificate or a token may lie in
+    /// any file, or in the code. But once it has expired the test fails for good, so one run on a
+    /// later day tells. The first call makes those runs, while other callers wait.
+    pub(crate) fn horizon(&self) -> Date {
+        let mut known = self.horizon.lock().unwrap_or_else(PoisonError::into_inner);
+        known.unwrap_or_else(|| {
+            let plain = self.plan.start_time();
+            let mut probes = PROBED_WEEKS.into_iter().map(|it| ordinary_day_after(plain, it));
+            let horizon = probes.find(|it| self.passes_at(*it)).unwrap_or(plain).date();
+            // One that was cut short serves only a run that is cancelled too.
+            *known = (!Cancellation::current().is_due()).then_some(horizon);
+            horizon
+        })
+    }
+
+    /// Whether nothing fails then that has passed in this run.
+    fn passes_at(&self, time: UtcDateTime) -> bool {
+        let mut plan = self.plan.clone();
+        plan.set_start_time(time);
+        let outcome = Arc::new(plan).run(RunFor::Verdict);
+        outcome.is_ok_and(|it| failures_of(&it).is_subset(&self.failures))
+    }
+}
+
+/// A failure at the edge of a month would be taken for an expiry.
+fn ordinary_day_after(time: UtcDateTime, weeks: i64) -> UtcDateTime {
+    let later = time + Duration::weeks(weeks);
+    if (2..28).contains(&later.day()) { later } else { later + Duration::WEEK }
+}
+
+/// The marks of the tests that have failed, and the kind of the run's failure.
+fn failures_of(outcome: &Outcome) -> BTreeSet<String> {
+    let prefix = MarkKind::TestFailed.key_of("");
+    let tests = outcome.marks.keys().filter(|it| it.starts_with(&prefix)).cloned();
+    tests.chain(outcome.failure.iter().map(|it| it.violation.to_string())).collect()
+}

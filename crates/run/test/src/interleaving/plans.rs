@@ -1,0 +1,162 @@
+//! Measures a test's profile, and draws its plans from that.
+
+use std::sync::Arc;
+
+use quorate_engine::{Nanos, NoiseSeed, Seed, Stream, WorldTime};
+use quorate_linux::places::LogRequest;
+use quorate_run_core::plan::test_control::{TestControl, TestOrder};
+use quorate_run_core::plan::{Branch, Plan};
+use quorate_run_core::simulation::{Run, drop_checkpoints};
+
+use super::first_run::FirstRun;
+use super::profile::Profile;
+use super::strategies::{draw_preemption, draw_scattered, draw_scheduling};
+use super::{computing_threads, simple_schedules};
+use crate::interleaving::reruns::{reseed, run_quickly, run_with_log, with_log};
+use crate::test_plan::margin_of;
+
+/// Other orders reach other code, so a profile has several runs, unless their logs have this many
+/// entries. Those take some tenths of a second.
+const MAX_PROFILE_RUNS: u64 = 6;
+const ENOUGH_ENTRIES: usize = 6_000;
+/// Of a short test's forks, one in this many keeps its parent's beginning. A whole run costs less
+/// than the checkpoint there.
+const LATE_FORK_ONE_IN: u64 = 4;
+
+/// The runs have fixed seeds. So the profile depends only on the plan, and not on a campaign's seeds
+/// or jobs, or on whether it was resumed. If the plan cannot be run, the campaign's runs will say why.
+pub(crate) fn measure(plan: &Plan) -> Profile {
+    let mut profile = Profile::default();
+    profile.test_control.clone_from(&plan.tests);
+    let mut start = draw(plan.clone(), &profile);
+    let mut entries = 0;
+    for seed in (0..MAX_PROFILE_RUNS).map(Seed) {
+        let mut plan = fork(&start, Nanos::ZERO, seed, &profile);
+        plan.branches[0].preemption = Some(draw_scattered(&profile, &mut stream_of(seed)));
+        let run = if seed == Seed(0) {
+            let found = computing_threads::find(with_log(&plan, LogRequest::default()));
+            found.map(|(kinds, run)| {
+                start.threads.computing = kinds;
+                run
+            })
+        } else {
+            run_with_log(&plan, LogRequest::default())
+        };
+        if seed == Seed(0) {
+            profile.test_control = control_after(&plan, run.as_ref());
+            let TestControl { awaits_first_test, harness, .. } = profile.test_control;
+            if awaits_first_test != start.tests.awaits_first_test || harness != start.tests.harness
+            {
+                // Its log is unlike those that later runs will have.
+                return measure(&Plan { tests: profile.test_control, ..start });
+            }
+        }
+        let Some(run) = run else { break };
+        if profile.tests.is_empty() && passes(&run) {
+            profile.tests.clone_from(&run.tests.names);
+        }
+        if profile.first_run.as_ref().is_none_or(|it| it.has_failed() && passes(&run)) {
+            plan.threads.computing.clone_from(&start.threads.computing);
+            profile.first_run = Some(Arc::new(FirstRun::new(plan, &run)));
+        }
+        profile.learn(&run.hits);
+        profile.observations.add(&run.observations);
+        entries += run.hits.len();
+        // A test that never becomes concurrent has an empty log.
+        if entries >= ENOUGH_ENTRIES || entries == 0 {
+            break;
+        }
+        // Runs of an interpreter are costly, and without shared memory the next would show the same.
+        if start.tests.awaits_first_test
+            && !profile.has_shared_places()
+            && !profile.tests.is_empty()
+        {
+            break;
+        }
+    }
+    if profile.costly_start().is_none() {
+        drop_checkpoints();
+    }
+    profile.simple_places = simple_schedules::places(&profile);
+    profile.computing_threads = start.threads.computing;
+    profile
+}
+
+/// What the first run leaves of its plan's adapters and flags. They must break no command.
+fn control_after(plan: &Plan, run: Option<&Run>) -> TestControl {
+    let Some(run) = run.filter(|run| passes(run) || !is_broken_by_flags(plan)) else {
+        return TestControl::default();
+    };
+    let mut control = plan.tests.clone();
+    control.fit_to(&run.tests);
+    control
+}
+
+/// A test may parse the arguments of its own program. The flags of a stored order are to fail.
+fn is_broken_by_flags(plan: &Plan) -> bool {
+    let without = Plan { tests: TestControl::default(), ..plan.clone() };
+    plan.tests.harness.is_some()
+        && plan.tests.order == TestOrder::default()
+        && (0..MAX_PROFILE_RUNS)
+            .map(Seed)
+            .all(|seed| passes_with(&without, seed) && !passes_with(plan, seed))
+}
+
+fn passes_with(plan: &Plan, seed: Seed) -> bool {
+    let mut plan = plan.clone();
+    reseed(&mut plan, seed);
+    run_quickly(plan).as_ref().is_some_and(passes)
+}
+
+fn passes(run: &Run) -> bool {
+    run.outcome.failure.is_none()
+}
+
+/// The profile of one run without stalls. Unlike [`measure`], it needs no new start.
+pub(crate) fn measure_once(plan: &Plan) -> Profile {
+    let mut plan = plan.clone();
+    plan.set_stalls(Vec::new());
+    let mut profile = Profile::default();
+    if let Some(run) = run_with_log(&plan, LogRequest::default()) {
+        profile.learn(&run.hits);
+    }
+    profile
+}
+
+/// Gives a plan the scheduling and the stalls of its seed.
+pub(crate) fn draw(mut plan: Plan, profile: &Profile) -> Plan {
+    let chance = &mut stream_of(plan.origin.seed);
+    plan.threads.computing.clone_from(&profile.computing_threads);
+    plan.tests.clone_from(&profile.test_control);
+    plan.threads.scheduling = draw_scheduling(chance);
+    plan.threads.preemption =
+        Some(draw_preemption(profile, margin_of(&plan), plan.origin.seed, chance));
+    plan
+}
+
+/// The parent's plan up to a time, or only its start, and from then on the draws of `seed`.
+pub(crate) fn fork(parent: &Plan, at: Nanos, seed: Seed, profile: &Profile) -> Plan {
+    let chance = &mut stream_of(seed);
+    let scheduling = draw_scheduling(chance);
+    let preemption = Some(draw_preemption(profile, margin_of(parent), seed, chance));
+    let is_late = profile.is_long() || chance.below(LATE_FORK_ONE_IN) == 0;
+    // The budget of the new stalls does not count the time that a slow machine has lost.
+    let is_slow = parent.latest_conditions().slowdown.is_some();
+    let at = if is_late && !is_slow { at } else { Nanos::ZERO };
+    let mut plan = parent.clone();
+    plan.end_after(at);
+    plan.world.fault_time = parent.world.fault_time;
+    plan.origin.seed = seed;
+    plan.branches.push(Branch {
+        scheduling,
+        preemption,
+        ..Branch::of(&plan, WorldTime::ZERO + at)
+    });
+    // With the new stalls, a slow machine might exceed the margin.
+    plan.latest_conditions_mut().slowdown = None;
+    plan
+}
+
+fn stream_of(seed: Seed) -> Stream {
+    Stream::new(NoiseSeed(seed.0), "test/interleaving", 0, 0)
+}

@@ -1,0 +1,168 @@
+//! The run of a test: one command, with a limit on its time.
+
+mod adapter_files;
+mod hang;
+mod verdict;
+
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+
+use quorate_engine::campaign::{MarkKind, Outcome};
+use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_linux::kernel::ids::ThreadId;
+use quorate_linux::kernel::{Concurrency, ExitStatus, Kernel, RequestKind};
+use quorate_run_core::failures::early_exit::{EarlyExit, Symptom, TEST_HANGS};
+use quorate_run_core::plan::Plan;
+use quorate_run_core::plan::test_control::ObservedTests;
+use quorate_run_core::plan::test_harness::{Harness, HarnessKind};
+use quorate_run_core::simulation::{
+    Context, Job, Jobs, Lifecycle, Parts, RecordedRun, Role, Rules, RunResult, RunSetup,
+    ScheduledEvent, Timeline, is_exec_failure, step_budget,
+};
+
+use super::TestPlan;
+use super::evidence::varied_mark;
+use super::variations::varied_in;
+use crate::test_output;
+
+/// A test gets these for each second of its timeout, which is far longer than it should run.
+const STEPS_PER_SECOND: u64 = 2_000;
+
+pub(super) fn set_up(test: &TestPlan, plan: &Plan) -> RunSetup {
+    let usual = RunSetup::new(plan, test.clone());
+    let programs = 1 + u64::from(test.neighbour.is_some());
+    let rules = Rules {
+        max_steps: step_budget(test.timeout, STEPS_PER_SECOND) * programs,
+        needs_faults: false,
+        // Setting a breakpoint in each block of a large binary takes longer than most tests. Their
+        // features are the orders of their accesses.
+        tracks_progress: false,
+        // A test without hooks is to run at its full speed.
+        reports_lines: plan.machines.coverage && plan.machines.hooks,
+        // No disk fails, but threads may race for any file.
+        traces_all_files: true,
+        quotes_writes: false,
+        keeps_output: true,
+        names_machines: false,
+        explains_waits: false,
+        ..usual.rules
+    };
+    RunSetup { rules, ..usual }
+}
+
+impl Lifecycle for TestPlan {
+    fn start(&mut self, cx: &mut Context<'_>, _: &mut Parts) -> RunResult {
+        adapter_files::install(&cx.plan.tests, cx.kernel);
+        let command = cx.plan.nodes[0].command.as_deref().unwrap_or_default();
+        let alone = cx.plan.tests.command(command);
+        let command = self.neighbour.as_ref().map(|it| it.beside(&alone)).unwrap_or(alone);
+        let job = cx.start_job(NodeId(0), Role::Own, &command, 0)?;
+        cx.kernel.processes.set_ends_with_first(job, true);
+        let awaited = if cx.plan.tests.awaits_first_test {
+            Concurrency::FirstTest
+        } else if self.has_launcher {
+            Concurrency::Thread
+        } else {
+            Concurrency::Process
+        };
+        cx.kernel.world.awaited_concurrency = Some(awaited);
+        cx.checks.has_checked = true;
+        // The test may have to wait until its neighbour has ended, which can take as long again.
+        let waiting = if self.neighbour.is_some() { self.timeout } else { Nanos::ZERO };
+        cx.after(self.timeout.saturating_add(waiting), ScheduledEvent::Timeout);
+        Ok(())
+    }
+
+    /// From here on timing matters, so stalls begin, and other runs branch off.
+    fn handle_concurrency(&mut self, cx: &mut Context<'_>, timeline: &mut Timeline) {
+        let event = match cx.plan.tests.awaits_first_test {
+            true => "the first test begins",
+            false => "the test becomes concurrent",
+        };
+        cx.note(|| format!("{event}: the times of stalls count from here"));
+        timeline.begin(cx);
+    }
+
+    fn begin_plan(&mut self, cx: &mut Context<'_>) {
+        adapter_files::write_order(&cx.plan.tests, cx.kernel);
+    }
+
+    /// The command goes on without further stalls.
+    fn end_faults(&mut self, _: &mut Context<'_>) -> bool {
+        false
+    }
+
+    fn handle_end(
+        &mut self,
+        cx: &mut Context<'_>,
+        job: &Job,
+        status: ExitStatus,
+    ) -> RunResult<ControlFlow<()>> {
+        match job.role {
+            Role::Own if is_exec_failure(status) => {
+                Err(cx.broken_command("cannot run here: the command", job, status))
+            }
+            Role::Own => verdict::judge(cx, status).map(ControlFlow::Break),
+            _ => Ok(ControlFlow::Continue(())),
+        }
+    }
+
+    fn handle_timeout(&mut self, cx: &mut Context<'_>) -> RunResult {
+        Err(still_running(&format!("{} of simulated time", cx.now().since(WorldTime::ZERO))))
+    }
+
+    fn judge_deadlock(&self, _: &Context<'_>, threads: &[ThreadId]) -> EarlyExit {
+        let text = format!("a deadlock: {} threads wait for each other's locks", threads.len());
+        EarlyExit::TestHangs(Symptom::new(text))
+    }
+
+    fn judge_runaway(&self, steps: u64) -> EarlyExit {
+        still_running(&format!("{steps} system calls"))
+    }
+
+    fn observed_tests(&self, plan: &Plan, kernel: &Kernel, jobs: &Jobs) -> ObservedTests {
+        match plan.tests.harness {
+            Some(harness) => observe_output(harness, &jobs.kept_output),
+            None => adapter_files::observe(&plan.tests, kernel),
+        }
+    }
+
+    fn examine(&self, run: RecordedRun<'_>) {
+        let RecordedRun { plan, supervisor, kernel, jobs, marks, failure } = run;
+        marks.extend(varied_in(plan).map(|choice| (varied_mark(choice), 1)));
+        // By these the diagnosis tells a test that cannot run here from one that always fails.
+        for request in &kernel.world.unmet_requests {
+            let mark = match request.kind {
+                RequestKind::Host => MarkKind::WantedNetwork,
+                RequestKind::Call => MarkKind::WantedUnsimulatedCall,
+            };
+            marks.insert(mark.key(), 1);
+        }
+        if let Some(failure) = failure.filter(|it| it.failure.violation == TEST_HANGS) {
+            let test = hang::examine(plan, supervisor, kernel, &jobs.kept_output, failure);
+            marks.extend(test.map(|name| (MarkKind::TestFailed.key_of(&name), 1)));
+        }
+    }
+
+    /// The verdict has quoted the errors already, and the summary says how to set a failure aside.
+    fn conclude(&self, _: &Plan, _: &Jobs, outcome: &mut Outcome) {
+        outcome.advice = None;
+    }
+}
+
+fn observe_output(harness: Harness, output: &[String]) -> ObservedTests {
+    let results = test_output::read(output);
+    let failed = results.failed.iter().map(|it| &it.name);
+    let all = failed.chain(&results.passed).chain(&results.unfinished);
+    let names = BTreeSet::from_iter(all.map(|name| harness.unit_of(name).to_owned()));
+    let may_overlap = match harness.kind {
+        HarnessKind::Go => output.iter().any(|line| line.starts_with("=== PAUSE ")),
+        HarnessKind::Libtest => true,
+    };
+    ObservedTests { names: Vec::from_iter(names), may_overlap, ..ObservedTests::default() }
+}
+
+/// The failure of a command that has not ended at a limit. `hang` completes it.
+fn still_running(limit: &str) -> EarlyExit {
+    EarlyExit::TestHangs(Symptom::new(format!("it has not ended after {limit} (see --timeout)")))
+}

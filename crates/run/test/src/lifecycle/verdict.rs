@@ -1,0 +1,187 @@
+//! Judges the command of a test that has ended, and says which test has failed and why.
+
+use quorate_engine::campaign::{Case, MarkKind};
+use quorate_engine::trace::Entity;
+use quorate_linux::kernel::ExitStatus;
+use quorate_run_core::failures::assertion::Assertion;
+use quorate_run_core::failures::early_exit::{EarlyExit, Symptom, quote};
+use quorate_run_core::failures::headline;
+use quorate_run_core::plan::Plan;
+use quorate_run_core::plan::test_control::TestOrder;
+use quorate_run_core::simulation::{Context, RunResult};
+
+use super::adapter_files;
+use crate::evidence::{CACHED_RESULTS, FAILED_IMPORT, count_mark};
+use crate::test_output::{self, FailedTest, TestResults};
+
+const MAX_OTHER_TESTS_LISTED: usize = 5;
+/// A test that passes may log an exception, but none of these.
+const FATAL_REPORTS: [&str; 4] =
+    ["WARNING: DATA RACE", "Sanitizer: ", "Fatal Python error", " [running]:"];
+
+/// The exit code decides. The output only explains it, since a test may print what looks like a
+/// failure, and a framework may have retried one.
+pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
+    let lines = cx.jobs.kept_output.clone();
+    let results = adapter_files::results(cx.kernel, &lines);
+    let has_no_tests = results.passed.is_empty()
+        && (test_output::has_no_tests(&lines)
+            || status.is_success() && test_output::has_skipped_all(&lines));
+    cx.checks.has_checked = !has_no_tests;
+    count_tests(cx, &results, &lines);
+    cx.checks
+        .marks
+        .extend(results.passed.iter().map(|name| (MarkKind::TestPassed.key_of(name), 1)));
+    if status.is_success()
+        || fails_after_tests(status, &results) && is_only_incomplete(&cx.plan.tests.order, &lines)
+    {
+        return Ok(());
+    }
+    let plain_message = test_output::plain_message(&lines);
+    if has_no_tests && test_output::has_failed_import(&lines) {
+        // An import can be flaky too. Only other runs tell whether it ever succeeds.
+        cx.checks.marks.insert(FAILED_IMPORT.to_owned(), 1);
+    } else if has_no_tests {
+        let quoted = quoted(cx.plan, &plain_message);
+        let what =
+            format!("cannot run here: the command ends with {status} before any test{quoted}");
+        return Err(EarlyExit::cannot_run(what, "make the command work without quorate first"));
+    }
+    let mut failed = results.failed;
+    // A crash leaves the framework no time to name the test. It must not hide behind a known failure.
+    let mut is_unexplained = failed.is_empty() || status.signal().is_some();
+    if is_unexplained && let [name] = &results.unfinished[..] {
+        let ending = [format!("the program ends with {status}")];
+        failed.push(FailedTest {
+            name: name.clone(),
+            message: [&ending, &plain_message[..]].concat(),
+        });
+        is_unexplained = false;
+    }
+    cx.checks.marks.extend(failed.iter().map(|it| (MarkKind::TestFailed.key_of(&it.name), 1)));
+    for test in &failed {
+        let mark = Assertion::of_message(&test.name, &first_line(cx.plan, test)).mark();
+        cx.checks.marks.insert(mark, 1);
+    }
+    for (at, test) in failed.iter().enumerate() {
+        cx.fail_unless_known(EarlyExit::TestFailed(of_test(cx.plan, test, &failed[at + 1..])))?;
+    }
+    if !is_unexplained {
+        return Ok(());
+    }
+    // What a script has printed last may only tell of its progress.
+    let has_reason =
+        test_output::has_crash(&lines) || cx.jobs.ends_on_stderr && plain_message.len() == 1;
+    Err(EarlyExit::ProgramFailed(of_command(cx.plan, status, &plain_message, has_reason)))
+}
+
+fn count_tests(cx: &mut Context<'_>, results: &TestResults, lines: &[String]) {
+    // With cached results a runner repeats the old output, and its names prove nothing.
+    if test_output::has_cached_results(lines) {
+        cx.checks.marks.insert(CACHED_RESULTS.to_owned(), 1);
+        return;
+    }
+    let tests = match test_output::total(lines) {
+        0 => results.passed.len() as u64,
+        total => total,
+    };
+    cx.checks.marks.extend((tests > 0).then(|| (count_mark(tests), 1)));
+}
+
+/// Whether all tests have passed, and no signal has ended the command or a shell's child.
+fn fails_after_tests(status: ExitStatus, results: &TestResults) -> bool {
+    let have_all_passed =
+        !results.passed.is_empty() && results.failed.is_empty() && results.unfinished.is_empty();
+    have_all_passed && status.code().is_some_and(|code| code < 128)
+}
+
+/// A command may fail because quorate has left tests out. Even a list of all lacks those that skip
+/// themselves, so it can miss a threshold of coverage.
+fn is_only_incomplete(order: &TestOrder, lines: &[String]) -> bool {
+    let is_fatal = |line: &String| FATAL_REPORTS.iter().any(|it| line.contains(*it));
+    if order.only.is_none() || lines.iter().any(is_fatal) {
+        return false;
+    }
+    misses_coverage(lines) || !order.lists_all && !test_output::has_crash(lines)
+}
+
+/// These are the words of Jest, Vitest, nyc, c8, coverage.py and pytest-cov.
+fn misses_coverage(lines: &[String]) -> bool {
+    lines.iter().map(|line| line.to_lowercase()).any(|line| {
+        line.contains("coverage")
+            && ["threshold", "fail-under", "not reached"].iter().any(|it| line.contains(*it))
+    })
+}
+
+fn first_line(plan: &Plan, test: &FailedTest) -> String {
+    test.message.first().map(|line| shown(plan, line)).unwrap_or_default()
+}
+
+/// The failures of one test at one line count as one, whatever their messages.
+fn of_test(plan: &Plan, test: &FailedTest, others: &[FailedTest]) -> Symptom {
+    let mut message = explain(plan, format!("{} fails", quote(&test.name)), &test.message);
+    if !others.is_empty() {
+        let names = others.iter().take(MAX_OTHER_TESTS_LISTED).map(|it| quote(&it.name));
+        let more = if others.len() > MAX_OTHER_TESTS_LISTED { ", and more" } else { "" };
+        message +=
+            &format!("\n  These fail in the same run: {}{more}", Vec::from_iter(names).join(", "));
+    }
+    let about = test.message.iter().take(1).chain([&test.name]).map(Entity::text).collect();
+    let assertion = Assertion::of_message(&test.name, &first_line(plan, test)).to_string();
+    Symptom { case: Case::Assertion(assertion), about, ..Symptom::new(message) }
+}
+
+fn of_command(plan: &Plan, status: ExitStatus, lines: &[String], has_reason: bool) -> Symptom {
+    let what = format!("{} ends with {status}", plan.origin.scenario);
+    let error = lines.first().map(|line| shown(plan, line)).unwrap_or_default();
+    Symptom {
+        message: if has_reason { explain(plan, what, lines) } else { what + &quoted(plan, lines) },
+        case: Case::of_exit(&plan.origin.scenario, status.signal(), &error),
+        about: [Entity::Text(error)]
+            .into_iter()
+            .chain(status.code().map(Entity::ExitCode))
+            .collect(),
+        timeout: None,
+    }
+}
+
+/// A headline that begins with `what`, and the lines that it does not have in full.
+fn explain(plan: &Plan, what: String, lines: &[String]) -> String {
+    let Some((first, rest)) = lines.split_first() else { return what };
+    let first = shown(plan, first);
+    let headline = headline::ending_in(&what, &first);
+    let further = if headline.ends_with(first.trim()) { rest } else { lines };
+    headline + &quoted(plan, further)
+}
+
+fn quoted(plan: &Plan, lines: &[String]) -> String {
+    lines.iter().map(|line| format!("\n  | {}", shown(plan, line))).collect()
+}
+
+/// A program's line with paths from the test's folder on.
+pub(super) fn shown(plan: &Plan, line: &str) -> String {
+    let folder = plan.shown_directory();
+    match folder.parent() {
+        Some(_) => quote(&line.replace(&format!("{}/", folder.display()), "")),
+        None => quote(line),
+    }
+}
+
+#[test]
+fn leaving_tests_out_excuses_no_crash_and_no_race() {
+    let part = TestOrder::alone("a");
+    let all = TestOrder { lists_all: true, ..part.clone() };
+    for (output, excuses_part, excuses_all) in [
+        ("ERROR: Coverage failure: total of 50 is less than fail-under=90", true, true),
+        ("2 snapshots are unused", true, false),
+        ("WARNING: DATA RACE\ncoverage is below the threshold", false, false),
+        ("==7==ERROR: LeakSanitizer: detected memory leaks", false, false),
+        ("panic: send on closed channel", false, false),
+        ("Traceback (most recent call last):\n  File \"a.py\", line 1\nKeyError: 1", false, false),
+    ] {
+        let lines = Vec::from_iter(output.lines().map(str::to_owned));
+        assert_eq!(is_only_incomplete(&part, &lines), excuses_part, "{output}");
+        assert_eq!(is_only_incomplete(&all, &lines), excuses_all, "{output}");
+        assert!(!is_only_incomplete(&TestOrder::default(), &lines), "{output}");
+    }
+}

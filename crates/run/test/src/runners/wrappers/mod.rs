@@ -1,0 +1,46 @@
+//! Finds the test runners below a command that only prepares and starts them.
+//!
+//! A wrapper is first read, without running it. If it starts a known runner, and its other steps are
+//! known too, it runs natively with the recorder in the runner's place. Otherwise it is simulated
+//! whole, which is slow but always right.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `shell_syntax` | splits a text for the shell into its commands |
+//! | `steps` | knows which commands are builds, and which are tests |
+//! | `recipe` | decides whether a list of commands can be split, and runs its native part |
+//! | `launcher`, `gotestsum`, `make`, `npm`, `script`, `tox` | one kind of wrapper each |
+
+mod gotestsum;
+mod launcher;
+mod make;
+mod npm;
+mod recipe;
+mod script;
+mod shell_syntax;
+mod steps;
+mod tox;
+
+use quorate_history::Error;
+use quorate_run_core::front_ends::caller::file_name;
+
+use super::build::Build;
+use super::invocation::Invocation;
+
+/// What a wrapper would start. `None` if the command is to be simulated as it is.
+type Unwrapped = Result<Option<Vec<Invocation>>, Error>;
+
+pub(super) fn unwrap(build: &Build<'_>) -> Unwrapped {
+    if let Some(script) = npm::script_of(build) {
+        return npm::unwrap(build, script);
+    }
+    if let Some(inner) = steps::launched_at(build.words) {
+        return launcher::unwrap(build, inner);
+    }
+    match file_name(&build.words[0]) {
+        "gotestsum" => Ok(gotestsum::unwrap(build).map(|it| vec![it])),
+        "make" | "gmake" => make::unwrap(build),
+        "tox" => tox::unwrap(build),
+        _ => script::unwrap(build),
+    }
+}

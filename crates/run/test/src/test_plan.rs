@@ -1,0 +1,75 @@
+//! The table `[test]` of a repro file.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use quorate_engine::Nanos;
+use quorate_run_core::front_ends::caller::Today;
+use quorate_run_core::plan::inherited_variables::InheritedVariables;
+use quorate_run_core::plan::{Choice, Plan};
+use serde::{Deserialize, Serialize};
+
+use super::invocation::Invocation;
+use super::neighbour::Neighbour;
+
+/// A test has to survive any shorter delay, unless the user asks for another margin.
+pub(super) const DEFAULT_MARGIN: Nanos = Nanos::from_secs(1);
+
+/// How the command of a test runs. The plan's times count from when it first does something whose
+/// timing can vary, such as starting a thread. So runs share all that comes before.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TestPlan {
+    /// The command hangs if it has not ended after this time.
+    #[serde(rename = "timeout_ns")]
+    pub(super) timeout: Nanos,
+    /// The delay that a test has to survive, if not [`DEFAULT_MARGIN`].
+    #[serde(rename = "margin_ns", skip_serializing_if = "Option::is_none")]
+    pub(super) margin: Option<Nanos>,
+    /// Whether the command's first processes only launch an interpreter, and are no part of the test.
+    pub(super) has_launcher: bool,
+    pub(super) inherited: InheritedVariables,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) invocation: Option<Invocation>,
+    /// What the user wants to be the same in all runs.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) left_out: BTreeSet<Choice>,
+    /// The day from which its campaign has counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) today: Option<Today>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) neighbour: Option<Neighbour>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) plain_processors: Option<u32>,
+}
+
+/// Any timeout fires after some delay. A test that needs this much or more to fail is not flaky.
+pub(super) fn margin_of(plan: &Plan) -> Nanos {
+    plan.front_end.downcast::<TestPlan>().and_then(|it| it.margin).unwrap_or(DEFAULT_MARGIN)
+}
+
+/// `None` in the plans of 0.5.0, whose dates do not vary.
+pub(super) fn today_of(plan: &Plan) -> Option<Today> {
+    plan.front_end.downcast::<TestPlan>()?.today
+}
+
+pub(super) fn plain_processors(plan: &Plan) -> u32 {
+    let test = plan.front_end.downcast::<TestPlan>();
+    test.and_then(|it| it.plain_processors).unwrap_or(plan.machines.processors)
+}
+
+/// Whether it is a run of `quorate test`.
+pub fn is_test(plan: &Plan) -> bool {
+    plan.front_end.downcast::<TestPlan>().is_some()
+}
+
+/// The command that the user gave to `quorate test`, and the folder in which to give it.
+#[must_use]
+pub fn command_of(plan: &Plan) -> Option<(&[String], PathBuf)> {
+    let invocation = plan.front_end.downcast::<TestPlan>()?.invocation.as_ref()?;
+    Some((&invocation.command, plan.directory().join(&invocation.folder)))
+}
+
+pub(super) fn leaves_out(plan: &Plan, choice: Choice) -> bool {
+    plan.front_end.downcast::<TestPlan>().is_some_and(|it| it.left_out.contains(&choice))
+}

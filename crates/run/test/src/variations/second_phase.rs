@@ -1,0 +1,183 @@
+//! When a new second or millisecond begins, relative to the test's readings of the clock.
+//!
+//! Two readings may be a microsecond apart, and no two runs have the same timing. So a run lets a
+//! second begin a little after a reading is expected, and that reading then waits for it. The clock
+//! never jumps: a new start sets it, and a fork waits before the first test.
+
+use quorate_engine::{Nanos, SignedNanos, WorldTime};
+use quorate_linux::conditions::LateReadings;
+use quorate_run_core::plan::{Choice, Plan};
+
+use super::start_time::DEPENDS_ON_EXACT_TIME;
+use super::{Draw, Variation, stall_budget};
+use crate::experiments::Experiments;
+use crate::interleaving::{FirstRun, SHORT_BUDGET};
+use crate::test_plan::margin_of;
+
+const SECOND: u64 = 1_000_000_000;
+const DAY: u64 = 24 * 3600 * SECOND;
+/// A reading may come this much earlier or later than expected.
+const TOLERANCE: Nanos = Nanos::from_nanos(LateReadings::MAX_DELAY.as_nanos() / 2);
+/// So many readings in a row may each wait for a new millisecond.
+const MAX_LATE_READINGS: u64 = 16;
+/// Late readings disturb the timing of races. So a test whose threads share memory gets them in one
+/// run of this many.
+const CONTENDED_ONE_IN: u64 = 4;
+/// A wait that is shorter than a system call changes only the seeds that are taken from a clock.
+const MAX_BRIEF_WAIT: Nanos = Nanos::from_micros(2);
+const BETWEEN_READINGS: &str = "between two readings of the clock";
+
+pub(super) struct SecondPhase;
+
+impl Variation for SecondPhase {
+    fn choice(&self) -> Choice {
+        Choice::SecondPhase
+    }
+
+    fn draw(&self, plan: &mut Plan, draw: &mut Draw<'_>) {
+        plan.latest_conditions_mut().late_readings = None;
+        let is_spared = draw.profile.has_contention() && draw.chance.below(CONTENDED_ONE_IN) != 0;
+        let Some(first) = draw.profile.first_run.as_deref().filter(|_| !is_spared) else { return };
+        if !draw.is_fork {
+            set_clock_offset(plan, draw.chance.below(SECOND));
+        } else if first.has_costly_start() {
+            plan.latest_conditions_mut().wait =
+                Some(draw.chance.between(Nanos::ZERO, MAX_BRIEF_WAIT));
+        }
+        // Another order gives the readings other numbers, and would then seem to be a cause.
+        if plan.tests.order != first.plan.tests.order {
+            return;
+        }
+        let Some(number) = draw_reading(first, draw) else { return };
+        // Once a test has begun, a wait of up to a second would count against its timeouts.
+        // Together with long stalls it would exceed the margin.
+        let may_wait = plan.tests.awaits_first_test
+            && margin_of(plan).as_nanos() >= SECOND
+            && stall_budget(plan) <= SHORT_BUDGET;
+        let can_set_phase = !draw.is_fork || may_wait && first.shares_start_with(plan);
+        plan.latest_conditions_mut().late_readings = match draw.chance.below(6) {
+            0 | 1 => {
+                let count = 1 + draw.chance.below(MAX_LATE_READINGS);
+                Some(LateReadings { first: number, count, until: WorldTime::ZERO })
+            }
+            2..5 if can_set_phase => Some(begin_second_before(number, first, plan, draw.is_fork)),
+            _ => None,
+        };
+    }
+
+    fn reset(&self, plan: &mut Plan) {
+        plan.world.nodes[0].clock_offset = SignedNanos::default();
+        plan.change_conditions(|it| {
+            it.wait = None;
+            it.late_readings = None;
+        });
+    }
+
+    fn explain(&self, experiments: &mut Experiments) -> String {
+        extent(experiments).unwrap_or_else(|| "depends on when a new second begins".to_owned())
+    }
+
+    fn explain_plain(&self, _: &mut Experiments, _: &Plan) -> String {
+        "depends on the clock's fraction of a second, or on its advance between two readings"
+            .to_owned()
+    }
+}
+
+/// The number of a reading that has another before it, and is not the framework's or in the past.
+fn draw_reading(first: &FirstRun, draw: &mut Draw<'_>) -> Option<u64> {
+    let skips_start = draw.is_fork || first.plan.tests.awaits_first_test;
+    let least =
+        first.date_readings.partition_point(|it| skips_start && *it <= first.time_zero).max(1);
+    let count = first.date_readings.len().saturating_sub(least) as u64;
+    (count > 0).then(|| least as u64 + draw.chance.below(count))
+}
+
+fn begin_second_before(
+    number: u64,
+    first: &FirstRun,
+    plan: &mut Plan,
+    is_fork: bool,
+) -> LateReadings {
+    let mut until = first.date_readings[number as usize] + TOLERANCE;
+    // The first run has begun with a new second.
+    let missing = Nanos::from_nanos(SECOND - until.as_nanos() % SECOND);
+    if is_fork {
+        plan.latest_conditions_mut().wait = Some(missing);
+        until = until + missing;
+    } else {
+        set_clock_offset(plan, missing.as_nanos());
+    }
+    LateReadings { first: number, count: 1, until }
+}
+
+fn set_clock_offset(plan: &mut Plan, nanos: u64) {
+    plan.world.nodes[0].clock_offset = SignedNanos::from_nanos(nanos as i64);
+}
+
+fn extent(experiments: &mut Experiments) -> Option<String> {
+    let mut plan = experiments.plan().clone();
+    plan.change_conditions(|it| it.late_readings = None);
+    let needs_late_reading = !experiments.plan_fails(&plan)?;
+    if needs_late_reading {
+        plan.clone_from(experiments.plan());
+    }
+    // A day later, seconds, minutes and hours begin at the same points of the run.
+    let is_periodic =
+        fails_later(experiments, &plan, DAY)? && fails_later(experiments, &plan, 2 * DAY)?;
+    if !needs_late_reading && !is_periodic {
+        return Some(DEPENDS_ON_EXACT_TIME.to_owned());
+    }
+    let needs_phase = !fails_later(experiments, &plan, SECOND / 2)?;
+    Some(match (needs_late_reading, needs_phase) {
+        (true, true) if is_periodic => format!("fails when a new second begins {BETWEEN_READINGS}"),
+        (true, true) => "depends on the exact reading of the clock".to_owned(),
+        (true, false) if fails_with_one_millisecond(experiments)? => {
+            format!("fails when a new millisecond begins {BETWEEN_READINGS}")
+        }
+        (true, false) => format!("fails when a few milliseconds pass {BETWEEN_READINGS}"),
+        (false, true) => format!(
+            "fails at some fractions of a second, as when a new second begins {BETWEEN_READINGS}"
+        ),
+        (false, false) => match plan.latest_conditions().wait {
+            Some(wait) if wait > TOLERANCE => {
+                format!(
+                    "fails when {} ms pass between loading the tests and running them",
+                    wait.as_millis()
+                )
+            }
+            _ if !fails_later(experiments, &plan, SECOND / 2_000)?
+                && fails_later(experiments, &plan, SECOND / 1_000)? =>
+            {
+                format!("fails when a new millisecond begins {BETWEEN_READINGS}")
+            }
+            _ => "depends on the last digits of the clock".to_owned(),
+        },
+    })
+}
+
+/// Runs with the same delays, and with clocks that are ahead.
+fn fails_later(experiments: &mut Experiments, failing: &Plan, nanos: u64) -> Option<bool> {
+    experiments.fails(|plan| {
+        plan.clone_from(failing);
+        plan.machines.start_date += nanos / SECOND;
+        let offset = plan.world.nodes[0].clock_offset.as_nanos();
+        let later = offset.saturating_add_unsigned(nanos % SECOND);
+        plan.world.nodes[0].clock_offset = SignedNanos::from_nanos(later);
+    })
+}
+
+/// Whether it is enough that one of the late readings waits for the next millisecond.
+fn fails_with_one_millisecond(experiments: &mut Experiments) -> Option<bool> {
+    let plan = experiments.plan();
+    let late = plan.latest_conditions().late_readings.or(plan.conditions.late_readings)?;
+    for first in late.first..late.first + late.count {
+        let single = LateReadings { first, count: 1, until: WorldTime::ZERO };
+        let fails = experiments.fails(|plan| {
+            plan.change_conditions(|it| it.late_readings = it.late_readings.and(Some(single)));
+        });
+        if fails? {
+            return Some(true);
+        }
+    }
+    Some(false)
+}

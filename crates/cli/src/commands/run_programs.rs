@@ -1,17 +1,20 @@
 //! `quorate run`: campaigns of unchanged programs.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use clap::Args;
-use quorate_cli_core::campaign::{self, CampaignArgs, ClusterDetail, junit};
+use quorate_cli_core::campaign::{
+    self, CampaignArgs, CampaignFindings, ClusterDetail, SummaryList, junit,
+};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
-use quorate_engine::campaign::{MarkKind, Report};
+use quorate_engine::campaign::Report;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
-use quorate_run_core::Cluster;
+use quorate_run_core::{Cluster, ClusterFindings};
 
 use super::cluster_args::{ClusterArgs, ImageArgs, cluster_names};
 use super::coverage_args::CoverageArgs;
@@ -98,13 +101,16 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     // With a pool, the first run depends on more than its seed.
     let can_replay = names.len() == 1 && pool.is_empty();
     let replay_words = can_replay.then(|| format!("{}{repeated}", shell_path(&names[0])));
+    let findings = CampaignFindings::<ClusterFindings>::default();
+    let lists = &|| service_lists(&findings.total());
     let cluster = Some(ClusterDetail {
+        lists,
         replay_words: replay_words.as_deref(),
         has_failed_start: |runs| runs.faults.contains_key(quorate_run_core::START_FAILED),
     });
-    let show = &|report: &Report| {
+    let show = &|_: &Report| {
         scopes.borrow().iter().for_each(|scope| output.message(scope));
-        if report.total().reached.contains_key(&MarkKind::NodeWasATest.key()) {
+        if findings.total().runs_without_server > 0 {
             output.warning(
                 "the node's command ends without serving, so it met no faults, and only its exit code \
                  was judged; a test gets a better search from: quorate test -- COMMAND",
@@ -118,7 +124,25 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         pool,
         lcov_file: lcov.as_deref(),
         cluster,
+        findings: Some(&findings),
         ..Default::default()
     };
     campaign::run(names.clone(), DEFAULT_SEEDS, &find, campaign, extras, output)
+}
+
+fn service_lists(findings: &ClusterFindings) -> Vec<SummaryList> {
+    vec![
+        SummaryList {
+            entries: BTreeMap::clone(&findings.restarted_services),
+            field: "restarted_services",
+            label: "restarted",
+            heading: "services that ended by themselves and were restarted",
+        },
+        SummaryList {
+            entries: BTreeMap::clone(&findings.unchecked_services),
+            field: "unchecked_services",
+            label: "unchecked",
+            heading: "services that may not work, since they have no health check",
+        },
+    ]
 }

@@ -27,6 +27,9 @@ use crate::stopwatch::Stopwatch;
 /// report's entry of a failure.
 pub type Observer<'a, S> = &'a mut dyn FnMut(&mut Report, Option<Failed<S>>);
 
+/// Gets the subject's name and the findings of each counted run, before the observer sees that run.
+type OnFindings<'a> = &'a dyn Fn(&str, &serde_json::Value);
+
 impl<S: Subject + 'static> CampaignOptions<S> {
     /// Runs the campaign until all is done, the time is over, there are enough failures, `stop` is
     /// set, or a run [hangs](super::Failure::is_hang).
@@ -51,7 +54,6 @@ impl<S: Subject + 'static> CampaignOptions<S> {
     ///
     /// # Panics
     /// If the report is of other scenarios.
-    #[expect(clippy::disallowed_methods, reason = "only the campaign starts threads")]
     pub fn resume(
         &self,
         report: &mut Report,
@@ -59,7 +61,22 @@ impl<S: Subject + 'static> CampaignOptions<S> {
         stop: &AtomicBool,
         observer: Observer<'_, S::Schedule>,
     ) -> Result<(), Error> {
-        let mut campaign = Campaign::begin(self, report, searches, stop, observer);
+        self.resume_with_findings(report, searches, stop, observer, &|_, _| {})
+    }
+
+    /// The same for a front end with [findings](super::Findings).
+    #[doc(hidden)]
+    #[expect(clippy::disallowed_methods, reason = "only the campaign starts threads")]
+    pub fn resume_with_findings(
+        &self,
+        report: &mut Report,
+        searches: &Searches,
+        stop: &AtomicBool,
+        observer: Observer<'_, S::Schedule>,
+        on_findings: OnFindings<'_>,
+    ) -> Result<(), Error> {
+        let mut campaign =
+            Campaign { on_findings, ..Campaign::begin(self, report, searches, stop, observer) };
         // Nothing joins these threads, so one that hangs can be left behind.
         let result = campaign.run(&|work| drop(thread::spawn(work)));
         self.batches.iter().for_each(|batch| searches.end(&*batch.scenario));
@@ -74,6 +91,7 @@ pub(super) struct Campaign<'a, S: Subject> {
     searches: &'a Searches,
     stop: &'a AtomicBool,
     observer: Observer<'a, S::Schedule>,
+    on_findings: OnFindings<'a>,
     stopwatch: Stopwatch,
     /// The real time that the campaign had taken before it was resumed.
     earlier: Duration,
@@ -99,7 +117,17 @@ impl<'a, S: Subject> Campaign<'a, S> {
         // The observer may save the report at any run, and the process may be killed after that.
         report.ended = Ended::Stopped;
         let earlier = Duration::from_nanos(report.wall_ns);
-        Campaign { options, report, searches, stop, observer, stopwatch, earlier, has_hung: false }
+        Campaign {
+            options,
+            report,
+            searches,
+            stop,
+            observer,
+            on_findings: &|_, _| {},
+            stopwatch,
+            earlier,
+            has_hung: false,
+        }
     }
 
     /// Runs rounds until there is a reason to end.
@@ -179,7 +207,7 @@ impl<'a, S: Subject> Campaign<'a, S> {
 
     /// Adds a run to the report and to its search. Returns how it has failed, if it has.
     fn count(&mut self, task: Task, run: Counted) -> Option<Failed<S::Schedule>> {
-        let Counted { tally, failure, mut group, fails_abridged, observed, .. } = run;
+        let Counted { tally, failure, mut group, fails_abridged, findings, observed, .. } = run;
         let subject = &*self.options.batches[task.batch].scenario;
         let name = if fails_abridged {
             // The seed alone would give the whole run, which does not have the failure.
@@ -188,6 +216,9 @@ impl<'a, S: Subject> Campaign<'a, S> {
             self.options.name_of_next_run(task, self.searches)
         };
         self.report.count(task, &tally);
+        if let Some(findings) = &findings {
+            (self.on_findings)(subject.name(), findings);
+        }
         let named = failure.as_ref().map(|failure| (name, failure));
         let lineage = self
             .searches

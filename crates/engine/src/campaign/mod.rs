@@ -11,7 +11,7 @@
 //! | `options`, `seeds` | which runs there are, and their order |
 //! | `main_loop` | counting runs, and the rule for stopping |
 //! | `jobs` | the threads, and the repetitions that check a run |
-//! | `outcome` | what a run returns: its [`Failure`] with a signature, its counts and its features |
+//! | `outcome` | what a run returns: its [`Failure`] with a signature, its counts, features and findings |
 //! | `search` | the [`Search`] that chooses the runs of a [guided](subject::Guide) subject |
 //! | `report` | the campaign's whole state: a [`Report`], which is saved as a [`Record`], resumed and [merged](merge()) |
 //! | `investigation`, [`repro`] | shrinking a failure, and its files |
@@ -51,6 +51,8 @@ pub use outcome::classified_failure::ClassifiedFailure;
 pub use outcome::failure::{Failure, FailureKind};
 pub use outcome::fault_points::{Aim, PointCounts, PointsOfRun};
 #[doc(hidden)]
+pub use outcome::findings::{Findings, RunCounts};
+#[doc(hidden)]
 pub use outcome::foreign_text::Source;
 pub use outcome::fork::Fork;
 #[doc(hidden)]
@@ -63,6 +65,8 @@ pub use outcome::{
     ANSWERED, CHECKPOINT_DIFFERED, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, RunOptions,
     STAYED_DOWN, UNDECIDED, owned_names,
 };
+#[doc(hidden)]
+pub use outcome::{CutShort, FailureNotes, Visited};
 pub use quorate_coverage::{BranchPoint, Coverage, Feature, FeatureKind, MAX_VALUES};
 #[doc(hidden)]
 pub use quorate_coverage::{

@@ -147,8 +147,7 @@ impl Schedule for Plan {
             RunFor::Search { common } => {
                 let mut run =
                     self.simulate(RunMode::FromCheckpoint { common: Some(Arc::clone(common)) })?;
-                let mark = self.front_end.further_mark(self, &run);
-                run.outcome.marks.extend(mark.map(|key| (key, 1)));
+                self.front_end.follow_up(self, &mut run);
                 return Ok(run.outcome);
             }
             RunFor::Report { twins } => {

@@ -14,6 +14,7 @@
 //! | `cluster` | the description of the programs and their faults; checks it, and draws plans |
 //! | `plan` | all of one run, as data |
 //! | `failures` | their kinds, names and messages, and what programs print about them |
+//! | `findings` | what the runs of a cluster tell its summary |
 //! | `workloads` | Antithesis' test templates and Maelstrom's workloads |
 //!
 //! The machines on which the programs run are those of the crate `quorate-linux`. The front ends
@@ -34,6 +35,7 @@ mod campaign_adapter;
 pub mod cluster;
 mod deprecated;
 pub mod failures;
+mod findings;
 pub mod front_ends;
 pub mod plan;
 pub mod reruns;
@@ -49,6 +51,7 @@ pub use cluster::Cluster;
 #[expect(deprecated, reason = "the released names stay")]
 pub use deprecated::{check_machine, debug};
 pub use failures::START_FAILED;
+pub use findings::ClusterFindings;
 pub use front_ends::cluster_file::ImageSources;
 pub use front_ends::compose_file::ComposeFiles;
 pub use plan::project_folder::way_between;

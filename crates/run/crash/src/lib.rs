@@ -11,6 +11,7 @@
 //! | `usage_errors` | says why that run has failed |
 //! | `running_command` | watches one command until it ends or hangs |
 //! | `report` | names the mistake, and shows the operations around the fault |
+//! | `findings` | what a run tells its sweep |
 //! | `check` | decides whether the user's data is harmed |
 #![allow(
     clippy::disallowed_methods,
@@ -28,11 +29,11 @@ mod baseline;
 mod check;
 mod crash_plan;
 mod file_systems;
+mod findings;
 mod front_end;
 mod grid;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod lifecycle;
-mod marks;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
 mod pairing;
 mod paths;
@@ -50,6 +51,7 @@ pub use quorate_linux::machine_settings::FileSystem;
 pub use quorate_run_core::front_ends::caller::Today;
 pub use quorate_run_core::plan::result_files::{REPORT_FILE, RESULTS_SUBFOLDER, is_result};
 
+pub use self::findings::SweepFindings;
 pub use self::front_end::{is_crash, struck_program};
 pub use self::grid::{Pair, Point};
 pub use self::planner::cluster_of;

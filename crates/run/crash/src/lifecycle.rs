@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
+use std::path::Path;
 use std::sync::Arc;
 
 use quorate_engine::campaign::Outcome;
@@ -17,7 +18,7 @@ use serde_json::json;
 use super::baseline::Baseline;
 use super::check::{Check, Finding, FindingKind, Observation, Pass, Step};
 use super::crash_plan::CrashPlan;
-use super::marks::SweepMark;
+use super::findings::SweepFindings;
 use super::paths::shown_path;
 use super::report::{Evidence, FailureReport};
 use super::running_command::{Cost, MACHINE, Progress, RunningCommand, schedule_poll};
@@ -31,7 +32,7 @@ const AFTER_FAULT: Cost = Cost { time: Nanos::from_secs(60), steps: 20_000 };
 const RECOVERY_FACTOR: u64 = 10;
 const RECOVERY_STEPS: u64 = 100_000;
 /// A summary names only a few files.
-const MAX_MARKED_FILES: usize = 8;
+const MAX_NOTED_FILES: usize = 8;
 
 #[derive(Clone)]
 pub(super) struct DisturbedRun {
@@ -42,6 +43,7 @@ pub(super) struct DisturbedRun {
     is_disk_full: bool,
     recovery: Option<Recovery>,
     report: Option<FailureReport>,
+    findings: SweepFindings,
 }
 
 /// What follows the command that the first fault has struck.
@@ -87,8 +89,7 @@ impl Lifecycle for DisturbedRun {
         }
         // The further lines quote the command's output, which a record must not have.
         let reason = Vec::from_iter(error.what.lines().take(1).chain(error.remedy.as_deref()));
-        let entry = format!("{}\n{}", cx.plan.origin.seed, reason.join("; "));
-        cx.checks.marks.insert(SweepMark::Refused.key_of(&entry), 1);
+        self.findings.refused.insert((cx.plan.origin.seed, reason.join("; ")));
         *cx.phase = Phase::Over;
         Ok(())
     }
@@ -119,7 +120,8 @@ impl Lifecycle for DisturbedRun {
 
     /// Errors that a command prints after a fault are to be expected.
     fn conclude(&self, plan: &Plan, _: &Jobs, outcome: &mut Outcome) {
-        outcome.advice = None;
+        outcome.failure_notes.advice = None;
+        outcome.add_findings(self.findings.clone());
         if let Some(report) = &self.report {
             report.add_to(outcome, plan.origin.seed);
         }
@@ -135,6 +137,7 @@ impl DisturbedRun {
             is_disk_full: false,
             recovery: None,
             report: None,
+            findings: SweepFindings::default(),
         }
     }
 
@@ -178,7 +181,7 @@ impl DisturbedRun {
         let baseline = self.baseline(cx)?;
         let Some(fault) = self.fault.take().or_else(|| cut_power_after_end(cx)) else {
             cx.note(|| "the command has ended, and no fault has struck".to_owned());
-            cx.checks.marks.insert(SweepMark::Missed.key_of(&cx.plan.origin.seed.to_string()), 1);
+            self.findings.missed.insert(cx.plan.origin.seed);
             *cx.phase = Phase::Over;
             return Ok(());
         };
@@ -220,13 +223,11 @@ impl DisturbedRun {
         let recovery = self.recovery.as_mut().expect("the recovery has begun");
         match recovery.check.advance(observed.clone()) {
             Step::Run(words) => return self.start_in_recovery(cx, &words),
-            Step::Passed(pass) => mark_files(cx, &pass),
+            Step::Passed(pass) => note_files(&mut self.findings, &pass, &cx.plan.shown_directory()),
             Step::Failed(finding) => {
                 let report = self.report.insert(recovery.report(cx, &finding, &baseline));
                 cx.fail_unless_known(report.to_exit())?;
-                cx.checks
-                    .marks
-                    .insert(SweepMark::Known.key_of(&cx.plan.origin.seed.to_string()), 1);
+                self.findings.known.insert(cx.plan.origin.seed);
                 // A file that is set aside must not hide another that the same fault has harmed.
                 if finding.kind == FindingKind::DataLost {
                     return self.ask_check(cx, observed);
@@ -280,14 +281,11 @@ fn cut_power_after_end(cx: &mut Context<'_>) -> Option<FaultKind> {
     Some(FaultKind::PowerLoss)
 }
 
-fn mark_files(cx: &mut Context<'_>, pass: &Pass) {
-    let folder = cx.plan.shown_directory();
-    for (mark, paths) in
-        [(SweepMark::Repaired, &pass.repaired), (SweepMark::Undecided, &pass.undecided)]
-    {
-        for path in paths.iter().take(MAX_MARKED_FILES) {
-            let name = shown_path(path, &folder);
-            cx.checks.marks.insert(mark.key_of(&name), 1);
-        }
+fn note_files(findings: &mut SweepFindings, pass: &Pass, folder: &Path) {
+    for path in pass.repaired.iter().take(MAX_NOTED_FILES) {
+        findings.repaired_files.note(shown_path(path, folder));
+    }
+    for path in pass.undecided.iter().take(MAX_NOTED_FILES) {
+        findings.unjudged_files.note(shown_path(path, folder));
     }
 }

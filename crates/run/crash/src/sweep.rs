@@ -8,8 +8,8 @@ use quorate_engine::campaign::Report;
 use quorate_history::Error;
 use quorate_run_core::cluster::Cluster;
 
+use super::findings::SweepFindings;
 use super::grid::{FIRST_SEED, Grid, Pair, Point};
-use super::marks::SweepMark;
 use super::pairing;
 use super::planner::CrashPlanner;
 
@@ -97,17 +97,16 @@ impl Sweep {
 
     /// One for each pair.
     #[must_use]
-    pub fn results(&self, report: &Report) -> Vec<PairResult> {
-        let known = BTreeSet::from_iter(SweepMark::Known.names_in(report));
-        let refused = SweepMark::Refused.entries_in(report).map(|(seed, _)| seed);
-        let untried = BTreeSet::from_iter(SweepMark::Missed.names_in(report).chain(refused));
+    pub fn results(&self, report: &Report, findings: &SweepFindings) -> Vec<PairResult> {
+        let refused = findings.refused.iter().map(|(seed, _)| seed);
+        let untried = BTreeSet::from_iter(findings.missed.iter().chain(refused));
         let runs = report.scenarios.first().map_or(0, |it| it.runs.seeds);
         let mut results = BTreeMap::new();
         let seeds = self.pairs().iter().map(|it| it.seed).filter(|seed| *seed >= report.from);
         let of_shard =
             seeds.skip(report.shard.number() as usize - 1).step_by(report.shard.count() as usize);
-        for seed in of_shard.take(runs as usize).filter(|it| !untried.contains(&*it.to_string())) {
-            let is_known = known.contains(&*seed.to_string());
+        for seed in of_shard.take(runs as usize).filter(|seed| !untried.contains(seed)) {
+            let is_known = findings.known.contains(&seed);
             results.insert(seed, if is_known { PairResult::Known } else { PairResult::Passed });
         }
         for (position, failure) in report.failures.iter().enumerate() {
@@ -120,39 +119,10 @@ impl Sweep {
             .collect()
     }
 
-    /// What has happened in one failing run. Those of one failure differ in their faults and files.
-    #[must_use]
-    pub fn headline(report: &Report, seed: Seed) -> Option<&str> {
-        let seed = seed.to_string();
-        SweepMark::Headline.entries_in(report).find(|(of, _)| *of == seed).map(|(_, text)| text)
-    }
-
     /// The pairs whose runs the simulator could not finish, each with the reason.
     #[must_use]
-    pub fn refusals<'a>(&self, report: &'a Report) -> Vec<(&Pair, &'a str)> {
-        let reasons = BTreeMap::from_iter(SweepMark::Refused.entries_in(report));
-        self.pairs()
-            .iter()
-            .filter_map(|it| Some((it, *reasons.get(&*it.seed.to_string())?)))
-            .collect()
-    }
-
-    /// Files that a fault has damaged, and that a second run of the command has put right.
-    #[must_use]
-    pub fn repaired_files(report: &Report) -> Vec<&str> {
-        SweepMark::Repaired.names_in(report).collect()
-    }
-
-    /// Files that the failure with this signature has harmed. Each of its runs names one.
-    #[must_use]
-    pub fn harmed_files<'a>(report: &'a Report, signature: &str) -> Vec<&'a str> {
-        let all = SweepMark::Harmed.entries_in(report);
-        all.filter(|(of, _)| *of == signature).map(|(_, path)| path).collect()
-    }
-
-    /// Files of which the default check could not tell whether a fault has harmed them.
-    #[must_use]
-    pub fn undecided_files(report: &Report) -> Vec<&str> {
-        SweepMark::Undecided.names_in(report).collect()
+    pub fn refusals<'a>(&self, findings: &'a SweepFindings) -> Vec<(&Pair, &'a str)> {
+        let pair_of = |seed| self.pairs().iter().find(|pair| pair.seed == seed);
+        findings.refused.iter().filter_map(|(seed, why)| Some((pair_of(*seed)?, &**why))).collect()
     }
 }

@@ -5,15 +5,15 @@
 
 use std::sync::Arc;
 
+use quorate_engine::campaign::Finding;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
-use quorate_engine::campaign::{Finding, MarkKind, Tally};
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
 use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::{Cluster, Plan};
 use serde::{Deserialize, Serialize};
 
-use super::evidence::FAILED_IMPORT;
 use super::planner::TestPlanner;
+use crate::findings::{Obstacle, TestFindings};
 
 /// A sample ends at the first of these limits. The steps take a second or two.
 const MAX_SAMPLE_RUNS: u64 = 100;
@@ -62,19 +62,20 @@ pub struct Rate {
 }
 
 impl Rate {
-    /// The rate within the runs of a campaign, `failed` of which have failed in any way.
+    /// The rate within so many runs with these findings, `failed` of which have failed in any way.
     #[must_use]
-    pub fn in_campaign(finding: &Finding, runs: &Tally, failed: u64) -> Rate {
-        let count = |mark: &str| runs.reached.get(mark).copied().unwrap_or(0);
-        let of_test = failure_mark(finding).map_or(failed, |mark| count(&mark));
-        let failed = Assertion::of_finding(finding).map_or(failed, |it| count(&it.mark()));
+    pub fn of(finding: &Finding, found: &TestFindings, runs: u64, failed: u64) -> Rate {
+        // Without the name of a test, any failure of the program counts.
+        let of_test = test_of(finding)
+            .map_or(failed, |test| found.failed_tests.get(test).copied().unwrap_or(0));
+        let failed = Assertion::of_finding(finding).map_or(failed, |own| found.runs_failing(own));
         Rate {
-            runs: runs.seeds,
+            runs,
             failed,
             failed_otherwise: of_test.saturating_sub(failed),
-            offline: count(&MarkKind::WantedNetwork.key()),
-            unsimulated: count(&MarkKind::WantedUnsimulatedCall.key()),
-            failed_imports: count(FAILED_IMPORT),
+            offline: found.runs_with(Obstacle::OutsideNetwork),
+            unsimulated: found.runs_with(Obstacle::UnsimulatedCall),
+            failed_imports: found.runs_with(Obstacle::FailedImport),
             passes_natively: false,
         }
     }
@@ -142,10 +143,6 @@ pub fn test_of(finding: &Finding) -> Option<&str> {
     Assertion::of_finding(finding).map(|it| it.test)
 }
 
-fn failure_mark(finding: &Finding) -> Option<String> {
-    test_of(finding).map(|name| MarkKind::TestFailed.key_of(name))
-}
-
 /// The rate in further runs, beside the `known` ones. A `quick` sample ends as soon as there is a
 /// verdict. It has only the tests of the `shrunk` plan, unless their order is why that fails.
 #[must_use]
@@ -159,7 +156,6 @@ pub fn sample(
     let narrowed =
         Some(&shrunk.tests).filter(|it| it.order.only.is_some() && it.order == it.plain_order);
     let seeds = &mut Stream::new(NoiseSeed(finding.seed.0), "test/sample", 0, 0);
-    let mark = failure_mark(finding);
     let planner = TestPlanner::of(cluster);
     let mut sample = Rate::default();
     let mut steps = 0;
@@ -178,16 +174,9 @@ pub fn sample(
             plan.tests.clone_from(narrowed);
         }
         let Ok(outcome) = Arc::new(plan).run(RunFor::QuickVerdict) else { break };
-        let has = |mark: &str| outcome.marks.contains_key(mark);
         steps += outcome.events;
-        sample.runs += 1;
-        let has_failed = mark.as_deref().map_or(outcome.failure.is_some(), has);
-        let is_same = Assertion::of_finding(finding).is_none_or(|it| has(&it.mark()));
-        sample.failed += u64::from(has_failed && is_same);
-        sample.failed_otherwise += u64::from(has_failed && !is_same);
-        sample.failed_imports += u64::from(has(FAILED_IMPORT));
-        sample.offline += u64::from(has(&MarkKind::WantedNetwork.key()));
-        sample.unsimulated += u64::from(has(&MarkKind::WantedUnsimulatedCall.key()));
+        let failed = outcome.failure.is_some().into();
+        sample = sample.and(Rate::of(finding, &outcome.findings(), 1, failed));
     }
     Plan::drop_checkpoints();
     sample

@@ -9,6 +9,7 @@ use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::plan::Plan;
 
 use super::interleaving::Switches;
+use crate::findings::TestFindings;
 
 /// The budget of one question ends at the first of these limits. The steps are those of some ten
 /// starts of pytest.
@@ -98,7 +99,7 @@ impl Experiments {
         // Another test may have failed first, and given the run its signature.
         let assertion = Assertion::of_signature(&self.signature).filter(|it| it.place.is_some());
         outcome.signature().as_ref() == Some(&self.signature)
-            || assertion.is_some_and(|it| outcome.marks.contains_key(&it.mark()))
+            || assertion.is_some_and(|own| outcome.findings::<TestFindings>().runs_failing(own) > 0)
     }
 
     /// The first call takes a few logged runs.

@@ -29,8 +29,8 @@ impl FrontEnd for TestPlan {
         shrinking::shrink(shrinker, causes::shrink);
     }
 
-    fn further_mark(&self, plan: &Plan, run: &Run) -> Option<String> {
-        interleaving::mark_of_single_stall(plan, run)
+    fn follow_up(&self, plan: &Plan, run: &mut Run) {
+        interleaving::note_single_stall(plan, run);
     }
 
     fn validate(&self, plan: &Plan) -> Result<(), String> {

@@ -17,6 +17,7 @@ mod causes;
 mod diagnosis;
 mod evidence;
 mod experiments;
+mod findings;
 mod frameworks;
 mod front_end;
 mod interleaving;
@@ -53,9 +54,8 @@ use quorate_run_core::reruns::recording::Recording;
 pub use self::causes::{Cause, Explanation, explain_failure};
 pub use self::diagnosis::{Rate, Verdict, plans_beside, sample, test_of};
 pub use self::evidence::Evidence;
-pub use self::interleaving::{
-    Margin, SimpleSchedules, Switch, SwitchSide, Switches, deciding_switches,
-};
+pub use self::findings::{Margin, TestFindings};
+pub use self::interleaving::{SimpleSchedules, Switch, SwitchSide, Switches, deciding_switches};
 use self::invocation::Invocation;
 use self::planner::TestPlanner;
 pub use self::planner::plans_beside_stored;

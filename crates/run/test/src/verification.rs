@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
-use quorate_engine::campaign::{Failure, Mark, MarkKind, NO_CHECK, Outcome, Signature};
+use quorate_engine::campaign::{Failure, NO_CHECK, Outcome, Signature};
 use quorate_engine::{Nanos, Seed};
 use quorate_history::Error;
 use quorate_linux::machine_settings::Stall;
@@ -14,13 +14,13 @@ use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::plan::test_control::{TestControl, TestOrder};
 use quorate_run_core::plan::{Choice, Plan};
 
-use super::evidence::CACHED_RESULTS;
 use super::frameworks;
 use super::interleaving::{self, Profile};
 use super::neighbour::Neighbour;
 use super::planner::TestPlanner;
 use super::test_plan::TestPlan;
 use super::variations::{random, test_order, thread_order};
+use crate::findings::{Obstacle, TestFindings};
 use crate::planner::redrawn;
 use crate::test_plan::{leaves_out, margin_of};
 
@@ -191,8 +191,9 @@ impl Verification {
         if let Some(own) = &self.aim.test
             && failed.is_some_and(|it| !is_related(it.test, own))
         {
-            let others = tests_in(&outcome, MarkKind::TestFailed).filter(|it| !is_related(it, own));
-            self.base.criteria.known_failures.extend(others.map(str::to_owned));
+            let findings: TestFindings = outcome.findings();
+            let others = findings.failed_tests.keys().filter(|it| !is_related(it, own));
+            self.base.criteria.known_failures.extend(others.cloned());
             plan.criteria.clone_from(&self.base.criteria);
             outcome = Arc::new(plan.clone()).run(RunFor::QuickVerdict)?;
         }
@@ -200,9 +201,10 @@ impl Verification {
     }
 
     fn has_passed(&self, outcome: &Outcome) -> bool {
+        let findings: TestFindings = outcome.findings();
         match &self.aim.test {
-            _ if outcome.marks.contains_key(CACHED_RESULTS) => false,
-            Some(test) => tests_in(outcome, MarkKind::TestPassed).any(|it| is_within(it, test)),
+            _ if findings.runs_with(Obstacle::CachedResults) > 0 => false,
+            Some(test) => findings.passed_tests.keys().any(|it| is_within(it, test)),
             None => outcome.empty != Some(NO_CHECK),
         }
     }
@@ -212,15 +214,6 @@ impl Drop for Verification {
     fn drop(&mut self) {
         Plan::drop_checkpoints();
     }
-}
-
-fn tests_in(outcome: &Outcome, kind: MarkKind) -> impl Iterator<Item = &str> {
-    outcome
-        .marks
-        .keys()
-        .map(|key| Mark::of_key(key))
-        .filter(move |it| it.kind == kind)
-        .map(|it| it.name)
 }
 
 /// A failure in an import has the name of the file, whose tests have longer names.

@@ -34,7 +34,7 @@ fn count(outcome: &Outcome, name: &str) -> u64 {
 
 /// The name that a failure's report gives.
 fn advised(outcome: &Outcome) -> &str {
-    let advice = outcome.advice.as_ref().expect("the run fails");
+    let advice = outcome.failure_notes.advice.as_ref().expect("the run fails");
     advice.split_once("--known-failure ").unwrap().1.trim_matches('\'')
 }
 

@@ -192,7 +192,7 @@ fn assert_replays_from_its_file(shrunk: &Shrunk<Plan>) {
     let text = shrunk.schedule.to_text(&expected);
     let (read, _) = repro::decode::<Plan>("repro.toml", &text).unwrap();
     let replayed = Arc::new(read).run(RunFor::Verdict).unwrap();
-    let plain = shrunk.outcome.untraced_failure.as_ref().or(failure);
+    let plain = shrunk.outcome.failure_notes.untraced.as_ref().or(failure);
     assert_eq!((replayed.failure.as_ref(), replayed.trace_hash), (plain, hash));
 }
 

@@ -1,6 +1,8 @@
 //! The part of a summary about the failures that were set aside, the SDKs' errors, and the lists
 //! of marks.
 
+use std::collections::BTreeMap;
+
 use quorate_engine::campaign::{MarkKind, Tally};
 use quorate_history::user_text::printable;
 use serde_json::{Value, json};
@@ -11,48 +13,44 @@ use crate::flag_value_parsers::{count, plural};
 const MAX_ENTRIES_LISTED: usize = 8;
 
 /// A list in the summary of a campaign.
-#[derive(Clone, Copy, Debug)]
 pub struct SummaryList {
-    kind: MarkKind,
     /// Its field in JSON.
-    field: &'static str,
+    pub field: &'static str,
     /// The word in the summary's margin.
     pub label: &'static str,
-    heading: &'static str,
+    pub heading: &'static str,
+    /// Each with its number of runs.
+    pub entries: BTreeMap<String, u64>,
 }
 
-/// The lists, in the order of the summary.
-pub const LISTS: [SummaryList; MarkKind::LISTED.len()] = [
-    SummaryList {
-        kind: MarkKind::UnknownHost,
-        field: "unknown_hosts",
-        label: "outside",
-        heading: "hosts that could not be reached, and may need a mock",
-    },
-    SummaryList {
-        kind: MarkKind::UnsimulatedCall,
-        field: "unsimulated_calls",
-        label: "refused",
-        heading: "calls that failed because they are not simulated",
-    },
-    SummaryList {
-        kind: MarkKind::RestartedService,
-        field: "restarted_services",
-        label: "restarted",
-        heading: "services that ended by themselves and were restarted",
-    },
-    SummaryList {
-        kind: MarkKind::UncheckedService,
-        field: "unchecked_services",
-        label: "unchecked",
-        heading: "services that may not work, since they have no health check",
-    },
-];
+/// The lists of what programs have asked for in vain, under any front end.
+pub fn unmet_requests(total: &Tally) -> Vec<SummaryList> {
+    let entries = |kind| {
+        total.marks_of(kind).into_iter().map(|(name, runs)| (name.to_owned(), runs)).collect()
+    };
+    vec![
+        SummaryList {
+            entries: entries(MarkKind::UnknownHost),
+            field: "unknown_hosts",
+            label: "outside",
+            heading: "hosts that could not be reached, and may need a mock",
+        },
+        SummaryList {
+            entries: entries(MarkKind::UnsimulatedCall),
+            field: "unsimulated_calls",
+            label: "refused",
+            heading: "calls that failed because they are not simulated",
+        },
+    ]
+}
 
 /// Adds the fields that have any entries to the summary's line.
-pub(super) fn add_to_json(total: &Tally, line: &mut Value) {
+pub(super) fn add_to_json(total: &Tally, lists: &[SummaryList], line: &mut Value) {
+    for list in lists.iter().filter(|list| !list.entries.is_empty()) {
+        line[list.field] = json!(list.entries);
+    }
     let own = [("known_failures", MarkKind::KnownFailure), ("sdk_errors", MarkKind::SdkError)];
-    for (field, kind) in own.into_iter().chain(LISTS.map(|it| (it.field, it.kind))) {
+    for (field, kind) in own {
         let runs = total.marks_of(kind);
         if !runs.is_empty() {
             line[field] = json!(runs);
@@ -60,23 +58,27 @@ pub(super) fn add_to_json(total: &Tally, line: &mut Value) {
     }
 }
 
-/// The heading of a list and a line for each entry, the most frequent first. An empty one has no
-/// lines.
-pub fn list_lines(total: &Tally, list: SummaryList, is_verbose: bool) -> Vec<String> {
-    let mut entries = Vec::from_iter(total.marks_of(list.kind));
-    if entries.is_empty() {
-        return Vec::new();
+impl SummaryList {
+    /// The heading of a list and a line for each entry, the most frequent first. An empty one has no
+    /// lines.
+    pub fn lines(&self, is_verbose: bool) -> Vec<String> {
+        let mut entries =
+            Vec::from_iter(self.entries.iter().map(|(entry, runs)| (&**entry, *runs)));
+        if entries.is_empty() {
+            return Vec::new();
+        }
+        entries.sort_by_key(|(_, runs)| std::cmp::Reverse(*runs));
+        let listed = if is_verbose { entries.len() } else { MAX_ENTRIES_LISTED };
+        let line = |&(entry, runs): &(&str, u64)| {
+            format!("  {} in {}", printable(entry), plural(runs, "run"))
+        };
+        let mut lines = vec![format!("{}:", self.heading)];
+        lines.extend(entries.iter().take(listed).map(line));
+        if let more @ 1.. = entries.len().saturating_sub(listed) {
+            lines.push(format!("  and {more} more (--format json has all)"));
+        }
+        lines
     }
-    entries.sort_by_key(|(_, runs)| std::cmp::Reverse(*runs));
-    let listed = if is_verbose { entries.len() } else { MAX_ENTRIES_LISTED };
-    let line =
-        |&(entry, runs): &(&str, u64)| format!("  {} in {}", printable(entry), plural(runs, "run"));
-    let mut lines = vec![format!("{}:", list.heading)];
-    lines.extend(entries.iter().take(listed).map(line));
-    if let more @ 1.. = entries.len().saturating_sub(listed) {
-        lines.push(format!("  and {more} more (--format json has all)"));
-    }
-    lines
 }
 
 /// A line for each known failure that has occurred.

@@ -3,10 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
-use std::io;
-use std::mem;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{io, mem};
 
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Store as _, Subject};
@@ -15,22 +14,21 @@ use quorate_engine::campaign::{
     investigate_failure, write_schedule,
 };
 use quorate_engine::stopwatch::{Stopwatch, process_time};
+use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 
-use super::grid;
+use super::findings::{Collector, Stored};
 use super::pooling::{AfterRun, Pooling};
-use super::recorded_day;
 use super::reporter::Reporter;
-use super::searches;
 use super::shared_directory::{Ending, ShardFolder};
+use super::{grid, recorded_day, searches};
 use crate::build_info;
 use crate::exit_codes::Exit;
 use crate::flag_value_parsers::{count, plural};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::progress::Progress;
-use quorate_history::Error;
 
 /// A campaign saves its progress at this interval, and when it ends.
 const SAVE_INTERVAL_NS: u64 = 10_000_000_000;
@@ -56,6 +54,8 @@ pub(crate) struct Campaign<S> {
     pub(crate) shrink_time: Option<Duration>,
     /// See [`Reporter::diagnosis`].
     pub(crate) diagnoses: BTreeMap<String, serde_json::Value>,
+    /// Those of the record from which it resumes.
+    pub(crate) earlier_findings: Stored,
     pub(crate) sharing: Option<Sharing>,
 }
 
@@ -72,6 +72,7 @@ pub(crate) struct Observer<'a, S: Subject> {
     campaign: &'a Campaign<S>,
     interrupt: &'a Interrupt,
     reporter: Option<&'a dyn Reporter<S>>,
+    findings: Option<&'a dyn Collector>,
     output: &'a Output,
     progress: Progress,
     pooling: Option<Pooling>,
@@ -95,12 +96,14 @@ impl<'a, S: Subject> Observer<'a, S> {
         campaign: &'a Campaign<S>,
         interrupt: &'a Interrupt,
         reporter: Option<&'a dyn Reporter<S>>,
+        findings: Option<&'a dyn Collector>,
         output: &'a Output,
     ) -> Observer<'a, S> {
         Observer {
             campaign,
             interrupt,
             reporter,
+            findings,
             output,
             progress: Progress::new(campaign.options.planned()),
             pooling: campaign.sharing.as_ref().map(|it| {
@@ -383,6 +386,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         record.report.set_processor_time(self.processor_time());
         record.runs = self.campaign.runs;
         record.searches = self.campaign.searches.read(Clone::clone);
+        record.findings = self.findings.map(Collector::to_stored).unwrap_or_default();
         let diagnosis = |it: &Finding| Some((it.signature.clone(), self.reporter?.diagnosis(it)?));
         record.diagnoses = report.failures.iter().filter_map(diagnosis).collect();
         if let Some(today) = self.reporter.and_then(|it| it.today()) {

@@ -1,12 +1,13 @@
 //! `--merge`: reads several campaigns, lets the engine merge them, and prints the result.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{
     Ended, MergeError, Merged, Overlap, Record, Report, merge, uneven_shards,
 };
+use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 
@@ -14,23 +15,21 @@ use super::coverage::Covered;
 use super::reporter::Reporter;
 use super::shared_directory::{Ending, ShardFolder};
 use super::summary::{self, Detail};
-use super::{finished_shards, lcov, searches};
+use super::{Collector, Extras, finished_shards, lcov, searches};
 use crate::exit_codes::Exit;
 use crate::output::Output;
-use quorate_history::Error;
 
 /// Merges the campaigns at these paths. A shared directory stands for its shards.
 pub(crate) fn run<S: Subject>(
     paths: &[PathBuf],
     launch: Option<&str>,
     detail: Detail<'_>,
-    show: &dyn Fn(&Report) -> Result<(), Error>,
-    lcov_file: Option<&Path>,
+    Extras { show, lcov_file, findings, .. }: Extras<'_>,
     reporter: Option<&dyn Reporter<S>>,
     output: &Output,
 ) -> Result<Exit, Error> {
     let inputs = Inputs::read(paths)?;
-    let mut report = add_up(&inputs, reporter.map(|it| it.command()), output)?;
+    let mut report = add_up(&inputs, reporter.map(|it| it.command()), findings, output)?;
     let aborted = report_aborted_shards(&inputs.shards, launch, output);
     let lacks_shards =
         launch.is_some_and(|name| report_absent_shards(&inputs.shards, name, output));
@@ -83,7 +82,12 @@ impl Inputs {
 }
 
 /// Returns the sum, and says what it lacks. `command` resumes a campaign, if its subject does not.
-fn add_up(inputs: &Inputs, command: Option<&str>, output: &Output) -> Result<Report, Error> {
+fn add_up(
+    inputs: &Inputs,
+    command: Option<&str>,
+    findings: Option<&dyn Collector>,
+    output: &Output,
+) -> Result<Report, Error> {
     let Inputs { paths, files, records, shards } = inputs;
     let different = |MergeError { scenario, campaigns: [one, other] }| {
         let what = format!("{scenario} is not the same scenario in {}", files[one]);
@@ -94,6 +98,9 @@ fn add_up(inputs: &Inputs, command: Option<&str>, output: &Output) -> Result<Rep
     };
     let reports: Vec<_> = records.iter().map(|record| record.report.clone()).collect();
     let Merged { mut report, overlaps, missing, stopped } = merge(&reports).map_err(different)?;
+    if let Some(findings) = findings {
+        add_findings(inputs, &overlaps, findings)?;
+    }
     if let Some(programs) = differences(records, |record| record.program.to_string()) {
         output.message(format_args!("the campaigns come from different builds: {programs}"));
     }
@@ -129,6 +136,19 @@ fn add_up(inputs: &Inputs, command: Option<&str>, output: &Output) -> Result<Rep
         explain_missing_shards(paths, files, records, output);
     }
     Ok(report)
+}
+
+/// Takes those of the runs that the sum counts, or a test could seem to fail more often than it ran.
+fn add_findings(inputs: &Inputs, overlaps: &[Overlap], sum: &dyn Collector) -> Result<(), Error> {
+    for (position, record) in inputs.records.iter().enumerate() {
+        for scenario in &record.report.scenarios {
+            let mut own = overlaps.iter().filter(|overlap| overlap.left_out == position);
+            if !own.any(|overlap| overlap.scenarios.contains(&scenario.name)) {
+                sum.add_stored(scenario, &record.findings, &inputs.files[position])?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Names the shards that have not ended in this launch, and returns whether there are any.

@@ -5,6 +5,7 @@ pub(crate) mod calls;
 mod counted_runs;
 pub mod coverage;
 mod fault_counts;
+mod findings;
 mod finished_shards;
 pub mod grid;
 pub mod junit;
@@ -36,9 +37,12 @@ use quorate_engine::campaign::subject::{Store as _, Subject};
 use quorate_engine::campaign::{
     self, Batch, CampaignOptions, Ended, Plan, Record, Report, Searches, Shard, ShardError,
 };
+use quorate_history::Error;
+use quorate_history::user_text::shell_path;
 
-pub use self::counted_runs::{LISTS, SummaryList, known_failure_lines, list_lines, mark_warnings};
+pub use self::counted_runs::{SummaryList, known_failure_lines, mark_warnings, unmet_requests};
 use self::coverage::Covered;
+pub use self::findings::{CampaignFindings, Collector};
 use self::live_reporting::{Campaign, Observer, Sharing};
 pub use self::live_reporting::{format_failure, shrink_further};
 pub use self::recorded_day::recorded_day;
@@ -54,8 +58,6 @@ use crate::flag_value_parsers::{parse_count, parse_duration, parse_seed, plural}
 use crate::help::heading;
 use crate::interrupt::Interrupt;
 use crate::output::Output;
-use quorate_history::Error;
-use quorate_history::user_text::shell_path;
 
 /// A campaign ends after this many different failures if no number is given.
 const DEFAULT_MAX_FAILURES: NonZeroUsize = NonZeroUsize::new(10).expect("it is not zero");
@@ -199,6 +201,7 @@ pub struct Extras<'a> {
     /// The coverage is written to this file.
     pub lcov_file: Option<&'a Path>,
     pub cluster: Option<ClusterDetail<'a>>,
+    pub findings: Option<&'a dyn Collector>,
 }
 
 impl Default for Extras<'_> {
@@ -210,6 +213,7 @@ impl Default for Extras<'_> {
             pairs: Pairs::default(),
             lcov_file: None,
             cluster: None,
+            findings: None,
         }
     }
 }
@@ -234,10 +238,11 @@ pub fn run_with<S: Subject + 'static>(
     default_seeds: u64,
     find: Finder<'_, S>,
     args: &CampaignArgs,
-    Extras { repeated, show, pool, pairs, lcov_file, cluster }: Extras<'_>,
+    extras: Extras<'_>,
     reporter: Option<&dyn Reporter<S>>,
     output: &Output,
 ) -> Result<Exit, Error> {
+    let Extras { repeated, show, pool, pairs, lcov_file, cluster, findings } = extras;
     let command = reporter.map_or(S::Schedule::SUBJECT, |it| it.command());
     let merged_by = (!args.merge.is_empty()).then_some(command);
     let detail = Detail { is_verbose: args.verbose, pairs, cluster, merged_by };
@@ -252,7 +257,14 @@ pub fn run_with<S: Subject + 'static>(
         if let Some(max_idle) = args.wait {
             finished_shards::wait(&args.merge, launch, max_idle, output)?;
         }
-        return merge::run(&args.merge, launch, detail, show, lcov_file, reporter, output);
+        return merge::run(
+            &args.merge,
+            launch,
+            detail,
+            Extras { show, ..extras },
+            reporter,
+            output,
+        );
     }
     let mut campaign = match &args.resume {
         Some(path) => resume(path, find, args, reporter.and_then(|it| it.all_runs()))?,
@@ -274,6 +286,11 @@ pub fn run_with<S: Subject + 'static>(
     if let Some(file) = &campaign.file {
         let done = plural(campaign.report.total().seeds, "run");
         let file = file.display();
+        if let Some(findings) = findings {
+            for scenario in &campaign.report.scenarios {
+                findings.add_stored(scenario, &campaign.earlier_findings, &file)?;
+            }
+        }
         if campaign.report.ended == Ended::Complete {
             output.message(format_args!("{file} is complete after {done}: nothing is left to run"));
         } else if campaign.options.time_limit == Some(Duration::ZERO) {
@@ -291,7 +308,7 @@ pub fn run_with<S: Subject + 'static>(
     } else if args.from.is_none() && args.seed.is_none() {
         output.message(format_args!("the first seed is {}", campaign.options.from));
     }
-    let mut observer = Observer::new(&campaign, &interrupt, reporter, output);
+    let mut observer = Observer::new(&campaign, &interrupt, reporter, findings, output);
     let mut report = campaign.report.clone();
     observer.begin(&report);
     let on_run = &mut |report: &mut _, failed| {
@@ -308,7 +325,13 @@ pub fn run_with<S: Subject + 'static>(
         }
     };
     let Campaign { searches, options, .. } = &campaign;
-    let ran = options.resume(&mut report, searches, interrupt.flag(), on_run);
+    let on_findings = &|scenario: &str, of_run: &_| {
+        if let Some(findings) = findings {
+            findings.add_run(scenario, of_run);
+        }
+    };
+    let ran =
+        options.resume_with_findings(&mut report, searches, interrupt.flag(), on_run, on_findings);
     let ran = ran.map_err(|error| {
         let program = build_info::current();
         let out = &campaign.out;
@@ -394,6 +417,7 @@ fn begin<S: Subject>(
         saves_at_start: args.shard.is_some(),
         shrink_time: args.shrink_for,
         diagnoses: BTreeMap::new(),
+        earlier_findings: BTreeMap::new(),
         sharing: args.shared.clone().map(|directory| Sharing {
             directory,
             max_wait,
@@ -417,7 +441,8 @@ fn begin<S: Subject>(
 /// Lets a shard go on from its record. Its limits are those of the command line, for all its starts
 /// together, so a scheduler can repeat the command at any time.
 fn continue_shard<S: Subject>(mut fresh: Campaign<S>, file: PathBuf) -> Result<Campaign<S>, Error> {
-    let Record { plan, runs, mut report, searches, diagnoses, .. } = read_own_record::<S>(&file)?;
+    let Record { plan, runs, mut report, searches, diagnoses, findings, .. } =
+        read_own_record::<S>(&file)?;
     let identity = |report: &Report| {
         let scenarios = report.scenarios.iter().map(|it| (it.name.clone(), it.digest.clone()));
         (report.from, report.shard, Vec::from_iter(scenarios))
@@ -434,7 +459,14 @@ fn continue_shard<S: Subject>(mut fresh: Campaign<S>, file: PathBuf) -> Result<C
     }
     let used = Duration::from_nanos(report.wall_ns);
     fresh.options.time_limit = fresh.options.time_limit.map(|limit| limit.saturating_sub(used));
-    Ok(Campaign { report, searches: searches.into(), diagnoses, file: Some(file), ..fresh })
+    Ok(Campaign {
+        report,
+        searches: searches.into(),
+        diagnoses,
+        earlier_findings: findings,
+        file: Some(file),
+        ..fresh
+    })
 }
 
 /// Reads a record that this program and this command can continue.
@@ -467,7 +499,7 @@ fn resume<S: Subject>(
 ) -> Result<Campaign<S>, Error> {
     let file = Record::find(path)?;
     let name = file.display();
-    let Record { mut plan, runs, mut report, searches, diagnoses, .. } =
+    let Record { mut plan, runs, mut report, searches, diagnoses, findings, .. } =
         read_own_record::<S>(&file)?;
     if all_runs.is_some() && plan.seeds != all_runs {
         plan.seeds = all_runs;
@@ -499,6 +531,7 @@ fn resume<S: Subject>(
         saves_at_start: true,
         shrink_time: args.shrink_for,
         diagnoses,
+        earlier_findings: findings,
         sharing: None,
     })
 }

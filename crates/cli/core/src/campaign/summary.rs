@@ -13,13 +13,12 @@ use quorate_history::user_text::{printable, shell_path};
 use quorate_judge::text::wrapped;
 use serde_json::Value;
 
-use super::calls;
-use super::counted_runs;
+use super::counted_runs::SummaryList;
 use super::coverage::Covered;
-use super::fault_counts;
 use super::reporter::Reporter;
 use super::searches::{self, ByScenario};
 use super::tables::{self, Pairs};
+use super::{calls, counted_runs, fault_counts};
 use crate::exit_codes::shortcomings;
 use crate::flag_value_parsers::{RoundedNanos, count, plural};
 use crate::output::{Output, Paint};
@@ -53,6 +52,13 @@ pub struct ClusterDetail<'a> {
     pub replay_words: Option<&'a str>,
     /// Whether the services of one of these runs have failed to start without any fault.
     pub has_failed_start: fn(&Tally) -> bool,
+    /// The lists of its findings so far.
+    pub lists: &'a dyn Fn() -> Vec<SummaryList>,
+}
+
+fn lists(total: &Tally, cluster: Option<ClusterDetail<'_>>) -> Vec<SummaryList> {
+    let own = cluster.into_iter().flat_map(|cluster| (cluster.lists)());
+    counted_runs::unmet_requests(total).into_iter().chain(own).collect()
 }
 
 impl ClusterDetail<'_> {
@@ -91,7 +97,8 @@ pub(crate) fn show<S: Subject>(
         if let Some(counts) = UpgradeCounts::of(&report.total()) {
             line["upgrades"] = counts.to_json();
         }
-        counted_runs::add_to_json(&report.total(), &mut line);
+        let total = report.total();
+        counted_runs::add_to_json(&total, &lists(&total, detail.cluster), &mut line);
         if let Some(Value::Object(fields)) = reporter.map(|it| it.summary_fields(report)) {
             fields.into_iter().for_each(|(name, value)| line[name] = value);
         }
@@ -294,9 +301,8 @@ impl Summary<'_> {
         for text in counted_runs::mark_warnings(&self.total) {
             self.add("warning", Paint::yellow, self.abridged(&text, MAX_MISSING_LINES));
         }
-        for list in counted_runs::LISTS {
-            let lines = counted_runs::list_lines(&self.total, list, self.is_verbose);
-            self.add(list.label, Paint::yellow, lines);
+        for list in lists(&self.total, self.cluster) {
+            self.add(list.label, Paint::yellow, list.lines(self.is_verbose));
         }
         let known = counted_runs::known_failure_lines(&self.total);
         let lines = known.iter().flat_map(|text| wrapped(text, WIDTH - LABEL_WIDTH));

@@ -7,7 +7,7 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{count, plural};
 use quorate_engine::campaign::{Ended, Report};
 use quorate_history::user_text::{printable, shell_path};
-use quorate_run_crash::{FaultKind, Pair, PairResult, Settings, Sweep};
+use quorate_run_crash::{FaultKind, Pair, PairResult, Settings, Sweep, SweepFindings};
 use serde_json::{Value, json};
 
 use super::args::command_line;
@@ -19,18 +19,30 @@ pub(super) struct Conclusion<'a> {
     sweep: &'a Sweep,
     settings: &'a Settings,
     report: &'a Report,
+    pub(super) findings: SweepFindings,
     runs: Vec<(&'a Pair, RunResult)>,
 }
 
 impl<'a> Conclusion<'a> {
-    pub(super) fn new(sweep: &'a Sweep, settings: &'a Settings, report: &'a Report) -> Self {
-        let results = sweep.results(report).into_iter().map(|result| match result {
+    pub(super) fn new(
+        sweep: &'a Sweep,
+        settings: &'a Settings,
+        report: &'a Report,
+        findings: SweepFindings,
+    ) -> Self {
+        let results = sweep.results(report, &findings).into_iter().map(|result| match result {
             PairResult::Passed => RunResult::Passed,
             PairResult::Known => RunResult::Known,
             PairResult::Failed(index) => RunResult::Failed(index + 1),
             _ => RunResult::NotRun,
         });
-        Conclusion { sweep, settings, report, runs: sweep.pairs().iter().zip(results).collect() }
+        Conclusion {
+            sweep,
+            settings,
+            report,
+            findings,
+            runs: sweep.pairs().iter().zip(results).collect(),
+        }
     }
 
     pub(super) fn exit(&self) -> Exit {
@@ -102,7 +114,7 @@ impl<'a> Conclusion<'a> {
     }
 
     fn refusal(&self) -> Option<String> {
-        let refusals = self.sweep.refusals(self.report);
+        let refusals = self.sweep.refusals(&self.findings);
         let (pair, reason) = refusals.first()?;
         let runs = plural(refusals.len() as u64, "run");
         let first = format!("{} at '{}'", pair.fault.name(), self.sweep.points()[pair.point]);
@@ -154,12 +166,12 @@ impl<'a> Conclusion<'a> {
 
     /// The files that the default check has let pass for lack of evidence.
     pub(super) fn unjudged(&self) -> Option<String> {
-        let files = first_of(&Sweep::undecided_files(self.report))?;
+        let files = first_of(&Vec::from_iter(self.findings.unjudged_files.keys()))?;
         Some(format!("only a --check can tell whether a fault harms {files}"))
     }
 
     pub(super) fn repaired(&self) -> Option<String> {
-        let files = first_of(&Sweep::repaired_files(self.report))?;
+        let files = first_of(&Vec::from_iter(self.findings.repaired_files.keys()))?;
         Some(format!("after a fault, it takes a second run of the command to restore {files}"))
     }
 
@@ -224,8 +236,8 @@ impl<'a> Conclusion<'a> {
             "complete": self.points_with(RunResult::NotRun) == 0,
             "sampled_operations": self.sweep.sampled_operations(),
             "points_with_untried_states": self.points_with_untried_states(),
-            "repaired_files": Sweep::repaired_files(self.report),
-            "unjudged_files": Sweep::undecided_files(self.report),
+            "repaired_files": Vec::from_iter(self.findings.repaired_files.keys()),
+            "unjudged_files": Vec::from_iter(self.findings.unjudged_files.keys()),
             "samples": self.settings.samples,
             "disk_states": self.settings.max_states,
             "file_system": self.settings.file_system,
@@ -234,7 +246,7 @@ impl<'a> Conclusion<'a> {
     }
 }
 
-fn first_of(files: &[&str]) -> Option<String> {
+fn first_of(files: &[&String]) -> Option<String> {
     let named = Vec::from_iter(files.iter().take(MAX_NAMED_FILES).map(shell_path));
     let rest = if files.len() > named.len() { " and others" } else { "" };
     (!files.is_empty()).then(|| named.join(", ") + rest)

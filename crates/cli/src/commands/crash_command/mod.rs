@@ -9,7 +9,7 @@ mod reporter;
 use std::cell::Cell;
 use std::path::Path;
 
-use quorate_cli_core::campaign::{self, CampaignArgs, Extras, junit};
+use quorate_cli_core::campaign::{self, CampaignArgs, CampaignFindings, Extras, junit};
 use quorate_cli_core::commands::sweep_page;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::plural;
@@ -22,7 +22,6 @@ use quorate_history::Error;
 use quorate_run_crash::{Settings, Sweep};
 
 pub(crate) use self::args::CrashArgs;
-use self::conclusion::Conclusion;
 use self::reporter::CrashReporter;
 use super::doctor::warn_of_host;
 
@@ -83,15 +82,21 @@ fn run_campaign(
         output.message(format_args!("trying {points}, in {}", plural(runs, "run")));
     }
     let page = options.out.join(SWEEP_PAGE);
-    let reporter = CrashReporter { sweep, settings, page: &page, paint: output.paint() };
+    let findings = &CampaignFindings::default();
+    let reporter = CrashReporter { sweep, settings, findings, page: &page, paint: output.paint() };
     let own_exit = Cell::new(Exit::Success);
     let conclude = |report: &Report| {
-        let conclusion = Conclusion::new(sweep, settings, report);
+        let conclusion = reporter.conclusion(report);
         own_exit.set(conclusion.exit());
         write_page(&page, &sweep_page(&conclusion.grid(), &report.failures, &options.out))
     };
     let repeated = args.repeated();
-    let extras = Extras { repeated: &repeated, show: &conclude, ..Default::default() };
+    let extras = Extras {
+        repeated: &repeated,
+        show: &conclude,
+        findings: Some(findings),
+        ..Default::default()
+    };
     let names = vec![sweep.cluster().name().to_owned()];
     let find = |_: &str, _: &Path| Ok(sweep.cluster().clone());
     let options = args::limited_to(runs, options);

@@ -6,7 +6,9 @@ use std::path::Path;
 use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::grid::{Grid, RunResult};
 use quorate_cli_core::campaign::junit::{self, Element, Problem, Suite};
-use quorate_cli_core::campaign::{LISTS, Reporter, known_failure_lines, list_lines, mark_warnings};
+use quorate_cli_core::campaign::{
+    CampaignFindings, Reporter, known_failure_lines, mark_warnings, unmet_requests,
+};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
@@ -14,7 +16,7 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::{Finding, Investigation, Report};
 use quorate_history::user_text::{printable, shell_path};
 use quorate_run_core::{Cluster, Plan};
-use quorate_run_crash::{FaultKind, Settings, Sweep};
+use quorate_run_crash::{FaultKind, Settings, Sweep, SweepFindings};
 use serde_json::{Value, json};
 
 use super::conclusion::Conclusion;
@@ -25,6 +27,7 @@ const MAX_HARMED_FILES_LISTED: usize = 3;
 pub(super) struct CrashReporter<'a> {
     pub(super) sweep: &'a Sweep,
     pub(super) settings: &'a Settings,
+    pub(super) findings: &'a CampaignFindings<SweepFindings>,
     pub(super) page: &'a Path,
     pub(super) paint: Paint,
 }
@@ -43,8 +46,8 @@ impl Reporter<Cluster> for CrashReporter<'_> {
         self.add_pair(finding.seed, line);
     }
 
-    fn add_to_json_of_repeat(&self, report: &Report, seed: Seed, line: &mut Value) {
-        if let Some(headline) = Sweep::headline(report, seed) {
+    fn add_to_json_of_repeat(&self, _: &Report, seed: Seed, line: &mut Value) {
+        if let Some(headline) = self.findings.total().headline(seed) {
             line["message"] = json!(headline);
         }
         self.add_pair(seed, line);
@@ -101,7 +104,9 @@ impl Reporter<Cluster> for CrashReporter<'_> {
             text += &self.rows("checked", conclusion.checked());
             text += &self.rows("found", failure_lines(&conclusion, report));
             text += &self.rows("known", known_failure_lines(&total));
-            text.extend(LISTS.map(|it| self.rows(it.label, list_lines(&total, it, false))));
+            for list in unmet_requests(&total) {
+                text += &self.rows(list.label, list.lines(false));
+            }
             text += &self.rows("page", [shell_path(self.page)]);
         }
         text += &self.rows("warning", mark_warnings(&total).into_iter().chain(conclusion.gap()));
@@ -116,8 +121,8 @@ impl Reporter<Cluster> for CrashReporter<'_> {
 }
 
 impl CrashReporter<'_> {
-    fn conclusion<'a>(&'a self, report: &'a Report) -> Conclusion<'a> {
-        Conclusion::new(self.sweep, self.settings, report)
+    pub(super) fn conclusion<'a>(&'a self, report: &'a Report) -> Conclusion<'a> {
+        Conclusion::new(self.sweep, self.settings, report, self.findings.total())
     }
 
     fn add_pair(&self, seed: Seed, line: &mut Value) {
@@ -153,7 +158,7 @@ fn failure_lines(conclusion: &Conclusion<'_>, report: &Report) -> Vec<String> {
         let faults = Vec::from_iter(faults.into_iter().map(FaultKind::name)).join(", ");
         lines.push(format!("{number}. {}", printable(&finding.failure().headline())));
         lines.push(format!("   at {points}, with {faults}"));
-        let files = Sweep::harmed_files(report, &finding.signature);
+        let files = conclusion.findings.harmed_files(&finding.signature);
         if files.len() > 1 {
             let listed = Vec::from_iter(files.iter().take(MAX_HARMED_FILES_LISTED).map(shell_path));
             let rest = if files.len() > listed.len() { ", …" } else { "" };
@@ -169,16 +174,16 @@ fn extents(conclusion: &Conclusion<'_>, report: &Report) -> Value {
         json!({
             "points": conclusion.points_with(RunResult::Failed(number)),
             "faults": conclusion.faults_with(RunResult::Failed(number)),
-            "files": Sweep::harmed_files(report, &finding.signature),
+            "files": conclusion.findings.harmed_files(&finding.signature),
         })
     }))
 }
 
 /// Only the first run of a failure has a report, so a later one adds its own headline.
-fn junit_text(finding: &Finding, seed: Seed, report: &Report) -> String {
+fn junit_text(finding: &Finding, seed: Seed, report: &Report, findings: &SweepFindings) -> String {
     let mut message =
         failure::saved_report(finding).map_or_else(|| finding.message.clone(), |it| it.to_string());
-    if let Some(headline) = Sweep::headline(report, seed).filter(|_| seed != finding.seed) {
+    if let Some(headline) = findings.headline(seed).filter(|_| seed != finding.seed) {
         message = format!("{headline}\n\nAnother fault has shown this failure first: {message}");
     }
     junit::describe(&report.scenarios[0], &Finding { message, ..finding.clone() })
@@ -189,7 +194,7 @@ fn problem_of(fault: FaultKind, conclusion: &Conclusion<'_>, report: &Report) ->
     let texts = Vec::from_iter((1..).zip(&report.failures).filter_map(|(number, finding)| {
         let first =
             conclusion.pairs_with(RunResult::Failed(number)).find(|it| it.fault == fault)?;
-        Some(junit_text(finding, first.seed, report))
+        Some(junit_text(finding, first.seed, report, &conclusion.findings))
     }));
     let reason = if !texts.is_empty() {
         return Some(Problem { element: Element::Failure, text: texts.join("\n\n") });

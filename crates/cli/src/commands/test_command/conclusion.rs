@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use quorate_cli_core::campaign::CampaignFindings;
 use quorate_cli_core::campaign::junit::{Element, Problem};
 use quorate_cli_core::exit_codes::{Exit, shortcomings};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::{Paint, wrapped};
 use quorate_engine::campaign::{Ended, MarkKind, Report};
 use quorate_history::user_text::printable;
-use quorate_run_test::{Evidence, Margin, NativeRun, SimpleSchedules, Today};
+use quorate_run_test::{Evidence, Margin, NativeRun, SimpleSchedules, TestFindings, Today};
 use serde_json::{Value, json};
 
 use super::args::DEFAULT_TIME;
@@ -36,15 +37,24 @@ pub(super) struct Circumstances {
 
 pub(super) struct Conclusion<'a> {
     report: &'a Report,
+    findings: &'a CampaignFindings<TestFindings>,
     circumstances: &'a Circumstances,
     /// For each of the report's programs.
     evidence: Vec<Evidence>,
 }
 
 impl<'a> Conclusion<'a> {
-    pub(super) fn new(report: &'a Report, circumstances: &'a Circumstances) -> Conclusion<'a> {
-        let evidence = report.scenarios.iter().map(|it| Evidence::of(&it.runs)).collect();
-        Conclusion { report, circumstances, evidence }
+    pub(super) fn new(
+        report: &'a Report,
+        findings: &'a CampaignFindings<TestFindings>,
+        circumstances: &'a Circumstances,
+    ) -> Conclusion<'a> {
+        let evidence = report
+            .scenarios
+            .iter()
+            .map(|program| Evidence::of(&program.runs, &findings.of(&program.name)))
+            .collect();
+        Conclusion { report, findings, circumstances, evidence }
     }
 
     pub(super) fn exit(&self) -> Exit {
@@ -114,7 +124,7 @@ impl<'a> Conclusion<'a> {
             "varied": self.varied(),
             "excluded_rate": self.rate_ruled_out(),
             "simple_schedules": self.simple_schedules(),
-            "margins": Margin::all_of(&self.report.total()),
+            "margins": self.findings.total().smallest_margins(),
             "gap": self.gap(),
             "native": native.map(|it| {
                 json!({ "passed": it.has_passed(None), "failed_tests": it.failed_tests })
@@ -198,7 +208,8 @@ impl<'a> Conclusion<'a> {
     }
 
     fn simple_schedules(&self) -> SimpleSchedules {
-        SimpleSchedules::of(self.report.scenarios.iter().map(|it| &it.runs))
+        let programs = self.report.scenarios.iter().map(|program| self.findings.of(&program.name));
+        SimpleSchedules::of(&Vec::from_iter(programs))
     }
 
     fn simple_schedules_text(&self) -> Option<String> {
@@ -213,7 +224,13 @@ impl<'a> Conclusion<'a> {
             let stall = RoundedNanos(stall.as_nanos());
             format!("{} breaks after a stall of {stall} in {}", printable(test), printable(place))
         };
-        Margin::all_of(&self.report.total()).iter().take(MAX_LISTED_MARGINS).map(line).collect()
+        self.findings
+            .total()
+            .smallest_margins()
+            .into_iter()
+            .take(MAX_LISTED_MARGINS)
+            .map(line)
+            .collect()
     }
 
     fn varied(&self) -> Vec<&'static str> {

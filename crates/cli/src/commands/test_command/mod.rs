@@ -75,6 +75,7 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     let extras = Extras {
         repeated: &repeated,
         show: &conclude,
+        findings: Some(&reporter.findings),
         pool: &args.coverage.pool,
         lcov_file: args.coverage.lcov.as_deref(),
         ..Default::default()

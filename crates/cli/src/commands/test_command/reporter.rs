@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::junit::{Element, Problem, Suite};
-use quorate_cli_core::campaign::{CampaignArgs, LISTS, Reporter, list_lines};
+use quorate_cli_core::campaign::{CampaignArgs, CampaignFindings, Reporter, unmet_requests};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::{
@@ -16,7 +16,8 @@ use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};
 use quorate_run_core::{Cluster, Plan};
 use quorate_run_test::{
-    Assertion, Explanation, Rate, Switch, SwitchSide, Verdict, plans_beside, sample, test_of,
+    Assertion, Explanation, Rate, Switch, SwitchSide, TestFindings, Verdict, plans_beside, sample,
+    test_of,
 };
 use serde_json::{Value, json};
 
@@ -30,6 +31,7 @@ pub(super) struct TestReporter {
     is_quick: bool,
     circumstances: Circumstances,
     shrink_time: Option<Duration>,
+    pub(super) findings: CampaignFindings<TestFindings>,
     /// By their signatures.
     examined: RefCell<BTreeMap<String, Examined>>,
 }
@@ -54,19 +56,21 @@ impl TestReporter {
             is_quick: options.no_shrink,
             circumstances,
             shrink_time: options.shrink_for,
+            findings: CampaignFindings::default(),
             examined: RefCell::default(),
         }
     }
 
     pub(super) fn conclusion<'a>(&'a self, report: &'a Report) -> Conclusion<'a> {
-        Conclusion::new(report, &self.circumstances)
+        Conclusion::new(report, &self.findings, &self.circumstances)
     }
 
     pub(super) fn rate(&self, report: &Report, finding: &Finding) -> Rate {
         let failed_runs = report.failures.iter().flat_map(Finding::runs);
         let failed = failed_runs.filter(|(program, _)| *program == finding.scenario).count() as u64;
         let program = report.scenarios.iter().find(|it| it.name == finding.scenario);
-        let rate = program.map(|it| Rate::in_campaign(finding, &it.runs, failed));
+        let found = self.findings.of(&finding.scenario);
+        let rate = program.map(|program| Rate::of(finding, &found, program.runs.seeds, failed));
         let sample = self.examined.borrow().get(&finding.signature).map(|it| it.sample);
         let native = self.circumstances.native.as_ref();
         let passes_natively = native.is_some_and(|it| it.has_passed(test_of(finding)));
@@ -91,15 +95,16 @@ impl TestReporter {
     /// A case for each test that a program's output names. One that names none is a case itself.
     fn junit_suite(&self, program: &ScenarioReport, report: &Report) -> Suite {
         let ScenarioReport { name, runs, .. } = program;
-        let passed = runs.marks_of(MarkKind::TestPassed).into_keys();
+        let found = self.findings.of(name);
+        let passed = found.passed_tests.keys();
         let mut cases = BTreeMap::from_iter(passed.map(|test| (test.to_owned(), None)));
         let known = runs.marks_of(MarkKind::KnownFailure);
         let findings = report.failures.iter().filter(|it| it.runs().any(|(of, _)| of == name));
         let has_findings = findings.clone().next().is_some();
-        for (test, failed) in runs.marks_of(MarkKind::TestFailed) {
+        for (test, &failed) in found.failed_tests.iter() {
             let of_test = known.iter().filter(|(name, _)| Assertion::of_name(name).test == test);
             let set_aside: u64 = of_test.map(|(_, runs)| *runs).sum();
-            let is_known = known.contains_key(test) || set_aside >= failed;
+            let is_known = known.contains_key(test.as_str()) || set_aside >= failed;
             let element =
                 if has_findings && !is_known { Element::Failure } else { Element::Skipped };
             let text = format!("it failed in {failed} of {} runs", runs.seeds);
@@ -248,9 +253,9 @@ impl Reporter<Cluster> for TestReporter {
         for (name, runs) in total.marks_of(MarkKind::KnownFailure) {
             rows.push(("known", format!("{} failed in {}", printable(name), plural(runs, "run"))));
         }
-        for list in LISTS {
+        for list in unmet_requests(&total) {
             let labels = [list.label].into_iter().chain(std::iter::repeat(""));
-            rows.extend(labels.zip(list_lines(&total, list, false)));
+            rows.extend(labels.zip(list.lines(false)));
         }
         let conclusion = self.conclusion(report);
         rows.extend(conclusion.rows());

@@ -17,7 +17,6 @@ pub use failures::{
     FailureReport, investigate, shrink, try_shrink, write, write_aborted, write_repro,
 };
 pub(super) use for_implementors::Adapter;
-#[doc(hidden)]
 pub use mark_keys::*;
 pub use traits::{Schedule, Subject};
 

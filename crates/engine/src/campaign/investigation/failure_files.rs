@@ -99,7 +99,9 @@ pub fn investigate_failure<S: Schedule>(
     {
         failure.message += &format!("\n  {text}");
     }
-    if let Some(advice) = outcome.advice.as_ref().filter(|_| !failure.is_nondeterminism()) {
+    if let Some(advice) =
+        outcome.failure_notes.advice.as_ref().filter(|_| !failure.is_nondeterminism())
+    {
         failure.message += &format!("\n  {advice}");
     }
     let mut report = Investigation {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_history::Error;
 
 use crate::campaign::subject::{RunFor, Schedule};
-use crate::campaign::{FailureKind, Mark, MarkKind, NO_CHECK, Outcome};
+use crate::campaign::{CutShort, FailureKind, Mark, MarkKind, NO_CHECK, Outcome};
 
 /// Returns the schedule that counts, and its outcome. A check may fail only because the run was
 /// abridged, so a failure has to show in the whole run. The exception is a crash, which nothing excuses.
@@ -19,21 +19,21 @@ pub(super) fn run_abridged_first<S: Schedule>(
     let Ok(first) = run(&abridged) else { return Ok((Arc::clone(whole), run(whole)?)) };
     if is_clear_pass(&first) {
         return Ok((abridged, first));
-    } else if first.has_ended_early {
+    } else if first.cut_short == Some(CutShort::Early) {
         return Ok((Arc::clone(whole), first));
     }
     let Ok(mut second) = whole.run(RunFor::QuickVerdict) else {
         return Ok((Arc::clone(whole), run(whole)?));
     };
     let is_lost = second.failure.as_ref().is_none_or(|it| it.kind == FailureKind::Undecided);
-    if first.has_crashed && first.failure.is_some() && is_lost {
+    if first.cut_short == Some(CutShort::ByCrash) && first.failure.is_some() && is_lost {
         return Ok((abridged, first));
     }
     // A rerun begins at the last checkpoint of the first try, and so collects no features.
     second.features = first.features;
-    second.fault_points = first.fault_points;
+    second.visited.fault_points = first.visited.fault_points;
     second.programs = first.programs;
-    second.line_hits = first.line_hits;
+    second.visited.line_hits = first.visited.line_hits;
     Ok((Arc::clone(whole), second))
 }
 

@@ -44,6 +44,7 @@ pub struct Counted {
     pub(crate) group: String,
     /// Whether only the [abridged](Schedule::abridged) form of the schedule has the failure.
     pub(crate) fails_abridged: bool,
+    pub(crate) findings: Option<serde_json::Value>,
     pub(crate) observed: Observed,
     /// See [`Schedule::checkpoints`].
     pub(crate) checkpoints: Vec<(Seed, BranchPoint)>,
@@ -128,10 +129,11 @@ fn run_task<S: Schedule>(
     let failure = outcome.failure.clone();
     let group = outcome.group(S::group).unwrap_or_default();
     let observed = Observed::take(&mut outcome, failure.is_some());
+    let findings = outcome.findings.take();
     let mut tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
     let is_abridged = !Arc::ptr_eq(&schedule, whole);
     tally.runs_with.extend(is_abridged.then(|| (Counter::Abridged.key().to_owned(), 1)));
     let fails_abridged = is_abridged && failure.is_some();
     let checkpoints = schedule.checkpoints();
-    Ok(Counted { tally, failure, group, fails_abridged, observed, checkpoints })
+    Ok(Counted { tally, failure, group, fails_abridged, findings, observed, checkpoints })
 }

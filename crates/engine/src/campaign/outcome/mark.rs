@@ -35,16 +35,6 @@ pub enum MarkKind {
     Exception,
     /// A transient state has met a kind of input, or a feature.
     Pair,
-    /// The test of this name has passed.
-    TestPassed,
-    /// The test of this name has failed or hung.
-    TestFailed,
-    /// A test has asked for a host outside the simulation.
-    WantedNetwork,
-    /// A test has made a system call that is not simulated.
-    WantedUnsimulatedCall,
-    /// The only command of a cluster has succeeded without ever serving, as a test does.
-    NodeWasATest,
     /// A failure that the user has set aside. Each run has the mark, if only with a count of 0.
     KnownFailure,
     /// An SDK of Antithesis has reported this error.
@@ -53,14 +43,8 @@ pub enum MarkKind {
     UnknownHost,
     /// This system call has failed for lack of a simulation.
     UnsimulatedCall,
-    /// This service's restart policy has taken effect.
-    RestartedService,
-    /// This service has no sign of its health.
-    UncheckedService,
-    /// A test has run with this one of its schedules with a single stall.
-    SimpleSchedule,
-    /// A test has failed after this stall, which is too long to blame it.
-    Margin,
+    /// It was written from a front end's [findings](super::Findings). Its name is its whole key.
+    Finding,
 }
 
 /// How a kind makes the key of a name.
@@ -72,35 +56,34 @@ enum KeyForm {
 }
 
 /// These are part of the format of campaigns. The first that fits a key tells its kind.
-const KEY_FORMS: [(MarkKind, KeyForm); 18] = [
+const KEY_FORMS: [(MarkKind, KeyForm); 9] = [
     (MarkKind::Named, KeyForm::Prefix(ESCAPE)),
     (MarkKind::Answered, KeyForm::Fixed(ANSWERED)),
     (MarkKind::Exception, KeyForm::Prefix("exception:")),
     (MarkKind::Pair, KeyForm::Prefix("during:")),
-    (MarkKind::TestPassed, KeyForm::Prefix("test-passed:")),
-    (MarkKind::TestFailed, KeyForm::Prefix("test-failed:")),
-    (MarkKind::WantedNetwork, KeyForm::Fixed("outside-network-wanted")),
-    (MarkKind::WantedUnsimulatedCall, KeyForm::Fixed("unsimulated-call-wanted")),
-    (MarkKind::NodeWasATest, KeyForm::Fixed("node-was-a-test")),
     (MarkKind::KnownFailure, KeyForm::Prefix("known-failure:")),
     (MarkKind::SdkError, KeyForm::Prefix("sdk-error:")),
     (MarkKind::UnknownHost, KeyForm::Prefix("unknown-host:")),
     (MarkKind::UnsimulatedCall, KeyForm::Prefix("unsimulated-call:")),
-    (MarkKind::RestartedService, KeyForm::Prefix("restarted-service:")),
-    (MarkKind::UncheckedService, KeyForm::Prefix("unchecked-service:")),
-    (MarkKind::SimpleSchedule, KeyForm::Prefix("test-simple-schedule:")),
-    (MarkKind::Margin, KeyForm::Prefix("test-margin:")),
     (MarkKind::CommandSucceeded, KeyForm::AfterPath(" succeeds")),
+];
+
+/// The format reserves these for findings, so that no assertion of a user is counted with one.
+const FINDING_KEYS: [KeyForm; 9] = [
+    KeyForm::Prefix("test-passed:"),
+    KeyForm::Prefix("test-failed:"),
+    KeyForm::Prefix("test-simple-schedule:"),
+    KeyForm::Prefix("test-margin:"),
+    KeyForm::Prefix("restarted-service:"),
+    KeyForm::Prefix("unchecked-service:"),
+    KeyForm::Fixed("outside-network-wanted"),
+    KeyForm::Fixed("unsimulated-call-wanted"),
+    KeyForm::Fixed("node-was-a-test"),
 ];
 
 impl MarkKind {
     /// The kinds whose names a summary lists. A run reaches each of their marks at most once.
-    pub const LISTED: [MarkKind; 4] = [
-        MarkKind::UnknownHost,
-        MarkKind::UnsimulatedCall,
-        MarkKind::RestartedService,
-        MarkKind::UncheckedService,
-    ];
+    pub const LISTED: [MarkKind; 2] = [MarkKind::UnknownHost, MarkKind::UnsimulatedCall];
 
     /// The key of the mark with this name.
     #[must_use]
@@ -116,16 +99,11 @@ impl MarkKind {
         }
     }
 
-    /// The key of a kind that has only one mark.
-    #[must_use]
-    pub fn key(self) -> String {
-        self.key_of("")
-    }
-
     /// Whether its marks only tell in how many runs something has happened. None has to be reached.
     #[must_use]
     pub fn only_counts_runs(self) -> bool {
-        matches!(self, MarkKind::KnownFailure | MarkKind::SdkError) || Self::LISTED.contains(&self)
+        matches!(self, MarkKind::KnownFailure | MarkKind::SdkError | MarkKind::Finding)
+            || Self::LISTED.contains(&self)
     }
 }
 
@@ -133,6 +111,9 @@ impl Mark<'_> {
     /// The mark that has this key.
     #[must_use]
     pub fn of_key(key: &str) -> Mark<'_> {
+        if FINDING_KEYS.iter().any(|form| form.name_in(key).is_some()) {
+            return Mark { kind: MarkKind::Finding, name: key };
+        }
         let mut marks = KEY_FORMS
             .iter()
             .filter_map(|&(kind, form)| Some(Mark { kind, name: form.name_in(key)? }));
@@ -177,8 +158,11 @@ mod tests {
 
     #[test]
     fn no_name_of_a_user_is_taken_for_a_mark_of_ours() {
-        for (kind, _) in KEY_FORMS {
-            let ours = kind.key_of("POST /orders");
+        let named = KEY_FORMS.map(|(kind, _)| (kind, "POST /orders"));
+        let findings =
+            ["test-passed:a/b succeeds", "node-was-a-test"].map(|key| (MarkKind::Finding, key));
+        for (kind, name) in named.into_iter().chain(findings) {
+            let ours = kind.key_of(name);
             assert_eq!(Mark::of_key(&ours).kind, kind);
             for name in [&ours, &MarkKind::Named.key_of(&ours)] {
                 let key = MarkKind::Named.key_of(name);

@@ -5,6 +5,7 @@ pub(super) mod calls;
 pub(super) mod classified_failure;
 pub(super) mod failure;
 pub(super) mod fault_points;
+pub(super) mod findings;
 pub(super) mod foreign_text;
 pub(super) mod fork;
 pub(super) mod inherited;
@@ -16,7 +17,8 @@ use std::collections::BTreeMap;
 use quorate_history::{EventKind, History, OperationId, Step};
 
 use super::{
-    ClassifiedFailure, Failure, FailureKind, Feature, Inherited, LineHits, PointsOfRun, Signature,
+    ClassifiedFailure, Failure, FailureKind, Feature, Findings, Inherited, LineHits, PointsOfRun,
+    Signature,
 };
 use crate::trace::TraceEvent;
 use crate::{Nanos, System, TraceHash, World, WorldTime};
@@ -78,45 +80,62 @@ pub struct Outcome {
     /// What a run [for a search](super::subject::RunFor::Search) did since its last fork, each
     /// thing once.
     pub features: Vec<Feature>,
-    /// Where such a run could have had a fault, and where it had one.
-    #[doc(hidden)]
-    pub fault_points: PointsOfRun,
     /// The programs whose code is among the features, for their [coverage](super::subject::Guide).
     pub programs: Vec<String>,
-    /// The project's own lines that the run has executed.
-    #[doc(hidden)]
-    pub line_hits: LineHits,
     /// The part of the counts above that a fork has from its parent.
     #[doc(hidden)]
     pub inherited: Inherited,
     /// The time of the trace from which the schedule's times count.
     #[doc(hidden)]
     pub schedule_began: WorldTime,
-    /// For how long faults were injected since the last branch point.
-    #[doc(hidden)]
-    pub new_fault_time: Nanos,
-    /// Whether the run has ended before the part that [abridging](super::subject::Schedule::abridged) changes.
-    #[doc(hidden)]
-    pub has_ended_early: bool,
-    /// Whether a program has ended in a way that abridging does not excuse.
-    #[doc(hidden)]
-    pub has_crashed: bool,
     /// Whether the run began at a checkpoint.
     pub is_from_checkpoint: bool,
     /// What a traced run has noted of its surroundings, for the table `[recorded]` of its repro file.
     #[doc(hidden)]
     pub recorded: toml::Table,
-    /// A last line for the report of the failure, which says how to set it aside.
+    /// What the run has passed through, beside its features.
     #[doc(hidden)]
+    pub visited: Visited,
+    /// How the run has ended, if that matters to [abridging](super::subject::Schedule::abridged).
+    #[doc(hidden)]
+    pub cut_short: Option<CutShort>,
+    /// [`Failure`] is released with its fields, so what has come since stands beside it.
+    #[doc(hidden)]
+    pub failure_notes: FailureNotes,
+    /// The front end's [`Findings`].
+    pub(crate) findings: Option<serde_json::Value>,
+}
+
+/// Where a run has been since its last fork.
+#[derive(Debug, Default)]
+pub struct Visited {
+    /// Where it could have had a fault, and where it had one.
+    pub fault_points: PointsOfRun,
+    /// The project's own lines that it has executed.
+    pub line_hits: LineHits,
+    /// For how long faults were injected.
+    pub fault_time: Nanos,
+}
+
+/// An end of a run that abridging cannot have caused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CutShort {
+    /// It has come before the part that abridging changes.
+    Early,
+    /// Later, a program has ended in a way that nothing excuses.
+    ByCrash,
+}
+
+/// What is known about a run's failure. Another failure has none of it.
+#[derive(Debug, Default)]
+pub struct FailureNotes {
+    /// A last line for its report, which says how to set it aside.
     pub advice: Option<String>,
     /// The failure as a run without a trace has it, if the trace has added to its message.
-    #[doc(hidden)]
-    pub untraced_failure: Option<Failure>,
-    /// Whether the message names the failure's cause, so that no variants need to be tried.
-    #[doc(hidden)]
+    pub untraced: Option<Failure>,
+    /// Whether the message names its cause, so that no variants need to be tried.
     pub has_known_cause: bool,
-    /// The signature that was set with the failure.
-    pub(crate) signature: Option<Signature>,
+    signature: Option<Signature>,
 }
 
 impl Outcome {
@@ -139,21 +158,35 @@ impl Outcome {
     /// what the failure is about, so the trace has to be complete.
     #[doc(hidden)]
     pub fn set_failure(&mut self, failure: Option<ClassifiedFailure>) {
-        self.signature = failure.as_ref().map(ClassifiedFailure::signature);
+        let signature = failure.as_ref().map(ClassifiedFailure::signature);
+        self.failure_notes = FailureNotes { signature, ..FailureNotes::default() };
         let (failure, about) = failure.map(|it| (it.failure, it.about)).unzip();
         self.failure = failure;
-        self.advice = None;
-        self.untraced_failure = None;
-        self.has_known_cause = false;
         if let Some(last) = self.trace.last_mut() {
             last.failure = about.unwrap_or_default();
         }
     }
 
+    /// What the run has found for its front end.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn findings<F: Findings>(&self) -> F {
+        let read = |json| F::deserialize(json).expect("a run has the findings of one front end");
+        self.findings.as_ref().map(read).unwrap_or_default()
+    }
+
+    /// Hands findings to the front end, and writes the marks that the released JSON has for them.
+    #[doc(hidden)]
+    pub fn add_findings<F: Findings>(&mut self, mut findings: F) {
+        findings.merge(self.findings());
+        self.marks.extend(findings.to_marks());
+        self.findings = Some(serde_json::json!(findings));
+    }
+
     /// Adds lines to the message of the run's failure, which keeps its signature.
     #[doc(hidden)]
     pub fn add_to_message(&mut self, lines: &str) {
-        self.signature = self.signature();
+        self.failure_notes.signature = self.signature();
         if let Some(failure) = &mut self.failure {
             failure.message += lines;
         }
@@ -161,7 +194,7 @@ impl Outcome {
 
     /// Whether the run has exactly this failure, with or without what its trace has added.
     pub(crate) fn repeats(&self, failure: &Failure) -> bool {
-        self.failure.iter().chain(&self.untraced_failure).any(|own| own == failure)
+        self.failure.iter().chain(&self.failure_notes.untraced).any(|own| own == failure)
     }
 
     /// The signature of the run's failure.
@@ -170,7 +203,8 @@ impl Outcome {
     pub fn signature(&self) -> Option<Signature> {
         let failure = self.failure.as_ref()?;
         // A subject may have put a failure of its own into the field.
-        let set = self.signature.clone().filter(|it| it.violation == failure.violation);
+        let set =
+            self.failure_notes.signature.clone().filter(|it| it.violation == failure.violation);
         Some(set.unwrap_or_else(|| ClassifiedFailure::of_user(failure.clone()).signature()))
     }
 
@@ -203,10 +237,12 @@ impl Outcome {
                 }
             }
             // A subject may have called `Failure::of_history`, which cannot return the case.
-            Some(own) if own.kind == FailureKind::History && self.signature.is_none() => {
+            Some(own)
+                if own.kind == FailureKind::History && self.failure_notes.signature.is_none() =>
+            {
                 let judged = ClassifiedFailure::of_history(&history).map(|(judged, _)| judged);
                 let same = judged.filter(|judged| judged.failure.message == own.message);
-                self.signature =
+                self.failure_notes.signature =
                     same.map(|it| Signature { violation: own.violation.clone(), case: it.case });
             }
             Some(_) => {}

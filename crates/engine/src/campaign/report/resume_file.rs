@@ -43,6 +43,10 @@ pub struct Record {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub diagnoses: BTreeMap<String, serde_json::Value>,
+    /// The [findings](crate::campaign::Findings) of its scenarios, by their names.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub findings: BTreeMap<String, serde_json::Value>,
 }
 
 /// The plan of a campaign, besides the settings that its report holds.
@@ -147,6 +151,7 @@ impl Record {
             report,
             searches: BTreeMap::new(),
             diagnoses: BTreeMap::new(),
+            findings: BTreeMap::new(),
         }
     }
 

@@ -49,7 +49,7 @@ pub enum Counter {
     NewStarts,
     /// The runs that have passed without their costly end.
     Abridged,
-    /// The sum of [`Outcome::new_fault_time`].
+    /// The sum of the times for which runs had faults that they did not inherit.
     NewFaultNs,
     /// The runs at whose end a node was down.
     StayedDown,
@@ -82,7 +82,7 @@ impl Tally {
         let mut runs_with: BTreeMap<_, _> =
             outcome.faults.keys().map(|name| (name.clone(), 1)).collect();
         let failed_with = if failed { runs_with.clone() } else { BTreeMap::new() };
-        let fault_ns = outcome.new_fault_time.as_nanos();
+        let fault_ns = outcome.visited.fault_time.as_nanos();
         runs_with.extend((fault_ns > 0).then(|| (Counter::NewFaultNs.key().to_owned(), fault_ns)));
         let inherited = outcome.inherited;
         // A run that failed was cut short; it has tested enough.

@@ -185,13 +185,13 @@ impl Observed {
         let mut features = std::mem::take(&mut outcome.features);
         if has_failed || outcome.empty.is_some_and(|why| why != NO_CHECK) {
             features.iter_mut().for_each(|feature| feature.moment = None);
-            outcome.fault_points.passed.clear();
+            outcome.visited.fault_points.passed.clear();
         }
         Observed {
             features,
-            fault_points: std::mem::take(&mut outcome.fault_points),
+            fault_points: std::mem::take(&mut outcome.visited.fault_points),
             programs: std::mem::take(&mut outcome.programs),
-            line_hits: std::mem::take(&mut outcome.line_hits),
+            line_hits: std::mem::take(&mut outcome.visited.line_hits),
             steps: outcome.events,
         }
     }

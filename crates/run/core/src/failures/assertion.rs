@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::Path;
 
-use quorate_engine::campaign::{Case, Finding, MarkKind, Signature};
+use quorate_engine::campaign::{Case, Finding, Signature};
 
 use super::early_exit::{TEST_FAILED, TEST_HANGS};
 
@@ -57,14 +57,6 @@ impl<'a> Assertion<'a> {
 
     pub(super) fn of_case(violation: &str, case: &'a str) -> Option<Assertion<'a>> {
         [TEST_FAILED, TEST_HANGS].contains(&violation).then(|| Assertion::of_name(case))
-    }
-
-    /// The mark of each run in which it fails, even after another test has.
-    pub fn mark(self) -> String {
-        match self.place {
-            Some(_) => format!("assertion-failed:{self}"),
-            None => MarkKind::TestFailed.key_of(self.test),
-        }
     }
 }
 

@@ -22,10 +22,8 @@ pub trait FrontEnd: DynClone + DynEq + Debug + Send + Sync + UnwindSafe + RefUnw
 
     fn shrink(&self, shrinker: &mut Shrinker<Plan>);
 
-    /// The key of a mark that a run of a search has earned. Finding out may take further runs.
-    fn further_mark(&self, _: &Plan, _: &<Plan as Simulated>::Run) -> Option<String> {
-        None
-    }
+    /// Adds to the findings of a run of a search. Finding out may take further runs.
+    fn follow_up(&self, _: &Plan, _: &mut <Plan as Simulated>::Run) {}
 
     /// The error says what is wrong with a repro file, which a user may have edited.
     fn validate(&self, _: &Plan) -> Result<(), String> {

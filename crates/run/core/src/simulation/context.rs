@@ -16,6 +16,7 @@ use super::jobs::Jobs;
 use super::rules::Rules;
 use super::versions::Versions;
 use crate::failures::early_exit::EarlyExit;
+use crate::findings::ClusterFindings;
 use crate::plan::containers::ContainerPlan;
 use crate::plan::{Machine, NodePlan, Plan};
 
@@ -46,7 +47,8 @@ pub struct Checks {
     /// Whether anything but a history could have failed the run.
     pub has_checked: bool,
     /// How often the run has reached each situation that some run has to reach.
-    pub marks: BTreeMap<String, u64>,
+    pub(super) marks: BTreeMap<String, u64>,
+    pub(crate) findings: ClusterFindings,
     /// After one, a start that fails is a bug of the system, and no mistake in its description.
     pub(super) interruption: Option<Interruption>,
 }
@@ -68,6 +70,7 @@ impl Checks {
         Checks {
             fails_on: plan.criteria.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
             interruption: None,
+            findings: ClusterFindings::default(),
             has_checked: plan.criteria.fails_on.is_some(),
             marks: known.chain(required).map(|key| (key, 0)).collect(),
         }

@@ -1,7 +1,6 @@
 //! Where a front end decides how its runs begin, go on and are judged.
 
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use dyn_clone::DynClone;
@@ -124,9 +123,9 @@ pub trait Lifecycle: Any + DynClone {
     }
 
     /// Looks at the programs before they are ended.
-    fn examine(&self, _: RecordedRun<'_>) {}
+    fn examine(&mut self, _: RecordedRun<'_>) {}
 
-    /// Has the last word on a run that has been judged.
+    /// Has the last word on a run that has been judged, and hands over its findings.
     fn conclude(&self, plan: &Plan, jobs: &Jobs, outcome: &mut Outcome) {
         if let Some(failure) = &outcome.failure {
             outcome.add_to_message(&jobs.output.errors_beside(plan, &failure.message));
@@ -142,7 +141,6 @@ pub struct RecordedRun<'a> {
     pub supervisor: &'a mut Supervisor,
     pub kernel: &'a mut Kernel,
     pub jobs: &'a Jobs,
-    pub marks: &'a mut BTreeMap<String, u64>,
     pub failure: Option<&'a mut ClassifiedFailure>,
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_engine::campaign::{NO_CHECK, Outcome, STAYED_DOWN, owned_names};
+use quorate_engine::campaign::{CutShort, NO_CHECK, Outcome, STAYED_DOWN, owned_names};
 use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Nanos, ProgramCount, WorldTime};
 use quorate_history::Error;
@@ -16,15 +16,16 @@ use quorate_linux::request_points::FiredTrigger;
 use quorate_linux::supervisor::Supervisor;
 
 use super::agenda::Phase;
-use super::context::RunResult;
+use super::context::{Checks, RunResult};
 use super::hangs::Suspect;
 use super::jobs::Jobs;
 use super::lifecycle::RecordedRun;
 use super::machine_output::MachineOutput;
 use super::{Simulation, State, calls, features, first_start, set_aside, unmet_requests};
 use crate::failures::START_FAILED;
-use crate::failures::early_exit::{EarlyExit, Symptom};
+use crate::failures::early_exit::EarlyExit;
 use crate::failures::known_failures::FailureNames;
+use crate::findings::ClusterFindings;
 use crate::plan::Plan;
 use crate::plan::run_mode::Stage;
 use crate::plan::test_control::ObservedTests;
@@ -79,7 +80,7 @@ pub(super) fn conclude(
         history,
         mut checks,
         parts,
-        phases,
+        mut phases,
         versions,
         ..
     } = state;
@@ -90,25 +91,10 @@ pub(super) fn conclude(
         return Err(cancelled());
     }
     let mut outcome = Outcome::default();
-    let mut ended = match ended {
-        Err(EarlyExit::NotReady(symptom)) if checks.interruption.is_some() => {
-            Err(EarlyExit::NoRecovery(symptom))
-        }
-        other => other,
-    };
-    if let Err(
-        EarlyExit::NotReady(Symptom { message, .. })
-        | EarlyExit::NoRecovery(Symptom { message, .. })
-        | EarlyExit::CheckFailed(Symptom { message, .. }),
-    ) = &mut ended
-    {
-        *message += &supervisor.stacks_of_loops(&kernel);
-    }
+    let ended = ended.map_err(|exit| complete_exit(exit, &checks, &supervisor, &kernel));
     let suspect = ended.as_ref().err().and_then(|exit| Suspect::of(exit, phase, &rules));
     let has_forbidden_line = matches!(ended, Err(EarlyExit::ForbiddenOutput(_)));
-    // The budget of steps depends on `settle`.
-    outcome.has_ended_early = phase <= Phase::Healed && !matches!(ended, Err(EarlyExit::Storm(_)));
-    outcome.has_crashed = ended.as_ref().is_err_and(EarlyExit::is_crash);
+    outcome.cut_short = cut_short(phase, &ended);
     let failure = ended.err().map_or(Ok(None), EarlyExit::into_failure);
     let unmet = unmet_requests::lines(plan, &rules, &kernel.world.unmet_requests);
     let mut failure = failure.map_err(|error| with_output(error, &unmet, plan, &jobs.output))?;
@@ -135,7 +121,6 @@ pub(super) fn conclude(
         supervisor: &mut supervisor,
         kernel: &mut kernel,
         jobs: &jobs,
-        marks: &mut checks.marks,
         failure: failure.as_mut(),
     });
     if supervisor.is_cancelled() {
@@ -146,6 +131,9 @@ pub(super) fn conclude(
     let ended_at = WorldTime::ZERO + outcome.lived;
     outcome.set_failure(failure.map(|failure| failure.at(ended_at, outcome.events)));
     outcome.marks = checks.marks;
+    if checks.findings != ClusterFindings::default() {
+        outcome.add_findings(checks.findings);
+    }
     if phase == Phase::Starting && has_failed_without_faults(plan, &outcome) {
         outcome.faults.insert(START_FAILED.to_owned(), 1);
     }
@@ -157,7 +145,7 @@ pub(super) fn conclude(
     })?;
     outcome.files.extend(history.into_file().filter(|_| kernel.world.config.is_traced));
 
-    outcome.line_hits = supervisor.line_hits();
+    outcome.visited.line_hits = supervisor.line_hits();
     let breakpoints = supervisor.breakpoints();
     outcome.programs.extend(breakpoints.coverage.iter().flat_map(|it| it.programs.clone()));
     let hits = breakpoints.stalls.log.take(kernel.now());
@@ -173,7 +161,7 @@ pub(super) fn conclude(
     };
     let fault_time = phases.timeline.plan_time(end).since(WorldTime::ZERO);
     if phase >= Phase::Faults && rules.needs_faults {
-        outcome.new_fault_time = new_fault_time(plan, phases.timeline.plan_time(end));
+        outcome.visited.fault_time = new_fault_time(plan, phases.timeline.plan_time(end));
     }
     outcome.inherited = phases.timeline.inherited;
 
@@ -204,7 +192,7 @@ pub(super) fn conclude(
     let faults_began = phases.timeline.began;
     outcome.schedule_began = faults_began;
     if let Some(interruption) = &checks.interruption {
-        outcome.fault_points.has_met_aim = true;
+        outcome.visited.fault_points.has_met_aim = true;
         outcome.add_to_message(&first_start::explain(plan, interruption));
         // A known failure that has ended the start has been reached by a fault.
         outcome.empty.take_if(|_| known.is_some());
@@ -228,6 +216,38 @@ pub(super) fn conclude(
         observations,
         tests,
     })
+}
+
+/// Adds what only the whole run knows about the reason for its end.
+fn complete_exit(
+    exit: EarlyExit,
+    checks: &Checks,
+    supervisor: &Supervisor,
+    kernel: &Kernel,
+) -> EarlyExit {
+    let mut exit = match exit {
+        // After a fault, a start that fails is a bug of the system, and no mistake in its description.
+        EarlyExit::NotReady(symptom) if checks.interruption.is_some() => {
+            EarlyExit::NoRecovery(symptom)
+        }
+        other => other,
+    };
+    // Each of these may be a timeout, and a thread that loops would explain that.
+    if let EarlyExit::NotReady(symptom)
+    | EarlyExit::NoRecovery(symptom)
+    | EarlyExit::CheckFailed(symptom) = &mut exit
+    {
+        symptom.message += &supervisor.stacks_of_loops(kernel);
+    }
+    exit
+}
+
+fn cut_short(phase: Phase, ended: &RunResult) -> Option<CutShort> {
+    // The budget of steps depends on `settle`, so abridging can end even an early phase.
+    if phase <= Phase::Healed && !matches!(ended, Err(EarlyExit::Storm(_))) {
+        return Some(CutShort::Early);
+    }
+    ended.as_ref().is_err_and(EarlyExit::is_crash).then_some(CutShort::ByCrash)
 }
 
 /// Only for services. A server of a cluster file is what is tested, and may have a race in its start.
@@ -311,8 +331,8 @@ fn with_output(mut error: Error, unmet: &str, plan: &Plan, output: &MachineOutpu
 /// Moves what the kernel has counted and traced into an outcome.
 fn record_kernel(plan: &Plan, kernel: &mut Kernel, outcome: &mut Outcome) {
     outcome.features = features::take(kernel);
-    outcome.fault_points = features::fault_points(kernel);
-    outcome.fault_points.calls = calls::table(plan, kernel);
+    outcome.visited.fault_points = features::fault_points(kernel);
+    outcome.visited.fault_points.calls = calls::table(plan, kernel);
     let world = &mut kernel.world;
     outcome.trace = world.trace.take();
     quorate_traffic::add_exchanges(&world.trace.take_connections(), &mut outcome.trace);

@@ -64,12 +64,12 @@ pub(super) fn excuse_early_end(plan: &Plan, rules: &Rules, phase: Phase, outcome
 /// `names` are those of a failure that has ended the run.
 pub(super) fn conclude(plan: &Plan, names: Option<FailureNames>, outcome: &mut Outcome) {
     if let Some(names) = names {
-        outcome.advice = Some(names.advice());
+        outcome.failure_notes.advice = Some(names.advice());
     } else if let Some((failure, signature)) = outcome.failure.clone().zip(outcome.signature()) {
         let failure = failure.in_case(signature.case);
         match count(plan, &mut outcome.marks, &failure) {
             true => drop_failure(outcome),
-            false => outcome.advice = Some(FailureNames::of(&failure).advice()),
+            false => outcome.failure_notes.advice = Some(FailureNames::of(&failure).advice()),
         }
     }
 }

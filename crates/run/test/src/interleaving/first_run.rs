@@ -6,12 +6,14 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use quorate_engine::campaign::Outcome;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
-use quorate_engine::campaign::{MarkKind, Outcome};
 use quorate_engine::{Cancellation, WorldTime};
 use quorate_run_core::plan::Plan;
 use quorate_run_core::simulation::Run;
 use time::{Date, Duration, UtcDateTime};
+
+use crate::findings::TestFindings;
 
 /// A bare interpreter starts in fewer steps, and one with a test framework in more.
 const COSTLY_START_STEPS: u64 = 1_500;
@@ -90,9 +92,9 @@ fn ordinary_day_after(time: UtcDateTime, weeks: i64) -> UtcDateTime {
     if (2..28).contains(&later.day()) { later } else { later + Duration::WEEK }
 }
 
-/// The marks of the tests that have failed, and the kind of the run's failure.
+/// The tests that have failed, and the kind of the run's failure.
 fn failures_of(outcome: &Outcome) -> BTreeSet<String> {
-    let prefix = MarkKind::TestFailed.key_of("");
-    let tests = outcome.marks.keys().filter(|it| it.starts_with(&prefix)).cloned();
+    let findings: TestFindings = outcome.findings();
+    let tests = findings.failed_tests.keys().cloned();
     tests.chain(outcome.failure.iter().map(|it| it.violation.to_string())).collect()
 }

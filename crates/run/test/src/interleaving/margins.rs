@@ -3,15 +3,12 @@
 //! Any timeout fires after some delay. So the stalls of counted runs stay below a threshold, and only
 //! further runs go beyond it. What fails there has a *margin*, which is reported and is no failure.
 
-use std::collections::BTreeSet;
-
 use quorate_engine::Nanos;
-use quorate_engine::campaign::{Mark, MarkKind, Outcome, Tally};
 use quorate_linux::machine_settings::Stall;
 use quorate_run_core::plan::Plan;
 use quorate_run_core::simulation::Run;
-use serde::{Deserialize, Serialize};
 
+use crate::findings::{Margin, TestFindings};
 use crate::interleaving::reruns::run_quickly;
 use crate::test_plan::margin_of;
 
@@ -20,34 +17,6 @@ use crate::test_plan::margin_of;
 const LONGEST_FACTOR: u64 = 8;
 /// Each halves the logarithm of the range, which leaves a seventh of the result uncertain.
 const BISECTIONS: u32 = 4;
-
-/// A stall beyond the threshold, after which a test has failed.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Margin {
-    /// The shortest that was seen to fail.
-    #[serde(rename = "stall_ns")]
-    pub stall: Nanos,
-    /// The name of the test, or else that of its program.
-    pub test: String,
-    /// Where the thread has stalled, in words.
-    pub place: String,
-}
-
-impl Margin {
-    /// The smallest of each test, with the smallest of all first.
-    #[must_use]
-    pub fn all_of(runs: &Tally) -> Vec<Margin> {
-        let names = runs.marks_of(MarkKind::Margin).into_keys();
-        let all = BTreeSet::<Margin>::from_iter(names.flat_map(serde_json::from_str));
-        let mut tests = BTreeSet::new();
-        all.into_iter().filter(|it| tests.insert(it.test.clone())).collect()
-    }
-
-    pub(super) fn mark(&self) -> String {
-        MarkKind::Margin.key_of(&serde_json::json!(self).to_string())
-    }
-}
 
 /// Lengthens the only stall of a run that has passed.
 pub(super) fn measure(plan: &Plan, run: &Run) -> Option<Margin> {
@@ -73,14 +42,14 @@ pub(super) fn measure(plan: &Plan, run: &Run) -> Option<Margin> {
             None => too_short = middle,
         }
     }
-    let test = newly_failed_test(&failed, &run.outcome).unwrap_or(&plan.origin.scenario);
-    Some(Margin { stall: enough, test: test.to_owned(), place: stall.place.clone() })
+    let test = newly_failed_test(&failed.findings(), &run.outcome.findings())
+        .unwrap_or_else(|| plan.origin.scenario.clone());
+    Some(Margin { stall: enough, test, place: stall.place.clone() })
 }
 
 /// A known failure may be in both runs.
-fn newly_failed_test<'a>(failed: &'a Outcome, passed: &Outcome) -> Option<&'a str> {
-    let new = failed.marks.keys().filter(|key| !passed.marks.contains_key(*key));
-    new.map(|key| Mark::of_key(key)).find(|it| it.kind == MarkKind::TestFailed).map(|it| it.name)
+fn newly_failed_test(failed: &TestFindings, passed: &TestFindings) -> Option<String> {
+    failed.failed_tests.keys().find(|test| !passed.failed_tests.contains_key(*test)).cloned()
 }
 
 fn geometric_mean(one: Nanos, other: Nanos) -> Nanos {

@@ -27,11 +27,10 @@ mod strategies;
 mod switches;
 
 pub(crate) use self::first_run::FirstRun;
-pub use self::margins::Margin;
 pub(crate) use self::plans::{draw, fork, measure, measure_once};
 pub(crate) use self::profile::Profile;
 pub(crate) use self::shrink::shrink;
 pub use self::simple_schedules::SimpleSchedules;
-pub(crate) use self::single_stalls::{mark_of_single_stall, single_stall};
+pub(crate) use self::single_stalls::{note_single_stall, single_stall};
 pub(super) use self::strategies::{SHORT_BUDGET, draw_before_creations, long_budget};
 pub use self::switches::{Switch, SwitchSide, Switches, deciding_switches};

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::campaign::{MarkKind, Tally};
 use quorate_linux::places::PlaceId;
 use serde::Serialize;
 
 use super::profile::{Class, Profile};
+use crate::findings::TestFindings;
 
 /// So many come before any random schedule. The others get every second fork, since a large suite
 /// has more of them than a campaign has runs.
@@ -25,21 +25,14 @@ pub struct SimpleSchedules {
 
 impl SimpleSchedules {
     /// The sum over the runs of several programs.
-    pub fn of<'a>(programs: impl IntoIterator<Item = &'a Tally>) -> SimpleSchedules {
+    pub fn of(programs: &[TestFindings]) -> SimpleSchedules {
         let mut sum = SimpleSchedules::default();
-        for runs in programs {
-            let marks = runs.marks_of(MarkKind::SimpleSchedule);
-            let total = |name: &&str| serde_json::from_str::<[u64; 2]>(name).ok().map(|it| it[1]);
-            sum.tried += marks.len() as u64;
-            sum.total += marks.keys().find_map(total).unwrap_or(0);
+        for TestFindings { simple_schedules: tried, .. } in programs {
+            sum.tried += tried.len() as u64;
+            sum.total += tried.first().map_or(0, |(_, total)| u64::from(*total));
         }
         sum
     }
-}
-
-/// The key of the mark by which a run is counted.
-pub(super) fn mark(number: u32, total: u32) -> String {
-    MarkKind::SimpleSchedule.key_of(&serde_json::json!([number, total]).to_string())
 }
 
 /// Their places, with the most promising first: a check-then-act lies in a function that several

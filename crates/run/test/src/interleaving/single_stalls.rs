@@ -9,6 +9,7 @@ use quorate_run_core::simulation::Run;
 
 use super::profile::Profile;
 use super::{margins, simple_schedules, strategies};
+use crate::findings::TestFindings;
 
 /// Each takes up to five further runs.
 const MARGIN_ONE_IN: u64 = 24;
@@ -36,12 +37,15 @@ pub(crate) fn single_stall(
     Some(Preemption { purpose: Some(purpose), ..preemption })
 }
 
-/// The key of the mark that a run has earned by its single stall. It may take further runs.
-pub(crate) fn mark_of_single_stall(plan: &Plan, run: &Run) -> Option<String> {
-    match plan.latest_preemption()?.purpose? {
-        StallPurpose::SimpleSchedule { number, total } => {
-            Some(simple_schedules::mark(number, total))
+/// Adds what a run has shown by its single stall to its findings. That may take further runs.
+pub(crate) fn note_single_stall(plan: &Plan, run: &mut Run) {
+    let mut findings = TestFindings::default();
+    match plan.latest_preemption().and_then(|preemption| preemption.purpose) {
+        Some(StallPurpose::SimpleSchedule { number, total }) => {
+            findings.simple_schedules.insert((number, total));
         }
-        StallPurpose::Margin => margins::measure(plan, run).map(|it| it.mark()),
+        Some(StallPurpose::Margin) => findings.margins.extend(margins::measure(plan, run)),
+        None => return,
     }
+    run.outcome.add_findings(findings);
 }

@@ -7,7 +7,7 @@ mod verdict;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use quorate_engine::campaign::{MarkKind, Outcome};
+use quorate_engine::campaign::Outcome;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::kernel::{Concurrency, ExitStatus, Kernel, RequestKind};
@@ -21,15 +21,16 @@ use quorate_run_core::simulation::{
 };
 
 use super::TestPlan;
-use super::evidence::varied_mark;
 use super::variations::varied_in;
+use crate::findings::{Obstacle, TestFindings};
 use crate::test_output;
 
 /// A test gets these for each second of its timeout, which is far longer than it should run.
 const STEPS_PER_SECOND: u64 = 2_000;
 
 pub(super) fn set_up(test: &TestPlan, plan: &Plan) -> RunSetup {
-    let usual = RunSetup::new(plan, test.clone());
+    let usual =
+        RunSetup::new(plan, TestRun { test: test.clone(), findings: TestFindings::default() });
     let programs = 1 + u64::from(test.neighbour.is_some());
     let rules = Rules {
         max_steps: step_budget(test.timeout, STEPS_PER_SECOND) * programs,
@@ -50,17 +51,23 @@ pub(super) fn set_up(test: &TestPlan, plan: &Plan) -> RunSetup {
     RunSetup { rules, ..usual }
 }
 
-impl Lifecycle for TestPlan {
+#[derive(Clone)]
+struct TestRun {
+    test: TestPlan,
+    findings: TestFindings,
+}
+
+impl Lifecycle for TestRun {
     fn start(&mut self, cx: &mut Context<'_>, _: &mut Parts) -> RunResult {
         adapter_files::install(&cx.plan.tests, cx.kernel);
         let command = cx.plan.nodes[0].command.as_deref().unwrap_or_default();
         let alone = cx.plan.tests.command(command);
-        let command = self.neighbour.as_ref().map(|it| it.beside(&alone)).unwrap_or(alone);
+        let command = self.test.neighbour.as_ref().map(|it| it.beside(&alone)).unwrap_or(alone);
         let job = cx.start_job(NodeId(0), Role::Own, &command, 0)?;
         cx.kernel.processes.set_ends_with_first(job, true);
         let awaited = if cx.plan.tests.awaits_first_test {
             Concurrency::FirstTest
-        } else if self.has_launcher {
+        } else if self.test.has_launcher {
             Concurrency::Thread
         } else {
             Concurrency::Process
@@ -68,8 +75,8 @@ impl Lifecycle for TestPlan {
         cx.kernel.world.awaited_concurrency = Some(awaited);
         cx.checks.has_checked = true;
         // The test may have to wait until its neighbour has ended, which can take as long again.
-        let waiting = if self.neighbour.is_some() { self.timeout } else { Nanos::ZERO };
-        cx.after(self.timeout.saturating_add(waiting), ScheduledEvent::Timeout);
+        let waiting = if self.test.neighbour.is_some() { self.test.timeout } else { Nanos::ZERO };
+        cx.after(self.test.timeout.saturating_add(waiting), ScheduledEvent::Timeout);
         Ok(())
     }
 
@@ -102,7 +109,7 @@ impl Lifecycle for TestPlan {
             Role::Own if is_exec_failure(status) => {
                 Err(cx.broken_command("cannot run here: the command", job, status))
             }
-            Role::Own => verdict::judge(cx, status).map(ControlFlow::Break),
+            Role::Own => verdict::judge(cx, status, &mut self.findings).map(ControlFlow::Break),
             _ => Ok(ControlFlow::Continue(())),
         }
     }
@@ -127,26 +134,27 @@ impl Lifecycle for TestPlan {
         }
     }
 
-    fn examine(&self, run: RecordedRun<'_>) {
-        let RecordedRun { plan, supervisor, kernel, jobs, marks, failure } = run;
-        marks.extend(varied_in(plan).map(|choice| (varied_mark(choice), 1)));
+    fn examine(&mut self, run: RecordedRun<'_>) {
+        let RecordedRun { plan, supervisor, kernel, jobs, failure } = run;
+        varied_in(plan).for_each(|choice| self.findings.varied.note(choice));
         // By these the diagnosis tells a test that cannot run here from one that always fails.
         for request in &kernel.world.unmet_requests {
-            let mark = match request.kind {
-                RequestKind::Host => MarkKind::WantedNetwork,
-                RequestKind::Call => MarkKind::WantedUnsimulatedCall,
-            };
-            marks.insert(mark.key(), 1);
+            self.findings.obstacles.note(match request.kind {
+                RequestKind::Host => Obstacle::OutsideNetwork,
+                RequestKind::Call => Obstacle::UnsimulatedCall,
+            });
         }
-        if let Some(failure) = failure.filter(|it| it.failure.violation == TEST_HANGS) {
-            let test = hang::examine(plan, supervisor, kernel, &jobs.kept_output, failure);
-            marks.extend(test.map(|name| (MarkKind::TestFailed.key_of(&name), 1)));
+        if let Some(failure) = failure.filter(|it| it.failure.violation == TEST_HANGS)
+            && let Some(test) = hang::examine(plan, supervisor, kernel, &jobs.kept_output, failure)
+        {
+            self.findings.failed_tests.note(test);
         }
     }
 
     /// The verdict has quoted the errors already, and the summary says how to set a failure aside.
     fn conclude(&self, _: &Plan, _: &Jobs, outcome: &mut Outcome) {
-        outcome.advice = None;
+        outcome.failure_notes.advice = None;
+        outcome.add_findings(self.findings.clone());
     }
 }
 

@@ -1,6 +1,6 @@
 //! Judges the command of a test that has ended, and says which test has failed and why.
 
-use quorate_engine::campaign::{Case, MarkKind};
+use quorate_engine::campaign::Case;
 use quorate_engine::trace::Entity;
 use quorate_linux::kernel::ExitStatus;
 use quorate_run_core::failures::assertion::Assertion;
@@ -11,7 +11,7 @@ use quorate_run_core::plan::test_control::TestOrder;
 use quorate_run_core::simulation::{Context, RunResult};
 
 use super::adapter_files;
-use crate::evidence::{CACHED_RESULTS, FAILED_IMPORT, count_mark};
+use crate::findings::{Obstacle, TestFindings};
 use crate::test_output::{self, FailedTest, TestResults};
 
 const MAX_OTHER_TESTS_LISTED: usize = 5;
@@ -21,17 +21,19 @@ const FATAL_REPORTS: [&str; 4] =
 
 /// The exit code decides. The output only explains it, since a test may print what looks like a
 /// failure, and a framework may have retried one.
-pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
+pub(super) fn judge(
+    cx: &mut Context<'_>,
+    status: ExitStatus,
+    findings: &mut TestFindings,
+) -> RunResult {
     let lines = cx.jobs.kept_output.clone();
     let results = adapter_files::results(cx.kernel, &lines);
     let has_no_tests = results.passed.is_empty()
         && (test_output::has_no_tests(&lines)
             || status.is_success() && test_output::has_skipped_all(&lines));
     cx.checks.has_checked = !has_no_tests;
-    count_tests(cx, &results, &lines);
-    cx.checks
-        .marks
-        .extend(results.passed.iter().map(|name| (MarkKind::TestPassed.key_of(name), 1)));
+    count_tests(findings, &results, &lines);
+    results.passed.iter().for_each(|name| findings.passed_tests.note(name.clone()));
     if status.is_success()
         || fails_after_tests(status, &results) && is_only_incomplete(&cx.plan.tests.order, &lines)
     {
@@ -40,7 +42,7 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
     let plain_message = test_output::plain_message(&lines);
     if has_no_tests && test_output::has_failed_import(&lines) {
         // An import can be flaky too. Only other runs tell whether it ever succeeds.
-        cx.checks.marks.insert(FAILED_IMPORT.to_owned(), 1);
+        findings.obstacles.note(Obstacle::FailedImport);
     } else if has_no_tests {
         let quoted = quoted(cx.plan, &plain_message);
         let what =
@@ -58,10 +60,8 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
         });
         is_unexplained = false;
     }
-    cx.checks.marks.extend(failed.iter().map(|it| (MarkKind::TestFailed.key_of(&it.name), 1)));
     for test in &failed {
-        let mark = Assertion::of_message(&test.name, &first_line(cx.plan, test)).mark();
-        cx.checks.marks.insert(mark, 1);
+        findings.note_failure(Assertion::of_message(&test.name, &first_line(cx.plan, test)));
     }
     for (at, test) in failed.iter().enumerate() {
         cx.fail_unless_known(EarlyExit::TestFailed(of_test(cx.plan, test, &failed[at + 1..])))?;
@@ -75,17 +75,19 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
     Err(EarlyExit::ProgramFailed(of_command(cx.plan, status, &plain_message, has_reason)))
 }
 
-fn count_tests(cx: &mut Context<'_>, results: &TestResults, lines: &[String]) {
+fn count_tests(findings: &mut TestFindings, results: &TestResults, lines: &[String]) {
     // With cached results a runner repeats the old output, and its names prove nothing.
     if test_output::has_cached_results(lines) {
-        cx.checks.marks.insert(CACHED_RESULTS.to_owned(), 1);
+        findings.obstacles.note(Obstacle::CachedResults);
         return;
     }
     let tests = match test_output::total(lines) {
         0 => results.passed.len() as u64,
         total => total,
     };
-    cx.checks.marks.extend((tests > 0).then(|| (count_mark(tests), 1)));
+    if tests > 0 {
+        findings.sizes.note(tests);
+    }
 }
 
 /// Whether all tests have passed, and no signal has ended the command or a shell's child.

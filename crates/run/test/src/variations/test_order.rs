@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::campaign::{MarkKind, Outcome};
+use quorate_engine::campaign::Outcome;
 use quorate_engine::minimize;
 use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::failures::early_exit::quote;
@@ -14,6 +14,7 @@ use quorate_run_core::plan::{Choice, Plan};
 
 use super::{Draw, Variation};
 use crate::experiments::Experiments;
+use crate::findings::TestFindings;
 use crate::interleaving::reruns::run_quickly;
 
 /// The reversed order flips every pair, so even a campaign of a few runs has to have it.
@@ -78,7 +79,7 @@ pub(crate) fn failed_test(plan: &Plan, outcome: &Outcome) -> Option<String> {
 }
 
 pub(crate) fn has_passed(test: &str, outcome: &Outcome) -> bool {
-    outcome.marks.contains_key(&MarkKind::TestPassed.key_of(test))
+    outcome.findings::<TestFindings>().passed_tests.contains_key(test)
 }
 
 /// `None` unless the shrinker has narrowed the plan.

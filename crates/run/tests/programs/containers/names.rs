@@ -118,7 +118,8 @@ x-quorate:
     };
     let outcome = run_in(tempfile::tempdir().unwrap().path(), &text("api"));
     assert_eq!(outcome.failure, None);
-    assert_eq!(entries(&outcome, MarkKind::RestartedService), ["proxy (exit code 2)"]);
+    let findings: quorate_run_core::ClusterFindings = outcome.findings();
+    assert_eq!(Vec::from_iter(findings.restarted_services.keys()), ["proxy (exit code 2)"]);
     assert_fails(&text("misspelt"), &["no `restart` policy"]);
     let limited = text("api").replace("  proxy:\n", "  proxy:\n    restart: on-failure:1\n");
     assert_fails(&limited, &["used up the attempts"]);

@@ -2,7 +2,6 @@
 
 use std::ops::ControlFlow;
 
-use quorate_engine::campaign::MarkKind;
 use quorate_linux::kernel::ExitStatus;
 
 use super::PlainCluster;
@@ -26,7 +25,7 @@ impl Lifecycle for PlainCluster {
     ) -> RunResult<ControlFlow<()>> {
         if matches!(job.role, Role::Program(_)) && status.is_success() && is_only_command(cx) {
             cx.checks.has_checked = true;
-            cx.checks.marks.insert(MarkKind::NodeWasATest.key(), 1);
+            cx.checks.findings.runs_without_server = 1;
             return Ok(ControlFlow::Break(()));
         }
         Ok(ControlFlow::Continue(()))

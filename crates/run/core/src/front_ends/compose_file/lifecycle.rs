@@ -6,7 +6,6 @@
 
 use std::sync::Arc;
 
-use quorate_engine::campaign::MarkKind;
 use quorate_engine::{DiskConfig, NetworkConfig};
 
 use super::ComposeProject;
@@ -51,7 +50,7 @@ impl Lifecycle for ComposeProject {
             nodes.note_unchecked_services(cx);
         }
         if cx.plan.node_ids().all(|id| nodes[id].has_finished()) {
-            cx.checks.marks.insert(MarkKind::NodeWasATest.key(), 1);
+            cx.checks.findings.runs_without_server = 1;
         }
     }
 }

@@ -20,7 +20,7 @@ use super::facts::{FailureReport, FileStates, LaterCommand};
 use super::mistake::Mistake;
 use super::text::{in_one_line, short_path};
 use crate::check::{Ending, Finding, FindingKind, HarmedFile, Undone};
-use crate::marks::SweepMark;
+use crate::findings::{FailedRun, SweepFindings};
 use crate::settings::FaultKind;
 
 /// With these a report fits one screen.
@@ -84,14 +84,13 @@ impl FailureReport {
 
     pub(crate) fn add_to(&self, outcome: &mut Outcome, seed: Seed) {
         if let Some(signature) = outcome.signature() {
-            let mark = self
-                .files
-                .first()
-                .map(|it| SweepMark::Harmed.key_of(&format!("{signature}\n{}", it.path)));
-            outcome.marks.extend(mark.map(|key| (key, 1)));
-            outcome
-                .marks
-                .insert(SweepMark::Headline.key_of(&format!("{seed}\n{}", self.headline)), 1);
+            let run = FailedRun {
+                seed,
+                signature: signature.to_string(),
+                headline: self.headline.clone(),
+                harmed_file: self.files.first().map(|file| file.path.clone()),
+            };
+            outcome.add_findings(SweepFindings { failed: [run].into(), ..Default::default() });
             outcome.files.push((REPORT_FILE.to_owned(), self.to_json().to_string().into_bytes()));
         }
     }

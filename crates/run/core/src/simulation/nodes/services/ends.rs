@@ -1,7 +1,6 @@
 //! What follows when a service ends by itself: it is done, it starts again, or the run fails.
 
 use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS};
-use quorate_engine::campaign::MarkKind;
 use quorate_engine::{Count, Nanos, NetworkConfig, NodeId, ProgramCount};
 use quorate_linux::kernel::ExitStatus;
 use quorate_linux::machine_settings::Stall;
@@ -113,7 +112,7 @@ impl Service {
         self.last_failure =
             (!self.has_completed).then(|| job.last_lines.explain(&status.to_string()));
         let entry = format!("{} ({status})", cx.plan.name_of(job.node));
-        cx.checks.marks.insert(MarkKind::RestartedService.key_of(&entry), 1);
+        cx.checks.findings.restarted_services.note(entry);
         self.backoff
     }
 }

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::campaign::MarkKind;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::Service::Public;
 
@@ -127,7 +126,7 @@ impl Nodes {
                 None => "runs".to_owned(),
             };
             let entry = format!("{} ({what})", cx.plan.name_of(id));
-            cx.checks.marks.insert(MarkKind::UncheckedService.key_of(&entry), 1);
+            cx.checks.findings.unchecked_services.note(entry);
         }
     }
 

@@ -1,0 +1,76 @@
+//! Sums up the [`Findings`] of a campaign's runs for the command that knows their type.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+use quorate_engine::campaign::{Findings, ScenarioReport};
+use quorate_history::Error;
+use serde_json::{Value, json};
+
+/// The findings so far, by the names of the scenarios. A campaign adds to them between the calls of
+/// its [`Reporter`](super::Reporter), so they are always those of the runs in its report.
+#[derive(Default)]
+pub struct CampaignFindings<F>(RefCell<BTreeMap<String, F>>);
+
+impl<F: Findings> CampaignFindings<F> {
+    pub fn of(&self, scenario: &str) -> F {
+        self.0.borrow().get(scenario).cloned().unwrap_or_default()
+    }
+
+    pub fn total(&self) -> F {
+        let mut total = F::default();
+        self.0.borrow().values().for_each(|findings| total.merge(findings.clone()));
+        total
+    }
+
+    fn add(&self, scenario: &str, findings: F) {
+        self.0.borrow_mut().entry(scenario.to_owned()).or_default().merge(findings);
+    }
+}
+
+/// Findings as a record has them, by the names of its scenarios.
+pub(super) type Stored = BTreeMap<String, Value>;
+
+/// What a campaign does with findings of any type.
+pub trait Collector {
+    fn add_run(&self, scenario: &str, findings: &Value);
+
+    /// Adds those of one scenario of the record in `file`.
+    fn add_stored(
+        &self,
+        scenario: &ScenarioReport,
+        stored: &Stored,
+        file: &dyn Display,
+    ) -> Result<(), Error>;
+
+    fn to_stored(&self) -> Stored;
+}
+
+impl<F: Findings> Collector for CampaignFindings<F> {
+    fn add_run(&self, scenario: &str, findings: &Value) {
+        self.add(scenario, F::deserialize(findings).expect("the run is one of this front end"));
+    }
+
+    fn add_stored(
+        &self,
+        scenario: &ScenarioReport,
+        stored: &Stored,
+        file: &dyn Display,
+    ) -> Result<(), Error> {
+        let findings = match stored.get(&scenario.name) {
+            Some(json) => F::deserialize(json).map_err(|error| {
+                let what =
+                    format!("{file}: the findings of {} are damaged: {error}", scenario.name);
+                Error::with_remedy(what, "start a new campaign")
+            })?,
+            None => F::from_marks(&scenario.runs.reached),
+        };
+        self.add(&scenario.name, findings);
+        Ok(())
+    }
+
+    fn to_stored(&self) -> Stored {
+        self.0.borrow().iter().map(|(name, findings)| (name.clone(), json!(findings))).collect()
+    }
+}

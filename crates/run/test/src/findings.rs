@@ -1,0 +1,185 @@
+//! What the runs of a test program tell the diagnosis and the summary.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_engine::Nanos;
+use quorate_engine::campaign::{Findings, RunCounts};
+use quorate_run_core::failures::assertion::Assertion;
+use quorate_run_core::plan::Choice;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+/// What some runs of one program have found.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TestFindings {
+    /// By the names of the tests.
+    pub passed_tests: RunCounts,
+    /// A run has one failure, but each test that fails or hangs in it counts here.
+    pub failed_tests: RunCounts,
+    /// The same by the names of those assertions whose place is known.
+    pub(crate) failed_assertions: RunCounts,
+    /// By the number of tests in the run.
+    pub(crate) sizes: RunCounts<u64>,
+    /// The choices that did not have their plain values.
+    pub(crate) varied: RunCounts<Choice>,
+    pub(crate) obstacles: RunCounts<Obstacle>,
+    /// The number of each schedule with a single stall that was tried, and how many there are.
+    pub(crate) simple_schedules: BTreeSet<(u32, u32)>,
+    pub(crate) margins: BTreeSet<Margin>,
+}
+
+/// Why a run may say nothing about its tests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Obstacle {
+    /// It has asked for a host outside the simulation.
+    OutsideNetwork,
+    UnsimulatedCall,
+    /// It has failed before its first test, in the import of a file.
+    FailedImport,
+    /// A runner has answered from its cache.
+    CachedResults,
+}
+
+/// A stall beyond the threshold, after which a test has failed.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Margin {
+    /// The shortest that was seen to fail.
+    #[serde(rename = "stall_ns")]
+    pub stall: Nanos,
+    /// The name of the test, or else that of its program.
+    pub test: String,
+    /// Where the thread has stalled, in words.
+    pub place: String,
+}
+
+impl TestFindings {
+    pub(crate) fn runs_with(&self, obstacle: Obstacle) -> u64 {
+        self.obstacles.get(&obstacle).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn note_failure(&mut self, assertion: Assertion<'_>) {
+        self.failed_tests.note(assertion.test.to_owned());
+        if assertion.place.is_some() {
+            self.failed_assertions.note(assertion.to_string());
+        }
+    }
+
+    /// An assertion without a place stands for all of its test.
+    pub(crate) fn runs_failing(&self, assertion: Assertion<'_>) -> u64 {
+        let counts =
+            if assertion.place.is_some() { &self.failed_assertions } else { &self.failed_tests };
+        counts.get(&assertion.to_string()).copied().unwrap_or(0)
+    }
+
+    /// The smallest margin of each test, with the smallest of all first.
+    pub fn smallest_margins(&self) -> Vec<&Margin> {
+        let mut tests = BTreeSet::new();
+        self.margins.iter().filter(|margin| tests.insert(&margin.test)).collect()
+    }
+}
+
+const PASSED: &str = "test-passed:";
+const FAILED: &str = "test-failed:";
+const ASSERTION: &str = "assertion-failed:";
+const SIZE: &str = "tests-counted:";
+const VARIED: &str = "varied:";
+const SIMPLE_SCHEDULE: &str = "test-simple-schedule:";
+const MARGIN: &str = "test-margin:";
+const OBSTACLES: [(Obstacle, &str); 4] = [
+    (Obstacle::OutsideNetwork, "outside-network-wanted"),
+    (Obstacle::UnsimulatedCall, "unsimulated-call-wanted"),
+    (Obstacle::FailedImport, "test-import-failed"),
+    (Obstacle::CachedResults, "test-results-cached"),
+];
+
+impl Findings for TestFindings {
+    fn merge(&mut self, other: Self) {
+        self.passed_tests.merge(other.passed_tests);
+        self.failed_tests.merge(other.failed_tests);
+        self.failed_assertions.merge(other.failed_assertions);
+        self.sizes.merge(other.sizes);
+        self.varied.merge(other.varied);
+        self.obstacles.merge(other.obstacles);
+        self.simple_schedules.extend(other.simple_schedules);
+        self.margins.extend(other.margins);
+    }
+
+    fn to_marks(&self) -> BTreeMap<String, u64> {
+        let mut marks = BTreeMap::new();
+        marks.extend(self.passed_tests.to_marks(|test| format!("{PASSED}{test}")));
+        marks.extend(self.failed_tests.to_marks(|test| format!("{FAILED}{test}")));
+        marks.extend(self.failed_assertions.to_marks(|name| format!("{ASSERTION}{name}")));
+        marks.extend(self.sizes.to_marks(|tests| format!("{SIZE}{tests}")));
+        marks.extend(self.varied.to_marks(|choice| format!("{VARIED}{}", choice.name())));
+        for (obstacle, mark) in OBSTACLES {
+            marks.extend(self.obstacles.get(&obstacle).map(|runs| (mark.to_owned(), *runs)));
+        }
+        for schedule in &self.simple_schedules {
+            marks.insert(format!("{SIMPLE_SCHEDULE}{}", json!(schedule)), 1);
+        }
+        marks.extend(self.margins.iter().map(|margin| (format!("{MARGIN}{}", json!(margin)), 1)));
+        marks
+    }
+
+    fn from_marks(marks: &BTreeMap<String, u64>) -> Self {
+        let names = |prefix| {
+            RunCounts::from_marks(marks, |mark| mark.strip_prefix(prefix).map(String::from))
+        };
+        TestFindings {
+            passed_tests: names(PASSED),
+            failed_tests: names(FAILED),
+            failed_assertions: names(ASSERTION),
+            sizes: RunCounts::from_marks(marks, |mark| json_after(SIZE, mark)),
+            varied: RunCounts::from_marks(marks, |mark| {
+                let name = mark.strip_prefix(VARIED)?;
+                Choice::ALL.iter().copied().find(|choice| choice.name() == name)
+            }),
+            obstacles: RunCounts::from_marks(marks, |mark| {
+                OBSTACLES.iter().find(|(_, own)| *own == mark).map(|(obstacle, _)| *obstacle)
+            }),
+            simple_schedules: marks
+                .keys()
+                .filter_map(|mark| json_after(SIMPLE_SCHEDULE, mark))
+                .collect(),
+            margins: marks.keys().filter_map(|mark| json_after(MARGIN, mark)).collect(),
+        }
+    }
+}
+
+fn json_after<T: DeserializeOwned>(prefix: &str, mark: &str) -> Option<T> {
+    serde_json::from_str(mark.strip_prefix(prefix)?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_released_key_is_recovered_stored_and_written_again() {
+        let keys = [
+            "test-passed:a",
+            "test-failed:b",
+            "assertion-failed:b @ b.py:7",
+            "tests-counted:2",
+            "varied:test-order",
+            "outside-network-wanted",
+            "unsimulated-call-wanted",
+            "test-import-failed",
+            "test-results-cached",
+            "test-simple-schedule:[3,9]",
+            r#"test-margin:{"place":"b.py:5","stall_ns":2000000000,"test":"a"}"#,
+        ];
+        let marks = BTreeMap::from(keys.map(|key| (key.to_owned(), 1)));
+        let found = TestFindings::from_marks(&marks);
+        let mut stored = TestFindings::deserialize(&json!(found)).unwrap();
+        assert_eq!(stored.to_marks(), marks);
+
+        stored.merge(found);
+        assert_eq!(stored.runs_failing(Assertion::of_name("b @ b.py:7")), 2);
+        assert_eq!(stored.runs_failing(Assertion::of_name("b @ b.py:8")), 0);
+        assert_eq!(stored.simple_schedules.len(), 1);
+    }
+}

@@ -3,7 +3,7 @@
 //!
 //! The caller configures a kernel, starts commands on its machines through a supervisor, and gets
 //! notices of what they do. What the commands are for, and when faults strike, is up to the caller.
-//! Only `quorate-run` uses this crate, and its API may change with any release.
+//! Only the crates of `quorate-run` use this crate, and its API may change with any release.
 //!
 //! | module | job |
 //! | --- | --- |
@@ -31,6 +31,7 @@
 //! | `machine_settings` | file systems, users, scheduling and stalls |
 //! | `places` | where threads can stall, and the log of what they do there |
 //! | `processor_features` | what the simulated processor has only if the real one does |
+//! | `quirks` | the behaviour of old releases, for their stored runs |
 //! | `strace_line` | what `strace` hands out |
 //!
 //! Those from `host_check` on exist on every platform, so that a stored run can be read anywhere. The others need
@@ -60,6 +61,7 @@ pub mod observations;
 pub mod path_shapes;
 pub mod places;
 pub mod processor_features;
+pub mod quirks;
 pub mod request_points;
 pub mod strace_line;
 

@@ -43,6 +43,7 @@ mod preemption;
 mod printed_errors;
 mod processes_and_processor;
 mod quiet_periods;
+mod quirks;
 mod request_faults;
 mod sample_store;
 mod sdk_library;
@@ -134,6 +135,7 @@ fn main() {
                 with_own_layout(outer_profiles::tests()),
                 coverage::tests(),
                 quiet_periods::tests(),
+                with_own_layout(quirks::tests()),
                 request_faults::tests(),
                 known_failures::tests(),
                 #[cfg(unix)]

@@ -16,6 +16,7 @@ use quorate_history::Error;
 use quorate_image::Image;
 use quorate_linux::host_check::require_executable_folder;
 use quorate_linux::host_files::{CopiedHost, HostFiles};
+use quorate_linux::quirks::Quirk;
 use serde::Deserialize;
 
 use super::machine::{Difference, Machine};
@@ -72,7 +73,7 @@ pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
     }
     let host = HostFiles::Copied(Arc::new(host));
     let mut differences = Machine::this().differences_from(&manifest.machine);
-    if plan.machines.hides_host {
+    if !plan.has(Quirk::VisibleHost) {
         differences.retain(Difference::is_always_visible);
     }
     Ok(Unpacked {

@@ -10,6 +10,7 @@ use quorate_linux::conditions::Conditions;
 use quorate_linux::host_check::new_plans_hide_host;
 use quorate_linux::machine_settings::{Preemption, Scheduling, Stall};
 use quorate_linux::processor_features::ProcessorFeatures;
+use quorate_linux::quirks::{Quirk, Quirks};
 
 use super::Cluster;
 use super::clients::{ClientsSpec, HistorySpec};
@@ -128,20 +129,11 @@ impl Cluster {
                 loss_seed: 0,
                 strict_disks: description.machines.strict_disks,
                 user: description.machines.user,
-                sdk_files: true,
                 hooks: description.machines.hooks,
-                samples_coverage: true,
                 coverage: description.machines.coverage,
-                dates_health_checks_by_start: nodes.iter().any(|node| node.service.is_some()),
-                ends_restart_loops: nodes.iter().any(|node| node.service.is_some()),
-                polling_takes_time: true,
-                like_containers: true,
-                renews_containers: true,
-                has_terminals: true,
-                has_extended_attributes: true,
                 has_host_on_disk: false,
                 adapts_java: false,
-                hides_host: new_plans_hide_host(),
+                quirks: Quirks::of(if new_plans_hide_host() { &[] } else { &[Quirk::VisibleHost] }),
                 missing_features: ProcessorFeatures::missing_on_host(),
                 start_date: start_of_year(description.machines.year),
                 spin_limit: description.spin_limit,

@@ -37,6 +37,7 @@ use quorate_linux::machine_settings::{
     default_memory_bytes,
 };
 use quorate_linux::processor_features::ProcessorFeatures;
+use quorate_linux::quirks::{Quirk, Quirks};
 use serde::{Deserialize, Serialize};
 use time::UtcDateTime;
 
@@ -258,9 +259,6 @@ pub struct Machines {
     pub has_host_on_disk: bool,
     #[serde(default, skip_serializing_if = "User::is_default")]
     pub(crate) user: User,
-    /// Whether they have `libvoidstar.so` and `ANTITHESIS_STOP_FAULTS`. Those of 0.4.0 had not.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) sdk_files: bool,
     /// Whether the threads of Java and Python can stall in their own code.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hooks: bool,
@@ -270,37 +268,8 @@ pub struct Machines {
     /// Whether the project's lines are measured. Java and Python load a library for that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub coverage: bool,
-    /// Whether most branches start their programs without that library, and it skips vendored code.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) samples_coverage: bool,
-    /// Whether many readings of any clock let time pass, and polling uses processor time. In 0.4.0
-    /// they did not.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) polling_takes_time: bool,
-    /// Whether all have what a container engine provides: a name server, and the usual files of
-    /// `/proc`, `/sys` and `/dev`. Those of older plans have not.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) like_containers: bool,
-    /// Whether a run fails as soon as the restarts of a service are seen to be futile.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) ends_restart_loops: bool,
-    /// Whether each start of a container has new process ids and a new network, and the names of
-    /// services and groups stand for those nodes that run. Up to 0.5.0 they did not.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) renews_containers: bool,
-    /// Whether a health check belongs to the start period if it begins there, however late it ends.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) dates_health_checks_by_start: bool,
-    /// Whether there are pseudo-terminals and job control. Up to 0.5.0 there were not.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_terminals: bool,
-    /// Whether files can have extended attributes. Up to 0.5.0 they could not.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_extended_attributes: bool,
-    /// Whether quorate decides addresses, the frames of signals, and the answers of calls about
-    /// memory. Up to 0.5.0 the host did.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) hides_host: bool,
+    #[serde(flatten)]
+    pub(crate) quirks: Quirks,
     /// What the processor lacked on which the plan was drawn. Programs see all other features.
     #[serde(default, skip_serializing_if = "ProcessorFeatures::is_empty")]
     pub(crate) missing_features: ProcessorFeatures,
@@ -562,6 +531,10 @@ impl Plan {
     /// will differ from the recorded one.
     pub fn is_of_older_kernel(&self) -> bool {
         self.origin.kernel < KERNEL_REVISION
+    }
+
+    pub(crate) fn has(&self, quirk: Quirk) -> bool {
+        self.machines.quirks.has(quirk)
     }
 
     /// Whether threads stall at instructions, which another build of a program has elsewhere.

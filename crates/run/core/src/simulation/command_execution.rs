@@ -7,12 +7,12 @@ use std::path::Path;
 use quorate_engine::NodeId;
 use quorate_engine::trace::{Entity, Kind};
 use quorate_history::user_text::shell_word;
-use quorate_linux::SHELL;
-use quorate_linux::STOP_FAULTS_PROGRAM;
 use quorate_linux::container::{ContainerProcess, ProcessRole};
 use quorate_linux::host_check::{remedy_for_limit, remedy_for_shell};
 use quorate_linux::kernel::{ExitStatus, JobId};
+use quorate_linux::quirks::Quirk;
 use quorate_linux::supervisor::Program;
+use quorate_linux::{SHELL, STOP_FAULTS_PROGRAM};
 
 use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, OTHER_FILE_NAME};
 use super::context::{Context, RunResult};
@@ -251,7 +251,7 @@ impl Context<'_> {
     fn sdk_variables(&self) -> Vec<(String, String)> {
         let file = format!("{FOLDER}/{FILE_NAME}");
         let mut variables = vec![(FOLDER_VARIABLE, FOLDER), (FILE_VARIABLE, &file)];
-        if self.plan.machines.sdk_files {
+        if !self.plan.has(Quirk::NoSdkFiles) {
             variables.push((quiet_periods::VARIABLE, STOP_FAULTS_PROGRAM));
         }
         variables.into_iter().map(owned).collect()

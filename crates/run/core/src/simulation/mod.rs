@@ -73,6 +73,7 @@ use quorate_engine::{EventQueue, NodeConfig, NodeId, NoiseSeed, WorldTime};
 use quorate_history::Error;
 use quorate_linux::kernel::{Config, Kernel, MachineConfig};
 use quorate_linux::processor_features::ProcessorFeatures;
+use quorate_linux::quirks::Quirk;
 use quorate_linux::supervisor::Supervisor;
 pub(crate) use quorate_linux::supervisor::{coverage_of, source_coverage};
 
@@ -170,7 +171,7 @@ impl<'a> Simulation<'a> {
         let supervisor = Supervisor::new(
             plan.machines.spin_limit,
             plan.machines.memory_bytes,
-            plan.machines.hides_host,
+            !plan.has(Quirk::VisibleHost),
         )?;
         Ok(Simulation {
             plan,
@@ -285,7 +286,7 @@ impl State {
 /// Programs would use the features that they saw when the plan was drawn, and die of `SIGILL`.
 fn check_processor(plan: &Plan) -> Result<(), Error> {
     let lacking = ProcessorFeatures::missing_on_host().without(plan.machines.missing_features);
-    if lacking.is_empty() || !plan.machines.hides_host {
+    if lacking.is_empty() || plan.has(Quirk::VisibleHost) {
         return Ok(());
     }
     let names = lacking.names().join(", ");
@@ -302,7 +303,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         let group = plan.nodes.get(node.index()).and_then(|it| it.group.clone());
         Ok(MachineConfig {
             name: plan.name_of(node),
-            group: group.filter(|_| plan.machines.renews_containers),
+            group: group.filter(|_| !plan.has(Quirk::LastingNamespaces)),
             address: plan.address_of(node),
             clock: clock.clone(),
             container: plan.container_of(node).map(|it| it.machine_in(&plan.project.directory)),
@@ -336,13 +337,8 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         user: plan.machines.user,
         scheduling: plan.threads.scheduling,
         computing_threads: plan.threads.computing.clone(),
-        polling_takes_time: plan.machines.polling_takes_time,
-        like_containers: plan.machines.like_containers,
-        renews_containers: plan.machines.renews_containers,
-        has_terminals: plan.machines.has_terminals,
-        has_extended_attributes: plan.machines.has_extended_attributes,
         has_host_on_disk: plan.machines.has_host_on_disk,
-        hides_host: plan.machines.hides_host,
+        quirks: plan.machines.quirks,
         conditions: plan.conditions.clone(),
         missing_features: plan.machines.missing_features,
         processors: plan.machines.processors,
@@ -350,8 +346,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         has_hooks: plan.machines.hooks,
         adapts_java: plan.machines.adapts_java,
         covered_machines: NodeId(if rules.reports_lines { plan.tested_machines() } else { 0 }),
-        samples_coverage: plan.machines.samples_coverage,
-        sdk_files: plan.machines.sdk_files.then_some(quiet_periods::SDK_FILES),
+        sdk_files: (!plan.has(Quirk::NoSdkFiles)).then_some(quiet_periods::SDK_FILES),
         view: plan.host_view()?,
         host: plan.project.host.clone(),
         is_traced,

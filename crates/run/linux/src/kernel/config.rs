@@ -11,6 +11,7 @@ use crate::container::{Attachment, Container, Volume};
 use crate::host_files::{HostFiles, HostView};
 use crate::machine_settings::{ComputingThreads, FileSystem, Scheduling, User};
 use crate::processor_features::ProcessorFeatures;
+use crate::quirks::{Quirk, Quirks};
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -34,20 +35,7 @@ pub struct Config {
     pub conditions: Conditions,
     pub scheduling: Scheduling,
     pub computing_threads: Vec<ComputingThreads>,
-    /// Whether many readings of any clock let time pass, and polling uses processor time.
-    pub polling_takes_time: bool,
-    /// Whether all machines have what a container engine provides: a name server, and the usual
-    /// files of `/proc`, `/sys` and `/dev`.
-    pub like_containers: bool,
-    /// Whether each start of a container has new namespaces for process ids and the network.
-    pub renews_containers: bool,
-    /// Whether there are pseudo-terminals and job control. Up to 0.5.0 there were not.
-    pub has_terminals: bool,
-    /// Whether files can have extended attributes. Up to 0.5.0 they could not.
-    pub has_extended_attributes: bool,
-    /// Whether quorate decides what the host's kernel and processor otherwise would: addresses, the
-    /// frames of signals, and the answers of calls about memory.
-    pub hides_host: bool,
+    pub quirks: Quirks,
     /// What the simulated processor lacks, if the host is hidden.
     pub missing_features: ProcessorFeatures,
     pub user: User,
@@ -62,8 +50,6 @@ pub struct Config {
     pub adapts_java: bool,
     /// On the machines below this one they load the library that reports their lines.
     pub covered_machines: NodeId,
-    /// Whether most branches start their programs without that library, and it skips vendored code.
-    pub samples_coverage: bool,
     pub view: HostView,
     pub host: HostFiles,
     pub is_traced: bool,
@@ -99,6 +85,14 @@ pub struct SdkFiles {
 }
 
 impl Config {
+    pub(crate) fn has(&self, quirk: Quirk) -> bool {
+        self.quirks.has(quirk)
+    }
+
+    pub(crate) fn hides_host(&self) -> bool {
+        !self.has(Quirk::VisibleHost)
+    }
+
     pub(crate) fn containers(&self) -> impl Iterator<Item = NodeId> {
         let machines = (0..).map(NodeId).zip(&self.machines);
         machines.filter(|(_, it)| it.container.is_some() || it.image.is_some()).map(|(id, _)| id)
@@ -142,12 +136,7 @@ impl Config {
                 has_priorities: false,
             },
             computing_threads: Vec::new(),
-            polling_takes_time: true,
-            like_containers: true,
-            renews_containers: true,
-            has_terminals: true,
-            has_extended_attributes: true,
-            hides_host: true,
+            quirks: Quirks::of(&[]),
             missing_features: ProcessorFeatures::missing_on_host(),
             user: User::default(),
             processors: 2,
@@ -156,7 +145,6 @@ impl Config {
             has_hooks: false,
             adapts_java: false,
             covered_machines: NodeId(0),
-            samples_coverage: true,
             view: HostView::default(),
             host: HostFiles::Own,
             is_traced: false,

@@ -84,6 +84,7 @@ use self::world::{Event, World};
 use crate::changed_files::ChangedFiles;
 use crate::loss_states::{LossState, LossStates, PossibleLoss};
 use crate::machine_settings::{FileSystem, Scheduling, Stall};
+use crate::quirks::Quirk;
 
 /// One branch in this many measures the lines of the JVMs and interpreters that start in it. That
 /// makes a start up to twice as slow, and most restarts reach the lines of the first start again.
@@ -136,7 +137,7 @@ impl Kernel {
         let mut kernel = Kernel {
             scheduler: Scheduler::new(config.seed),
             processes: Processes::default(),
-            signals: Signals::new(config.has_terminals),
+            signals: Signals::new(!config.has(Quirk::NoTerminals)),
             futexes: Futexes::default(),
             timers: Timers::default(),
             descriptors: Descriptors::default(),
@@ -324,7 +325,7 @@ impl Kernel {
         self.world.keep_file_time();
         change(Arc::make_mut(&mut self.world.config));
         self.scheduler.chance = Stream::new(seed, "scheduler", 0, 0);
-        self.skips_coverage = self.world.config.samples_coverage
+        self.skips_coverage = !self.world.config.has(Quirk::UnsampledCoverage)
             && Stream::new(seed, "coverage", 0, 0).below(COVERED_BRANCH_ONE_IN) != 0;
         for node in 0..self.world.machines.len() {
             self.world.machines[node].random.branch(

@@ -11,6 +11,7 @@ use super::clocks::SECOND;
 use super::ids::{ProcessId, ThreadId};
 use super::signals::{Recipient, SignalInfo};
 use super::{Kernel, limits};
+use crate::quirks::Quirk;
 
 /// The thread or the process whose time a clock counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +43,7 @@ impl Kernel {
         let pause = self.scheduler.take_busy_pause(thread, self.world.now);
         let is_limited = self.processes[process].limits[limits::CPU].soft != libc::RLIM_INFINITY;
         let is_awaited = is_limited || self.timers.waits_for(consumers);
-        if is_awaited || self.world.config.polling_takes_time && pause > Nanos::ZERO {
+        if is_awaited || !self.world.config.has(Quirk::FreePolling) && pause > Nanos::ZERO {
             self.charge(thread, pause);
         }
         if !is_awaited {

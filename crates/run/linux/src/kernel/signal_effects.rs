@@ -2,9 +2,7 @@
 
 use nix::libc;
 
-use super::Kernel;
 use super::ids::{ProcessId, ThreadId};
-use super::limits;
 use super::notices::ExitStatus;
 use super::processes::Process;
 use super::scheduler::WaitKey;
@@ -12,6 +10,8 @@ use super::signals::{
     Disposition, MAX_SIGNAL, Recipient, SignalAction, SignalInfo, SignalSet, TERMINAL_STOPS,
     UNBLOCKABLE, bit,
 };
+use super::{Kernel, limits};
+use crate::quirks::Quirk;
 
 impl Kernel {
     /// Sends a signal, if its recipient still exists.
@@ -48,7 +48,7 @@ impl Kernel {
     /// Of a signal to stop and one to go on, only the later stays pending.
     fn drop_opposite_signals(&mut self, id: ProcessId, signal: i32) {
         let opposite = match signal {
-            _ if !self.world.config.has_terminals => return,
+            _ if self.world.config.has(Quirk::NoTerminals) => return,
             libc::SIGCONT => TERMINAL_STOPS,
             libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU => bit(libc::SIGCONT),
             _ => return,
@@ -69,7 +69,8 @@ impl Kernel {
 
     /// The user that the signals of a process name. Those of older plans name none.
     pub(crate) fn sending_user(&self, id: ProcessId) -> Option<u32> {
-        let sender = self.processes.get(id).filter(|_| self.world.config.like_containers)?;
+        let sender =
+            self.processes.get(id).filter(|_| !self.world.config.has(Quirk::BareMachines))?;
         Some(sender.credentials.user.real)
     }
 

@@ -62,7 +62,7 @@ impl<'a> Call<'a> {
 
     /// Whether the plan lets no answer depend on the host. Those of older releases do not.
     pub(super) fn hides_host(&self) -> bool {
-        self.kernel.world.config.hides_host
+        self.kernel.world.config.hides_host()
     }
 
     pub(super) fn credentials(&self) -> &Credentials {

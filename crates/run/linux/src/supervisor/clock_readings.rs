@@ -8,6 +8,7 @@ use super::{date_readings, processor};
 use crate::kernel::Kernel;
 use crate::kernel::clocks::{ClockKind, Deadline};
 use crate::kernel::world::World;
+use crate::quirks::Quirk;
 use crate::tracee::{MAX_CLOCK_READS, SharedPages, Stop, Tracee};
 
 /// A reading stands for the work since the one before. Programs that scale their work by such a
@@ -48,7 +49,7 @@ pub(super) fn set_clocks(
     let chance = &mut kernel.scheduler.chance;
     let is_preempted = chance.chance(world.config.scheduling.preempt_ppm);
     let readings = if is_preempted { chance.below(4) } else { MAX_CLOCK_READS };
-    let step = if world.config.polling_takes_time { READING_NANOS } else { 1 };
+    let step = if world.config.has(Quirk::FreePolling) { 1 } else { READING_NANOS };
     let [monotonic, real_time] =
         [ClockKind::Monotonic, ClockKind::RealTime].map(|kind| world.read_clock(node, kind));
     pages.set_clocks(monotonic, real_time, if stops_at_reading { 0 } else { readings }, step);
@@ -57,7 +58,7 @@ pub(super) fn set_clocks(
 
 /// Advances the world to the last reading of a turn, so that no clock goes back.
 pub(super) fn catch_up(world: &mut World, pages: &SharedPages, node: NodeId) {
-    if world.config.polling_takes_time {
+    if !world.config.has(Quirk::FreePolling) {
         let last = Deadline::Local(ClockKind::Monotonic, pages.last_reading());
         world.now = world.now.max(world.clocks(node).world_time(last));
     }

@@ -11,6 +11,7 @@ use super::interfaces::{ethernets, route};
 use crate::container::Attachment;
 use crate::kernel::config::{Config, MachineConfig};
 use crate::kernel::world::{NameStatus, World};
+use crate::quirks::Quirk;
 
 /// Where Docker has its name server.
 pub(super) const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
@@ -53,7 +54,7 @@ fn hosts_file(config: &Config, machine: &MachineConfig) -> String {
 }
 
 fn resolver_file(config: &Config, machine: &MachineConfig) -> String {
-    if !config.like_containers {
+    if config.has(Quirk::BareMachines) {
         return "nameserver 127.0.0.1\n".to_owned();
     }
     // Resolvers would otherwise try each unknown name again in the domain of the machine's own.

@@ -12,6 +12,7 @@ use super::interfaces::{Interface, interfaces, route_with_source};
 use super::queue::{Envelope, Message};
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
+use crate::quirks::Quirk;
 
 /// The size of an `nlmsghdr`.
 const HEADER_BYTES: usize = 16;
@@ -101,7 +102,7 @@ fn answer(world: &World, node: NodeId, request: &[u8], port: u32) -> Vec<Vec<u8>
 /// Answers a request that is no dump, as of `ip addr show eth0` and `ip route get`.
 fn single_entry(world: &World, node: NodeId, kind: u16, body: &[u8]) -> Result<Vec<u8>, Errno> {
     match kind {
-        RTM_GETLINK if world.config.like_containers => {
+        RTM_GETLINK if !world.config.has(Quirk::BareMachines) => {
             let (header, attributes) = body.split_at_checked(LINK_BYTES).ok_or(Errno::EINVAL)?;
             let name = find_attribute(attributes, libc::IFLA_IFNAME);
             let name = name.and_then(|name| name.split(|byte| *byte == 0).next());
@@ -110,7 +111,7 @@ fn single_entry(world: &World, node: NodeId, kind: u16, body: &[u8]) -> Result<V
             };
             interfaces(world, node).find(is_meant).map(|it| link(world, &it)).ok_or(Errno::ENODEV)
         }
-        RTM_GETROUTE if world.config.like_containers => {
+        RTM_GETROUTE if !world.config.has(Quirk::BareMachines) => {
             let to = body.get(ROUTE_BYTES..).and_then(|rest| find_attribute(rest, libc::RTA_DST));
             let to = to.ok_or(Errno::EINVAL)?;
             let ipv4 = <[u8; 4]>::try_from(to).map(IpAddr::from);
@@ -171,7 +172,7 @@ fn link(world: &World, it: &Interface<'_>) -> Vec<u8> {
         attribute(libc::IFLA_MTU, &it.mtu.to_le_bytes()),
         attribute(libc::IFLA_ADDRESS, &it.hardware),
         attribute(libc::IFLA_BROADCAST, &[broadcast; 6]),
-        if world.config.like_containers { statistics.concat() } else { Vec::new() },
+        if world.config.has(Quirk::BareMachines) { Vec::new() } else { statistics.concat() },
     ]
     .concat()
 }

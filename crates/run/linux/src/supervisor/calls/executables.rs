@@ -21,6 +21,7 @@ use crate::host_files::{
 };
 use crate::kernel::credentials::ProgramIds;
 use crate::kernel::fs::{EXECUTE, Entry, Follow, HostPath, InodeId, Lookup, Lower};
+use crate::quirks::Quirk;
 use crate::supervisor::answer::{Answer, NoResult, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
@@ -364,10 +365,10 @@ fn replace_first(call: &mut Call<'_>, list: u64, texts: &[Vec<u8>]) -> Answer {
     }
     let text_bytes = texts.iter().map(|text| text.len() + 1).sum::<usize>();
     let len_with = |rest: &[u64]| text_bytes + 8 * (texts.len() + rest.len() + 1);
-    let max_len = if call.kernel.world.config.like_containers {
-        MAX_LIST_BYTES
-    } else {
+    let max_len = if call.kernel.world.config.has(Quirk::BareMachines) {
         SCRATCH_BYTES - ARGUMENTS_OFFSET
+    } else {
+        MAX_LIST_BYTES
     };
     let mut rest = Vec::new();
     for position in (0..).take_while(|_| list != 0) {

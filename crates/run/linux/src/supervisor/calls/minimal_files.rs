@@ -1,4 +1,4 @@
-//! The few files that `/dev`, `/proc` and `/sys` have in plans without `like_containers`.
+//! The few files that `/dev`, `/proc` and `/sys` have with the quirk `BareMachines`.
 //!
 //! Stored runs depend on each byte of them.
 

@@ -3,6 +3,7 @@
 use nix::libc;
 
 use crate::kernel::fs::{Medium, SuperblockId};
+use crate::quirks::Quirk;
 use crate::supervisor::call::Call;
 use crate::{DATA_DIRECTORY, TEMPORARY_FOLDERS};
 
@@ -51,14 +52,14 @@ fn all(call: &Call<'_>) -> Vec<Row> {
         }
     };
     rows.splice(1..1, PSEUDO_FILE_SYSTEMS.map(|(kind, path)| Row::new(kind, path, kind, PSEUDO)));
-    if call.kernel.world.config.like_containers {
+    if !call.kernel.world.config.has(Quirk::BareMachines) {
         rows.insert(4, Row::new("cgroup", "/sys/fs/cgroup", "cgroup2", PSEUDO));
         rows.insert(5, Row::new("proc", "/proc/sys", "proc", PSEUDO));
         let of_system =
             rows.iter_mut().filter(|it| it.device == PSEUDO && it.path.contains("/sys"));
         of_system.for_each(|row| row.access = "ro");
     }
-    if call.kernel.world.config.has_terminals {
+    if !call.kernel.world.config.has(Quirk::NoTerminals) {
         rows.insert(4, Row::new("devpts", "/dev/pts", "devpts", PSEUDO));
     }
     rows

@@ -6,6 +6,7 @@ use nix::libc::{S_IFDIR, S_IFREG};
 use super::task_files::Task;
 use crate::kernel::fs::{Contents, InodeKind};
 use crate::kernel::net::{Interface, PROC_TABLES, interfaces, name_files};
+use crate::quirks::Quirk;
 use crate::supervisor::call::Call;
 
 const STATISTICS: [&str; 8] = [
@@ -29,7 +30,7 @@ pub(super) fn find(call: &Call<'_>, names: &[&str]) -> Option<InodeKind> {
 pub(super) fn list(call: &Call<'_>, names: &[&str]) -> Option<Vec<(String, u32)>> {
     let file = |name: &str| (name.to_owned(), S_IFREG);
     match *names {
-        _ if !call.kernel.world.config.like_containers => None,
+        _ if call.kernel.world.config.has(Quirk::BareMachines) => None,
         ["sys", "class", "net"] => {
             Some(interfaces(&call.kernel.world, call.node).map(|it| (it.name(), S_IFDIR)).collect())
         }
@@ -55,7 +56,7 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
         }
         // The machines of older plans have only this one, without which Java does not use IPv6.
         ["proc", "net", name @ "if_inet6"] => table(name),
-        _ if !world.config.like_containers => None,
+        _ if world.config.has(Quirk::BareMachines) => None,
         ["sys", "class", "net", name, wanted] => {
             let mut all = attributes(interface_named(call, name)?).into_iter();
             all.find(|(name, _)| *name == wanted).map(|(_, text)| text + "\n")

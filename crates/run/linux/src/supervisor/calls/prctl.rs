@@ -5,6 +5,7 @@ use nix::libc;
 
 use crate::kernel::capabilities::{Capabilities, KEEP_CAPS, numbered};
 use crate::kernel::signals::MAX_SIGNAL;
+use crate::quirks::Quirk;
 use crate::supervisor::answer::{Answer, NoResult, done, fail, require, unsupported};
 use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
@@ -30,7 +31,7 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, arguments: [u64; 4]) -> An
         | libc::PR_GET_THP_DISABLE
         | libc::PR_SET_VMA => Ok(0),
         libc::PR_SET_SECCOMP => unsupported("a seccomp filter of its own", Errno::EINVAL),
-        _ if !call.kernel.world.config.like_containers => in_older_plan(option),
+        _ if call.kernel.world.config.has(Quirk::BareMachines) => in_older_plan(option),
         libc::PR_SET_CHILD_SUBREAPER => {
             call.caller().is_subreaper = argument != 0;
             Ok(0)

@@ -12,6 +12,7 @@ use super::{memory_map, minimal_files, mount_table};
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Contents, InodeKind};
 use crate::kernel::ids::ProcessId;
+use crate::quirks::Quirk;
 use crate::supervisor::answer::Answer;
 use crate::supervisor::arguments::Fd;
 use crate::supervisor::call::Call;
@@ -86,7 +87,7 @@ fn link<'a>(
         ["fd", number, rest @ ..] => {
             Some((descriptor(call, task, number).ok_or(Errno::ENOENT)?, rest))
         }
-        ["ns", name] if call.kernel.world.config.like_containers => {
+        ["ns", name] if !call.kernel.world.config.has(Quirk::BareMachines) => {
             let kind = NAMESPACES.iter().position(|it| it == name).ok_or(Errno::ENOENT)?;
             let number = FIRST_NAMESPACE + call.node.index() * NAMESPACES.len() + kind;
             let empty = InodeKind::File(Contents::default());
@@ -134,7 +135,7 @@ fn text_of(call: &mut Call<'_>, task: Task, names: &[&str]) -> Option<String> {
         ["limits"] => process.limits.table(),
         ["mounts"] => mount_table::mounts(call),
         ["mountinfo"] => mount_table::mountinfo(call),
-        ["fdinfo", number] if call.kernel.world.config.like_containers => {
+        ["fdinfo", number] if !call.kernel.world.config.has(Quirk::BareMachines) => {
             descriptor_info(call, id, number.parse().ok()?)?
         }
         _ => return None,
@@ -142,15 +143,16 @@ fn text_of(call: &mut Call<'_>, task: Task, names: &[&str]) -> Option<String> {
 }
 
 fn texts(call: &Call<'_>) -> &'static [(&'static str, Make)] {
-    if call.kernel.world.config.like_containers {
-        &task_files::FILES
-    } else {
+    if call.kernel.world.config.has(Quirk::BareMachines) {
         &minimal_files::TASK_FILES
+    } else {
+        &task_files::FILES
     }
 }
 
 fn folders(call: &Call<'_>, task: Task) -> impl Iterator<Item = &'static str> + use<> {
-    let newer = call.kernel.world.config.like_containers.then_some(["fdinfo", "net", "ns"]);
+    let newer =
+        (!call.kernel.world.config.has(Quirk::BareMachines)).then_some(["fdinfo", "net", "ns"]);
     newer.into_iter().flatten().chain(["fd"]).chain(task.thread.is_none().then_some("task"))
 }
 

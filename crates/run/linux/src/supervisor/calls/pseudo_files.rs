@@ -19,6 +19,7 @@ use crate::kernel::credentials::{NOBODY, ORDINARY, ROOT};
 use crate::kernel::fs::{Contents, Directory, Entry, InodeId, InodeKind};
 use crate::kernel::processes::INIT_PID;
 use crate::observations::Observation;
+use crate::quirks::Quirk;
 use crate::supervisor::answer::Answer;
 use crate::supervisor::call::Call;
 use crate::{MACHINES_DIRECTORY, STOP_FAULTS_PROGRAM, sdk_library};
@@ -104,12 +105,14 @@ fn find_of_kernel(
     }
     let kind = match task_of(call, names) {
         Some(task) => return process_files::find(call, task, path, &names[2..], follows),
-        None if call.kernel.world.config.like_containers => machine_files::find(call, names),
+        None if !call.kernel.world.config.has(Quirk::BareMachines) => {
+            machine_files::find(call, names)
+        }
         None => minimal_files::find(call, names),
     };
     let mut target = Target::pseudo(call, path.to_owned(), kind);
     if let Target::Entry(entry) = &mut target
-        && call.kernel.world.config.like_containers
+        && !call.kernel.world.config.has(Quirk::BareMachines)
     {
         entry.write_error = match (names, entry.node) {
             (["dev", ..], _) => None,
@@ -166,9 +169,9 @@ pub(super) fn list(call: &Call<'_>, path: &Path) -> Vec<(String, u32)> {
     } else if let Some(task) = task_of(call, &names) {
         return process_files::list(call, task, &names[2..]);
     }
-    let mut entries = match call.kernel.world.config.like_containers {
-        true => machine_files::list(call, &names),
-        false => minimal_files::list(&names),
+    let mut entries = match call.kernel.world.config.has(Quirk::BareMachines) {
+        false => machine_files::list(call, &names),
+        true => minimal_files::list(&names),
     };
     entries.extend(terminals::list(call, &names));
     let link = |name: &str| (name.to_owned(), S_IFLNK);
@@ -190,7 +193,7 @@ pub(super) fn refresh(call: &mut Call<'_>, inode: InodeId) -> Answer<()> {
     let path = call.tree().last_path_of(inode);
     let is_of_kernel = path.starts_with("/proc") || path.starts_with("/sys");
     if is_of_kernel
-        && call.kernel.world.config.like_containers
+        && !call.kernel.world.config.has(Quirk::BareMachines)
         && let Some(PseudoLookup::Ends(Target::Entry(entry))) = find(call, &path, true)?
     {
         let new = entry.node.ok_or(Errno::ESRCH)?;

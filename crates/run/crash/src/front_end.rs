@@ -10,7 +10,6 @@ use quorate_run_core::plan::{FrontEnd, Plan, RunSetup};
 use super::crash_plan::CrashPlan;
 use super::grid::Scope;
 use super::pairing;
-use super::settings::FaultKind;
 
 inventory::submit!(Registration::new::<CrashPlan>("crash"));
 
@@ -46,7 +45,7 @@ impl FrontEnd for CrashPlan {
     /// Another build has other points, so the stored fault is tried at each of them.
     fn all_variants(&self, plan: &Plan) -> Option<Vec<Plan>> {
         let scope = Scope {
-            faults: plan.triggers.iter().map(|it| FaultKind::of(it.fault)).collect(),
+            faults: plan.triggers.iter().map(|it| it.fault).collect(),
             interrupts_recovery: plan.triggers.len() > 1,
         };
         let undisturbed = Plan { triggers: Vec::new(), ..plan.clone() };

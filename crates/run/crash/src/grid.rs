@@ -5,18 +5,17 @@ use std::fmt;
 use std::path::Path;
 
 use quorate_engine::Seed;
-use quorate_linux::fault_points::FileOperation;
+use quorate_linux::fault_points::{FileOperation, PointFault};
 use quorate_run_core::plan::{FaultTrigger, Plan};
 
 use super::paths::shown_path;
-use super::settings::FaultKind;
 
 pub(super) const FIRST_SEED: Seed = Seed(1);
 
 /// Which pairs are wanted.
 #[derive(Clone, Debug)]
 pub(super) struct Scope {
-    pub(super) faults: BTreeSet<FaultKind>,
+    pub(super) faults: BTreeSet<PointFault>,
     pub(super) interrupts_recovery: bool,
 }
 
@@ -55,7 +54,7 @@ pub struct Pair {
     /// The position of its point.
     pub point: usize,
     /// A power loss has a pair for each state of the disk.
-    pub fault: FaultKind,
+    pub fault: PointFault,
     /// Where the same fault strikes again, in the recovery.
     pub in_recovery: Option<Point>,
     pub(super) triggers: Vec<FaultTrigger>,

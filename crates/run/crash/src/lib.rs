@@ -47,6 +47,7 @@ mod sweep;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod usage_errors;
 
+pub use quorate_linux::fault_points::PointFault;
 pub use quorate_linux::machine_settings::FileSystem;
 pub use quorate_run_core::front_ends::caller::Today;
 pub use quorate_run_core::plan::result_files::{REPORT_FILE, RESULTS_SUBFOLDER, is_result};
@@ -56,5 +57,5 @@ pub use self::front_end::{is_crash, struck_program};
 pub use self::grid::{Pair, Point};
 pub use self::planner::cluster_of;
 pub use self::report::FailureReport;
-pub use self::settings::{FaultKind, Settings};
+pub use self::settings::Settings;
 pub use self::sweep::{PairResult, Sweep};

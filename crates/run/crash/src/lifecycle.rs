@@ -22,7 +22,6 @@ use super::findings::SweepFindings;
 use super::paths::shown_path;
 use super::report::{Evidence, FailureReport};
 use super::running_command::{Cost, MACHINE, Progress, RunningCommand, schedule_poll};
-use super::settings::FaultKind;
 
 /// After its fault a command may take what the whole baseline took, and this for retries and for
 /// cleaning up. A loop that retries for ever costs each pair that much.
@@ -39,7 +38,7 @@ pub(super) struct DisturbedRun {
     crash: CrashPlan,
     command: Option<RunningCommand>,
     /// The fault that has struck this command.
-    fault: Option<FaultKind>,
+    fault: Option<PointFault>,
     is_disk_full: bool,
     recovery: Option<Recovery>,
     report: Option<FailureReport>,
@@ -49,7 +48,7 @@ pub(super) struct DisturbedRun {
 /// What follows the command that the first fault has struck.
 #[derive(Clone)]
 struct Recovery {
-    fault: FaultKind,
+    fault: PointFault,
     /// How that command has ended, and the files after the last fault.
     found: Observation,
     /// The length of the log of operations after that command.
@@ -72,7 +71,7 @@ impl Lifecycle for DisturbedRun {
         trigger: &FaultTrigger,
         _: &FileOperation,
     ) -> RunResult {
-        self.fault = Some(FaultKind::of(trigger.fault));
+        self.fault = Some(trigger.fault);
         self.is_disk_full = trigger.fault == PointFault::DiskFull;
         if matches!(trigger.fault, PointFault::Kill | PointFault::PowerLoss) {
             self.command().note_end(None);
@@ -270,7 +269,7 @@ impl Recovery {
 }
 
 /// The last point is a power loss that waits for any operation, when none is left to come.
-fn cut_power_after_end(cx: &mut Context<'_>) -> Option<FaultKind> {
+fn cut_power_after_end(cx: &mut Context<'_>) -> Option<PointFault> {
     let trigger = cx.plan.triggers.first().filter(|it| it.operation.is_none())?;
     cx.kernel.choose_loss(MACHINE, trigger.loss?);
     cx.kernel.world.file_operations.triggers.clear();
@@ -278,7 +277,7 @@ fn cut_power_after_end(cx: &mut Context<'_>) -> Option<FaultKind> {
     let planned = ScheduledFault { at: cx.now(), on: None, fault };
     cx.record_fault(json!(planned), "cut the power after the command's end".to_owned(), true);
     cx.kernel.begin_fault(0, &planned.fault);
-    Some(FaultKind::PowerLoss)
+    Some(PointFault::PowerLoss)
 }
 
 fn note_files(findings: &mut SweepFindings, pass: &Pass, folder: &Path) {

@@ -15,7 +15,6 @@ use super::grid::{FIRST_SEED, Grid, Pair, Point, Scope};
 use super::lifecycle::DisturbedRun;
 use super::running_command::MACHINE;
 use super::sampling::{Sample, sample, spread};
-use super::settings::FaultKind;
 
 /// For each kind of fault, the recoveries of this many pairs are interrupted, each at up to this many
 /// points. That adds at most 512 pairs.
@@ -29,7 +28,7 @@ pub(super) fn grid_of(crash: &CrashPlan, plan: &Plan, scope: &Scope) -> Result<G
     let pairing = Pairing { crash, plan, scope, baseline: &baseline };
     let mut grid = pairing.first_faults()?;
     if scope.interrupts_recovery {
-        for fault in [FaultKind::Kill, FaultKind::PowerLoss] {
+        for fault in [PointFault::Kill, PointFault::PowerLoss] {
             let firsts = Vec::from_iter(grid.pairs.iter().filter(|it| it.fault == fault).cloned());
             grid.pairs.extend(pairing.second_faults(&firsts));
         }
@@ -138,7 +137,7 @@ impl Pairing<'_> {
         grid.sampled_operations = samples.len();
         let mut losses = self.new_states(&samples)?.into_iter();
         for sample in &samples {
-            let faults = self.scope.faults.iter().map(|it| it.at_point());
+            let faults = self.scope.faults.iter().copied();
             let faults = faults.filter(|it| is_tried_at(*it, sample.operation.kind));
             let number = sample.operation.number;
             let triggers = faults.map(|it| FaultTrigger::before(log, number, WorldTime::ZERO, it));
@@ -171,7 +170,7 @@ impl Pairing<'_> {
     /// For each sample and then for the end, the states that no earlier point has. Listing them takes
     /// time, so a second run does it, once the few samples are known.
     fn new_states(&self, samples: &[Sample<'_>]) -> Result<Vec<NewStates>, Error> {
-        if !self.scope.faults.contains(&FaultKind::PowerLoss) {
+        if !self.scope.faults.contains(&PointFault::PowerLoss) {
             return Ok(Vec::new());
         }
         let mut chooser = StateChooser {
@@ -206,7 +205,7 @@ impl Pairing<'_> {
         let begin = probed.lifecycle.first_operation_of_recovery().unwrap_or(log.len());
         let mut pairs = Vec::new();
         for sample in spread(&self.sample(&log[begin..]), MAX_POINTS_OF_RECOVERY) {
-            let fault = first.fault.at_point();
+            let fault = first.fault;
             let mut second =
                 FaultTrigger::before(&log, sample.operation.number, WorldTime::ZERO, fault);
             // It is the state that differs most from what a kill leaves, and yet keeps the removals.
@@ -246,7 +245,7 @@ fn add_point(
         grid.pairs.extend(states.into_iter().map(|loss| Pair {
             seed: FIRST_SEED,
             point: grid.points.len(),
-            fault: FaultKind::of(trigger.fault),
+            fault: trigger.fault,
             in_recovery: None,
             triggers: vec![FaultTrigger { loss, ..trigger.clone() }],
         }));

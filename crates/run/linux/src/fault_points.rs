@@ -92,6 +92,7 @@ pub enum PointFault {
     /// All processes of the machine get `SIGKILL`.
     Kill,
     /// The foreground group gets `SIGINT`, as from Ctrl-C.
+    #[serde(rename = "ctrl-c", alias = "interrupt")]
     Interrupt,
     PowerLoss,
     /// The disk is full from then on. A write may be cut short.
@@ -176,10 +177,15 @@ impl OperationKind {
 }
 
 impl PointFault {
+    /// Those for an operation on a file, in the order in which a sweep tries them.
+    pub const AT_FILES: &[PointFault] =
+        &[Self::Kill, Self::Interrupt, Self::PowerLoss, Self::DiskFull, Self::IoError];
+
+    /// As in flags, reports and repro files.
     pub fn name(self) -> &'static str {
         match self {
             PointFault::Kill => "kill",
-            PointFault::Interrupt => "interrupt",
+            PointFault::Interrupt => "ctrl-c",
             PointFault::PowerLoss => "power-loss",
             PointFault::DiskFull => "disk-full",
             PointFault::IoError => "io-error",

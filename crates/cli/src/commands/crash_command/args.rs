@@ -13,7 +13,7 @@ use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Record;
 use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
-use quorate_run_crash::{FaultKind, FileSystem, RESULTS_SUBFOLDER, Settings, Sweep, Today};
+use quorate_run_crash::{FileSystem, PointFault, RESULTS_SUBFOLDER, Settings, Sweep, Today};
 
 use super::output_folder;
 use crate::commands::caller_args::{CallerArgs, EACH_RUN, chosen_day};
@@ -49,7 +49,7 @@ pub(crate) struct CrashArgs {
     /// The faults to try at each point, as a list with commas [default: all]
     #[arg(long, alias = "fault", value_name = "FAULT", value_delimiter = ',')]
     #[arg(value_parser = fault_parser())]
-    faults: Vec<FaultKind>,
+    faults: Vec<PointFault>,
     /// A shell command that runs after each fault, and fails if harm was done
     ///
     /// It replaces the default check: each file that existed is as before the command or as after
@@ -208,13 +208,17 @@ fn parse_check(text: &str) -> Result<String, &'static str> {
 }
 
 /// The other spellings are mostly those of cluster files.
-fn fault_parser() -> impl TypedValueParser<Value = FaultKind> {
-    let faults: [(_, &[&str], _); FaultKind::ALL.len()] = [
-        (FaultKind::Kill, &["crash"], "All processes of the command get SIGKILL"),
-        (FaultKind::Interrupt, &["ctrl_c", "interrupt"], "Its foreground processes get SIGINT"),
-        (FaultKind::PowerLoss, &["power_loss"], "The disk may lose what was not synced"),
-        (FaultKind::DiskFull, &["disk_full"], "The disk has no space until the command has ended"),
-        (FaultKind::IoError, &["io_error", "write_error", "sync_error"], "One call fails with EIO"),
+fn fault_parser() -> impl TypedValueParser<Value = PointFault> {
+    let faults: [(_, &[&str], _); PointFault::AT_FILES.len()] = [
+        (PointFault::Kill, &["crash"], "All processes of the command get SIGKILL"),
+        (PointFault::Interrupt, &["ctrl_c", "interrupt"], "Its foreground processes get SIGINT"),
+        (PointFault::PowerLoss, &["power_loss"], "The disk may lose what was not synced"),
+        (PointFault::DiskFull, &["disk_full"], "The disk has no space until the command has ended"),
+        (
+            PointFault::IoError,
+            &["io_error", "write_error", "sync_error"],
+            "One call fails with EIO",
+        ),
     ];
     one_of(faults.map(|(fault, spellings, help)| {
         (fault, PossibleValue::new(fault.name()).aliases(spellings).help(help))

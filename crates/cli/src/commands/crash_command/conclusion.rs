@@ -7,7 +7,7 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{count, plural};
 use quorate_engine::campaign::{Ended, Report};
 use quorate_history::user_text::{printable, shell_path};
-use quorate_run_crash::{FaultKind, Pair, PairResult, Settings, Sweep, SweepFindings};
+use quorate_run_crash::{Pair, PairResult, PointFault, Settings, Sweep, SweepFindings};
 use serde_json::{Value, json};
 
 use super::args::command_line;
@@ -142,7 +142,7 @@ impl<'a> Conclusion<'a> {
                 plural(self.sweep.operations() as u64, "file operation"),
             ));
         }
-        if faults.contains(&FaultKind::PowerLoss) {
+        if faults.contains(&PointFault::PowerLoss) {
             let states = plural(*max_states as u64, "state");
             let name = file_system.name();
             bounds.push(format!(
@@ -184,11 +184,11 @@ impl<'a> Conclusion<'a> {
         BTreeSet::from_iter(self.pairs_with(result).map(|pair| pair.point)).len() as u64
     }
 
-    pub(super) fn faults_with(&self, result: RunResult) -> BTreeSet<FaultKind> {
+    pub(super) fn faults_with(&self, result: RunResult) -> BTreeSet<PointFault> {
         self.pairs_with(result).map(|pair| pair.fault).collect()
     }
 
-    pub(super) fn runs_of(&self, fault: FaultKind) -> u64 {
+    pub(super) fn runs_of(&self, fault: PointFault) -> u64 {
         let done = self.runs.iter().filter(|(_, result)| *result != RunResult::NotRun);
         done.filter(|(pair, _)| pair.fault == fault).count() as u64
     }

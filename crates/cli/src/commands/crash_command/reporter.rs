@@ -16,7 +16,7 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::{Finding, Investigation, Report};
 use quorate_history::user_text::{printable, shell_path};
 use quorate_run_core::{Cluster, Plan};
-use quorate_run_crash::{FaultKind, Settings, Sweep, SweepFindings};
+use quorate_run_crash::{PointFault, Settings, Sweep, SweepFindings};
 use serde_json::{Value, json};
 
 use super::conclusion::Conclusion;
@@ -155,7 +155,7 @@ fn failure_lines(conclusion: &Conclusion<'_>, report: &Report) -> Vec<String> {
     for (number, finding) in (1..).zip(&report.failures) {
         let points = plural(conclusion.points_with(RunResult::Failed(number)), "point");
         let faults = conclusion.faults_with(RunResult::Failed(number));
-        let faults = Vec::from_iter(faults.into_iter().map(FaultKind::name)).join(", ");
+        let faults = Vec::from_iter(faults.into_iter().map(PointFault::name)).join(", ");
         lines.push(format!("{number}. {}", printable(&finding.failure().headline())));
         lines.push(format!("   at {points}, with {faults}"));
         let files = conclusion.findings.harmed_files(&finding.signature);
@@ -189,7 +189,7 @@ fn junit_text(finding: &Finding, seed: Seed, report: &Report, findings: &SweepFi
     junit::describe(&report.scenarios[0], &Finding { message, ..finding.clone() })
 }
 
-fn problem_of(fault: FaultKind, conclusion: &Conclusion<'_>, report: &Report) -> Option<Problem> {
+fn problem_of(fault: PointFault, conclusion: &Conclusion<'_>, report: &Report) -> Option<Problem> {
     let has = |result| conclusion.faults_with(result).contains(&fault);
     let texts = Vec::from_iter((1..).zip(&report.failures).filter_map(|(number, finding)| {
         let first =

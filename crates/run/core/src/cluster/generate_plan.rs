@@ -20,7 +20,7 @@ use super::groups::spare;
 use crate::plan::test_control::TestControl;
 use crate::plan::{
     ActionStep, ClientsPlan, Criteria, FaultTrigger, FrontEnd, KERNEL_REVISION, Kill, Machines,
-    Origin, Plan, ScheduledAction, Settling, Threads, WorkloadPlan, trigger_name,
+    Operation, Origin, Plan, ScheduledAction, Settling, Threads, WorkloadPlan, trigger_name,
 };
 
 /// Many systems look after their members at fixed intervals, mostly of up to ten seconds.
@@ -297,7 +297,7 @@ fn step(spec: StepSpec, takes_child: bool, stream: &mut Stream) -> ActionStep {
     let fails_read = fails_read.map(|it| it.draw(stream));
     let child = takes_child.then(|| stream.next_u64() as u32);
     let kills = kills.map(|program| Kill { program, child, down: down.take().unwrap_or_default() });
-    ActionStep { on, resets, kills, fails_read, down, command, then, replaces: None }
+    ActionStep::Operate(Operation { on, resets, kills, fails_read, down, command, then })
 }
 
 #[cfg(test)]

@@ -130,10 +130,7 @@ impl Cluster {
     ) -> ScheduledAction {
         let steps = order.iter().map(|&node| {
             let pause = self.draw_time(PAUSE_TENTHS, chance);
-            ActionStep {
-                replaces: Some(Replacement { node, version, pause }),
-                ..ActionStep::default()
-            }
+            ActionStep::Replace(Replacement { node, version, pause })
         });
         ScheduledAction {
             at,

@@ -1,6 +1,7 @@
 //! The full description of one run. A seed draws it from a cluster file, and a repro file stores
 //! it in the form of `front_ends/stored_plan.rs`.
 
+mod actions;
 mod caller_variables;
 mod caller_view;
 mod choice;
@@ -22,7 +23,6 @@ mod upgrades;
 mod validate;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
@@ -41,6 +41,10 @@ use quorate_linux::quirks::{Quirk, Quirks};
 use serde::{Deserialize, Serialize};
 use time::UtcDateTime;
 
+pub(crate) use self::actions::{
+    ActionStep, KILL, Kill, Operation, RESET, RESTART, ScheduledAction, StepNodes, name_in_group,
+    name_of_child_kill,
+};
 pub use self::choice::Choice;
 use self::containers::{ContainerPlan, ServicePlan, command_line};
 pub use self::front_end::{FrontEnd, Redraw, RunSetup};
@@ -54,11 +58,6 @@ pub use self::triggers::FaultTrigger;
 pub(crate) use self::triggers::trigger_name;
 pub(crate) use self::upgrades::{Replacement, Version};
 use crate::workloads::maelstrom::{ClientWorkload, Workload};
-
-/// The kinds of faults that are carried out as actions.
-pub(crate) const RESET: &str = "reset";
-pub(crate) const RESTART: &str = "restart";
-pub(crate) const KILL: &str = "kill";
 
 /// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
 pub(crate) const KERNEL_REVISION: u32 = 3;
@@ -430,80 +429,6 @@ pub(crate) enum Protocol {
     Events,
 }
 
-/// An operator's action.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ScheduledAction {
-    #[serde(rename = "at_ns")]
-    pub(crate) at: WorldTime,
-    pub(crate) name: String,
-    pub(crate) node: NodeId,
-    /// The group to which its steps for all nodes are limited.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) group: Option<String>,
-    /// Whether the action waits for other procedures, repeats each command until it succeeds, and
-    /// outlasts the faults.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) is_procedure: bool,
-    /// Whether an upgrade that is under way ends with its present step, to let this rollback begin.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) interrupts: bool,
-    #[serde(rename = "step")]
-    pub(crate) steps: Vec<ActionStep>,
-}
-
-/// One step of an action on a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ActionStep {
-    pub(crate) on: StepNodes,
-    /// Whether the node's connections are reset.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) resets: bool,
-    /// Which of the next reads of the node's disk fails, counted from 1.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) fails_read: Option<u32>,
-    /// The node gets SIGTERM or its stop signal, and stays down for this long after the command.
-    #[serde(rename = "down_ns", skip_serializing_if = "Option::is_none")]
-    pub(crate) down: Option<Nanos>,
-    /// One of the node's programs gets SIGKILL, and stays down for a time.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) kills: Option<Kill>,
-    /// A command to run on the node's machine.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) command: Option<String>,
-    /// The node's command from its next start on.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) then: Option<String>,
-    /// A step of an upgrade or a rollback names its own node, and has no other field.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) replaces: Option<Replacement>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Kill {
-    pub(crate) program: String,
-    /// If set, only one of the program's child processes is killed: the one at this position,
-    /// modulo their number. `down` then counts only if the program ends with it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) child: Option<u32>,
-    #[serde(rename = "down_ns")]
-    pub(crate) down: Nanos,
-}
-
-/// The nodes that a step is for.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum StepNodes {
-    /// The node that was chosen for the action.
-    #[default]
-    One,
-    /// Every node of the action's `group`, or of the cluster if it names none.
-    All,
-}
-
 impl Plan {
     /// Each image once, with a name of it.
     pub(crate) fn images(&self) -> Result<Vec<(&str, Arc<Image>)>, Error> {
@@ -790,70 +715,6 @@ impl ClientsPlan {
             && self.protocol == Protocol::Operations
             && self.operations.is_empty()
             && self.workload.is_none()
-    }
-}
-
-impl ScheduledAction {
-    /// The action in words. `node` is the name of its node.
-    pub(crate) fn describe(&self, node: &str) -> String {
-        match &self.steps[..] {
-            [step] if step.on == StepNodes::One => format!("{}: {step}", self.title(node)),
-            _ => format!("{}: a procedure", self.title(node)),
-        }
-    }
-
-    /// An action that kills a child process does nothing else.
-    pub(crate) fn child_kill(&self) -> Option<&Kill> {
-        self.steps.first()?.kills.as_ref().filter(|kill| kill.child.is_some())
-    }
-
-    /// Such as `reset of db`. A group's own fault is named after it, as a single node is too.
-    pub(crate) fn title(&self, node: &str) -> String {
-        let fault = self.steps.first().and_then(ActionStep::fault_name);
-        let own = fault.filter(|fault| self.name == name_in_group(fault, node));
-        format!("{} of {node}", own.as_ref().unwrap_or(&self.name))
-    }
-}
-
-/// The name of the action by which a group's own table of faults strikes it.
-pub(crate) fn name_in_group(fault: &str, group: &str) -> String {
-    format!("{fault} in {group}")
-}
-
-/// The name of the action that kills a child process of a program.
-pub(crate) fn name_of_child_kill(program: &str) -> String {
-    match program {
-        MAIN_PROGRAM => format!("{KILL} a child"),
-        _ => format!("{KILL} a child of {program}"),
-    }
-}
-
-impl ActionStep {
-    /// The name of the fault that has such a step.
-    fn fault_name(&self) -> Option<String> {
-        match &self.kills {
-            Some(kill) if kill.child.is_some() => Some(name_of_child_kill(&kill.program)),
-            Some(kill) => Some(format!("{KILL} {}", kill.program)),
-            None if self.resets => Some(RESET.to_owned()),
-            None => self.down.map(|_| RESTART.to_owned()),
-        }
-    }
-}
-
-impl fmt::Display for ActionStep {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let parts = [
-            self.resets.then(|| "its connections are reset".to_owned()),
-            self.fails_read.map(|number| format!("read {number} of its disk from now on fails")),
-            self.down.map(|down| format!("it is told to stop and stays down for {down}")),
-            self.kills.as_ref().map(|Kill { program, child, down }| match child {
-                Some(_) => "one of its child processes is killed".to_owned(),
-                None => format!("its program '{program}' is killed and stays down for {down}"),
-            }),
-            self.command.as_ref().map(|_| "a command runs on its machine".to_owned()),
-            self.then.as_ref().map(|_| "it gets another command".to_owned()),
-        ];
-        f.write_str(&parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
     }
 }
 

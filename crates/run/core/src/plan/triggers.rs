@@ -30,7 +30,6 @@ pub struct FaultTrigger {
     pub request: Option<RequestFilter>,
     /// At which of these operations it strikes, counted from 1.
     pub times: u32,
-    #[serde(with = "StoredFault")]
     pub fault: PointFault,
     /// How long the node stays down, or its disk full. Without it no node starts again by itself,
     /// and the front end has to heal the kernel.
@@ -39,20 +38,6 @@ pub struct FaultTrigger {
     /// What a loss of power leaves. By default that is drawn.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub loss: Option<LossState>,
-}
-
-/// A repro file spells a fault as `--faults` does.
-#[derive(Serialize, Deserialize)]
-#[serde(remote = "PointFault", rename_all = "kebab-case")]
-enum StoredFault {
-    Kill,
-    #[serde(rename = "ctrl-c", alias = "interrupt")]
-    Interrupt,
-    PowerLoss,
-    DiskFull,
-    IoError,
-    #[serde(untagged)]
-    AtRequest(RequestFault),
 }
 
 impl FaultTrigger {

@@ -9,7 +9,7 @@ use std::fmt;
 use quorate_engine::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 
-use super::{NodePlan, Plan, ScheduledAction};
+use super::{ActionStep, NodePlan, Plan, ScheduledAction};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -84,7 +84,10 @@ impl ScheduledAction {
     }
 
     pub(crate) fn replacements(&self) -> impl DoubleEndedIterator<Item = Replacement> {
-        self.steps.iter().filter_map(|step| step.replaces)
+        self.steps.iter().filter_map(|step| match step {
+            ActionStep::Replace(replacement) => Some(*replacement),
+            ActionStep::Operate(_) => None,
+        })
     }
 }
 

@@ -35,14 +35,13 @@ mod write_history;
 
 use std::sync::Arc;
 
-use quorate_linux::fault_points::FileOperation;
+use quorate_linux::fault_points::{FileOperation, PointFault};
 
 use self::default_check::DefaultCheck;
 use self::error_handling::ErrorHandling;
 pub(crate) use self::finding::{Ending, Finding, FindingKind, HarmedFile, Pass, Step, Undone};
 pub(crate) use self::reference::{Experiment, Observation, Reference, UndisturbedRun};
 use self::user_check::UserCheck;
-use super::settings::FaultKind;
 
 /// The check of one run.
 #[derive(Clone)]
@@ -55,16 +54,16 @@ impl Check {
     /// `log` has the operations of the disturbed command.
     pub(crate) fn by_default<'a>(
         reference: Arc<Reference>,
-        fault: FaultKind,
+        fault: PointFault,
         log: impl Iterator<Item = &'a FileOperation>,
     ) -> Check {
-        let is_error = matches!(fault, FaultKind::DiskFull | FaultKind::IoError);
+        let is_error = matches!(fault, PointFault::DiskFull | PointFault::IoError);
         let error = is_error.then(|| ErrorHandling::new(&reference, &Vec::from_iter(log)));
         Check::Default(Box::new(DefaultCheck::new(reference, error)))
     }
 
     /// `fault` is `None` after the undisturbed run.
-    pub(crate) fn of_user(line: &str, fault: Option<FaultKind>) -> Check {
+    pub(crate) fn of_user(line: &str, fault: Option<PointFault>) -> Check {
         Check::User(UserCheck::new(line, fault))
     }
 

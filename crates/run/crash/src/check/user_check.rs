@@ -2,9 +2,9 @@
 
 use quorate_history::user_text::shell_word;
 use quorate_linux::SHELL;
+use quorate_linux::fault_points::PointFault;
 use quorate_linux::kernel::ExitStatus;
 
-use super::super::settings::FaultKind;
 use super::finding::{Ending, Finding, FindingKind, Pass, Step};
 
 /// Linux takes 128 KiB in one argument, and the output is quoted on its way there.
@@ -15,12 +15,12 @@ const SIGNAL_STATUS_BASE: i32 = 128;
 #[derive(Clone)]
 pub(crate) struct UserCheck {
     line: String,
-    fault: Option<FaultKind>,
+    fault: Option<PointFault>,
     has_started: bool,
 }
 
 impl UserCheck {
-    pub(super) fn new(line: &str, fault: Option<FaultKind>) -> UserCheck {
+    pub(super) fn new(line: &str, fault: Option<PointFault>) -> UserCheck {
         UserCheck { line: line.to_owned(), fault, has_started: false }
     }
 
@@ -44,7 +44,7 @@ impl UserCheck {
             "-c".to_owned(),
             format!(r#"export "$@"; exec {SHELL} -c {}"#, shell_word(&self.line)),
             "check".to_owned(),
-            format!("QUORATE_FAULT={}", self.fault.map_or("none", FaultKind::name)),
+            format!("QUORATE_FAULT={}", self.fault.map_or("none", PointFault::name)),
             format!("QUORATE_STATUS={}", status.map_or("none".to_owned(), |it| it.to_string())),
             format!("QUORATE_OUTPUT={}", last_output(&ending.output)),
         ]

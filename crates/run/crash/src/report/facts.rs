@@ -1,12 +1,11 @@
 //! What a report says, as data. Its fields are those of the JSON format.
 
-use quorate_linux::fault_points::OperationKind;
+use quorate_linux::fault_points::{OperationKind, PointFault};
 use serde::{Deserialize, Serialize};
 
 use super::contents::Contents;
 use super::mistake::Mistake;
 use super::power_loss::PowerLossFacts;
-use crate::settings::FaultKind;
 
 /// The report of one failure. Paths within the command's folder are relative to it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -14,7 +13,7 @@ pub struct FailureReport {
     /// It is the same for all points, faults and files that show one mistake.
     pub(super) known_failure: String,
     pub(super) headline: String,
-    pub(super) fault: FaultKind,
+    pub(super) fault: PointFault,
     pub(super) mistake: Option<Mistake>,
     /// The one that has made the mistake.
     pub(super) program: Option<String>,

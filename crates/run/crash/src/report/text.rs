@@ -4,11 +4,10 @@ use std::fmt;
 
 use quorate_engine::judge::text::plural;
 use quorate_history::user_text::printable;
-use quorate_linux::fault_points::OperationKind;
+use quorate_linux::fault_points::{OperationKind, PointFault};
 
 use super::facts::{Effect, FailureReport, FileStates, LaterCommand, WindowEntry};
 use super::power_loss::PowerLossFacts;
-use crate::settings::FaultKind;
 
 /// A rename has two paths in its line.
 const MAX_PATH_CHARS: usize = 44;
@@ -57,13 +56,14 @@ impl FailureReport {
 
     fn fault_line(&self, in_recovery: bool) -> String {
         let event = match self.fault {
-            FaultKind::Kill if !in_recovery => "the command is killed",
-            FaultKind::Kill if self.check.is_some() => "the check is killed",
-            FaultKind::Kill => "the second run is killed",
-            FaultKind::Interrupt => "Ctrl-C",
-            FaultKind::PowerLoss => "the power fails",
-            FaultKind::DiskFull => "the disk fills up",
-            FaultKind::IoError => "the disk fails one call",
+            PointFault::Kill if !in_recovery => "the command is killed",
+            PointFault::Kill if self.check.is_some() => "the check is killed",
+            PointFault::Kill => "the second run is killed",
+            PointFault::Interrupt => "Ctrl-C",
+            PointFault::PowerLoss => "the power fails",
+            PointFault::DiskFull => "the disk fills up",
+            PointFault::IoError => "the disk fails one call",
+            PointFault::AtRequest(fault) => fault.name(),
         };
         format!("        ---- {event} ----")
     }

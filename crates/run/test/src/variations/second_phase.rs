@@ -55,6 +55,9 @@ impl Variation for SecondPhase {
             && margin_of(plan).as_nanos() >= SECOND
             && stall_budget(plan) <= SHORT_BUDGET;
         let can_set_phase = !draw.is_fork || may_wait && first.shares_start_with(plan);
+        // A third of the runs begin new milliseconds, and each covers a row of readings. A new second
+        // covers only one reading, so it gets half. The last sixth leaves the clock alone. These
+        // shares are not measured, but a change of them gives each seed another run.
         plan.latest_conditions_mut().late_readings = match draw.chance.below(6) {
             0 | 1 => {
                 let count = 1 + draw.chance.below(MAX_LATE_READINGS);

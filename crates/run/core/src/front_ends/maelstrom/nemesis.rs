@@ -5,10 +5,11 @@ use serde::Deserialize;
 
 use super::MaelstromSpec;
 
+// Maelstrom's own words for `--nemesis`. Their order keys the random streams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum FaultKind {
+pub(super) enum Nemesis {
     Partition,
     Kill,
     Pause,
@@ -23,7 +24,7 @@ impl MaelstromSpec {
         length: Nanos,
     ) -> Vec<ScheduledFault> {
         let (mut faults, interval) = (Vec::new(), self.nemesis_interval);
-        let kinds = [FaultKind::Partition, FaultKind::Kill, FaultKind::Pause];
+        let kinds = [Nemesis::Partition, Nemesis::Kill, Nemesis::Pause];
         for kind in kinds.into_iter().filter(|kind| self.nemesis.contains(kind)) {
             let chance = &mut Stream::new(NoiseSeed(seed.0), "maelstrom/nemesis", kind as u64, 0);
             let mut at =
@@ -40,7 +41,7 @@ impl MaelstromSpec {
     }
 }
 
-impl FaultKind {
+impl Nemesis {
     fn draw(self, count: u32, lasts: Nanos, chance: &mut Stream) -> Vec<Fault> {
         let mut nodes = Vec::from_iter((0..count).map(NodeId));
         nodes.sort_by_cached_key(|_| chance.next_u64());
@@ -48,9 +49,9 @@ impl FaultKind {
         let victims = *chance.pick(&[1, (count - majority).max(1), majority, count]);
         let victims = nodes[..victims].iter().copied();
         match self {
-            FaultKind::Kill => victims.map(|node| Fault::Crash { node, down_for: lasts }).collect(),
-            FaultKind::Pause => victims.map(|node| Fault::Pause { node, lasts }).collect(),
-            FaultKind::Partition => {
+            Nemesis::Kill => victims.map(|node| Fault::Crash { node, down_for: lasts }).collect(),
+            Nemesis::Pause => victims.map(|node| Fault::Pause { node, lasts }).collect(),
+            Nemesis::Partition => {
                 let cuts = match chance.below(3) {
                     0 if count > 3 => ring(&nodes),
                     1 => vec![[&nodes[..count / 2], &nodes[count / 2..]].map(<[_]>::to_vec)],

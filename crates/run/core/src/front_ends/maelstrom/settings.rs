@@ -6,7 +6,7 @@ use quorate_engine::{Nanos, Stream};
 use quorate_history::Consistency;
 use serde::{Deserialize, Serialize};
 
-use super::nemesis::FaultKind;
+use super::nemesis::Nemesis;
 use super::topology::Topology;
 use crate::workloads::maelstrom::{FiguresLog, KeyLimits, Workload};
 
@@ -44,7 +44,7 @@ pub(crate) struct MaelstromSpec {
     /// Faults to inject as Maelstrom does: each kind is switched on and off in turn. They come on
     /// top of the file's other faults.
     #[serde(default)]
-    pub(super) nemesis: Vec<FaultKind>,
+    pub(super) nemesis: Vec<Nemesis>,
     /// The mean duration of a fault of `nemesis`, and of the gap until the next.
     ///
     /// Default: `"10s"`.

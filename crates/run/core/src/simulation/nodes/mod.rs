@@ -13,15 +13,14 @@ use std::collections::BTreeSet;
 use std::ops::Index;
 use std::sync::Arc;
 
-use quorate_engine::trace::Entity;
-use quorate_engine::trace::Kind;
+use quorate_engine::trace::{Entity, Kind};
 use quorate_engine::{Count, Nanos, NodeId, ProgramCount, WorldTime};
 use quorate_linux::kernel::{Execution, ExitStatus, JobId};
 use regex_lite::Regex;
 
 use self::failed_processes::{FailedProcess, may_stay_down};
 use self::known_ends::KnownEnds;
-use self::services::{Service, ServiceEnd};
+use self::services::{Service, ServiceEnd, Work};
 use super::agenda::{Phase, ScheduledEvent};
 use super::clients::Clients;
 use super::context::{Context, RunResult};
@@ -141,7 +140,7 @@ impl Node {
 
     /// Whether it is a service that has done its work, and never starts again.
     pub(crate) fn has_finished(&self) -> bool {
-        self.service.as_ref().is_some_and(|service| service.has_finished)
+        self.service.as_ref().is_some_and(|service| service.work == Work::Finished)
     }
 
     /// Whether more than the present step of an action keeps it down.

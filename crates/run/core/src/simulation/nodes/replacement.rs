@@ -65,7 +65,7 @@ impl Nodes {
             cx.kernel.storage[id.index()].write_back();
         }
         if let Some(service) = &mut self.all[id.index()].service {
-            service.is_being_introduced = false;
+            service.introduction = None;
         }
     }
 

@@ -13,7 +13,7 @@ use super::agenda::{ActionEvent, StepId};
 use super::context::{Context, RunResult};
 use super::jobs::Role;
 use super::nodes::Nodes;
-use crate::plan::{ActionStep, Plan, ScheduledAction, StepNodes};
+use crate::plan::{ActionStep, Operation, Plan, ScheduledAction, StepNodes};
 
 /// How long a node may take to stop before it is killed.
 const STOP_TIMEOUT: Nanos = Nanos::from_secs(10);
@@ -94,9 +94,12 @@ impl Actions {
         let action = &plan.actions[id.action];
         let is_in_group =
             |it: &NodeId| action.group.is_none() || plan.nodes[it.index()].group == action.group;
-        let targets: Vec<_> = match step(plan, id).on {
-            StepNodes::One => vec![step(plan, id).replaces.map_or(action.node, |it| it.node)],
-            StepNodes::All => plan.node_ids().filter(is_in_group).collect(),
+        let targets: Vec<_> = match step(plan, id) {
+            ActionStep::Replace(replacement) => vec![replacement.node],
+            ActionStep::Operate(Operation { on: StepNodes::One, .. }) => vec![action.node],
+            ActionStep::Operate(Operation { on: StepNodes::All, .. }) => {
+                plan.node_ids().filter(is_in_group).collect()
+            }
         };
         self.unfinished_nodes.insert(id.action, targets.len());
         targets.into_iter().try_for_each(|at| self.begin_step_at(cx, nodes, id, at))
@@ -113,21 +116,24 @@ impl Actions {
         if !cx.may_disrupt() && !cx.plan.actions[id.action].is_procedure {
             return Ok(());
         }
-        if let Some(replacement) = step(cx.plan, id).replaces {
-            return self.begin_replacement(cx, nodes, id, replacement);
-        } else if nodes[at].has_finished() {
+        let step = match step(cx.plan, id) {
+            ActionStep::Replace(replacement) => {
+                return self.begin_replacement(cx, nodes, id, *replacement);
+            }
+            ActionStep::Operate(operation) => operation,
+        };
+        if nodes[at].has_finished() {
             return self.count_node_as_done(cx, nodes, id);
         }
         if !nodes[at].is_running() || self.steps.contains_key(&at) {
             cx.after(RETRY_DELAY, ActionEvent::Step(id, at));
             return Ok(());
         }
-        let step = step(cx.plan, id);
         self.steps.insert(at, id);
         if let Some(command) = &step.then {
             nodes.replace_command(at, command);
         }
-        record(cx, id, at, true);
+        record(cx, id, step, at, true);
         if step.resets {
             let connections = cx.kernel.with_network(|net, world| net.reset_connections(world, at));
             cx.count(ProgramCount::ConnectionReset.name(), connections as u64);
@@ -182,7 +188,8 @@ impl Actions {
         if self.steps.get(&at) != Some(&id) || cx.jobs.with_role(at, Role::Action).is_some() {
             return Ok(());
         }
-        let Some(command) = &step(cx.plan, id).command else {
+        let ActionStep::Operate(Operation { command: Some(command), .. }) = step(cx.plan, id)
+        else {
             return self.finish_step(cx, nodes, id, at);
         };
         if nodes[at].is_machine_down() {
@@ -222,11 +229,14 @@ impl Actions {
         at: NodeId,
     ) -> RunResult {
         self.steps.remove(&at);
-        if let Some(replacement) = step(cx.plan, id).replaces {
-            return self.replace_stopped(cx, nodes, id, replacement);
-        }
-        record(cx, id, at, false);
-        if let Some(down) = step(cx.plan, id).down {
+        let step = match step(cx.plan, id) {
+            ActionStep::Replace(replacement) => {
+                return self.replace_stopped(cx, nodes, id, *replacement);
+            }
+            ActionStep::Operate(operation) => operation,
+        };
+        record(cx, id, step, at, false);
+        if let Some(down) = step.down {
             nodes.end_stop(cx, at, if cx.is_quiet() { Nanos::ZERO } else { down });
         }
         self.count_node_as_done(cx, nodes, id)
@@ -276,8 +286,8 @@ fn step(plan: &Plan, id: StepId) -> &ActionStep {
     &plan.actions[id.action].steps[id.step]
 }
 
-fn record(cx: &mut Context<'_>, id: StepId, at: NodeId, begins: bool) {
+fn record(cx: &mut Context<'_>, id: StepId, step: &Operation, at: NodeId, begins: bool) {
     let action = &cx.plan.actions[id.action];
-    let text = format!("{}: {}", action.title(&cx.plan.name_of(at)), step(cx.plan, id));
+    let text = format!("{}: {step}", action.title(&cx.plan.name_of(at)));
     cx.record_fault(serde_json::json!({ "kind": action.name, "node": at }), text, begins);
 }

@@ -3,15 +3,14 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use quorate_linux::fault_points::{FileOperation, OperationKind, OperationResult};
+use quorate_linux::fault_points::{FileOperation, OperationKind, OperationResult, PointFault};
 
 use crate::check::{Observation, UndisturbedRun};
 use crate::paths::shown_path;
-use crate::settings::FaultKind;
 
 pub(crate) struct Evidence<'a> {
     pub(crate) folder: &'a Path,
-    pub(crate) fault: FaultKind,
+    pub(crate) fault: PointFault,
     /// The log until the last command that a fault has struck was over.
     pub(crate) operations: &'a [FileOperation],
     /// The operations from this number on are those of an interrupted recovery.

@@ -9,6 +9,7 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::{Case, Outcome};
 use quorate_engine::trace::{Entity, excerpt};
 use quorate_linux::changed_files::FileBytes;
+use quorate_linux::fault_points::PointFault;
 use quorate_run_core::failures::early_exit::{EarlyExit, Symptom};
 use quorate_run_core::plan::result_files::REPORT_FILE;
 
@@ -21,7 +22,6 @@ use super::mistake::Mistake;
 use super::text::{in_one_line, short_path};
 use crate::check::{Ending, Finding, FindingKind, HarmedFile, Undone};
 use crate::findings::{FailedRun, SweepFindings};
-use crate::settings::FaultKind;
 
 /// With these a report fits one screen.
 const MAX_FILES: usize = 2;
@@ -133,11 +133,12 @@ fn is_left_over(file: &HarmedFile) -> bool {
 
 fn headline(kind: FindingKind, files: &[HarmedFile], evidence: &Evidence<'_>) -> String {
     let fault = match evidence.fault {
-        FaultKind::Kill => "a kill",
-        FaultKind::Interrupt => "Ctrl-C",
-        FaultKind::PowerLoss => "a power loss",
-        FaultKind::DiskFull => "a full disk",
-        FaultKind::IoError => "an I/O error",
+        PointFault::Kill => "a kill",
+        PointFault::Interrupt => "Ctrl-C",
+        PointFault::PowerLoss => "a power loss",
+        PointFault::DiskFull => "a full disk",
+        PointFault::IoError => "an I/O error",
+        PointFault::AtRequest(fault) => fault.name(),
     };
     let when = if evidence.of_recovery().is_empty() { "" } else { " in the recovery" };
     let consequence = match kind {

@@ -5,7 +5,7 @@ use quorate_engine::{Count, Nanos, NetworkConfig, NodeId, ProgramCount};
 use quorate_linux::kernel::ExitStatus;
 use quorate_linux::machine_settings::Stall;
 
-use super::{STABLE_TIME, Service, plan_of};
+use super::{STABLE_TIME, Service, Work, plan_of};
 use crate::plan::containers::RestartPolicy;
 use crate::simulation::agenda::Phase;
 use crate::simulation::context::Context;
@@ -53,8 +53,12 @@ impl Service {
         let is_meant_to_stay = plan.is_daemon
             || self.is_server
             || self.health.has_ever_passed
-            || cx.phase() >= Phase::Faults && !self.has_completed && !is_load && !self.is_unknown();
-        self.has_completed = status.is_success() && (plan.is_job || !is_meant_to_stay);
+            || cx.phase() >= Phase::Faults
+                && !self.has_completed()
+                && !is_load
+                && !self.is_unknown();
+        let is_done = status.is_success() && (plan.is_job || !is_meant_to_stay);
+        self.work = if is_done { Work::Completed } else { Work::Ongoing };
         let has_failed_to_start = !status.is_success() && !is_serving;
         let restarts = match plan.restart {
             RestartPolicy::Never => has_failed_to_start && self.has_started_too_early(cx, job.node),
@@ -62,13 +66,15 @@ impl Service {
             RestartPolicy::OnFailure(limit) => !status.is_success() && self.restarts < limit,
         };
         // An operator repeats a deployment that has failed amid faults.
-        let is_repeated = self.is_being_introduced && !status.is_success() && has_met_faults(cx);
+        let is_repeated = self.introduction.is_some() && !status.is_success() && has_met_faults(cx);
         if restarts || is_repeated {
             return ServiceEnd::RestartsAfter(self.note_restart(cx, job, status));
         }
-        self.has_finished = self.has_completed;
+        if is_done {
+            self.work = Work::Finished;
+            return ServiceEnd::Finished;
+        }
         match plan.restart {
-            _ if self.has_finished => ServiceEnd::Finished,
             _ if self.has_met_interruption(cx, job) => ServiceEnd::RestartsAfter(NEXT_UP_DELAY),
             _ if status.is_success() => ServiceEnd::Failed(
                 "Nothing starts it again. If it is meant to end before the faults, give it \
@@ -110,7 +116,7 @@ impl Service {
         self.restarts += 1;
         self.restart_loop.note_end(cx, job, status, self.started);
         self.last_failure =
-            (!self.has_completed).then(|| job.last_lines.explain(&status.to_string()));
+            (!self.has_completed()).then(|| job.last_lines.explain(&status.to_string()));
         let entry = format!("{} ({status})", cx.plan.name_of(job.node));
         cx.checks.findings.restarted_services.note(entry);
         self.backoff

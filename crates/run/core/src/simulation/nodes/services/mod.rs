@@ -38,10 +38,7 @@ pub(super) struct Service {
     main_port: Option<u16>,
     /// Whether it has called `setup_complete`, as the load of a harness without templates does.
     has_completed_setup: bool,
-    /// Whether it has done its work and ended with success.
-    has_completed: bool,
-    /// Whether it stays down after that.
-    pub(super) has_finished: bool,
+    pub(super) work: Work,
     /// As of the last look at it.
     pub(super) is_ready: bool,
     health: Health,
@@ -57,10 +54,28 @@ pub(super) struct Service {
     /// Compose runs `post_start` when it starts a container, but the engine does not when it
     /// restarts one.
     has_run_post_start: bool,
-    /// Whether an upgrade has created it, and it has not been ready yet.
-    pub(super) is_being_introduced: bool,
-    /// Whether it has replaced a container that kept running, and so cannot turn out to be a job.
-    follows_daemon: bool,
+    /// From when an upgrade has created it until it is ready.
+    pub(super) introduction: Option<Introduction>,
+}
+
+/// Only the end of a container tells a job from a server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Work {
+    #[default]
+    Ongoing,
+    /// It has ended with success, so others may depend on that. But its policy starts it again.
+    Completed,
+    /// The same, and it stays down.
+    Finished,
+}
+
+/// What the container of an upgrade has replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Introduction {
+    /// One that kept running, so the new one cannot turn out to be a job.
+    AfterDaemon,
+    /// One that was done, or none at all.
+    AfterJob,
 }
 
 fn plan_of<'a>(cx: &Context<'a>, id: NodeId) -> &'a ServicePlan {
@@ -87,21 +102,22 @@ fn look_again_later(cx: &mut Context<'_>) {
 impl Service {
     /// One that its version lacks is like a job that is done.
     pub(super) fn new(plan: &NodePlan) -> Service {
-        let is_done = plan.is_absent;
-        Service {
-            has_completed: is_done,
-            has_finished: is_done,
-            is_ready: is_done,
-            ..Service::default()
-        }
+        let work = if plan.is_absent { Work::Finished } else { Work::Ongoing };
+        Service { work, is_ready: plan.is_absent, ..Service::default() }
+    }
+
+    fn has_completed(&self) -> bool {
+        self.work != Work::Ongoing
     }
 
     /// The service of the container that replaces this one.
     pub(super) fn successor(&self, old: &NodePlan, new: &NodePlan) -> Service {
         let [old_ports, ports] = [old, new].map(|it| it.service.as_ref().map(|it| &it.ports));
         Service {
-            is_being_introduced: true,
-            follows_daemon: !self.has_completed,
+            introduction: Some(match self.work {
+                Work::Ongoing => Introduction::AfterDaemon,
+                Work::Completed | Work::Finished => Introduction::AfterJob,
+            }),
             is_server: self.is_server && ports == old_ports,
             health: self.health.of_successor(),
             ..Service::new(new)
@@ -110,7 +126,7 @@ impl Service {
 
     /// Whether nothing has shown yet if it is a server or a job, although the faults have begun.
     fn is_unknown(&self) -> bool {
-        self.is_being_introduced && !self.follows_daemon
+        self.introduction == Some(Introduction::AfterJob)
     }
 
     /// `command` is what an action has given it in the place of its own.
@@ -150,7 +166,7 @@ impl Service {
 
     /// Its container has ended, and with it the commands that ran beside the main one.
     pub(super) fn handle_stop(&mut self, cx: &mut Context<'_>, id: NodeId) {
-        self.is_ready = self.has_completed;
+        self.is_ready = self.has_completed();
         self.health.forget(cx, id);
         let jobs = cx.jobs.iter().filter(|(_, job)| job.node == id);
         for (job, role) in Vec::from_iter(jobs.map(|(job, it)| (job, it.role))) {

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::Service::Public;
 
-use super::{STABLE_TIME, STARTUP_TIME, Service, plan_of, within_timeouts};
+use super::{STABLE_TIME, STARTUP_TIME, Service, Work, plan_of, within_timeouts};
 use crate::plan::containers::Condition;
 use crate::plan::start_fault::InterruptStart;
 use crate::simulation::agenda::Phase;
@@ -50,15 +50,19 @@ impl Nodes {
             let node = &mut self.all[id.index()];
             let is_running = node.is_running();
             let Some(service) = &mut node.service else { continue };
-            if (cx.phase() < Phase::Faults || service.is_being_introduced) && listens(cx, id, None)
+            if (cx.phase() < Phase::Faults || service.introduction.is_some())
+                && listens(cx, id, None)
             {
                 let mut declared = plan_of(cx, id).ports.iter().copied();
                 service.main_port = declared.find(|port| listens(cx, id, Some(*port)));
                 service.is_server = true;
             }
             // A server may exit once, after it has prepared its files.
-            if is_running && (node.is_serving || service.health.passed.is_some()) {
-                service.has_completed &= plan_of(cx, id).is_job;
+            if is_running
+                && (node.is_serving || service.health.passed.is_some())
+                && !plan_of(cx, id).is_job
+            {
+                service.work = Work::Ongoing;
             }
             let life = service.started.map(|time| cx.now().since(time));
             if is_running && life >= Some(service.time_to_prove(cx.plan)) {
@@ -120,7 +124,7 @@ impl Nodes {
             let has_sign = plan.health_check.is_some() || self[id].programs[0].ready.is_some();
             let what = match plan.ports.first() {
                 _ if plan.is_job || cx.node(id).is_absent => continue,
-                _ if service.has_completed => "exits with 0, and is treated as a job".to_owned(),
+                _ if service.has_completed() => "exits with 0, and is treated as a job".to_owned(),
                 _ if has_sign || listens(cx, id, None) => continue,
                 Some(port) => format!("runs, but does not listen on port {port}"),
                 None => "runs".to_owned(),
@@ -153,7 +157,7 @@ impl Nodes {
             for (other, service, condition) in self.dependencies(cx, id) {
                 match condition {
                     Condition::Healthy if !service.health.has_ever_passed => return true,
-                    Condition::Completed if !service.has_completed => return true,
+                    Condition::Completed if !service.has_completed() => return true,
                     _ => waiting.extend(seen.insert(other).then_some(other)),
                 }
             }
@@ -182,10 +186,10 @@ impl Nodes {
             since.is_some() && self[id].is_serving || has_passed(cx, wait, since)
         };
         match wanted {
-            Condition::Completed => service.has_completed,
+            Condition::Completed => service.has_completed(),
             _ if has_hook(cx, id) => false,
             // It may fail until the service that depends on it is there.
-            Condition::Started if service.has_completed || service.restarts > 0 => true,
+            Condition::Started if service.has_completed() || service.restarts > 0 => true,
             Condition::Started => is_up(service.started),
             // Amid a rollback, the other version may be one without a check.
             Condition::Healthy if plan_of(cx, id).health_check.is_none() => is_up(service.started),
@@ -196,7 +200,7 @@ impl Nodes {
 
     fn obstacle(&self, cx: &Context<'_>, id: NodeId) -> Option<Obstacle> {
         let node = &self[id];
-        let service = node.service.as_ref().filter(|service| !service.has_completed)?;
+        let service = node.service.as_ref().filter(|service| !service.has_completed())?;
         let plan = plan_of(cx, id);
         let main = &node.programs[0];
         let is_first_start = cx.phase() == Phase::Starting || service.is_unknown();

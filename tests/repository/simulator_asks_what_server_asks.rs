@@ -124,6 +124,9 @@ fn code(path: impl AsRef<Path>) -> String {
     if let Ok(entries) = std::fs::read_dir(&path) {
         return entries.map(|entry| code(entry.expect("the folder is readable").path())).collect();
     }
+    if path.extension().is_none_or(|extension| extension != "rs") {
+        return String::new();
+    }
     let source = std::fs::read_to_string(&path).expect("a source file is readable");
     let lines = source.lines().take_while(|line| !line.ends_with("mod tests {"));
     lines

@@ -59,8 +59,8 @@ const MESSAGES_OF_SERVICES: &[(&str, &str)] = &[
     (".v3electionpb", "::quorate_proto::v3electionpb"),
     (".v3lockpb", "::quorate_proto::v3lockpb"),
 ];
-/// The stubs that the server uses in madsim's simulation.
-const SIMULATED: &[&str] = &["etcdserverpb.rs", "quoratepb.rs"];
+/// The packages whose services the server has in madsim's simulation.
+const SIMULATED: &[&str] = &["etcdserverpb", "quoratepb"];
 
 /// The file by which `tests/repository/generated_protobuf_is_current.rs` checks that the code is up to date,
 /// below the folder of crates.
@@ -84,7 +84,7 @@ fn generate(crates: &Path) -> Result<(), Box<dyn Error>> {
         .out_dir(messages)
         .compile_fds(compile(MESSAGES)?)?;
 
-    let services = compile(SERVICES)?;
+    let mut services = compile(SERVICES)?;
     // The JSON gateway and clients of the reflection service need these descriptions.
     let mut described = services.clone();
     described.file.retain(|file| !matches!(file.package(), "quoratepb" | "raftpb"));
@@ -98,23 +98,10 @@ fn generate(crates: &Path) -> Result<(), Box<dyn Error>> {
     }
     stubs.compile_fds(services.clone())?;
 
-    // madsim's stubs pass messages without encoding them. Their builder reads descriptors only from a file,
-    // and also writes another copy of tonic's stubs.
-    let work = tempfile::tempdir()?;
-    let descriptors = work.path().join("descriptors");
-    fs::write(&descriptors, services.encode_to_vec())?;
-    let mut stubs = madsim_tonic_build::configure()
-        .out_dir(work.path())
-        .file_descriptor_set_path(&descriptors)
-        .skip_protoc_run();
-    for (proto, rust) in MESSAGES_OF_SERVICES {
-        stubs = stubs.extern_path(*proto, *rust);
-    }
-    stubs.compile_protos(SERVICES, &["."])?;
-    let simulated = folder(crates, "server/src/stubs/madsim")?;
-    for file in SIMULATED {
-        fs::copy(work.path().join("sim").join(file), simulated.join(file))?;
-    }
+    // The server's build script makes madsim's stubs from these. Its package has no `.proto` files.
+    services.file.retain(|file| SIMULATED.contains(&file.package()));
+    services.file.iter_mut().for_each(|file| file.source_code_info = None);
+    fs::write(crates.join("server/src/stubs/madsim.bin"), services.encode_to_vec())?;
     fs::write(crates.join(CHECKSUMS), checksums(crates)?)?;
     Ok(())
 }

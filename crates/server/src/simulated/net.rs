@@ -15,14 +15,15 @@ use tonic::transport::{self, Channel, Endpoint};
 use crate::join_handle::{self, JoinHandle};
 use crate::options::{LoginTokens, Url};
 
+/// `build.rs` generates them.
 #[allow(missing_docs, unreachable_pub, clippy::all, reason = "generated")]
 pub(crate) mod stubs {
     pub(crate) mod etcdserverpb {
-        include!("../stubs/madsim/etcdserverpb.rs");
+        include!(concat!(env!("OUT_DIR"), "/sim/etcdserverpb.rs"));
     }
 
     pub(crate) mod quoratepb {
-        include!("../stubs/madsim/quoratepb.rs");
+        include!(concat!(env!("OUT_DIR"), "/sim/quoratepb.rs"));
     }
 }
 

@@ -1,10 +1,15 @@
 //! An index loads a key's changes exactly if some history and a compaction could have left them.
+//!
+//! If it refuses such a change, a sound backup cannot be restored. If it takes any other, clients
+//! read versions that no write has made.
 
 use quorate_drill_kit::verdict::same;
 use quorate_drill_kit::{Checked, Drill};
 use quorate_mvcc::{Change, KeyValue, Revision, Store};
 
 const STEPS: u32 = 200;
+/// An empty store is at revision 1.
+const FIRST_WRITE: i64 = 2;
 
 pub(super) fn run(drill: &mut Drill) -> Checked {
     while drill.next_step(STEPS) {
@@ -34,7 +39,8 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
 
 /// The next change of a key, with each of its numbers wrong now and then.
 fn draw_change(drill: &mut Drill, last: Option<&Change>, sub: u32) -> Change {
-    let revision = last.map_or(2, |last| last.kv.mod_revision.0) + drill.within(0..=3) as i64;
+    let revision =
+        last.map_or(FIRST_WRITE, |last| last.kv.mod_revision.0) + drill.within(0..=3) as i64;
     let living = last.filter(|last| !last.is_deletion).map(|last| &last.kv);
     let mut or_any = |right| if drill.one_in(3) { drill.within(0..=5) as i64 } else { right };
     let kv = KeyValue {
@@ -47,21 +53,40 @@ fn draw_change(drill: &mut Drill, last: Option<&Change>, sub: u32) -> Change {
     Change { sub, is_deletion: drill.one_in(4), kv }
 }
 
+/// Whether clients could have made this change. It plays their writes, and so shares no formula
+/// with the index.
 fn can_follow(last: Option<&Change>, change: &Change, compacted: Revision) -> bool {
-    let KeyValue { create_revision, mod_revision, version, .. } = change.kv;
-    if last.is_some_and(|last| last.kv.mod_revision == mod_revision) {
+    let revision = change.kv.mod_revision;
+    // A transaction changes each key at most once.
+    if last.is_some_and(|last| last.kv.mod_revision == revision) {
         return false;
     }
-    let creates = version == 1 && create_revision == mod_revision;
-    if mod_revision <= compacted {
-        // Earlier changes may be gone. Each write took a revision, and the first one is 2.
-        let revisions = mod_revision.0 - create_revision.0 + 1;
-        let continues = create_revision.0 >= 2 && (2..=revisions).contains(&version);
-        return change.is_deletion || creates || continues;
+    let leads_to_change = |before| after_put(before, revision) == state_after(change);
+    if revision <= compacted {
+        // The compaction may have taken any earlier changes away.
+        return change.is_deletion || states_before(revision).into_iter().any(leads_to_change);
     }
-    match last.filter(|last| !last.is_deletion) {
-        Some(_) if change.is_deletion => true,
-        Some(last) => create_revision == last.kv.create_revision && version == last.kv.version + 1,
-        None => creates && !change.is_deletion,
+    let before = last.and_then(state_after);
+    if change.is_deletion { before.is_some() } else { leads_to_change(before) }
+}
+
+/// The revision that has created a key, and its version, while it exists.
+type KeyState = Option<(Revision, i64)>;
+
+/// Each earlier revision may have put the key. A delete only leads back to the first state.
+/// The list doubles with each revision, and the drill compacts at most six.
+fn states_before(revision: Revision) -> Vec<KeyState> {
+    let mut states = vec![None];
+    for earlier in (FIRST_WRITE..revision.0).map(Revision) {
+        states.extend(states.clone().into_iter().map(|state| after_put(state, earlier)));
     }
+    states
+}
+
+fn after_put(before: KeyState, revision: Revision) -> KeyState {
+    Some(before.map_or((revision, 1), |(created, version)| (created, version + 1)))
+}
+
+fn state_after(change: &Change) -> KeyState {
+    (!change.is_deletion).then_some((change.kv.create_revision, change.kv.version))
 }

@@ -1,5 +1,7 @@
 //! Tests an operator's routine work: it has no outage, loses nothing, and works at the first try.
 
+use std::cell::Cell;
+
 use quorate_member::HaltReason;
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use quorate_proto::etcdserverpb::{
@@ -44,19 +46,27 @@ async fn a_leader_that_stops_has_handed_over_and_no_write_fails_meanwhile() {
     let mut servers = start_all(&options).await;
     let leader = leader_at(&servers[0]).await;
     let position = servers.iter().position(|server| server.member_id == leader);
-    let stopping = servers.remove(position.expect("a ready member knows the leader")).stop();
+    let stopping = servers.remove(position.expect("a ready member knows the leader"));
     let mut client = servers[0].client();
-    let mut last = client.put(put("k", "v")).await.expect("it is written").header;
-    let stopping = tokio::spawn(stopping);
-    while !stopping.is_finished() {
-        let header = client.put(put("k", "v")).await.expect("no write fails").header;
-        assert_eq!(
-            header.map(|it| it.revision),
-            last.map(|it| it.revision + 1),
-            "each counts once"
-        );
-        last = header;
-    }
+    let first = client.put(put("k", "v")).await.expect("it is written").header;
+    let first_revision = first.expect("each answer has one").revision;
+    let has_stopped = Cell::new(false);
+    let mut writes = 0;
+    let write = async {
+        while !has_stopped.get() {
+            let header = client.put(put("k", "v")).await.expect("no write fails").header;
+            writes += 1;
+            let revision = header.expect("each answer has one").revision;
+            assert_eq!(revision, first_revision + writes, "each counts once");
+        }
+    };
+    let stop = async {
+        stopping.stop().await;
+        has_stopped.set(true);
+    };
+    // One task polls both in this order, so a write is under way when the leader is told to stop.
+    tokio::join!(biased; write, stop);
+    assert!(writes > 0, "no write has met the hand-over");
     let successor = leader_at(&servers[0]).await;
     assert!(servers.iter().any(|server| server.member_id == successor), "{successor:x}");
     for server in servers {

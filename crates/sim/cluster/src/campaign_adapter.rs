@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use quorate_engine::campaign::subject::{self, Describe, RunFor, Shrink, Store};
 use quorate_engine::campaign::{self, Expected, Outcome, Shrinker, Size};
+use quorate_engine::judge::text::plural;
 use quorate_engine::trace::TraceEvent;
 use quorate_engine::{ScheduledFault, Seed};
 use quorate_history::Error;
@@ -122,8 +123,8 @@ fn settings(cluster: &ClusterPlan) -> String {
     let ClusterPlan { members, spares, snapshots, limits, quota, lease, priorities, .. } = cluster;
     let SnapshotPlan { every, keep } = snapshots;
     let settings = [
-        Some(format!("{members} member{}", if *members == 1 { "" } else { "s" })),
-        (*spares > 0).then(|| format!("{spares} spare{}", if *spares == 1 { "" } else { "s" })),
+        Some(plural((*members).into(), "member")),
+        (*spares > 0).then(|| plural((*spares).into(), "spare")),
         (*snapshots != SnapshotPlan::default())
             .then(|| format!("snapshots every {every} entries keeping {keep}")),
         quota.map(|quota| format!("a quota of {quota} bytes")),

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use quorate_history::Error;
 
-use super::run_log::RunLog;
 use super::task::{Counted, RunRequest, Runner, schedule_of};
 use crate::campaign::report::run_tally;
 use crate::campaign::search::corpus::Lineage;
@@ -22,14 +21,12 @@ pub(super) struct Job<S: Subject> {
     /// For each batch, how many of its common features this job has been told.
     known_common: Vec<usize>,
     runner: Runner,
-    log: Option<RunLog>,
 }
 
 impl<S: Subject> Job<S> {
     pub(super) fn new(subjects: Vec<Arc<S>>, searches: Searches, jobs: usize) -> Job<S> {
         let known_common = vec![0; subjects.len()];
-        let log = RunLog::if_asked_for();
-        Job { subjects, searches, jobs, known_common, runner: Runner::default(), log }
+        Job { subjects, searches, jobs, known_common, runner: Runner::default() }
     }
 
     pub(super) fn run(&mut self, task: Task) -> Result<Counted, Error> {
@@ -53,9 +50,6 @@ impl<S: Subject> Job<S> {
         let overruled = subject.guide().and_then(|it| it.is_new_start(&schedule));
         if overruled.unwrap_or_else(|| lineage.as_ref().is_some_and(Lineage::is_new_start)) {
             counted.tally.runs_with.insert(Counter::NewStarts.key().to_owned(), 1);
-        }
-        if let Some((log, lineage)) = self.log.as_mut().zip(lineage) {
-            log.add(&lineage, &counted)?;
         }
         Ok(counted)
     }

@@ -7,9 +7,6 @@ mod abridged;
 mod dispatcher;
 mod held_checkpoints;
 mod job;
-#[cfg(test)]
-mod many_jobs;
-mod run_log;
 pub(super) mod task;
 mod task_source;
 pub(super) mod workers;

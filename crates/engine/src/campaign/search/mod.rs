@@ -82,10 +82,6 @@ pub struct Search {
     /// start is known, and never changes afterwards.
     #[serde(default)]
     independent_interval: u64,
-    /// Whether it plans only for a few jobs, to compare with.
-    #[cfg(test)]
-    #[serde(skip)]
-    pub(crate) is_narrow: bool,
     corpus: Corpus,
     #[serde(default, skip_serializing_if = "PointTable::is_empty")]
     fault_points: PointTable,
@@ -169,11 +165,6 @@ pub(crate) struct Observed {
 }
 
 impl Observed {
-    /// The point at which the system was up.
-    pub(crate) fn start(&self) -> Option<BranchPoint> {
-        self.features.iter().find(|feature| feature.kind == FeatureKind::Start)?.moment
-    }
-
     /// The ids of its features and lines.
     pub(crate) fn ids(&self) -> Vec<u64> {
         self.features.iter().map(|it| it.id).chain(self.line_hits.ids.iter().copied()).collect()
@@ -480,18 +471,10 @@ impl Search {
     }
 
     fn is_independent(&self, index: u64) -> bool {
-        #[cfg(test)]
-        if self.is_narrow {
-            return false;
-        }
         window::is_independent(index, self.independent_interval)
     }
 
     fn window(&self) -> Window {
-        #[cfg(test)]
-        if self.is_narrow {
-            return Window { runs: self.runs, steps: 0 };
-        }
         Window { runs: self.runs, steps: self.budgets.total_steps() }
     }
 

@@ -5,7 +5,7 @@
 //! busy. It must not depend on the number of jobs, so it grows with the campaign's steps: many jobs
 //! get through the narrow beginning in a minute, and a short campaign of one job never leaves it.
 //!
-//! The numbers were tuned with the simulation in `many_jobs`, for 64 jobs and ten minutes.
+//! The numbers were tuned with a model of 64 jobs for ten minutes; see docs/evidence.md.
 
 use std::ops::RangeInclusive;
 
@@ -77,4 +77,11 @@ pub(super) fn independent_indexes(
 ) -> impl Iterator<Item = u64> {
     let first = FIRST_INDEPENDENT_RUN.max(*range.start()).checked_next_multiple_of(interval);
     first.into_iter().flat_map(move |first| (first..=*range.end()).step_by(interval as usize))
+}
+
+#[test]
+fn a_campaign_of_long_runs_plans_more_than_twice_as_far_ahead_as_a_young_one() {
+    let young = Window { runs: 400, steps: YOUNG_STEPS }.width();
+    let grown = Window { runs: 400, steps: 400 * 50_000 }.width();
+    assert!(grown > 2 * young && grown >= 64, "{young} and {grown}");
 }

@@ -203,6 +203,15 @@ fn a_wide_window_with_postponed_runs_is_the_same_across_jobs_and_a_resumption() 
     assert_eq!(resumed, search_anew(&options(endless, 1, 1_000, 1)));
 }
 
+#[test]
+fn many_jobs_count_the_same_runs_as_a_few() {
+    let endless = Chain { depth: u8::MAX, step_cost: 10_000, ..DEEP };
+    assert_eq!(
+        search_anew(&options(endless, 1, 600, 64)),
+        search_anew(&options(endless, 1, 600, 8))
+    );
+}
+
 /// What planning for many jobs costs one job, with runs as long as those of Redis and of etcd.
 #[test]
 #[ignore = "it is a benchmark"]
@@ -210,27 +219,18 @@ fn median_runs_until_a_deep_bug() {
     for step_cost in [1_500, 8_000] {
         for depth in [3, 5, 7, 9] {
             let chain = Chain { depth, step_cost, ..DEEP };
-            let [narrow, wide] = [true, false].map(|is_narrow| {
-                let mut runs = Vec::from_iter(
-                    (0..61).map(|it| runs_until_failure(chain, it << 32, is_narrow)),
-                );
-                runs.sort_unstable();
-                runs[runs.len() / 2]
-            });
-            println!(
-                "{} steps a run, depth {depth}: {narrow} narrow, {wide} wide",
-                STEPS * step_cost
-            );
+            let mut runs =
+                Vec::from_iter((0..61).map(|number| runs_until_failure(chain, number << 32)));
+            runs.sort_unstable();
+            println!("{} steps a run, depth {depth}: {}", STEPS * step_cost, runs[runs.len() / 2]);
         }
     }
 }
 
-fn runs_until_failure(chain: Chain, from: u64, is_narrow: bool) -> u64 {
+fn runs_until_failure(chain: Chain, from: u64) -> u64 {
     let options = options(chain, from, 3_000, 1);
     let mut report = Report::empty(&options);
-    let mut fresh = Search::default();
-    fresh.is_narrow = is_narrow;
-    search(&mut report, [("chain".to_owned(), fresh)].into(), &options);
+    search(&mut report, BTreeMap::new(), &options);
     report.total().seeds
 }
 

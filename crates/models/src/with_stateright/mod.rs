@@ -18,7 +18,7 @@ use explorer::ExplorerModel;
 
 /// Serves the Explorer for a model of our own search, until the process ends.
 pub(crate) fn explore<M: crate::search::Model>(model: M, address: SocketAddr) -> io::Result<()> {
-    serve(ExplorerModel(model), address)
+    serve(ExplorerModel::new(model), address)
 }
 
 fn serve<M>(model: M, address: SocketAddr) -> io::Result<()>

@@ -16,7 +16,7 @@ fn compare_states<M: Model>(
 ) {
     let request = Request { model, sizes: sizes.iter().copied().collect(), mistake: None };
     let ours = search::run(&request, build(&request), &RunOptions::default());
-    let theirs = ExplorerModel(build(&request)).checker().spawn_bfs().join();
+    let theirs = ExplorerModel::new(build(&request)).checker().spawn_bfs().join();
     theirs.assert_properties();
     let counts = (theirs.state_count() as u64, theirs.unique_state_count() as u64);
     assert_eq!((ours.states, ours.unique_states), counts, "{model}");

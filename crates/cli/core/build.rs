@@ -1,5 +1,6 @@
-//! Embeds the commit in the binary: the value of `QUORATE_COMMIT`, or else git's `HEAD`. Without
-//! either, reports say 'unknown'.
+//! Embeds the commit in the binary: the value of `QUORATE_COMMIT`, or in a release build git's `HEAD`.
+//! Without either, reports say 'unknown'. A debug build that watched `HEAD` would compile all commands
+//! again after each commit, even of prose.
 #![expect(clippy::disallowed_methods, reason = "a build script works on files and the environment")]
 
 use std::env;
@@ -10,7 +11,8 @@ fn main() {
     println!("cargo::rerun-if-env-changed=QUORATE_COMMIT");
     println!("cargo::rerun-if-changed=build.rs");
     let given = env::var("QUORATE_COMMIT").ok().filter(|commit| !commit.is_empty());
-    if let Some(commit) = given.or_else(head_commit) {
+    let is_release = env::var("PROFILE").is_ok_and(|profile| profile == "release");
+    if let Some(commit) = given.or_else(|| is_release.then(head_commit)?) {
         println!("cargo::rustc-env=QUORATE_COMMIT={commit}");
     }
 }
@@ -40,6 +42,8 @@ fn git_folder(path: &Path) -> Option<PathBuf> {
 }
 
 fn packed(git: &Path, name: &str) -> Option<String> {
+    // The next commit gives the branch a file of its own again, and leaves the packed one as it is.
+    println!("cargo::rerun-if-changed={}", git.join("refs/heads").display());
     let text = read(&git.join("packed-refs"))?;
     let commit = text.lines().find_map(|line| line.strip_suffix(name)?.strip_suffix(' '));
     commit.map(str::to_owned)

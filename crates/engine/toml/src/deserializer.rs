@@ -5,6 +5,7 @@
 //! of the code of `quorate-sim`. Here a struct is offered one kind of table and nothing else.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::fmt::{self, Display};
 use std::ops::Range;
 use std::vec;
@@ -21,7 +22,7 @@ use super::{GENERAL_REMEDY, refusal, remedy_for_unknown, syntax_errors};
 #[derive(Debug)]
 pub(super) struct Error(pub(super) Box<Mistake>);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Mistake {
     pub(super) what: String,
     pub(super) remedy: String,
@@ -94,9 +95,17 @@ impl Error {
     }
 }
 
+thread_local! {
+    /// erased-serde carries an error through each level of a value as its text. When that text comes
+    /// back, this restores its place and its remedy.
+    static LAST_DISPLAYED: Cell<Option<(String, Box<Mistake>)>> = const { Cell::new(None) };
+}
+
 impl Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}; {}", self.0.what, self.0.remedy)
+        let text = format!("{}; {}", self.0.what, self.0.remedy);
+        LAST_DISPLAYED.set(Some((text.clone(), self.0.clone())));
+        f.write_str(&text)
     }
 }
 
@@ -104,6 +113,11 @@ impl std::error::Error for Error {}
 
 impl de::Error for Error {
     fn custom<T: Display>(message: T) -> Error {
+        if let Some((text, mistake)) = LAST_DISPLAYED.take()
+            && text == message.to_string()
+        {
+            return Error(mistake);
+        }
         let error = refusal::to_error(&message);
         Error::new(error.what, error.remedy.as_deref().unwrap_or(GENERAL_REMEDY))
     }

@@ -10,7 +10,6 @@ const UNCHECKED: &str = "unchecked-service:";
 const WITHOUT_SERVER: &str = "node-was-a-test";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct ClusterFindings {
     /// Those whose restart policy has taken effect, each with how it had ended.
     pub restarted_services: RunCounts,
@@ -36,14 +35,14 @@ impl Findings for ClusterFindings {
         marks
     }
 
-    fn from_marks(marks: &BTreeMap<String, u64>) -> Self {
+    fn from_marks(marks: &BTreeMap<String, u64>) -> Option<Self> {
         let names = |prefix| {
             RunCounts::from_marks(marks, |mark| mark.strip_prefix(prefix).map(String::from))
         };
-        ClusterFindings {
+        Some(ClusterFindings {
             restarted_services: names(RESTARTED),
             unchecked_services: names(UNCHECKED),
             runs_without_server: marks.get(WITHOUT_SERVER).copied().unwrap_or(0),
-        }
+        })
     }
 }

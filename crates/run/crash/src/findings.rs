@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 
 /// What the runs of a sweep have found. A seed stands for its pair of point and fault.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
 pub struct SweepFindings {
     /// The runs that have had a known failure.
     pub(crate) known: BTreeSet<Seed>,
@@ -70,10 +69,5 @@ impl Findings for SweepFindings {
         }
         let key_of = |name| MarkKind::Named.key_of(&format!("crash-{name}"));
         marks.into_iter().map(|(name, runs)| (key_of(name), runs)).collect()
-    }
-
-    /// Sweeps are never merged, and only the build that has begun one resumes it.
-    fn from_marks(_: &BTreeMap<String, u64>) -> Self {
-        SweepFindings::default()
     }
 }

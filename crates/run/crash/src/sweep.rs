@@ -45,9 +45,7 @@ impl Sweep {
     /// # Errors
     /// If the command or its check fails or hangs without any fault.
     pub fn of(mut cluster: Cluster) -> Result<Sweep, Error> {
-        let planner = CrashPlanner::of(&cluster).cloned().ok_or_else(|| {
-            Error::with_remedy("this cluster has no command to sweep", "use cluster_of")
-        })?;
+        let planner = CrashPlanner::of(&cluster).expect("the cluster is that of a sweep").clone();
         let plan = planner.undisturbed_plan(&cluster);
         let grid = Arc::new(pairing::grid_of(&planner.crash, &plan, &planner.scope)?);
         // A campaign can be resumed only while its seeds mean the same pairs.

@@ -84,12 +84,12 @@ impl Rate {
     #[must_use]
     pub fn and(self, other: Rate) -> Rate {
         Rate {
-            runs: self.runs + other.runs,
-            failed: self.failed + other.failed,
-            failed_otherwise: self.failed_otherwise + other.failed_otherwise,
-            offline: self.offline + other.offline,
-            unsimulated: self.unsimulated + other.unsimulated,
-            failed_imports: self.failed_imports + other.failed_imports,
+            runs: self.runs.saturating_add(other.runs),
+            failed: self.failed.saturating_add(other.failed),
+            failed_otherwise: self.failed_otherwise.saturating_add(other.failed_otherwise),
+            offline: self.offline.saturating_add(other.offline),
+            unsimulated: self.unsimulated.saturating_add(other.unsimulated),
+            failed_imports: self.failed_imports.saturating_add(other.failed_imports),
             passes_natively: self.passes_natively || other.passes_natively,
         }
     }
@@ -108,7 +108,7 @@ impl Rate {
 
     /// Whether each run has failed in an import, before any test.
     #[must_use]
-    pub fn never_reaches_a_test(self) -> bool {
+    fn never_reaches_a_test(self) -> bool {
         self.failed_imports == self.runs
     }
 
@@ -128,7 +128,7 @@ impl Rate {
     #[must_use]
     pub fn verdict(self) -> Verdict {
         match self {
-            _ if self.failed + self.failed_otherwise < self.runs => Verdict::Flaky,
+            _ if self.failed.saturating_add(self.failed_otherwise) < self.runs => Verdict::Flaky,
             _ if self.runs < MIN_RUNS_FOR_ALWAYS => Verdict::Unknown,
             _ if self.needs_network() || self.needs_unsimulated_call() => Verdict::CannotRun,
             _ if self.passes_natively || self.never_reaches_a_test() => Verdict::CannotRun,

@@ -12,7 +12,6 @@ use serde_json::json;
 
 /// What some runs of one program have found.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct TestFindings {
     /// By the names of the tests.
     pub passed_tests: RunCounts,
@@ -124,11 +123,11 @@ impl Findings for TestFindings {
         marks
     }
 
-    fn from_marks(marks: &BTreeMap<String, u64>) -> Self {
+    fn from_marks(marks: &BTreeMap<String, u64>) -> Option<Self> {
         let names = |prefix| {
             RunCounts::from_marks(marks, |mark| mark.strip_prefix(prefix).map(String::from))
         };
-        TestFindings {
+        Some(TestFindings {
             passed_tests: names(PASSED),
             failed_tests: names(FAILED),
             failed_assertions: names(ASSERTION),
@@ -145,7 +144,7 @@ impl Findings for TestFindings {
                 .filter_map(|mark| json_after(SIMPLE_SCHEDULE, mark))
                 .collect(),
             margins: marks.keys().filter_map(|mark| json_after(MARGIN, mark)).collect(),
-        }
+        })
     }
 }
 
@@ -173,7 +172,7 @@ mod tests {
             r#"test-margin:{"place":"b.py:5","stall_ns":2000000000,"test":"a"}"#,
         ];
         let marks = BTreeMap::from(keys.map(|key| (key.to_owned(), 1)));
-        let found = TestFindings::from_marks(&marks);
+        let found = TestFindings::from_marks(&marks).unwrap();
         let mut stored = TestFindings::deserialize(&json!(found)).unwrap();
         assert_eq!(stored.to_marks(), marks);
 

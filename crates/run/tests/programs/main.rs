@@ -121,7 +121,6 @@ fn main() {
                 writable_layer::tests(),
                 search::tests(),
                 with_own_layout(signal_frames::tests()),
-                stored_plans::tests(),
                 strace::tests(),
                 preemption::tests(),
                 interleavings::tests(),
@@ -147,7 +146,8 @@ fn main() {
             ]
             .into_iter()
             .flatten();
-            let tests = ignored_if(ptrace.is_err(), tests);
+            let mut tests = ignored_if(ptrace.is_err(), tests);
+            tests.extend(stored_plans::tests());
             libtest_mimic::run(&Arguments::from_args(), tests).exit();
         }
     }

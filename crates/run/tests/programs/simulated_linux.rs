@@ -178,7 +178,7 @@ fn a_write_fails_only_between_sectors() {
 
 fn an_action_lets_one_read_fail() {
     let cluster = cluster(
-        "length = '1s'\n[nodes]\nready = 'up'\n\
+        "length = '1s'\nsettle = '1s'\n[nodes]\nready = 'up'\n\
          command = 'echo up; echo x > {data}/file; while sleep 0.02; do head -c 1 {data}/file > /dev/null; done'\n\
          [faults]\n[actions.unreadable]\ncount = 1\nfails_read = 2",
     );

@@ -31,12 +31,22 @@ fn a_plan_gets_the_front_end_of_its_only_table() {
 }
 
 fn a_mistake_is_reported_at_its_line() {
-    let text = toml::to_string(&plan_with("[maelstrom]\nworkload = 'echo'")).unwrap();
-    for field in ["settle_ns", "concurrency"] {
-        let line = 1 + text.lines().position(|it| it.starts_with(field)).unwrap();
-        for wrong in [format!("{field}x"), format!("{field} = true #")] {
+    let maelstrom = toml::to_string(&plan_with("[maelstrom]\nworkload = 'echo'")).unwrap();
+    let action = toml::to_string(&plan_with("[actions.a]\ncount = 1\nfails_read = 2")).unwrap();
+    let test = action.clone() + TEST_TABLE;
+    for (text, field) in [
+        (&maelstrom, "settle_ns"),
+        (&maelstrom, "concurrency"),
+        (&action, "spin_limit_ns"),
+        (&action, "has_terminals"),
+        (&action, "fails_read"),
+        (&test, "has_launcher"),
+    ] {
+        let line = 1 + text.lines().position(|line| line.starts_with(field)).unwrap();
+        for wrong in [format!("{field}x"), format!("{field} = [] #")] {
             let error = document::read::<Plan>("", &text.replace(field, &wrong)).unwrap_err();
             assert_eq!(error.place.line, line, "{error}");
+            assert!(!error.to_string().contains("correct the value"), "{error}");
         }
     }
 }

@@ -58,13 +58,16 @@ impl<F: Findings> Collector for CampaignFindings<F> {
         stored: &Stored,
         file: &dyn Display,
     ) -> Result<(), Error> {
+        let recovered = || F::from_marks(&scenario.runs.reached);
         let findings = match stored.get(&scenario.name) {
-            Some(json) => F::deserialize(json).map_err(|error| {
-                let what =
-                    format!("{file}: the findings of {} are damaged: {error}", scenario.name);
-                Error::with_remedy(what, "start a new campaign")
-            })?,
-            None => F::from_marks(&scenario.runs.reached),
+            Some(json) => {
+                F::deserialize(json).or_else(|error| recovered().ok_or(error)).map_err(|error| {
+                    let what =
+                        format!("{file}: the findings of {} are damaged: {error}", scenario.name);
+                    Error::with_remedy(what, "start a new campaign")
+                })?
+            }
+            None => recovered().unwrap_or_default(),
         };
         self.add(&scenario.name, findings);
         Ok(())

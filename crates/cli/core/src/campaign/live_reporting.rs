@@ -155,7 +155,7 @@ impl<'a, S: Subject> Observer<'a, S> {
                     && self.output.is_json()
                 {
                     let mut line = self.to_json(finding, scenario, *seed);
-                    self.reporter.inspect(|it| it.add_to_json_of_repeat(report, *seed, &mut line));
+                    self.reporter.inspect(|it| it.add_to_json_of_repeat(*seed, &mut line));
                     self.progress.suspend(|| self.output.json(&line));
                 }
                 if let Some(Err(error)) = self.keep_other(finding) {

@@ -27,7 +27,7 @@ pub trait Reporter<S: Subject> {
     fn add_to_json(&self, report: &Report, finding: &Finding, line: &mut Value);
 
     /// The same for a later run, whose line has the message of the first.
-    fn add_to_json_of_repeat(&self, _: &Report, _: Seed, _line: &mut Value) {}
+    fn add_to_json_of_repeat(&self, _: Seed, _line: &mut Value) {}
 
     /// An object with further fields for the line of the summary.
     fn summary_fields(&self, report: &Report) -> Value;

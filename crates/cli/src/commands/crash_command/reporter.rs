@@ -46,7 +46,7 @@ impl Reporter<Cluster> for CrashReporter<'_> {
         self.add_pair(finding.seed, line);
     }
 
-    fn add_to_json_of_repeat(&self, _: &Report, seed: Seed, line: &mut Value) {
+    fn add_to_json_of_repeat(&self, seed: Seed, line: &mut Value) {
         if let Some(headline) = self.findings.total().headline(seed) {
             line["message"] = json!(headline);
         }

@@ -9,7 +9,6 @@ mod campaigns;
 mod failures;
 mod for_callers;
 mod for_implementors;
-mod mark_keys;
 mod traits;
 
 pub use campaigns::{resume, run, save_aborted, try_resume, try_run, try_search, until_failure};
@@ -17,7 +16,6 @@ pub use failures::{
     FailureReport, investigate, shrink, try_shrink, write, write_aborted, write_repro,
 };
 pub(super) use for_implementors::Adapter;
-pub use mark_keys::*;
 pub use traits::{Schedule, Subject};
 
 /// The former name of [`BranchPoint`](super::BranchPoint).

@@ -18,8 +18,11 @@ pub trait Findings: Clone + Default + Serialize + DeserializeOwned {
     /// The entries of `reached` that the released JSON has for them.
     fn to_marks(&self) -> BTreeMap<String, u64>;
 
-    /// Recovers them from a campaign of 0.6.0 or before, which has only those entries.
-    fn from_marks(marks: &BTreeMap<String, u64>) -> Self;
+    /// Recovers them from those entries, for a merge: a campaign of 0.6.0 has nothing else, and one of a
+    /// later build may have other fields. `None` if its campaigns are never merged.
+    fn from_marks(_marks: &BTreeMap<String, u64>) -> Option<Self> {
+        None
+    }
 }
 
 /// In how many runs each thing has happened.

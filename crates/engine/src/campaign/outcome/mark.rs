@@ -102,8 +102,7 @@ impl MarkKind {
     /// Whether its marks only tell in how many runs something has happened. None has to be reached.
     #[must_use]
     pub fn only_counts_runs(self) -> bool {
-        matches!(self, MarkKind::KnownFailure | MarkKind::SdkError | MarkKind::Finding)
-            || Self::LISTED.contains(&self)
+        matches!(self, MarkKind::KnownFailure | MarkKind::SdkError) || Self::LISTED.contains(&self)
     }
 }
 

@@ -10,7 +10,7 @@ use quorate_linux::conditions::Conditions;
 use quorate_linux::host_check::new_plans_hide_host;
 use quorate_linux::machine_settings::{Preemption, Scheduling, Stall};
 use quorate_linux::processor_features::ProcessorFeatures;
-use quorate_linux::quirks::{Quirk, Quirks};
+use quorate_linux::quirks::Quirk;
 
 use super::Cluster;
 use super::clients::{ClientsSpec, HistorySpec};
@@ -133,13 +133,17 @@ impl Cluster {
                 coverage: description.machines.coverage,
                 has_host_on_disk: false,
                 adapts_java: false,
-                quirks: Quirks::of(if new_plans_hide_host() { &[] } else { &[Quirk::VisibleHost] }),
                 missing_features: ProcessorFeatures::missing_on_host(),
                 start_date: start_of_year(description.machines.year),
                 spin_limit: description.spin_limit,
                 start_timeout: description.start_timeout,
                 recovery_timeout: description.recovery_timeout,
                 command_timeout: Some(description.command_timeout()),
+                ..Machines::with_quirks(if new_plans_hide_host() {
+                    &[]
+                } else {
+                    &[Quirk::VisibleHost]
+                })
             },
             threads: Threads {
                 computing: Vec::new(),

@@ -42,54 +42,61 @@ pub(crate) enum ActionStep {
     Replace(Replacement),
 }
 
-/// The released form has one table for both kinds.
+/// The released form has one table for both kinds. `flatten` would lose the lines of mistakes.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct StoredStep {
-    #[serde(flatten)]
-    operation: Operation,
+    on: StepNodes,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    resets: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fails_read: Option<u32>,
+    #[serde(rename = "down_ns", skip_serializing_if = "Option::is_none")]
+    down: Option<Nanos>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kills: Option<Kill>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    command: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    then: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     replaces: Option<Replacement>,
 }
 
 impl From<StoredStep> for ActionStep {
     fn from(stored: StoredStep) -> ActionStep {
-        stored.replaces.map_or(ActionStep::Operate(stored.operation), ActionStep::Replace)
+        let StoredStep { on, resets, fails_read, down, kills, command, then, replaces } = stored;
+        let operation = Operation { on, resets, fails_read, down, kills, command, then };
+        replaces.map_or(ActionStep::Operate(operation), ActionStep::Replace)
     }
 }
 
 impl From<ActionStep> for StoredStep {
     fn from(step: ActionStep) -> StoredStep {
-        match step {
-            ActionStep::Operate(operation) => StoredStep { operation, replaces: None },
-            ActionStep::Replace(node) => {
-                StoredStep { operation: Operation::default(), replaces: Some(node) }
-            }
-        }
+        let (operation, replaces) = match step {
+            ActionStep::Operate(operation) => (operation, None),
+            ActionStep::Replace(replacement) => (Operation::default(), Some(replacement)),
+        };
+        let Operation { on, resets, fails_read, down, kills, command, then } = operation;
+        StoredStep { on, resets, fails_read, down, kills, command, then, replaces }
     }
 }
 
 /// What one step does to a node. A user may combine its parts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Operation {
     pub(crate) on: StepNodes,
     /// Whether the node's connections are reset.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) resets: bool,
     /// Which of the next reads of the node's disk fails, counted from 1.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) fails_read: Option<u32>,
     /// The node gets SIGTERM or its stop signal, and stays down for this long after the command.
-    #[serde(rename = "down_ns", skip_serializing_if = "Option::is_none")]
     pub(crate) down: Option<Nanos>,
     /// One of the node's programs gets SIGKILL, and stays down for a time.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) kills: Option<Kill>,
     /// A command to run on the node's machine.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) command: Option<String>,
     /// The node's command from its next start on.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) then: Option<String>,
 }
 

@@ -9,6 +9,7 @@ pub(crate) mod containers;
 mod front_end;
 pub(crate) mod images;
 pub mod inherited_variables;
+mod machines;
 pub(crate) mod placeholders;
 pub mod project_folder;
 pub(crate) mod requests;
@@ -32,12 +33,8 @@ use quorate_engine::{DiskConfig, Fault, Nanos, NetworkConfig, NodeId, Seed, Worl
 use quorate_history::{Consistency, Error, Model};
 use quorate_image::Image;
 use quorate_linux::conditions::Conditions;
-use quorate_linux::machine_settings::{
-    ComputingThreads, FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes,
-    default_memory_bytes,
-};
-use quorate_linux::processor_features::ProcessorFeatures;
-use quorate_linux::quirks::{Quirk, Quirks};
+use quorate_linux::machine_settings::{ComputingThreads, Preemption, Scheduling, Stall};
+use quorate_linux::quirks::Quirk;
 use serde::{Deserialize, Serialize};
 use time::UtcDateTime;
 
@@ -50,6 +47,7 @@ use self::containers::{ContainerPlan, ServicePlan, command_line};
 pub use self::front_end::{FrontEnd, Redraw, RunSetup};
 pub(crate) use self::front_end::{Simulated, SimulatedClients};
 use self::images::ImageRef;
+pub use self::machines::Machines;
 pub use self::project_folder::Project;
 use self::requests::AllowedRequestFaults;
 use self::start_fault::{InterruptStart, StartFault};
@@ -236,56 +234,6 @@ fn is_zero(number: &u32) -> bool {
     *number == 0
 }
 
-/// The settings that all machines share.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Machines {
-    pub processors: u32,
-    pub file_system: FileSystem,
-    #[serde(default = "default_disk_bytes")]
-    pub(crate) disk_bytes: u64,
-    #[serde(default = "default_memory_bytes")]
-    pub memory_bytes: u64,
-    /// Changes what losses of power take, and nothing before the first.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub(crate) loss_seed: u32,
-    /// Whether only syncs make a node's first files durable, and a node has to start after a failed
-    /// sync.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) strict_disks: bool,
-    /// Whether faults strike the host's files too, which are durable at the start.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_host_on_disk: bool,
-    #[serde(default, skip_serializing_if = "User::is_default")]
-    pub(crate) user: User,
-    /// Whether the threads of Java and Python can stall in their own code.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub hooks: bool,
-    /// Whether JVMs get the agent that orders hash collections and JUnit's tests.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub adapts_java: bool,
-    /// Whether the project's lines are measured. Java and Python load a library for that.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub coverage: bool,
-    #[serde(flatten)]
-    pub(crate) quirks: Quirks,
-    /// What the processor lacked on which the plan was drawn. Programs see all other features.
-    #[serde(default, skip_serializing_if = "ProcessorFeatures::is_empty")]
-    pub(crate) missing_features: ProcessorFeatures,
-    /// In seconds since 1970.
-    pub start_date: u64,
-    #[serde(rename = "spin_limit_ns")]
-    pub spin_limit: Nanos,
-    #[serde(rename = "start_timeout_ns")]
-    pub(crate) start_timeout: Nanos,
-    #[serde(rename = "recovery_timeout_ns")]
-    pub(crate) recovery_timeout: Nanos,
-    /// How long a command of a template may run outside the time of the faults. In 0.4.0 it had
-    /// only what was left of the other two.
-    #[serde(rename = "command_timeout_ns", skip_serializing_if = "Option::is_none")]
-    pub(crate) command_timeout: Option<Nanos>,
-}
-
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodePlan {
@@ -459,7 +407,7 @@ impl Plan {
     }
 
     pub(crate) fn has(&self, quirk: Quirk) -> bool {
-        self.machines.quirks.has(quirk)
+        self.machines.has(quirk)
     }
 
     /// Whether threads stall at instructions, which another build of a program has elsewhere.

@@ -103,8 +103,8 @@ pub use self::threads::drop_checkpoints;
 use self::timeline::Planned;
 pub use self::timeline::Timeline;
 use self::versions::Versions;
-use crate::plan::Plan;
 use crate::plan::run_mode::Stage;
+use crate::plan::{Machines, Plan};
 
 /// Each time after this many steps a run may take a checkpoint.
 const PAUSE_STEPS: u64 = 200;
@@ -338,7 +338,11 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         scheduling: plan.threads.scheduling,
         computing_threads: plan.threads.computing.clone(),
         has_host_on_disk: plan.machines.has_host_on_disk,
-        quirks: plan.machines.quirks,
+        quirks: Machines::QUIRKS
+            .iter()
+            .map(|(quirk, _)| *quirk)
+            .filter(|quirk| plan.has(*quirk))
+            .collect(),
         conditions: plan.conditions.clone(),
         missing_features: plan.machines.missing_features,
         processors: plan.machines.processors,

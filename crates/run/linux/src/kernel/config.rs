@@ -11,7 +11,7 @@ use crate::container::{Attachment, Container, Volume};
 use crate::host_files::{HostFiles, HostView};
 use crate::machine_settings::{ComputingThreads, FileSystem, Scheduling, User};
 use crate::processor_features::ProcessorFeatures;
-use crate::quirks::{Quirk, Quirks};
+use crate::quirks::Quirk;
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -35,7 +35,7 @@ pub struct Config {
     pub conditions: Conditions,
     pub scheduling: Scheduling,
     pub computing_threads: Vec<ComputingThreads>,
-    pub quirks: Quirks,
+    pub quirks: Vec<Quirk>,
     /// What the simulated processor lacks, if the host is hidden.
     pub missing_features: ProcessorFeatures,
     pub user: User,
@@ -86,7 +86,15 @@ pub struct SdkFiles {
 
 impl Config {
     pub(crate) fn has(&self, quirk: Quirk) -> bool {
-        self.quirks.has(quirk)
+        self.quirks.contains(&quirk)
+    }
+
+    pub(crate) fn has_terminals(&self) -> bool {
+        !self.has(Quirk::NoTerminals)
+    }
+
+    pub(crate) fn like_containers(&self) -> bool {
+        !self.has(Quirk::BareMachines)
     }
 
     pub(crate) fn hides_host(&self) -> bool {
@@ -136,7 +144,7 @@ impl Config {
                 has_priorities: false,
             },
             computing_threads: Vec::new(),
-            quirks: Quirks::of(&[]),
+            quirks: vec![],
             missing_features: ProcessorFeatures::missing_on_host(),
             user: User::default(),
             processors: 2,

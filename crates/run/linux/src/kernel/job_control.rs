@@ -10,7 +10,6 @@ use super::ids::{ProcessId, TerminalId};
 use super::processes::Process;
 use super::signals::{Recipient, SignalInfo};
 use super::terminals::Session;
-use crate::quirks::Quirk;
 
 /// A stopped process has to go on to notice the first.
 const HANG_UP: [i32; 2] = [SIGHUP, SIGCONT];
@@ -118,7 +117,7 @@ impl Kernel {
     /// Those of [`Kernel::stopped_groups`] that the end of a process has orphaned would never go on.
     pub(super) fn hang_up_orphaned(&mut self, groups: BTreeSet<u32>) {
         for group in groups {
-            if !self.world.config.has(Quirk::NoTerminals) && self.is_orphaned(group) {
+            if self.world.config.has_terminals() && self.is_orphaned(group) {
                 self.signal_group(group, &HANG_UP);
             }
         }

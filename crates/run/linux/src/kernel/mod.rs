@@ -137,7 +137,7 @@ impl Kernel {
         let mut kernel = Kernel {
             scheduler: Scheduler::new(config.seed),
             processes: Processes::default(),
-            signals: Signals::new(!config.has(Quirk::NoTerminals)),
+            signals: Signals::new(config.has_terminals()),
             futexes: Futexes::default(),
             timers: Timers::default(),
             descriptors: Descriptors::default(),

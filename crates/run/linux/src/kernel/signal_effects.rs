@@ -69,8 +69,7 @@ impl Kernel {
 
     /// The user that the signals of a process name. Those of older plans name none.
     pub(crate) fn sending_user(&self, id: ProcessId) -> Option<u32> {
-        let sender =
-            self.processes.get(id).filter(|_| !self.world.config.has(Quirk::BareMachines))?;
+        let sender = self.processes.get(id).filter(|_| self.world.config.like_containers())?;
         Some(sender.credentials.user.real)
     }
 

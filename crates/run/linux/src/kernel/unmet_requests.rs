@@ -4,7 +4,6 @@ use quorate_world::trace::Kind;
 
 use super::Kernel;
 use super::notices::{RequestKind, UnmetRequest};
-use crate::quirks::Quirk;
 
 /// A program may make up names without end.
 const MAX_REQUESTS_OF_KIND: usize = 64;
@@ -21,7 +20,7 @@ impl Kernel {
             requests[at..].rotate_left(1);
         } else if requests.iter().filter(|it| it.kind == kind).count() < MAX_REQUESTS_OF_KIND {
             // The traces of older plans stay as they were.
-            if !world.config.has(Quirk::BareMachines) {
+            if world.config.like_containers() {
                 world.trace.step(world.now, request.node, Kind::Run, |step| {
                     step.note(format!("`{}` {}", request.program, request.action()), Vec::new());
                 });

@@ -262,7 +262,7 @@ impl Supervisor {
         let Some(thread) = kernel.processes.thread(id) else { return };
         let process = thread.process;
         let node = thread.node;
-        if kernel.processes[process].is_stopped && !kernel.world.config.has(Quirk::NoTerminals) {
+        if kernel.processes[process].is_stopped && kernel.world.config.has_terminals() {
             return;
         }
         let stops_at_reading = self.slices.awaits_reading(kernel, id);

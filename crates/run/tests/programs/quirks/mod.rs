@@ -8,6 +8,7 @@ use quorate_engine::campaign::repro;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _};
 use quorate_linux::quirks::Quirk;
 use quorate_run::Plan;
+use quorate_run_core::plan::Machines;
 use quorate_testing::{need, need_programs, require};
 
 const STORED_RUN: &str = include_str!("repro.toml");
@@ -18,7 +19,7 @@ pub(crate) fn tests() -> Vec<Trial> {
             check(quirk, field)
         })
     };
-    Quirk::ALL.iter().map(test_of).collect()
+    Machines::QUIRKS.iter().map(test_of).collect()
 }
 
 /// A script for the service, and a text that its run has only with the quirk.
@@ -61,6 +62,8 @@ fn check(quirk: Quirk, field: &str) {
 fn observe(stored: &str, script: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
+    // A replay finds its project by this file, but does not read it.
+    fs::write(folder.join("compose.yaml"), "").unwrap();
     fs::create_dir(folder.join("vendor")).unwrap();
     fs::write(folder.join("vendor/library.py"), "answer = 42\n").unwrap();
     fs::write(folder.join("probe.sh"), format!("{script}\nsleep 999")).unwrap();

@@ -19,7 +19,6 @@ use super::queue::{Envelope, IpHeader, Message};
 use super::socket::{Payload, Socket};
 use crate::kernel::ids::FileId;
 use crate::kernel::world::{NameStatus, World};
-use crate::quirks::Quirk;
 
 const ENDPOINT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(NAME_SERVER), 53);
 /// Docker's.
@@ -30,7 +29,7 @@ const MAX_DATAGRAM_BYTES: usize = 512;
 const RECORD_COUNTS: std::ops::Range<usize> = 6..12;
 
 pub(super) fn is_name_server(world: &World, address: SocketAddr) -> bool {
-    address == ENDPOINT && !world.config.has(Quirk::BareMachines)
+    address == ENDPOINT && world.config.like_containers()
 }
 
 impl Socket {

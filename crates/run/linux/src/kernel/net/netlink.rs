@@ -102,7 +102,7 @@ fn answer(world: &World, node: NodeId, request: &[u8], port: u32) -> Vec<Vec<u8>
 /// Answers a request that is no dump, as of `ip addr show eth0` and `ip route get`.
 fn single_entry(world: &World, node: NodeId, kind: u16, body: &[u8]) -> Result<Vec<u8>, Errno> {
     match kind {
-        RTM_GETLINK if !world.config.has(Quirk::BareMachines) => {
+        RTM_GETLINK if world.config.like_containers() => {
             let (header, attributes) = body.split_at_checked(LINK_BYTES).ok_or(Errno::EINVAL)?;
             let name = find_attribute(attributes, libc::IFLA_IFNAME);
             let name = name.and_then(|name| name.split(|byte| *byte == 0).next());
@@ -111,7 +111,7 @@ fn single_entry(world: &World, node: NodeId, kind: u16, body: &[u8]) -> Result<V
             };
             interfaces(world, node).find(is_meant).map(|it| link(world, &it)).ok_or(Errno::ENODEV)
         }
-        RTM_GETROUTE if !world.config.has(Quirk::BareMachines) => {
+        RTM_GETROUTE if world.config.like_containers() => {
             let to = body.get(ROUTE_BYTES..).and_then(|rest| find_attribute(rest, libc::RTA_DST));
             let to = to.ok_or(Errno::EINVAL)?;
             let ipv4 = <[u8; 4]>::try_from(to).map(IpAddr::from);

@@ -9,7 +9,6 @@ use super::copy_up::{HOST_DEPENDENT_FLAGS, take_over_to_hide_host};
 use super::terminals::TerminalFile;
 use super::{files, locks, pipes, socket_options, terminal_requests};
 use crate::kernel::descriptors::FileKind;
-use crate::quirks::Quirk;
 use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
 use crate::supervisor::arguments::{Fd, Ptr, Variant};
 use crate::supervisor::call::Call;
@@ -111,9 +110,7 @@ pub(super) fn ioctl(call: &mut Call<'_>, fd: Fd, request: u32, argument: Variant
             Ok(0)
         }
         // Like `O_ASYNC` it has no effect. nginx needs no SIGIO, but starts no worker if this fails.
-        (libc::FIOASYNC, FileKind::Socket)
-            if !call.kernel.world.config.has(Quirk::BareMachines) =>
-        {
+        (libc::FIOASYNC, FileKind::Socket) if call.kernel.world.config.like_containers() => {
             call.load(number)?;
             Ok(0)
         }

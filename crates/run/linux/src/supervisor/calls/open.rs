@@ -19,7 +19,6 @@ use crate::kernel::fs::{
     WRITE,
 };
 use crate::kernel::ids::FileId;
-use crate::quirks::Quirk;
 use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
 use crate::supervisor::arguments::{Fd, Ptr, Text};
 use crate::supervisor::call::Call;
@@ -109,7 +108,7 @@ fn open_path(
 fn reopen(call: &mut Call<'_>, file: FileId, flags: OFlag) -> Answer {
     require(!flags.contains(OFlag::O_DIRECTORY), Errno::ENOTDIR)?;
     let access = flags & OFlag::O_ACCMODE;
-    if !call.kernel.world.config.has(Quirk::BareMachines)
+    if call.kernel.world.config.like_containers()
         && matches!(call.kernel.descriptors[file].kind, FileKind::Socket)
         && !flags.contains(OFlag::O_PATH)
         && let Some(end) =

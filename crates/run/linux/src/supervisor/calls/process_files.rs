@@ -87,7 +87,7 @@ fn link<'a>(
         ["fd", number, rest @ ..] => {
             Some((descriptor(call, task, number).ok_or(Errno::ENOENT)?, rest))
         }
-        ["ns", name] if !call.kernel.world.config.has(Quirk::BareMachines) => {
+        ["ns", name] if call.kernel.world.config.like_containers() => {
             let kind = NAMESPACES.iter().position(|it| it == name).ok_or(Errno::ENOENT)?;
             let number = FIRST_NAMESPACE + call.node.index() * NAMESPACES.len() + kind;
             let empty = InodeKind::File(Contents::default());
@@ -135,7 +135,7 @@ fn text_of(call: &mut Call<'_>, task: Task, names: &[&str]) -> Option<String> {
         ["limits"] => process.limits.table(),
         ["mounts"] => mount_table::mounts(call),
         ["mountinfo"] => mount_table::mountinfo(call),
-        ["fdinfo", number] if !call.kernel.world.config.has(Quirk::BareMachines) => {
+        ["fdinfo", number] if call.kernel.world.config.like_containers() => {
             descriptor_info(call, id, number.parse().ok()?)?
         }
         _ => return None,
@@ -151,8 +151,7 @@ fn texts(call: &Call<'_>) -> &'static [(&'static str, Make)] {
 }
 
 fn folders(call: &Call<'_>, task: Task) -> impl Iterator<Item = &'static str> + use<> {
-    let newer =
-        (!call.kernel.world.config.has(Quirk::BareMachines)).then_some(["fdinfo", "net", "ns"]);
+    let newer = call.kernel.world.config.like_containers().then_some(["fdinfo", "net", "ns"]);
     newer.into_iter().flatten().chain(["fd"]).chain(task.thread.is_none().then_some("task"))
 }
 

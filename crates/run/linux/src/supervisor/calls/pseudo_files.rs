@@ -105,14 +105,12 @@ fn find_of_kernel(
     }
     let kind = match task_of(call, names) {
         Some(task) => return process_files::find(call, task, path, &names[2..], follows),
-        None if !call.kernel.world.config.has(Quirk::BareMachines) => {
-            machine_files::find(call, names)
-        }
+        None if call.kernel.world.config.like_containers() => machine_files::find(call, names),
         None => minimal_files::find(call, names),
     };
     let mut target = Target::pseudo(call, path.to_owned(), kind);
     if let Target::Entry(entry) = &mut target
-        && !call.kernel.world.config.has(Quirk::BareMachines)
+        && call.kernel.world.config.like_containers()
     {
         entry.write_error = match (names, entry.node) {
             (["dev", ..], _) => None,
@@ -193,7 +191,7 @@ pub(super) fn refresh(call: &mut Call<'_>, inode: InodeId) -> Answer<()> {
     let path = call.tree().last_path_of(inode);
     let is_of_kernel = path.starts_with("/proc") || path.starts_with("/sys");
     if is_of_kernel
-        && !call.kernel.world.config.has(Quirk::BareMachines)
+        && call.kernel.world.config.like_containers()
         && let Some(PseudoLookup::Ends(Target::Entry(entry))) = find(call, &path, true)?
     {
         let new = entry.node.ok_or(Errno::ESRCH)?;

@@ -12,7 +12,6 @@ use crate::kernel::clocks::SECOND;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Device, Follow, InodeKind, Medium, SuperblockId, Times, Timestamp};
 use crate::observations::Observation;
-use crate::quirks::Quirk;
 use crate::supervisor::abi::{Time, Timespec};
 use crate::supervisor::answer::{Answer, require};
 use crate::supervisor::arguments::{Fd, Ptr};
@@ -206,10 +205,10 @@ pub(super) fn statx(call: &mut Call<'_>, at: At, mask: i32, to: Ptr<Statx>) -> A
 /// Libraries tell the version of cgroups by the type of the file system.
 fn kind_of_pseudo_file(call: &Call<'_>, target: &Target) -> libc::c_long {
     let is_in = |folder: &str| {
-        !call.kernel.world.config.has(Quirk::BareMachines)
+        call.kernel.world.config.like_containers()
             && matches!(target, Target::Entry(entry) if entry.path.starts_with(folder))
     };
-    if is_in("/dev/pts") && !call.kernel.world.config.has(Quirk::NoTerminals) {
+    if is_in("/dev/pts") && call.kernel.world.config.has_terminals() {
         return libc::DEVPTS_SUPER_MAGIC;
     }
     let kinds = [

@@ -10,7 +10,6 @@ use crate::kernel::ids::{FileId, TerminalId};
 use crate::kernel::scheduler::WaitKey;
 use crate::kernel::signals::bit;
 use crate::kernel::terminals::{LineDiscipline, Side};
-use crate::quirks::Quirk;
 use crate::supervisor::answer::{Answer, OnSignal, block, fail, require};
 use crate::supervisor::buffers::Buffers;
 use crate::supervisor::call::Call;
@@ -28,9 +27,7 @@ pub(super) struct TerminalFile {
 /// The device at a path, if it is one for pseudo-terminals.
 pub(super) fn find(call: &mut Call<'_>, names: &[&str]) -> Option<InodeId> {
     match names {
-        ["dev", "ptmx"] | ["dev", "pts", "ptmx"]
-            if !call.kernel.world.config.has(Quirk::NoTerminals) =>
-        {
+        ["dev", "ptmx"] | ["dev", "pts", "ptmx"] if call.kernel.world.config.has_terminals() => {
             let path = ["/"].iter().chain(names).collect();
             Some(call.tree().add_pseudo(InodeKind::Device(Device::Multiplexer), path))
         }
@@ -41,8 +38,7 @@ pub(super) fn find(call: &mut Call<'_>, names: &[&str]) -> Option<InodeId> {
 
 /// The names and file types of such devices in a folder.
 pub(super) fn list(call: &Call<'_>, names: &[&str]) -> Vec<(String, u32)> {
-    let ptmx =
-        (!call.kernel.world.config.has(Quirk::NoTerminals)).then(|| ("ptmx".to_owned(), S_IFCHR));
+    let ptmx = call.kernel.world.config.has_terminals().then(|| ("ptmx".to_owned(), S_IFCHR));
     match names {
         ["dev"] => Vec::from_iter(ptmx),
         ["dev", "pts"] => slaves(call).map(|(name, _)| (name, S_IFCHR)).chain(ptmx).collect(),

@@ -6,7 +6,6 @@ use super::paths::{At, resolve};
 use super::target::Target;
 use crate::kernel::capabilities::{SETGID, SETUID, SYS_CHROOT};
 use crate::kernel::credentials::Ids;
-use crate::quirks::Quirk;
 use crate::supervisor::answer::{Answer, done, require, unsupported};
 use crate::supervisor::arguments::{Id, Ptr};
 use crate::supervisor::call::Call;
@@ -42,7 +41,7 @@ fn change<T>(call: &mut Call<'_>, kind: Kind, how: impl FnOnce(&mut Ids, bool) -
         Kind::Group => call.caller().credentials.group = new,
     }
     let has_other_rights = new.effective != old.effective || new.file_system != old.file_system;
-    if has_other_rights && !call.kernel.world.config.has(Quirk::BareMachines) {
+    if has_other_rights && call.kernel.world.config.like_containers() {
         call.caller().parent_death_signal = 0;
     }
     result
@@ -111,7 +110,7 @@ pub(super) fn capget(call: &mut Call<'_>, header: Ptr<u32>, to: Option<Ptr<[u32;
 }
 
 pub(super) fn capset(call: &mut Call<'_>, header: Ptr<u32>, from: Ptr<[u32; 3]>) -> Answer {
-    require(!call.kernel.world.config.has(Quirk::BareMachines), Errno::EPERM)?;
+    require(call.kernel.world.config.like_containers(), Errno::EPERM)?;
     let (words, id) = load_header(call, header)?;
     let words = words.ok_or(Errno::EINVAL)?;
     require(id == 0 || id == call.pid_of(call.thread.0), Errno::EPERM)?;
@@ -122,7 +121,7 @@ pub(super) fn capset(call: &mut Call<'_>, header: Ptr<u32>, from: Ptr<[u32; 3]>)
 
 /// Entrypoints use `chroot --userspec=USER /` only to change the user.
 pub(super) fn chroot(call: &mut Call<'_>, at: At) -> Answer {
-    require(!call.kernel.world.config.has(Quirk::BareMachines), Errno::EPERM)?;
+    require(call.kernel.world.config.like_containers(), Errno::EPERM)?;
     let directory = resolve(call, at)?.into_directory(call)?;
     require(call.credentials().capabilities.has(SYS_CHROOT), Errno::EPERM)?;
     if directory.inode() != Target::root(call).into_directory(call)?.inode() {

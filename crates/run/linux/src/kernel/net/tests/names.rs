@@ -14,7 +14,7 @@ use crate::kernel::config::{Config, MachineConfig};
 use crate::kernel::ids::FileId;
 use crate::kernel::net::{Envelope, Network, Protocol, name_files};
 use crate::kernel::world::World;
-use crate::quirks::{Quirk, Quirks};
+use crate::quirks::Quirk;
 
 const NAME_SERVER: &str = "127.0.0.11:53";
 /// It is no container.
@@ -186,7 +186,7 @@ fn a_damaged_query_gets_a_well_formed_reply_or_none() {
 #[test]
 fn the_machines_of_older_plans_have_no_name_server() {
     let mut test = Test::new();
-    Arc::make_mut(&mut test.world.config).quirks = Quirks::of(&[Quirk::BareMachines]);
+    Arc::make_mut(&mut test.world.config).quirks = vec![Quirk::BareMachines];
     assert_eq!(test.ask(PLAIN, query("n1", TYPE::A)), None);
     let texts = name_files(&test.world.config, PLAIN).map(|(_, text)| text);
     let hosts = "127.0.0.1 localhost\n::1 ip6-localhost\n10.0.0.1 n0\n10.0.0.2 n1\n";

@@ -8,31 +8,20 @@ on:
   push:
     branches: [main]
     paths:
-      - crates/auth/src/**
-      - crates/base/src/**
-      - crates/checker/src/**
-      - crates/sim/cluster/src/**
-      - crates/engine/toml/src/**
-      - crates/sim/drill-kit/src/**
-      - crates/member/drills/src/**
-      - crates/engine/src/**
-      - crates/history/events/src/**
-      - crates/history/src/**
-      - crates/mvcc/reference/src/**
-      - crates/member/src/**
-      - crates/mvcc/src/**
-      - crates/mvcc/drills/src/**
-      - crates/sim/oracle/src/**
-      - crates/proto/src/**
-      - crates/raft/src/**
-      - crates/raft/drills/src/**
-      - crates/engine/shrink/src/**
-      - crates/sim/src/**
-      - crates/spec/src/**
-      - crates/vfs/src/**
-      - crates/wal/src/**
-      - crates/wal/drills/src/**
-      - crates/engine/world/src/**
+      - crates/auth/**/src/**
+      - crates/base/**/src/**
+      - crates/checker/**/src/**
+      - crates/engine/**/src/**
+      - crates/history/**/src/**
+      - crates/member/**/src/**
+      - crates/mvcc/**/src/**
+      - crates/proto/**/src/**
+      - crates/raft/**/src/**
+      - crates/sim/**/src/**
+      - crates/spec/**/src/**
+      - crates/trace/**/src/**
+      - crates/vfs/**/src/**
+      - crates/wal/**/src/**
       - sim-scenarios/*.toml
   workflow_dispatch:
 

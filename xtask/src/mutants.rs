@@ -39,29 +39,9 @@ use simulation::Simulation;
 
 /// The crates whose code is changed.
 const CORE: [&str; 5] = ["auth", "member", "mvcc", "raft", "wal"];
-/// The other crates on which the verdict of a run depends.
-const SIMULATOR: [&str; 20] = [
-    "base",
-    "checker",
-    "cluster",
-    "document",
-    "drill",
-    "drills",
-    "engine",
-    "events",
-    "history",
-    "kv-model",
-    "mvcc-drills",
-    "oracle",
-    "proto",
-    "raft-drills",
-    "shrink",
-    "sim",
-    "spec",
-    "vfs",
-    "wal-drills",
-    "world",
-];
+/// The other folders on whose crates the verdict of a run depends.
+const SIMULATOR: [&str; 9] =
+    ["base", "checker", "engine", "history", "proto", "sim", "spec", "trace", "vfs"];
 /// The other files that decide what becomes of a mutant, by the beginnings of their paths.
 const METHOD: [&str; 5] = [
     "Cargo.",
@@ -192,7 +172,8 @@ fn record(
 fn of_core(files: &Files) -> Result<Vec<Mutant>, Error> {
     let mut mutants = Vec::new();
     for (file, content) in files {
-        let is_core = is_of(&CORE, file) && file.contains("/src/");
+        // The drills lie in the same folders, but are checks.
+        let is_core = CORE.iter().any(|name| file.starts_with(&format!("crates/{name}/src/")));
         if is_core && file.ends_with(".rs") && !is_test(file) {
             let found = mutation_operators::mutants(file, &String::from_utf8_lossy(content));
             mutants.extend(found.map_err(|error| Error::Mutants(format!("{file}: {error}")))?);

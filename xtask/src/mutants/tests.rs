@@ -230,6 +230,16 @@ fn the_halves_never_change() {
 fn a_change_of_the_core_or_the_simulator_starts_the_nightly_workflow() {
     let workflow = include_str!("../../../.github/workflows/nightly.yml");
     for name in super::CORE.iter().chain(&super::SIMULATOR) {
-        assert!(workflow.contains(&format!("- crates/{name}/src/**")), "its paths lack {name}");
+        assert!(workflow.contains(&format!("- crates/{name}/**/src/**")), "its paths lack {name}");
     }
+}
+
+#[test]
+fn the_drills_beside_a_crate_of_the_core_get_no_mutants() {
+    let count = |path: &str| {
+        let files = [(path.to_owned(), b"fn less(a: u8) -> bool { a < 7 }".to_vec())].into();
+        super::of_core(&files).unwrap().len()
+    };
+    assert_ne!(count("crates/raft/src/a.rs"), 0);
+    assert_eq!(count("crates/raft/drills/src/a.rs"), 0);
 }

@@ -1,8 +1,10 @@
-//! Tests of the simulator together with the checker, on the shipped scenarios.
+//! Tests of the simulator together with the checker, on the shipped scenarios, and of the program
+//! that `cargo run` starts.
 
 mod corruptions;
 mod determinism;
 mod histories;
+mod quickstart;
 
 /// The program's allocator, with which schedules take a tenth less time.
 #[global_allocator]

@@ -1,5 +1,5 @@
 //! What a test needs besides Rust. Without it the test says `NOT RUN` and passes, but with
-//! `CI=true` it fails. `tests/repository/skipped_tests.rs` forbids other ways to skip.
+//! `CI=true` it fails. `xtask/tests/repository/skipped_tests.rs` forbids other ways to skip.
 
 use std::io::{self, Write as _};
 use std::{env, thread};

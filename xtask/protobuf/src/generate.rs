@@ -1,6 +1,6 @@
 //! Generates the Rust code of the `.proto` files in `crates/proto/proto`: the messages in `quorate-proto`,
 //! and the stubs of the services in `quorate-server`. The repository contains the generated code, so that a
-//! build of quorate compiles no protobuf. `tests/repository/generated_protobuf_is_current.rs` checks that the
+//! build of quorate compiles no protobuf. `xtask/tests/repository/generated_protobuf_is_current.rs` checks that the
 //! code matches the `.proto` files.
 //!
 //! `cargo run --manifest-path xtask/protobuf/Cargo.toml`
@@ -62,7 +62,7 @@ const MESSAGES_OF_SERVICES: &[(&str, &str)] = &[
 /// The packages whose services the server has in madsim's simulation.
 const SIMULATED: &[&str] = &["etcdserverpb", "quoratepb"];
 
-/// The file by which `tests/repository/generated_protobuf_is_current.rs` checks that the code is up to date,
+/// The file by which `xtask/tests/repository/generated_protobuf_is_current.rs` checks that the code is up to date,
 /// below the folder of crates.
 const CHECKSUMS: &str = "proto/src/generated/checksums.txt";
 

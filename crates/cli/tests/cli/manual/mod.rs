@@ -11,21 +11,18 @@ use std::{env, fs};
 
 use quorate_testing::{repository, require};
 
-/// The folders whose pages are followed. `operators_guide` has the pages on the store.
-const FOLDERS: [&str; 3] = ["docs/tutorials", "docs/guides", "docs/concepts"];
-const SINGLE_PAGES: [&str; 5] = [
-    "README.md",
-    "docs/hosts.md",
-    "docs/install.md",
-    "docs/internals/debugging-a-seed.md",
-    "sim-scenarios/README.md",
-];
+/// The pages that are followed, or their folders. `.ci/run changed` reads the list too.
+/// `operators_guide` has the pages on the store.
+const PAGES: &str = include_str!("pages.txt");
 
 fn all_pages() -> Vec<PathBuf> {
-    let mut pages = Vec::from(SINGLE_PAGES.map(|page| repository().join(page)));
-    for folder in FOLDERS {
-        let entries = fs::read_dir(repository().join(folder)).expect(folder);
-        pages.extend(entries.map(|entry| entry.expect(folder).path()));
+    let mut pages = Vec::new();
+    for line in PAGES.lines() {
+        let path = repository().join(line);
+        match fs::read_dir(&path) {
+            Ok(entries) => pages.extend(entries.map(|entry| entry.expect(line).path())),
+            Err(_) => pages.push(path),
+        }
     }
     pages.sort();
     pages

@@ -1,7 +1,7 @@
 //! Drills of what the server asks of the core, and a simulated cluster's driver does not: etcd's
 //! messages, logins, permissions, counters, backups, and the addresses of peers.
 //!
-//! `tests/repository/simulator_asks_what_server_asks.rs` fails if one of those is not simulated.
+//! `xtask/tests/repository/simulator_asks_what_server_asks.rs` fails if one of those is not simulated.
 
 mod backups;
 mod counters;

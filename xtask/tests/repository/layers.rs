@@ -1,11 +1,9 @@
 //! The layers of ARCHITECTURE.md, held: who may depend on whom, and what the core may not touch.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 
 use cargo_metadata::{DependencyKind, MetadataCommand};
-
-use quorate_testing::rust_files;
+use quorate_testing::{repository, rust_files};
 
 /// The store, with its simulation, its models and its clients. All other libraries are the
 /// workbench, which simulates and checks any system.
@@ -85,7 +83,7 @@ struct Graph {
 impl Graph {
     fn load() -> Graph {
         let metadata = MetadataCommand::new()
-            .manifest_path(root().join("Cargo.toml"))
+            .manifest_path(repository().join("Cargo.toml"))
             .exec()
             .expect("cargo metadata runs");
         let names: BTreeMap<_, _> = metadata
@@ -128,10 +126,6 @@ impl Graph {
     }
 }
 
-fn root() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-}
-
 #[test]
 fn a_simulated_run_needs_no_pages_and_no_campaigns() {
     let graph = Graph::load();
@@ -158,7 +152,8 @@ fn the_workbench_knows_nothing_of_the_store() {
 
 #[test]
 fn only_the_hooks_may_have_unsafe_code() {
-    let read = |path: &str| std::fs::read_to_string(root().join(path)).expect("it has a manifest");
+    let read =
+        |path: &str| std::fs::read_to_string(repository().join(path)).expect("it has a manifest");
     assert!(read("Cargo.toml").contains("[workspace.lints.rust]\nunsafe_code = \"forbid\""));
     let metadata = MetadataCommand::new().no_deps().exec().expect("cargo metadata runs");
     for package in metadata.packages {
@@ -213,7 +208,7 @@ fn the_checker_reaches_only_the_history_among_ours() {
 fn no_source_of_the_core_names_what_is_not_deterministic() {
     let mut seen = 0;
     for name in CORE {
-        for file in rust_files(&root().join("crates").join(name).join("src")) {
+        for file in rust_files(&repository().join("crates").join(name).join("src")) {
             seen += 1;
             let text = std::fs::read_to_string(&file).expect("a source file is readable");
             for (number, line) in text.lines().enumerate() {
@@ -235,7 +230,7 @@ fn no_source_of_the_core_names_what_is_not_deterministic() {
 #[test]
 fn no_member_hashes_a_password() {
     for name in CORE {
-        let folder = root().join("crates").join(name).join("src");
+        let folder = repository().join("crates").join(name).join("src");
         for file in rust_files(&folder).into_iter().filter(|file| !file.ends_with(PASSWORDS)) {
             let text = std::fs::read_to_string(&file).expect("a source file is readable");
             let code = text.lines().map(|line| line.split("//").next().unwrap_or_default());
@@ -249,9 +244,9 @@ fn no_member_hashes_a_password() {
 fn no_module_imports_one_that_imports_it() {
     // By crate and parent module: the siblings that each child imports.
     let mut imports: BTreeMap<Vec<String>, BTreeMap<String, BTreeSet<String>>> = BTreeMap::new();
-    for file in rust_files(&root().join("crates")) {
+    for file in rust_files(&repository().join("crates")) {
         let path =
-            file.strip_prefix(root().join("crates")).expect("it is there").with_extension("");
+            file.strip_prefix(repository().join("crates")).expect("it is there").with_extension("");
         let parts = path.iter().map(|part| part.to_string_lossy().into_owned());
         let mut module =
             Vec::from_iter(parts.filter(|it| !["mod", "lib", "main"].contains(&it.as_str())));

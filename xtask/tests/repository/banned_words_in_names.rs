@@ -1,7 +1,5 @@
 //! Keeps words of our own out of the names of files, types and constants, where the field has one.
 
-use std::path::Path;
-
 use quorate_testing::rust_files;
 
 /// Each banned word, and what to say instead.
@@ -20,7 +18,7 @@ const BANNED_WORDS: [(&str, &str); 10] = [
 
 #[test]
 fn no_name_has_a_banned_word() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = quorate_testing::repository();
     let files =
         ["crates", "tests", "xtask/src"].map(|folder| rust_files(&root.join(folder))).concat();
     assert!(files.len() > 100, "the test found only {} files", files.len());

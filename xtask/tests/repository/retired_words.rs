@@ -4,6 +4,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use quorate_testing::markdown::{Part, parts};
 
@@ -24,12 +25,9 @@ const RETIRED_WORDS: [(&[&str], &str); 10] = [
 /// The end of a reason for vacuous runs, which is a key in `campaign.json`.
 const RELEASED_KEY: &str = " struck)";
 
-/// These folders have what tools or other programs have written.
-const SKIPPED_FOLDERS: [&str; 4] = ["target", "out", "node_modules", "testdata"];
-
 #[test]
 fn no_page_or_snapshot_has_a_retired_word() {
-    let files = pages_and_snapshots(Path::new(env!("CARGO_MANIFEST_DIR")));
+    let files = pages_and_snapshots(quorate_testing::repository());
     assert!(files.len() > 100, "the test found only {} files", files.len());
     let mut problems = Vec::new();
     for file in files {
@@ -45,22 +43,12 @@ fn retired_words_count_only_as_whole_words_of_prose() {
     assert_eq!(problems_in(page), ["5: say 'power loss' instead of 'loss of power'"]);
 }
 
-fn pages_and_snapshots(folder: &Path) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for entry in fs::read_dir(folder).expect("the folder is readable") {
-        let entry = entry.expect("its entry is readable");
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let path = entry.path();
-        if name.starts_with('.') || SKIPPED_FOLDERS.contains(&name.as_str()) {
-            continue;
-        }
-        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            files.extend(pages_and_snapshots(&path));
-        } else if path.extension().is_some_and(|it| it == "md" || it == "snap") {
-            files.push(path);
-        }
-    }
-    files
+/// Only those that git has, since a vendored README may say what it likes. So may test data.
+fn pages_and_snapshots(root: &Path) -> Vec<PathBuf> {
+    let mut git = Command::new("git");
+    git.current_dir(root).args(["ls-files", "-z", "*.md", "*.snap", ":!*/testdata/*"]);
+    let names = String::from_utf8(git.output().expect("git starts").stdout).expect("it is text");
+    names.split('\0').map(|name| root.join(name)).filter(|path| path.is_file()).collect()
 }
 
 /// A message for each retired word outside of code, with the number of its line.

@@ -1,11 +1,10 @@
 //! The committed code of the `.proto` files is the one that was made from them.
 
 use std::fs;
-use std::path::Path;
 
 #[test]
 fn the_generated_code_was_made_from_these_files() {
-    let proto = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/proto");
+    let proto = quorate_testing::repository().join("crates/proto");
     let generated = proto.join("src/generated");
     let mut found = Vec::new();
     for folder in [&proto.join("proto"), &generated] {

@@ -117,7 +117,7 @@ fn is_of_name(letter: char) -> bool {
 
 /// The source of a file or a folder in `crates/`, without comments and tests.
 fn code(path: impl AsRef<Path>) -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates").join(path);
+    let path = quorate_testing::repository().join("crates").join(path);
     if path.file_stem().is_some_and(|stem| stem.to_string_lossy().ends_with("tests")) {
         return String::new();
     }

@@ -1,7 +1,10 @@
 //! Tests that read the repository: its layers, its names, its manual and its generated code.
+//!
+//! They say nothing of the product, so `cargo test` leaves them to the gate.
 #![expect(clippy::disallowed_methods, reason = "tests that read the source tree")]
 
 mod banned_words_in_names;
+mod crates;
 mod docs_cite_existing_tests;
 mod generated_protobuf_is_current;
 mod hosted_workflow;

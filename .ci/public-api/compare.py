@@ -3,11 +3,14 @@
 Both folders hold rustdoc's JSON of all crates. An API has offers, which have to stay: paths, signatures, fields and
 implemented traits. It also has demands, which must not grow: the fields of a literal, the arms of a match, and the
 items of a trait's implementation. An item may move or get a new name, if its old path still leads to it.
+
+A hidden item is no offer. So hiding one counts as removing it, and what is hidden has always been.
 """
 
 import json
 import sys
 from collections.abc import Iterator
+from itertools import filterfalse
 from pathlib import Path
 from typing import Any
 
@@ -15,17 +18,8 @@ Json = Any
 # A crate's name, and an id in its file.
 Key = tuple[str, int]
 
-# These crates were released with the word that they have no stable API.
-INTERNAL_CRATES = {
-    "quorate_cli_core",
-    "quorate_cli_sim",
-    "quorate_compose",
-    "quorate_frames",
-    "quorate_hooks",
-    "quorate_image",
-    "quorate_linux",
-    "quorate_traffic",
-}
+# What these re-export from other crates is promised with them.
+PROMISED = [f"quorate_{name}" for name in Path(__file__).with_name("promised.txt").read_text().split()]
 # Programs on stable Rust cannot name these.
 UNSTABLE_TRAITS = {"Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone"}
 # These keys of the JSON say nothing that their value does not.
@@ -37,9 +31,13 @@ def kind_and_body(item: Json) -> tuple[str, Json]:
     return kind, body
 
 
+def is_hidden(item: Json) -> bool:
+    return "doc(hidden)" in str(item["attrs"]) or "doc_hidden" in item["attrs"]
+
+
 class Api:
     def __init__(self, folder: str, released: "Api | None" = None) -> None:
-        files = [file for file in sorted(Path(folder).glob("quorate_*.json")) if file.stem not in INTERNAL_CRATES]
+        files = sorted(Path(folder).glob("quorate_*.json"))
         self.crates = {file.stem: json.loads(file.read_bytes()) for file in files}
         if not self.crates:
             sys.exit(f"{folder} has no JSON of rustdoc")
@@ -51,9 +49,8 @@ class Api:
         }
         self.offers: set[str] = set()
         self.demands: dict[str, set[str]] = {}
-        self.paths = [
-            found for name, crate in self.crates.items() for found in self.walk(name, (name, crate["root"]), ())
-        ]
+        roots = [(name, self.crates[name]["root"]) for name in PROMISED if name in self.crates]
+        self.paths = [found for root in roots for found in self.walk(root[0], root, ())]
         # Both sides call a type by the first of its released paths.
         known = {path for path, _ in (released or self).paths}
         self.names: dict[Key, str] = {}
@@ -89,6 +86,8 @@ class Api:
             use = child["inner"].get("use")
             target = self.resolve(key[0], use["id"] if use else id)
             name = f"{path}::{use['name'] if use else child['name']}"
+            if is_hidden(child) or target and is_hidden(self.item(target)):
+                continue
             if target is None:
                 self.offers.add(f"use {path}::{use['source']}::*" if use["is_glob"] else f"use {name}")
             elif use and use["is_glob"]:
@@ -133,7 +132,7 @@ class Api:
 
         def members(ids: list[int | None]) -> list[Json]:
             found = [self.item((crate, id)) for id in ids if id is not None]
-            for member in found:
+            for member in filterfalse(is_hidden, found):
                 self.describe(f"{path}::{member['name']}", (crate, member["id"]), owner)
             return found
 
@@ -209,4 +208,4 @@ if __name__ == "__main__":
     found = list(breaks(old, Api(sys.argv[2], old)))
     if found:
         sys.exit("\n".join([*found, "Keep what was released, mark it deprecated, and add the new form beside it."]))
-    print(f"{len(old.crates)} crates keep their {len(old.offers)} offers, and demand no more than the release")
+    print(f"{len(PROMISED)} crates keep their {len(old.offers)} offers, and demand no more than the release")

@@ -4,13 +4,13 @@
 # The last release: 0.6.0.
 release=64834efc
 
-# The seed of the steps that run campaigns comes from the commit, so a commit's run can be repeated and each commit
-# explores other schedules. `cargo test` has its own from the sources. QUORATE_SEED sets both.
+# The seed of the steps that run campaigns comes from the last commit of code, so a run can be repeated and each such
+# commit explores other schedules. `cargo test` has its own from the sources. QUORATE_SEED sets both.
 if [ "${QUORATE_SEED:-}" = random ]; then
     QUORATE_SEED=$((RANDOM << 30 | RANDOM << 15 | RANDOM))
 fi
 # shellcheck disable=SC2034 # The scripts use it.
-seed=$((${QUORATE_SEED:-16#$(git rev-parse HEAD | cut -c 1-12)}))
+seed=$((${QUORATE_SEED:-16#$(git log -1 --format=%H -- . ':!*.md' | cut -c 1-12)}))
 
 # Nor do they depend on the real day.
 export QUORATE_TODAY=${QUORATE_TODAY:-2033-01-12}
@@ -69,13 +69,16 @@ may_install() {
 # Runs apt-get, which may have no lists of packages yet. It shows the errors of its last attempt.
 apt_get() {
     local -x DEBIAN_FRONTEND=noninteractive
-    local command=(apt-get --yes --no-install-recommends "$@")
-    "${command[@]}" >/dev/null 2>&1 || { apt-get update && "${command[@]}"; } >/dev/null
+    # Steps run side by side, and a second apt-get would give up at once.
+    local command=(flock /var/lib/apt apt-get --yes --no-install-recommends "$@")
+    "${command[@]}" >/dev/null 2>&1 || { flock /var/lib/apt apt-get update && "${command[@]}"; } >/dev/null
 }
 
 # need PROGRAM[:PACKAGE]…: installs Debian's package of each program that is missing, or ends as `not_run` does.
 need() {
     local tool
+    # Another step may have unpacked a package, but not set it up yet.
+    ! may_install || flock /var/lib/apt true
     for tool; do
         if ! command -v "${tool%:*}" >/dev/null && may_install; then
             apt_get install "${tool#*:}" || true

@@ -19,7 +19,7 @@ jobs:
         include:
           - { cache: lints, steps: fmt lock-files clippy docs book scripts }
           - { cache: runner, steps: test }
-          - { cache: tests, steps: sim manual }
+          - { cache: tests, steps: sim repository manual }
           - { cache: workbench, steps: workbench all-scripts rust-version mac arm }
           - { cache: full-size, steps: full-size }
           - { cache: tests, steps: public-histories kill-nine upgrade packages schemas test-runners crash-checks containers }

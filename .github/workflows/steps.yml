@@ -71,6 +71,9 @@ jobs:
         run: |
           trap 'sudo chown -R "$USER" target ~/.cargo' EXIT
           sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run test
+      - name: Record what each step took
+        if: always()
+        run: sed 's/^/    /' target/ci/times.tsv >>"$GITHUB_STEP_SUMMARY"
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

@@ -72,7 +72,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// `description` has been [checked](Description::check), and `text` is its source. The commands
+    /// `description` has been checked, and `text` is its source. The commands
     /// start in `directory`, from which `file` leads to that source, and find programs by the present
     /// `PATH`.
     #[doc(hidden)]

@@ -13,7 +13,7 @@ use crate::plan::{Plan, Project};
 
 /// Draws the plans of a cluster. The cluster's clones and a campaign's jobs share it.
 pub trait Planner: Any + Debug + Send + Sync + RefUnwindSafe {
-    /// Begins with [`Cluster::draw_plan`], and changes what the description cannot say.
+    /// Begins with `Cluster::draw_plan`, and changes what the description cannot say.
     fn draw(&self, cluster: &Cluster, seed: Seed) -> Plan;
 
     /// Faults beside those of the description.

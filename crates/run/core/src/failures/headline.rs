@@ -20,13 +20,13 @@ static THREAD: LazyLock<Regex> = LazyLock::new(|| {
         .expect("the pattern is valid")
 });
 
-/// Our words, and then as much of the line's [`gist`] as fits.
+/// Our words, and then as much of the line's gist as fits.
 pub fn ending_in(ours: &str, line: &str) -> String {
     let room = MAX_WORDS.saturating_sub(ours.split(' ').count()).max(MIN_QUOTED_WORDS);
     format!("{ours}: {}", first_words(&gist(line), room))
 }
 
-/// The line's [`gist`] alone.
+/// The line's gist alone.
 pub(crate) fn of_line(line: &str) -> String {
     first_words(&gist(line), MAX_WORDS)
 }

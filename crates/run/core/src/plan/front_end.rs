@@ -51,7 +51,7 @@ pub trait FrontEnd: DynClone + DynEq + Debug + Send + Sync + UnwindSafe + RefUnw
         true
     }
 
-    /// With these, the commands [run as their caller](Plan::runs_as_caller).
+    /// With these, the commands run as their caller.
     fn inherited(&self) -> Option<&InheritedVariables> {
         None
     }

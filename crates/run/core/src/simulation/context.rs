@@ -28,7 +28,7 @@ pub struct Context<'a> {
     pub(crate) rules: &'a Rules,
     pub(crate) supervisor: &'a mut Supervisor,
     pub kernel: &'a mut Kernel,
-    /// All parts read it, and only [`Phases`](super::phases::Phases) and its lifecycle change it.
+    /// All parts read it, and only `Phases` and its lifecycle change it.
     pub phase: &'a mut Phase,
     /// The end of the last quiet period that a program has asked for.
     pub(super) quiet_until: &'a mut WorldTime,

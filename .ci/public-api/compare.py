@@ -4,7 +4,7 @@ Both folders hold rustdoc's JSON of all crates. An API has offers, which have to
 implemented traits. It also has demands, which must not grow: the fields of a literal, the arms of a match, and the
 items of a trait's implementation. An item may move or get a new name, if its old path still leads to it.
 
-A hidden item is no offer. So hiding one counts as removing it, and what is hidden has always been.
+A hidden item is no offer. So hiding one counts as removing it.
 """
 
 import json
@@ -20,6 +20,8 @@ Key = tuple[str, int]
 
 # What these re-export from other crates is promised with them.
 PROMISED = [f"quorate_{name}" for name in Path(__file__).with_name("promised.txt").read_text().split()]
+# Old names of `member`, which were hidden only after a release had shown them.
+ONCE_VISIBLE = {"Contest", "for_leader"}
 # Programs on stable Rust cannot name these.
 UNSTABLE_TRAITS = {"Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone"}
 # These keys of the JSON say nothing that their value does not.
@@ -32,7 +34,7 @@ def kind_and_body(item: Json) -> tuple[str, Json]:
 
 
 def is_hidden(item: Json) -> bool:
-    return "doc(hidden)" in str(item["attrs"]) or "doc_hidden" in item["attrs"]
+    return "doc(hidden)" in str(item["attrs"]) and item["name"] not in ONCE_VISIBLE
 
 
 class Api:

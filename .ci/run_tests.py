@@ -89,7 +89,7 @@ def run(job: Job) -> Result:
         "CARGO": shutil.which("cargo") or "cargo",
         "CARGO_MANIFEST_DIR": str(job.folder),
         "CARGO_PKG_DESCRIPTION": f"the tests of {job.name}",
-        "LD_LIBRARY_PATH": os.environ.get("LD_LIBRARY_PATH") or str(Path(job.command[0]).parent),
+        "LD_LIBRARY_PATH": os.environ.get("LD_LIBRARY_PATH") or f"{ROOT}/target/debug:{ROOT}/target/debug/deps",
     }
     ended = subprocess.run(
         job.command,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use libtest_mimic::Trial;
 use quorate_engine::campaign::repro;
-use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _};
+use quorate_engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_linux::quirks::Quirk;
 use quorate_run::Plan;
 use quorate_run_core::plan::Machines;
@@ -70,8 +70,9 @@ fn observe(stored: &str, script: &str) -> String {
     // A check begins after five seconds, and the start period ends after eight.
     fs::write(folder.join("health.sh"), "! rm fails-slowly 2>/dev/null || ! sleep 4").unwrap();
 
-    let (plan, _) = repro::decode::<Plan>("repro.toml", stored).unwrap();
-    let outcome = Arc::new(plan.read_from(&folder.join("repro.toml"))).run(RunFor::Trace).unwrap();
+    let (plan, _) =
+        repro::decode::<Plan>(&folder.join("repro.toml").to_string_lossy(), stored).unwrap();
+    let outcome = Arc::new(plan).run(RunFor::Trace).unwrap();
     let measured = outcome.visited.line_hits.scripts.keys();
     format!("{:?}\n{}\n{measured:?}", outcome.failure, crate::output(&outcome).join("\n"))
 }

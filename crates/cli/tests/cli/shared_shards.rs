@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::process::Stdio;
 
 use quorate_testing::{NotRun, require};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::common::{Run, Workdir};
 use crate::prerequisites::need_ptrace;
@@ -135,6 +135,38 @@ fn a_merge_of_tests_is_undecided_until_all_shards_have_passed() {
     folder.run(&test(2)).expect_code(0);
     assert!(merge().expect_code(0).stdout.ends_with("passed: no failure in 4 runs\n"));
     assert!(!folder.read("all.xml").contains("<error"));
+}
+
+#[test]
+fn a_merge_counts_the_findings_of_each_run_once_whichever_release_has_stored_them() {
+    let folder = require!(folder());
+    folder.write("t.sh", "echo 'running 1 test'; echo 'test adds ... ok'");
+    for number in [1, 2] {
+        folder
+            .run(&format!(
+                "test --from 1 --seeds 4 --shard {number}/2 --out out/{number} -- sh t.sh"
+            ))
+            .expect_code(0);
+    }
+    let merge = |folders| folder.run(&format!("test --junit all.xml --merge {folders}")).stdout;
+    let whole = merge("out/1 out/2");
+    assert!(folder.read("all.xml").contains(r#"name="adds""#));
+    let verdict = |text: &str| {
+        text.lines().filter(|line| !line.contains("processor time")).collect::<String>()
+    };
+    assert_eq!(verdict(&merge("out/1 out/2 out/2")), verdict(&whole));
+
+    let mut record: Value = serde_json::from_str(&folder.read("out/1/campaign.json")).unwrap();
+    let name = record["report"]["scenarios"][0]["name"].as_str().unwrap().to_owned();
+    assert_eq!(record["findings"][&name]["passed_tests"]["adds"], 2);
+    // 0.6.0 has stored none, and a later release may store others.
+    for findings in [json!({}), json!({ name: { "unknown": 1 } })] {
+        record["findings"] = findings;
+        folder.write("out/1/campaign.json", &record.to_string());
+        assert_eq!(verdict(&merge("out/1 out/2")), verdict(&whole));
+        merge("out/1");
+        assert!(folder.read("all.xml").contains(r#"name="adds""#));
+    }
 }
 
 #[test]

@@ -98,6 +98,8 @@ def add_dependents(changed: set[str], crates: list[Crate], selection: Selection)
     selection.tests |= affected | {crate.name for crate in crates if crate.dev_dependencies & affected}
     if affected:
         selection.steps.add("docs")
+        # Its tests apply the canaries' patches, which quote the code.
+        selection.tests.add("xtask")
     if "quorate" in affected:
         selection.steps.add("sim")
     if "quorate-testing" in affected:

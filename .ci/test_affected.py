@@ -15,6 +15,7 @@ def selected(path: str) -> Selection:
 def test_a_line_of_raft_reaches_the_store_and_no_test_of_programs() -> None:
     found = selected("crates/raft/src/raft.rs")
     assert {"quorate", "quorate-raft", "quorate-server", "cli::serve", "cli::run_programs"} <= found.tests
+    assert "xtask" in found.tests
     assert not {"quorate-run", "quorate-wal", "cli::crash"} & found.tests
     assert Path("docs/tutorials/fuzz-the-store.md") in found.pages
     assert Path("docs/tutorials/lost-file.md") not in found.pages

@@ -24,12 +24,14 @@ fn curl_is_refused_and_goes_on_with_its_connection() {
     }
 }
 
+/// The requests have no body. If an answer overtakes the body, curl 7.88 takes the reset that
+/// follows it for an error, from real servers too. The client of Node below sends bodies.
 #[test]
 fn curl_is_refused_in_http2() {
     require!(need_programs(&["node", "curl"]));
     let curl = format!("{CURL} --http2-prior-knowledge URL");
     assert_eq!(talk(2, TooManyRequests, &curl), "429\n");
-    assert_eq!(talk(2, Unavailable, &format!("{curl} -d tea")), "503\n");
+    assert_eq!(talk(2, Unavailable, &curl), "503\n");
 }
 
 #[test]

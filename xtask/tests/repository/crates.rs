@@ -12,14 +12,17 @@ fn packages() -> Vec<Package> {
 
 #[test]
 fn the_map_has_each_crate() {
+    let map = fs::read_to_string(repository().join("crates/README.md")).expect("the map is there");
+    assert_eq!(missing_from(&map), [""; 0], "crates/README.md lacks these");
+    assert_eq!(missing_from(&map.replace("`wal/drills`", "")), ["wal/drills"]);
+}
+
+fn missing_from(map: &str) -> Vec<String> {
     let top = repository().join("crates");
-    let map = fs::read_to_string(top.join("README.md")).expect("the map is there");
-    for package in packages() {
-        let folder = package.manifest_path.parent().expect("a manifest lies in a folder");
-        if let Ok(path) = folder.strip_prefix(&top) {
-            assert!(map.contains(&format!("`{path}`")), "crates/README.md lacks `{path}`");
-        }
-    }
+    let paths = packages().into_iter().filter_map(|package| {
+        Some(package.manifest_path.parent()?.strip_prefix(&top).ok()?.to_string())
+    });
+    paths.filter(|path| !map.contains(&format!("`{path}`"))).collect()
 }
 
 /// Cargo would silently leave out the first test of a crate that says `test = false`.
@@ -29,13 +32,24 @@ fn no_test_program_is_empty_and_none_is_missing() {
     for target in targets.filter(|target| target.is_lib() || target.is_bin()) {
         let folder = target.src_path.parent().expect("a source lies in a folder");
         let code = code_in(folder.as_std_path());
-        let has_tests = code.lines().any(|line| {
-            ["#[test]", "#[tokio::test"].iter().any(|start| line.trim().starts_with(start))
-        });
-        assert_eq!(target.test, has_tests, "correct `test` in the manifest of {folder}");
+        assert_eq!(target.test, has_test(&code), "correct `test` in the manifest of {folder}");
         let has_examples = target.is_lib() && has_doctest(&code);
         assert_eq!(target.doctest, has_examples, "correct `doctest` in the manifest of {folder}");
     }
+}
+
+#[test]
+fn planted_tests_and_examples_are_seen() {
+    assert!(has_test("mod tests {\n    #[test]\n    fn it() {}\n}"));
+    assert!(has_test("#[tokio::test(start_paused = true)]"));
+    assert!(!has_test("// A #[test] would not run here."));
+    assert!(has_doctest("/// ```\n/// run();\n/// ```"));
+    assert!(!has_doctest("//! ```text\n//! a picture\n//! ```"));
+}
+
+fn has_test(code: &str) -> bool {
+    let starts = ["#[test]", "#[tokio::test"];
+    code.lines().any(|line| starts.iter().any(|start| line.trim().starts_with(start)))
 }
 
 fn code_in(folder: &Path) -> String {

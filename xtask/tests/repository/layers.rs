@@ -138,6 +138,14 @@ fn a_simulated_run_needs_no_pages_and_no_campaigns() {
 }
 
 #[test]
+fn a_planted_dependency_is_seen_from_the_crates_above_it() {
+    let mut graph = Graph::load();
+    let below = graph.normal.get_mut("quorate-world").expect("it is a crate");
+    below.insert("quorate-page".to_owned());
+    assert!(graph.reached_from("quorate-linux").contains("quorate-page"));
+}
+
+#[test]
 fn the_workbench_knows_nothing_of_the_store() {
     let graph = Graph::load();
     // The program has both, unless it is built without its default features.

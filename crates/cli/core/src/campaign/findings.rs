@@ -18,6 +18,11 @@ impl<F: Findings> CampaignFindings<F> {
         self.0.borrow().get(scenario).cloned().unwrap_or_default()
     }
 
+    /// Looks through the scenarios without copying their findings, as is needed after each run.
+    pub fn find_map<T>(&self, find: impl FnMut(&F) -> Option<T>) -> Option<T> {
+        self.0.borrow().values().find_map(find)
+    }
+
     pub fn total(&self) -> F {
         let mut total = F::default();
         self.0.borrow().values().for_each(|findings| total.merge(findings.clone()));

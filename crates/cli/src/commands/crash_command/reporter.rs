@@ -47,8 +47,8 @@ impl Reporter<Cluster> for CrashReporter<'_> {
     }
 
     fn add_to_json_of_repeat(&self, seed: Seed, line: &mut Value) {
-        if let Some(headline) = self.findings.total().headline(seed) {
-            line["message"] = json!(headline);
+        if let Some(headline) = self.findings.find_map(|it| it.headline(seed).map(Value::from)) {
+            line["message"] = headline;
         }
         self.add_pair(seed, line);
     }

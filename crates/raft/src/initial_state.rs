@@ -62,10 +62,10 @@ pub struct Restored {
     pub changes: Vec<(LogIndex, MembershipChange)>,
     /// The last entry that this member may have acknowledged, if its disk has lost entries; 0 if it
     /// has lost none. A quorum may count on the lost entries. Therefore the member abstains: it
-    /// neither votes nor stands for election. It abstains until it holds the log up to this index
-    /// again and knows that it is committed, or until its log has an entry of a later term than the
-    /// member has now: the leader of that term was elected without this member, and has all entries
-    /// that were committed before. The hard state must not have been lost.
+    /// votes for no log that may lack them, not even for its own. It is in doubt until it holds the
+    /// log up to this index again and knows that it is committed, or until its log has an entry of
+    /// a later term than any that it lost: the leader of that term has all entries that were
+    /// committed before. Term and vote must not have been lost.
     pub doubtful: LogIndex,
     /// Limits.
     pub options: Options,

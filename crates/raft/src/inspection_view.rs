@@ -46,8 +46,8 @@ pub struct ProtocolView<'a> {
     pub snapshot: &'a Snapshot,
     /// Its commit index.
     pub commit: LogIndex,
-    /// Its disk has lost entries that a quorum may count on: it takes no part in elections until it
-    /// holds them again.
+    /// Its disk has lost entries that a quorum may count on: until it holds them again, it
+    /// votes only for a log that reaches its [doubt](crate::Raft::doubt).
     pub abstains: bool,
     /// The last index that it handed out to be applied: committed, and durable here.
     pub applying: LogIndex,

@@ -79,8 +79,8 @@
 //!    up to date as well, but until it has heard from that leader, it may cast a second vote in a
 //!    term whose vote it has forgotten. If a disk has lost a part of the log, but not the hard
 //!    state, start the member with the rest of its log and report the loss
-//!    ([`Restored::doubtful`]): its leader sends the lost entries again, and the member abstains
-//!    from elections until then.
+//!    ([`Restored::doubtful`]): its leader sends the lost entries again, and until then the
+//!    member votes only for a log that has them.
 //!
 //! Sources: Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm* (2014), of
 //! which section numbers are quoted as §5.2 and so on; Ongaro's dissertation (2014), quoted as

@@ -35,7 +35,7 @@ pub struct Raft {
     /// The last entry that was handed out to be applied: at most `commit`, and durable here.
     pub(crate) applying: LogIndex,
     pub(crate) io: PendingWrites,
-    /// The member abstains from elections until it knows that this index is committed, or until its
+    /// The member is in doubt until it knows that this index is committed, or until its
     /// log has an entry of a later term than this one.
     pub(crate) doubtful: (LogIndex, Term),
     /// The member has heard no leader for an election timeout. Until then a follower votes for

@@ -15,6 +15,13 @@ use crate::state::cluster_metadata::ClusterState;
 use crate::time::Time;
 
 impl Member {
+    /// While the member is in doubt: the end of the log that it may have lost, as
+    /// [`Raft::doubt`](quorate_raft::Raft::doubt) has it.
+    #[must_use]
+    pub fn doubt(&self) -> Option<(quorate_raft::Term, LogIndex)> {
+        self.core.consensus.raft.doubt()
+    }
+
     /// The state of consensus, for invariants and traces.
     #[must_use]
     #[inline(always)]

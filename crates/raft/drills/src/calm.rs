@@ -59,7 +59,7 @@ fn recover(cluster: &mut Cluster, drill: &mut Drill) -> Result<Option<usize>, Br
         if has_beaten.is_some_and(|at| is_in_step(cluster, at)) {
             return Ok(has_beaten);
         }
-        if cluster.leader().is_none() && !cluster.can_elect(|node| !node.abstains()) {
+        if cluster.leader().is_none() && !has_trusted_candidate(cluster) {
             return Ok(None);
         }
         let timers = (0..cluster.nodes.len()).flat_map(|at| TIMERS.map(|timer| (at, timer)));
@@ -74,6 +74,18 @@ fn recover(cluster: &mut Cluster, drill: &mut Drill) -> Result<Option<usize>, Br
         jitters[at] = drill.below(ELECTION_MS);
         has_beaten = (timer == TimerKind::Heartbeat).then_some(at);
     }
+}
+
+/// Whether each group has a voter without doubt, and a quorum that may vote for any such voter.
+fn has_trusted_candidate(cluster: &Cluster) -> bool {
+    let sound = || cluster.nodes.iter().filter(|node| !node.abstains());
+    let Some(shortest) = sound().map(|node| node.log.end()).min() else { return false };
+    let mut groups = cluster.nodes.iter().flat_map(|node| node.log.groups_since(node.log.base));
+    sound().any(|node| !node.log.group().voters.is_empty())
+        && groups.all(|it| it.voters.is_empty() || sound().any(|node| it.voters.contains(&node.id)))
+        && cluster.can_elect(|node| {
+            !node.abstains() || node.trusts(shortest) && node.log.end() <= shortest
+        })
 }
 
 /// Whether this member leads, and its whole group has applied its whole log.

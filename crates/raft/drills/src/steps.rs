@@ -162,12 +162,13 @@ fn stall(cluster: &mut Cluster, drill: &mut Drill, _: usize) -> Checked {
     Ok(())
 }
 
-/// A disk is damaged only if the others can elect a leader without it.
+/// Mostly a disk is damaged only if the others can elect a leader without it, since a group that
+/// cannot recover tests little.
 fn crash(cluster: &mut Cluster, drill: &mut Drill, _: usize) -> Checked {
     let id = drill.pick(&cluster.setting.ids);
     let at = cluster.position(id);
-    let with_damage =
-        drill.one_in(2) && cluster.can_elect(|it| it.id != id && !it.disk.is_in_doubt());
+    let is_dispensable = cluster.can_elect(|it| it.id != id && !it.disk.is_in_doubt());
+    let with_damage = drill.one_in(if is_dispensable { 2 } else { 4 });
     events::crash(drill, &mut cluster.nodes[at], &cluster.setting, with_damage)?;
     cluster.take_in(at, &[])?;
     let stays_down = drill.one_in(4);

@@ -85,7 +85,7 @@ impl Raft {
     fn may_stand(&self) -> bool {
         let is_voter = |configuration: &Configuration| configuration.is_voter(self.id);
         let is_needed = self.blocks_candidate || self.membership.since(self.commit).any(is_voter);
-        !self.abstains() && is_needed
+        self.own_log_covers_doubt() && is_needed
     }
 
     /// Whether this member is a learner that has to refuse a candidate whose log ends at `last`,
@@ -99,14 +99,49 @@ impl Raft {
             && self.log.term(self.commit).is_some_and(|term| (term, self.commit) <= last)
     }
 
-    /// Whether its disk has lost entries that a quorum may count on. Such a member takes no part in
-    /// elections until it holds them again (protocol-aware recovery, Alagappan et al. 2018).
-    /// Meanwhile its earlier acknowledgements still count, since no candidate can win with its
-    /// vote.
+    /// Whether its disk has lost entries that a quorum may count on (protocol-aware recovery,
+    /// Alagappan et al. 2018). Its earlier acknowledgements still count, since it abstains from
+    /// electing any candidate that may lack them.
     #[inline]
     pub(crate) fn abstains(&self) -> bool {
         let (index, term) = self.doubtful;
         self.commit < index && self.log.last_term() <= term
+    }
+
+    /// Whether a log that ends at `last` is at least as up to date as any that this member has lost.
+    /// Its intact log would then have allowed the vote too (§5.4.1). Refusing all candidates would
+    /// let two damaged members block a third that has everything.
+    fn covers_doubt(&self, last: (Term, LogIndex)) -> bool {
+        self.doubt().is_none_or(|lost| last >= lost)
+    }
+
+    /// A leader may have restored the log, and failed before it told the commit index.
+    pub(crate) fn own_log_covers_doubt(&self) -> bool {
+        self.covers_doubt((self.log.last_term(), self.log.last_index()))
+    }
+
+    /// While this member is [in doubt](crate::Restored::doubtful): a term and an index that no lost
+    /// entry exceeds. It votes only for a log that ends there or later.
+    #[must_use]
+    pub fn doubt(&self) -> Option<(Term, LogIndex)> {
+        let (index, term) = self.doubtful;
+        self.abstains().then_some((term, index))
+    }
+
+    /// Tells a member in doubt that no entry on its disk ever had a later term than this. Otherwise
+    /// it has to assume the term that it starts in, which may have had no leader. Call it before
+    /// the first event.
+    pub fn limit_doubt_to_term(&mut self, term: Term) {
+        // Damage may have brought back entries that a leader had replaced. They must not pass for
+        // those of a later leader.
+        self.doubtful.1 = self.doubtful.1.min(term).max(self.log.last_term());
+    }
+
+    /// Ends the doubt, since an entry is committed here that a leader has appended after this
+    /// member started. That leader's log up to there had all that this member acknowledged before,
+    /// unless it can never be committed. A member needs this if it cannot tell how much it has lost.
+    pub fn end_doubt(&mut self) {
+        self.doubtful.0 = LogIndex::ZERO;
     }
 
     fn forget_leader(&mut self) {
@@ -181,7 +216,7 @@ impl Raft {
             && self.leader_silent
             && last >= own_last
             && preferred
-            && !self.abstains()
+            && self.covers_doubt(last)
             && !matches!(self.role, RoleState::Leader(_));
         self.send(from, Need::Term, Body::PreVoteReply { campaign, granted });
         if self.leader_silent && !self.may_stand() {
@@ -235,7 +270,8 @@ impl Raft {
             None => self.leader().is_none(),
         };
         let up_to_date = last >= (self.log.last_term(), self.log.last_index());
-        let granted = free && up_to_date && (transfer || self.leader_silent) && !self.abstains();
+        let granted =
+            free && up_to_date && (transfer || self.leader_silent) && self.covers_doubt(last);
         if granted {
             if self.vote.is_none() {
                 self.vote_for(candidate);

@@ -52,7 +52,7 @@ impl Raft {
 
     /// The leader asks this member to stand for election at once.
     pub(crate) fn handle_timeout_now(&mut self, leader: NodeId) {
-        let may_lead = self.configuration().is_voter(self.id) && !self.abstains();
+        let may_lead = self.configuration().is_voter(self.id) && self.own_log_covers_doubt();
         if matches!(self.role, RoleState::Leader(_)) || !may_lead {
             return;
         }

@@ -3,6 +3,7 @@
 use quorate_drill_kit::Checked;
 use quorate_raft::{
     EntryMeta, HardState, IoId, LogIndex, MembershipChange, NodeId, Options, Restored, Snapshot,
+    Term,
 };
 
 use super::PlainLog;
@@ -17,6 +18,8 @@ pub struct Disk {
     pub hard_state: HardState,
     /// The last entry that damage may have destroyed.
     pub doubtful: u64,
+    /// The latest term of any entry that it has held.
+    pub entry_term: Term,
     /// How often it has been damaged.
     pub losses: u32,
     /// The last entry that the latest truncation kept, and the log before that truncation.
@@ -39,7 +42,14 @@ impl Disk {
     /// A disk that has only this snapshot.
     pub fn after(snapshot: &Snapshot) -> Disk {
         let hard_state = HardState { term: snapshot.term, vote: None, commit: snapshot.index };
-        Disk { log: PlainLog::after(snapshot), hard_state, doubtful: 0, losses: 0, replaced: None }
+        Disk {
+            log: PlainLog::after(snapshot),
+            hard_state,
+            doubtful: 0,
+            entry_term: snapshot.term,
+            losses: 0,
+            replaced: None,
+        }
     }
 
     /// The disk of a founder, whose first entry has this size.
@@ -49,6 +59,7 @@ impl Disk {
         for (index, change) in &state.changes {
             let meta = state.log.meta(*index).expect("the founding is an entry");
             disk.log.put(index.0, meta, Some(change));
+            disk.entry_term = meta.term;
         }
         disk
     }
@@ -70,11 +81,22 @@ impl Disk {
         self.hard_state.commit.0.max(self.log.base) < self.doubtful
     }
 
+    /// The end of the log that a member which starts from it may have lost.
+    pub fn doubt(&self) -> Option<(Term, LogIndex)> {
+        self.is_in_doubt().then_some((self.doubtful_term(), LogIndex(self.doubtful)))
+    }
+
+    /// Entries whose term was never durable were not acknowledged, and count only if they are left.
+    pub fn doubtful_term(&self) -> Term {
+        self.entry_term.min(self.hard_state.term).max(self.log.end().0)
+    }
+
     pub(super) fn write(&mut self, write: &Write) -> Checked {
         if !write.entries.is_empty() && write.first <= self.log.last() {
             self.replaced = Some((write.first - 1, self.log.clone()));
         }
         write.change(&mut self.log)?;
+        self.entry_term = self.entry_term.max(self.log.end().0);
         let old = self.hard_state;
         let new = write.hard_state.unwrap_or(old);
         let keeps_vote = new.term > old.term || old.vote.is_none() || new.vote == old.vote;

@@ -69,7 +69,8 @@ impl Node {
     pub fn start(&mut self) -> Checked {
         assert!(!self.is_up(), "n{} is up", self.id);
         let restored = self.disk.restored(self.id, self.options.clone());
-        self.raft = Some(Raft::new(restored).map_err(failed)?);
+        let raft = self.raft.insert(Raft::new(restored).map_err(failed)?);
+        raft.limit_doubt_to_term(self.disk.entry_term);
         self.log = self.disk.log.clone();
         self.applied = self.log.base;
         Ok(())
@@ -102,6 +103,16 @@ impl Node {
     /// Whether it abstains, or will once it is up.
     pub fn abstains(&self) -> bool {
         self.raft.as_ref().map_or(self.disk.is_in_doubt(), |raft| raft.view().abstains)
+    }
+
+    /// The end of the log that it may have lost, now or once it is up.
+    pub fn doubt(&self) -> Option<(Term, LogIndex)> {
+        self.raft.as_ref().map_or(self.disk.doubt(), Raft::doubt)
+    }
+
+    /// Whether its doubt lets it vote for a log with this end.
+    pub fn trusts(&self, end: (Term, LogIndex)) -> bool {
+        self.doubt().is_none_or(|lost| end >= lost)
     }
 
     /// When a timer was set, if it runs.

@@ -60,7 +60,8 @@ fn log_of(node: &Node) -> &PlainLog {
 fn may_elect(voter: &Node, candidate: &Node) -> bool {
     let is_current = voter.id == candidate.id || voter.disk.is_in_doubt();
     let log = if is_current { log_of(voter) } else { &voter.disk.log };
-    !voter.abstains() && log_of(candidate).end() >= log.end()
+    let end = log_of(candidate).end();
+    voter.trusts(end) && end >= log.end()
 }
 
 /// CandidateTermNotInLog: no log has an entry of a term that a candidate could still win.

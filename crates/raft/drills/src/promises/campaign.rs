@@ -24,6 +24,7 @@ impl Campaign {
         let Step { node, view, before, .. } = step;
         let is_answer = self.note_answer(step);
         let is_asked = matches!(step.heard, Some((_, Body::TimeoutNow)));
+        let is_whole = node.trusts(before.end);
         let stands = step.has_new_term() && view.vote == Some(node.id);
         let canvasses = step.sent.iter().any(|it| matches!(it.body, Body::PreVote { .. }));
         if stands || canvasses {
@@ -32,13 +33,13 @@ impl Campaign {
                 true => self.has_quorum(step, true),
                 false => !voter.is_loyal && (is_eligible(step) || voter.has_refused),
             };
-            ensure!(has_cause && !view.abstains, "stands", "a member stands without the right to");
+            ensure!(has_cause && is_whole, "stands", "a member stands without the right to");
             judge_questions(step, is_asked)?;
             if !is_eligible(step) {
                 drill.mark("raft-drill:learner-stands");
             }
             *self = Campaign::default();
-        } else if view.role != Role::Leader && !view.abstains && node.applied == view.commit.0 {
+        } else if view.role != Role::Leader && is_whole && node.applied == view.commit.0 {
             let is_own_leader = step.heard.is_some_and(|(from, _)| view.leader == Some(from));
             let is_deaf = is_asked && is_own_leader && votes(&before.group, node.id);
             ensure!(!is_deaf, "successor-stays", "a voter that is asked to stand does not");

@@ -2,7 +2,7 @@
 
 use quorate_drill_kit::verdict::same;
 use quorate_drill_kit::{Checked, Drill};
-use quorate_raft::{AppendOutcome, Body, Effect, Event, Message, NodeId, Role, Term};
+use quorate_raft::{AppendOutcome, Body, Effect, Event, LogIndex, Message, NodeId, Role, Term};
 
 use super::Step;
 use crate::harness::{Node, PlainLog};
@@ -33,7 +33,7 @@ pub(super) fn shared(log: &PlainLog, event: &Event) -> Option<u64> {
 
 impl Follower {
     pub(super) fn new(node: &Node) -> Follower {
-        Follower { proven: 0, announced: 0, loss: (node.disk.doubtful, node.raft().term()) }
+        Follower { proven: 0, announced: 0, loss: (node.disk.doubtful, node.disk.doubtful_term()) }
     }
 
     pub(super) fn judge(&mut self, drill: &mut Drill, step: &Step<'_>) -> Checked {
@@ -61,6 +61,7 @@ impl Follower {
             ensure!(is_known, "commits-unproven", "a follower commits {commit} without proof");
         }
         same("abstention", view.abstains, commit < self.loss.0 && last_term <= self.loss.1)?;
+        same("doubt", node.doubt(), view.abstains.then_some((self.loss.1, LogIndex(self.loss.0))))?;
         for message in &step.sent {
             if let Body::AppendReply(outcome) = message.body {
                 self.judge_claim(drill, step, outcome)?;

@@ -88,9 +88,8 @@ impl Voter {
 
     fn judge_answer(&mut self, step: &Step<'_>, request: &Message) -> Checked {
         let Step { node, before, .. } = step;
-        let is_fit = |end: (Term, LogIndex)| {
-            step.heard.is_some() && end >= before.end && !step.view.abstains
-        };
+        let is_fit =
+            |end: (Term, LogIndex)| step.heard.is_some() && end >= before.end && node.trusts(end);
         let (grant, may, must) = match request.body {
             Body::PreVote { last_index, last_term, priority } => {
                 let end = (last_term, last_index);

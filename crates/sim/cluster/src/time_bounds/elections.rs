@@ -60,7 +60,7 @@ impl Elections {
         let own_log = || (view.log.last_term(), view.log.last_index());
         let is_voter = || voters(view.configuration).any(|id| id == view.id);
         let is_free = view.leader_silent && view.role != Role::Leader;
-        let may_vote = |log| term >= view.term && log >= own_log() && !view.abstains;
+        let may_vote = |log| term >= view.term && log >= own_log() && Some(log) >= member.doubt();
         match *body {
             // Silence is as good as a refusal, unless the sender has to learn the term.
             Body::PreVote { .. } if !is_free && term >= view.term => {}
@@ -101,7 +101,7 @@ impl Elections {
             Body::AppendReply(_) | Body::HeartbeatReply { .. } if view.role == Role::Leader => {
                 self.replies.entry(from).and_modify(|replied| *replied = now);
             }
-            Body::TimeoutNow if listens && is_voter() && !view.abstains => {
+            Body::TimeoutNow if listens && is_voter() && Some(own_log()) >= member.doubt() => {
                 expect_at_voters(member, Kind::RequestVote, messages);
             }
             _ => {}
@@ -152,7 +152,8 @@ impl Elections {
         }
         // Only a leader's message can make a member eligible, and that restarts the timeout.
         let mut electorate = view.membership.since(view.commit).flat_map(voters);
-        if electorate.any(|id| id == view.id) && !view.abstains {
+        let is_whole = Some((view.log.last_term(), view.log.last_index())) >= member.doubt();
+        if electorate.any(|id| id == view.id) && is_whole {
             clock.check_not_late(Promise::Campaign, self.may_restart);
         }
         let grants = |id| id == view.id || self.votes.get(&id) == Some(&true);

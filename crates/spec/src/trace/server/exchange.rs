@@ -95,12 +95,16 @@ impl Server {
         }
         let has_voted =
             after.vote.is_some() && (after.term, after.vote) != (self.state.term, self.state.vote);
-        if let Some(lost) = self.lost().filter(|_| has_voted) {
-            let did = format!("n{id} takes part in the election of term {}", after.term);
+        let candidate = match received {
+            Some((_, Message { body: Body::RequestVote { end }, .. }, _)) => *end,
+            _ => self.end(),
+        };
+        if let Some(lost) = self.lost().filter(|lost| has_voted && candidate < *lost) {
+            let did = format!("n{id} votes in term {} for a log that ends {candidate}", after.term);
             return diverges(
                 "abstain",
                 did,
-                format!("to abstain, since it has lost entries up to {lost}"),
+                format!("to abstain, since it has lost a log that ended {lost}"),
             );
         }
         if !has_voted || after.vote != Some(id) {
@@ -151,7 +155,7 @@ impl Server {
                 Reply::Heartbeat { round: if is_stale { 0 } else { round } }
             }
             (_, Detail::PreVote(end)) => {
-                let is_free = !is_stale && after.role != Role::Leader && self.lost().is_none();
+                let is_free = !is_stale && after.role != Role::Leader && Some(end) >= self.lost();
                 Reply::PreVote { campaign: message.term + 1, granted: is_free && end >= self.end() }
             }
             _ => return self.exchange.note_other(from, message, detail, is_stale),

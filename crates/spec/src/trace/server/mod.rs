@@ -97,8 +97,8 @@ pub(super) struct Server {
     /// The state that its messages have promised: a term, the vote in it, and the end of its
     /// entries.
     promised: (u64, Option<ServerId>, End),
-    /// The last acknowledged index that its disk had lost at its start, and its term then.
-    loss: (u64, u64),
+    /// The last acknowledged entry, if its disk had lost that at its start.
+    loss: Option<End>,
     exchange: Exchange,
 }
 
@@ -151,7 +151,7 @@ impl Server {
             accepted: BTreeMap::new(),
             offered: BTreeSet::new(),
             replacing: 0,
-            loss: (0, 0),
+            loss: None,
             exchange: Exchange::default(),
         }
     }
@@ -189,22 +189,21 @@ impl Server {
             Ok(())
         };
         let fresh = Server::first_seen(after, committed);
-        let loss = if kept.is_none() { (end.index, after.term) } else { (0, 0) };
+        let loss = kept.is_none().then_some(end);
         let log = kept.or_else(|| logs.chain(&self.older_logs).find(may_be_kept));
         let log = log.map_or(fresh.log, |log| log[..after.end.index as usize].to_vec());
         let mut older_logs = self.older_logs;
         older_logs.extend(self.former_logs);
         older_logs.push(self.log);
         // After a loss, older entries may stand where it has acknowledged the leader's.
-        let accepted = if loss.0 == 0 { self.accepted } else { BTreeMap::new() };
+        let accepted = if loss.is_none() { self.accepted } else { BTreeMap::new() };
         (Server { log, accepted, older_logs, promised: self.promised, loss, ..fresh }, result)
     }
 
     /// The last lost entry that a quorum may count on. A leader of a later term has all that are
     /// committed.
-    pub(super) fn lost(&self) -> Option<u64> {
-        let (index, term) = self.loss;
-        (self.state.commit < index && self.end().term <= term).then_some(index)
+    pub(super) fn lost(&self) -> Option<End> {
+        self.loss.filter(|lost| self.state.commit < lost.index && self.end().term <= lost.term)
     }
 
     pub(super) fn matched(&self, follower: ServerId) -> u64 {

@@ -27,6 +27,8 @@ pub(crate) struct Scan<'a> {
     pub(crate) batch: Batch,
     /// The batch before that one, without its seal, if this scan has read it.
     pub(crate) sealed: Option<Batch>,
+    /// The chain's value where `batch` begins.
+    pub(crate) chain_before_batch: Option<u32>,
     /// How many records of the header were read.
     pub(crate) header: usize,
     /// The corrected bit flips in seals: the offset in the segment, and the original byte.
@@ -93,6 +95,7 @@ impl<'a> Scan<'a> {
             chain,
             batch: Batch::beginning_at(seal::LogPosition { sequence, offset: 0 }),
             sealed: None,
+            chain_before_batch: chain,
             header: 0,
             flipped: Vec::new(),
         })
@@ -204,6 +207,7 @@ impl<'a> Scan<'a> {
     }
 
     fn begin_batch(&mut self) {
+        self.chain_before_batch = self.chain;
         self.batch =
             Batch::beginning_at(seal::LogPosition { sequence: self.sequence, offset: self.at });
     }

@@ -1,6 +1,7 @@
 //! Why a log cannot be created or opened.
 
 use crate::disk::{DiskError, DiskPath};
+use crate::recovery::UNKNOWN_LAST_INDEX;
 use crate::snap::SnapshotId;
 
 /// Why a log was not created or opened.
@@ -83,12 +84,12 @@ pub enum WalError {
         /// Why recovery cannot repair it.
         because: &'static str,
     },
-    /// Entries in the middle of the log are lost, but a seal has the log's state after them.
+    /// Entries are lost, but a seal or the witness has the term and the vote after them.
     #[error(
-        "{}; entries up to {doubtful_up_to} may have been acknowledged, so nothing was changed: in \
-         a cluster, let the member go on and fetch them from its peers; alone, restore it from a \
-         backup",
-        self.problem()
+        "{}; {} may have been acknowledged, so nothing was changed: in a cluster, let the member \
+         go on and fetch them from its peers; alone, restore it from a backup",
+        self.problem(),
+        doubtful_entries(*doubtful_up_to)
     )]
     Damaged {
         /// The first damage.
@@ -130,6 +131,16 @@ impl WalError {
     }
 }
 
+/// Names the entries that are in doubt up to an index, for a message.
+#[doc(hidden)]
+#[must_use]
+pub fn doubtful_entries(up_to: u64) -> String {
+    match up_to {
+        UNKNOWN_LAST_INDEX => "an unknown number of later entries".to_owned(),
+        index => format!("entries up to {index}"),
+    }
+}
+
 fn and_others(others: usize) -> String {
     match others {
         0 => String::new(),
@@ -137,7 +148,7 @@ fn and_others(others: usize) -> String {
     }
 }
 
-/// A range of the log that was durable and is now unreadable, while later records are intact.
+/// A range of the log that was durable and is now unreadable.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{segment}: bytes {start} to {end} are damaged (at byte {found_at}: {found})")]
 pub struct Damage {
@@ -152,7 +163,7 @@ pub struct Damage {
     /// What is wrong with it.
     pub found: Corruption,
     /// The first and last index of the entries that may be lost; `None` if the log did not grow in
-    /// this range. The range may also have replaced earlier entries.
+    /// this range, or if nothing says how far. The range may also have replaced earlier entries.
     pub lost: Option<(u64, u64)>,
 }
 
@@ -266,4 +277,13 @@ pub enum Corruption {
     /// A segment ends before the next one begins.
     #[error("the log ends here, although another segment follows")]
     EndBeforeNextSegment,
+    /// The segment that continues the log is gone, though later ones are there.
+    #[error("the log ends here, and segment {0:016x} is missing")]
+    NextSegmentMissing(u64),
+    /// The log is shorter than it has been, by its witness or by the length of its file.
+    #[error("the log ends here, although it has been longer")]
+    LostEnd,
+    /// A copy of the term and the vote beside the log is damaged.
+    #[error("this copy of the term and the vote has a wrong checksum")]
+    WitnessCopy,
 }

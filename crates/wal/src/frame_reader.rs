@@ -12,14 +12,10 @@ use crate::error::Corruption;
 use crate::record::seal::{self, LocatedSeal, LogPosition};
 use crate::record::{self, LENGTH_BYTES, Record, RecordType};
 use crate::segment::SegmentName;
-use crate::torn_tail_or_damage::{Rest, Tear};
+use crate::torn_tail_or_damage::Tear;
 
 /// The default size of a read. Each entry that was read keeps its chunk in memory.
 const CHUNK_BYTES: u64 = 256 << 10;
-
-/// A hard state's frame: three ten-byte varints with their keys, the record around them, its length
-/// field, and padding.
-const MAX_STATE_FRAME_BYTES: usize = 56;
 
 /// A segment's file.
 pub(crate) struct Reader<'a> {
@@ -139,23 +135,16 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Whether only zeros follow from `at`, where the frames end with a wrong frame or none.
-    pub(crate) fn rest(&self, at: u64, bad: Option<&Corruption>) -> Result<Rest, DiskError> {
-        Ok(match bad.is_none() && self.zero_from(at)? {
-            true => Rest::Zeros,
-            false => Rest::Data,
-        })
-    }
-
-    /// Whether a sector that was not written, or a file that lost its end, explains why there is
-    /// no frame (`bad` is none) or a wrong one at `at`, where the chain has the value `chain`. From
-    /// `limit` on, if there is one, everything is intact.
+    /// Whether an interrupted write that began at `start` explains why there is no valid frame at
+    /// `at`, where the chain has the value `chain`. From `limit` on, if there is one, everything is
+    /// intact. `is_cut`: the file ends within that frame, and an interrupted write may leave that.
     pub(crate) fn tear(
         &self,
+        start: u64,
         at: u64,
         chain: Option<u32>,
-        bad: Option<&Corruption>,
         limit: Option<u64>,
+        is_cut: bool,
     ) -> Result<Tear, DiskError> {
         let data = self.data()?;
         let position = at as usize;
@@ -170,18 +159,16 @@ impl<'a> Reader<'a> {
         }
         // A lone set bit is not a frame, but a flip in unwritten space. (It could also be a length
         // field at the end of a sector; then the rest of that write was lost.)
-        if limit.is_none() && is_one_bit(&data[position.min(data.len())..]) {
+        if limit.is_none() && is_one_bit(data.get(start as usize..).unwrap_or_default()) {
             return Ok(Tear::Explains);
         }
         // A wrong length may reach into unwritten space, or beyond the file.
-        if has_damaged_head(&data, position) {
+        if has_damaged_head(&data, start, position) {
             return Ok(Tear::RuledOut);
         }
-        // A truncated file has lost its end: nothing else cuts within a frame.
-        let truncated = limit.is_none() && matches!(bad, Some(Corruption::Truncated { .. }));
         let frame_len = record::record_len(field).map_or(LENGTH_BYTES, record::frame_len);
         let end = at.saturating_add(frame_len as u64).min(limit.unwrap_or(u64::MAX).max(at));
-        Ok(match truncated || has_lost_sector(&data, at, end) {
+        Ok(match is_cut || has_lost_sector(&data, start, at..end) {
             true => Tear::Explains,
             false => Tear::RuledOut,
         })
@@ -192,37 +179,8 @@ impl<'a> Reader<'a> {
         Ok(seal::find(&self.data()?, self.sequence, from))
     }
 
-    /// Whether etcd saved more records after the frame at `at` was durable. etcd saves entries and
-    /// then a hard state in one write, and syncs if there are entries, so a record longer than a
-    /// hard state is always synced. If a hard state and then an intact entry follow such a frame,
-    /// that entry belongs to a later write.
-    pub(crate) fn has_later_save(&mut self, at: u64) -> Result<bool, DiskError> {
-        let (mut position, mut chain) = (at, None);
-        let mut awaited = [RecordType::Entry, RecordType::State, RecordType::Entry].into_iter();
-        let mut next = awaited.next();
-        while next.is_some() {
-            let (kind, len) = match self.frame(position, chain)? {
-                Frame::Record { kind, record, frame } => {
-                    // Trust the bad frame's type and length, but do not chain the next frame to it.
-                    chain = (position > at).then_some(record.crc);
-                    (Some(kind), frame.len())
-                }
-                Frame::Bad(_) if position == at => match self.frame_len(at)? {
-                    Some(len) if len > MAX_STATE_FRAME_BYTES => (next, len),
-                    _ => return Ok(false),
-                },
-                Frame::Bad(_) | Frame::End => return Ok(false),
-            };
-            if kind == next {
-                next = awaited.next();
-            }
-            position += len as u64;
-        }
-        Ok(true)
-    }
-
     /// The length of the frame at `at`, if its length field is plausible.
-    fn frame_len(&mut self, at: u64) -> Result<Option<usize>, DiskError> {
+    pub(crate) fn frame_len(&mut self, at: u64) -> Result<Option<usize>, DiskError> {
         let field = self.bytes(at, LENGTH_BYTES as u64)?;
         let field = field.first_chunk().map(|field| u64::from_le_bytes(*field));
         let len = field.and_then(record::record_len).map(record::frame_len);
@@ -280,11 +238,11 @@ fn length_field(data: &[u8], at: usize) -> u64 {
 
 /// Whether the frame at `at` begins as no writer begins one, though those bytes were written. A
 /// frame has its length twice: in the length field, and in the head of its record.
-fn has_damaged_head(data: &[u8], at: usize) -> bool {
+fn has_damaged_head(data: &[u8], start: u64, at: usize) -> bool {
     let end = at + LENGTH_BYTES + record::MAX_HEAD_BYTES;
     // A write that fails can stop at any byte.
     let has_later_bytes = data.iter().skip(end).any(|byte| *byte != 0);
-    if !has_later_bytes || has_lost_sector(data, at as u64, end as u64) {
+    if !has_later_bytes || has_lost_sector(data, start, at as u64..end as u64) {
         return false;
     }
     let Some(len) = record::record_len(length_field(data, at)) else { return true };
@@ -298,66 +256,14 @@ fn is_one_bit(data: &[u8]) -> bool {
     set.next().is_some_and(|byte| byte.is_power_of_two()) && set.next().is_none()
 }
 
-/// Whether a sector that `at..end` touches is zero from `at` on: it was not written, or the data is
-/// zero there.
-fn has_lost_sector(data: &[u8], at: u64, end: u64) -> bool {
-    if end > (data.len() as u64).next_multiple_of(SECTOR_BYTES) {
-        return true;
-    }
-    let mut start = at;
-    while start < end {
-        let next = (start + 1).next_multiple_of(SECTOR_BYTES);
-        let sector = &data[(start as usize).min(data.len())..(next as usize).min(data.len())];
-        if sector.iter().all(|byte| *byte == 0) {
-            return true;
-        }
-        start = next;
-    }
-    false
-}
-
-#[cfg(test)]
-mod tests {
-    use bytes::BytesMut;
-
-    use super::*;
-    use crate::disk::{Disk, MemDisk};
-    use RecordType::{Entry, Snapshot, State};
-
-    /// Whether a later save follows an entry of `len` bytes whose frame is damaged at `byte`.
-    fn has_later_save(len: usize, byte: usize, later: &[RecordType]) -> bool {
-        let mut frames = BytesMut::new();
-        let mut chain = 0;
-        record::put(&mut frames, &mut chain, Entry, &vec![1; len], &[]);
-        for kind in later {
-            record::put(&mut frames, &mut chain, *kind, &[2; 60], &[]);
-        }
-        frames[byte] ^= 1;
-        let mut disk = MemDisk::new();
-        let file = DiskPath::new("segment").unwrap();
-        disk.create(&file).unwrap();
-        disk.write(&file, 0, &frames).unwrap();
-        let name = SegmentName { sequence: 0, first_index: 0 };
-        Reader::open(&disk, &file, name).unwrap().has_later_save(0).unwrap()
-    }
-
-    #[test]
-    fn only_an_entry_after_a_hard_state_proves_a_later_save() {
-        // The record's first key, its checksum, and its data.
-        for byte in [8, 11, 30] {
-            assert!(has_later_save(100, byte, &[State, Entry]));
-            assert!(has_later_save(100, byte, &[Entry, State, Snapshot, Entry]));
-            for later in [&[][..], &[State], &[Entry, Entry, State], &[State, Snapshot, State]] {
-                assert!(!has_later_save(100, byte, later), "{later:?}");
-            }
-        }
-    }
-
-    #[test]
-    fn a_frame_proves_nothing_if_it_may_be_a_hard_state_or_has_lost_its_length() {
-        assert!(!has_later_save(36, 8, &[State, Entry]), "a frame of 56 bytes");
-        assert!(has_later_save(44, 8, &[State, Entry]), "a frame of 64 bytes");
-        assert!(!has_later_save(100, 0, &[State, Entry]), "an impossible length");
-        assert!(!has_later_save(100, 3, &[State, Entry]), "a length beyond the file");
-    }
+/// Whether a sector that `bytes` touch is zero from `start` on, where the write began: it was not
+/// written, or the data is zero there.
+fn has_lost_sector(data: &[u8], start: u64, bytes: Range<u64>) -> bool {
+    let held = |offset: u64| data.len().min(offset as usize);
+    let mut sectors = bytes.start / SECTOR_BYTES..bytes.end.div_ceil(SECTOR_BYTES);
+    !bytes.is_empty()
+        && sectors.any(|sector| {
+            let written = held(start.max(sector * SECTOR_BYTES))..held((sector + 1) * SECTOR_BYTES);
+            data[written].iter().all(|byte| *byte == 0)
+        })
 }

@@ -9,6 +9,7 @@
 //! | --- | --- |
 //! | `record`, `segment`, [`snap`] | the formats of records, seals, segments and snapshot files |
 //! | `writer`, `indices_and_terms` | appending, and which entries the log holds |
+//! | `witness` | the second copy of term and vote, which shows that a log has lost its end |
 //! | `frame_reader`, `batch_reader` | reading a segment by frames, and by batches |
 //! | `recovery`, `torn_tail_or_damage`, `replay` | opening a log after a crash or damage |
 //! | `scrub`, [`inspect`], [`bit_flip`] | finding rot, listing records, locating a flipped bit |
@@ -49,6 +50,7 @@ mod scrub;
 mod segment;
 pub mod snap;
 mod torn_tail_or_damage;
+mod witness;
 mod writer;
 
 /// The seam to durable storage, and the simulated disk.
@@ -56,8 +58,12 @@ pub use quorate_vfs as disk;
 
 #[allow(deprecated, reason = "released names")]
 pub use deprecated::{Outlook, flip};
+#[doc(hidden)]
+pub use error::doubtful_entries;
 pub use error::{Corruption, Damage, WalError};
-pub use recovery::{Contents, FlippedBit, OpenPreview, Recovered, TornTail};
+pub use recovery::{Contents, FlippedBit, OpenPreview, Recovered, TornTail, UNKNOWN_LAST_INDEX};
 pub use scrub::{LogScrubber, Rot, RotKind};
 pub use snap::SnapshotId;
+#[doc(hidden)]
+pub use witness::FILE_NAME as WITNESS_FILE;
 pub use writer::{LogEnd, Wal, WalOptions};

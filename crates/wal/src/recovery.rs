@@ -1,8 +1,9 @@
 //! Opens a log: from which snapshots that is possible, and with which entries and hard state.
 //!
-//! Decides where a log is opened from, and when it is refused. [`read_segments`] reads its bytes,
-//! and [`repair`] makes all changes to the disk.
+//! Decides where a log is opened from, and when it is refused. [`read_segments`] reads the bytes
+//! of our own logs and [`etcd_log`] those of etcd's, and [`repair`] makes all changes to the disk.
 
+mod etcd_log;
 mod flipped_bits;
 mod read_segments;
 mod repair;
@@ -13,11 +14,18 @@ use quorate_proto::walpb;
 
 use crate::disk::{Disk, DiskPath, ReadDisk};
 use crate::error::{Damage, WalError};
+use crate::frame_reader::Reader;
+use crate::record::seal::Batch;
 use crate::replay::Replay;
 use crate::segment::SegmentName;
 use crate::snap::SnapshotId;
+use crate::witness::Witness;
 use crate::writer::{Wal, WalOptions};
-use read_segments::{LogReader, SegmentEnd};
+use read_segments::LogReader;
+
+/// The index up to which a log is [in doubt](Recovered::doubtful_up_to) after it has lost its end:
+/// nothing says how many entries it had.
+pub const UNKNOWN_LAST_INDEX: u64 = u64::MAX;
 
 /// A log as it was read, with the snapshots from which it can be [opened](Contents::open) and its
 /// [damage](Contents::damage). Reading has changed nothing on the disk, and nothing must change
@@ -27,6 +35,8 @@ pub struct Contents {
     dir: DiskPath,
     /// Oldest first.
     segments: Vec<SegmentName>,
+    /// No segment has ever had this number, or a higher one.
+    next_sequence: u64,
     /// The segments that an interrupted repair has replaced but not set aside yet.
     replaced: Vec<SegmentName>,
     /// The result of replaying the log; if it is damaged, of the part after the last damage.
@@ -37,10 +47,34 @@ pub struct Contents {
     flipped: Vec<FlippedBit>,
     recorded: Vec<walpb::Snapshot>,
     metadata: Bytes,
-    /// Where the last segment's frames end.
-    end: SegmentEnd,
+    /// Where the last segment's records end; `None` if the end of the log is lost.
+    end: Option<SegmentEnd>,
     torn: Option<TornTail>,
-    half_created: Option<DiskPath>,
+    writer: Writer,
+}
+
+/// Who wrote the end of a log.
+#[derive(Debug)]
+enum Writer {
+    Quorate {
+        /// As the witness says, if it can be relied on.
+        entry_term: Option<u64>,
+        has_etcd_segments: bool,
+    },
+    Etcd {
+        /// A last segment that lacks its header.
+        half_created: Option<DiskPath>,
+    },
+}
+
+/// Where the records of a segment end that count.
+#[derive(Debug, Clone, Copy)]
+struct SegmentEnd {
+    at: u64,
+    /// The chain's value there.
+    chain: Option<u32>,
+    /// The last batch without its seal, if it was read. In etcd's log that is the whole segment.
+    last_batch: Option<Batch>,
 }
 
 /// The content of a log after a crash, and the log itself, ready to be appended to. All of it is
@@ -52,7 +86,7 @@ pub struct Recovered {
     /// The metadata that it was created with.
     pub metadata: Bytes,
     /// The last hard state appended; the default if none was. If it is older than `snapshot`,
-    /// because that batch was torn, it is raised to the snapshot's index and, without a vote, to
+    /// since none was appended with that, it is raised to the snapshot's index and, without a vote, to
     /// its term: a snapshot covers only committed entries.
     ///
     /// Even a damaged log yields the last term and vote. Its commit index is the one known where
@@ -66,11 +100,12 @@ pub struct Recovered {
     /// of them were durable, so none were acknowledged.
     pub repaired: Option<TornTail>,
     /// The highest index of an entry that may have been acknowledged and is lost, to damage found
-    /// now or to earlier damage from which the member has not caught up. 0 if nothing is in doubt.
+    /// now or to earlier damage from which the member has not caught up. 0 if nothing is in doubt;
+    /// [`UNKNOWN_LAST_INDEX`] if the end of the log is lost.
     ///
-    /// The member must neither vote nor lead until a leader has sent it all committed entries up to
-    /// this index: its acknowledgement may have committed a lost entry. The doubt survives restarts
-    /// until [`Wal::caught_up`] ends it.
+    /// The member's acknowledgement may have committed a lost entry. So until a leader has sent it
+    /// all committed entries up to this index, it must not vote for a log that may lack one, not
+    /// even for its own. The doubt survives restarts until [`Wal::caught_up`] ends it.
     pub doubtful_up_to: u64,
     /// The damage that was found now, harmless or not.
     pub damage: Vec<Damage>,
@@ -99,8 +134,8 @@ pub struct FlippedBit {
 pub struct TornTail {
     /// The segment's file.
     pub segment: DiskPath,
-    /// The offset from which the file was zeroed; 0 for a segment that was removed because its
-    /// header was incomplete.
+    /// The offset from which the file was zeroed; 0 for a segment of etcd's that was removed
+    /// because its header was incomplete.
     pub offset: u64,
     /// The number of bytes that were zeroed.
     pub bytes: u64,
@@ -125,17 +160,54 @@ impl Wal {
     ///
     /// # Errors
     /// [`WalError::NoLog`], [`WalError::MissingSegment`] and [`WalError::Corrupt`] if the log is
-    /// unusable and no seal says what was lost. [`WalError::Disk`] if the disk fails.
+    /// unusable, and neither a seal nor the witness has its vote. [`WalError::Disk`] if the disk
+    /// fails.
     pub fn read(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Contents, WalError> {
-        let read = LogReader::of(disk, dir)?.finish();
-        match read {
+        match read_as_it_is(disk, dir) {
             // Perhaps only the header with the metadata is damaged.
-            Err(WalError::Corrupt { .. }) => {
-                flipped_bits::read_past_header(disk, dir).map_or(read, Ok)
+            Err(error @ WalError::Corrupt { .. }) => {
+                flipped_bits::read_past_header(disk, dir).ok_or(error)
             }
-            _ => read,
+            read => read,
         }
     }
+}
+
+/// Chooses the reader: we write a seal into each segment's header, and etcd never does.
+fn read_as_it_is(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Contents, WalError> {
+    let segments = segment_names(disk, dir)?;
+    if let Some(witness) = Witness::read(disk, dir)? {
+        return LogReader::new(disk, dir, segments, Some(witness))?.finish();
+    }
+    if segments.is_empty() {
+        return Err(WalError::MissingSegment { dir: dir.clone(), missing: 0 });
+    }
+    if !has_seal(disk, dir, &segments)?
+        && let Some(contents) = etcd_log::read(disk, dir, &segments)?
+    {
+        return Ok(contents);
+    }
+    LogReader::new(disk, dir, segments, None)?.finish()
+}
+
+fn has_seal(disk: &dyn ReadDisk, dir: &DiskPath, names: &[SegmentName]) -> Result<bool, WalError> {
+    for &name in names {
+        if Reader::open(disk, &name.path(dir), name)?.find_seal(0)?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The log's segments in order.
+fn segment_names(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Vec<SegmentName>, WalError> {
+    if !Wal::exists(disk, dir)? {
+        return Err(WalError::NoLog { dir: dir.clone() });
+    }
+    let mut names: Vec<SegmentName> =
+        disk.list(dir)?.iter().filter_map(|file| SegmentName::parse(file.name())).collect();
+    names.sort_unstable();
+    Ok(names)
 }
 
 impl Contents {
@@ -170,11 +242,11 @@ impl Contents {
         &self.metadata
     }
 
-    /// Whether the log has a seal. We seal everything that we write, from the first header on, so a
-    /// log without a seal was written by etcd alone.
+    /// Whether the log has a seal or a witness. We seal everything that we write, from the first
+    /// header on, so a log without either was written by etcd alone.
     #[must_use]
     pub fn is_sealed(&self) -> bool {
-        self.replay.stated_last.is_some()
+        matches!(self.writer, Writer::Quorate { .. })
     }
 
     /// The entries that were read, up to the first damage and after the last.
@@ -183,8 +255,8 @@ impl Contents {
         before.chain(&self.replay.entries)
     }
 
-    /// The parts of the log that were durable and cannot be read any more, though later records
-    /// can, in the order of the log. A torn tail is no damage.
+    /// The parts of the log that were durable and cannot be read any more, in the order of the
+    /// log. A torn tail is no damage.
     #[must_use]
     pub fn damage(&self) -> &[Damage] {
         &self.damage

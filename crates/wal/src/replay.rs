@@ -33,7 +33,7 @@ pub(crate) struct Replay {
     may_be_replaced: bool,
     /// The last snapshot since the last seal whose entry lies anywhere before the known ones.
     unverified_snapshot: Option<u64>,
-    /// The records since the last seal. They are applied at their seal, or at the end of the log.
+    /// The records since the last seal. They are applied at their seal.
     buffered: Vec<UnsealedRecord>,
 }
 
@@ -100,8 +100,7 @@ impl Replay {
         Ok(())
     }
 
-    /// Applies the buffered records. Called without a seal at the end of the log, or of a segment
-    /// that etcd wrote.
+    /// Applies the buffered records. Without a seal that is only for a segment that etcd wrote.
     pub(crate) fn apply_buffered(&mut self) -> Result<(), RecordError> {
         let mut buffered = std::mem::take(&mut self.buffered);
         for UnsealedRecord { at, kind, data } in buffered.drain(..) {

@@ -10,13 +10,14 @@ use crate::batch_reader::{Cursor, HEADER, Item, Scan};
 use crate::disk::{DiskError, DiskPath, ReadDisk};
 use crate::error::Corruption;
 use crate::segment::SegmentName;
+use crate::witness;
 use crate::writer::{LogEnd, Wal};
 
 /// Damage to a log that was found while it is in use.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{segment}: damaged at byte {offset}: {what}")]
 pub struct Rot {
-    /// The segment's file.
+    /// The file of the segment, or of the witness.
     pub segment: DiskPath,
     /// The byte offset of the bad frame; 0 if the file cannot be read.
     pub offset: u64,
@@ -120,7 +121,8 @@ impl LogScrubber {
             }
             Ok(ReadOutcome::EndOfLog) => {
                 self.finish_round();
-                return None;
+                // The first read itself may have been faulty.
+                return check_witness(wal, disk).and_then(|_| check_witness(wal, disk));
             }
             Ok(ReadOutcome::Rotten(offset, found)) => (offset, RotKind::Changed(found)),
             Err(error) => (0, RotKind::Unreadable(error)),
@@ -144,6 +146,15 @@ impl LogScrubber {
         (self.at, self.suspect) = (None, None);
         self.rounds += 1;
     }
+}
+
+/// Reads the witness. A renewed log writes it again, since it names the newest segment.
+fn check_witness(wal: &Wal, disk: &dyn ReadDisk) -> Option<Rot> {
+    let (offset, what) = match witness::damaged_copy(disk, &wal.dir) {
+        Ok(damaged) => (damaged?, RotKind::Changed(Corruption::WitnessCopy)),
+        Err(error) => (0, RotKind::Unreadable(error)),
+    };
+    Some(Rot { segment: witness::path(&wal.dir), offset, what })
 }
 
 /// Reads about `budget` bytes of a segment. In the last segment, `limit` is the end of the log.

@@ -10,6 +10,7 @@ use quorate_proto::walpb;
 use crate::disk::{DiskOp, DiskPath};
 use crate::record::seal::{self, Batch, LogPosition, Statement};
 use crate::record::{self, RecordType};
+use crate::witness;
 
 const SUFFIX: &str = ".wal";
 const TEMPORARY_SUFFIX: &str = ".tmp";
@@ -55,7 +56,7 @@ pub(crate) fn parse_name(name: &str, suffix: &str) -> Option<(u64, u64)> {
 
 /// Whether a file is a segment that was being created.
 pub(crate) fn is_temporary(name: &str) -> bool {
-    name.ends_with(TEMPORARY_SUFFIX)
+    name.ends_with(TEMPORARY_SUFFIX) && name != witness::FILE_NAME
 }
 
 /// The header of a segment: the chain so far, the metadata, the snapshot from which the log begins

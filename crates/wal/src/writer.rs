@@ -16,7 +16,9 @@ use crate::error::WalError;
 use crate::indices_and_terms::EntryRange;
 use crate::record::seal::{self, Batch, LogPosition, Statement};
 use crate::record::{self, Fields, RecordType};
+use crate::recovery::UNKNOWN_LAST_INDEX;
 use crate::segment::{self, SegmentName};
+use crate::witness::{self, Marks, Witness};
 
 /// How a log is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,8 +68,14 @@ pub struct Wal {
     pub(crate) hard_state: HardState,
     /// The highest index that was perhaps acknowledged and is lost; 0 if nothing is in doubt.
     pub(crate) doubtful_up_to: u64,
-    /// The term that the log had reached when it was opened: no entry in doubt has a later term.
+    /// No entry or snapshot that the log ever had is of a later term.
+    pub(crate) entry_term: u64,
+    /// The value of `entry_term` when the log was opened: no entry in doubt has a later term.
     pub(crate) opened_in: u64,
+    /// What the witness says once all operations are done; `None` while the log is being opened.
+    pub(crate) witnessed: Option<Marks>,
+    /// As in [`Witness::has_etcd_segments`].
+    pub(crate) has_etcd_segments: bool,
     /// Segments up to this sequence number may have the damage that the scrubber found.
     pub(crate) damaged_through: Option<u64>,
     /// The frames appended since operations were last taken.
@@ -126,7 +134,7 @@ impl Wal {
         let end = header.len() as u64;
         let segment_bytes = options.whole_sectors();
         DiskOp::execute_all(&segment::creation(dir, name, header, segment_bytes), disk)?;
-        Ok(Wal {
+        let mut wal = Wal {
             dir: dir.clone(),
             metadata,
             segment_bytes,
@@ -139,22 +147,40 @@ impl Wal {
             range: EntryRange::beginning_at(1),
             hard_state: HardState::default(),
             doubtful_up_to: 0,
+            entry_term: 0,
             opened_in: 0,
+            witnessed: None,
+            has_etcd_segments: false,
             damaged_through: None,
             batch: BytesMut::new(),
             ops: Vec::new(),
             removals: Vec::new(),
-        })
+        };
+        wal.finish_opening(disk)?;
+        Ok(wal)
+    }
+
+    /// Writes the witness of a log that is durable. A crash may have left it behind the log, and
+    /// after a failed sync it may only seem to be written.
+    pub(crate) fn finish_opening(&mut self, disk: &mut dyn Disk) -> Result<(), WalError> {
+        let last_term = self.range.term(self.range.last());
+        self.entry_term = self.entry_term.max(last_term.unwrap_or(0));
+        self.opened_in = self.entry_term;
+        self.witnessed = Some(self.marks());
+        Ok(self.witness().save(disk, &self.dir)?)
     }
 
     /// Whether a directory has a log: whether to [open](Wal::open) or to [create](Wal::create). A
-    /// log whose creation was interrupted does not exist yet.
+    /// log whose creation was interrupted does not exist yet. One that has lost all its segments
+    /// still does, as long as it has its witness.
     ///
     /// # Errors
     /// [`WalError::Disk`] if the disk fails. A directory that does not exist has no log.
     pub fn exists(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<bool, WalError> {
+        let is_of_log =
+            |name: &str| name == witness::FILE_NAME || SegmentName::parse(name).is_some();
         match disk.list(dir) {
-            Ok(files) => Ok(files.iter().any(|file| SegmentName::parse(file.name()).is_some())),
+            Ok(files) => Ok(files.iter().any(|file| is_of_log(file.name()))),
             Err(crate::disk::DiskError::NotFound { .. }) => Ok(false),
             Err(error) => Err(error.into()),
         }
@@ -201,6 +227,7 @@ impl Wal {
         if let Err(next) = self.range.append(index, term) {
             panic!("entry {index} of term {term} does not follow entry {}", next - 1);
         }
+        self.entry_term = self.entry_term.max(term);
         let kind = u64::try_from(r#type).expect("an entry's type is not negative");
         let mut fields = Fields::new()
             .byte(1 << 3)
@@ -234,6 +261,7 @@ impl Wal {
         assert!(index >= newest, "the snapshot at entry {index} is older than that at {newest}");
         self.begin();
         let _ = self.range.snapshot(index, term);
+        self.entry_term = self.entry_term.max(term);
         let data = snapshot.encode_to_vec();
         record::put(&mut self.batch, &mut self.chain, RecordType::Snapshot, &data, &[]);
     }
@@ -296,10 +324,10 @@ impl Wal {
         if !self.batch.is_empty() || !is_over {
             return;
         }
+        let mut trim = Vec::new();
         if self.file_len > self.end {
-            let file = self.file.clone();
-            self.ops.push(DiskOp::SetLen { file: file.clone(), len: self.end });
-            self.ops.push(DiskOp::Sync { file });
+            trim.push(DiskOp::SetLen { file: self.file.clone(), len: self.end });
+            trim.push(DiskOp::Sync { file: self.file.clone() });
         }
         let next =
             SegmentName { sequence: self.segment.sequence + 1, first_index: self.range.last() + 1 };
@@ -311,6 +339,8 @@ impl Wal {
         self.end = header.len() as u64;
         self.file_len = self.segment_bytes.max(self.end);
         self.ops.extend(segment::creation(&self.dir, self.segment, header, self.segment_bytes));
+        // Only now: a newest file that has become shorter counts as damaged.
+        self.ops.extend(trim);
     }
 
     /// Returns the operations that make all records appended since the last call durable, and that
@@ -320,6 +350,10 @@ impl Wal {
         if !self.batch.is_empty() {
             let start = LogPosition { sequence: self.segment.sequence, offset: self.end };
             self.take_batch(Batch::of(start, &self.batch));
+        }
+        if self.witnessed.is_some_and(|witnessed| witnessed != self.marks()) {
+            self.witnessed = Some(self.marks());
+            self.ops.extend(self.witness().write_ops(&self.dir));
         }
         // Remove segments only after the snapshot record that makes them obsolete is durable.
         self.ops.append(&mut self.removals);
@@ -336,6 +370,22 @@ impl Wal {
         self.file_len = self.file_len.max(self.end);
         self.ops.push(DiskOp::Write { file: self.file.clone(), offset, data });
         self.ops.push(DiskOp::Sync { file: self.file.clone() });
+    }
+
+    fn marks(&self) -> Marks {
+        let HardState { term, vote, .. } = self.hard_state;
+        Marks { term, vote, entry_term: self.entry_term, segment: self.segment }
+    }
+
+    /// The witness of the batches that were taken.
+    fn witness(&self) -> Witness {
+        Witness {
+            marks: self.marks(),
+            end: self.end,
+            file_len: self.file_len,
+            has_etcd_segments: self.has_etcd_segments,
+            metadata: Some(self.metadata.clone()),
+        }
     }
 
     /// The state of the log after all that was appended.
@@ -390,29 +440,29 @@ impl Wal {
         self.doubtful_up_to
     }
 
+    /// No entry that is [in doubt](Wal::doubtful_up_to) has a later term than this.
+    #[must_use]
+    pub fn doubtful_term(&self) -> u64 {
+        self.opened_in
+    }
+
     /// Ends the doubt: the entries appended so far, together with the snapshots recorded, include
     /// all that is committed up to [`doubtful_up_to`](Wal::doubtful_up_to), as a later leader says.
     /// That is durable with the next batch; until then a restart brings the doubt back.
     ///
     /// # Panics
     /// If the log ends before that index, and not with an entry of a later term than any when it
-    /// was opened: then it cannot have caught up.
+    /// was opened: then it cannot have caught up. If that index is
+    /// [unknown](UNKNOWN_LAST_INDEX), only the caller can tell.
     pub fn caught_up(&mut self) {
         let (last, doubtful) = (self.range.last(), self.doubtful_up_to);
-        // A leader of a later term was elected without this member, so that it has all that was
-        // committed before its own first entry.
+        // A log that has an entry of a later term has all that was committed before that term.
         let is_of_later_leader = self.range.term(last).is_some_and(|term| term > self.opened_in);
         assert!(
-            last >= doubtful || is_of_later_leader,
+            last >= doubtful || is_of_later_leader || doubtful == UNKNOWN_LAST_INDEX,
             "the log ends with entry {last}, but {doubtful} is in doubt"
         );
         self.doubtful_up_to = 0;
-    }
-
-    /// The term that the log has reached.
-    pub(crate) fn latest_term(&self) -> u64 {
-        let last = self.range.term(self.range.last());
-        self.hard_state.term.max(last.unwrap_or(0))
     }
 
     /// The directory of the segments.

@@ -201,7 +201,7 @@ fn a_missing_store_counts_as_damage() {
     damaged  .  (0 segments)
       no store can be opened
       missing: an intact snapshot, though the log begins only with entry 5
-    help:  in a cluster, start the member: it keeps its vote, gets everything else from its peers, and neither votes nor leads until then; alone, bring any missing files back, or restore a backup
+    help:  in a cluster, start the member: it keeps its vote, and gets everything else from its peers; alone, bring any missing files back, or restore a backup
     --- exit code 1
     ");
 }

@@ -283,7 +283,8 @@ fn the_size_of_the_logs_files_may_change_between_starts() {
         serving.stop(Signal::TERM);
         files.push(std::fs::read_dir(folder.path().join("member/wal")).expect("a log").count());
     }
-    assert!(files[0] == 1 && files[1] >= 3 && files[2] == files[1], "{files:?}");
+    // One of the files is the witness.
+    assert!(files[0] == 2 && files[1] >= 4 && files[2] == files[1], "{files:?}");
 }
 
 #[test]

@@ -14,7 +14,7 @@ use quorate_proto::etcdserverpb::{InternalRaftRequest, Metadata, PutRequest};
 use quorate_proto::raftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use quorate_proto::walpb;
 use quorate_vfs::{Disk, DiskOp, DiskPath};
-use quorate_wal::{Wal, WalOptions, snap};
+use quorate_wal::{WITNESS_FILE, Wal, WalOptions, snap};
 
 use crate::common::Workdir;
 use crate::inspect_store;
@@ -61,6 +61,7 @@ fn with_voters(voters: &[u64]) -> Workdir {
 pub(crate) fn segments(folder: &Path) -> Vec<PathBuf> {
     let files = fs::read_dir(folder.join("member/wal")).expect("the log's directory");
     let mut files: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
+    files.retain(|file| !file.ends_with(WITNESS_FILE));
     files.sort();
     files
 }
@@ -130,7 +131,7 @@ fn verify_names_the_damage_the_lost_entries_and_the_remedy() {
       starts from the snapshot at entry 12, last entry 18, term 3, vote abc, commit 17
       in doubt: entries up to 30 may have been acknowledged
       member/wal/0000000000000002-0000000000000011.wal: bytes 664 to 920: at byte 664: the checksum is 0x3ee71bac, but that of the data is 0xb354f6d8; entry 19 is lost
-    help:  in a cluster, start the member: it keeps the entries before the damage, and neither votes nor leads until it has the rest from its peers; alone, restore a backup
+    help:  in a cluster, start the member: it keeps the entries before the damage, and gets the rest from its peers; alone, restore a backup
     --- exit code 1
     ");
     let name = last.file_name().and_then(|name| name.to_str()).expect("a name");
@@ -181,21 +182,34 @@ fn a_log_that_no_member_can_start_from_is_damaged_with_a_reason() {
     --- exit code 1
     ");
     damage(&files[files.len() - 1], end - 28);
+    fs::remove_file(folder.join("member/wal").join(WITNESS_FILE))
+        .expect("the second copy of the vote");
     assert_snapshot!(folder.run("wal verify .").expect_code(1), @"
     $ quorate wal verify .
     damaged  .  (4 segments)
-      member/wal/0000000000000003-0000000000000019.wal: byte 1608: the records since byte 1432 are not those that were sealed here; the last batch may have been acknowledged, and nothing says what was in it
+      member/wal/0000000000000003-0000000000000019.wal: byte 1608: the records since byte 1432 are not those that were sealed here; no crash leaves this, and nothing says what was lost
     help:  in a cluster, remove this member, empty its data directory and add it anew; alone, restore a backup
     --- exit code 1
     ");
-    fs::remove_file(&files[2]).expect("a segment");
+}
+
+#[test]
+fn a_log_that_has_lost_its_newest_file_or_all_of_them_is_damaged_and_keeps_its_vote() {
+    let folder = data_directory();
+    let files = segments(folder.path());
+    fs::write(&files[3], []).expect("a segment");
     assert_snapshot!(folder.run("wal verify .").expect_code(1), @"
     $ quorate wal verify .
-    damaged  .  (3 segments)
-      member/wal: segment 0000000000000002 of the write-ahead log is missing, though later ones are there
-    help:  in a cluster, put the file back if it was moved away; otherwise remove this member, empty its data directory and add it anew; alone, put the file back if it was moved away; otherwise restore a backup
+    damaged  .  (4 segments)
+      starts from the snapshot at entry 12, last entry 24, term 3, vote abc, commit 23
+      in doubt: an unknown number of later entries may have been acknowledged
+      member/wal/0000000000000003-0000000000000019.wal: bytes 0 to 0: at byte 0: the header that each segment begins with is missing
+    help:  in a cluster, start the member: it keeps the entries before the damage, and gets the rest from its peers; alone, restore a backup
     --- exit code 1
     ");
+    files.iter().for_each(|file| fs::remove_file(file).expect("a segment"));
+    let verified = folder.run("wal verify .").expect_code(1);
+    assert!(verified.stdout.contains("it keeps its vote"), "{verified}");
 }
 
 #[test]

@@ -43,6 +43,11 @@ impl Consensus {
         self.raft.role() == Role::Leader
     }
 
+    /// Whether the member is in doubt, and cannot tell up to which entry.
+    pub(crate) fn has_lost_end(&self) -> bool {
+        self.raft.doubt().is_some_and(|(_, index)| index.0 == quorate_wal::UNKNOWN_LAST_INDEX)
+    }
+
     pub(crate) fn leads_in(&self, term: Term) -> bool {
         self.leads() && self.raft.term() == term
     }

@@ -136,9 +136,13 @@ impl Member {
             self.watches.follow_store(&self.core, &mut self.actions, disk);
             self.carry_out_actions();
             self.activity.count(&request, &result, header.requester == self.core.config.id);
-            if header.requester == self.core.config.id
-                && let Some(token) = self.requests.proposals.take(header.id)
-            {
+            if header.requester != self.core.config.id {
+                continue;
+            }
+            if self.core.consensus.has_lost_end() && self.requests.proposals.has_issued(header.id) {
+                self.core.consensus.raft.end_doubt();
+            }
+            if let Some(token) = self.requests.proposals.take(header.id) {
                 self.reply(token, result);
             }
         }

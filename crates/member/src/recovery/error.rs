@@ -178,9 +178,12 @@ impl RecoveryError {
             }
             RecoveryError::Alone { damage, doubtful_up_to } => {
                 let ranges = String::from_iter(damage.iter().map(|damage| format!("; {damage}")));
+                let extent = match *doubtful_up_to {
+                    quorate_wal::UNKNOWN_LAST_INDEX => "at its end".to_owned(),
+                    index => format!("up to entry {index}"),
+                };
                 format!(
-                    "the log has lost entries that may have been acknowledged, up to entry \
-                     {doubtful_up_to}{ranges}"
+                    "the log has lost entries that may have been acknowledged, {extent}{ranges}"
                 )
             }
             RecoveryError::NothingLeft(why) => why.to_string(),

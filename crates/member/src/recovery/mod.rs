@@ -227,7 +227,7 @@ fn restart_member(
     let base = state.kept.back().map_or(SnapshotId::BEGINNING, StoredSnapshot::id);
     let snapshot = state.kept.back().map(|state| state.snapshot.clone());
     let replayed = replay(snapshot.as_ref(), entries)?;
-    let raft = Raft::new(Restored {
+    let mut raft = Raft::new(Restored {
         id: config.id,
         snapshot: snapshot.clone().unwrap_or_default(),
         hard_state: from_record(hard_state),
@@ -237,6 +237,7 @@ fn restart_member(
         options: config.raft.clone(),
     })
     .map_err(RecoveryError::State)?;
+    raft.limit_doubt_to_term(Term(wal.doubtful_term()));
     let recovery = Recovery {
         entries: replayed.entries.len() as u64,
         snapshot: snapshot.map(|snapshot| snapshot.index),

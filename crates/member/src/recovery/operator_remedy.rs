@@ -58,13 +58,12 @@ impl Remedy {
                 Some("put the file back if it was moved away; otherwise restore a backup"),
             ),
             Remedy::StartOver => (
-                "start the member: it keeps its vote, gets everything else from its peers, and \
-                 neither votes nor leads until then",
+                "start the member: it keeps its vote, and gets everything else from its peers",
                 Some("bring any missing files back, or restore a backup"),
             ),
             Remedy::FetchEntries => (
-                "start the member: it keeps the entries before the damage, and neither votes nor \
-                 leads until it has the rest from its peers",
+                "start the member: it keeps the entries before the damage, and gets the rest from \
+                 its peers",
                 Some("restore a backup"),
             ),
             Remedy::SetSegmentsAside => (

@@ -26,8 +26,10 @@ impl Member {
             _ => {}
         };
         let is_past_header = || is_sealed.get().is_some();
-        inspect::segment_until(disk, segments.first()?, None, note, is_past_header).ok()?;
-        // Reading the whole log is slow, but corrects a flipped bit or finds another header.
+        if let Some(first) = segments.first() {
+            inspect::segment_until(disk, first, None, note, is_past_header).ok()?;
+        }
+        // Reading the whole log is slow, but corrects a flipped bit or finds another copy.
         if is_sealed.get() != Some(true)
             && let Ok(contents) = Wal::read(disk, &dir)
         {

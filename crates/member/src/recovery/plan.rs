@@ -12,7 +12,9 @@ use quorate_proto::raftpb;
 use quorate_raft::LogIndex;
 use quorate_vfs::{Disk, DiskError, DiskPath};
 use quorate_wal::snap::{DamagedSnapshot, Loaded};
-use quorate_wal::{Contents, Corruption, SnapshotId, Wal, WalError, inspect, snap};
+use quorate_wal::{
+    Contents, Corruption, SnapshotId, UNKNOWN_LAST_INDEX, Wal, WalError, inspect, snap,
+};
 
 use super::error::{NothingLeft, RecoveryError};
 use super::known_peers::{is_alone, last_members, members_to_note};
@@ -57,6 +59,10 @@ pub(super) fn plan(
     contents: &Contents,
     layout: &Layout,
 ) -> Result<Plan, RecoveryError> {
+    // Opening an older store would remove the files of snapshots that the lost end has recorded.
+    if contents.doubtful_up_to(SnapshotId::BEGINNING) == UNKNOWN_LAST_INDEX {
+        check_lost_entries(config, disk, contents, SnapshotId::BEGINNING, layout)?;
+    }
     match open_newest_store(config, disk, contents, layout)? {
         Ok(start) => {
             check_lost_entries(config, disk, contents, start.snapshot(), layout)?;

@@ -14,6 +14,7 @@ use crate::time::Time;
 
 #[derive(Debug)]
 pub(crate) struct Proposals {
+    first_id: u64,
     next_id: u64,
     waiting: BTreeMap<RequestId, PendingWrite>,
 }
@@ -42,13 +43,18 @@ enum Attempt {
 
 impl Proposals {
     pub(crate) fn new(first_id: u64) -> Proposals {
-        Proposals { next_id: first_id, waiting: BTreeMap::new() }
+        Proposals { first_id, next_id: first_id, waiting: BTreeMap::new() }
     }
 
     pub(crate) fn next_id(&mut self) -> RequestId {
         let id = RequestId(self.next_id);
         self.next_id += 1;
         id
+    }
+
+    /// Whether this process has given out an id, and not one before the member's last start.
+    pub(crate) fn has_issued(&self, id: RequestId) -> bool {
+        (self.first_id..self.next_id).contains(&id.0)
     }
 
     pub(crate) fn len(&self) -> usize {

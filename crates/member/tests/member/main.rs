@@ -9,6 +9,7 @@ mod crash_points;
 mod defaults;
 mod disk_space;
 mod durable_before_sending;
+mod every_damage;
 mod first_start_check;
 mod hash_check;
 mod hung_disks;

@@ -170,6 +170,10 @@ fn a_log_that_ends_within_its_header_is_damaged_and_not_etcds() {
     for len in 0..header_bytes {
         let mut disk = whole.clone();
         disk.set_len(&file, len).unwrap();
+        let started = Member::start(joiner.clone(), &mut disk.clone(), Time(0));
+        assert!(started.is_ok_and(|(member, _)| member.view().abstains), "cut at {len}");
+        // A log of an earlier release has no witness.
+        disk.remove(&DiskPath::new("member/wal/witness.tmp").unwrap()).unwrap();
         let refused = Member::start(joiner.clone(), &mut disk, Time(0)).map(|_| ());
         let is_corrupt = matches!(refused, Err(RecoveryError::Wal(WalError::Corrupt { .. })));
         assert!(is_corrupt, "cut at {len} of {header_bytes}: {refused:?}");

@@ -8,12 +8,16 @@ use quorate_wal::inspect::{self, ItemKind};
 
 use super::cluster_harness::{Group, config, get, put, value};
 use super::snapshots::{led, often, write};
-use quorate_member::{Member, RecoveryError, Request, Time};
+use quorate_member::{Member, RecoveryError, Request, Time, Timer};
 
 fn files(disk: &MemDisk, dir: &str, suffix: &str) -> Vec<DiskPath> {
     let mut files = disk.list(&DiskPath::new(dir).expect("a path")).expect("a directory");
     files.retain(|file| file.name().ends_with(suffix));
     files
+}
+
+fn witness() -> DiskPath {
+    DiskPath::new("member/wal/witness.tmp").expect("a path")
 }
 
 fn content(disk: &MemDisk, file: &DiskPath) -> Vec<u8> {
@@ -85,7 +89,7 @@ fn a_member_without_a_snapshot_that_can_be_read_starts_over_and_is_brought_back(
     assert_eq!((why.snapshots.len(), why.stores.len()), (2, 0));
     assert!(why.to_string().contains(snapshots[0].as_str()), "{why}");
     // The old log and snapshots still exist, under other names.
-    for (file, bytes) in before {
+    for (file, bytes) in before.into_iter().filter(|(file, _)| *file != witness()) {
         let aside = DiskPath::new(&format!("{file}.damaged")).expect("a path");
         let is_of_store = file.as_str().contains("/store/");
         assert_eq!(recovery.set_aside.contains(&aside), !is_of_store, "{file}");
@@ -289,6 +293,7 @@ fn a_member_whose_vote_may_be_lost_does_not_start() {
     let end = group.disks[2].data_end(&last).expect("a segment") as usize;
     // The seal of the last batch.
     damage(&mut group.disks[2], &last, end - 40);
+    group.disks[2].remove(&witness()).expect("the other copy of the vote");
     let before = image(&group.disks[2]);
     let config = group.next_life(2);
     let error =
@@ -296,6 +301,29 @@ fn a_member_whose_vote_may_be_lost_does_not_start() {
     assert!(matches!(error, RecoveryError::Wal(WalError::Corrupt { .. })), "{error}");
     assert!(error.to_string().contains("may have been acknowledged"), "{error}");
     assert_eq!(image(&group.disks[2]), before);
+}
+
+#[test]
+fn a_member_that_has_lost_the_end_of_its_log_keeps_its_vote_and_recovers_without_an_election() {
+    let mut group = shortened();
+    let ballot = |member: &Member| (member.view().term, member.view().vote);
+    let before = ballot(&group.members[2]);
+    let last = files(&group.disks[2], "member/wal", ".wal").pop().expect("a segment");
+    group.disks[2]
+        .set_len(&last, 0)
+        .and_then(|()| group.disks[2].sync(&last))
+        .expect("it is there");
+    group.power_loss(2);
+    assert_eq!(ballot(&group.members[2]), before);
+    group.beat(0);
+    assert_eq!(group.members[2].applied(), group.members[0].applied());
+    assert!(group.members[2].view().abstains, "the leader's messages may be older than the loss");
+    group.fire(2, Timer::Upkeep);
+    group.settle();
+    assert!(!group.members[2].view().abstains);
+    assert_eq!(ballot(&group.members[2]), before);
+    group.power_loss(2);
+    assert!(!group.members[2].view().abstains);
 }
 
 #[test]

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use quorate_member::{Alarm, AlarmKind, Health, Member};
 use quorate_raft::{LogIndex, NodeId, Role, Term};
+use quorate_wal::UNKNOWN_LAST_INDEX;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -74,6 +75,23 @@ impl NotReadyReason {
             }
         }
     }
+}
+
+/// Says why a member in doubt may keep its cluster from electing a leader, and what to do then.
+fn log_doubt(member: &Member) {
+    let needed = match member.doubt() {
+        Some((term, LogIndex(UNKNOWN_LAST_INDEX))) => {
+            format!("an entry of a later term than {term}")
+        }
+        Some((term, index)) => format!("entry {index} of term {term}, or an entry of a later term"),
+        None => return,
+    };
+    warn!(
+        "not ready: has no leader, and has lost entries that may have been committed; so it votes \
+         only for a member that has {needed}. Start the members that are down. If all run and \
+         none is elected, nobody can tell whether a write is lost: accept that by starting the \
+         member with the longest intact log with --force-new-cluster, or run 'quorate restore'"
+    );
 }
 
 impl EventLogger {
@@ -229,6 +247,7 @@ impl EventLogger {
             return;
         }
         match reason {
+            NotReadyReason::Leader { .. } if member.doubt().is_some() => log_doubt(member),
             NotReadyReason::Leader { quorum, voters } => info!(
                 "not ready: waits for a leader, for which {quorum} of {voters} voting members have \
                  to run and to reach each other"
@@ -262,7 +281,7 @@ impl EventLogger {
     fn log_recovered_log(&mut self, member: &Member) {
         let abstains = member.view().abstains;
         if self.abstains && !abstains {
-            info!("has recovered its lost log entries, and takes part in elections");
+            info!("has recovered its lost log entries, and is out of doubt");
         }
         self.abstains = abstains;
     }

@@ -14,6 +14,12 @@ use super::log_state::LogState;
 /// Somebody else's file in the log's directory, whose name is nearly a segment's.
 const FOREIGN_FILE: &str = "0000000000000000-0000000000000000.wal.broken";
 
+/// The file of the witness in [`DIR`].
+#[must_use]
+pub fn witness() -> DiskPath {
+    DIR.join("witness.tmp")
+}
+
 /// The files of the segments in [`DIR`], in order.
 pub fn segments(disk: &MemDisk) -> Vec<DiskPath> {
     let mut files = disk.list(&DIR).unwrap_or_default();

@@ -55,12 +55,11 @@ fn append_invalid(drill: &mut Drill, segment: &mut Segment) -> &'static str {
         _ => {
             let kind = drill.pick(&[format::ENTRY, format::STATE, format::SNAPSHOT]);
             segment.push_record(kind, Some(Bytes::from_static(&[0xff])), ItemKind::End);
+            segment.seal(statement);
             return "a record that does not decode";
         }
     };
     segment.push(item);
-    if drill.one_in(2) {
-        segment.seal(statement);
-    }
+    segment.seal(statement);
     what
 }

@@ -29,7 +29,7 @@ mod steps;
 mod sync_checks;
 mod workload;
 
-pub use files::{as_etcd_writes_it, segments};
+pub use files::{as_etcd_writes_it, segments, witness};
 pub use format::DIR;
 use quorate_drill_kit::Component;
 

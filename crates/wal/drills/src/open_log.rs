@@ -9,7 +9,7 @@ use quorate_proto::raftpb::{Entry, HardState};
 use quorate_proto::walpb::Snapshot;
 use quorate_vfs::{DiskFailure, MemDisk};
 use quorate_wal::inspect::ItemKind;
-use quorate_wal::{LogEnd, LogScrubber, Wal, WalError, WalOptions};
+use quorate_wal::{LogEnd, LogScrubber, UNKNOWN_LAST_INDEX, Wal, WalError, WalOptions};
 
 use super::files::Files;
 use super::format::{DIR, Frame};
@@ -29,8 +29,6 @@ pub(super) struct OpenLog {
     pub(super) released: u64,
     /// The last segment on the disk when the log was renewed, and the last that had been begun.
     pub(super) renewed_in: Option<(u64, u64)>,
-    /// The latest term in the log when it was opened.
-    opened_in: u64,
 }
 
 /// What has happened since the last sync.
@@ -55,8 +53,12 @@ impl OpenLog {
         drill.note(|| format!("create a log with segments of {} bytes", options.segment_bytes));
         let create = |disk: &mut MemDisk| Wal::create(disk, &DIR, metadata.clone(), options);
         let mut disk = MemDisk::new();
-        disk.arm(DiskFailure::Operation { after: drill.within(0..=8) as u32, spared: 0 });
-        let wal = create(&mut disk).or_else(|_| create(&mut disk)).map_err(failed)?;
+        disk.arm(DiskFailure::Operation { after: drill.within(0..=11) as u32, spared: 0 });
+        let again = |disk: &mut MemDisk| match Wal::exists(disk, &DIR)? {
+            true => Wal::open(disk, &DIR, options).map(|recovered| recovered.wal),
+            false => create(disk),
+        };
+        let wal = create(&mut disk).or_else(|_| again(&mut disk)).map_err(failed)?;
         disk.disarm();
         disk.power_loss(|_| false);
         same("metadata", wal.metadata(), metadata)?;
@@ -83,7 +85,6 @@ impl OpenLog {
             pending: Pending::default(),
             released: files.segments[0].first_index,
             renewed_in: None,
-            opened_in: hard_state.term.max(files.state().last_term()),
             files,
         };
         log.check_end()?;
@@ -153,7 +154,9 @@ impl OpenLog {
     pub(super) fn catch_up(&mut self, drill: &mut Drill) -> Checked {
         drill.note(|| "claim to have caught up".into());
         let state = &mut self.state;
-        let may = state.last_index() >= state.doubtful_up_to || state.last_term() > self.opened_in;
+        let may = state.last_index() >= state.doubtful_up_to
+            || state.last_term() > self.wal.doubtful_term()
+            || state.doubtful_up_to == UNKNOWN_LAST_INDEX;
         if may {
             state.doubtful_up_to = 0;
         }

@@ -15,6 +15,8 @@ use super::files::{Files, FrameBoundary};
 use super::format::{Frame, HEADER_FRAMES, SECTOR, Segment};
 use super::log_state::id;
 
+/// The witness has no room for longer metadata.
+const MAX_WITNESSED_METADATA_BYTES: usize = 445;
 /// The manual promises to correct a flipped bit in batches and records up to this length.
 pub(super) const CORRECTED_BYTES: usize = 4 << 10;
 
@@ -24,6 +26,10 @@ pub(super) struct Promise {
     /// The batches whose entries may be lost, from the first to the last.
     pub(super) damaged: Option<Range<FrameBoundary>>,
     pub(super) may_refuse: bool,
+    /// No seal may be left that says how long the log was.
+    pub(super) may_lose_end: bool,
+    /// The last term and vote are kept, whatever has become of their records.
+    pub(super) keeps_vote: bool,
     /// Snapshots below this index lack files.
     pub(super) first_index: u64,
     /// An interrupted start ends like any other. That fails where erasing a part of a damaged tail
@@ -33,20 +39,38 @@ pub(super) struct Promise {
 
 impl Promise {
     pub(super) fn after_crash(durable: FrameBoundary) -> Promise {
-        Promise { durable, damaged: None, may_refuse: false, first_index: 0, is_repeatable: true }
+        Promise {
+            durable,
+            damaged: None,
+            may_refuse: false,
+            may_lose_end: false,
+            keeps_vote: false,
+            first_index: 0,
+            is_repeatable: true,
+        }
     }
 
-    /// `None` if the format cannot reveal this damage for certain.
+    /// `None` if the format cannot reveal this damage for certain. If the log has a witness,
+    /// `witnessed_len` is the length that its last file had.
     pub(super) fn after_damage(
         log: &Files,
         all: &[Compared<'_>],
         is_alone: bool,
+        witnessed_len: Option<usize>,
     ) -> Option<Promise> {
+        let has_witness = witnessed_len.is_some();
         // The loss of the oldest files looks like their release.
         let files = &all[all.iter().position(|file| file.len.is_some()).unwrap_or(0)..];
         let has_lost_vote = files.len() < all.len() && !repeats_hard_state(files[0].segment);
         let has_false_metadata = files[0].has_other_valid_metadata() && !has_metadata(files);
-        if has_lost_vote || has_false_metadata || files.iter().any(Compared::may_deceive) {
+        let is_metadata_witnessed = has_witness && fits_into_witness(files[0].segment);
+        let may_deceive = files.iter().any(|file| file.may_deceive() && is_of_etcd(file.segment));
+        if has_lost_vote || has_false_metadata && !is_metadata_witnessed || may_deceive {
+            return None;
+        }
+        // Such a log has the bytes of one that etcd has written.
+        let is_ours = !is_of_etcd(log.last());
+        if is_ours && !has_witness && last_intact_seal(files).is_none() {
             return None;
         }
         let tail = first_change(files, proven_end(files));
@@ -63,18 +87,32 @@ impl Promise {
         let is_corrected = files.iter().all(|file| is_corrected(file, is_alone));
         let has_stray_bits = files.iter().any(|file| file.stray_bits > 0);
         // Only an intact seal proves that stray bits in an earlier file are no remains of records.
-        let has_witness = (0..last.segment.frames.len()).any(|frame| last.is_intact_seal(frame));
-        let needs_witness = files.iter().rev().skip(1).any(|file| file.stray_bits > 0);
-        let may_refuse = all.iter().any(|file| file.len.is_none())
+        let has_seal = (0..last.segment.frames.len()).any(|frame| last.is_intact_seal(frame));
+        let needs_seal = files.iter().rev().skip(1).any(|file| file.stray_bits > 0);
+        let is_shortened = last.len < witnessed_len;
+        let ends_within_sector = last.len.is_some_and(|len| !len.is_multiple_of(SECTOR));
+        let may_lose_end = last.len.is_none()
+            || is_shortened
             || tail.is_some()
             || last.stray_bits > 1
-            || has_stray_bits && last.segment.seal_of(0).is_none()
-            || needs_witness && !has_witness
-            || !has_metadata(files);
+            || last.stray_bits > 0 && (!last.changed.is_empty() || ends_within_sector)
+            || has_stray_bits && is_of_etcd(last.segment)
+            || needs_seal && !has_seal;
+        let is_file_missing = all.iter().any(|file| file.len.is_none());
+        let may_refuse = !has_witness && (may_lose_end || is_file_missing)
+            || !is_metadata_witnessed && !has_metadata(files);
+        let mut damaged = damaged_batches(log, files);
+        if is_shortened {
+            damaged = Some(damaged.map_or(log.end(), |batches| batches.start)..log.end());
+        } else if is_corrected && !has_stray_bits {
+            damaged = None;
+        }
         Some(Promise {
             durable,
-            damaged: damaged_batches(log, files).filter(|_| !is_corrected || has_stray_bits),
+            damaged,
             may_refuse,
+            may_lose_end,
+            keeps_vote: has_witness,
             first_index: files[0].segment.first_index,
             is_repeatable: tail.is_none() && !has_stray_bits,
         })
@@ -116,12 +154,17 @@ impl Promise {
 }
 
 /// If only one batch is damaged, a report has to point at it.
-pub(super) fn check_report(files: &[Compared<'_>], contents: &Contents) -> Checked {
+pub(super) fn check_report(
+    files: &[Compared<'_>],
+    promise: &Promise,
+    contents: &Contents,
+) -> Checked {
     let changed = Vec::from_iter(files.iter().filter(|file| !file.is_whole()));
     if let [file] = changed[..]
         && let [batch] = &file.changed_batches[..]
         && let [report, ..] = contents.damage()
         && file.stray_bits == 0
+        && promise.damaged == Some(file.boundary(batch.start)..file.boundary(batch.end - 1))
         && file.is_intact_seal(batch.end - 1)
     {
         let bytes = file.bytes_of(batch);
@@ -134,6 +177,14 @@ pub(super) fn check_report(files: &[Compared<'_>], contents: &Contents) -> Check
         })?;
     }
     Ok(())
+}
+
+fn is_of_etcd(segment: &Segment) -> bool {
+    segment.seal_of(0).is_none()
+}
+
+fn fits_into_witness(segment: &Segment) -> bool {
+    matches!(&segment.frames[1].item, ItemKind::Metadata(it) if it.len() <= MAX_WITNESSED_METADATA_BYTES)
 }
 
 fn last_intact_seal<'a>(files: &'a [Compared<'a>]) -> Option<(&'a Compared<'a>, usize)> {
@@ -233,5 +284,11 @@ fn damaged_batches(log: &Files, files: &[Compared<'_>]) -> Option<Range<FrameBou
     let own = last_change.and_then(|frame| files[last].segment.seal_of(frame + 1));
     let later = files[last + 1..].iter().find_map(|it| Some(it.boundary(it.segment.seal_of(0)?)));
     let end = own.map(|seal| files[last].boundary(seal)).or(later).unwrap_or(log.end());
-    Some(first.boundary(first.segment.batch_of(start))..end)
+    // Only the next segment's first frame confirms one that etcd has written.
+    let unconfirmed =
+        files.windows(2).find(|pair| pair[1].segment.sequence == first.segment.sequence);
+    match unconfirmed.filter(|pair| start == 0 && is_of_etcd(pair[0].segment)) {
+        Some(pair) => Some(pair[0].boundary(0)..end),
+        None => Some(first.boundary(first.segment.batch_of(start))..end),
+    }
 }

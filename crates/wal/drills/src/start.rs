@@ -6,10 +6,12 @@ use quorate_drill_kit::{Breach, Checked, Drill, RecordingDisk};
 use quorate_proto::raftpb::{ConfState, Entry, HardState};
 use quorate_proto::walpb::Snapshot;
 use quorate_vfs::{Disk, DiskFailure, DiskOp, MemDisk, ReadDisk};
-use quorate_wal::{Contents, OpenPreview, Recovered, SnapshotId, Wal, WalError, WalOptions};
+use quorate_wal::{
+    Contents, OpenPreview, Recovered, SnapshotId, UNKNOWN_LAST_INDEX, Wal, WalError, WalOptions,
+};
 
 use super::faults;
-use super::files::{Files, segments};
+use super::files::{Files, segments, witness};
 use super::format::DIR;
 use super::log_state::{LogState, id, raised};
 use super::open_log::OpenLog;
@@ -54,9 +56,14 @@ impl Opened {
         self.snapshot.index + self.entries.len() as u64
     }
 
+    /// The witness may also have the term of a snapshot from which an earlier start began.
     fn has_vote_of(&self, log: &LogState) -> bool {
-        let HardState { term, vote, .. } = raised(log.hard_state, &self.snapshot);
-        (self.hard_state.term, self.hard_state.vote) == (term, vote)
+        let earlier = log.snapshots.iter().map(|snapshot| raised(log.hard_state, snapshot));
+        let has_lost_end = self.doubtful_up_to == UNKNOWN_LAST_INDEX;
+        [log.hard_state].into_iter().chain(earlier.filter(|_| has_lost_end)).any(|state| {
+            let HardState { term, vote, .. } = raised(state, &self.snapshot);
+            (self.hard_state.term, self.hard_state.vote) == (term, vote)
+        })
     }
 
     fn has_commit_of(&self, log: &LogState) -> bool {
@@ -154,6 +161,20 @@ impl<'a> Start<'a> {
         same("reported-tail", &recovered.repaired, &torn.or(recovered.repaired.clone()))?;
         same("metadata", [&recovered.metadata, recovered.wal.metadata()], [self.metadata; 2])?;
         let opened = Opened::of(&recovered);
+        let log = self.written.state();
+        let has_vote = !self.promise.keeps_vote || opened.has_vote_of(log);
+        opened.require(has_vote, "vote-lost", "a start forgets what the witness knows", log)?;
+        let doubtful_term = recovered.wal.doubtful_term();
+        let is_bound = match self.promise.keeps_vote {
+            true => log.last_term() <= doubtful_term,
+            false => doubtful_term >= opened.entries.last().map_or(0, |entry| entry.term),
+        };
+        opened.require(
+            is_bound,
+            "doubtful-term",
+            "lost entries have a later term than any in doubt",
+            log,
+        )?;
         if (self.promise.is_repeatable || !recovered.damage.is_empty()) && drill.one_in(2) {
             self.check_interrupted(drill, from, disk.changes(), Opened::of(&recovered))?;
         }
@@ -239,7 +260,7 @@ impl<'a> Start<'a> {
         let is_own = opened.snapshot.index > log.base || log.base == 0;
         let last_damaged = written.find_since(damaged.end, |it| Some(it.last_index()));
         let is_covered = is_own && last_damaged <= Some(opened.snapshot.index);
-        let is_harmless = is_covered && promise.durable == written.end();
+        let is_harmless = is_covered && promise.durable == written.end() && !promise.may_lose_end;
         opened.require(!is_harmless, "needless-loss", needless, log)?;
         let is_earlier_log = written.was_since(damaged.start, |earlier| {
             opened.has_commit_of(earlier)
@@ -259,6 +280,9 @@ impl<'a> Start<'a> {
         let doubts =
             written.was_since(promise.durable, |it| it.acknowledged() <= opened.doubtful_up_to);
         opened.require(doubts, "too-little-doubt", "lost entries are not in doubt", log)?;
+        if promise.may_lose_end && opened.doubtful_up_to == UNKNOWN_LAST_INDEX {
+            return Ok(());
+        }
         // No leader may ever send an entry beyond that.
         at_most("too-much-doubt", opened.doubtful_up_to, log.highest_index)
     }
@@ -275,7 +299,8 @@ impl<'a> Start<'a> {
             }
         }
         // etcd keeps one ready for the next segment.
-        at_most("temporary-files", disk.files().filter(|it| it.name().ends_with(".tmp")).count(), 1)
+        let temporary = disk.files().filter(|it| it.name().ends_with(".tmp") && **it != witness());
+        at_most("temporary-files", temporary.count(), 1)
     }
 
     /// A start that is interrupted and repeated ends like one that was not. What it has found and
@@ -299,7 +324,12 @@ impl<'a> Start<'a> {
             require(disk.len(oldest).is_err(), "replaced-file", || format!("{oldest} stays"))?;
         }
         // A correction whose sync has failed may be undone, as the manual warns.
-        if drill.one_in(2) && self.read_from(self.disk).is_ok_and(|it| it.flipped().is_empty()) {
+        let has_corrected = self.read_from(self.disk).is_ok_and(|it| !it.flipped().is_empty());
+        // The first header's bit is then corrected again only if no witness has the metadata.
+        if has_corrected && !self.promise.keeps_vote {
+            return Ok(());
+        }
+        if drill.one_in(2) && !has_corrected {
             drill.note(|| "the copy records a vote".into());
             expected.hard_state.vote ^= 2;
             recovered.wal.append::<Entry>(Some(expected.hard_state), []);

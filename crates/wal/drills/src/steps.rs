@@ -3,11 +3,11 @@
 use bytes::Bytes;
 use quorate_drill_kit::verdict::{failed, require, same};
 use quorate_drill_kit::{Breach, Checked, Drill};
-use quorate_vfs::MemDisk;
+use quorate_vfs::{Disk, MemDisk, ReadDisk};
 use quorate_wal::{Wal, WalOptions, bit_flip};
 
 use super::comparison::{Compared, compare};
-use super::files::Files;
+use super::files::{Files, witness};
 use super::format::DIR;
 use super::open_log::OpenLog;
 use super::promise::{CORRECTED_BYTES, Promise, check_report};
@@ -162,6 +162,10 @@ impl WalDrill {
         if drill.one_in(4) {
             scrub_checks::check_damaged(drill, &self.log, &disk, &compared)?;
         }
+        if drill.one_in(4) {
+            drill.note(|| "the log has no witness, like one of an earlier release".into());
+            disk.remove(&witness()).and_then(|()| disk.sync_dir(&DIR)).map_err(failed)?;
+        }
         match self.start_damaged(drill, &self.log.files, &disk, &compared)? {
             Some(log) if drill.one_in(4) => self.log = log,
             _ => drill.note(|| "the damage is undone".into()),
@@ -208,7 +212,9 @@ impl WalDrill {
             inspection_checks::check(drill, disk, compared)?;
         }
         let is_alone = drill.one_in(2) && !compared.iter().any(Compared::may_pass_for_one_flip);
-        let Some(promise) = Promise::after_damage(files, compared, is_alone) else {
+        let len = disk.len(&witness()).and_then(|_| self.log.disk.len(&files.last().file));
+        let witnessed_len = len.ok().map(|len| len as usize);
+        let Some(promise) = Promise::after_damage(files, compared, is_alone, witnessed_len) else {
             drill.mark("wal-drill:nothing-promised");
             // Even so, the reader must not panic.
             drill.observe(Wal::read(disk, &DIR).is_ok());
@@ -217,7 +223,7 @@ impl WalDrill {
         let start = Start { is_alone, ..Start::draw(drill, &self.log, files, disk, promise) };
         let Some(contents) = start.read(drill)? else { return Ok(None) };
         compared.iter().try_for_each(|file| start.promise.check_found(files, file, &contents))?;
-        check_report(compared, &contents)?;
+        check_report(compared, &start.promise, &contents)?;
         start.open(drill, contents).map(Some)
     }
 }

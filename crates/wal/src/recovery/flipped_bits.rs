@@ -13,8 +13,7 @@ use crate::bit_flip;
 use crate::disk::{DiskPath, DiskView, ReadDisk};
 use crate::error::{Damage, WalError};
 use crate::record::seal::{self, Batch, LogPosition};
-use crate::recovery::read_segments::{self, LogReader};
-use crate::recovery::{Contents, FlippedBit};
+use crate::recovery::{Contents, FlippedBit, read_as_it_is, segment_names};
 use crate::segment::SegmentName;
 use crate::writer::Wal;
 
@@ -45,10 +44,10 @@ impl Wal {
 
 /// Reads a log whose first header is damaged in a single bit. `None` if it is damaged in more.
 pub(super) fn read_past_header(disk: &dyn ReadDisk, dir: &DiskPath) -> Option<Contents> {
-    let first = read_segments::names(disk, dir).ok()?.first()?.path(dir);
+    let first = segment_names(disk, dir).ok()?.first()?.path(dir);
     let bit = flipped_in_batch(&first, 0..MAX_HEADER_BYTES, disk)?;
     let seen = Corrected { disk, flipped: std::slice::from_ref(&bit) };
-    let mut contents = LogReader::of(&seen, dir).ok()?.finish().ok()?;
+    let mut contents = read_as_it_is(&seen, dir).ok()?;
     contents.flipped.insert(0, bit);
     Some(contents)
 }

@@ -1,33 +1,26 @@
-//! Reads all of a log, also past damage.
+//! Reads all of a log of ours, also past damage.
 //!
-//! Walks through the segments and [replays](crate::replay) the records, and where frames end the
-//! [recovery table](crate::torn_tail_or_damage) decides how to continue. Changes nothing.
+//! Walks through the segments and [replays](crate::replay) their sealed batches. Where those end,
+//! the [recovery table](crate::torn_tail_or_damage) decides how to continue. A record without its
+//! seal never counts, since nothing else covers its type. Changes nothing.
+
+mod evidence;
 
 use bytes::Bytes;
+use quorate_proto::raftpb::HardState;
 use quorate_proto::walpb;
 
-use crate::batch_reader::{HEADER, Item, Resume, Scan};
-use crate::disk::{DiskError, DiskPath, ReadDisk};
+use self::evidence::{SealAhead, Stop};
+use crate::batch_reader::{HEADER, Item, Scan};
+use crate::disk::{DiskPath, ReadDisk};
 use crate::error::{Corruption, Damage, WalError, corrupt};
 use crate::frame_reader::{Frame, Reader};
-use crate::record::seal::{Batch, LocatedSeal, Statement};
-use crate::recovery::{Contents, FlippedBit, TornTail};
+use crate::record::seal::Statement;
+use crate::recovery::{Contents, FlippedBit, SegmentEnd, TornTail, UNKNOWN_LAST_INDEX, Writer};
 use crate::replay::{RecordError, Replay};
 use crate::segment::SegmentName;
-use crate::torn_tail_or_damage::{self, Decision, Evidence, Region, Rest, Row, Tear, Witness};
-use crate::writer::Wal;
-
-/// Where a segment's frames end.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct SegmentEnd {
-    pub(super) at: u64,
-    /// The chain's value there.
-    pub(super) chain: Option<u32>,
-    /// The records that no seal covers.
-    pub(super) unsealed: Batch,
-    /// The last sealed batch.
-    pub(super) sealed: Option<Batch>,
-}
+use crate::torn_tail_or_damage::{self, Decision};
+use crate::witness::{self, Marks, Witness};
 
 /// A log that is being read.
 pub(super) struct LogReader<'a> {
@@ -35,112 +28,77 @@ pub(super) struct LogReader<'a> {
     dir: DiskPath,
     segments: Vec<SegmentName>,
     replaced: Vec<SegmentName>,
+    witness: Option<Witness>,
     /// The replay since the last damage.
     replay: Replay,
     /// The replay up to the first damage.
     before: Option<Replay>,
     /// The snapshots recorded between the first damage and the last.
     between: Vec<walpb::Snapshot>,
-    /// That of the last damaged header. It counts only if no header is intact: damage to the value
-    /// that the chain begins with can hide damage to the metadata.
+    /// That of the last damaged header. It counts only if neither a header nor the witness is
+    /// intact: damage to the value that the chain begins with can hide damage to the metadata.
     unsealed_metadata: Option<Bytes>,
+    has_etcd_segments: bool,
     damage: Vec<Damage>,
     flipped: Vec<FlippedBit>,
-}
-
-/// Where the log ends, and what lies after its end.
-struct LogTail {
-    ending: SegmentEnd,
     torn: Option<TornTail>,
-    half_created: Option<DiskPath>,
-}
-
-/// Where frames end, and what was found there.
-struct Stop<'a> {
-    /// The index in `segments`.
-    segment_index: usize,
-    file: &'a DiskPath,
-    scan: &'a Scan<'a>,
-    bad: Option<Corruption>,
-    rest: Rest,
-    seal: Option<NextSeal>,
-}
-
-/// The first seal at or after the end of the frames.
-#[derive(Debug, Clone, Copy)]
-struct NextSeal {
-    /// The index in `segments` of the seal's segment.
-    segment_index: usize,
-    found: LocatedSeal,
-    /// Whether the seal's batch begins after the stop, or at the stop if only the chain to it is
-    /// broken.
-    is_later: bool,
-}
-
-impl NextSeal {
-    fn resume(&self) -> Resume {
-        Resume::from(&self.found, self.is_later)
-    }
 }
 
 impl<'a> LogReader<'a> {
-    pub(super) fn of(disk: &'a dyn ReadDisk, dir: &DiskPath) -> Result<LogReader<'a>, WalError> {
-        let mut segments = names(disk, dir)?;
+    pub(super) fn new(
+        disk: &'a dyn ReadDisk,
+        dir: &DiskPath,
+        mut segments: Vec<SegmentName>,
+        witness: Option<Witness>,
+    ) -> Result<LogReader<'a>, WalError> {
         let begins = begins_at(disk, dir, &segments)?;
         let replaced = segments.drain(..begins).collect();
-        for pair in segments.windows(2) {
-            if pair[1].sequence != pair[0].sequence + 1 {
-                let missing = pair[0].sequence + 1;
-                return Err(WalError::MissingSegment { dir: dir.clone(), missing });
-            }
-        }
-        let replay = Replay::beginning_at(segments[0].first_index);
+        let replay = Replay::beginning_at(segments.first().map_or(0, |name| name.first_index));
         Ok(LogReader {
             disk,
             dir: dir.clone(),
             segments,
             replaced,
+            witness,
             replay,
             before: None,
             between: Vec::new(),
             unsealed_metadata: None,
+            has_etcd_segments: false,
             damage: Vec::new(),
             flipped: Vec::new(),
+            torn: None,
         })
     }
 
     pub(super) fn finish(mut self) -> Result<Contents, WalError> {
-        let LogTail { ending, torn, half_created } = self.walk()?;
-        let file = self.file(self.segments.len() - 1);
+        let end = self.walk()?;
         // Checked only at the end: after segments were released, a snapshot record may be the first
         // to reveal which entries the log held.
-        if self.before.is_none() && !self.replay.agrees {
-            return Err(corrupt(&file, ending.at, Corruption::Statement));
+        if let Some(end) = end.filter(|_| self.before.is_none() && !self.replay.agrees) {
+            let file = self.file(self.segments.len() - 1);
+            return Err(corrupt(&file, end.at, Corruption::Statement));
         }
-        let Some(metadata) = self.replay.metadata.clone().or(self.unsealed_metadata) else {
-            return Err(match self.damage.first() {
-                Some(damage) => WalError::Corrupt {
-                    segment: damage.segment.clone(),
-                    offset: damage.found_at,
-                    found: damage.found.clone(),
-                    because: "no other header has the log's metadata",
-                },
-                None => corrupt(&file, ending.at, Corruption::NoHeader),
-            });
-        };
+        let metadata = self.metadata()?;
         let first = self.before.as_mut().unwrap_or(&mut self.replay);
         first.finish();
         let mut recorded = first.snapshots.clone();
         if self.before.is_some() {
             // Segment 0 always begins with the empty snapshot, even if its header is lost.
-            if self.segments[0].sequence == 0 && recorded.is_empty() {
+            if self.segments.first().is_some_and(|name| name.sequence == 0) && recorded.is_empty() {
                 recorded.push(walpb::Snapshot::default());
             }
             recorded.append(&mut self.between);
             recorded.extend(self.replay.snapshots.iter().cloned());
         }
+        let marks = self.witness.map(|witness| witness.marks);
+        let newest = self.segments.last().copied().max(marks.map(|marks| marks.segment));
+        // A crash may have left the witness a batch behind, and damage may hide that batch's entries.
+        let is_behind = |marks: &Marks| marks.term < self.replay.hard_state.term;
+        let current = marks.filter(|marks| self.before.is_none() || !is_behind(marks));
         Ok(Contents {
             dir: self.dir,
+            next_sequence: newest.expect("a log has a segment or a witness").sequence + 1,
             segments: self.segments,
             replaced: self.replaced,
             replay: self.replay,
@@ -149,72 +107,98 @@ impl<'a> LogReader<'a> {
             flipped: self.flipped,
             recorded,
             metadata,
-            end: ending,
-            torn,
-            half_created,
+            end,
+            torn: self.torn,
+            writer: Writer::Quorate {
+                entry_term: current.map(|marks| marks.entry_term),
+                has_etcd_segments: self.has_etcd_segments,
+            },
         })
     }
 
-    /// Replays the segments in order. Wherever frames end, the recovery table decides how to go on.
-    fn walk(&mut self) -> Result<LogTail, WalError> {
-        let (mut segment_index, mut resume) = (0, None);
+    /// The metadata of the best source that is left.
+    fn metadata(&self) -> Result<Bytes, WalError> {
+        let witnessed = self.witness.as_ref().and_then(|witness| witness.metadata.as_ref());
+        let sealed = self.replay.metadata.as_ref();
+        if sealed.zip(witnessed).is_some_and(|(sealed, witnessed)| sealed != witnessed) {
+            return Err(corrupt(&witness::path(&self.dir), 0, Corruption::Metadata));
+        }
+        match (sealed.or(witnessed).or(self.unsealed_metadata.as_ref()), self.damage.first()) {
+            (Some(metadata), _) => Ok(metadata.clone()),
+            (None, Some(damage)) => Err(WalError::Corrupt {
+                segment: damage.segment.clone(),
+                offset: damage.found_at,
+                found: damage.found.clone(),
+                because: "no other header has the log's metadata",
+            }),
+            (None, None) => Err(corrupt(&self.file(0), 0, Corruption::NoHeader)),
+        }
+    }
+
+    /// Replays the segments in order. Returns where the last one ends, unless the end is lost.
+    fn walk(&mut self) -> Result<Option<SegmentEnd>, WalError> {
+        if let (Some(witness), []) = (&self.witness, &self.segments[..]) {
+            let segment = witness.marks.segment.path(&self.dir);
+            let found = Corruption::NoHeader;
+            self.lose_end(
+                Damage { segment, start: 0, end: 0, found_at: 0, found, lost: None },
+                None,
+            );
+            return Ok(None);
+        }
+        let mut segment_index = 0;
+        let mut resume = None;
         let mut previous: Option<SegmentEnd> = None;
         loop {
             let file = self.file(segment_index);
             let name = self.segments[segment_index];
-            let chain = previous.and_then(|ending| ending.chain);
-            let mut scan = Scan::open(self.disk, &file, name, chain)?;
+            let mut scan = Scan::open(self.disk, &file, name, previous.and_then(|end| end.chain))?;
             if let Some(resume) = resume.take() {
                 scan.resume(&resume);
             }
             let bad = self.replay_segment(&file, &mut scan)?;
-            let flipped = std::mem::take(&mut scan.flipped).into_iter();
-            let in_file = |(offset, was)| FlippedBit { segment: file.clone(), offset, was };
-            self.flipped.extend(flipped.map(in_file));
-            let ending = SegmentEnd {
-                at: scan.at,
-                chain: scan.chain,
-                unsealed: scan.batch,
-                sealed: scan.sealed,
-            };
-            let (stop, row) = self.judge(segment_index, &file, &scan, bad)?;
-            let end = match row.decision {
+            if bad.is_none() && self.was_finished_by_etcd(segment_index, &scan)? {
+                self.replay.apply_buffered().map_err(|(at, found)| corrupt(&file, at, found))?;
+                self.has_etcd_segments = true;
+                previous = Some(SegmentEnd { at: scan.at, chain: scan.chain, last_batch: None });
+                segment_index += 1;
+                continue;
+            }
+            if let Some(metadata) = self.replay.drop_buffered() {
+                self.unsealed_metadata = Some(metadata);
+            }
+            let at = scan.batch.start.offset;
+            let end = SegmentEnd { at, chain: scan.chain_before_batch, last_batch: scan.sealed };
+            let stop = self.examine(segment_index, &scan, bad)?;
+            let row = torn_tail_or_damage::judge(&stop.evidence);
+            match row.decision {
                 Decision::NextSegment => {
-                    self.apply_buffered(&file)?;
-                    (segment_index, previous) = (segment_index + 1, Some(ending));
-                    continue;
+                    previous = Some(end);
+                    segment_index += 1;
+                }
+                Decision::End => return Ok(Some(end)),
+                Decision::CutOff => {
+                    let bytes = scan.reader.end_of_data(at)? - at;
+                    self.torn = Some(TornTail { segment: file.clone(), offset: at, bytes });
+                    return Ok(Some(end));
                 }
                 Decision::Damaged => {
-                    let next = stop.seal.expect("this decision needs a seal");
-                    self.record_damage(&stop, &next, previous)?;
-                    (segment_index, previous, resume) =
-                        (next.segment_index, None, Some(next.resume()));
-                    continue;
+                    let seal = stop.seal.expect("this decision needs a seal");
+                    self.record_damage(&stop, &seal, previous.take())?;
+                    resume = Some(seal.resume());
+                    segment_index = seal.segment_index;
+                }
+                Decision::EndLost => {
+                    let damage = self.damage_up_to(&stop, stop.file_len.max(at), None);
+                    self.lose_end(damage, Some((name.sequence, at)));
+                    return Ok(None);
                 }
                 Decision::Refuse => {
-                    let (offset, found, because) = (scan.at, stop.finding(), row.because);
-                    return Err(WalError::Corrupt {
-                        segment: file.clone(),
-                        offset,
-                        found,
-                        because,
-                    });
+                    let Stop { found_at: offset, found, .. } = stop;
+                    let segment = file.clone();
+                    return Err(WalError::Corrupt { segment, offset, found, because: row.because });
                 }
-                Decision::End => LogTail { ending, torn: None, half_created: None },
-                Decision::CutOff => {
-                    let bytes = scan.reader.end_of_data(scan.at)? - scan.at;
-                    let torn = TornTail { segment: file.clone(), offset: scan.at, bytes };
-                    LogTail { ending, torn: Some(torn), half_created: None }
-                }
-                Decision::RemoveSegment => {
-                    self.segments.pop();
-                    self.drop_buffered();
-                    let ending = previous.expect("the segment before was read to its end");
-                    LogTail { ending, torn: None, half_created: Some(file.clone()) }
-                }
-            };
-            self.apply_buffered(&file)?;
-            return Ok(end);
+            }
         }
     }
 
@@ -224,164 +208,83 @@ impl<'a> LogReader<'a> {
         file: &DiskPath,
         scan: &mut Scan<'_>,
     ) -> Result<Option<Corruption>, WalError> {
-        loop {
+        let bad = loop {
             match scan.next()? {
                 Item::Record { at, kind, data } => self.replay.buffer(at, kind, scan.data(data)),
                 Item::Seal(seal) => {
                     let misfit = |(at, found): RecordError| corrupt(file, at, found);
                     self.replay.seal(&seal.statement).map_err(misfit)?;
                 }
-                Item::Stop(bad) => return Ok(bad),
-            }
-        }
-    }
-
-    fn apply_buffered(&mut self, file: &DiskPath) -> Result<(), WalError> {
-        self.replay.apply_buffered().map_err(|(at, found)| corrupt(file, at, found))
-    }
-
-    fn drop_buffered(&mut self) {
-        if let Some(metadata) = self.replay.drop_buffered() {
-            self.unsealed_metadata = Some(metadata);
-        }
-    }
-
-    /// Gathers the evidence where frames end, and looks up the decision.
-    fn judge<'s>(
-        &self,
-        segment_index: usize,
-        file: &'s DiskPath,
-        scan: &'s Scan<'s>,
-        bad: Option<Corruption>,
-    ) -> Result<(Stop<'s>, &'static Row), WalError> {
-        let rest = scan.reader.rest(scan.at, bad.as_ref())?;
-        let region = match (scan.header < HEADER.len(), segment_index) {
-            (true, 0) => Region::FirstHeader,
-            (true, _) => Region::Header,
-            (false, _) => Region::Batches,
-        };
-        let followed = segment_index + 1 < self.segments.len();
-        // A segment that ends in zeros needs no search.
-        let seal = match (region, rest) {
-            (Region::Batches, Rest::Zeros) => None,
-            _ => self.find_seal(segment_index, scan)?,
-        };
-        let witness = match &seal {
-            None if self.was_continued_by_etcd(segment_index, scan)? => Witness::Unsealed,
-            None => Witness::None,
-            Some(next) if next.is_later => Witness::Later,
-            Some(next) => match scan.find_seal(next.found.end)? {
-                Some(_) => Witness::Later,
-                None if self.has_record_after(next)? => Witness::Later,
-                None if next.found.lacks_sectors => Witness::Own,
-                None => Witness::OwnComplete,
-            },
-        };
-        let tear = match followed || rest == Rest::Zeros {
-            true => Tear::RuledOut,
-            false => {
-                // A wrong length must not make the zeros after the log part of the batch.
-                let limit = seal.map(|next| next.found.at);
-                scan.reader.tear(scan.at, scan.chain, bad.as_ref(), limit)?
+                Item::Stop(bad) => break bad,
             }
         };
-        let row = torn_tail_or_damage::judge(&Evidence { region, followed, rest, witness, tear });
-        Ok((Stop { segment_index, file, scan, bad, rest, seal }, row))
+        let in_file = |(offset, was)| FlippedBit { segment: file.clone(), offset, was };
+        self.flipped.extend(scan.flipped.drain(..).map(in_file));
+        Ok(bad)
     }
 
-    /// Whether a record continues the chain after a seal, so that a later batch was begun.
-    fn has_record_after(&self, seal: &NextSeal) -> Result<bool, DiskError> {
-        let file = self.file(seal.segment_index);
-        let mut reader = Reader::open(self.disk, &file, self.segments[seal.segment_index])?;
-        Ok(matches!(reader.frame(seal.found.end, Some(seal.found.chain))?, Frame::Record { .. }))
-    }
-
-    /// Whether etcd wrote more records after the offset where a scan stopped. A batch that reaches
-    /// back to its segment's header without a seal is etcd's: we seal headers.
-    fn was_continued_by_etcd(
+    /// Whether this is a whole segment of a log that we have taken over from etcd. It comes before
+    /// all seals, and the next segment's chain stands in for one.
+    fn was_finished_by_etcd(
         &self,
         segment_index: usize,
         scan: &Scan<'_>,
-    ) -> Result<bool, DiskError> {
-        if scan.header < HEADER.len() || scan.batch.start.offset > 0 {
+    ) -> Result<bool, WalError> {
+        let is_possible = self.replay.stated_last.is_none()
+            && self.witness.as_ref().is_none_or(|witness| witness.has_etcd_segments)
+            && scan.header >= HEADER.len();
+        let Some(next) = self.next_segment(segment_index).filter(|_| is_possible) else {
             return Ok(false);
-        }
-        let file = self.file(segment_index);
-        Reader::open(self.disk, &file, self.segments[segment_index])?.has_later_save(scan.at)
-    }
-
-    /// The first seal from where a scan stopped, in this segment or a later one.
-    fn find_seal(
-        &self,
-        segment_index: usize,
-        scan: &Scan<'_>,
-    ) -> Result<Option<NextSeal>, WalError> {
-        if let Some(found) = scan.find_seal(scan.at)? {
-            let broken_chain = found.is_intact && scan.chain.is_some();
-            let is_later = found.start > scan.at || (found.start == scan.at && broken_chain);
-            return Ok(Some(NextSeal { segment_index, found, is_later }));
-        }
-        for later in segment_index + 1..self.segments.len() {
-            let file = self.file(later);
-            let reader = Reader::open(self.disk, &file, self.segments[later])?;
-            if let Some(found) = reader.find_seal(0)? {
-                return Ok(Some(NextSeal { segment_index: later, found, is_later: true }));
-            }
-        }
-        Ok(None)
+        };
+        let file = next.path(&self.dir);
+        let first = Reader::open(self.disk, &file, next)?.frame(0, scan.chain)?;
+        Ok(matches!(first, Frame::Record { .. }) && scan.reader.zero_from(scan.at)?)
     }
 
     /// Records the damage between `stop` and the offset where reading resumes.
     fn record_damage(
         &mut self,
-        stop: &Stop<'_>,
-        next: &NextSeal,
+        stop: &Stop,
+        seal: &SealAhead,
         previous: Option<SegmentEnd>,
     ) -> Result<(), WalError> {
-        let statement = next.found.seal.statement;
-        let (known, said) = (self.replay.hard_state.term, statement.hard_state.term);
-        if said < known {
-            let found = Corruption::TermGoesBack { known, found: said };
-            return Err(corrupt(stop.file, stop.scan.at, found));
+        let statement = seal.found.seal.statement;
+        let known = self.replay.hard_state.term;
+        if statement.hard_state.term < known {
+            let found = Corruption::TermGoesBack { known, found: statement.hard_state.term };
+            return Err(corrupt(&self.file(stop.segment_index), stop.found_at, found));
         }
-        self.drop_buffered();
-        let resumed = next.resume().at;
+        let resumed = seal.resume().at;
         let first = self.replay.last_known() + 1;
         let lost = (first <= statement.last_index).then_some((first, statement.last_index));
-        match previous.filter(|_| {
-            stop.scan.at == 0 && next.segment_index == stop.segment_index && resumed == 0
-        }) {
+        let is_here = seal.segment_index == stop.segment_index;
+        match previous.filter(|_| stop.found_at == 0 && is_here && resumed == 0) {
             // This segment is intact; the previous one has lost its end.
-            Some(ending) => {
+            Some(SegmentEnd { at, .. }) => {
                 let segment = self.file(stop.segment_index - 1);
-                let end = self.disk.len(&segment)?.max(ending.at);
-                self.damage.push(Damage {
-                    segment,
-                    start: ending.at,
-                    end,
-                    found_at: ending.at,
-                    found: Corruption::EndBeforeNextSegment,
-                    lost,
-                });
+                let end = self.disk.len(&segment)?.max(at);
+                let found = Corruption::EndBeforeNextSegment;
+                self.damage.push(Damage { segment, start: at, end, found_at: at, found, lost });
             }
             None => {
-                self.damage.push(Damage {
-                    segment: stop.file.clone(),
-                    start: stop.scan.batch.start.offset,
-                    end: if next.segment_index == stop.segment_index {
-                        resumed
-                    } else {
-                        stop.scan.reader.len()
-                    },
-                    found_at: stop.scan.at,
-                    found: stop.finding(),
-                    lost,
-                });
-                self.note_unread(stop.segment_index + 1, next.segment_index, resumed, lost)?;
+                let end = if is_here { resumed } else { stop.file_len };
+                self.damage.push(self.damage_up_to(stop, end, lost));
+                self.note_unread(stop.segment_index + 1, seal.segment_index, resumed, lost)?;
             }
         }
         self.restart_replay(&statement);
         Ok(())
+    }
+
+    fn damage_up_to(&self, stop: &Stop, end: u64, lost: Option<(u64, u64)>) -> Damage {
+        Damage {
+            segment: self.file(stop.segment_index),
+            start: stop.start,
+            end,
+            found_at: stop.found_at,
+            found: stop.found.clone(),
+            lost,
+        }
     }
 
     /// Records as damage the segments, and the start of segment `next`, that have no seal.
@@ -403,6 +306,26 @@ impl<'a> LogReader<'a> {
         Ok(())
     }
 
+    /// Gives up all after the last intact seal, which ends at `sealed`. Term and vote are those of
+    /// that seal or of the witness, whichever was written later.
+    fn lose_end(&mut self, damage: Damage, sealed: Option<(u64, u64)>) {
+        let witness = self.witness.as_ref().expect("this decision needs a witness");
+        let Marks { term, vote, .. } = witness.marks;
+        let mut hard_state = self.replay.hard_state;
+        // Without its header, a segment says nothing that the witness does not know.
+        let sealed = sealed.filter(|(_, offset)| *offset > 0);
+        if sealed <= Some(witness.position()) {
+            hard_state = HardState { term, vote, ..hard_state };
+        }
+        self.damage.push(damage);
+        self.restart_replay(&Statement {
+            hard_state,
+            last_index: UNKNOWN_LAST_INDEX,
+            doubtful_up_to: UNKNOWN_LAST_INDEX,
+            begins_log: false,
+        });
+    }
+
     /// Starts a new replay after damage.
     fn restart_replay(&mut self, statement: &Statement) {
         let metadata = self.replay.metadata.clone();
@@ -414,34 +337,15 @@ impl<'a> LogReader<'a> {
         }
     }
 
+    /// The segment that continues this one, if it is there.
+    fn next_segment(&self, segment_index: usize) -> Option<SegmentName> {
+        let next = self.segments.get(segment_index + 1).copied();
+        next.filter(|next| next.sequence == self.segments[segment_index].sequence + 1)
+    }
+
     fn file(&self, segment_index: usize) -> DiskPath {
         self.segments[segment_index].path(&self.dir)
     }
-}
-
-impl Stop<'_> {
-    /// The corruption to report.
-    fn finding(&self) -> Corruption {
-        let here = self.seal.filter(|seal| seal.segment_index == self.segment_index);
-        match (&self.bad, here) {
-            (Some(found), _) => found.clone(),
-            (None, _) if self.scan.header < HEADER.len() => Corruption::NoHeader,
-            (None, Some(next)) => Corruption::Hole { later: next.found.start.max(self.scan.at) },
-            (None, None) if self.rest == Rest::Zeros => Corruption::EndBeforeNextSegment,
-            (None, None) => Corruption::Length { field: 0 },
-        }
-    }
-}
-
-/// The log's segments in order.
-pub(super) fn names(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Vec<SegmentName>, WalError> {
-    if !Wal::exists(disk, dir)? {
-        return Err(WalError::NoLog { dir: dir.clone() });
-    }
-    let mut names: Vec<SegmentName> =
-        disk.list(dir)?.iter().filter_map(|file| SegmentName::parse(file.name())).collect();
-    names.sort_unstable();
-    Ok(names)
 }
 
 /// The index of the segment that the log begins with: the first, or one that has replaced those

@@ -6,13 +6,13 @@
 //! A damaged log keeps:
 //! - the entries before the damage, in whole batches; or those after the last damage, if they reach
 //!   back to the snapshot that the member starts from;
-//! - the last term and vote that an intact seal names, since a forgotten vote could elect two
-//!   leaders;
+//! - the last term and vote that an intact seal or the witness names, since a forgotten vote could
+//!   elect two leaders;
 //! - the commit index from before the damage, since the lost part may have replaced entries that
 //!   stay.
 //!
 //! The new segment is synced under a temporary name, renamed, and marked as the log's beginning.
-//! Only then are the old ones set aside.
+//! Only then does the witness name it, and are the old ones set aside.
 
 use bytes::BytesMut;
 use quorate_proto::raftpb::Entry;
@@ -22,8 +22,9 @@ use crate::disk::{Disk, DiskError, DiskOp, DiskPath};
 use crate::error::WalError;
 use crate::indices_and_terms::EntryRange;
 use crate::record::seal::{Batch, Statement};
-use crate::recovery::read_segments::SegmentEnd;
-use crate::recovery::{Contents, Recovered, Remainder, Side, SnapshotId, TornTail, UsablePart};
+use crate::recovery::{
+    Contents, Recovered, Remainder, SegmentEnd, Side, SnapshotId, TornTail, UsablePart, Writer,
+};
 use crate::segment::{self, SegmentName};
 use crate::writer::{Wal, WalOptions};
 
@@ -41,8 +42,14 @@ impl Contents {
         options: WalOptions,
     ) -> Result<Recovered, WalError> {
         let UsablePart { hard_state, doubtful_up_to, .. } = self.usable_part(id(&snapshot));
+        let entry_term = self.entry_term();
         let Contents { dir, mut segments, replaced, replay, metadata, end, torn, flipped, .. } =
             self;
+        let end = end.expect("a log without damage has its end");
+        let has_etcd_segments = match self.writer {
+            Writer::Quorate { has_etcd_segments, .. } => has_etcd_segments,
+            Writer::Etcd { .. } => segments.len() > 1,
+        };
         let (mut entries, range) = (replay.entries, replay.range);
         entries.drain(..(snapshot.index - range.floor()) as usize);
         let segment = segments.pop().expect("a log has a segment");
@@ -59,7 +66,10 @@ impl Contents {
             range,
             hard_state,
             doubtful_up_to,
+            entry_term,
             opened_in: 0,
+            witnessed: None,
+            has_etcd_segments,
             damaged_through: None,
             batch: BytesMut::new(),
             ops: Vec::new(),
@@ -69,7 +79,6 @@ impl Contents {
         for bit in &flipped {
             disk.write(&bit.segment, bit.offset, &[bit.was])?;
         }
-        wal.opened_in = wal.latest_term();
         // No remains of torn frames may follow future frames. If an earlier start could not sync, only
         // the cache has the zeros with which it erased them, so zeros are written again too.
         let remains = disk.data_end(&file)?.saturating_sub(end.at);
@@ -83,17 +92,16 @@ impl Contents {
             disk.sync(&segment.path(&wal.dir))?;
         }
         disk.sync(&file)?;
-        if let Some(half_created) = &self.half_created {
-            disk.remove(half_created)?;
-        }
+        let removed = self.writer.remove_half_created(disk)?;
         remove_temporaries(disk, &wal.dir)?;
         let set_aside = set_aside(disk, &wal.dir, &replaced)?;
-        if end.unsealed.len > 0 {
-            wal.take_batch(end.unsealed);
+        // One seal for etcd's last segment makes the log ours.
+        if let (Writer::Etcd { .. }, Some(unsealed)) = (&self.writer, end.last_batch) {
+            wal.take_batch(unsealed);
             DiskOp::execute_all(&std::mem::take(&mut wal.ops), disk)?;
         }
-        let removed = |segment| TornTail { segment, offset: 0, bytes: 0 };
-        let repaired = torn.or(self.half_created.map(removed));
+        wal.finish_opening(disk)?;
+        let repaired = torn.or(removed);
         let damage = Vec::new();
         Ok(Recovered {
             wal,
@@ -139,12 +147,9 @@ impl Contents {
         options: WalOptions,
     ) -> Result<Recovered, WalError> {
         let Remainder { snapshot, entries, hard_state, doubtful_up_to } = remainder;
+        let entry_term = self.entry_term();
         let Contents { dir, segments, replaced, damage, flipped, metadata, .. } = self;
-        let last = *segments.last().expect("a log has a segment");
-        // Also skip the number of a half-created segment.
-        let half_created = self.half_created.iter().count() as u64;
-        let name =
-            SegmentName { sequence: last.sequence + half_created + 1, first_index: snapshot.index };
+        let name = SegmentName { sequence: self.next_sequence, first_index: snapshot.index };
         remove_temporaries(disk, &dir)?;
         let mut wal = Wal {
             metadata: metadata.clone(),
@@ -159,7 +164,10 @@ impl Contents {
             range: EntryRange::beginning_at(snapshot.index),
             hard_state,
             doubtful_up_to,
+            entry_term,
             opened_in: 0,
+            witnessed: None,
+            has_etcd_segments: false,
             damaged_through: None,
             batch: BytesMut::new(),
             ops: Vec::new(),
@@ -167,12 +175,10 @@ impl Contents {
             dir,
         };
         copy(disk, &mut wal, &snapshot, &entries, options)?;
-        wal.opened_in = wal.latest_term();
         wal.file = name.path(&wal.dir);
         wal.segment_bytes = options.whole_sectors();
-        if let Some(half_created) = &self.half_created {
-            disk.remove(half_created)?;
-        }
+        wal.finish_opening(disk)?;
+        self.writer.remove_half_created(disk)?;
         let set_aside = set_aside(disk, &wal.dir, &[replaced, segments].concat())?;
         Ok(Recovered {
             wal,
@@ -187,6 +193,27 @@ impl Contents {
             set_aside,
         })
     }
+
+    /// No entry that the log has lost is of a later term. Without a witness, any term that the log
+    /// has reached may have had entries.
+    fn entry_term(&self) -> u64 {
+        let of_snapshots = self.recorded.iter().map(|snapshot| snapshot.term);
+        let last_term =
+            self.entries().map(|entry| entry.term).chain(of_snapshots).max().unwrap_or(0);
+        match self.writer {
+            Writer::Quorate { entry_term: Some(witnessed), .. } => witnessed.max(last_term),
+            _ => self.replay.hard_state.term.max(last_term),
+        }
+    }
+}
+
+impl Writer {
+    /// Removes a segment that etcd was creating, if there is one.
+    fn remove_half_created(&self, disk: &mut dyn Disk) -> Result<Option<TornTail>, DiskError> {
+        let Writer::Etcd { half_created: Some(segment) } = self else { return Ok(None) };
+        disk.remove(segment)?;
+        Ok(Some(TornTail { segment: segment.clone(), offset: 0, bytes: 0 }))
+    }
 }
 
 /// Writes the last batch again, with the same bytes. If its sync has failed, the page cache may
@@ -197,8 +224,7 @@ fn rewrite_last_batch(
     file: &DiskPath,
     end: &SegmentEnd,
 ) -> Result<(), DiskError> {
-    let last = if end.unsealed.len > 0 { Some(end.unsealed) } else { end.sealed };
-    let Some(Batch { start, len, checksum, .. }) = last else { return Ok(()) };
+    let Some(Batch { start, len, checksum, .. }) = end.last_batch else { return Ok(()) };
     for _ in 0..MAX_READS {
         let bytes = disk.read(file, start.offset, (end.at - start.offset) as usize)?;
         // The bytes of a misdirected read would destroy the batch.

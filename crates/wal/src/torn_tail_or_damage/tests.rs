@@ -2,103 +2,68 @@
 
 use super::*;
 
-const REGIONS: [Region; 3] = [Region::FirstHeader, Region::Header, Region::Batches];
-const WITNESSES: [Witness; 5] =
-    [Witness::None, Witness::Own, Witness::OwnComplete, Witness::Later, Witness::Unsealed];
-
 fn everything() -> Vec<Evidence> {
     let mut all = Vec::new();
-    for region in REGIONS {
-        for followed in [false, true] {
-            for rest in [Rest::Zeros, Rest::Data] {
-                for witness in WITNESSES {
-                    for tear in [Tear::Explains, Tear::RuledOut] {
-                        all.push(Evidence { region, followed, rest, witness, tear });
+    for rest in [Rest::Zeros, Rest::Data, Rest::NoHeader] {
+        for beyond in [Beyond::Nothing, Beyond::NextSegment, Beyond::Missing] {
+            for seal in [NextSeal::None, NextSeal::Own, NextSeal::OwnComplete, NextSeal::Later] {
+                for tear in [Tear::Explains, Tear::RuledOut] {
+                    for has_witness in [false, true] {
+                        all.push(Evidence { rest, beyond, seal, tear, has_witness });
                     }
                 }
             }
         }
     }
-    assert_eq!(all.len(), 120);
     all
 }
 
-/// Whether the bytes at this offset are known to have been durable.
-fn was_durable(evidence: &Evidence) -> bool {
-    evidence.followed || matches!(evidence.witness, Witness::Later | Witness::Unsealed)
-}
-
-/// Whether these bytes may have been durable.
-fn may_have_been_durable(evidence: &Evidence) -> bool {
-    let no_loss = evidence.tear == Tear::RuledOut || evidence.witness == Witness::OwnComplete;
-    let written_as_a_whole = evidence.rest == Rest::Data && no_loss;
-    was_durable(evidence) || written_as_a_whole || evidence.region == Region::FirstHeader
+/// Whether nothing shows that the rest was ever durable.
+fn may_be_unfinished(evidence: &Evidence) -> bool {
+    evidence.rest == Rest::Data
+        && evidence.beyond == Beyond::Nothing
+        && matches!(evidence.seal, NextSeal::None | NextSeal::Own)
 }
 
 #[test]
 fn every_combination_has_a_row_and_every_row_a_combination() {
-    let mut used: Vec<_> = everything().iter().map(|evidence| judge(evidence).because).collect();
-    used.sort_unstable();
-    used.dedup();
-    let mut rows: Vec<_> = TABLE.iter().map(|row| row.because).collect();
-    rows.sort_unstable();
-    assert_eq!(used, rows);
+    let used = Vec::from_iter(everything().iter().map(|evidence| judge(evidence).because));
+    assert!(TABLE.iter().all(|row| used.contains(&row.because)));
 }
 
 #[test]
-fn records_that_may_be_durable_are_never_cut_off_or_taken_for_the_end() {
-    for evidence in everything() {
-        let decision = judge(&evidence).decision;
-        let drops = matches!(decision, Decision::End | Decision::CutOff | Decision::RemoveSegment);
-        assert_eq!(
-            drops,
-            !may_have_been_durable(&evidence)
-                && evidence.region != Region::FirstHeader
-                && !was_durable(&evidence),
-            "{evidence:?}: {decision:?}"
-        );
+fn a_loss_of_power_is_never_damage() {
+    for evidence in everything().into_iter().filter(may_be_unfinished) {
+        let is_cut_off = judge(&evidence).decision == Decision::CutOff;
+        assert!(is_cut_off || evidence.tear != Tear::Explains, "{evidence:?}");
     }
 }
 
 #[test]
-fn damage_is_passed_only_if_a_seal_says_what_was_in_it() {
+fn bytes_are_dropped_in_silence_only_if_an_interrupted_write_explains_them() {
     for evidence in everything() {
-        let says = matches!(evidence.witness, Witness::Own | Witness::OwnComplete | Witness::Later);
-        match judge(&evidence).decision {
-            Decision::Damaged => assert!(says, "{evidence:?}"),
-            // Recovery refuses only damage that it cannot skip. That includes the only header,
-            // since nothing else identifies the log's owner.
-            Decision::Refuse => assert!(
-                !says || (evidence.region == Region::FirstHeader && !evidence.followed),
-                "{evidence:?}"
-            ),
-            _ => {}
-        }
-    }
-}
-
-#[test]
-fn a_segment_that_another_follows_ends_only_where_nothing_is_behind_it() {
-    for evidence in everything() {
-        let whole =
-            evidence.followed && evidence.region == Region::Batches && evidence.rest == Rest::Zeros;
-        assert_eq!(judge(&evidence).decision == Decision::NextSegment, whole, "{evidence:?}");
-    }
-}
-
-#[test]
-fn a_segment_is_taken_away_only_for_want_of_a_header_and_cut_off_only_behind_one() {
-    for evidence in everything() {
-        match judge(&evidence).decision {
-            Decision::RemoveSegment => assert_eq!(evidence.region, Region::Header),
-            Decision::CutOff => {
-                assert_eq!((evidence.region, evidence.tear), (Region::Batches, Tear::Explains));
-                assert_ne!(evidence.witness, Witness::OwnComplete);
+        let is_explained = match judge(&evidence).decision {
+            Decision::NextSegment | Decision::End => {
+                evidence.rest == Rest::Zeros && evidence.beyond != Beyond::Missing
             }
-            Decision::End => {
-                assert_eq!((evidence.region, evidence.rest), (Region::Batches, Rest::Zeros));
-            }
-            _ => {}
-        }
+            Decision::CutOff => may_be_unfinished(&evidence) && evidence.tear != Tear::RuledOut,
+            Decision::Damaged | Decision::EndLost | Decision::Refuse => true,
+        };
+        assert!(is_explained, "{evidence:?}");
+    }
+}
+
+#[test]
+fn a_log_is_refused_only_if_neither_a_seal_nor_the_witness_has_the_vote() {
+    for evidence in everything() {
+        let has_seal = evidence.seal != NextSeal::None;
+        let has_witness = evidence.has_witness;
+        let is_right = match judge(&evidence).decision {
+            Decision::Damaged => has_seal,
+            Decision::EndLost => !has_seal && has_witness,
+            Decision::Refuse => !has_seal && !has_witness,
+            Decision::NextSegment | Decision::End | Decision::CutOff => true,
+        };
+        assert!(is_right, "{evidence:?}");
     }
 }

@@ -141,10 +141,11 @@ fn no_flipped_bit_in_a_last_batch_with_sectors_of_zeros_passes_for_a_loss_of_pow
         let batch: Vec<_> = (2..).zip(values).map(|(at, value)| entry(at, 1, value)).collect();
         wal.append(Some(state(2, 3, 1)), &batch);
         let ops = wal.take_ops();
-        let [DiskOp::Write { offset, data, .. }, DiskOp::Sync { .. }] = &ops[..] else {
+        let [DiskOp::Write { offset, data, .. }, DiskOp::Sync { .. }, ..] = &ops[..] else {
             panic!("{ops:?}");
         };
-        DiskOp::execute_all(&ops, &mut disk).expect("a healthy disk");
+        // Without the witness's write, only the seal can tell.
+        DiskOp::execute_all(&ops[..2], &mut disk).expect("a healthy disk");
         for bit in 0..data.len() * 8 {
             let (at, byte) = (*offset as usize + bit / 8, data[bit / 8] ^ 1 << (bit % 8));
             let mut disk = disk.clone();

@@ -1,7 +1,5 @@
 //! Each point at which a creation or a repair can be interrupted, and each way to tear a batch.
 
-use std::ops::Range;
-
 use super::*;
 use quorate_vfs::CutOff;
 
@@ -106,15 +104,11 @@ fn every_subset_of_a_batchs_sectors_is_recovered_from() {
         }
         overwrite(&mut disk, &file, 0, &image);
         let recovered = open(&mut disk).unwrap_or_else(|error| panic!("{kept:b}: {error}"));
-        // At least what was synced, at most the batch's records before the first lost sector.
+        // The batch counts as a whole, or not at all.
         let first_lost = (0..sectors).find(|sector| kept & 1 << sector == 0);
-        assert!(first_lost.is_some() || recovered.entries.len() == 12);
-        assert!((2..=12).contains(&recovered.entries.len()), "{kept:b}");
+        assert_eq!(recovered.entries.len(), if first_lost.is_some() { 2 } else { 12 }, "{kept:b}");
         let partial = first_lost.is_some_and(|lost| kept >> lost != 0);
         assert!(!partial || recovered.repaired.is_some(), "{kept:b}");
-        if first_lost == Some(0) {
-            assert_eq!(recovered.entries.len(), 2, "{kept:b}");
-        }
         assert_eq!(open(&mut disk).expect("opens again").repaired, None);
     }
 }
@@ -129,7 +123,7 @@ fn a_batch_with_sectors_of_zeros_is_cut_off_if_any_other_was_lost() {
         let zeros = [0, 1500, 0, 1100, 0].map(|len| vec![0; len]);
         let values = zeros.into_iter().map(|zeros| [&[7; 30][..], &zeros, &[7; 200]].concat());
         let entries: Vec<_> = (2..).zip(values).map(|(at, value)| entry(at, 1, value)).collect();
-        save(&mut disk, &mut wal, Some(state(1, 1, 1)), &entries);
+        save_unacknowledged(&mut disk, &mut wal, Some(state(1, 1, 1)), &entries);
         let whole = content(&disk, &file);
         let end = disk.data_end(&file).expect("a segment") as usize;
         let bounds: Vec<_> =
@@ -156,24 +150,22 @@ fn a_batch_with_sectors_of_zeros_is_cut_off_if_any_other_was_lost() {
 }
 
 #[test]
-fn a_file_that_ends_anywhere_in_the_last_batch_is_recovered_from() {
+fn a_file_that_is_shorter_than_it_was_created_has_lost_its_end() {
     let (disk, file, start, end) = with_a_long_last_batch();
-    for len in start..end {
+    for len in start..=end {
         let mut disk = disk.clone();
         disk.set_len(&file, len as u64).expect("the file is there");
-        let recovered = open(&mut disk).unwrap_or_else(|error| panic!("{len}: {error}"));
-        assert!((2..=12).contains(&recovered.entries.len()), "{len}");
-        let mut wal = recovered.wal;
-        let next = wal.last_index() + 1;
-        save(&mut disk, &mut wal, None, &[entry(next, 2, "next")]);
-        let recovered = open(&mut disk).expect("a valid log");
-        assert_eq!(recovered.entries.len() as u64, next);
+        let refused = open(&mut disk).map(|_| ());
+        assert!(
+            matches!(refused, Err(WalError::Damaged { doubtful_up_to: UNKNOWN_LAST_INDEX, .. })),
+            "{len}: {refused:?}"
+        );
     }
 }
 
 #[test]
 fn a_batch_that_ends_in_zeros_anywhere_costs_nothing_that_was_synced() {
-    // A tear within a sector, which no disk makes: refused or recovered from, but never more lost.
+    // A tear within a sector, which no disk makes: damage or recovered from, but never more lost.
     let (disk, file, start, end) = with_a_long_last_batch();
     let (mut refused, mut recovered) = (0, 0);
     for len in start..end {
@@ -184,8 +176,8 @@ fn a_batch_that_ends_in_zeros_anywhere_costs_nothing_that_was_synced() {
                 assert!((2..=12).contains(&log.entries.len()), "{len}");
                 recovered += 1;
             }
-            Err(WalError::Corrupt { offset, .. }) => {
-                assert!(offset >= start as u64);
+            Err(WalError::Damaged { damage, .. }) => {
+                assert_eq!(damage.start, start as u64);
                 refused += 1;
             }
             Err(error) => panic!("{len}: {error}"),

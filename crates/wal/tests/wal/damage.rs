@@ -47,7 +47,8 @@ fn assert_untouched(disk: &MemDisk, before: &MemDisk) {
 
 #[test]
 fn a_refused_log_and_the_files_beside_it_stay_unchanged() {
-    let (whole, files) = with_segments();
+    let (mut whole, files) = with_segments();
+    remove_witness(&mut whole);
     let flip = |disk: &mut MemDisk, file: &DiskPath, at: usize| {
         let flipped = content(disk, file)[at] ^ 1;
         overwrite(disk, file, at, &[flipped]);
@@ -212,10 +213,12 @@ fn a_record_without_data_does_not_pass_for_the_metadata() {
         overwrite(disk, file, frame.len(), &frame);
     };
     let (mut disk, files) = with_segments();
+    remove_witness(&mut disk);
     misdirect(&mut disk, &files[0]);
     assert_eq!(read(&disk).metadata(), "member");
 
     let (mut disk, only_file, _) = with_batches(1, 10);
+    remove_witness(&mut disk);
     misdirect(&mut disk, &only_file);
     let refused = open(&mut disk).expect_err("the metadata is lost").to_string();
     assert!(refused.contains("no other header has the log's metadata"), "{refused}");
@@ -250,30 +253,22 @@ fn an_earlier_segment_is_never_torn() {
             other => panic!("sector {sector}: {other:?}"),
         }
     }
-    let expected = open(&mut disk.clone()).expect("a valid log").entries;
-    let mut complete = 0;
     for len in 0..len {
         let mut disk = disk.clone();
         disk.set_len(earlier, len as u64).expect("a segment");
         match open(&mut disk) {
             Err(WalError::Damaged { damage, .. }) => assert_eq!(damage.segment, *earlier),
-            // Nothing but the last seal is gone.
-            Ok(recovered) => {
-                assert_eq!(recovered.entries, expected, "cut off at {len}");
-                complete += 1;
-            }
-            Err(error) => panic!("cut off at {len}: {error}"),
+            other => panic!("cut off at {len}: {other:?}"),
         }
     }
-    assert_eq!(complete, 1);
 }
 
 #[test]
-fn a_missing_segment_is_named() {
+fn a_missing_segment_is_named_and_its_entries_are_in_doubt() {
     let (mut disk, files) = with_segments();
     disk.remove(&files[2]).expect("a segment");
-    let missing = WalError::MissingSegment { dir: dir(), missing: 2 };
-    assert_eq!(open(&mut disk).map(|_| ()), Err(missing));
+    assert_eq!(corruption(&mut disk).1, Corruption::NextSegmentMissing(2));
+    assert_eq!(read(&disk).doubtful_up_to(quorate_wal::SnapshotId::BEGINNING), 40);
 }
 
 #[test]
@@ -297,7 +292,7 @@ fn a_segment_of_another_log_is_refused() {
 }
 
 #[test]
-fn a_segment_that_was_being_created_is_taken_away() {
+fn a_segment_without_its_header_is_taken_away_only_if_it_has_no_name_yet() {
     let (disk, files) = with_segments();
     let expected = open(&mut disk.clone()).expect("a valid log").entries;
     let next = dir().join(&format!("{:016x}-{:016x}.wal", files.len(), 41));
@@ -318,10 +313,14 @@ fn a_segment_that_was_being_created_is_taken_away() {
             disk.create(&file).expect("a free name");
             overwrite(&mut disk, &file, 0, start);
             disk.set_len(&file, len).expect("the file is there");
+            if !temporary {
+                assert!(matches!(open(&mut disk), Err(WalError::Damaged { .. })));
+                remove_witness(&mut disk);
+                assert!(matches!(open(&mut disk), Err(WalError::Corrupt { .. })));
+                continue;
+            }
             let recovered = open(&mut disk).expect("a log whose next segment is not ready");
-            assert_eq!(recovered.entries, expected);
-            let reported = recovered.repaired.map(|torn| torn.segment);
-            assert_eq!(reported, (!temporary).then(|| next.clone()));
+            assert_eq!((&recovered.entries, &recovered.repaired), (&expected, &None));
             assert_eq!(segments(&disk), files);
             let mut wal = recovered.wal;
             for index in 41..=60 {
@@ -345,6 +344,7 @@ fn a_log_whose_only_header_is_lost_is_no_empty_log() {
 #[test]
 fn damage_in_the_first_header_is_reported_as_such() {
     let (mut disk, file, _) = with_batches(3, 10);
+    remove_witness(&mut disk);
     let rotten = content(&disk, &file)[20..28].iter().map(|byte| byte ^ 0x5a).collect::<Vec<_>>();
     overwrite(&mut disk, &file, 20, &rotten);
     let (offset, found) = corruption(&mut disk);
@@ -355,7 +355,7 @@ fn damage_in_the_first_header_is_reported_as_such() {
 }
 
 #[test]
-fn a_vote_that_is_cut_off_after_a_damaged_batch_has_the_bytes_of_a_torn_write() {
+fn only_the_witness_tells_a_vote_that_is_cut_off_from_a_torn_write() {
     /// All but the last byte of its frame.
     const LEFT_OF_THE_VOTE: usize = 23;
     let (mut torn, mut wal) = created(SMALL_SEGMENTS);
@@ -376,14 +376,14 @@ fn a_vote_that_is_cut_off_after_a_damaged_batch_has_the_bytes_of_a_torn_write() 
     assert_eq!(content(&cut, &file), content(&torn, &file));
 
     let recovered = read(&cut).start_over(&mut cut, None, SMALL_SEGMENTS).expect("a healthy disk");
-    assert_eq!((recovered.hard_state.vote, recovered.doubtful_up_to), (0, 2));
-    assert_eq!(recovered.repaired.expect("a torn tail").offset as usize, end);
+    assert_eq!((recovered.hard_state.vote, recovered.doubtful_up_to), (1, UNKNOWN_LAST_INDEX));
 }
 
 #[test]
 fn a_damaged_frame_with_a_wrong_length_is_no_torn_tail_even_if_no_later_seal_is_intact() {
     const SEAL_BYTES: usize = 80;
-    let (whole, file, starts) = with_batches(2, 60);
+    let (mut whole, file, starts) = with_batches(2, 60);
+    remove_witness(&mut whole);
     let seals = Vec::from_iter(starts.iter().map(|end| end - SEAL_BYTES));
     for frame in [starts[1], seals[1], starts[0], seals[0]] {
         // The length reaches into unwritten space, or beyond the file.

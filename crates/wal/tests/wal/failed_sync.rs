@@ -18,7 +18,8 @@ fn a_batch_whose_sync_has_failed_is_durable_once_the_log_is_opened() {
         }
         wal.append(Some(state(2, 2, failing)), [large_entry(failing)]);
         let ops = wal.take_ops();
-        let (sync, writes) = ops.split_last().expect("a batch ends with its sync");
+        let (sync, writes) =
+            ops[..write_of_records(&ops).0 + 2].split_last().expect("a sync follows");
         DiskOp::execute_all(writes, &mut disk).expect("a healthy disk");
         disk.arm(DiskFailure::SyncKeepingCache { spared });
         sync.execute(&mut disk).expect_err("it fails");
@@ -62,7 +63,12 @@ fn a_misdirected_read_is_never_written_back() {
 fn the_seal_of_a_torn_batch_that_comes_back_does_not_undo_a_later_vote() {
     let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     let start = wal.end().offset as usize;
-    save(&mut disk, &mut wal, Some(state(1, 0, 0)), &[large_entry(1), large_entry(2)]);
+    save_unacknowledged(
+        &mut disk,
+        &mut wal,
+        Some(state(1, 0, 0)),
+        &[large_entry(1), large_entry(2)],
+    );
     let file = segments(&disk).remove(0);
     overwrite(&mut disk, &file, start, &[0; 512][start..]);
     disk.arm(DiskFailure::SyncKeepingCache { spared: 0 });

@@ -130,8 +130,10 @@ fn appending_nothing_writes_nothing() {
 
 #[test]
 fn a_group_is_one_write_and_one_sync() {
-    let (_, mut wal) = created(SMALL_SEGMENTS);
-    for index in 1..=64 {
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
+    // The first entry of a term is witnessed too.
+    save(&mut disk, &mut wal, Some(state(1, 1, 0)), &[entry(1, 1, "")]);
+    for index in 2..=64 {
         wal.append(Some(state(1, 1, index - 1)), [entry(index, 1, "value")]);
     }
     assert!(wal.has_pending());

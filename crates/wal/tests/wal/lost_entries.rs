@@ -21,10 +21,8 @@ fn written() -> (MemDisk, BatchOffsets) {
         let new = entry(index, term, vec![index as u8; 180]);
         wal.append(Some(state(term, 3 - term, index - 1)), [new]);
         let ops = wal.take_ops();
-        let [.., DiskOp::Write { file, offset, .. }, DiskOp::Sync { .. }] = &ops[..] else {
-            panic!("{ops:?}");
-        };
-        offsets.push((file.clone(), *offset));
+        let (_, file, bytes) = write_of_records(&ops);
+        offsets.push((file.clone(), bytes.start as u64));
         DiskOp::execute_all(&ops, &mut disk).expect("a healthy disk");
     }
     assert!(segments(&disk).len() >= 4);
@@ -204,10 +202,8 @@ fn written_with_snapshot() -> (MemDisk, BatchOffsets) {
             wal.append_snapshot(&snapshot(12).0);
         }
         let ops = wal.take_ops();
-        let [.., DiskOp::Write { file, offset, .. }, DiskOp::Sync { .. }] = &ops[..] else {
-            panic!("{ops:?}");
-        };
-        offsets.push((file.clone(), *offset));
+        let (_, file, bytes) = write_of_records(&ops);
+        offsets.push((file.clone(), bytes.start as u64));
         DiskOp::execute_all(&ops, &mut disk).expect("a healthy disk");
     }
     (disk, offsets)
@@ -298,13 +294,16 @@ fn a_whole_segment_that_is_rotten_is_passed_from_header_to_header() {
     let file = segments(&disk).pop().expect("a segment");
     let len = content(&disk, &file).len();
     overwrite(&mut disk, &file, 0, &vec![0xa5; len]);
-    let refused = open(&mut disk).expect_err("it may have held acknowledged entries");
+    assert_eq!(read(&disk).doubtful_up_to(SnapshotId::BEGINNING), UNKNOWN_LAST_INDEX);
+    remove_witness(&mut disk);
+    let refused = open(&mut disk).expect_err("it may have held a vote");
     assert!(matches!(refused, WalError::Corrupt { .. }), "{refused}");
 }
 
 #[test]
-fn the_last_batch_is_in_doubt_if_its_seal_can_be_read_and_else_refused() {
-    let (whole, offsets) = written();
+fn without_a_witness_the_last_batch_is_in_doubt_if_its_seal_can_be_read_and_else_refused() {
+    let (mut whole, offsets) = written();
+    remove_witness(&mut whole);
     let (file, start) = offsets.last().expect("batches");
     let end = whole.data_end(file).expect("a segment");
     let (mut doubtful, mut refused) = (0, 0);
@@ -411,7 +410,7 @@ fn a_loss_of_power_at_any_step_of_the_repair_leaves_the_same_log() {
             assert_eq!(recovered.doubtful_up_to, 24);
             let names: Vec<_> = disk.list(&dir()).expect("the log's directory");
             let aside = names.iter().filter(|file| file.name().ends_with(".damaged")).count();
-            assert_eq!((names.len(), aside), (aside + 1, expected.set_aside.len()));
+            assert_eq!((names.len(), aside), (aside + 2, expected.set_aside.len()));
             // It can be appended to, and the doubt stays.
             let mut wal = recovered.wal;
             save(&mut disk, &mut wal, None, &[entry(9, 7, "next")]);
@@ -426,7 +425,7 @@ fn a_loss_of_power_at_any_step_of_the_repair_leaves_the_same_log() {
 }
 
 #[test]
-fn entries_after_damage_do_not_continue_a_snapshot_whose_seal_is_torn() {
+fn a_snapshot_whose_seal_is_lost_is_no_place_to_start() {
     let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     let first_batch = wal.end().offset as usize;
     save(&mut disk, &mut wal, None, &[entry(1, 1, "damaged")]);
@@ -439,8 +438,6 @@ fn entries_after_damage_do_not_continue_a_snapshot_whose_seal_is_torn() {
 
     let contents = Wal::read(&disk, &dir()).expect("seals follow the damage");
     let start = quorate_wal::SnapshotId { index: 1, term: 2 };
-    let recovered =
-        contents.open_damaged(&mut disk, start, SMALL_SEGMENTS).expect("it is recorded");
-    assert_eq!(recovered.entries, []);
-    assert_eq!(recovered.doubtful_up_to, 2);
+    assert!(!contents.continues(start));
+    assert_eq!(contents.doubtful_up_to(SnapshotId::BEGINNING), UNKNOWN_LAST_INDEX);
 }

@@ -4,6 +4,7 @@ mod bit_flips;
 mod crash;
 mod create_append_reopen;
 mod damage;
+mod enumeration;
 mod failed_sync;
 mod format;
 mod independent_format_reader;
@@ -11,14 +12,17 @@ mod lost_entries;
 mod reset_to_empty;
 mod scrub;
 mod snapshots;
+mod witnessed_end;
 mod written_by_etcd;
+
+use std::ops::Range;
 
 use bytes::Bytes;
 use quorate_drill_kit::Drill;
 use quorate_proto::raftpb::{Entry, HardState};
 use quorate_vfs::{Disk, DiskOp, DiskPath, MemDisk, ReadDisk};
-use quorate_wal::{Contents, Recovered, Wal, WalError, WalOptions};
-use quorate_wal_drills::{COMPONENT, DIR, segments};
+use quorate_wal::{Contents, Recovered, UNKNOWN_LAST_INDEX, Wal, WalError, WalOptions};
+use quorate_wal_drills::{COMPONENT, DIR, segments, witness};
 
 /// Small segments, so that a test sees many of them.
 const SMALL_SEGMENTS: WalOptions = WalOptions { segment_bytes: 2048 };
@@ -75,4 +79,34 @@ fn content(disk: &MemDisk, file: &DiskPath) -> Vec<u8> {
 fn overwrite(disk: &mut MemDisk, file: &DiskPath, offset: usize, data: &[u8]) {
     disk.write(file, offset as u64, data).expect("free space");
     disk.sync(file).expect("the file is there");
+}
+
+/// The position of the operation that writes a batch's records, with its file and its bytes.
+fn write_of_records(operations: &[DiskOp]) -> (usize, &DiskPath, Range<usize>) {
+    let found = operations.iter().enumerate().find_map(|(position, operation)| match operation {
+        DiskOp::Write { file, offset, data } if file.name().ends_with(".wal") => {
+            Some((position, file, *offset as usize..*offset as usize + data.len()))
+        }
+        _ => None,
+    });
+    found.expect("the batch has a record")
+}
+
+/// Like [`save`], but the process dies once the records are durable. So they are not acknowledged,
+/// and a test may turn them into a torn write.
+fn save_unacknowledged(
+    disk: &mut MemDisk,
+    wal: &mut Wal,
+    hard_state: Option<HardState>,
+    entries: &[Entry],
+) {
+    wal.append(hard_state, entries);
+    let operations = wal.take_ops();
+    let (write, ..) = write_of_records(&operations);
+    DiskOp::execute_all(&operations[..write + 2], disk).expect("a healthy disk");
+}
+
+/// Leaves a log as releases up to 0.6.0 wrote it.
+fn remove_witness(disk: &mut MemDisk) {
+    disk.remove(&witness()).and_then(|()| disk.sync_dir(&dir())).expect("the log has a witness");
 }

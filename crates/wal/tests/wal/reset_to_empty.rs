@@ -113,7 +113,7 @@ fn a_torn_tail_was_acknowledged_by_nobody() {
     let (mut disk, mut wal) = shortened();
     let first = segments(&disk).pop().expect("a segment");
     let before = disk.data_end(&first).expect("a segment") as usize;
-    save(&mut disk, &mut wal, Some(state(3, 2, 24)), &[entry(25, 3, vec![1; 1200])]);
+    save_unacknowledged(&mut disk, &mut wal, Some(state(3, 2, 24)), &[entry(25, 3, vec![1; 1200])]);
     let last = segments(&disk).pop().expect("a segment");
     assert_eq!(first, last, "it has room for this");
     overwrite(&mut disk, &last, before.next_multiple_of(512), &[0; 512]);
@@ -155,7 +155,7 @@ fn a_loss_of_power_at_any_step_leaves_the_old_log_or_the_new_one() {
                 assert_begun_anew(&recovered, state(2, 3, 0), 24);
                 let names = disk.list(&dir()).expect("the log's directory");
                 let aside = names.iter().filter(|file| file.name().ends_with(".damaged")).count();
-                assert_eq!((names.len(), aside), (held + 1, held), "nothing is gone");
+                assert_eq!((names.len(), aside), (held + 2, held), "nothing is gone");
                 let mut wal = recovered.wal;
                 save(&mut disk, &mut wal, None, &[entry(1, 7, "next")]);
                 let recovered = open(&mut disk).expect("a whole log");

@@ -101,7 +101,8 @@ fn a_snapshot_that_the_log_does_not_know_is_refused_and_nothing_changed() {
     // A torn batch, which opening would repair.
     wal.append(None, [entry(7, 2, vec![2; 2000])]);
     let DiskOp::Write { file, offset, data } = &wal.take_ops()[0] else { panic!("no cut") };
-    disk.write(file, *offset, &data[..1024]).expect("free space");
+    let first_sector = 512 - *offset as usize % 512;
+    disk.write(file, *offset, &data[..first_sector]).expect("free space");
     let before = content(&disk, file);
     for unknown in [id(2, 4), id(3, 3), id(2, 6), id(2, 100), id(0, 3)] {
         assert!(!read(&disk).continues(unknown));
@@ -207,17 +208,11 @@ fn a_release_may_be_interrupted_after_leaders_snapshots_have_shortened_the_log()
 }
 
 #[test]
-fn a_snapshot_whose_hard_state_was_torn_off_raises_the_one_before() {
+fn a_snapshot_without_a_hard_state_raises_the_one_before() {
     let (mut disk, mut wal) = created(WalOptions { segment_bytes: 1 << 16 });
     save(&mut disk, &mut wal, Some(state(3, 2, 1)), &entries(3, 1..=2));
-    wal.append_snapshot(&noted(5, 50));
-    let long = entry(51, 5, vec![5; 2000]);
-    wal.append(Some(state(6, 2, 51)), [long]);
-    let ops = wal.take_ops();
-    let DiskOp::Write { file, offset, data } = &ops[0] else { panic!("{ops:?}") };
-    disk.write(file, *offset, &data[..700]).expect("free space");
+    save_snapshot(&mut disk, &mut wal, (5, 50), None, &[]);
     let recovered = open_from(&mut disk, id(5, 50)).expect("it was noted");
-    assert!(recovered.repaired.is_some());
     assert_eq!(recovered.hard_state, state(5, 0, 50), "neither a vote nor a commit index is old");
     assert_eq!(indices(&recovered), [0; 0]);
 

@@ -41,7 +41,7 @@ impl DataDir {
         if let Some(member) = member_directory(&there, has_log) {
             return DataDir::open(given, &member);
         }
-        if !holds(&there, ".wal") {
+        if !is_log(&there) {
             let what = format!("{}: no write-ahead log here", given.display());
             let remedy = "name a data directory, the directory member in it, or the log's own, \
                           which holds files like 0000000000000000-0000000000000000.wal";
@@ -153,7 +153,12 @@ fn is_named(path: &Path, name: &str) -> bool {
 }
 
 fn has_log(member: &Path) -> bool {
-    holds(&member.join(WAL_DIR), ".wal")
+    is_log(&member.join(WAL_DIR))
+}
+
+/// A log that has lost all its segments is still one.
+fn is_log(dir: &Path) -> bool {
+    holds(dir, ".wal") || dir.join(quorate_wal::WITNESS_FILE).exists()
 }
 
 /// Whether a directory has a file with such a name: two numbers of sixteen digits, and the ending.

@@ -15,13 +15,22 @@ pub(crate) struct Announcements {
 impl Announcements {
     /// Proposes this member's attributes until they are applied. The leader also proposes the
     /// cluster version.
+    ///
+    /// A member whose log has lost its end announces itself again. It cannot tell how many entries
+    /// it had, but all of them come before this one.
     pub(crate) fn announce(&mut self, core: &Core, actions: &mut Actions) {
         let retry_ns = core.config.read_retry_ns;
         let waits = |last: Time| last.after(retry_ns) > core.now;
         if !core.state.is_caught_up || self.last.is_some_and(waits) {
             return;
         }
-        let Some(request) = announcement(core) else { return };
+        let again = || {
+            let id = core.config.id;
+            let known =
+                core.state.cluster.members.get(id).filter(|_| core.consensus.has_lost_end())?;
+            Some(MembersRequest::Publish { id, attributes: known.attributes.clone() })
+        };
+        let Some(request) = announcement(core).or_else(again) else { return };
         self.last = Some(core.now);
         actions.propose(Request::Members(request));
     }

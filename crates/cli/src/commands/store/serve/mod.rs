@@ -454,7 +454,7 @@ fn warn(about: &About, output: &Output) {
         ));
     }
     let meaning = if about.in_doubt {
-        "the member gets what is lost from the others, and takes no part in elections until then"
+        "the member gets what is lost from the others, and until then votes only for a log that has it"
     } else {
         "nothing that the member needs was in it"
     };
@@ -477,7 +477,7 @@ fn warn(about: &About, output: &Output) {
     if let Some(why) = &recovery.started_over {
         output.warning(format_args!(
             "{why}; the member has started over: it gets everything from the others, and \
-             takes no part in elections until then"
+             until then votes only for a log that has it"
         ));
     } else {
         for damaged in &recovery.damaged_snapshots {

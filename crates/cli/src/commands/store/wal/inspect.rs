@@ -92,7 +92,9 @@ fn sealed(seal: &Seal) -> String {
         statement.last_index,
         describe::hard_state(&statement.hard_state)
     );
-    if statement.doubtful_up_to > 0 {
+    if statement.doubtful_up_to == quorate_wal::UNKNOWN_LAST_INDEX {
+        text += ", in doubt after a lost end";
+    } else if statement.doubtful_up_to > 0 {
         text += &format!(", in doubt up to {}", statement.doubtful_up_to);
     }
     if statement.begins_log {

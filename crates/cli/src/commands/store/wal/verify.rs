@@ -7,7 +7,9 @@ use quorate_history::Error;
 use quorate_member::{RecoveryError, RecoveryPreview, StartFrom};
 use quorate_proto::raftpb;
 use quorate_vfs::DiskPath;
-use quorate_wal::{Contents, OpenPreview, SnapshotId, TornTail, WalError, inspect};
+use quorate_wal::{
+    Contents, OpenPreview, SnapshotId, TornTail, WalError, doubtful_entries, inspect,
+};
 use serde::Serialize;
 
 use super::describe;
@@ -191,7 +193,10 @@ impl Verdict {
         }
         let doubtful = self.contents.as_ref().map_or(0, |summary| summary.doubtful_up_to);
         if doubtful > 0 {
-            lines.push(format!("in doubt: entries up to {doubtful} may have been acknowledged"));
+            lines.push(format!(
+                "in doubt: {} may have been acknowledged",
+                doubtful_entries(doubtful)
+            ));
         }
         lines.extend(self.torn_tail.iter().chain(&self.damage).map(Span::to_text));
         let Verdict { dir, verdict, segments, remedy, .. } = self;

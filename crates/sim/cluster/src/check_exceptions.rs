@@ -22,10 +22,8 @@ exceptions! {
     AnswerAboutFormerMachine,
     /// Fault model: for the same reason, a peer that has missed an id's return does not refuse it.
     RemovedIdReturns,
-    /// StartsAgain: a member may refuse to start if damage to the newest header or the last seal
-    /// has made its log unreadable, or if damage may hide the entries that name its peers.
-    RefusesDamagedLog,
-    /// StartsAgain: a damaged member whose log names no peer cannot fetch what it lost.
+    /// StartsAgain: a damaged member whose log names no peer, or may have lost the entries that
+    /// did, cannot fetch what it lost.
     RefusesAsSoleMember,
     /// StopsForItsDisk: a member may halt on damage to its store, so that its next start skips the
     /// file.

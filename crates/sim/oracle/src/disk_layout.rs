@@ -73,10 +73,8 @@ pub fn log_is_durable(disk: &MemDisk) -> bool {
 }
 
 /// The parts of a member's files of a kind that may be damaged. In the log these are all bytes
-/// before its last sealed batch. That batch is the log's end, and its seal says what the batch was.
-/// So faults may damage either the batch or its seal, but not both, and only a single bit of the
-/// seal. Otherwise a batch that a loss of power leaves half written would look like a damaged last
-/// batch, and a log has no second copy to tell them apart.
+/// before its last sealed batch; that batch; or its seal. Only if the batch has a sector of zeros is
+/// it spared together with its seal: the two would then have the bytes of a torn write.
 pub fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
     let dir = directory(files);
     let whole = |file: DiskPath| Exposed { bytes: 0..disk.durable_end(&file), file };
@@ -98,9 +96,9 @@ pub fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
             let Some(newest) = segments.last() else { return Vec::new() };
             let last = LastBatch::of(disk, newest);
             match files {
-                _ if last.seal_is_damaged => Vec::new(),
+                FileKind::LogEnd if last.has_zeros && last.seal_is_damaged => Vec::new(),
                 FileKind::LogEnd => end(disk, newest, &last.frames),
-                _ if last.is_damaged => Vec::new(),
+                _ if last.has_zeros && last.is_damaged => Vec::new(),
                 _ => vec![Exposed { file: newest.file.clone(), bytes: last.seal }],
             }
         }
@@ -108,13 +106,12 @@ pub fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
     parts.into_iter().filter(|part| !part.bytes.is_empty()).collect()
 }
 
-/// The parts of a segment's last sealed batch that may rot, sector by sector. Faults leave a batch
-/// at the segment's beginning alone, since a log has no header but the one in it. They also leave
+/// The parts of a segment's last sealed batch that may rot, sector by sector. Faults leave
 /// sectors alone that a few flips would make zero, as if they had never been written.
 fn end(disk: &MemDisk, segment: &Segment, batch: &Range<u64>) -> Vec<Exposed> {
     let mut parts = Vec::new();
     let mut begin = batch.start;
-    while 0 < begin && begin < batch.end {
+    while begin < batch.end {
         let bytes = begin..(begin + 1).next_multiple_of(SECTOR_BYTES).min(batch.end);
         begin = bytes.end;
         let Ok(held) = disk.read(&segment.file, bytes.start, (bytes.end - bytes.start) as usize)
@@ -134,6 +131,7 @@ fn end(disk: &MemDisk, segment: &Segment, batch: &Range<u64>) -> Vec<Exposed> {
 struct LastBatch {
     frames: Range<u64>,
     seal: Range<u64>,
+    has_zeros: bool,
     is_damaged: bool,
     seal_is_damaged: bool,
 }
@@ -150,10 +148,11 @@ impl LastBatch {
                 last.seal.end = found.offset;
             }
             let begins = *begin.get_or_insert(found.offset);
-            if matches!(found.what, ItemKind::Seal(_) | ItemKind::SealOfDamaged(_)) {
+            if let ItemKind::Seal(seal) | ItemKind::SealOfDamaged(seal) = &found.what {
                 last = LastBatch {
                     frames: begins..found.offset,
                     seal: found.offset..found.offset,
+                    has_zeros: seal.zero_sectors > 0,
                     is_damaged: matches!(found.what, ItemKind::SealOfDamaged(_)),
                     seal_is_damaged: false,
                 };

@@ -9,6 +9,7 @@ mod random_cluster_settings;
 mod run_length;
 mod unusual_keys_and_leases;
 
+mod at_rest;
 mod auth;
 mod extend_budget_for_catch_up;
 mod kv;
@@ -21,7 +22,7 @@ use quorate_sim_cluster::store_segment_bytes;
 
 use crate::Seed;
 use crate::engine::nemesis::SeededNemesis;
-use crate::engine::{Fault, FileKind, Nanos, NodeConfig, NodeId, NoiseSeed, Stream};
+use crate::engine::{Nanos, NodeConfig, NodeId, NoiseSeed, Stream};
 use crate::scenario::{Choices, LimitsSpec, Quantity, Scenario, Spec, Within};
 use crate::schedule::{
     ClockPlan, ClusterPlan, FORMAT, LeasePlan, LimitsPlan, OperatorAction, Phases, Schedule,
@@ -29,11 +30,6 @@ use crate::schedule::{
 };
 
 const MAX_PRIORITY: u64 = 3;
-/// The limit on faults that strike a cluster at rest, and the share that hits the same member.
-const MAX_FAULTS_AT_REST: u64 = 4;
-const SAME_VICTIM_SHARE: u32 = 800_000;
-/// The share of runs in which disks may rot at rest, whatever faults there were.
-const ROT_AT_REST_SHARE: u32 = 250_000;
 /// Of the runs with absent members, the share in which those that are already down come first.
 const STAY_DOWN_SHARE: u32 = 500_000;
 /// The share of runs in which clients leave alarms active for a while, and the longest such time.
@@ -103,7 +99,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     unusual_keys_and_leases::draw(draw, &mut schedule);
     schedule.phases.altered = altered(spec, draw, &schedule);
     add_last_death(nemesis, &mut schedule);
-    schedule.phases.at_rest = at_rest(spec, draw, &schedule);
+    schedule.phases.at_rest = at_rest::draw(spec, draw, &schedule);
     schedule.cluster.lease = lease(spec, draw, &schedule);
     extend_budget_for_catch_up::allow_for(&mut schedule);
     schedule
@@ -212,38 +208,6 @@ fn altered(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<NodeId> {
     let is_wanted = stream.chance(spec.phases.altered.0);
     let node = NodeId(stream.below(u64::from(schedule.cluster.members)) as u32);
     is_wanted.then_some(node)
-}
-
-/// Draws the faults that strike the cluster at rest: repeats of earlier ones, mostly at one member.
-fn at_rest(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<Fault> {
-    let mut stream = draw.stream("at-rest", 0, 0);
-    let is_wanted = stream.chance(spec.phases.at_rest.0) && schedule.phases.quiet;
-    let victim = NodeId(stream.below(u64::from(schedule.cluster.members)) as u32);
-    let had = schedule.faults.iter().map(|scheduled| scheduled.fault.clone());
-    let mut possible: Vec<Fault> = had.filter(Fault::strikes_at_rest).collect();
-    if stream.chance(ROT_AT_REST_SHARE) {
-        let files =
-            *stream.pick(&[FileKind::Log, FileKind::LogEnd, FileKind::Store, FileKind::Snapshot]);
-        let down_for = Nanos::from_millis(1 + stream.below(300));
-        possible.extend([
-            Fault::BitRot { node: victim, files, bits: 1 + stream.below(3) as u32 },
-            Fault::MisdirectedRead { node: victim, files: FileKind::Snapshot },
-            Fault::Crash { node: victim, down_for },
-        ]);
-    }
-    if !is_wanted || possible.is_empty() {
-        return Vec::new();
-    }
-    let count = 1 + stream.below(MAX_FAULTS_AT_REST);
-    let mut strikes: Vec<Fault> = (0..count).map(|_| stream.pick(&possible).clone()).collect();
-    for fault in &mut strikes {
-        if let ([node], true) = (&mut fault.nodes_mut()[..], stream.chance(SAME_VICTIM_SHARE)) {
-            **node = victim;
-        }
-    }
-    // Restarts come last, since a member meets rot and misdirected reads when it starts.
-    strikes.sort_by_key(|fault| fault.duration().is_some());
-    strikes
 }
 
 /// Whether this run uses a table of the scenario. A swarm decides that at random.

@@ -7,21 +7,24 @@
 //! `sole_member_repairs`, `refuses_lost_disk`). [`exposed`](crate::nodes::exposed) finds the bytes
 //! of a file that may rot.
 //!
-//! A member counts as damaged until it has read the damaged bytes, has caught up, and votes again.
+//! A member counts as damaged until it has read the damaged bytes, has caught up, and is out of
+//! doubt. Any number of members may be damaged at once, while the others are a quorum. At rest all
+//! logs but one may be: a member in doubt can then tell that the intact log has what it lost. While
+//! logs grow it often cannot, since it may have committed an entry with another damaged member.
+//!
 //! Damage spares the last batch of a log as far as it would look like a torn write. No write to the
-//! log is misdirected: a member cannot detect the loss of a record that is nowhere, and could lose
-//! a vote.
+//! log is misdirected: the log would have the bytes of a crash before that write.
 //!
 //! A replaced machine gets its old id, where a server would draw a new one. So the simulator drops
 //! a peer's answer that the machine has run before, and delivers messages of an id that was added
 //! again.
 
-use quorate_engine::{Fault, Nanos, NodeId};
+use quorate_engine::{Fault, FileKind, Nanos, NodeId};
 use quorate_oracle::consensus::Slot;
 use quorate_oracle::consensus::quorum::{Group, Members};
 use quorate_raft::{Configuration, LogIndex, Role};
 
-use super::shadow_logs::{FOUNDING_INDEX, GroupInForce, ShadowCluster, last_of};
+use super::shadow_logs::{FOUNDING_INDEX, GroupInForce, ShadowCluster, ShadowMember, last_of};
 use crate::check_exceptions::Exception;
 use crate::schedule::{Phases, PlannedChange, Schedule};
 
@@ -38,20 +41,62 @@ pub(crate) fn unnoticed_jumps(schedule: &Schedule) -> Nanos {
 }
 
 impl ShadowCluster {
-    /// Whether a fault may damage a member's disk. `asked` is the operator's pending configuration.
-    pub(crate) fn may_damage_now(&self, node: NodeId, asked: Option<&Configuration>) -> bool {
+    /// Whether a fault may damage a member's files. `asked` is the operator's pending configuration,
+    /// and `at_rest` has the absent members once no scheduled fault strikes any more.
+    pub(crate) fn may_damage_now(
+        &self,
+        node: NodeId,
+        files: FileKind,
+        asked: Option<&Configuration>,
+        at_rest: Option<&[NodeId]>,
+    ) -> bool {
         let is_repairable = self.may_damage(node.index())
-            && asked.is_none_or(|next| self.has_sound_quorum(next, Some(node)));
+            && asked.is_none_or(|next| self.has_sound_quorum(next, Some(node)))
+            || at_rest.is_some_and(|absent| {
+                asked.is_none() && self.may_damage_at_rest(node.index(), files, absent)
+            });
         !self.exceptions.allow(Exception::DamageLeftOut, !is_repairable)
     }
 
-    /// Whether the other members can repair a member's disk: they have committed something, none of
-    /// them is damaged, and they are a quorum.
+    /// Whether the other members can repair a member's disk: they have committed something, and
+    /// those with sound disks are a quorum.
     pub(super) fn may_damage(&self, member: usize) -> bool {
-        let others = self.members_where(|replica| replica.node.index() != member);
-        !self.committed.is_empty()
-            && others.nodes().all(|other| self.members[other].damage.is_none())
-            && self.is_quorum_everywhere(others, Members::default())
+        let sound = self.members_where(|it| it.node.index() != member && it.damage.is_none());
+        !self.committed.is_empty() && self.is_quorum_everywhere(sound, Members::default())
+    }
+
+    /// Whether the damaged members would all vote for a member with an intact log. They are down,
+    /// have had just the committed entries, and keep the last seal that says so.
+    pub(super) fn may_damage_at_rest(
+        &self,
+        member: usize,
+        files: FileKind,
+        absent: &[NodeId],
+    ) -> bool {
+        let is_settled = |it: &ShadowMember| !it.is_writing() && it.durable == self.committed;
+        let is_victim = |it: &&ShadowMember| it.node.index() == member || it.damage.is_some();
+        let knows_its_loss = |it: &ShadowMember| {
+            let damage = it.damage.unwrap_or_default();
+            !it.running
+                && is_settled(it)
+                && !damage.in_last_seal
+                && !damage.needs_scrub
+                && !it.abstains()
+        };
+        let group = self.groups.get(self.committed_group()).group;
+        // A victim that has lost the entry which added this member might think itself alone.
+        let may_lead = |it: &ShadowMember| {
+            !is_victim(&it)
+                && is_settled(it)
+                && !absent.contains(&it.node)
+                && group.electorate().contains(it.node.index())
+                && self.groups.all().all(|past| past.group.contains(it.node.index()))
+        };
+        let present = self.members_where(|it| !absent.contains(&it.node));
+        matches!(files, FileKind::Log | FileKind::LogEnd)
+            && self.members.iter().filter(is_victim).all(knows_its_loss)
+            && self.members.iter().any(may_lead)
+            && self.is_quorum_everywhere(present, Members::default())
     }
 
     /// Whether the members with sound disks are a quorum of a group, without the member `but`.
@@ -62,7 +107,10 @@ impl ShadowCluster {
 
     pub(crate) fn may_strike_at_rest(&self, fault: &Fault, absent: &[NodeId]) -> bool {
         let nodes = fault.nodes();
-        let is_fatal = fault.destroys() && !self.can_do_without(&[absent, &nodes].concat(), &[]);
+        let is_repaired_by_one = matches!(fault, Fault::BitRot { node, files, .. } if self.may_damage_at_rest(node.index(), *files, absent));
+        let is_fatal = fault.destroys()
+            && !is_repaired_by_one
+            && !self.can_do_without(&[absent, &nodes].concat(), &[]);
         !nodes.iter().any(|node| absent.contains(node))
             && !self.exceptions.allow(Exception::DamageLeftOut, is_fatal)
     }
@@ -90,12 +138,12 @@ impl ShadowCluster {
             || !self.can_do_without(nodes, &leaving)
     }
 
-    /// Whether the others are a quorum. While a disk is damaged, every member may be needed.
+    /// Whether those of the others that have sound disks are a quorum.
     pub(super) fn can_do_without(&self, absent: &[NodeId], leaving: &[NodeId]) -> bool {
         let leaving = self.members_where(|replica| leaving.contains(&replica.node));
-        let left = self.members_where(|replica| !absent.contains(&replica.node));
-        self.members.iter().all(|replica| replica.damage.is_none() && !replica.abstains())
-            && self.is_quorum_everywhere(left, leaving)
+        let is_sound = |it: &ShadowMember| it.damage.is_none() && !it.abstains();
+        let left = self.members_where(|it| !absent.contains(&it.node) && is_sound(it));
+        self.is_quorum_everywhere(left, leaving)
     }
 
     /// Whether `some` are a quorum of every group that is in force at any member, or may come into

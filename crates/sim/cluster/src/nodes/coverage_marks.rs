@@ -2,7 +2,8 @@
 //! of these events are also moments that trigger faults.
 
 use quorate_member::{Health, Member};
-use quorate_raft::{Change, LogIndex, MembershipChange, ProtocolView, Role};
+use quorate_raft::{Change, LogIndex, MembershipChange, ProtocolView, Role, Term};
+use quorate_wal::UNKNOWN_LAST_INDEX;
 
 use super::message::{Io, mark_if};
 use crate::schedule::Moment;
@@ -16,6 +17,9 @@ pub(crate) struct Milestones {
     hands_over: bool,
     pending_reads: usize,
     abstains: bool,
+    has_lost_end: bool,
+    /// The term of its vote, if it has cast one in its present term.
+    voted_in: Option<Term>,
     leases: usize,
     alarms: usize,
     health: Health,
@@ -31,6 +35,8 @@ impl Milestones {
             hands_over: view.transfer.is_some(),
             pending_reads: view.pending_reads,
             abstains: view.abstains,
+            has_lost_end: member.doubt().is_some_and(|(_, index)| index.0 == UNKNOWN_LAST_INDEX),
+            voted_in: view.vote.map(|_| view.term),
             leases: member.store().leases().len(),
             alarms: member.cluster_state().alarms().list(None).count(),
             health: member.health(),
@@ -62,6 +68,8 @@ impl Milestones {
             ("snapshot-installed", is_new && came),
             ("snapshot-taken", is_new && !came),
             ("log-repaired", before.abstains && !now.abstains),
+            ("lost-end-repaired", before.has_lost_end && !now.has_lost_end),
+            ("voted-in-doubt", now.abstains && now.voted_in > before.voted_in),
             ("lease-ended", now.leases < before.leases),
             ("store-repaired", new.repaired > old.repaired),
             ("store-fetched", new.fetched > old.fetched),

@@ -409,7 +409,9 @@ impl System for Cluster {
         view: &View<'_, Cluster>,
     ) -> Option<Vec<Exposed>> {
         let asked = self.operator_in(view).and_then(OperatorNode::expected);
-        let allowed = self.is_member(node) && self.shadow().may_damage_now(node, asked);
+        let at_rest = self.shared.phase.is_quiet().then_some(&self.absent[..]);
+        let allowed =
+            self.is_member(node) && self.shadow().may_damage_now(node, files, asked, at_rest);
         let disk = view.disk(node).filter(|_| allowed)?;
         Some(exposed(disk, files))
     }

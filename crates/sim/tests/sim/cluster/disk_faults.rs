@@ -57,15 +57,11 @@ fn rotten_snapshots_are_passed_over() {
 }
 
 #[test]
-fn a_member_with_a_rotten_log_recovers_or_is_named_and_the_others_continue() {
+fn a_member_with_a_rotten_log_recovers() {
     let outcome = rotten(FileKind::Log);
     assert_eq!(outcome.failure, None);
     assert!(outcome.counters.get(Count::BitRot) >= 1, "{:?}", outcome.counters.faults());
-    for (node, reason) in &outcome.refusals {
-        assert_eq!(*node, NodeId(1), "{reason}");
-        assert!(reason.contains("member/wal"), "{reason}");
-    }
-    assert_eq!(outcome.counters.get(Count::StartRefused), outcome.refusals.len() as u64);
+    assert_eq!(outcome.refusals, BTreeMap::new());
 }
 
 #[test]
@@ -90,14 +86,37 @@ fn a_bit_of_the_last_seal_that_flips_costs_a_member_nothing() {
         |millis| at(millis, Fault::Crash { node: NodeId(1), down_for: Nanos::from_millis(100) });
     let rot =
         |millis| at(millis, Fault::BitRot { node: NodeId(1), files: FileKind::LogSeal, bits: 1 });
-    // The second one would make two.
-    schedule.faults = vec![down(700), rot(750), rot(760), down(1_400), rot(1_450)];
+    schedule.faults = vec![down(700), rot(750), down(1_400), rot(1_450)];
     let outcome = lived(schedule);
     assert_eq!(outcome.failure, None);
     assert_eq!(outcome.counters.get(Count::BitRot), 2, "{:?}", outcome.counters.faults());
     assert_eq!(outcome.refusals, BTreeMap::new());
     assert_eq!(outcome.marks.get("flipped-bit-set-right"), Some(&2), "{:?}", outcome.marks);
     assert!(!outcome.marks.contains_key("log-damage-met"), "{:?}", outcome.marks);
+}
+
+#[test]
+fn a_member_whose_last_seal_is_lost_recovers() {
+    let mut schedule = quiet();
+    let down = Fault::Crash { node: NodeId(1), down_for: Nanos::from_millis(100) };
+    let rot = |files| at(750, Fault::BitRot { node: NodeId(1), files, bits: 1 });
+    schedule.faults = vec![at(700, down), rot(FileKind::LogEnd), rot(FileKind::LogSeal)];
+    let outcome = lived(schedule);
+    assert_eq!((outcome.failure, outcome.refusals), (None, BTreeMap::new()));
+    assert!(outcome.marks.contains_key("lost-end-repaired"), "{:?}", outcome.marks);
+}
+
+#[test]
+fn two_members_in_doubt_elect_the_third() {
+    let mut schedule = quiet();
+    let nodes = Vec::from_iter((0..3).map(NodeId));
+    let rot = |node| Fault::BitRot { node: NodeId(node), files: FileKind::Log, bits: 8 };
+    let power_loss = Fault::PowerLoss { nodes, down_for: Nanos::from_millis(100) };
+    schedule.phases.quiet = true;
+    schedule.phases.at_rest = vec![power_loss, rot(1), rot(2)];
+    let outcome = lived(schedule);
+    assert_eq!(outcome.failure, None);
+    assert!(outcome.marks.contains_key("voted-in-doubt"), "{:?}", outcome.marks);
 }
 
 #[test]

@@ -138,9 +138,7 @@ impl Drill<'_> {
                 Ok((member, _)) => self.judge(&member)?,
                 Err(error) => {
                     let Drill { shadow, member, disk, .. } = self;
-                    let reason = &error.to_string();
-                    starts_after_faults::check(shadow, *member, reason, disk)?;
-                    return starts_after_faults::check_log_is_lost(shadow, *member, reason, disk);
+                    return starts_after_faults::check(shadow, *member, &error.to_string(), disk);
                 }
             }
         }
@@ -174,13 +172,26 @@ impl Drill<'_> {
             self.shadow.locate_damage(self.member, &self.disk);
             return self.events.push(format!("{file} is lost"));
         }
+        if files == FileKind::LogSeal && self.varies() {
+            return self.shorten(file);
+        }
         self.disk.flip_bit(file, bit);
-        // More damage to the last seal could hide a vote.
-        if files != FileKind::LogSeal {
+        if files != FileKind::LogSeal || !self.varies() {
             self.disk.flip_bit(file, bit + 1);
         }
         self.shadow.locate_damage(self.member, &self.disk);
         self.events.push(format!("byte {} of {file} rots", bit / 8));
+    }
+
+    /// Takes all of the newest segment away: its content, or its file.
+    fn shorten(&mut self, file: &DiskPath) {
+        let is_removed = self.stream.chance(500_000);
+        let lost = if is_removed { self.disk.remove(file) } else { self.disk.set_len(file, 0) };
+        lost.expect("the file is there");
+        self.disk.power_loss(|_| true);
+        self.shadow.damage(self.member, FileKind::Log);
+        self.shadow.spare_nothing(self.member);
+        self.events.push(format!("{file} is {}", if is_removed { "lost" } else { "emptied" }));
     }
 
     fn interrupt_a_start(&mut self) {

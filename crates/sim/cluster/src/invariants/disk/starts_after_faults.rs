@@ -1,8 +1,8 @@
 //! StartsAgain: a member recovers from any crash, power loss and failed disk operation.
 //!
 //! It also starts after damage, and fetches the lost data from its peers. It may refuse only if it
-//! knows no peer, or if its log has lost the header with its id or the seal with its vote. It sets
-//! no intact file aside after a bad read, and a start leaves nothing in the log to repair.
+//! knows no peer. It sets no intact file aside after a bad read, and a start leaves nothing in the
+//! log to repair.
 
 use quorate_engine::FileKind;
 use quorate_oracle::consensus::slot_at;
@@ -11,14 +11,13 @@ use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk};
 use quorate_wal::Wal;
 
-use super::damage_has_cause::may_misread;
 use crate::check_exceptions::Exception;
-use crate::invariants::shadow_logs::{ShadowCluster, log_rot};
+use crate::invariants::shadow_logs::ShadowCluster;
 use crate::invariants::{Breach, Checked, Context, Event, Invariant, MemberStep, ensure, files};
 
 pub(crate) const NAME: &str = "StartsAgain";
 pub(crate) const STATEMENT: &str = "a member starts from whatever crashes, losses of power and \
-    failed operations leave on its disk; it refuses nothing but damage to its log";
+    failed operations leave on its disk; it refuses damage only if it knows no peer";
 
 pub(crate) struct StartsAgain;
 
@@ -36,19 +35,7 @@ impl Invariant for StartsAgain {
         match event {
             Event::Started(node) => check_snapshots(shadow, member, &node.activity.unreadable),
             Event::Refused(reason) => {
-                let disk = run.cluster.disk(run.step.node);
-                // No check knows what a misdirected read has made of a damaged log.
-                let is_damaged = shadow.members[member].damage.is_some_and(|it| it.in_log);
-                let may_misread = may_misread(run.schedule, FileKind::Log);
-                if shadow.exceptions.allow(Exception::RefusesDamagedLog, is_damaged && may_misread)
-                {
-                    return Ok(());
-                }
-                check(shadow, member, reason, disk)?;
-                if may_misread {
-                    return Ok(());
-                }
-                check_log_is_lost(shadow, member, reason, disk)
+                check(shadow, member, reason, run.cluster.disk(run.step.node))
             }
             Event::End => (run.cluster.members())
                 .try_for_each(|(node, _, disk)| check_set_aside(shadow, node.index(), disk)),
@@ -66,11 +53,9 @@ pub(crate) fn check(
 ) -> Checked {
     let damage = shadow.members[member].damage.unwrap_or_default();
     if damage.in_log {
-        let may_refuse = damage.in_last_seal
-            || log_rot::is_in_newest_header(disk)
-            || !has_permanent_peer(shadow, member);
+        let may_refuse = !has_permanent_peer(shadow, member);
         return ensure(
-            shadow.exceptions.allow(Exception::RefusesDamagedLog, may_refuse),
+            shadow.exceptions.allow(Exception::RefusesAsSoleMember, may_refuse),
             NAME,
             "refuses-intact-vote",
             &[&member, &reason.to_string()],
@@ -97,21 +82,6 @@ pub(crate) fn check(
             )
         },
     )
-}
-
-/// A damaged log excuses a refusal only if the vote or the peers may be lost. A log that can be read
-/// has the vote, and no lost entry can hide a peer that has been in every group.
-pub(crate) fn check_log_is_lost(
-    shadow: &ShadowCluster,
-    member: usize,
-    reason: &str,
-    disk: &MemDisk,
-) -> Checked {
-    let has_peer = has_permanent_peer(shadow, member);
-    let may_refuse = !has_peer || Wal::read(disk, directory(FileKind::Log)).is_err();
-    ensure(may_refuse, NAME, "refuses-readable-log", &[&member], || {
-        format!("n{member} does not start, though it has a peer and knows its vote\n  {reason}")
-    })
 }
 
 /// Whether another member was in every group, so that no loss of entries can hide it.

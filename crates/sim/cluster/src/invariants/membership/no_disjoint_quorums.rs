@@ -61,7 +61,7 @@ fn electable(shadow: &ShadowCluster, member: usize) -> Option<Candidate> {
     // A voter whose removal is not committed campaigns too, though its own vote does not count
     // (dissertation 4.2.2). So may a learner.
     let mut groups = shadow.possible_groups(replica);
-    if replica.abstains() || !groups.any(|group| group.contains(member)) {
+    if !replica.trusts(replica.last()) || !groups.any(|group| group.contains(member)) {
         return None;
     }
     let (group, willing) = (shadow.group(member), shadow.willing_voters(replica));

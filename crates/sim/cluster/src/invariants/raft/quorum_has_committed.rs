@@ -39,7 +39,7 @@ pub(crate) fn check(shadow: &ShadowCluster, member: usize) -> Checked {
         return Ok(());
     }
     let slot = slot_at(&replica.log, commit);
-    // Members that abstain vote for no candidate.
+    // Members in doubt vote for no candidate that lacks what they have lost.
     let lacking = shadow
         .members_where(|other| !other.abstains() && slot_at(other.current_log(), commit) != slot);
     let group = shadow.group(member);

@@ -12,9 +12,10 @@ use crate::nodes::MemberNode;
 /// Damage to a member's disk that is not repaired yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Damage {
-    /// The log was damaged since the last start, so a vote may be lost.
+    /// The log was damaged before its last batch since the last start.
     pub(crate) in_log: bool,
-    /// A seal was damaged since the last start, when it was the log's last.
+    /// A seal was damaged since the last start, when it was the log's last. So the member may not
+    /// know how much it has lost.
     pub(crate) in_last_seal: bool,
     /// The damage to the log has spared the entries up to this one, as far as it was located.
     pub(crate) spared: Option<LogIndex>,
@@ -61,7 +62,8 @@ impl ShadowCluster {
         let damage = self.members[member].damage.get_or_insert_default();
         damage.in_log |= files == FileKind::Log;
         damage.in_last_seal |= files == FileKind::LogSeal;
-        damage.may_be_alone |= is_alone || matches!(files, FileKind::Log | FileKind::LogEnd);
+        damage.may_be_alone |=
+            is_alone || matches!(files, FileKind::Log | FileKind::LogEnd | FileKind::LogSeal);
         match files {
             FileKind::Log | FileKind::LogEnd | FileKind::LogSeal | FileKind::Snapshot => {
                 damage.needs_start = true;
@@ -75,6 +77,13 @@ impl ShadowCluster {
         if let Some(damage) = &mut self.members[member].damage {
             let spared = log_rot::spared_entries(disk);
             damage.spared = Some(damage.spared.map_or(spared, |earlier| earlier.min(spared)));
+        }
+    }
+
+    /// Notes that the [damage](Self::damage) may have struck any entry.
+    pub(crate) fn spare_nothing(&mut self, member: usize) {
+        if let Some(damage) = &mut self.members[member].damage {
+            damage.spared = Some(LogIndex::ZERO);
         }
     }
 

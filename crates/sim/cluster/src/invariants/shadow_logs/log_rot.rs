@@ -1,7 +1,7 @@
 //! Says how much harm the rot in a member's log can do.
 //!
 //! It goes by the bytes that the disk has changed, and walks the frames before them by itself. So a
-//! mistake in the log's reader cannot excuse a refusal or a loss.
+//! mistake in the log's reader cannot excuse a loss.
 
 use prost::Message as _;
 use quorate_engine::FileKind;
@@ -16,14 +16,6 @@ const WORD: usize = 8;
 const CHECKSUM_RECORD: i64 = 4;
 /// Where a seal's data has the commit index and the last index.
 const SEALED_INDICES_AT: [usize; 2] = [32, 40];
-
-/// Whether the newest segment has rot before the end of its first seal. If not, it tells whose log
-/// this is, whatever has become of the others.
-pub(crate) fn is_in_newest_header(disk: &MemDisk) -> bool {
-    let newest = disk.files().filter(|file| is_segment(file)).max();
-    let first_rot = disk.rotten_bytes().filter(|(file, _)| Some(*file) == newest).min();
-    first_rot.is_some_and(|(file, byte)| committed_before(disk, file, byte).is_none())
-}
 
 /// The committed entries that lie before all rot in the log. Without rot there is no limit.
 pub(super) fn spared_entries(disk: &MemDisk) -> LogIndex {

@@ -5,7 +5,7 @@
 //! batch is durable once the disk has completed it and holds nothing unsynced.
 
 mod disk_damage;
-pub(super) mod log_rot;
+mod log_rot;
 pub(super) mod update_checks;
 
 use std::hash::{Hash as _, Hasher as _};
@@ -88,7 +88,7 @@ pub(crate) struct State {
     pub(crate) last_index: LogIndex,
     /// The index of the latest snapshot.
     pub(crate) snapshot: LogIndex,
-    /// The member neither votes nor campaigns, since its disk may have lost acknowledged entries.
+    /// The member is in doubt, since its disk may have lost acknowledged entries.
     pub(crate) abstains: bool,
     /// How often the member has fetched a peer's store since it started.
     pub(crate) fetched: u64,
@@ -309,9 +309,15 @@ impl ShadowMember {
         self.pending_batch.is_some()
     }
 
-    /// Whether the member takes no part in elections, now or when it starts again.
+    /// Whether the member is in doubt, now or when it starts again.
     pub(crate) fn abstains(&self) -> bool {
         if self.running { self.state.abstains } else { !self.lost.is_empty() }
+    }
+
+    /// Whether a log that ends at `last` is as up to date as those that the member is missing.
+    pub(crate) fn trusts(&self, last: (Term, LogIndex)) -> bool {
+        !self.abstains()
+            || !self.lost.is_empty() && self.lost.iter().all(|log| last >= last_of(log))
     }
 
     pub(crate) fn group(&self) -> GroupId {
@@ -376,7 +382,7 @@ impl ShadowCluster {
     /// The members that would vote for a candidate, as far as logs decide.
     pub(crate) fn willing_voters(&self, candidate: &ShadowMember) -> Members {
         let last = candidate.last();
-        self.members_where(|voter| !voter.abstains() && voter.last() <= last)
+        self.members_where(|voter| voter.trusts(last) && voter.last() <= last)
     }
 
     /// The group in force at a member, and those before it that a truncation could bring back.

@@ -1,5 +1,5 @@
 //! A member whose damaged disk has lost entries breaks no promise, as long as the member says so
-//! and takes no part in elections. Without damage, or if the member does not say so, the loss is a
+//! and is in doubt. Without damage, or if the member does not say so, the loss is a
 //! broken promise.
 
 use quorate_engine::FileKind;
@@ -173,7 +173,7 @@ fn monotonic_match_lets_a_match_go_back_only_for_entries_that_the_follower_has_l
 }
 
 #[test]
-fn only_a_member_whose_log_is_damaged_may_refuse_to_start() {
+fn no_damage_lets_a_member_with_peers_refuse_to_start() {
     let mut shadow = shadow(&[&[1], &[1], &[1]]);
     let check = |shadow: &ShadowCluster| {
         starts_after_faults::check(shadow, 0, "the log is corrupt", &MemDisk::new())
@@ -190,7 +190,7 @@ fn only_a_member_whose_log_is_damaged_may_refuse_to_start() {
     shadow.damage(0, FileKind::Log);
     assert_reports(check(&shadow), starts_after_faults::NAME, "its id and vote are intact");
     shadow.damage(0, FileKind::LogSeal);
-    assert_eq!(check(&shadow), Ok(()));
+    assert_reports(check(&shadow), starts_after_faults::NAME, "its id and vote are intact");
     shadow.boot(0, recovered(log(&[1])), true);
     assert_may_not(&shadow);
     shadow.damage(0, FileKind::Log);
@@ -265,6 +265,24 @@ fn a_disk_may_be_damaged_only_if_the_other_members_can_repair_it() {
     let mut one = shadow(&[&[1]]);
     one.committed = log(&[1]);
     assert!(!one.may_damage(0), "nobody has what it would lose");
+}
+
+#[test]
+fn a_minority_may_be_damaged_at_once_and_at_rest_all_but_one() {
+    let mut five = shadow(&[&[1u64, 1][..]; 5]);
+    five.committed = log(&[1, 1]);
+    five.damage(0, FileKind::Log);
+    assert!(five.may_damage(1));
+    five.damage(1, FileKind::Log);
+    assert!(!five.may_damage(2), "n3 and n4 are no quorum");
+    assert!(!five.may_damage_at_rest(2, FileKind::Log, &[]), "the logs may still grow");
+    (0..5).for_each(|member| five.crash(member));
+    assert!(five.may_damage_at_rest(2, FileKind::Log, &[]));
+    assert!(!five.may_damage_at_rest(2, FileKind::LogSeal, &[]), "it would not know its loss");
+    let others = [3, 4].map(quorate_engine::NodeId);
+    assert!(!five.may_damage_at_rest(2, FileKind::Log, &others), "no intact log would be up");
+    five.members[0].durable = log(&[1, 1, 1]);
+    assert!(!five.may_damage_at_rest(2, FileKind::Log, &[]), "n0 may have committed entry 3");
 }
 
 #[test]

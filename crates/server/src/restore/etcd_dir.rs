@@ -1,7 +1,8 @@
 //! Reads the data directory of a stopped etcd, without changing it.
 //!
 //! etcd acknowledges a write once its log has it, and commits its database later. So the database
-//! is a complete backup only if the log has no request after the applied index.
+//! is a complete backup only if the log has no request after the applied index. Only a log that
+//! reaches that index can show this: an operator who moves etcd's log may leave an old copy behind.
 
 use std::fs::File;
 use std::io;
@@ -117,6 +118,14 @@ pub fn backup_of_etcd_with_log(
     data_dir: &Path,
     wal_dir: Option<&Path>,
 ) -> Result<Backup, MigrateError> {
+    open_with_log(data_dir, wal_dir).map(|(backup, _)| backup)
+}
+
+/// The backup, and the log which shows that it has every write.
+pub(crate) fn open_with_log(
+    data_dir: &Path,
+    wal_dir: Option<&Path>,
+) -> Result<(Backup, EtcdLog), MigrateError> {
     let file = File::open(data_dir.join(DATABASE)).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound | io::ErrorKind::NotADirectory => MigrateError::NoDatabase,
         _ => BackupError::Io(error).into(),
@@ -125,20 +134,44 @@ pub fn backup_of_etcd_with_log(
         return Err(MigrateError::Running);
     }
     let backup = Backup::open(file)?;
-    let (applied, log) = (backup.applied(), EtcdLog::read(data_dir, wal_dir)?);
-    if let Some(unreadable) = log.unreadable {
-        return Err(MigrateError::Log(unreadable));
+    let log = current_log(data_dir, wal_dir, backup.applied())?;
+    Ok((backup, log))
+}
+
+/// The log that etcd wrote last, if it has no request after `applied`.
+///
+/// Either place may be outdated: `--wal-dir` often outlives the log that it was for, and the data
+/// directory may hold an old copy. If both logs reach the database, neither may go beyond it.
+fn current_log(
+    data_dir: &Path,
+    wal_dir: Option<&Path>,
+    applied: u64,
+) -> Result<EtcdLog, MigrateError> {
+    let only = |log: EtcdLog| {
+        let log = log.reaching(applied)?;
+        log.check_applied(applied).map(|()| log)
+    };
+    let Some(wal_dir) = wal_dir.filter(|dir| has_log(dir) && has_own_log(data_dir)) else {
+        return only(EtcdLog::read(data_dir, wal_dir)?);
+    };
+    let named = EtcdLog::read_in(wal_dir, wal_dir)?;
+    let Ok(own) = EtcdLog::read(data_dir, None) else { return only(named) };
+    if own.supersedes(&named) && own.end() >= applied {
+        return only(own);
     }
-    let end = log.last_entry.max(log.snapshot);
-    if wal_dir.is_some() && end < applied {
-        return Err(MigrateError::Log(format!(
-            "it ends at entry {end} and the database at {applied}, so it is an old log or another member's"
-        )));
-    }
-    match log.last_request.max(log.snapshot) {
-        last if last > applied => Err(MigrateError::Unapplied { applied, last }),
-        _ => Ok(backup),
-    }
+    own.check_applied(applied)?;
+    let is_outdated = named.unreadable.is_none() && named.end() < applied;
+    only(if is_outdated { own } else { named })
+}
+
+fn has_own_log(data_dir: &Path) -> bool {
+    has_log(&data_dir.join(MEMBER_DIR).join(WAL_DIR))
+}
+
+/// A disk that is mounted for the log may hold other files, such as `lost+found`.
+fn has_log(dir: &Path) -> bool {
+    let mut files = dir.read_dir().into_iter().flatten().flatten();
+    files.any(|file| file.path().extension().is_some_and(|extension| extension == "wal"))
 }
 
 /// A summary of the log in a data directory.
@@ -153,6 +186,8 @@ pub(crate) struct EtcdLog {
     last_entry: u64,
     /// The index of the newest snapshot.
     snapshot: u64,
+    /// The index of the oldest snapshot, or 0 if there is none.
+    first_snapshot: u64,
     /// The members that the entries of the first term add.
     founders: Vec<InitialMember>,
     /// Whether the log has any entry that does not add a founder.
@@ -162,12 +197,10 @@ pub(crate) struct EtcdLog {
 }
 
 impl EtcdLog {
-    /// Reads the log in the data directory, or else the one in `wal_dir`. That flag often outlives
-    /// the log that it was for.
+    /// Reads the log in the data directory, or else the one in `wal_dir`.
     pub(crate) fn read(data_dir: &Path, wal_dir: Option<&Path>) -> Result<EtcdLog, MigrateError> {
         let own = Path::new(MEMBER_DIR).join(WAL_DIR);
-        let has_own = data_dir.join(&own).read_dir().is_ok_and(|mut files| files.next().is_some());
-        match wal_dir.filter(|_| !has_own) {
+        match wal_dir.filter(|_| !has_own_log(data_dir)) {
             Some(wal_dir) => EtcdLog::read_in(wal_dir, wal_dir),
             None => EtcdLog::read_in(&data_dir.join(&own), &own),
         }
@@ -183,7 +216,7 @@ impl EtcdLog {
             chain = inspect::segment(&disk, segment, chain, |found| match found.what {
                 ItemKind::Metadata(metadata) => log.owner = Metadata::decode(metadata).ok(),
                 ItemKind::Entry(entry) => log.add(&entry),
-                ItemKind::Snapshot(snapshot) => log.snapshot = log.snapshot.max(snapshot.index),
+                ItemKind::Snapshot(snapshot) => log.add_snapshot(snapshot.index),
                 ItemKind::Seal(_) | ItemKind::SealOfDamaged(_) => log.is_sealed = true,
                 ItemKind::Undecodable(why) | ItemKind::Unreadable { found: why, .. } => {
                     let location = format!("{shown}/{}, byte {}", segment.file, found.offset);
@@ -194,6 +227,47 @@ impl EtcdLog {
             .map_err(failed)?;
         }
         Ok(log)
+    }
+
+    /// The last index that the log has, as an entry or in a snapshot.
+    fn end(&self) -> u64 {
+        self.last_entry.max(self.snapshot)
+    }
+
+    /// Refuses a log that is damaged or ends before the database, and so may hide writes.
+    fn reaching(self, applied: u64) -> Result<EtcdLog, MigrateError> {
+        if let Some(unreadable) = self.unreadable {
+            return Err(MigrateError::Log(unreadable));
+        }
+        let end = self.end();
+        if end < applied {
+            return Err(MigrateError::Log(format!(
+                "it ends at entry {end} and the database at {applied}, so it is an old log or \
+                 another member's"
+            )));
+        }
+        Ok(self)
+    }
+
+    /// Refuses a log that has requests which the database lacks.
+    fn check_applied(&self, applied: u64) -> Result<(), MigrateError> {
+        match self.last_request.max(self.snapshot) {
+            last if last > applied => Err(MigrateError::Unapplied { applied, last }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether `etcdutl snapshot restore` has written this log, and `other` is from before that. A
+    /// copy of this log would begin with the same snapshot.
+    fn supersedes(&self, other: &EtcdLog) -> bool {
+        self.restored_identity().is_some() && other.first_snapshot != self.first_snapshot
+    }
+
+    fn add_snapshot(&mut self, index: u64) {
+        self.snapshot = self.snapshot.max(index);
+        if self.first_snapshot == 0 {
+            self.first_snapshot = index;
+        }
     }
 
     fn add(&mut self, entry: &Entry) {
@@ -212,9 +286,10 @@ impl EtcdLog {
 
     /// The member and its cluster, if `etcdutl snapshot restore` has written the log and no etcd
     /// has added to it. Such a log has an entry for each founder, and a snapshot of just these.
-    pub(crate) fn restored_identity(self) -> Option<Identity> {
-        let Metadata { node_id, cluster_id } = self.owner?;
-        let (id, members) = (NodeId(node_id), self.founders);
+    pub(crate) fn restored_identity(&self) -> Option<Identity> {
+        let &Metadata { node_id, cluster_id } = self.owner.as_ref()?;
+        let id = NodeId(node_id);
+        let members = self.founders.clone();
         let is_restored = !self.has_run
             && self.snapshot == members.len() as u64
             && members.iter().any(|member| member.id == id);

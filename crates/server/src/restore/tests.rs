@@ -273,4 +273,60 @@ fn a_wal_dir_that_is_left_over_neither_hides_writes_nor_prevents_a_conversion() 
 
     let restored = copy_of("restored");
     prepare(&options(restored.path()), Some(Path::new("gone"))).expect("it has its log");
+    let restored = copy_of("restored");
+    let from_before = testdata("killed/member/wal");
+    prepare(&options(restored.path()), Some(&from_before)).expect("etcdutl wrote the later log");
+}
+
+/// The database of one directory, with the log of another.
+fn mixed(database: &str, log: &str) -> TempDir {
+    let folder = copy_of(database);
+    fs::copy(testdata(log).join(SEGMENT), folder.path().join(SEGMENT)).expect("there is space");
+    folder
+}
+
+#[test]
+fn an_old_copy_of_the_log_neither_hides_a_write_nor_hides_the_current_log() {
+    // `restored` has the shortest log, and `killed` continues that of `stopped`.
+    for (database, inside, named, expected) in [
+        ("killed", "stopped", None, "too short"),
+        ("stopped", "restored", None, "too short"),
+        ("killed", "stopped", Some("restored"), "too short"),
+        ("killed", "stopped", Some("killed"), "unapplied"),
+        ("stopped", "stopped", Some("killed"), "unapplied"),
+        ("stopped", "killed", Some("stopped"), "unapplied"),
+        ("stopped", "restored", Some("stopped"), "whole"),
+        ("stopped", "stopped", Some("restored"), "whole"),
+        ("stopped", "stopped", Some("stopped"), "whole"),
+    ] {
+        let folder = mixed(database, inside);
+        let wal_dir = named.map(|name| testdata(name).join("member/wal"));
+        let found = match backup_of_etcd_with_log(folder.path(), wal_dir.as_deref()) {
+            Ok(_) => "whole",
+            Err(MigrateError::Unapplied { .. }) => "unapplied",
+            Err(MigrateError::Log(why)) if why.contains("old log") => "too short",
+            Err(other) => panic!("{other}"),
+        };
+        assert_eq!(found, expected, "database {database}, logs {inside} and {named:?}");
+    }
+}
+
+#[test]
+fn a_damaged_log_in_the_wal_dir_is_not_passed_over_for_a_whole_copy() {
+    let damaged = copy_of("killed");
+    let log = File::options().write(true).open(damaged.path().join(SEGMENT)).expect("it is there");
+    log.write_all_at(b"damage", 600).expect("there is space");
+    let wal_dir = damaged.path().join("member/wal");
+    let refused = backup_of_etcd_with_log(&testdata("stopped"), Some(&wal_dir));
+    assert!(matches!(refused, Err(MigrateError::Log(_))));
+}
+
+#[test]
+fn an_old_log_of_etcdutl_does_not_make_a_directory_in_which_etcd_has_run_look_restored() {
+    let folder = mixed("stopped", "restored");
+    let before = files(folder.path());
+    for wal_dir in [None, Some(testdata("stopped/member/wal"))] {
+        prepare(&options(folder.path()), wal_dir.as_deref()).expect_err("etcd has run in it");
+        assert!(files(folder.path()) == before);
+    }
 }

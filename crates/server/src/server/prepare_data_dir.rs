@@ -18,7 +18,7 @@ use tracing::info;
 
 use crate::error::StartError;
 use crate::options::{Identity, Options};
-use crate::restore::etcd_dir::{DATABASE, EtcdLog, MigrateError, backup_of_etcd_with_log};
+use crate::restore::etcd_dir::{DATABASE, EtcdLog, MigrateError, open_with_log};
 use crate::restore::free_name::free_name;
 use crate::restore::staging::{self, Staging, UNFINISHED};
 use crate::restore::{RestoreError, write_member};
@@ -58,24 +58,27 @@ fn restored_by_etcdutl(
     if !dir.join(DATABASE).exists() {
         return Ok(None);
     }
-    let identity = match EtcdLog::read(dir, wal_dir) {
+    let looks_restored = match EtcdLog::read(dir, wal_dir) {
         // etcd's database was copied into a directory of quorate's.
         Ok(log) if log.is_sealed => return Ok(None),
-        Ok(log) => log.restored_identity(),
-        Err(_) => None,
+        Ok(log) => log.restored_identity().is_some(),
+        Err(_) => false,
     };
     let data_dir = dir.display().to_string();
     // `quorate migrate` opens the same backup, so a remedy names that command only if it works.
-    match (identity, backup_of_etcd_with_log(dir, wal_dir)) {
-        (Some(identity), Ok(backup)) => Ok(Some((identity, backup))),
-        (Some(_), Err(MigrateError::Database(error))) => {
-            Err(StartError::Restore { data_dir, error: error.into() })
+    let (backup, log) = match open_with_log(dir, wal_dir) {
+        Ok(opened) => opened,
+        Err(MigrateError::Database(error)) if looks_restored => {
+            return Err(StartError::Restore { data_dir, error: error.into() });
         }
-        (_, Err(error)) => Err(StartError::CannotMigrate { data_dir, error }),
-        (None, Ok(_)) => Err(match wal_dir {
-            Some(wal_dir) => StartError::OfEtcdWithLog { data_dir, wal_dir: wal_dir.to_owned() },
-            None => StartError::Recovery { data_dir, error: RecoveryError::OfEtcd },
-        }),
+        Err(error) => return Err(StartError::CannotMigrate { data_dir, error }),
+    };
+    match (log.restored_identity(), wal_dir) {
+        (Some(identity), _) => Ok(Some((identity, backup))),
+        (None, Some(wal_dir)) => {
+            Err(StartError::OfEtcdWithLog { data_dir, wal_dir: wal_dir.to_owned() })
+        }
+        (None, None) => Err(StartError::Recovery { data_dir, error: RecoveryError::OfEtcd }),
     }
 }
 

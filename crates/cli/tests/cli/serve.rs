@@ -7,7 +7,9 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use insta::assert_snapshot;
-use quorate_proto::etcdserverpb::{PutRequest, RangeRequest};
+use quorate_proto::etcdserverpb::{
+    DefragmentRequest, MemberListRequest, PutRequest, RangeRequest, StatusRequest,
+};
 use quorate_server::client::{self, KvClient};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -173,6 +175,27 @@ async fn a_slow_request_is_logged_with_its_key_and_client_and_without_its_value(
         assert_eq!(log.contains("apply request took too long"), lines > 0, "{log}");
         assert!(!log.contains("secret"));
     }
+}
+
+#[tokio::test]
+async fn a_slow_call_is_logged_once_whichever_part_of_the_server_answers_it() {
+    let folder = TempDir::new().expect("a folder");
+    let mut command = serve(folder.path());
+    command.args(["--format=json", "--log-format=json", "--warning-unary-request-duration=1ns"]);
+    let serving = Serving::start(&mut command);
+    let ready: Value = serde_json::from_str(&serving.ready).expect("a line of JSON");
+    let url = ready["client_urls"][0].as_str().expect("a URL");
+    let channel = client::connect(url, Duration::from_secs(60)).expect("the URL is fine");
+    let mut maintenance = client::MaintenanceClient::new(channel.clone());
+    maintenance.status(StatusRequest {}).await.expect("it answers");
+    maintenance.defragment(DefragmentRequest {}).await.expect("it answers");
+    let local = MemberListRequest { linearizable: false };
+    client::ClusterClient::new(channel).member_list(local).await.expect("it answers");
+    let (_, log) = serving.stop(Signal::KILL);
+    let events = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let slow = events.filter(|event| event["msg"] == "request stats");
+    let methods = Vec::from_iter(slow.map(|event| event["request"].clone()));
+    assert_eq!(methods, ["Status", "Defragment", "MemberList"], "{log}");
 }
 
 #[test]

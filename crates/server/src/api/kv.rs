@@ -11,6 +11,7 @@ use super::large_range::PendingList;
 use super::{Api, Caller, error_codes, kv_responses, range_stream, wrong_kind};
 use crate::member_channel::Cleanup;
 use crate::net::stubs::etcdserverpb::kv_server::Kv;
+use crate::slow_log::RequestTimer;
 
 #[derive(Clone, Debug)]
 pub(crate) struct KvService {
@@ -36,13 +37,28 @@ impl KvService {
         &self,
         metadata: &MetadataMap,
         request: impl Unary,
+        timer: Option<&RequestTimer>,
     ) -> Result<PendingList, Status> {
-        Ok(PendingList::send(&self.api, Caller::of(metadata), request.to_member(self)?))
+        let request = self.convert(request, timer)?;
+        Ok(PendingList::send(&self.api, Caller::of(metadata), request))
+    }
+
+    /// Converts a request to the member's type, and describes it for the log of slow requests.
+    fn convert(
+        &self,
+        request: impl Unary,
+        timer: Option<&RequestTimer>,
+    ) -> Result<MemberRequest, Status> {
+        let request = request.to_member(self)?;
+        if let Some(timer) = timer {
+            timer.describe(&request);
+        }
+        Ok(request)
     }
 
     async fn respond<U: Unary>(&self, request: Request<U>) -> Result<Response<U::Answer>, Status> {
-        let (metadata, _, request) = request.into_parts();
-        let request = request.to_member(self)?;
+        let (metadata, extensions, request) = request.into_parts();
+        let request = self.convert(request, extensions.get())?;
         let (header, body) = self.api.call(&metadata, request).await?;
         Ok(Response::new(U::to_client(header, body)))
     }
@@ -63,8 +79,8 @@ impl Kv for KvService {
         &self,
         request: Request<pb::RangeRequest>,
     ) -> Result<Response<Self::RangeStreamStream>, Status> {
-        let (metadata, _, range) = request.into_parts();
-        let range = wire::to_range(range).map_err(error_codes::from_malformed)?;
+        let (metadata, extensions, range) = request.into_parts();
+        let range = self.convert(range, extensions.get())?;
         let (api, caller) = (self.api.clone(), Caller::of(&metadata));
         Ok(self.api.stream(caller.needs_leader, |answers| async move {
             range_stream::answer(&api, &caller, range, &answers).await

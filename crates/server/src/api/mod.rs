@@ -34,7 +34,7 @@ use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
-use tonic::metadata::{AsciiMetadataValue, MetadataMap};
+use tonic::metadata::MetadataMap;
 
 use self::large_range::ListBudget;
 pub(crate) use self::pending_request::PendingRequest;
@@ -46,7 +46,6 @@ use crate::member_channel::{
 };
 use crate::member_status::MemberStatus;
 use crate::metrics::Metrics;
-use crate::slow_log::{REMOTE_HEADER, SlowRequests};
 
 /// A member that takes this long to tell its status counts as unresponsive.
 pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -64,7 +63,6 @@ pub(crate) struct Api {
     member: MemberHandle,
     metrics: Metrics,
     lists: Arc<ListBudget>,
-    slow_requests: Arc<SlowRequests>,
     cluster_id: u64,
     /// Whether the member knows a leader.
     has_leader: Receiver<bool>,
@@ -86,8 +84,6 @@ struct Caller {
     expires: Option<Instant>,
     /// etcd's `hasleader`: a member without a leader has to refuse the request.
     needs_leader: bool,
-    /// The client's address.
-    remote: Option<AsciiMetadataValue>,
 }
 
 /// The privilege that a request requires, if authentication is on.
@@ -106,8 +102,7 @@ impl Caller {
             None => (token().map(str::to_owned), None),
         };
         let expires = valid_for.and_then(|time| Instant::now().checked_add(time));
-        let remote = metadata.get(REMOTE_HEADER).cloned();
-        Caller { token, expires, needs_leader: text("hasleader") == Some("true"), remote }
+        Caller { token, expires, needs_leader: text("hasleader") == Some("true") }
     }
 
     /// The token to show to the member now.
@@ -127,13 +122,11 @@ impl Api {
         (has_leader, is_learner): (Receiver<bool>, Receiver<bool>),
         (request_timeout, leaderless_timeout): (Duration, Duration),
         lists: ListBudget,
-        slow_requests: Arc<SlowRequests>,
     ) -> Api {
         Api {
             member,
             metrics,
             lists: Arc::new(lists),
-            slow_requests,
             cluster_id,
             has_leader,
             is_learner,
@@ -177,12 +170,11 @@ impl Api {
 
     fn send_with(
         &self,
-        mut caller: Caller,
+        caller: Caller,
         request: Request,
         scan_sender: ScanSender,
     ) -> PendingRequest {
         let metrics = (!request.is_read_only()).then(|| self.metrics.clone());
-        let timer = self.slow_requests.time(&request, caller.remote.take());
         let knows_leader = *self.has_leader.borrow();
         let stage = if knows_leader {
             RequestStage::Enqueued(self.enqueue(caller, request, scan_sender))
@@ -193,7 +185,7 @@ impl Api {
                 Ok(api.enqueue(caller, request, scan_sender))
             }))
         };
-        PendingRequest { stage, metrics, timer: Some(timer), cluster_id: self.cluster_id }
+        PendingRequest { stage, metrics, cluster_id: self.cluster_id }
     }
 
     fn enqueue(

@@ -9,14 +9,11 @@ use quorate_proto::etcdserverpb::ResponseHeader;
 
 use crate::member_channel::{PendingResponse, Refusal};
 use crate::metrics::Metrics;
-use crate::slow_log::RequestTimer;
 
 pub(crate) struct PendingRequest {
     pub(super) stage: RequestStage,
     /// The metrics that count a write if its outcome stays unknown; `None` for a read.
     pub(super) metrics: Option<Metrics>,
-    /// A list takes it over, since it goes on after the response.
-    pub(super) timer: Option<RequestTimer>,
     pub(super) cluster_id: u64,
 }
 

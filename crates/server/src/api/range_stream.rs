@@ -5,7 +5,7 @@
 
 use quorate_auth::{AuthRevision, Error as AuthError};
 use quorate_member::{Error, Request, ResponseBody};
-use quorate_mvcc::{RangeRequest, ScanPart};
+use quorate_mvcc::ScanPart;
 use quorate_proto::etcdserverpb as pb;
 use quorate_proto::etcdserverpb::response_op::Response;
 use tokio::sync::mpsc;
@@ -21,10 +21,10 @@ type ResponseSender = mpsc::Sender<Result<pb::RangeStreamResponse, Status>>;
 pub(super) async fn answer(
     api: &Api,
     caller: &Caller,
-    request: RangeRequest,
+    range: Request,
     answers: &ResponseSender,
 ) -> Result<(), Status> {
-    let request = PendingList::send(api, caller.clone(), Request::Range(request));
+    let request = PendingList::send(api, caller.clone(), range);
     let mut permitted_at = None;
     let last = match request.answer().await? {
         (header, ListResponse::Whole(ResponseBody::Range(range))) => {

@@ -8,11 +8,13 @@ use super::kv::KvService;
 use super::maintenance::MaintenanceService;
 use crate::metrics::Metrics;
 use crate::net::Signer;
+use crate::slow_log::SlowRequests;
 
 #[derive(Clone)]
 pub(crate) struct Services {
     pub(crate) api: Api,
     pub(crate) metrics: Metrics,
+    pub(crate) slow_requests: Arc<SlowRequests>,
     pub(crate) signer: Option<Arc<Signer>>,
     pub(crate) bcrypt_cost: u32,
     /// The origins that CORS allows.

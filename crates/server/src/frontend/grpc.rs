@@ -1,4 +1,4 @@
-//! Validates gRPC calls, dispatches them to their services, and counts them.
+//! Validates gRPC calls, dispatches them to their services, and counts and times them.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -8,7 +8,7 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use hyper::body::{Body as HttpBody, Frame, Incoming};
-use hyper::header::{CONTENT_TYPE, HeaderName};
+use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, Method as HttpMethod, Request, Response, StatusCode, Version};
 use tokio::time::Instant;
 use tonic::body::Body;
@@ -31,7 +31,7 @@ use crate::net::caller_identity::{self, CertificateUser};
 use crate::net::stubs::etcdserverpb::kv_server;
 use crate::net::stubs::etcdserverpb::watch_server::{self, WatchServer};
 use crate::proto_descriptors;
-use crate::slow_log::REMOTE_HEADER;
+use crate::slow_log::{RequestTimer, SlowRequests};
 
 /// The reflection method, which serves the descriptors and is not among them.
 const REFLECTION_PATH: &str = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
@@ -47,6 +47,13 @@ pub(crate) struct Grpc {
     /// Has the memory in which large responses are compressed.
     pub(crate) lists: Arc<ListBudget>,
     pub(crate) metrics: Metrics,
+    pub(crate) slow_requests: Arc<SlowRequests>,
+}
+
+/// A call under way. Dropping it counts the call, and logs it if it was slow.
+struct ObservedCall {
+    counts: Call,
+    _timer: Option<RequestTimer>,
 }
 
 /// Whether a request is meant as gRPC, even if it is not a valid call.
@@ -92,9 +99,6 @@ impl Grpc {
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
         caller_identity::vouch(request.headers_mut(), user, self.signer.as_deref());
-        request
-            .headers_mut()
-            .insert(const { HeaderName::from_static(REMOTE_HEADER) }, connection.remote);
         let path = request.uri().path();
         let method = self.metrics.of_method(path);
         if method.is_none() && path != REFLECTION_PATH {
@@ -105,13 +109,20 @@ impl Grpc {
             Err(unknown) => return refuse(StatusCode::OK, unknown),
         };
         let version = request.headers().get("client-api-version").map(|value| value.as_bytes());
-        let call = method.map(|method| Call::begin(Arc::clone(method), version));
+        let timer = method
+            .filter(|method| is_timed(method))
+            .map(|method| self.slow_requests.time(Arc::clone(method), connection.remote));
+        let call = method.map(|method| ObservedCall {
+            counts: Call::begin(Arc::clone(method), version),
+            _timer: timer.clone(),
+        });
         let request = request.map(|body| match method {
             Some(method) if !method.takes_stream() => LimitedMessages::first(body, self.limits),
             _ => LimitedMessages::all(body, self.limits, method.cloned()),
         });
         let request = request.map(|messages| messages.in_gzip(gzip.requests));
-        let answer = self.route(request, method.map(|method| &**method), deadline, connection.id);
+        let method = method.map(|method| &**method);
+        let answer = self.route(request, method, deadline, timer, connection.id);
         if !gzip.responses {
             return Box::pin(finish(answer, deadline, call));
         }
@@ -127,13 +138,14 @@ impl Grpc {
         mut request: Request<LimitedMessages<B>>,
         method: Option<&Method>,
         deadline: Option<Instant>,
+        timer: Option<RequestTimer>,
         connection: ConnectionId,
     ) -> ResponseFuture
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
         if let Some(method) = method.filter(|method| method.is_of(kv_server::SERVICE_NAME)) {
-            return self.kv.answer(method.name(), request, deadline);
+            return self.kv.answer(method.name(), request, deadline, timer);
         }
         request.extensions_mut().insert(connection);
         if method.is_some_and(|method| method.is_of(watch_server::SERVICE_NAME)) {
@@ -141,6 +153,12 @@ impl Grpc {
         }
         Box::pin(self.routes.clone().call(request.map(Body::new)))
     }
+}
+
+/// Whether a slow call of this method is logged. A stream lasts as long as its client likes, unless
+/// it is a range in parts.
+fn is_timed(method: &Method) -> bool {
+    !method.is_stream() || method.is_of(kv_server::SERVICE_NAME)
 }
 
 /// The deadline of a valid call, or the refusal that etcd has for any other request.
@@ -185,7 +203,7 @@ fn refuse(code: StatusCode, status: Status) -> ResponseFuture {
 async fn finish(
     answer: ResponseFuture,
     deadline: Option<Instant>,
-    call: Option<Call>,
+    call: Option<ObservedCall>,
 ) -> Result<Response<Body>, Infallible> {
     let Ok(response) = grpc_deadline::within(deadline, answer)
         .await
@@ -197,17 +215,19 @@ async fn finish(
     }
     // A refusal has the status in its headers.
     let refusal = Status::from_header_map(response.headers());
-    if refusal.is_some() || !call.method().is_stream() {
-        call.ends_with(refusal.map_or(Code::Ok, |refusal| refusal.code()));
+    if refusal.is_some() || !call.counts.method().is_stream() {
+        call.counts.ends_with(refusal.map_or(Code::Ok, |refusal| refusal.code()));
         return Ok(response);
     }
     let mut boundaries = MessageBoundaries::default();
     Ok(response.map(|body| {
         Body::new(limited(body).map_frame(move |frame| {
+            // The closure has to own the timer too, and not only the field that it uses.
+            let ObservedCall { counts, _timer } = &mut call;
             if let Some(data) = frame.data_ref() {
-                call.method().sent(boundaries.count_ends(data));
+                counts.method().sent(boundaries.count_ends(data));
             } else if let Some(status) = frame.trailers_ref().and_then(Status::from_header_map) {
-                call.ends_with(status.code());
+                counts.ends_with(status.code());
             }
             frame
         }))
@@ -217,7 +237,7 @@ async fn finish(
 /// The body of a streamed list. That can fail after its first bytes, so its call counts at its end.
 struct CountedList {
     body: Body,
-    call: Option<Call>,
+    call: Option<ObservedCall>,
 }
 
 impl HttpBody for CountedList {
@@ -240,7 +260,7 @@ impl HttpBody for CountedList {
         if let Some(code) = code
             && let Some(mut call) = self.call.take()
         {
-            call.ends_with(code);
+            call.counts.ends_with(code);
         }
         Poll::Ready(frame)
     }

@@ -4,9 +4,9 @@ use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
-use hyper::header::HeaderValue;
 use hyper::{Request, Response};
 use tonic::body::Body;
 
@@ -34,16 +34,13 @@ pub(crate) struct Client {
 pub(crate) struct ClientConnection {
     pub(super) id: ConnectionId,
     /// The client's address. It is formatted once, since each call carries it.
-    pub(super) remote: HeaderValue,
+    pub(super) remote: Bytes,
 }
 
 impl ClientConnection {
     pub(super) fn new(id: ConnectionId, from: Option<SocketAddr>) -> ClientConnection {
-        let address = from.and_then(|from| from.to_string().try_into().ok());
-        ClientConnection {
-            id,
-            remote: address.unwrap_or(HeaderValue::from_static("a Unix socket")),
-        }
+        let address = from.map_or_else(|| "a Unix socket".to_owned(), |from| from.to_string());
+        ClientConnection { id, remote: address.into() }
     }
 }
 

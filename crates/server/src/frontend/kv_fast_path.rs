@@ -29,6 +29,7 @@ use crate::api::kv::{KvService, Unary};
 use crate::api::large_range::{List, ListResponse, PendingList};
 use crate::net::codec::{Codec, framed};
 use crate::net::stubs::etcdserverpb::kv_server::KvServer;
+use crate::slow_log::RequestTimer;
 
 /// The KV service, and tonic's server as the fallback.
 pub(crate) struct KvFastPath {
@@ -45,20 +46,35 @@ impl KvFastPath {
         method: &str,
         request: Request<LimitedMessages<B>>,
         deadline: Option<Instant>,
+        timer: Option<RequestTimer>,
     ) -> ResponseFuture
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
         let format = request.extensions().get().copied().unwrap_or(Some(&PROTOBUF));
-        let Some(format) = format else { return self.server.clone().call(request.map(Body::new)) };
-        let call = Call { service: Arc::clone(&self.service), format, deadline };
+        let Some(format) = format else { return self.fall_back(request, timer) };
+        let call = Call { service: Arc::clone(&self.service), format, deadline, timer };
         match method {
             "Range" => self.call::<pb::RangeRequest, B>(request, call),
             "Put" => self.call::<pb::PutRequest, B>(request, call),
             "Txn" => self.call::<pb::TxnRequest, B>(request, call),
             "DeleteRange" => self.call::<pb::DeleteRangeRequest, B>(request, call),
-            _ => self.server.clone().call(request.map(Body::new)),
+            _ => self.fall_back(request, call.timer),
         }
+    }
+
+    fn fall_back<B>(
+        &self,
+        mut request: Request<LimitedMessages<B>>,
+        timer: Option<RequestTimer>,
+    ) -> ResponseFuture
+    where
+        B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
+    {
+        if let Some(timer) = timer {
+            request.extensions_mut().insert(timer);
+        }
+        self.server.clone().call(request.map(Body::new))
     }
 
     fn call<U, B>(&self, request: Request<LimitedMessages<B>>, call: Call) -> ResponseFuture
@@ -69,7 +85,7 @@ impl KvFastPath {
         let (head, mut body) = request.into_parts();
         let metadata = MetadataMap::from_headers(head.headers);
         if let Some(message) = body.peek().and_then(|message| U::decode(message).ok()) {
-            let pending = self.service.send(&metadata, message);
+            let pending = self.service.send(&metadata, message, call.timer.as_ref());
             return Box::pin(async move {
                 Ok(call.answer::<U>(pending).await.unwrap_or_else(Status::into_http))
             });
@@ -82,7 +98,8 @@ impl KvFastPath {
             drop(messages);
             let message =
                 message.unwrap_or_else(|| Err(Status::internal("Missing request message.")));
-            let pending = message.and_then(|message| call.service.send(&metadata, message));
+            let pending = message
+                .and_then(|message| call.service.send(&metadata, message, call.timer.as_ref()));
             Ok(call.answer::<U>(pending).await.unwrap_or_else(Status::into_http))
         })
     }
@@ -93,6 +110,7 @@ struct Call {
     service: Arc<KvService>,
     format: &'static Format,
     deadline: Option<Instant>,
+    timer: Option<RequestTimer>,
 }
 
 impl Call {

@@ -117,6 +117,7 @@ impl Services {
             limits: MessageLimits::new(self.max_message_bytes),
             lists: api.lists(),
             metrics: self.metrics.clone(),
+            slow_requests: Arc::clone(&self.slow_requests),
         });
         let gateway = Gateway { grpc: Arc::clone(&grpc), calls: gateway_calls };
         ClientRouter { http: self.http(Some(gateway)), grpc: Some(grpc) }

@@ -204,14 +204,14 @@ impl Startup<'_> {
             (logger.has_leader.subscribe(), logger.is_learner.subscribe()),
             (request_timeout, MAX_LEADERLESS_ELECTION_TIMEOUTS * election_timeout),
             ListBudget::new(settings.list_memory_bytes, settings.max_list_bytes),
-            SlowRequests::new(
-                settings.warning_unary_request_duration,
-                settings.warning_apply_duration,
-            ),
         );
         Services {
             api,
             metrics: metrics.clone(),
+            slow_requests: SlowRequests::new(
+                settings.warning_unary_request_duration,
+                settings.warning_apply_duration,
+            ),
             signer,
             bcrypt_cost: settings.valid_bcrypt_cost(),
             cors: settings.cors.clone(),

@@ -2,21 +2,20 @@
 
 mod summary;
 
-use std::sync::Arc;
+use std::fmt::Display;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use bytes::Bytes;
 use quorate_member::{EntryKind, Member, Request, request_in_entry};
 use quorate_raft::LogIndex;
 use tokio::time::Instant;
-use tonic::metadata::AsciiMetadataValue;
 use tracing::field::display;
 use tracing::warn;
 
 use self::summary::Summary;
 use crate::log_rate::LogRate;
-
-/// The frontend adds the client's address to each call under this name.
-pub(crate) const REMOTE_HEADER: &str = "quorate-remote";
+use crate::metrics::Method;
 
 const SLOW_REQUEST: &str = "request stats";
 const SLOW_WORK: &str = "apply request took too long";
@@ -30,14 +29,21 @@ pub(crate) struct SlowRequests {
     rate: LogRate,
 }
 
-/// Logs its request when it is dropped too late. So a request whose client gave up is logged too.
+/// Times one call. The front end starts it for every method, and a service may describe the request.
+///
+/// The call is logged if the last clone is dropped too late. So a call whose client gave up is
+/// logged too.
+#[derive(Clone, Debug)]
+pub(crate) struct RequestTimer(Arc<TimedCall>);
+
 #[derive(Debug)]
-pub(crate) struct RequestTimer {
+struct TimedCall {
     log: Arc<SlowRequests>,
     begun: Instant,
-    request: Summary,
-    reads_keys: bool,
-    remote: Option<AsciiMetadataValue>,
+    method: Arc<Method>,
+    /// The client's address.
+    remote: Bytes,
+    request: OnceLock<Summary>,
 }
 
 impl SlowRequests {
@@ -45,30 +51,35 @@ impl SlowRequests {
         Arc::new(SlowRequests { limit, limit_of_reads, rate: LogRate::default() })
     }
 
-    pub(crate) fn time(
-        self: &Arc<Self>,
-        request: &Request,
-        remote: Option<AsciiMetadataValue>,
-    ) -> RequestTimer {
-        RequestTimer {
+    pub(crate) fn time(self: &Arc<Self>, method: Arc<Method>, remote: Bytes) -> RequestTimer {
+        RequestTimer(Arc::new(TimedCall {
             log: Arc::clone(self),
             begun: Instant::now(),
-            request: Summary::of(request),
-            reads_keys: matches!(request, Request::Range(_) | Request::Txn(_))
-                && request.is_read_only(),
+            method,
             remote,
-        }
+            request: OnceLock::new(),
+        }))
     }
 }
 
-impl Drop for RequestTimer {
+impl RequestTimer {
+    /// Has the log name the request's keys and size, and not only its method.
+    pub(crate) fn describe(&self, request: &Request) {
+        self.0.request.get_or_init(|| Summary::of(request));
+    }
+}
+
+impl Drop for TimedCall {
     fn drop(&mut self) {
         let took = self.begun.elapsed();
-        let of_reads = self.reads_keys.then_some((self.log.limit_of_reads, SLOW_WORK));
+        let summary = self.request.get();
+        let reads_keys = summary.is_some_and(|summary| summary.reads_keys);
+        let of_reads = reads_keys.then_some((self.log.limit_of_reads, SLOW_WORK));
         let limits = of_reads.into_iter().chain([(self.log.limit, SLOW_REQUEST)]);
         for (limit, message) in limits.filter(|(limit, _)| took > *limit) {
-            let remote = self.remote.as_ref().and_then(|remote| remote.to_str().ok());
-            let request = display(&self.request);
+            let remote = str::from_utf8(&self.remote).ok();
+            let method = self.method.name();
+            let request = display(summary.map_or(&method as &dyn Display, |summary| summary));
             self.log.rate.log(|omitted| {
                 warn!(?took, "expected-duration" = ?limit, remote, request, omitted, "{message}");
             });

@@ -9,7 +9,7 @@ use quorate_mvcc::{RequestOp, TxnRequest};
 /// Kubernetes' keys are shorter than this.
 const MAX_KEY_BYTES: usize = 512;
 
-/// Each request gets one before it is known to be slow, so it copies and formats nothing.
+/// Each request of keys gets one before it is known to be slow, so it copies and formats nothing.
 #[derive(Debug, Default)]
 pub(super) struct Summary {
     method: &'static str,
@@ -20,11 +20,14 @@ pub(super) struct Summary {
     parts: u32,
     /// The size of all keys and values.
     bytes: usize,
+    pub(super) reads_keys: bool,
 }
 
 impl Summary {
     pub(super) fn of(request: &Request) -> Summary {
-        let mut summary = Summary { method: method_of(request), ..Summary::default() };
+        let reads_keys =
+            matches!(request, Request::Range(_) | Request::Txn(_)) && request.is_read_only();
+        let mut summary = Summary { method: method_of(request), reads_keys, ..Summary::default() };
         match request {
             Request::Range(range) => summary.add(&range.key, &range.range_end, 0),
             Request::Put(put) => summary.add(&put.key, &Bytes::new(), put.value.len()),

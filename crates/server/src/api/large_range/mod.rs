@@ -19,7 +19,6 @@ use tonic::Status;
 pub(crate) use self::memory_budget::{ListBudget, Reservation};
 use super::{Api, Caller, PendingRequest, kv_responses};
 use crate::member_channel::Refusal;
-use crate::slow_log::RequestTimer;
 
 /// The size of the chunks that a connection gets. It buffers a few of them outside the budget.
 pub(crate) const CHUNK_BYTES: usize = 64 << 10;
@@ -37,13 +36,7 @@ pub(crate) struct PendingList {
 pub(crate) enum ListResponse {
     Whole(ResponseBody),
     /// See [`List::begin`].
-    Streamed(StartedList),
-}
-
-/// A list whose keys are still to be read.
-pub(crate) struct StartedList {
-    scan: Box<Scan>,
-    timer: Option<RequestTimer>,
+    Streamed(Box<Scan>),
 }
 
 impl PendingList {
@@ -52,12 +45,10 @@ impl PendingList {
         PendingList { pending: api.send_with(caller, request, scan_sender), scan }
     }
 
-    pub(crate) async fn answer(mut self) -> Result<(ResponseHeader, ListResponse), Refusal> {
-        let timer = self.pending.timer.take();
+    pub(crate) async fn answer(self) -> Result<(ResponseHeader, ListResponse), Refusal> {
         let (header, body) = self.pending.answer().await?;
         let scan = self.scan.and_then(|mut scan| scan.try_recv().ok());
-        let list = scan.map(|scan| StartedList { scan, timer });
-        Ok((header, list.map_or(ListResponse::Whole(body), ListResponse::Streamed)))
+        Ok((header, scan.map_or(ListResponse::Whole(body), ListResponse::Streamed)))
     }
 }
 
@@ -77,23 +68,14 @@ pub(crate) struct List {
     sort_reservation: Option<Reservation>,
     /// For the keys of the last step.
     step_reservation: Option<Reservation>,
-    _timer: Option<RequestTimer>,
 }
 
 impl List {
     /// Waits for the memory to sort in, if the scan needs any.
-    pub(crate) async fn begin(api: Api, header: ResponseHeader, started: StartedList) -> List {
-        let StartedList { mut scan, timer } = started;
+    pub(crate) async fn begin(api: Api, header: ResponseHeader, mut scan: Box<Scan>) -> List {
         let (bytes, sort_reservation) = api.lists.for_sort(scan.sorted_keys()).await;
         scan.limit_sorts(bytes);
-        List {
-            api,
-            header,
-            scan: Some(scan),
-            sort_reservation,
-            step_reservation: None,
-            _timer: timer,
-        }
+        List { api, header, scan: Some(scan), sort_reservation, step_reservation: None }
     }
 
     /// Reads the first keys, and measures the others without reading them, since a gRPC message

@@ -29,6 +29,9 @@ const WATCH_CREDIT_BYTES: u64 = 1 << 20;
 /// A stream returns credit once it has used this much. Returning it after each response would send
 /// the member a message for every watcher and every change.
 const CREDIT_REFILL_BYTES: u64 = WATCH_CREDIT_BYTES / 4;
+/// A stream reads no further request while this many new watches are not confirmed. A member that
+/// has to catch up first keeps twice as many requests of a stream, and ends it beyond that.
+const MAX_UNCONFIRMED_WATCHES: usize = 128;
 
 #[derive(Clone, Debug)]
 pub(crate) struct WatchService(pub(crate) Api);
@@ -63,6 +66,7 @@ impl Watch for WatchService {
             token_expires: caller.expires,
             sending: None,
             used_credit: 0,
+            unconfirmed: 0,
             is_over: false,
         }))
     }
@@ -87,6 +91,8 @@ pub(crate) struct Responses {
     sending: Option<BoxFuture<Result<(), MemberStopped>>>,
     /// The credit that responses have used and that is not returned yet.
     used_credit: u64,
+    /// The new watches that the member has neither created nor refused yet.
+    unconfirmed: usize,
     is_over: bool,
 }
 
@@ -119,7 +125,8 @@ impl Responses {
                 ready!(sending.as_mut().poll(context)).map_err(|MemberStopped| Refusal::Stopped)?;
                 self.sending = None;
             }
-            let Some(requests) = &mut self.requests else { break };
+            let has_room = self.unconfirmed < MAX_UNCONFIRMED_WATCHES;
+            let Some(requests) = self.requests.as_mut().filter(|_| has_room) else { break };
             match Pin::new(requests).poll_next(context) {
                 Poll::Ready(Some(request)) => {
                     self.sending = to_request(request?).map(|request| self.forward(request));
@@ -135,12 +142,15 @@ impl Responses {
             self.sending = Some(self.send(StreamRequest::Room(self.used_credit)));
             self.used_credit = 0;
         }
-        Poll::Ready(Ok(from_response(&self.api, response)))
+        let response = from_response(&self.api, response);
+        self.unconfirmed = self.unconfirmed.saturating_sub(response.created.into());
+        Poll::Ready(Ok(response))
     }
 
     /// Sends a client's request. If the token has expired, the member first gets an invalid one,
     /// so that it refuses new watches.
     fn forward(&mut self, request: StreamRequest) -> BoxFuture<Result<(), MemberStopped>> {
+        self.unconfirmed += usize::from(matches!(request, StreamRequest::Create(_)));
         if !has_passed(self.token_expires) {
             return self.send(request);
         }

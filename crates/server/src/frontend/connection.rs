@@ -36,6 +36,13 @@ use crate::settings::PortKind;
 const MAX_PENDING_RESETS: usize = 10_000;
 /// The size of all headers of a request, which are a call's metadata.
 const MAX_HEADER_BYTES: u32 = 256 << 10;
+/// How many bytes a client may send on one stream before the first ones are read. A put of the
+/// largest size takes six round trips with it.
+const CLIENT_STREAM_WINDOW_BYTES: u32 = 256 << 10;
+/// h2 charges up to 256 bytes for each small frame that is not read yet, and ends the connection once
+/// that exceeds half of this window. With this ratio a stream's own window is full before that, even
+/// if each frame has one byte, so that a burst of small messages only makes its client wait.
+const CLIENT_CONNECTION_WINDOW_BYTES: u32 = 2 * 256 * CLIENT_STREAM_WINDOW_BYTES;
 /// How many calls a connection for peers or metrics may have under way. A peer needs two.
 const MAX_OTHER_STREAMS: u32 = 64;
 /// How many bytes a peer may send before the first ones are processed: a full append, so that a
@@ -161,7 +168,9 @@ fn http2_builder(port: &Port, executor: Executor) -> http2::Builder<Executor> {
         .keep_alive_interval(port.connections.keepalive_interval)
         .keep_alive_timeout(port.connections.keepalive_timeout);
     match port.access.serves {
-        PortKind::GrpcAndHttp | PortKind::Grpc | PortKind::Http => &mut builder,
+        PortKind::GrpcAndHttp | PortKind::Grpc | PortKind::Http => builder
+            .initial_stream_window_size(CLIENT_STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CLIENT_CONNECTION_WINDOW_BYTES),
         PortKind::Metrics => builder.max_concurrent_streams(MAX_OTHER_STREAMS),
         PortKind::Peers => builder
             .max_concurrent_streams(MAX_OTHER_STREAMS)

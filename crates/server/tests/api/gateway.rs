@@ -16,12 +16,12 @@ use crate::http_client::{Answer, Connection, connect, request};
 use crate::metrics::until_metric;
 use crate::support::{Running, TEST_TIMEOUT, alone, put};
 
-const CHUNKED: &str = "transfer-encoding: chunked";
+pub(crate) const CHUNKED: &str = "transfer-encoding: chunked";
 const KEY: &str = r#"{"key":"aw=="}"#;
 const WATCH: &str = r#"{"create_request":{"key":"aw=="}}"#;
 const CANCELLED_WATCHES: &str = "grpc_server_handled_total{grpc_code=\"Canceled\",grpc_method=\"Watch\",grpc_service=\"etcdserverpb.Watch\"";
 
-async fn start(change: impl FnOnce(&mut Settings)) -> (TempDir, Running, Url) {
+pub(crate) async fn start(change: impl FnOnce(&mut Settings)) -> (TempDir, Running, Url) {
     let folder = TempDir::new().expect("a folder");
     let mut settings = Settings::new(alone(folder.path()));
     settings.bcrypt_cost = 4;
@@ -190,13 +190,17 @@ async fn a_call_beyond_the_limit_of_streams_waits_until_another_one_ends() {
     server.stop().await;
 }
 
-async fn open(url: &Url, path: &str, header: (&'static str, &str)) -> WebSocketStream<TcpStream> {
+pub(crate) async fn open(
+    url: &Url,
+    path: &str,
+    header: (&'static str, &str),
+) -> WebSocketStream<TcpStream> {
     let mut request = format!("ws://test/v3/{path}").into_client_request().expect("it is a URL");
     request.headers_mut().insert(header.0, header.1.parse().expect("it is ASCII"));
     tokio_tungstenite::client_async(request, connect(url).await).await.expect("it upgrades").0
 }
 
-async fn receive(socket: &mut WebSocketStream<TcpStream>) -> Message {
+pub(crate) async fn receive(socket: &mut WebSocketStream<TcpStream>) -> Message {
     let message = timeout(TEST_TIMEOUT, socket.next()).await.expect("it comes in time");
     message.expect("it is open").expect("it is sound")
 }

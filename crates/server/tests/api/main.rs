@@ -5,6 +5,7 @@
 mod addresses;
 mod auth;
 mod auth_changes;
+mod bursts;
 mod certificate_helpers;
 mod certificates;
 mod cluster;

@@ -59,6 +59,9 @@ pub struct Settings {
     /// How much memory the large answers to all reads may take together, in bytes. They are
     /// streamed, so each may be larger.
     pub list_memory_bytes: u64,
+    /// How much memory the requests that have arrived only in part may take together, in bytes.
+    #[doc(hidden)]
+    pub upload_memory_bytes: usize,
     /// The size above which a streamed answer is refused. [`Settings::new`] copies it from
     /// [`Options::max_answer_bytes`], unless that has its default.
     pub max_list_bytes: Option<u64>,
@@ -125,6 +128,8 @@ impl Settings {
         Settings {
             options,
             list_memory_bytes: 256 << 20,
+            // A member refuses writes anyway while as much waits for its disk.
+            upload_memory_bytes: 256 << 20,
             max_list_bytes,
             strict_reconfig_check: true,
             force_new_cluster: false,

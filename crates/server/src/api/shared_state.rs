@@ -21,6 +21,7 @@ pub(crate) struct Services {
     pub(crate) cors: Vec<String>,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) max_message_bytes: usize,
+    pub(crate) upload_memory_bytes: usize,
     pub(crate) max_operations: usize,
     pub(crate) max_concurrent_streams: u32,
 }

@@ -26,6 +26,7 @@ use super::handshake::OpenConnection;
 use super::peer_threads::{Executor, PeerConnection};
 use super::port_access;
 use super::port_state::Port;
+use super::short_reads::ShortReads;
 use crate::member_channel::ConnectionId;
 use crate::peer::Admission;
 use crate::settings::PortKind;
@@ -131,7 +132,8 @@ pub(super) async fn serve(
         // Peers speak HTTP/2, so this caller is none, and must not keep a connection slot of the
         // peer port.
         builder.keep_alive(port.access.serves != PortKind::Peers);
-        let connection = builder.serve_connection(TokioIo::new(socket), service).with_upgrades();
+        let socket = TokioIo::new(ShortReads(socket));
+        let connection = builder.serve_connection(socket, service).with_upgrades();
         until_closed(connection, stopped, |it| it.graceful_shutdown()).await;
         return upgrade.serve().await;
     }

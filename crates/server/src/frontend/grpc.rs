@@ -22,6 +22,7 @@ use super::handler_trait::{Client, ClientConnection, ResponseFuture};
 use super::kv_fast_path::KvFastPath;
 use super::large_range_encoding::Format;
 use super::message_limits::{LimitedMessages, MessageBoundaries, MessageLimits};
+use super::upload_budget::UploadBudget;
 use crate::api::large_range::ListBudget;
 use crate::api::watch::WatchService;
 use crate::member_channel::ConnectionId;
@@ -44,6 +45,7 @@ pub(crate) struct Grpc {
     pub(crate) watch: WatchServer<WatchService>,
     pub(crate) signer: Option<Arc<Signer>>,
     pub(crate) limits: MessageLimits,
+    pub(super) uploads: Arc<UploadBudget>,
     /// Has the memory in which large responses are compressed.
     pub(crate) lists: Arc<ListBudget>,
     pub(crate) metrics: Metrics,
@@ -116,9 +118,12 @@ impl Grpc {
             counts: Call::begin(Arc::clone(method), version),
             _timer: timer.clone(),
         });
+        let upload = self.uploads.begin();
         let request = request.map(|body| match method {
-            Some(method) if !method.takes_stream() => LimitedMessages::first(body, self.limits),
-            _ => LimitedMessages::all(body, self.limits, method.cloned()),
+            Some(method) if !method.takes_stream() => {
+                LimitedMessages::first(body, self.limits, upload)
+            }
+            _ => LimitedMessages::all(body, self.limits, upload, method.cloned()),
         });
         let request = request.map(|messages| messages.in_gzip(gzip.requests));
         let method = method.map(|method| &**method);

@@ -2,9 +2,10 @@
 //! of streams. That costs more than the member's work on a put, and tonic cannot send a message in
 //! chunks.
 //!
-//! Nearly every request arrives in one frame along with its headers. tonic decodes the others,
-//! so a malformed message gets tonic's error.
+//! Nearly every request arrives in one frame along with its headers. A malformed message goes to
+//! tonic's decoder, and so gets tonic's error.
 
+use std::future::poll_fn;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -90,19 +91,29 @@ impl KvFastPath {
                 Ok(call.answer::<U>(pending).await.unwrap_or_else(Status::into_http))
             });
         }
-        let decoder = Codec::<(), U>::default().decoder();
-        let mut messages =
-            Streaming::new_request(decoder, Body::new(body), None, Some(self.max_message_bytes));
+        let max_bytes = self.max_message_bytes;
         Box::pin(async move {
-            let message = messages.next().await;
-            drop(messages);
-            let message =
-                message.unwrap_or_else(|| Err(Status::internal("Missing request message.")));
+            let message = receive::<U, B>(body, max_bytes).await;
             let pending = message
                 .and_then(|message| call.service.send(&metadata, message, call.timer.as_ref()));
             Ok(call.answer::<U>(pending).await.unwrap_or_else(Status::into_http))
         })
     }
+}
+
+/// Waits for the only message of a call.
+async fn receive<U, B>(mut body: LimitedMessages<B>, max_bytes: usize) -> Result<U, Status>
+where
+    U: Message + Default + 'static,
+    B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
+{
+    let whole = poll_fn(|context| body.poll_peek(context)).await;
+    if let Some(message) = whole.and_then(|message| U::decode(message).ok()) {
+        return Ok(message);
+    }
+    let decoder = Codec::<(), U>::default().decoder();
+    let mut messages = Streaming::new_request(decoder, Body::new(body), None, Some(max_bytes));
+    messages.next().await.unwrap_or_else(|| Err(Status::internal("Missing request message.")))
 }
 
 /// The context that a call needs to stream a list.

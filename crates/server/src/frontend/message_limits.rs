@@ -1,18 +1,20 @@
 //! Limits the messages of a gRPC request: their size before and after decompression, the time that
-//! each takes to arrive, and their number if the method takes only one.
+//! each takes to arrive, and their number if the method takes only one. Services get only whole
+//! messages.
 
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use hyper::body::{Body, Frame};
 use tokio::time::{Sleep, sleep};
 use tonic::Status;
 use tonic::codegen::StdError;
 
 use super::compression::{COMPRESSED_FLAG, decompress};
+use super::upload_budget::Upload;
 use crate::metrics::Method;
 use crate::net::codec::PREFIX_BYTES;
 
@@ -85,14 +87,15 @@ pub(super) struct LimitedMessages<B> {
     body: Option<B>,
     limits: MessageLimits,
     boundaries: MessageBoundaries,
+    upload: Upload,
     /// Whether the request ends with its first message. As in etcd, the client need not end it.
     takes_one: bool,
     /// The method whose metrics count the messages of a stream.
     counted_in: Option<Arc<Method>>,
     /// Runs while a message is incomplete, or the message of a unary call is missing.
     timer: Option<Pin<Box<Sleep>>>,
-    /// If the request is in gzip, the bytes that are not decompressed yet.
-    compressed: Option<BytesMut>,
+    /// If the request is in gzip, the messages that are not decompressed yet.
+    compressed: Option<Bytes>,
     peeked: Option<NextFrame>,
 }
 
@@ -101,12 +104,14 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> LimitedMessages<B> {
     pub(super) fn all(
         body: B,
         limits: MessageLimits,
+        upload: Upload,
         counted_in: Option<Arc<Method>>,
     ) -> LimitedMessages<B> {
         LimitedMessages {
             body: Some(body),
             limits,
             boundaries: MessageBoundaries::default(),
+            upload,
             takes_one: false,
             counted_in,
             timer: None,
@@ -116,38 +121,42 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> LimitedMessages<B> {
     }
 
     /// A body that ends after its first message.
-    pub(super) fn first(body: B, limits: MessageLimits) -> LimitedMessages<B> {
-        LimitedMessages { takes_one: true, ..LimitedMessages::all(body, limits, None) }
+    pub(super) fn first(body: B, limits: MessageLimits, upload: Upload) -> LimitedMessages<B> {
+        LimitedMessages { takes_one: true, ..LimitedMessages::all(body, limits, upload, None) }
     }
 
     /// Says whether the client may compress its messages.
     pub(super) fn in_gzip(self, is_gzip: bool) -> LimitedMessages<B> {
-        LimitedMessages { compressed: is_gzip.then(BytesMut::new), ..self }
+        LimitedMessages { compressed: is_gzip.then(Bytes::new), ..self }
     }
 
-    /// The only message, if it has arrived in one piece. It stays in the body.
+    /// Waits for the only message; `None` if there is no such message. It stays in the body, and so
+    /// does an error.
+    pub(super) fn poll_peek(&mut self, context: &mut Context<'_>) -> Poll<Option<Bytes>> {
+        if self.peeked.is_none() {
+            self.peeked = Some(ready!(self.poll_plain(context)));
+        }
+        let Some(Some(Ok(frame))) = &self.peeked else { return Poll::Ready(None) };
+        Poll::Ready(frame.data_ref().map(|message| message.slice(PREFIX_BYTES..)))
+    }
+
+    /// The only message, if it has arrived already.
     pub(super) fn peek(&mut self) -> Option<Bytes> {
-        let Poll::Ready(chunk) = self.poll_plain(&mut Context::from_waker(Waker::noop())) else {
-            return None;
-        };
-        let bytes = self.peeked.insert(chunk).as_ref()?.as_ref().ok()?.data_ref()?;
-        self.body.is_none().then(|| bytes.slice(PREFIX_BYTES..))
+        match self.poll_peek(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(message) => message,
+            Poll::Pending => None,
+        }
     }
 
     /// Decompresses one message at a time, since a small chunk may hold many large ones.
     fn poll_plain(&mut self, context: &mut Context<'_>) -> Poll<NextFrame> {
         let plain = loop {
-            let Some(compressed) = &mut self.compressed else { return self.poll_chunk(context) };
+            let Some(compressed) = &mut self.compressed else { return self.poll_whole(context) };
             if let Some(end) = MessageBoundaries::default().pass(compressed) {
-                break decompress(compressed.split_to(end).freeze(), self.limits.max_bytes);
+                break decompress(compressed.split_to(end), self.limits.max_bytes);
             }
-            let has_begun = !compressed.is_empty();
-            match ready!(self.poll_chunk(context)) {
-                Some(Ok(frame)) if frame.is_data() => {
-                    let data = frame.data_ref().expect("it is data");
-                    self.compressed.get_or_insert_default().extend_from_slice(data);
-                }
-                Some(Ok(_)) | None if has_begun => break Err(Status::internal("unexpected EOF")),
+            match ready!(self.poll_whole(context)) {
+                Some(Ok(frame)) if frame.is_data() => self.compressed = frame.into_data().ok(),
                 other => return Poll::Ready(other),
             }
         };
@@ -158,45 +167,60 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> LimitedMessages<B> {
         Poll::Ready(Some(plain.map(Frame::data)))
     }
 
-    fn poll_chunk(&mut self, context: &mut Context<'_>) -> Poll<NextFrame> {
-        let Some(body) = &mut self.body else { return Poll::Ready(None) };
-        let chunk = match Pin::new(body).poll_frame(context) {
-            Poll::Ready(None) => return Poll::Ready(None),
-            Poll::Ready(Some(Ok(frame))) => match frame.into_data() {
-                Ok(data) => self.check(data).map(Frame::data),
-                Err(trailers) => Ok(trailers),
-            },
-            Poll::Ready(Some(Err(error))) => Err(Status::from_error(error.into())),
-            Poll::Pending if !self.takes_one && self.boundaries.passed == 0 => {
-                return Poll::Pending;
-            }
-            Poll::Pending => {
-                let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(self.limits.timeout)));
-                ready!(timer.as_mut().poll(context));
-                Err(self.limits.too_slow())
+    /// The next messages that have arrived in full.
+    fn poll_whole(&mut self, context: &mut Context<'_>) -> Poll<NextFrame> {
+        let refusal = loop {
+            let Some(body) = &mut self.body else { return Poll::Ready(None) };
+            let has_begun = self.boundaries.passed > 0;
+            match Pin::new(body).poll_frame(context) {
+                Poll::Ready(Some(Ok(frame))) => match frame.into_data().map(|it| self.accept(it)) {
+                    Ok(Ok(None)) => {}
+                    Ok(Ok(Some(whole))) => return Poll::Ready(Some(Ok(Frame::data(whole)))),
+                    Ok(Err(refusal)) => break refusal,
+                    Err(_) if has_begun => break Status::internal("unexpected EOF"),
+                    Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
+                },
+                Poll::Ready(None) if has_begun => break Status::internal("unexpected EOF"),
+                Poll::Ready(None) => return Poll::Ready(None),
+                Poll::Ready(Some(Err(error))) => break Status::from_error(error.into()),
+                Poll::Pending if !self.takes_one && !has_begun => return Poll::Pending,
+                Poll::Pending => {
+                    let timeout = self.limits.timeout;
+                    let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(timeout)));
+                    ready!(timer.as_mut().poll(context));
+                    break self.limits.too_slow();
+                }
             }
         };
-        if chunk.is_err() {
-            self.body = None;
-        }
-        Poll::Ready(Some(chunk))
+        self.body = None;
+        Poll::Ready(Some(Err(refusal)))
     }
 
-    /// Checks each prefix, and returns the part of `data` that the service gets.
-    fn check(&mut self, mut data: Bytes) -> Result<Bytes, Status> {
+    /// Returns the messages that a piece completes, and keeps the beginning of the next one.
+    fn accept(&mut self, mut piece: Bytes) -> Result<Option<Bytes>, Status> {
+        let end = self.check(&piece)?;
+        let whole = (end > 0).then(|| self.upload.finish(piece.split_to(end))).transpose()?;
+        if self.body.is_some() {
+            self.upload.push(&piece)?;
+        }
+        Ok(whole)
+    }
+
+    /// Checks each prefix. Returns the end of the last message that the service gets, or 0 if the
+    /// piece ends none.
+    fn check(&mut self, piece: &[u8]) -> Result<usize, Status> {
         let mut checked = 0;
         loop {
-            let end = self.boundaries.pass(&data[checked..]);
+            let end = self.boundaries.pass(&piece[checked..]);
             if end.is_some() || self.boundaries.passed >= PREFIX_BYTES {
                 self.check_prefix()?;
             }
-            let Some(end) = end else { return Ok(data) };
+            let Some(end) = end else { return Ok(checked) };
             checked += end;
             self.timer = None;
             if self.takes_one {
                 self.body = None;
-                data.truncate(checked);
-                return Ok(data);
+                return Ok(checked);
             }
             self.counted_in.iter().for_each(|method| method.received());
         }
@@ -242,11 +266,16 @@ mod tests {
 
     use super::*;
     use crate::frontend::compression::gzip;
+    use crate::frontend::upload_budget::UploadBudget;
 
     const LIMITS: MessageLimits =
         MessageLimits { max_bytes: 3, timeout: Duration::from_millis(10) };
     /// Messages of 2, 0 and 3 bytes.
     const THREE: &[u8] = b"\0\0\0\0\x02ab\0\0\0\0\0\0\0\0\0\x03cde";
+
+    fn upload() -> Upload {
+        UploadBudget::new(1 << 10, 0).begin()
+    }
 
     /// A body that sends `bytes` in pieces of `size`, and then stalls.
     fn open(bytes: &'static [u8], size: usize) -> impl Body<Data = Bytes, Error = Status> + Unpin {
@@ -266,8 +295,8 @@ mod tests {
                 THREE.chunks(size).map(|chunk| boundaries.count_ends(chunk)).sum::<u64>(),
                 3
             );
-            let mut first = LimitedMessages::first(open(THREE, size), LIMITS);
-            assert_eq!(first.peek().as_deref(), (size >= 7).then_some(&b"ab"[..]), "{size}");
+            let mut first = LimitedMessages::first(open(THREE, size), LIMITS, upload());
+            assert_eq!(first.peek().as_deref(), Some(&b"ab"[..]), "{size}");
             assert_eq!(read(first).await.as_deref(), Ok(&THREE[..7]), "{size}");
         }
     }
@@ -282,7 +311,8 @@ mod tests {
         let received = async |bytes: &[u8], size| {
             let frames = bytes.chunks(size).map(Bytes::copy_from_slice).map(Frame::data);
             let body = StreamBody::new(tokio_stream::iter(frames.map(Ok::<_, Status>)));
-            read(LimitedMessages::all(body, MessageLimits::new(50), None).in_gzip(true)).await
+            read(LimitedMessages::all(body, MessageLimits::new(50), upload(), None).in_gzip(true))
+                .await
         };
         for size in 1..=sent.len() {
             assert_eq!(received(&sent, size).await.as_deref(), Ok(THREE), "{size}");
@@ -296,7 +326,7 @@ mod tests {
     async fn a_large_message_is_refused_by_its_prefix() {
         for size in 1..=10 {
             let second_is_large = open(b"\0\0\0\0\0\0\0\0\0\x04", size);
-            let all = LimitedMessages::all(second_is_large, LIMITS, None);
+            let all = LimitedMessages::all(second_is_large, LIMITS, upload(), None);
             assert_eq!(read(all).await, Err(Code::ResourceExhausted));
         }
     }
@@ -305,13 +335,13 @@ mod tests {
     async fn a_message_that_is_due_has_a_time_limit_and_a_pause_in_a_stream_has_none() {
         for due in [&b""[..], &THREE[..3], &THREE[..6]] {
             assert_eq!(
-                read(LimitedMessages::first(open(due, 1), LIMITS)).await,
+                read(LimitedMessages::first(open(due, 1), LIMITS, upload())).await,
                 Err(Code::DeadlineExceeded)
             );
         }
-        let begun = LimitedMessages::all(open(&THREE[..8], 1), LIMITS, None);
+        let begun = LimitedMessages::all(open(&THREE[..8], 1), LIMITS, upload(), None);
         assert_eq!(read(begun).await, Err(Code::DeadlineExceeded));
-        let paused = read(LimitedMessages::all(open(THREE, 1), LIMITS, None));
+        let paused = read(LimitedMessages::all(open(THREE, 1), LIMITS, upload(), None));
         assert!(tokio::time::timeout(10 * LIMITS.timeout, paused).await.is_err());
     }
 }

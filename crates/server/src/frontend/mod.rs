@@ -4,7 +4,7 @@
 //! gRPC call goes on to [`grpc`], and from there to [`kv_fast_path`] or to tonic's
 //! [services](serve_clients_and_peers). Any other request goes to [`http`], which has the JSON
 //! [`gateway`] and the [`health_probes`]. A connection at the peer port also passes
-//! [`peer_threads`].
+//! [`peer_threads`]. A client's message that arrives in pieces waits in the [`upload_budget`].
 //!
 //! With `--cfg madsim`, `simulated/frontend.rs` replaces this module.
 
@@ -33,6 +33,8 @@ mod port_state;
 mod rejection_log;
 mod router;
 mod serve_clients_and_peers;
+mod short_reads;
+mod upload_budget;
 
 pub(crate) use connection_limits::raise_file_limit;
 pub(crate) use listener::{Listener, Listeners};

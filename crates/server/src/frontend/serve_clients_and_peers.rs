@@ -22,6 +22,7 @@ use super::listener::Listener;
 use super::message_limits::MessageLimits;
 use super::peer_threads::PeerThreads;
 use super::router::ClientRouter;
+use super::upload_budget::UploadBudget;
 use crate::api::Services;
 use crate::api::cluster::ClusterService;
 use crate::api::concurrency::elections::ElectionService;
@@ -69,11 +70,13 @@ impl Services {
         }
         let max_calls = (self.max_concurrent_streams as usize).min(Semaphore::MAX_PERMITS);
         let gateway_calls = Arc::new(Semaphore::new(max_calls));
+        let uploads = UploadBudget::new(self.upload_memory_bytes, self.max_message_bytes);
         let serve = |queues: Vec<ConnectionQueue>| {
+            let uploads = Arc::clone(&uploads);
             let (services, stop, calls) = (self.clone(), stop.clone(), Arc::clone(&gateway_calls));
             crate::net::spawn_with_sockets("clients", async move {
                 let services = Services { api: services.api.for_this_thread(), ..services };
-                let router = Arc::new(services.router(calls));
+                let router = Arc::new(services.router(calls, uploads));
                 let serve = |queue: ConnectionQueue| {
                     join_handle::spawn_task(queue.serve(router.clone(), stop.clone()))
                 };
@@ -87,7 +90,7 @@ impl Services {
         queues.into_iter().map(serve).collect()
     }
 
-    fn router(&self, gateway_calls: Arc<Semaphore>) -> ClientRouter {
+    fn router(&self, gateway_calls: Arc<Semaphore>, uploads: Arc<UploadBudget>) -> ClientRouter {
         let api = &self.api;
         // `MessageLimits` limits the requests of all services, so tonic's own limit is lifted.
         macro_rules! unlimited {
@@ -115,6 +118,7 @@ impl Services {
             watch,
             signer: self.signer.clone(),
             limits: MessageLimits::new(self.max_message_bytes),
+            uploads,
             lists: api.lists(),
             metrics: self.metrics.clone(),
             slow_requests: Arc::clone(&self.slow_requests),

@@ -217,6 +217,7 @@ impl Startup<'_> {
             cors: settings.cors.clone(),
             quota_bytes: settings.options.quota_bytes,
             max_message_bytes,
+            upload_memory_bytes: settings.upload_memory_bytes,
             max_operations: config.max_txn_operations,
             max_concurrent_streams: settings.connections.max_concurrent_streams,
         }

@@ -29,6 +29,7 @@ mod metrics;
 mod operator_tasks;
 mod permissions;
 mod sick_members;
+mod stalled_uploads;
 mod support;
 mod tls_and_http;
 mod watches;

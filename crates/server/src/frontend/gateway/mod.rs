@@ -10,6 +10,7 @@ mod paths;
 mod protobuf_to_json;
 mod requests;
 mod websocket;
+mod whole_messages;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -141,7 +142,8 @@ impl Gateway {
         // In etcd's gateway, zero stands for no timeout.
         let timeout = timeout.filter(|timeout| !timeout.is_zero());
         let deadline = timeout.map(|timeout| Instant::now() + timeout);
-        let requests = Requests::new(body, method.input(), self.limits());
+        let requests =
+            Requests::new(body, method.input(), self.limits(), self.grpc.uploads.begin());
         let messages = match method.is_client_streaming() {
             true => requests.all(),
             false => grpc_deadline::within(deadline, requests.only()).await??,

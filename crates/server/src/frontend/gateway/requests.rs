@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody as _};
-use bytes::{Buf as _, Bytes, BytesMut};
+use bytes::{Buf as _, Bytes};
 use futures_util::stream;
 use http_body_util::BodyExt as _;
 use prost_reflect::MessageDescriptor;
@@ -16,6 +16,7 @@ use tonic::Status;
 
 use super::json_to_protobuf;
 use crate::frontend::message_limits::MessageLimits;
+use crate::frontend::upload_budget::Upload;
 
 /// How long the rest of a refused body is still read. Closing a connection with unread bytes resets
 /// it, and a client that is still sending would lose the refusal.
@@ -26,14 +27,21 @@ pub(super) struct Requests {
     body: Body,
     kind: MessageDescriptor,
     limits: MessageLimits,
-    unread: BytesMut,
+    /// The rest of the last chunk.
+    unread: Bytes,
+    upload: Upload,
     /// The number of bytes consumed since the last object of a stream.
     passed: usize,
 }
 
 impl Requests {
-    pub(super) fn new(body: Body, kind: MessageDescriptor, limits: MessageLimits) -> Requests {
-        Requests { body, kind, limits, unread: BytesMut::new(), passed: 0 }
+    pub(super) fn new(
+        body: Body,
+        kind: MessageDescriptor,
+        limits: MessageLimits,
+        upload: Upload,
+    ) -> Requests {
+        Requests { body, kind, limits, unread: Bytes::new(), upload, passed: 0 }
     }
 
     /// Reads the message of a unary request. As in etcd, an empty body stands for an empty message,
@@ -42,11 +50,15 @@ impl Requests {
         let limits = self.limits;
         let read = async {
             self.check_size(usize::try_from(self.body.size_hint().lower()).unwrap_or(usize::MAX))?;
-            let object = match self.peek().await? {
-                Some(_) => self.object().await?,
+            let last = match self.peek().await? {
+                Some(_) => self.read_object().await?,
                 None => Bytes::from_static(b"{}"),
             };
+            // The client may still stall, so the object stays within the budget.
+            self.upload.push(&last)?;
+            drop(last);
             self.skip_rest().await?;
+            let object = self.upload.finish(Bytes::new())?;
             json_to_protobuf::to_message(&self.kind, &object)
         };
         let message = timeout(limits.timeout, read).await.map_err(|_| limits.too_slow())?;
@@ -74,9 +86,9 @@ impl Requests {
         match self.peek().await? {
             Some(byte) if byte == b'{' || is_first => {
                 let limits = self.limits;
-                let object = timeout(limits.timeout, self.object()).await;
-                json_to_protobuf::to_message(&self.kind, &object.map_err(|_| limits.too_slow())??)
-                    .map(Some)
+                let last = timeout(limits.timeout, self.read_object()).await;
+                let object = self.upload.finish(last.map_err(|_| limits.too_slow())??)?;
+                json_to_protobuf::to_message(&self.kind, &object).map(Some)
             }
             _ => self.skip_rest().await.map(|()| None),
         }
@@ -94,8 +106,9 @@ impl Requests {
         }
     }
 
-    /// Takes the object with which the unread bytes begin.
-    async fn object(&mut self) -> Result<Bytes, Status> {
+    /// Reads the object with which the unread bytes begin. Returns its last piece; the upload has the
+    /// others.
+    async fn read_object(&mut self) -> Result<Bytes, Status> {
         if let [byte, ..] = self.unread[..]
             && byte != b'{'
         {
@@ -103,15 +116,15 @@ impl Requests {
             let what = format!("a request is a JSON object, and cannot begin with '{byte}'");
             return Err(Status::invalid_argument(what));
         }
-        let (mut nesting, mut scanned) = (Nesting::default(), 0);
+        let mut nesting = Nesting::default();
         loop {
-            if let Some(last) = self.unread[scanned..].iter().position(|byte| nesting.ends(*byte)) {
-                let length = scanned + last + 1;
+            if let Some(last) = self.unread.iter().position(|byte| nesting.ends(*byte)) {
+                let length = last + 1;
                 self.passed += length;
                 self.check_size(self.passed)?;
-                return Ok(self.unread.split_to(length).freeze());
+                return Ok(self.unread.split_to(length));
             }
-            scanned = self.unread.len();
+            self.upload.push(&self.unread)?;
             if !self.fill().await? {
                 return Err(Status::invalid_argument("unexpected EOF"));
             }
@@ -119,22 +132,17 @@ impl Requests {
     }
 
     async fn skip_rest(&mut self) -> Result<(), Status> {
-        loop {
-            self.passed += self.unread.len();
-            self.unread.clear();
-            if !self.fill().await? {
-                return Ok(());
-            }
-        }
+        while self.fill().await? {}
+        Ok(())
     }
 
-    /// Reads the next chunk of the body; false at its end. All buffered bytes belong to one
-    /// message.
+    /// Passes the unread bytes, and reads the next chunk of the body; false at its end.
     async fn fill(&mut self) -> Result<bool, Status> {
-        self.check_size(self.passed + self.unread.len())?;
+        self.passed += std::mem::take(&mut self.unread).len();
+        self.check_size(self.passed)?;
         let Some(frame) = self.body.frame().await else { return Ok(false) };
         let frame = frame.map_err(|error| Status::from_error(error.into_inner()))?;
-        self.unread.extend_from_slice(frame.data_ref().map_or(&[], |data| data));
+        self.unread = frame.into_data().unwrap_or_default();
         Ok(true)
     }
 
@@ -192,6 +200,7 @@ mod tests {
     use tonic::Code;
 
     use super::*;
+    use crate::frontend::upload_budget::UploadBudget;
     use crate::net::codec::framed;
     use crate::proto_descriptors;
 
@@ -206,7 +215,12 @@ mod tests {
         let kind =
             proto_descriptors::services().get_message_by_name("etcdserverpb.AuthRoleAddRequest");
         let body = Body::from_stream(pieces.map(Ok::<_, Infallible>));
-        Requests::new(body, kind.expect("it is described"), LIMITS)
+        Requests::new(
+            body,
+            kind.expect("it is described"),
+            LIMITS,
+            UploadBudget::new(1 << 10, 0).begin(),
+        )
     }
 
     async fn read(body: Result<Body, Status>) -> Result<Vec<u8>, Code> {

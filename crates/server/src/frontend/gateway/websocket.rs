@@ -23,7 +23,8 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tonic::Status;
 
-use super::requests::{LINGER_TIMEOUT, too_large};
+use super::requests::LINGER_TIMEOUT;
+use super::whole_messages::WholeMessages;
 use super::{Gateway, protobuf_to_json, refusal};
 use crate::frontend::handler_trait::Client;
 use crate::frontend::handler_trait::ClientConnection;
@@ -97,7 +98,10 @@ async fn serve(
         .read_buffer_size(READ_BUFFER_BYTES)
         .max_frame_size(Some(max_bytes))
         .max_message_size(Some(max_bytes));
-    let socket = WebSocketStream::from_raw_socket(TokioIo::new(socket), Role::Server, Some(config));
+    let (reader, writer) = tokio::io::split(TokioIo::new(socket));
+    let reader = WholeMessages::new(reader, gateway.limits(), gateway.grpc.uploads.begin());
+    let socket = tokio::io::join(reader, writer);
+    let socket = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config));
     let (mut sink, mut messages) = socket.await.split();
     let (pieces, body) = mpsc::channel::<Result<Bytes, Status>>(1);
     let count = if method.is_client_streaming() { usize::MAX } else { 1 };
@@ -111,7 +115,7 @@ async fn serve(
                     let _ = pieces.send(Ok(message.into_data())).await;
                 }
                 Ok(_) => {}
-                Err(Error::Capacity(_)) => return Some(too_large(max_bytes)),
+                Err(Error::Io(error)) => return error.downcast::<Status>().ok(),
                 Err(_) => break,
             }
         }
@@ -133,10 +137,11 @@ async fn serve(
             sink.send(to_text(method, Err(refusal))).await?;
         }
         sink.close().await?;
-        let mut socket = messages.reunite(sink).expect("they are one socket").into_inner();
-        socket.shutdown().await?;
+        let socket = messages.reunite(sink).expect("they are one socket").into_inner();
+        let (reader, mut writer) = socket.into_inner();
+        writer.shutdown().await?;
         // Unread bytes would reset the connection, and the client might lose the last answers.
-        Ok::<_, Error>(tokio::io::copy(&mut socket, &mut tokio::io::sink()).await?)
+        Ok::<_, Error>(tokio::io::copy(&mut reader.into_inner(), &mut tokio::io::sink()).await?)
     };
     // An error concerns this client alone.
     let _ = tokio::time::timeout(LINGER_TIMEOUT, close).await;

@@ -1,0 +1,191 @@
+//! Holds the messages that have arrived only in part, within one budget for all connections.
+//!
+//! The libraries that decode messages get only whole ones, since they would reserve a message's
+//! declared size at its first bytes. A message that arrives in one piece never comes here.
+//!
+//! Nobody waits for memory: the unread bytes of a waiting upload would pile up in h2, and stalled
+//! uploads would starve those that move. Instead a full pool drops the uploads that have been silent
+//! for the longest time. The pool owns their bytes, so the memory is free at once, and their clients
+//! are refused when they go on. Small uploads have a pool of their own, from which no flood of large
+//! ones displaces them.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+use tonic::Status;
+
+/// An upload is small up to this size, which nearly all requests stay below.
+const MAX_SMALL_BYTES: usize = 64 << 10;
+/// The pool of small uploads has this fraction of the budget.
+const SMALL_POOL_DIVISOR: usize = 8;
+/// The other pool holds at least this many of the largest messages, whatever the budget is.
+const MIN_LARGE_UPLOADS: usize = 4;
+
+#[derive(Debug)]
+pub(super) struct UploadBudget {
+    small: Mutex<Pool>,
+    large: Mutex<Pool>,
+}
+
+#[derive(Debug, Default)]
+struct Pool {
+    max_bytes: usize,
+    held_bytes: usize,
+    /// The uploads, in the order of their last progress.
+    uploads: BTreeMap<u64, Vec<u8>>,
+    next_number: u64,
+}
+
+/// The part of one message that has arrived so far.
+#[derive(Debug)]
+pub(super) struct Upload {
+    budget: Arc<UploadBudget>,
+    /// `None` between messages.
+    place: Option<Place>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Place {
+    length: usize,
+    number: u64,
+}
+
+/// The upload was dropped to make room for others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Displaced;
+
+impl From<Displaced> for Status {
+    fn from(Displaced: Displaced) -> Status {
+        Status::resource_exhausted(
+            "etcdserver: the request arrived too slowly while others needed its memory; send it \
+             again",
+        )
+    }
+}
+
+impl UploadBudget {
+    pub(super) fn new(bytes: usize, max_message_bytes: usize) -> Arc<UploadBudget> {
+        let small = bytes / SMALL_POOL_DIVISOR;
+        let large = (bytes - small).max(max_message_bytes.saturating_mul(MIN_LARGE_UPLOADS));
+        let pool = |max_bytes| Mutex::new(Pool { max_bytes, ..Pool::default() });
+        Arc::new(UploadBudget { small: pool(small), large: pool(large) })
+    }
+
+    pub(super) fn begin(self: &Arc<Self>) -> Upload {
+        Upload { budget: Arc::clone(self), place: None }
+    }
+
+    fn pool_for(&self, length: usize) -> MutexGuard<'_, Pool> {
+        let pool = if length <= MAX_SMALL_BYTES { &self.small } else { &self.large };
+        pool.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Upload {
+    /// How many bytes of the message have arrived.
+    pub(super) fn len(&self) -> usize {
+        self.place.map_or(0, |place| place.length)
+    }
+
+    /// Adds a piece that does not end the message.
+    pub(super) fn push(&mut self, piece: &[u8]) -> Result<(), Displaced> {
+        if piece.is_empty() {
+            return Ok(());
+        }
+        let mut bytes = self.take()?;
+        let length = bytes.len() + piece.len();
+        if length > bytes.capacity() {
+            // Doubling would leave up to half of the budget unused.
+            bytes.reserve_exact(piece.len() + length / 4);
+        }
+        bytes.extend_from_slice(piece);
+        let number = self.budget.pool_for(length).insert(bytes);
+        self.place = Some(Place { length, number });
+        Ok(())
+    }
+
+    /// Returns all pieces with the last one. The next piece begins another message.
+    pub(super) fn finish(&mut self, last: Bytes) -> Result<Bytes, Displaced> {
+        if self.place.is_none() {
+            return Ok(last);
+        }
+        let mut bytes = self.take()?;
+        bytes.reserve_exact(last.len());
+        bytes.extend_from_slice(&last);
+        Ok(bytes.into())
+    }
+
+    /// Takes the bytes out of their pool, so that no lock is held while they are copied.
+    fn take(&mut self) -> Result<Vec<u8>, Displaced> {
+        let Some(Place { length, number }) = self.place.take() else { return Ok(Vec::new()) };
+        self.budget.pool_for(length).remove(number).ok_or(Displaced)
+    }
+}
+
+impl Drop for Upload {
+    fn drop(&mut self) {
+        drop(self.take());
+    }
+}
+
+impl Pool {
+    fn insert(&mut self, bytes: Vec<u8>) -> u64 {
+        self.held_bytes += bytes.capacity();
+        while self.held_bytes > self.max_bytes
+            && let Some((_, stalled)) = self.uploads.pop_first()
+        {
+            self.held_bytes -= stalled.capacity();
+        }
+        self.next_number += 1;
+        self.uploads.insert(self.next_number, bytes);
+        self.next_number
+    }
+
+    fn remove(&mut self, number: u64) -> Option<Vec<u8>> {
+        let bytes = self.uploads.remove(&number)?;
+        self.held_bytes -= bytes.capacity();
+        Some(bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LARGE: &[u8] = &[7; 2 * MAX_SMALL_BYTES];
+
+    fn begun(budget: &Arc<UploadBudget>, piece: &[u8]) -> Upload {
+        let mut upload = budget.begin();
+        upload.push(piece).expect("it is new");
+        upload
+    }
+
+    #[test]
+    fn stalled_uploads_displace_each_other_and_neither_a_small_nor_a_moving_one() {
+        let budget = UploadBudget::new(10 * LARGE.len(), 0);
+        let mut small = begun(&budget, b"sm");
+        let mut moving = begun(&budget, LARGE);
+        let mut stalled = Vec::new();
+        for _ in 0..100 {
+            stalled.push(begun(&budget, LARGE));
+            moving.push(b".").expect("it keeps its place");
+        }
+        assert_eq!(small.finish("all".into()), Ok("small".into()));
+        assert_eq!(moving.finish(Bytes::new()), Ok([LARGE, &[b'.'; 100]].concat().into()));
+        let kept = Vec::from_iter(stalled.iter_mut().map(|it| it.finish(Bytes::new()).is_ok()));
+        assert!(kept.is_sorted(), "the oldest go first");
+        assert!((1..10).contains(&kept.iter().filter(|is_kept| **is_kept).count()));
+    }
+
+    #[test]
+    fn an_upload_that_is_finished_or_given_up_frees_its_memory() {
+        let budget = UploadBudget::new(0, LARGE.len());
+        let mut first = begun(&budget, LARGE);
+        for _ in 0..10 {
+            drop(begun(&budget, LARGE));
+            begun(&budget, LARGE).finish(Bytes::new()).expect("there is room");
+        }
+        assert_eq!(first.finish(Bytes::new()).as_deref(), Ok(LARGE));
+    }
+}

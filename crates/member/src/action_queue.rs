@@ -11,6 +11,7 @@ use quorate_raft::{Event, Message, NodeId};
 use crate::api::error::Error;
 use crate::api::inputs_and_outputs::{HaltReason, Output, PeerMessage, Timer};
 use crate::api::peer_store_messages::StoreMessage;
+use crate::api::renewals::RenewalId;
 use crate::api::request::{Request, RequestToken, ResponseBody};
 use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
@@ -36,6 +37,8 @@ pub(crate) enum Action {
     ReplaceSnapshot,
     /// Schedules the next step of long work, at [`Timer::Compaction`].
     ContinueWork,
+    /// Hands the result of a renewal to its stream.
+    SettleRenewal(RenewalId, Result<(), Error>),
     /// Halts the member.
     Halt(HaltReason),
 }

@@ -66,6 +66,8 @@ pub use api::inputs_and_outputs::{
 pub use api::leases::{LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
 pub use api::members::{Attributes, KnownMember, MembersRequest, Version};
 pub use api::peer_store_messages::StoreMessage;
+#[doc(hidden)]
+pub use api::renewals::{RenewalRequest, RenewalResponse};
 pub use api::request::{Request, RequestToken, Response, ResponseBody};
 pub use api::work_counters::Activity;
 pub use backup_and_restore::{BackupStart, write_out};

@@ -137,7 +137,7 @@ pub enum LeaseMessage {
     },
     /// The leader's answer to [`LeaseMessage::Ask`].
     Tell {
-        /// The leader's applied index when it answered.
+        /// The leader's applied index when it answered, or the query's read index if that is higher.
         applied: LogIndex,
         /// The lease, `None` if there was none.
         state: Option<LeaseState>,

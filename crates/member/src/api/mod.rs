@@ -7,5 +7,6 @@ pub(crate) mod inputs_and_outputs;
 pub(crate) mod leases;
 pub(crate) mod members;
 pub(crate) mod peer_store_messages;
+pub(crate) mod renewals;
 pub(crate) mod request;
 pub(crate) mod work_counters;

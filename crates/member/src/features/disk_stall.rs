@@ -1,7 +1,7 @@
 //! Notices that the disk has stopped answering, and has a leader hand over then.
 //!
 //! Such a leader still sends heartbeats, and its followers commit without it, so Raft would keep
-//! it. But it applies nothing, and so renews no lease.
+//! it. But it applies nothing, and so expires no lease.
 //!
 //! Slow disks must not cause elections without end. So a leader hands over only to a member that
 //! has written the same entry several times as fast, and a disk that was slow lately gets more time.

@@ -97,7 +97,7 @@ impl Member {
         self.requests.proposals.len()
     }
 
-    /// How many requests and forwarded lease queries are pending.
+    /// How many requests and forwarded lease queries are pending, without the renewals of peers.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.requests.waiting() + self.leases.waiting()

@@ -11,6 +11,7 @@ mod membership_and_transfer;
 mod on_snapshot_durable;
 mod peers;
 mod raft_effects;
+mod renewals;
 mod requests;
 mod transient_states;
 
@@ -33,6 +34,7 @@ use crate::consensus::{Consensus, snapshot_of};
 use crate::core::Core;
 use crate::features::disk_stall::DiskStall;
 use crate::features::leases::lessor::Lessor;
+use crate::features::leases::renewal_streams::RenewalStreams;
 use crate::features::leases::{Leases, Proposal};
 use crate::features::maintenance::auto_compaction::AutoCompaction;
 use crate::features::maintenance::hash_check::Hashes;
@@ -63,6 +65,7 @@ pub struct Member {
     /// Client requests that have no answer yet.
     pub(crate) requests: PendingRequests,
     leases: Leases,
+    renewals: RenewalStreams,
     watches: WatchStreams,
     pub(crate) snapshots: Snapshots,
     snapshot_loader: SnapshotLoader,
@@ -120,6 +123,7 @@ impl Member {
         let mut member = Member {
             requests: PendingRequests::new(first),
             leases: Leases::new(Lessor::new(&config), first),
+            renewals: RenewalStreams::default(),
             watches: WatchStreams::new(Watches::new(config.watches, &store)),
             snapshots: Snapshots::new(kept),
             snapshot_loader: SnapshotLoader::default(),
@@ -181,16 +185,7 @@ impl Member {
         if self.halted || self.maintenance.has_lost_a_record() && !is_disk_result {
             return;
         }
-        self.core.now = match self.elapsed.at(now) {
-            Ok(now) => now,
-            // The clock was set back, so the age of the read lease is unknown.
-            Err(now) => {
-                self.core.consensus.read_lease.forget();
-                now
-            }
-        };
-        self.leases.advance_clock(self.core.now);
-        self.disk_stall.advance_clock(&self.core);
+        self.advance_clocks(now);
         match input {
             // The message is for an earlier member at this address.
             Input::Peer(message) if message.to() != self.core.config.id => {}
@@ -279,6 +274,19 @@ impl Member {
     /// Takes the next output. The driver has to begin outputs in this order.
     pub fn poll(&mut self) -> Option<Output> {
         self.outputs.pop_front()
+    }
+
+    fn advance_clocks(&mut self, now: Time) {
+        self.core.now = match self.elapsed.at(now) {
+            Ok(now) => now,
+            // The clock was set back, so the age of the read lease is unknown.
+            Err(now) => {
+                self.core.consensus.read_lease.forget();
+                now
+            }
+        };
+        self.leases.advance_clock(self.core.now);
+        self.disk_stall.advance_clock(&self.core);
     }
 
     fn handle_peer(&mut self, message: PeerMessage, disk: &dyn Disk) {
@@ -434,6 +442,7 @@ impl Member {
     /// submits the next batch to the disk.
     fn finish(&mut self, disk: &dyn Disk) {
         self.apply_and_answer(disk);
+        self.begin_renewals(disk);
         let now = self.core.now;
         if self.core.consensus.raft.leader().is_some()
             && let Some(id) = self.requests.reads.retry_dropped(now)
@@ -444,6 +453,9 @@ impl Member {
         while let Some(id) = self.requests.reads.next_request(now) {
             self.request_read_index(id);
             self.apply_and_answer(disk);
+        }
+        if self.renewals.can_begin() {
+            self.actions.continue_work();
         }
         for token in self.requests.transfers.done(self.core.consensus.raft.leader()) {
             let revision = self.core.state.store.revision();
@@ -464,7 +476,7 @@ impl Member {
         if let Some((batch, operations)) = consensus.journal.submit(&mut state.store) {
             self.outputs.push_back(Output::Disk { batch, operations });
         }
-        if self.waiting() > 0 && !self.housekeeping {
+        if self.waiting() + self.renewals_under_way() > 0 && !self.housekeeping {
             self.housekeeping = true;
             self.outputs.push_back(Output::SetTimer(Timer::Housekeeping));
         }
@@ -514,6 +526,7 @@ impl Member {
                         self.outputs.push_back(Output::SetTimer(Timer::Compaction));
                     }
                 }
+                Action::SettleRenewal(id, result) => self.renewals.settle(id, result, &self.core),
                 Action::Halt(reason) => self.halt(reason),
             }
         }

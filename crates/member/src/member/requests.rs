@@ -353,6 +353,7 @@ impl Member {
         self.activity.failed_reads += reads.len() as u64;
         expired.extend(reads);
         expired.extend(self.leases.expire(now));
+        self.renewals.expire(&self.core);
         for token in self.requests.transfers.expire(now) {
             self.reply(token, Err(Error::TransferTimedOut));
         }

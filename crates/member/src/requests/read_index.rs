@@ -25,6 +25,12 @@ pub(crate) enum Read {
     CatchUp,
 }
 
+impl Read {
+    fn is_bulk_renewal(&self) -> bool {
+        matches!(self, Read::Lease(query) | Read::LeaseAnswered(query, _) if query.is_bulk_renewal())
+    }
+}
+
 /// A client's request.
 #[derive(Clone, Debug)]
 pub(crate) struct ClientRequest {
@@ -57,6 +63,8 @@ pub(crate) struct Reads {
     unsent: Vec<Read>,
     /// Confirmed; to be answered once the index is applied.
     confirmed: Vec<(LogIndex, Vec<Read>)>,
+    /// How many of all these reads are bulk renewals.
+    bulk_renewals: usize,
 }
 
 impl Reads {
@@ -67,22 +75,35 @@ impl Reads {
             dropped: false,
             unsent: Vec::new(),
             confirmed: Vec::new(),
+            bulk_renewals: 0,
         }
     }
 
+    /// The number of reads, without the bulk renewals.
     pub(crate) fn len(&self) -> usize {
         let sent = self.sent.iter().map(|sent| sent.reads.len());
         let confirmed = self.confirmed.iter().map(|(_, reads)| reads.len());
-        self.unsent.len() + sent.chain(confirmed).sum::<usize>()
+        let all = self.unsent.len() + sent.chain(confirmed).sum::<usize>();
+        all.saturating_sub(self.bulk_renewals)
+    }
+
+    pub(crate) fn bulk_renewals(&self) -> usize {
+        self.bulk_renewals
     }
 
     pub(crate) fn push(&mut self, read: Read) {
+        self.bulk_renewals += usize::from(read.is_bulk_renewal());
         self.unsent.push(read);
     }
 
     /// Queues a read that needs no further confirmation, until `index` is applied.
     pub(crate) fn push_confirmed(&mut self, index: LogIndex, read: Read) {
-        self.confirmed.push((index, vec![read]));
+        self.bulk_renewals += usize::from(read.is_bulk_renewal());
+        // Each step looks at all groups, so thousands of renewals must not have one each.
+        match self.confirmed.last_mut() {
+            Some((last, reads)) if *last == index => reads.push(read),
+            _ => self.confirmed.push((index, vec![read])),
+        }
     }
 
     /// Begins a ReadIndex request if reads wait and none is in flight.
@@ -129,6 +150,22 @@ impl Reads {
         let served = self.sent.drain(..=position).flat_map(|sent| sent.reads).collect();
         self.confirmed.push((index, served));
         self.forget_answered();
+        self.release_bulk_renewals();
+    }
+
+    /// Makes the bulk renewals that were just confirmed ready at once. Each takes its read index
+    /// along, and waits again if an entry before that concerns it.
+    fn release_bulk_renewals(&mut self) {
+        let (index, served) = self.confirmed.last_mut().expect("a request was just confirmed");
+        let mut renewals = Vec::from_iter(served.extract_if(.., |read| read.is_bulk_renewal()));
+        for renewal in &mut renewals {
+            if let Read::Lease(query) = renewal {
+                query.read_index = *index;
+            }
+        }
+        if !renewals.is_empty() {
+            self.confirmed.push((LogIndex::ZERO, renewals));
+        }
     }
 
     /// Forgets the requests in flight if no read waits for them.
@@ -144,7 +181,9 @@ impl Reads {
             return Vec::new();
         }
         let ready = self.confirmed.extract_if(.., |(index, _)| *index <= applied);
-        ready.flat_map(|(_, reads)| reads).collect()
+        let ready = Vec::from_iter(ready.flat_map(|(_, reads)| reads));
+        self.bulk_renewals -= ready.iter().filter(|read| read.is_bulk_renewal()).count();
+        ready
     }
 
     /// Removes the reads whose deadline has passed, and returns their tokens.
@@ -160,6 +199,7 @@ impl Reads {
                 }
                 Read::Lease(query) | Read::LeaseAnswered(query, _) if query.deadline <= now => {
                     expired.extend(query.requester.client());
+                    self.bulk_renewals -= usize::from(query.is_bulk_renewal());
                     false
                 }
                 _ => true,

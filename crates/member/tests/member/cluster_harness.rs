@@ -265,7 +265,7 @@ impl Group {
         self.replies.remove(&token).expect("the request is answered")
     }
 
-    fn collect(&mut self, index: usize) {
+    pub(super) fn collect(&mut self, index: usize) {
         while let Some(output) = self.members[index].poll() {
             match output {
                 Output::Send(message) => self.messages.push_back(message),

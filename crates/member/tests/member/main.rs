@@ -25,6 +25,7 @@ mod quota;
 mod reads;
 mod recovery;
 mod recovery_without_snapshot;
+mod renewal_streams;
 mod repair_from_peer;
 mod request_limits;
 mod restore_from_backup;

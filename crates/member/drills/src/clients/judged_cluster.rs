@@ -246,7 +246,8 @@ impl Judged for JudgedCluster {
                     format!("n{node} has no cause to leave a request unanswered\n{call}")
                 })?;
             }
-            let is_done = state.applied == state.commit && state.waiting == calls.open.len();
+            let queued = state.waiting + self.cluster.member(node).renewals_under_way();
+            let is_done = state.applied == state.commit && queued == calls.open.len();
             require(is_done, "work-left", || {
                 format!("n{node} is idle with entries or requests in its queues")
             })?;

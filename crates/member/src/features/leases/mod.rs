@@ -5,6 +5,10 @@
 //! has confirmed its leadership. The follower replies to its client once it has reached the
 //! leader's applied index.
 //!
+//! A renewal of a [stream](renewal_streams) promises no fresh revision, so a slow disk need not delay
+//! it. The leader waits only for the entries that [concern it](lookahead), and a follower only for
+//! the grant. With authentication on, it waits like a read: any put may change who may renew a lease.
+//!
 //! # Why no lease expires early
 //! - The leader expires a lease by an entry of its own term. If it was deposed without knowing,
 //!   only a successor that has the entry can commit it.
@@ -16,30 +20,37 @@
 //! - If the log has a checkpoint of a lease, a renewal first clears it through the log, so that the
 //!   next leader does not count from it.
 //!
-//! A renewal is answered only once the entries before it are applied, which a slow disk or damage
+//! A renewal may have to wait until the entries before it are applied, which a slow disk or damage
 //! may delay. So a lease expires only after the leader has applied all that was committed at its
 //! deadline, and has thereby served the renewals that came in time.
 
 pub(crate) mod lessor;
+mod lookahead;
+pub(crate) mod renewal_streams;
 
 use bytes::Bytes;
 use quorate_auth::Tokens;
 use quorate_mvcc::{Error as StoreError, LeaseCheckpoint, LeaseId, LeaseRevokeRequest, Ttl};
 use quorate_raft::{DropReason, LogIndex, NodeId};
 
-use crate::action_queue::Actions;
+use crate::action_queue::{Action, Actions};
 use crate::api::error::Error;
 use crate::api::inputs_and_outputs::{Output, PeerMessage};
 use crate::api::leases::{Checkpoint, LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
 use crate::api::request::{Request, RequestToken, ResponseBody};
 use crate::core::Core;
 use crate::features::leases::lessor::Lessor;
+use crate::features::leases::lookahead::Lookahead;
 use crate::requests::PendingRequests;
-use crate::requests::authentication::identify;
+use crate::requests::authentication::{identify, issued_at};
 use crate::requests::lease_queries::{ForwardedQueries, LeaseQuery, QueryKind, Requester};
 use crate::requests::proposals::Proposals;
 use crate::requests::read_index::{ClientRequest, Read, Reads};
 use crate::time::Time;
+
+/// A leader ignores its peers' renewals while this many are under way, and the peers repeat them. It
+/// is enough for all streams of a cluster of seven.
+const MAX_BULK_RENEWALS: usize = 16_384;
 
 #[derive(Debug)]
 pub(crate) struct Leases {
@@ -47,6 +58,7 @@ pub(crate) struct Leases {
     /// No lease expires before this entry is applied.
     expiries_from: LogIndex,
     queries: ForwardedQueries,
+    lookahead: Lookahead,
 }
 
 /// An entry about leases that the leader proposes itself.
@@ -73,12 +85,17 @@ impl Leases {
             lessor,
             expiries_from: LogIndex::ZERO,
             queries: ForwardedQueries::new(first_query),
+            lookahead: Lookahead::default(),
         }
     }
 
-    /// How many forwarded queries have no answer yet.
+    /// How many forwarded queries have no answer yet, without the bulk renewals.
     pub(crate) fn waiting(&self) -> usize {
         self.queries.len()
+    }
+
+    pub(crate) fn forwarded_bulk_renewals(&self) -> usize {
+        self.queries.bulk_renewals()
     }
 
     /// Advances the lease clock to `now`.
@@ -119,7 +136,7 @@ impl Leases {
         }
         let ClientRequest { token, credential, deadline, .. } = client;
         let requester = Requester::Client(token, credential);
-        enqueue_query(LeaseQuery { requester, id, kind, deadline }, core, &mut requests.reads);
+        enqueue_query(LeaseQuery::new(requester, id, kind, deadline), core, &mut requests.reads);
         Ok(None)
     }
 
@@ -132,6 +149,11 @@ impl Leases {
         requests: &mut PendingRequests,
         actions: &mut Actions,
     ) -> Option<Proposal> {
+        let needed = self.index_needed_by(&query, core);
+        if needed > core.state.applied {
+            requests.reads.push_confirmed(needed, Read::Lease(query));
+            return None;
+        }
         let is_renewal = query.kind == QueryKind::Renewal;
         if is_renewal && !permits(&query, core, &mut requests.tokens, actions) {
             return None;
@@ -174,6 +196,17 @@ impl Leases {
         None
     }
 
+    /// The part of a query's read index that has to be applied before it is answered.
+    fn index_needed_by(&mut self, query: &LeaseQuery, core: &Core) -> LogIndex {
+        let leads = core.consensus.leads() && self.lessor.counts_in(core.consensus.raft.term());
+        let needs_permission = matches!(query.requester, Requester::Stream(..))
+            && core.state.cluster.auth.is_enabled();
+        if query.read_index <= core.state.applied || !leads || needs_permission {
+            return query.read_index;
+        }
+        self.lookahead.needed_by(query.id, query.read_index, core)
+    }
+
     /// The time that a lease has left, if this member counts it.
     pub(crate) fn time_left(&self, core: &Core, id: LeaseId) -> Option<Ttl> {
         let lease = core.state.store.leases().get(id)?;
@@ -202,24 +235,26 @@ impl Leases {
             // The lessor tries again later.
             (OnAppend::Expires(_) | OnAppend::DelaysRenewals(_), Err(_)) => {}
             (OnAppend::AnswersRenewal(query), Err(reason)) => {
-                if let Some(token) = query.requester.client() {
-                    actions.reply(core, token, Err(reason.into()));
-                }
+                reply(&query, Err(reason.into()), core, actions);
             }
         }
     }
 
     fn forward_to_leader(&mut self, query: LeaseQuery, core: &Core, actions: &mut Actions) {
-        let Some(token) = query.requester.client() else {
+        match (&query.requester, core.consensus.raft.leader()) {
             // The peer will repeat its query to the new leader.
-            return;
-        };
-        let Some(leader) = core.consensus.raft.leader() else {
-            actions.reply(core, token, Err(Error::NoLeader));
-            return;
-        };
-        let number = self.queries.next_number();
-        self.send_query(leader, number, query, core, actions);
+            (Requester::Member(..), _) => {}
+            (_, Some(leader)) => {
+                let number = self.queries.next_number();
+                self.send_query(leader, number, query, core, actions);
+            }
+            // A refusal would end the stream, so the renewal is repeated as if it were lost.
+            (Requester::Stream(..), None) => {
+                let number = self.queries.next_number();
+                self.queries.wait(number, query, core.now);
+            }
+            (Requester::Client(..), None) => reply(&query, Err(Error::NoLeader), core, actions),
+        }
     }
 
     /// Repeats unanswered queries, so that no lease expires because of a lost message. A query
@@ -257,7 +292,10 @@ impl Leases {
     ) {
         match message {
             LeaseMessage::Ask { id, renews } => {
-                let is_full = reads.len() >= core.config.max_waiting_requests;
+                let is_full = match renews {
+                    true => reads.bulk_renewals() >= MAX_BULK_RENEWALS,
+                    false => reads.len() >= core.config.max_waiting_requests,
+                };
                 if !core.consensus.leads() || is_full {
                     return;
                 }
@@ -265,11 +303,13 @@ impl Leases {
                     if renews { QueryKind::Renewal } else { QueryKind::TimeLeft { keys: false } };
                 let deadline = core.now.after(core.config.request_timeout_ns);
                 let requester = Requester::Member(from, number);
-                enqueue_query(LeaseQuery { requester, id, kind, deadline }, core, reads);
+                enqueue_query(LeaseQuery::new(requester, id, kind, deadline), core, reads);
             }
             LeaseMessage::Tell { applied, state } => {
                 if let Some(query) = self.queries.take(number) {
-                    reads.push_confirmed(applied, Read::LeaseAnswered(query, state));
+                    let can_relay = can_relay_at_once(&query, state, core);
+                    let needed = if can_relay { LogIndex::ZERO } else { applied };
+                    reads.push_confirmed(needed, Read::LeaseAnswered(query, state));
                 }
             }
         }
@@ -339,7 +379,7 @@ impl Leases {
 
 /// Queues a query among the reads: a leader answers it once a quorum has confirmed its leadership,
 /// and a follower forwards it.
-fn enqueue_query(query: LeaseQuery, core: &Core, reads: &mut Reads) {
+pub(crate) fn enqueue_query(query: LeaseQuery, core: &Core, reads: &mut Reads) {
     // A renewal's permission check has to see every entry that was committed before it arrived.
     let needs_permission = query.kind == QueryKind::Renewal && core.state.cluster.auth.is_enabled();
     let read = Read::Lease(query);
@@ -348,6 +388,16 @@ fn enqueue_query(query: LeaseQuery, core: &Core, reads: &mut Reads) {
     } else {
         reads.push_confirmed(core.state.applied, read);
     }
+}
+
+/// Whether a follower can pass the leader's answer on to a stream without applying anything more. It
+/// has to know the client's token, and the lease's TTL if the lease exists.
+fn can_relay_at_once(query: &LeaseQuery, state: Option<LeaseState>, core: &Core) -> bool {
+    let Requester::Stream(_, credential) = &query.requester else { return false };
+    let own = core.state.store.leases().get(query.id);
+    core.state.is_caught_up
+        && issued_at(credential.as_deref()) <= core.state.applied
+        && state.is_none_or(|state| own.is_some_and(|own| own.grant == state.grant))
 }
 
 /// Sends the leader's answer to a client of this member, or to the member that asked.
@@ -359,16 +409,19 @@ fn send_answer(
     actions: &mut Actions,
 ) {
     match query.requester {
-        Requester::Client(..) => answer_client(query, state, core, tokens, actions),
+        Requester::Client(..) | Requester::Stream(..) => {
+            answer_client(query, state, core, tokens, actions)
+        }
         Requester::Member(to, number) => {
-            let message = LeaseMessage::Tell { applied: core.state.applied, state };
+            // The peer's client may need a fresh revision, even if this member has not applied it.
+            let applied = core.state.applied.max(query.read_index);
+            let message = LeaseMessage::Tell { applied, state };
             send(to, number, message, core, actions);
         }
     }
 }
 
-/// Replies to a client with the leader's answer. This member has reached the leader's applied
-/// index.
+/// Replies to a client with the leader's answer. This member has applied what that answer needs.
 pub(crate) fn answer_client(
     query: &LeaseQuery,
     state: Option<LeaseState>,
@@ -376,7 +429,6 @@ pub(crate) fn answer_client(
     tokens: &mut Tokens,
     actions: &mut Actions,
 ) {
-    let Requester::Client(token, _) = &query.requester else { return };
     if !permits(query, core, tokens, actions) {
         return;
     }
@@ -398,18 +450,36 @@ pub(crate) fn answer_client(
         }
     });
     let result = response.map(ResponseBody::Lease).ok_or(Error::Store(StoreError::LeaseNotFound));
-    actions.reply(core, *token, result);
+    reply(query, result, core, actions);
+}
+
+/// Replies to a client or a stream of this member.
+fn reply(
+    query: &LeaseQuery,
+    result: Result<ResponseBody, Error>,
+    core: &Core,
+    actions: &mut Actions,
+) {
+    match query.requester {
+        Requester::Client(token, _) => actions.reply(core, token, result),
+        Requester::Stream(id, _) => actions.push(Action::SettleRenewal(id, result.map(drop))),
+        // A peer repeats its query.
+        Requester::Member(..) => {}
+    }
 }
 
 /// Checks a client's query against the applied state, and replies with the error if it is refused.
 /// A peer has checked its own clients.
 fn permits(query: &LeaseQuery, core: &Core, tokens: &mut Tokens, actions: &mut Actions) -> bool {
-    let Requester::Client(token, credential) = &query.requester else { return true };
+    let (Requester::Client(_, credential) | Requester::Stream(_, credential)) = &query.requester
+    else {
+        return true;
+    };
     let identity = identify(tokens, credential.as_deref(), core).map_err(Error::from);
     let checked =
         identity.and_then(|identity| core.state.check_request(identity.as_ref(), &query.request()));
     let Err(refused) = checked else { return true };
-    actions.reply(core, *token, Err(refused));
+    reply(query, Err(refused), core, actions);
     false
 }
 

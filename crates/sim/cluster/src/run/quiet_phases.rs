@@ -248,7 +248,7 @@ fn old_history(world: &World<Cluster>, schedule: &Schedule) -> Option<Symptom> {
 /// Says what a member still has to do, if anything.
 fn pending_work_of(node: NodeId, state: &MemberNode) -> Option<Symptom> {
     let member = &state.member;
-    let waiting = member.waiting();
+    let waiting = member.waiting() + member.renewals_under_way();
     if waiting > 0 {
         return Some(
             Symptom::new("requests-wait", format!("{waiting} requests still wait at {node}"))

@@ -7,7 +7,7 @@ use quorate_proto::etcdserverpb::ResponseHeader;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{Api, Caller, Privilege, wrong_kind};
+use super::{Api, Caller, Privilege, renewals, wrong_kind};
 use crate::member_channel::Refusal;
 use crate::net::stubs::etcdserverpb::lease_server::Lease;
 
@@ -36,27 +36,6 @@ impl LeaseService {
             self.0.authorize(caller, Privilege::Login).await?;
         }
         Ok(id)
-    }
-
-    /// Renews a lease to its full TTL. A missing lease yields a TTL of zero, not an error.
-    async fn renew(
-        &self,
-        caller: &Caller,
-        message: i64,
-    ) -> Result<pb::LeaseKeepAliveResponse, Refusal> {
-        let (header, ttl) = match self.lease_id(caller, message).await? {
-            None => (self.0.member_status().await?.0, 0),
-            Some(id) => match self.call(caller, LeaseRequest::KeepAlive(id)).await {
-                Ok((header, LeaseResponse::KeptAlive { ttl, .. })) => {
-                    self.0.metrics.lease_renewed();
-                    (header, ttl.to_wire())
-                }
-                Ok((_, other)) => unreachable!("a renewal is answered with {other:?}"),
-                Err(LEASE_NOT_FOUND) => (self.0.member_status().await?.0, 0),
-                Err(refusal) => return Err(refusal),
-            },
-        };
-        Ok(pb::LeaseKeepAliveResponse { header: Some(header), id: message, ttl })
     }
 }
 
@@ -102,16 +81,11 @@ impl Lease for LeaseService {
         request: Request<Streaming<pb::LeaseKeepAliveRequest>>,
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let caller = Caller::of(request.metadata());
-        let (service, mut message) = (self.clone(), request.into_inner());
-        Ok(self.0.stream(caller.needs_leader, |answers| async move {
-            while let Some(renewal) = message.message().await? {
-                let answer = service.renew(&caller, renewal.id).await?;
-                if answers.send(Ok(answer)).await.is_err() {
-                    break;
-                }
-            }
-            Ok(())
-        }))
+        let api = self.0.clone();
+        let requests = request.into_inner();
+        Ok(self
+            .0
+            .stream(caller.needs_leader, |answers| renewals::serve(api, caller, requests, answers)))
     }
 
     async fn lease_time_to_live(

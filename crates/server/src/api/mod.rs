@@ -18,6 +18,7 @@ pub(crate) mod lease;
 pub(crate) mod maintenance;
 mod pending_request;
 mod range_stream;
+mod renewals;
 mod shared_state;
 pub(crate) mod watch;
 
@@ -181,7 +182,7 @@ impl Api {
         } else {
             let api = self.clone();
             RequestStage::AwaitsLeader(Box::pin(async move {
-                api.wait_for_leader(&caller, &request).await?;
+                api.wait_for_leader(&caller, request.is_serializable()).await?;
                 Ok(api.enqueue(caller, request, scan_sender))
             }))
         };
@@ -206,11 +207,11 @@ impl Api {
 
     /// Waits for a leader, since clients do not retry after `NoLeader`, and elections are usually
     /// short.
-    async fn wait_for_leader(&self, caller: &Caller, request: &Request) -> Result<(), Refusal> {
+    async fn wait_for_leader(&self, caller: &Caller, is_serializable: bool) -> Result<(), Refusal> {
         if caller.needs_leader {
             return Err(Refusal::Member(Error::NoLeader));
         }
-        if request.is_serializable() {
+        if is_serializable {
             return Ok(());
         }
         match timeout(

@@ -18,7 +18,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use quorate_member::{
-    Error, HaltReason, Input, Member, Output, RequestToken, Response, StreamRequest, Timer,
+    Error, HaltReason, Input, Member, Output, RenewalRequest, RequestToken, Response,
+    StreamRequest, Timer,
 };
 use quorate_mvcc::StreamId;
 use quorate_vfs::Disk;
@@ -32,8 +33,8 @@ use self::membership::MembershipTracker;
 use self::timers::Timers;
 use crate::fault_injection::Faults;
 use crate::member_channel::{
-    Delivery, Event, Inbox, InboxMessage, Outbox, QueuedRequest, ScanProgress, ScanSender,
-    ThreadIndex, WatchSender,
+    Delivery, Event, Inbox, InboxMessage, Outbox, QueuedRequest, RenewalSender, ScanProgress,
+    ScanSender, ThreadIndex, WatchSender,
 };
 use crate::member_status::MemberStatus;
 use crate::net::Clock;
@@ -76,6 +77,8 @@ pub(crate) struct WaitingClients {
     /// Requests that have left the inbox, and that the member has not seen yet.
     for_turn: VecDeque<(QueuedRequest, ThreadIndex)>,
     cleanups: CompactionWaiters,
+    /// The open streams of renewals.
+    renewals: BTreeMap<StreamId, RenewalSender>,
     last: u64,
     clients: BTreeMap<RequestToken, (ResponseSender, ThreadIndex, ScanSender)>,
 }
@@ -244,6 +247,18 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 let thread = self.outbox.index_of(&reply_to);
                 self.streams.insert(stream, (sender, thread));
             }
+            Event::RenewalsOpened(stream, sender) => {
+                self.waiting.renewals.insert(stream, sender);
+            }
+            Event::Renewals(stream, request) => {
+                if request == RenewalRequest::Close {
+                    self.waiting.renewals.remove(&stream);
+                }
+                let now = self.clock.now();
+                self.member.handle_renewals(now, stream, request, self.reader.as_ref());
+                self.hand_over_scans();
+                return self.perform_outputs();
+            }
             Event::Status(answer) => {
                 // The receiver may be gone.
                 let _ = answer.send(MemberStatus::of(&self.member));
@@ -363,6 +378,12 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                     let _ = self.disk.send(DiskBatch { batch, operations });
                 }
                 Output::Halt(reason) => return Err(reason),
+            }
+        }
+        while let Some((stream, answer)) = self.member.poll_renewal() {
+            if let Some(client) = self.waiting.renewals.get(&stream) {
+                // The client may be gone.
+                let _ = client.send(answer);
             }
         }
         Ok(())

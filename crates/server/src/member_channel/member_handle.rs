@@ -5,7 +5,10 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use quorate_member::{BackupStart, Config, Error, Input, Request, Response, StreamRequest};
+use quorate_member::{
+    BackupStart, Config, Error, Input, RenewalRequest, RenewalResponse, Request, Response,
+    StreamRequest,
+};
 use quorate_mvcc::{HistoryPart, HistoryReader, Revision, Scan, ScanPart, StreamId};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -62,6 +65,10 @@ pub(crate) enum Event {
     Input(Input),
     /// A client opens a stream of watches.
     Opened(StreamId, WatchSender, DeliverySender),
+    /// A client opens a stream of renewals.
+    RenewalsOpened(StreamId, RenewalSender),
+    /// A request on such a stream.
+    Renewals(StreamId, RenewalRequest),
     /// A caller asks for the member's state.
     Status(oneshot::Sender<MemberStatus>),
     /// Checks that the token is valid and, if the flag is set, that its user has the role root.
@@ -85,6 +92,9 @@ pub(crate) struct WatchSender {
     pub(crate) queue: watch_queue::Sender,
     pub(crate) connection: ConnectionId,
 }
+
+/// The member's end of a stream of renewals. The limit of unanswered renewals bounds its queue.
+pub(crate) type RenewalSender = mpsc::UnboundedSender<Result<RenewalResponse, Error>>;
 
 /// Sends messages to the member, for the tasks of one thread.
 #[derive(Clone, Debug)]
@@ -259,7 +269,19 @@ impl MemberHandle {
 
     /// Sends an input to the member. Waits while the queue is full.
     pub(crate) async fn notify(&self, input: Input) -> Result<(), MemberStopped> {
-        self.events.send(Event::Input(input)).await.map_err(|_| MemberStopped)
+        self.send_event(Event::Input(input)).await
+    }
+
+    pub(super) async fn send_event(&self, event: Event) -> Result<(), MemberStopped> {
+        self.events.send(event).await.map_err(|_| MemberStopped)
+    }
+
+    pub(super) fn next_stream(&self) -> StreamId {
+        StreamId(self.streams.fetch_add(1, Ordering::Relaxed))
+    }
+
+    pub(super) fn response_timeout(&self) -> Duration {
+        self.response_timeout
     }
 
     /// The member's current state.
@@ -322,7 +344,7 @@ impl MemberHandle {
         &self,
         connection: ConnectionId,
     ) -> Result<WatchStream, MemberStopped> {
-        let id = StreamId(self.streams.fetch_add(1, Ordering::Relaxed));
+        let id = self.next_stream();
         let (queue, responses) = watch_queue::open();
         let opened = Event::Opened(id, WatchSender { queue, connection }, self.reply_to.clone());
         self.events.send(opened).await.map_err(|_| MemberStopped)?;

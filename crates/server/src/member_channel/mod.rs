@@ -2,16 +2,19 @@
 //!
 //! Services, peers and the disk's thread send through a [`MemberHandle`]; the driver receives from
 //! the [`Inbox`]. Each client thread has a [`batcher`] for its requests and their responses. Watch
-//! responses wait in a [`watch_queue`] until the [`watch_pacer`] wakes their stream.
+//! responses wait in a [`watch_queue`] until the [`watch_pacer`] wakes their stream. A
+//! [`renewal_stream`] sends many renewals as one event.
 
 mod batcher;
 mod member_handle;
+mod renewal_stream;
 mod watch_pacer;
 mod watch_queue;
 
 pub(crate) use batcher::{Delivery, Outbox, QueuedRequest, ScanSender, ThreadIndex};
 pub(crate) use member_handle::{
     Cleanup, Event, Inbox, InboxMessage, MemberHandle, MemberStopped, PendingResponse, Refusal,
-    ScanProgress, WatchSender, WatchStream, open,
+    RenewalSender, ScanProgress, WatchSender, WatchStream, open,
 };
+pub(crate) use renewal_stream::RenewalStream;
 pub(crate) use watch_pacer::ConnectionId;

@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 
-use crate::support::{Running, TEST_TIMEOUT, get, put, refusal, until_ok};
+use crate::support::{Running, TEST_TIMEOUT, alone, get, put, refusal, until_ok};
 use crate::watches::{WatchStream, events, prefix};
 
 #[tokio::test]
@@ -79,4 +79,27 @@ async fn leases_and_watches_go_on_when_the_leader_dies() {
     }
     let ended = kept.message().await.expect_err("nobody renews it any more");
     assert_eq!(ended.message(), "etcdserver: server stopped");
+}
+
+#[tokio::test]
+async fn a_stream_longer_than_its_read_ahead_is_answered_in_order_before_it_ends() {
+    let folder = TempDir::new().expect("a folder");
+    let mut server = Running::start(&alone(folder.path())).await;
+    server.is_ready().await;
+    let mut client = server.client();
+    for id in 1..=3 {
+        let grant = LeaseGrantRequest { ttl: 100 * id, id };
+        client.lease.lease_grant(grant).await.expect("it is granted");
+    }
+    let ids = || (0..10_000).map(|number| number % 5);
+    let renewals = tokio_stream::iter(ids().map(|id| LeaseKeepAliveRequest { id }));
+    let answers = client.lease.lease_keep_alive(renewals).await;
+    let mut answers = answers.expect("it is opened").into_inner();
+    for id in ids() {
+        let answer = timeout(TEST_TIMEOUT, answers.message()).await.expect("it comes in time");
+        let answer = answer.expect("the stream goes on").expect("each renewal is answered");
+        assert_eq!((answer.id, answer.ttl), (id, if id <= 3 { 100 * id } else { 0 }));
+    }
+    assert_eq!(answers.message().await.expect("it ends well"), None);
+    server.stop().await;
 }

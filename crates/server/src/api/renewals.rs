@@ -1,0 +1,111 @@
+//! Carries a client's renewals to the member, and their answers back.
+//!
+//! It reads ahead while the member has room for the stream. A client that sends faster, or reads no
+//! answers, meets the flow control of its connection.
+
+use std::ops::ControlFlow;
+
+use quorate_member::RenewalResponse;
+use quorate_mvcc::{LeaseId, Ttl};
+use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
+use tokio::sync::mpsc;
+use tonic::{Status, Streaming};
+
+use super::{Api, Caller, Privilege};
+use crate::member_channel::{Refusal, RenewalStream};
+
+/// How many renewals go to the member at once, so that other clients of this thread get their turn.
+const MAX_BATCH_RENEWALS: usize = 512;
+
+type Requests = Streaming<LeaseKeepAliveRequest>;
+/// Whether further requests may follow, or else how they have ended.
+type Reading = ControlFlow<Result<(), Status>>;
+
+/// Serves a stream until its requests have ended, and all before that are answered.
+pub(super) async fn serve(
+    api: Api,
+    caller: Caller,
+    mut requests: Requests,
+    answers: mpsc::Sender<Result<LeaseKeepAliveResponse, Status>>,
+) -> Result<(), Status> {
+    let mut stream = RenewalStream::open(&api.member).await?;
+    let mut reading = Reading::Continue(());
+    while reading.is_continue() || stream.is_waiting() {
+        tokio::select! {
+            biased;
+            answer = stream.next(), if stream.is_waiting() => {
+                if answers.send(Ok(to_client(&api, answer?))).await.is_err() {
+                    return Ok(());
+                }
+            }
+            first = requests.message(), if reading.is_continue() && stream.room() > 0 => {
+                let mut leases = Vec::new();
+                let limit = stream.room().min(MAX_BATCH_RENEWALS);
+                reading = read_batch(first, &mut requests, limit, &mut leases).await;
+                if let Err(refusal) = forward(&api, &caller, leases, &mut stream).await {
+                    reading = Reading::Break(Err(refusal.into()));
+                }
+            }
+        }
+    }
+    reading.break_value().unwrap_or(Ok(()))
+}
+
+/// Adds the first request to `leases`, and those that have arrived with it.
+async fn read_batch(
+    first: Result<Option<LeaseKeepAliveRequest>, Status>,
+    requests: &mut Requests,
+    limit: usize,
+    leases: &mut Vec<Option<LeaseId>>,
+) -> Reading {
+    let mut next = first;
+    loop {
+        match next {
+            Ok(Some(request)) => leases.push(LeaseId::from_wire(request.id)),
+            ended => return Reading::Break(ended.map(drop)),
+        }
+        next = tokio::select! {
+            biased;
+            next = requests.message(), if leases.len() < limit => next,
+            () = async {} => return Reading::Continue(()),
+        };
+    }
+}
+
+async fn forward(
+    api: &Api,
+    caller: &Caller,
+    leases: Vec<Option<LeaseId>>,
+    stream: &mut RenewalStream,
+) -> Result<(), Refusal> {
+    if leases.is_empty() {
+        return Ok(());
+    }
+    // No lease has the id 0, so the member checks nothing for it.
+    if leases.contains(&None) {
+        api.authorize(caller, Privilege::Login).await?;
+    }
+    if leases.iter().any(Option::is_some) {
+        let has_leader = *api.has_leader.borrow();
+        if !has_leader {
+            api.wait_for_leader(caller, false).await?;
+        }
+        if *api.is_learner.borrow() {
+            return Err(Refusal::Learner);
+        }
+    }
+    stream.renew(caller.clone().into_token(), leases).await
+}
+
+/// A missing lease yields a TTL of zero, not an error.
+fn to_client(api: &Api, answer: RenewalResponse) -> LeaseKeepAliveResponse {
+    let RenewalResponse { member, term, revision, lease, ttl } = answer;
+    if ttl.is_some() {
+        api.metrics.lease_renewed();
+    }
+    LeaseKeepAliveResponse {
+        header: Some(api.header(member.0, term.0, revision.0)),
+        id: LeaseId::to_wire(lease),
+        ttl: ttl.map_or(0, Ttl::to_wire),
+    }
+}

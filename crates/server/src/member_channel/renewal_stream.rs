@@ -1,0 +1,81 @@
+//! The client's end of a stream of renewals, which the member serves.
+
+use std::time::Duration;
+
+use quorate_member::{Error, RenewalRequest, RenewalResponse};
+use quorate_mvcc::{LeaseId, StreamId};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout};
+
+use super::member_handle::{Event, MemberHandle, MemberStopped, Refusal};
+
+/// Dropping it closes the stream at the member.
+#[derive(Debug)]
+pub(crate) struct RenewalStream {
+    id: StreamId,
+    member: MemberHandle,
+    answers: mpsc::UnboundedReceiver<Result<RenewalResponse, Error>>,
+    unanswered: usize,
+    /// When the member last answered, or else got the oldest renewal that has no answer.
+    waiting_since: Instant,
+    response_timeout: Duration,
+}
+
+impl RenewalStream {
+    pub(crate) async fn open(member: &MemberHandle) -> Result<RenewalStream, Refusal> {
+        let id = member.next_stream();
+        let (sender, answers) = mpsc::unbounded_channel();
+        let opened = member.send_event(Event::RenewalsOpened(id, sender)).await;
+        opened.map_err(|MemberStopped| Refusal::Stopped)?;
+        Ok(RenewalStream {
+            id,
+            member: member.clone(),
+            answers,
+            unanswered: 0,
+            waiting_since: Instant::now(),
+            response_timeout: member.response_timeout(),
+        })
+    }
+
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.unanswered > 0
+    }
+
+    /// How many more renewals the member takes before it has answered any.
+    pub(crate) fn room(&self) -> usize {
+        RenewalRequest::MAX_UNANSWERED - self.unanswered
+    }
+
+    pub(crate) async fn renew(
+        &mut self,
+        credential: Option<String>,
+        leases: Vec<Option<LeaseId>>,
+    ) -> Result<(), Refusal> {
+        if !self.is_waiting() {
+            self.waiting_since = Instant::now();
+        }
+        self.unanswered += leases.len();
+        let event = Event::Renewals(self.id, RenewalRequest::Renew { credential, leases });
+        self.member.send_event(event).await.map_err(|MemberStopped| Refusal::Stopped)
+    }
+
+    /// Waits for the next answer. It has a timeout of its own, in case the member's thread is too
+    /// slow to report one. Dropping the future loses no answer.
+    pub(crate) async fn next(&mut self) -> Result<RenewalResponse, Refusal> {
+        let left = self.response_timeout.saturating_sub(self.waiting_since.elapsed());
+        let answer = timeout(left, self.answers.recv()).await;
+        let answer = answer.unwrap_or(Some(Err(Error::TimedOut))).ok_or(Refusal::Stopped)?;
+        self.unanswered -= 1;
+        self.waiting_since = Instant::now();
+        answer.map_err(Refusal::Member)
+    }
+}
+
+impl Drop for RenewalStream {
+    fn drop(&mut self) {
+        let member = self.member.clone();
+        let close = Event::Renewals(self.id, RenewalRequest::Close);
+        // A member that has ended needs no notice.
+        tokio::spawn(async move { member.send_event(close).await });
+    }
+}

@@ -233,6 +233,7 @@ const MARKS: &[&str] = &[
     "leases-drill:expired",
     "leases-drill:expiry-refused",
     "leases-drill:query-in-long-write",
+    "leases-drill:thousands-survived",
     "maintenance-drill:alarm-lost",
     "maintenance-drill:comparison-timed-out",
     "maintenance-drill:handover",

@@ -14,6 +14,7 @@
 //!
 //! | file | what it tries |
 //! | --- | --- |
+//! | `crowded_streams` | Thousands of leases and watches on one stream each, with slow networks and disks. |
 //! | `forwarding` | Repeated and invalid writes of peers, and requests that wait through an election. |
 //! | `limits` | The largest request, the slowest reader, and many or long leases. |
 //! | `long_work` | Lists, hashes, deletes, watches and compactions under a steady load. |
@@ -22,6 +23,7 @@
 mod actions;
 mod answers;
 mod calls;
+mod crowded_streams;
 mod facts;
 mod forwarding;
 mod judged_cluster;
@@ -64,6 +66,7 @@ pub(super) const LEASES: Component = Component {
     run: |drill| match drill.below(16) {
         0 => limits::many_leases(drill),
         1 | 2 => recipes::run(drill),
+        3 | 4 => crowded_streams::run(drill),
         _ => run(drill, true),
     },
     ..REQUESTS

@@ -11,16 +11,16 @@
 )]
 
 mod memory_overlay;
+mod open_files;
 mod page_cache;
 mod shared_mem_disk;
 mod short_reads;
 
-use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_vfs::{Disk, DiskError, DiskPath, DiskView, ReadDisk};
@@ -30,9 +30,7 @@ use rustix::io::Errno;
 pub use memory_overlay::Overlay;
 pub use shared_mem_disk::SharedDisk;
 
-/// The limits of the two caches of open files: for writing, and for reading.
-const MAX_WRITE_HANDLES: usize = 64;
-const MAX_READ_HANDLES: usize = 256;
+use crate::open_files::OpenFiles;
 
 /// Reads up to this size do not look up the file's length first.
 const SMALL_READ_BYTES: usize = 64 << 10;
@@ -82,12 +80,8 @@ pub struct FsDisk {
     root: PathBuf,
     /// The [readers](FsDisk::reader) of this disk share the lock.
     lock: Arc<Lock>,
-    /// Files that were written to, so that writing and syncing do not look names up.
-    open: BTreeMap<DiskPath, File>,
-    /// Files that were read. The [readers](FsDisk::reader) of this disk share them, so that after a
-    /// rename none of them reads the old file under the name. Renaming, removing and opening a file
-    /// hold the lock meanwhile; reading does not.
-    read: Arc<Mutex<BTreeMap<DiskPath, Arc<File>>>>,
+    /// So that writing, syncing and reading do not look names up.
+    files: Arc<OpenFiles>,
 }
 
 /// The handle that holds a folder's lock.
@@ -141,9 +135,18 @@ impl FsDisk {
     /// # Errors
     /// None at present.
     pub fn reader(&self) -> Result<ReadOnlyDisk, OpenError> {
-        let (root, read) = (self.root.clone(), Arc::clone(&self.read));
-        let lock = Arc::clone(&self.lock);
-        Ok(ReadOnlyDisk(FsDisk { root, lock, open: BTreeMap::new(), read }))
+        Ok(ReadOnlyDisk(self.second_writer()))
+    }
+
+    /// Another handle, for a thread that changes other files than this one does at the same time.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn second_writer(&self) -> FsDisk {
+        FsDisk {
+            root: self.root.clone(),
+            lock: Arc::clone(&self.lock),
+            files: Arc::clone(&self.files),
+        }
     }
 
     fn locked(
@@ -166,7 +169,7 @@ impl FsDisk {
         match locked {
             Ok(handle) => {
                 let lock = Arc::new(Lock(handle));
-                Ok(FsDisk { root, lock, open: BTreeMap::new(), read: Arc::default() })
+                Ok(FsDisk { root, lock, files: Arc::default() })
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 Err(OpenError::Locked { root })
@@ -186,30 +189,9 @@ impl FsDisk {
         operation: &'static str,
         read: impl FnOnce(&File) -> io::Result<T>,
     ) -> Result<T, DiskError> {
-        match self.open.get(path) {
-            Some(file) => read(file),
-            None => self.open_to_read(path).and_then(|file| read(&file)),
-        }
-        .map_err(|error| disk_error(path, operation, &error))
-    }
-
-    /// Returns the cached handle of a file, opening it if necessary.
-    fn open_to_read(&self, path: &DiskPath) -> io::Result<Arc<File>> {
-        let mut read = self.lock_read_files();
-        if let Some(file) = read.get(path) {
-            return Ok(Arc::clone(file));
-        }
-        let file = Arc::new(File::open(self.real(path))?);
-        if read.len() >= MAX_READ_HANDLES {
-            read.pop_first();
-        }
-        read.insert(path.clone(), Arc::clone(&file));
-        Ok(file)
-    }
-
-    fn lock_read_files(&self) -> MutexGuard<'_, BTreeMap<DiskPath, Arc<File>>> {
-        // No code that can panic leaves the map half changed.
-        self.read.lock().unwrap_or_else(PoisonError::into_inner)
+        let open = || self.files.open_to_read(path, || File::open(self.real(path)));
+        let file = self.files.get(path).map_or_else(open, Ok);
+        file.and_then(|file| read(&file)).map_err(|error| disk_error(path, operation, &error))
     }
 
     fn writing<T>(
@@ -218,23 +200,14 @@ impl FsDisk {
         operation: &'static str,
         write: impl FnOnce(&File) -> io::Result<T>,
     ) -> Result<T, DiskError> {
-        let done = match self.open.get(path) {
-            Some(file) => write(file),
-            None => OpenOptions::new()
-                .read(true)
-                .write(true)
-                .open(self.real(path))
-                .and_then(|file| write(self.keep_open(path, file))),
-        };
-        done.map_err(|error| disk_error(path, operation, &error))
+        let file = self.files.writable(path).map_or_else(|| self.open_to_write(path), Ok);
+        file.and_then(|file| write(&file)).map_err(|error| disk_error(path, operation, &error))
     }
 
-    fn keep_open(&mut self, path: &DiskPath, file: File) -> &File {
-        if self.open.len() >= MAX_WRITE_HANDLES {
-            self.open.pop_first();
-        }
-        self.open.insert(path.clone(), file);
-        &self.open[path]
+    fn open_to_write(&self, path: &DiskPath) -> io::Result<Arc<File>> {
+        let file = Arc::new(OpenOptions::new().read(true).write(true).open(self.real(path))?);
+        self.files.keep_writable(path, Arc::clone(&file));
+        Ok(file)
     }
 }
 
@@ -372,7 +345,7 @@ impl Disk for FsDisk {
         let created =
             options.read(true).write(true).create_new(true).mode(0o600).open(self.real(file));
         let real = created.map_err(|error| disk_error(file, "create the file", &error))?;
-        self.keep_open(file, real);
+        self.files.keep_writable(file, Arc::new(real));
         Ok(())
     }
 
@@ -422,25 +395,22 @@ impl Disk for FsDisk {
                 reason: "a rename must stay in its directory",
             });
         }
-        let mut read = self.lock_read_files();
         std::fs::rename(self.real(from), self.real(to))
             .map_err(|error| disk_error(from, "rename the file", &error))?;
-        read.remove(from);
-        read.remove(to);
-        drop(read);
-        self.open.remove(to);
-        if let Some(file) = self.open.remove(from) {
-            self.keep_open(to, file);
+        self.files.forget(to);
+        if let Some(file) = self.files.forget(from) {
+            self.files.keep_writable(to, file);
         }
         Ok(())
     }
 
     fn remove(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        self.open.remove(file);
-        let mut read = self.lock_read_files();
+        // Whoever closes a removed file last frees its blocks, and that should not be a reader.
+        self.files.forget(file);
         std::fs::remove_file(self.real(file))
             .map_err(|error| disk_error(file, "remove the file", &error))?;
-        read.remove(file);
+        // A reader may have opened it again.
+        self.files.forget(file);
         Ok(())
     }
 }

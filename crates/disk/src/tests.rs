@@ -11,6 +11,7 @@ use quorate_wal::{SnapshotId, Wal, WalError, WalOptions, snap};
 use tempfile::TempDir;
 
 use super::*;
+use crate::open_files::MAX_WRITE_HANDLES;
 
 const SMALL_SEGMENTS: WalOptions = WalOptions { segment_bytes: 4096 };
 
@@ -172,7 +173,7 @@ fn more_files_than_are_kept_open_are_all_written_to() {
             disk.sync(name).expect("the file is there");
         }
     }
-    assert!(disk.open.len() <= MAX_WRITE_HANDLES);
+    assert!(disk.files.writable_count() <= MAX_WRITE_HANDLES);
     for name in &names {
         assert_eq!(disk.read(name, 0, 10), Ok(Bytes::from_static(b"xxx")));
     }
@@ -395,4 +396,40 @@ fn preallocated_space_is_no_data_though_it_is_cached() {
         assert!(end >= written);
         assert!(end <= written + (2 << 20), "{end} after {written}");
     }
+}
+
+#[test]
+fn a_file_that_one_writer_removes_is_closed_for_the_other_and_for_readers() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut first = FsDisk::open(folder.path()).expect("it is free");
+    let mut second = first.second_writer();
+    let reader = first.reader().expect("a reader");
+    let file = path("segment");
+    first.create(&file).expect("it is new");
+    first.write(&file, 0, b"old").expect("it is there");
+    let handle = Arc::downgrade(&first.files.get(&file).expect("it stays open"));
+
+    second.remove(&file).expect("it is there");
+    assert!(handle.upgrade().is_none(), "an open file would keep its space");
+    assert_eq!(first.write(&file, 0, b"new"), Err(DiskError::NotFound { path: file.clone() }));
+    assert_eq!(reader.read(&file, 0, 3), Err(DiskError::NotFound { path: file }));
+}
+
+#[test]
+fn a_file_that_is_replaced_while_a_reader_opens_it_is_not_read_again() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut disk = FsDisk::open(folder.path()).expect("it is free");
+    let reader = disk.reader().expect("a reader");
+    let [keys, rebuilt] = ["keys", "rebuilt"].map(path);
+    std::fs::write(disk.real(&keys), b"old").expect("a healthy disk");
+    std::fs::write(disk.real(&rebuilt), b"new").expect("a healthy disk");
+
+    // This would deadlock if opening held the lock that renaming needs.
+    let opened = reader.0.files.open_to_read(&keys, || {
+        let old = File::open(disk.real(&keys));
+        disk.rename(&rebuilt, &keys).expect("it is there");
+        old
+    });
+    opened.expect("it was there");
+    assert_eq!(reader.read(&keys, 0, 3), Ok(Bytes::from_static(b"new")));
 }

@@ -41,6 +41,17 @@ impl Core {
         self.config.quota_bytes.is_some_and(|quota| self.state.taken_bytes() > quota)
     }
 
+    /// Whether the member cannot take or apply writes until the disk has done something other than
+    /// write the log.
+    pub(crate) fn is_blocked_by_disk(&self) -> bool {
+        let journal = &self.consensus.journal;
+        let store = &self.state.store;
+        journal.has_separate_queues()
+            && journal.is_writing_store()
+            && (self.unwritten_bytes() >= self.config.max_unwritten_bytes
+                || store.is_in_long_write() && store.is_ahead_of_disk())
+    }
+
     /// The bytes that wait for the disk, not counting the store's write buffer.
     pub(crate) fn unwritten_bytes(&self) -> u64 {
         let gathers = u64::from(self.config.store.flush_bytes);

@@ -60,6 +60,8 @@ pub mod for_leader {
 pub use api::alarms::{Alarm, AlarmKind, AlarmRequest};
 pub use api::damage_counters::Health;
 pub use api::error::Error;
+#[doc(hidden)]
+pub use api::inputs_and_outputs::DiskQueue;
 pub use api::inputs_and_outputs::{
     BatchId, HaltReason, Input, Output, PeerMessage, StreamRequest, StreamResponse, Ticket, Timer,
 };

@@ -360,6 +360,14 @@ impl Wal {
         std::mem::take(&mut self.ops)
     }
 
+    /// Takes the removals out of the next [`take_ops`](Wal::take_ops), for another queue. They may
+    /// begin once the operations of that call are done.
+    #[doc(hidden)]
+    #[must_use = "the operations are handed out once"]
+    pub fn take_removals(&mut self) -> Vec<DiskOp> {
+        std::mem::take(&mut self.removals)
+    }
+
     /// Seals and syncs a batch, whose records are either buffered or on the disk already.
     pub(crate) fn take_batch(&mut self, batch: Batch) {
         let statement = self.statement();

@@ -14,6 +14,16 @@ use crate::api::request::{Request, RequestToken, Response};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BatchId(pub u64);
 
+/// The queues of a driver that has [separated](crate::Member::separate_disk_queues) them.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiskQueue {
+    /// Appends to the log, for which clients wait.
+    Log,
+    /// The store's segments, the files of snapshots, and all removals.
+    Store,
+}
+
 /// An input of a member.
 #[derive(Clone, Debug)]
 pub enum Input {

@@ -1,19 +1,21 @@
 //! Keeps the log's payloads, and batches the disk writes of log, snapshots and store.
 //!
 //! Raft knows entries by index, term and size; the journal has their bytes. [`Journal::append`]
-//! encodes entries as log records. One batch is in flight at a time, and records appended meanwhile
-//! form the next one. So the disk's speed decides how much one sync carries (group commit).
+//! encodes entries as log records, and [`queues`] hands them to the disk.
+
+mod queues;
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use quorate_mvcc::{Manifest, Store};
+use quorate_mvcc::Manifest;
 use quorate_proto::{raftpb, walpb};
 use quorate_raft::{HardState, IoId, LogIndex, Snapshot, Term};
-use quorate_vfs::{Disk, DiskOp, DiskPath};
+use quorate_vfs::{Disk, DiskPath};
 use quorate_wal::{LogEnd, LogScrubber, Rot, SnapshotId, Wal, snap};
 
-use crate::api::inputs_and_outputs::BatchId;
+pub(crate) use self::queues::{Completed, StoreBatch};
+use self::queues::{Queues, SnapshotRecord};
 use crate::codec::conf_change;
 
 /// One entry of the log.
@@ -61,20 +63,6 @@ impl StoredSnapshot {
     }
 }
 
-/// The batch that the driver is writing.
-#[derive(Debug)]
-struct InFlightBatch {
-    batch: BatchId,
-    /// Raft's last write in the batch.
-    last: Option<IoId>,
-    /// Whether the batch has operations of the store.
-    has_store_ops: bool,
-    /// The end of the log after the batch.
-    end: LogEnd,
-    /// The bytes that the batch writes to the log.
-    log_bytes: u64,
-}
-
 #[derive(Debug)]
 pub(crate) struct Journal {
     /// The last compacted entry.
@@ -87,14 +75,9 @@ pub(crate) struct Journal {
     /// All of the log before this is durable.
     durable: LogEnd,
     snapshots: DiskPath,
-    /// Operations that have to be done before the log's own.
-    before_log: Vec<DiskOp>,
-    /// Operations that wait for the log's own.
-    after_log: Vec<DiskOp>,
+    queues: Queues,
     /// Raft's last write that is in no batch yet.
     unsubmitted: Option<IoId>,
-    submitted: Option<InFlightBatch>,
-    batches: u64,
     /// The first entry that changed since an observer last asked.
     changed_from: Option<LogIndex>,
 }
@@ -114,11 +97,8 @@ impl Journal {
             durable: wal.end(),
             wal,
             snapshots,
-            before_log: Vec::new(),
-            after_log: Vec::new(),
+            queues: Queues::default(),
             unsubmitted: None,
-            submitted: None,
-            batches: 0,
             changed_from,
         }
     }
@@ -184,7 +164,11 @@ impl Journal {
         hard_state: Option<HardState>,
         state: &StoredSnapshot,
     ) {
-        self.write_snapshot(state);
+        self.write_file(state);
+        // The log records snapshots in their order.
+        self.append_waiting_record();
+        self.append_record(&record_of(state));
+        self.queues.log_waits_for = Some(self.next_batch());
         self.base = state.snapshot.index;
         self.entries.clear();
         self.bytes = 0;
@@ -193,19 +177,38 @@ impl Journal {
         self.unsubmitted = Some(id);
     }
 
-    /// The index of the newest snapshot that the log records. A member starts from an older one if
-    /// the file of the newest is damaged.
+    /// The index of the newest snapshot that the log records, or is about to. A member starts from
+    /// an older one if the file of the newest is damaged.
     pub(crate) fn newest_logged_snapshot(&self) -> LogIndex {
-        LogIndex(self.wal.newest_snapshot())
+        match &self.queues.record {
+            SnapshotRecord::WaitsForFiles(_, record) => LogIndex(record.index),
+            _ => LogIndex(self.wal.newest_snapshot()),
+        }
     }
 
-    /// Writes a snapshot: its file, then a record in the log that says so.
+    /// Writes a snapshot: its file, then a record in the log that says so. The log goes on
+    /// meanwhile.
     pub(crate) fn write_snapshot(&mut self, state: &StoredSnapshot) {
-        let metadata = conf_change::to_metadata(&state.snapshot);
-        let (index, term) = (metadata.index, metadata.term);
-        let record = walpb::Snapshot { index, term, conf_state: Some(metadata.conf_state) };
+        assert!(self.is_snapshot_durable(), "a member writes one snapshot at a time");
         self.write_file(state);
-        self.wal.append_snapshot(&record);
+        self.queues.record = SnapshotRecord::WaitsForFiles(self.next_batch(), record_of(state));
+        if !self.has_separate_queues() {
+            // Within one batch, the files come before the log.
+            self.append_waiting_record();
+            self.queues.log_waits_for = Some(self.next_batch());
+        }
+    }
+
+    fn append_waiting_record(&mut self) {
+        if let SnapshotRecord::WaitsForFiles(_, record) = &self.queues.record {
+            self.append_record(&record.clone());
+            self.queues.record = SnapshotRecord::Appended;
+        }
+    }
+
+    fn append_record(&mut self, record: &walpb::Snapshot) {
+        let index = record.index;
+        self.wal.append_snapshot(record);
         // A snapshot covers only committed entries, but etcd ignores one beyond the log's commit
         // index. Raft hands out its hard state only with its next write, which may be much later,
         // so the commit index is raised here.
@@ -221,7 +224,7 @@ impl Journal {
     pub(crate) fn write_file(&mut self, state: &StoredSnapshot) {
         let metadata = conf_change::to_metadata(&state.snapshot);
         let snapshot = raftpb::Snapshot { data: Some(state.manifest.encode()), metadata };
-        self.before_log.extend(snap::write_ops(&self.snapshots, &snapshot));
+        self.write_files(snap::write_ops(&self.snapshots, &snapshot));
     }
 
     /// Whether a snapshot has a file that is intact.
@@ -253,23 +256,12 @@ impl Journal {
 
     /// Removes the file of a snapshot that is not kept any more.
     pub(crate) fn remove_file(&mut self, state: &StoredSnapshot) {
-        self.after_log.extend(snap::removal_ops(&self.snapshots, state.id()));
+        self.queues.removals.extend(snap::removal_ops(&self.snapshots, state.id()));
     }
 
     /// Releases the log segments that only snapshots before `oldest` need.
     pub(crate) fn release_to(&mut self, oldest: &StoredSnapshot) {
         self.wal.release_to(oldest.snapshot.index.0);
-    }
-
-    /// How many bytes of the log wait for the disk.
-    pub(crate) fn unwritten_bytes(&self) -> u64 {
-        let in_flight = self.submitted.as_ref().map_or(0, |submitted| submitted.log_bytes);
-        in_flight + self.wal.pending_bytes()
-    }
-
-    /// Whether a batch is in flight.
-    pub(crate) fn is_writing(&self) -> bool {
-        self.submitted.is_some()
     }
 
     /// How many bytes the payloads in memory take.
@@ -310,16 +302,6 @@ impl Journal {
         assert_eq!(self.bytes(), held as u64, "the count of bytes follows the entries");
     }
 
-    /// Adds operations that are done before the next writes to the log.
-    pub(crate) fn before_log(&mut self, operations: Vec<DiskOp>) {
-        self.before_log.extend(operations);
-    }
-
-    /// How many operations [`Journal::before_log`] has queued for the next batch.
-    pub(crate) fn queued_operations(&self) -> usize {
-        self.before_log.len()
-    }
-
     /// Records that the member has regained all entries that its log had lost.
     pub(crate) fn caught_up(&mut self) {
         if self.wal.doubtful_up_to() > 0 {
@@ -337,51 +319,6 @@ impl Journal {
         self.snapshots.parent_dir().expect("a member has a directory of its own")
     }
 
-    /// The next batch for the disk: none while one is under way. The store's operations come first,
-    /// since snapshots name its files.
-    pub(crate) fn submit(&mut self, store: &mut Store) -> Option<(BatchId, Vec<DiskOp>)> {
-        let idle = self.before_log.is_empty() && self.after_log.is_empty();
-        if self.submitted.is_some() || (idle && !self.wal.has_pending() && !store.has_ops()) {
-            return None;
-        }
-        self.batches += 1;
-        let batch = BatchId(self.batches);
-        let mut operations = store.take_ops();
-        let has_store_ops = !operations.is_empty();
-        operations.append(&mut self.before_log);
-        let log = self.wal.take_ops();
-        let log_bytes = log.iter().map(DiskOp::written_bytes).sum();
-        operations.extend(log);
-        let (last, end) = (self.unsubmitted.take(), self.wal.end());
-        self.submitted = Some(InFlightBatch { batch, last, has_store_ops, end, log_bytes });
-        operations.append(&mut self.after_log);
-        assert!(!self.is_durable(batch), "a batch in flight is not durable");
-        assert_eq!(self.unwritten_bytes(), log_bytes, "the batch takes all of the log that waits");
-        Some((batch, operations))
-    }
-
-    /// Notes that the batch in flight is durable. Returns Raft's last write in it.
-    pub(crate) fn completed(&mut self, batch: BatchId, store: &mut Store) -> Option<IoId> {
-        let submitted = self.submitted.take().expect("a batch completes after it was submitted");
-        assert_eq!(submitted.batch, batch, "batches complete in order");
-        self.durable = submitted.end;
-        if submitted.has_store_ops {
-            store.ops_done();
-        }
-        submitted.last
-    }
-
-    /// The id that the next batch will have.
-    pub(crate) fn next_batch(&self) -> BatchId {
-        BatchId(self.batches + 1)
-    }
-
-    /// Whether a batch that was handed out, or will be, is durable.
-    pub(crate) fn is_durable(&self, batch: BatchId) -> bool {
-        let in_flight = self.submitted.as_ref().map(|submitted| submitted.batch);
-        batch.0 <= self.batches && Some(batch) != in_flight
-    }
-
     fn note_change(&mut self, first: LogIndex) {
         self.changed_from = Some(self.changed_from.map_or(first, |changed| changed.min(first)));
     }
@@ -395,6 +332,12 @@ impl Journal {
 
 fn bytes_of<'a>(entries: impl Iterator<Item = &'a Entry>) -> u64 {
     entries.map(|entry| entry.payload.len() as u64).sum()
+}
+
+fn record_of(state: &StoredSnapshot) -> walpb::Snapshot {
+    let raftpb::SnapshotMetadata { index, term, conf_state } =
+        conf_change::to_metadata(&state.snapshot);
+    walpb::Snapshot { index, term, conf_state: Some(conf_state) }
 }
 
 fn to_record(hard_state: HardState) -> raftpb::HardState {

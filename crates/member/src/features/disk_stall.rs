@@ -5,12 +5,17 @@
 //!
 //! Slow disks must not cause elections without end. So a leader hands over only to a member that
 //! has written the same entry several times as fast, and a disk that was slow lately gets more time.
+//!
+//! That is about the log. The store's queue may take as long as it likes, unless it
+//! [blocks](Core::is_blocked_by_disk) the member. Followers do not report on theirs, so a blocked
+//! leader waits for the longest time that a batch of the log may take, and then hands over anyway.
 
 use std::collections::VecDeque;
 
 use quorate_raft::{Event, LogIndex, NodeId, ProtocolView};
 
 use crate::action_queue::{Action, Actions};
+use crate::api::inputs_and_outputs::DiskQueue;
 use crate::core::Core;
 
 /// The election timeouts after which a batch counts as stalled, at least and at most.
@@ -27,11 +32,14 @@ const MAX_LATENCY_RATIO: u64 = 4;
 pub(crate) struct DiskStall {
     now: u64,
     last_reading: u64,
-    /// When the batch in flight was submitted.
+    /// Since when the log waits for the disk.
     submitted_at: Option<u64>,
     /// The duration of the slowest recent batch, and when it completed.
     slowest: (u64, u64),
     is_stalled: bool,
+    /// Since when the member is blocked, without any progress of the disk.
+    blocked_since: Option<u64>,
+    leads_since: Option<u64>,
     /// As a leader: its appends that are not durable here, in order.
     appends: VecDeque<Append>,
     /// The handovers that were begun during this stall.
@@ -57,12 +65,18 @@ impl DiskStall {
         self.now += gap.min(core.config.election_timeout_ns);
     }
 
-    pub(crate) fn batch_completed(&mut self) {
+    pub(crate) fn batch_completed(&mut self, queue: DiskQueue) {
+        if queue == DiskQueue::Store {
+            self.blocked_since = None;
+            return;
+        }
         let took = self.submitted_at.take().map_or(0, |since| self.now - since);
         if took >= self.slowest_recently() {
             self.slowest = (took, self.now);
         }
-        self.attempts = 0;
+        if self.blocked_since.is_none() {
+            self.attempts = 0;
+        }
     }
 
     fn slowest_recently(&self) -> u64 {
@@ -70,13 +84,22 @@ impl DiskStall {
         if self.now - at < MEMORY_NS { took } else { 0 }
     }
 
+    fn is_overdue(&self, since: Option<u64>, core: &Core) -> bool {
+        let limit = core.config.election_timeout_ns.saturating_mul(MAX_TIMEOUTS);
+        since.is_some_and(|since| self.now - since >= limit)
+    }
+
     /// Follows the disk and the followers after a step.
     pub(crate) fn update(&mut self, core: &Core) {
         let timeout = core.config.election_timeout_ns;
         let limit = (2 * self.slowest_recently())
             .clamp(timeout.saturating_mul(MIN_TIMEOUTS), timeout.saturating_mul(MAX_TIMEOUTS));
-        self.is_stalled = core.consensus.journal.is_writing()
+        self.is_stalled = core.consensus.journal.is_writing_log()
             && self.now - *self.submitted_at.get_or_insert(self.now) >= limit;
+        self.blocked_since =
+            core.is_blocked_by_disk().then(|| self.blocked_since.unwrap_or(self.now));
+        self.is_stalled |= self.is_overdue(self.blocked_since, core);
+        self.leads_since = core.consensus.leads().then(|| self.leads_since.unwrap_or(self.now));
         if !core.consensus.leads() {
             return self.appends.clear();
         }
@@ -101,7 +124,10 @@ impl DiskStall {
             return;
         }
         let mut successors = successors(&view);
-        successors.retain(|(_, matched)| *matched > view.durable_index);
+        // If all members are blocked, each leads for a while, and does not hand over at once.
+        let is_blocked =
+            self.is_overdue(self.blocked_since, core) && self.is_overdue(self.leads_since, core);
+        successors.retain(|(_, matched)| is_blocked || *matched > view.durable_index);
         if successors.is_empty() {
             return;
         }
@@ -109,7 +135,7 @@ impl DiskStall {
             let waited = self.now - append.at;
             append.follower_latency.is_some_and(|took| waited > took * MAX_LATENCY_RATIO)
         });
-        if is_outpaced {
+        if is_outpaced || is_blocked {
             // A successor may have failed since its last answer, so each attempt takes the next.
             let (to, _) = successors[self.attempts % successors.len()];
             self.attempts += 1;

@@ -5,6 +5,7 @@
 
 mod accessors;
 mod apply;
+mod disk_queues;
 mod large_reads;
 mod long_work_control;
 mod membership_and_transfer;
@@ -28,7 +29,7 @@ use crate::api::peer_store_messages::StoreMessage;
 use crate::api::request::{Request, ResponseBody};
 use crate::api::work_counters::Activity;
 use crate::config::Config;
-use crate::consensus::log_journal::{Journal, StoredSnapshot};
+use crate::consensus::log_journal::{Completed, Journal, StoredSnapshot};
 use crate::consensus::read_lease::ReadLease;
 use crate::consensus::{Consensus, snapshot_of};
 use crate::core::Core;
@@ -213,7 +214,7 @@ impl Member {
             }
             Input::Timer(timer) => self.handle_timer(timer, disk),
             Input::Disk { batch, result: Ok(()) } => {
-                self.disk_stall.batch_completed();
+                self.disk_stall.batch_completed(self.queue_of(batch));
                 self.handle_durable(batch, disk);
             }
             Input::Disk { result: Err(error), .. } => {
@@ -392,8 +393,11 @@ impl Member {
     /// Continues the work that waited for a batch to be durable.
     fn handle_durable(&mut self, batch: BatchId, disk: &dyn Disk) {
         let Core { consensus, state, .. } = &mut self.core;
-        let written = consensus.journal.completed(batch, &mut state.store);
-        self.snapshots.note_arrival(batch, &mut self.core);
+        let Completed { written, store_batch } =
+            consensus.journal.completed(batch, &mut state.store);
+        if let Some(batch) = store_batch {
+            self.snapshots.note_arrival(batch, &mut self.core);
+        }
         if let Some(written) = written {
             self.step(Event::Persisted(written));
             while let Some(message) = self.core.consensus.release(written) {
@@ -404,6 +408,7 @@ impl Member {
             self.actions.continue_work();
         }
         self.finish_snapshot(disk);
+        let Some(batch) = store_batch else { return };
         self.snapshots.resume_after_batch(batch, &mut self.core, &mut self.actions, disk);
         self.carry_out_actions();
         self.maintenance.halt_if_marker_durable(batch, &mut self.actions);
@@ -439,7 +444,7 @@ impl Member {
     }
 
     /// Runs after every input: applies entries, requests read indexes, answers confirmed reads, and
-    /// submits the next batch to the disk.
+    /// submits the next batches to the disk.
     fn finish(&mut self, disk: &dyn Disk) {
         self.apply_and_answer(disk);
         self.begin_renewals(disk);
@@ -473,7 +478,7 @@ impl Member {
         if !consensus.raft.view().abstains {
             consensus.journal.caught_up();
         }
-        if let Some((batch, operations)) = consensus.journal.submit(&mut state.store) {
+        while let Some((batch, operations)) = consensus.journal.submit(&mut state.store) {
             self.outputs.push_back(Output::Disk { batch, operations });
         }
         if self.waiting() + self.renewals_under_way() > 0 && !self.housekeeping {

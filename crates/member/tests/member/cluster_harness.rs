@@ -8,8 +8,8 @@ use quorate_raft::{Body, NodeId, Role};
 use quorate_vfs::{DiskOp, DiskPath, MemDisk, ReadDisk};
 
 use quorate_member::{
-    Attributes, BatchId, Config, Error, HaltReason, Input, Member, Output, PeerMessage, Recovery,
-    Request, RequestToken, Response, ResponseBody, Time, Timer,
+    Attributes, BatchId, Config, DiskQueue, Error, HaltReason, Input, Member, Output, PeerMessage,
+    Recovery, Request, RequestToken, Response, ResponseBody, Time, Timer,
 };
 
 pub(super) const SECOND: u64 = 1_000_000_000;
@@ -181,6 +181,19 @@ impl Group {
         self.input(index, Input::Disk { batch, result: Ok(()) });
     }
 
+    /// Carries out the batch in one of a member's two queues. Returns whether there was one.
+    pub(super) fn sync_queue(&mut self, index: usize, queue: DiskQueue) -> bool {
+        let Some(position) = self.position_in(index, queue) else { return false };
+        self.batches[index].swap(0, position);
+        self.sync(index);
+        true
+    }
+
+    fn position_in(&self, index: usize, queue: DiskQueue) -> Option<usize> {
+        let member = &self.members[index];
+        self.batches[index].iter().position(|(batch, _)| member.queue_of(*batch) == queue)
+    }
+
     pub(super) fn deliver(&mut self, message: PeerMessage) {
         let to = message.to();
         // The receiver may not exist yet.
@@ -283,7 +296,8 @@ impl Group {
                     self.timers.insert((index, timer));
                 }
                 Output::Disk { batch, operations } => {
-                    assert!(self.batches[index].is_empty(), "one batch at a time");
+                    let queue = self.members[index].queue_of(batch);
+                    assert_eq!(self.position_in(index, queue), None, "one batch at a time");
                     self.batches[index].push_back((batch, operations));
                 }
                 Output::Halt(reason) => self.halted.push((index, reason)),

@@ -1,10 +1,11 @@
 //! The journal's accounts of payloads, changes and batches.
 
-use quorate_mvcc::StoreOptions;
-use quorate_vfs::MemDisk;
+use quorate_mvcc::{Store, StoreOptions};
+use quorate_vfs::{DiskOp, MemDisk};
 use quorate_wal::WalOptions;
 
 use super::*;
+use crate::api::inputs_and_outputs::DiskQueue;
 
 const WRITE: IoId = IoId { sequence: 1, term: Term(1), index: LogIndex(1) };
 
@@ -67,16 +68,18 @@ fn bytes_wait_and_a_batch_is_not_durable_until_the_disk_completes_it() {
     journal.append(WRITE, None, LogIndex(1), entries(&[1_000]));
     let first = journal.next_batch();
     assert!(!journal.is_durable(first) && !journal.is_writing());
-    assert_eq!(journal.submit(&mut store).unwrap().0, first);
+    let (batch, _) = journal.submit(&mut store).unwrap();
     journal.append(WRITE, None, LogIndex(2), entries(&[2_000]));
     assert_eq!(journal.submit(&mut store), None, "one batch at a time");
     assert!(!journal.is_durable(first) && journal.is_writing());
     assert_eq!(journal.unwritten_bytes() / 1_000, 3);
-    assert_eq!(journal.completed(first, &mut store), Some(WRITE));
+    let completed = Completed { written: Some(WRITE), store_batch: Some(first) };
+    assert_eq!(journal.completed(batch, &mut store), completed);
     assert_eq!(journal.unwritten_bytes() / 1_000, 2);
-    let (second, _) = journal.submit(&mut store).unwrap();
+    let second = journal.next_batch();
+    let (batch, _) = journal.submit(&mut store).unwrap();
     assert!(journal.is_durable(first) && !journal.is_durable(second));
-    journal.completed(second, &mut store);
+    journal.completed(batch, &mut store);
     assert_eq!((journal.unwritten_bytes(), journal.submit(&mut store)), (0, None));
 }
 
@@ -104,4 +107,30 @@ fn a_snapshot_gets_a_file_a_record_and_a_commit_index_that_covers_it() {
         DiskOp::execute_all(&journal.submit(&mut store).unwrap().1, &mut disk).unwrap();
         assert!(!journal.has_file(&state, &disk));
     }
+}
+
+#[test]
+fn the_log_waits_for_the_files_of_a_leaders_snapshot_and_records_the_members_own_first() {
+    let (mut journal, mut store, mut disk) = started(&[1; 3]);
+    journal.separate_queues();
+    let own = snapshot_at(2, &mut store);
+    journal.write_snapshot(&own);
+    let own_files = journal.submit(&mut store).unwrap();
+    let leaders = snapshot_at(9, &mut store);
+    journal.install(WRITE, None, &leaders);
+    journal.append(WRITE, None, LogIndex(10), entries(&[1]));
+    assert_eq!(journal.submit(&mut store), None);
+
+    let mut next = Some(own_files);
+    for queue in [DiskQueue::Store, DiskQueue::Store, DiskQueue::Log] {
+        let (batch, operations) = next.unwrap();
+        assert_eq!(journal.queue_of(batch), queue);
+        assert_eq!(journal.submit(&mut store), None);
+        assert!(journal.is_writing_log() && !journal.is_snapshot_durable());
+        DiskOp::execute_all(&operations, &mut disk).unwrap();
+        journal.completed(batch, &mut store);
+        next = journal.submit(&mut store);
+    }
+    assert!(next.is_none() && journal.is_snapshot_durable());
+    assert!(Wal::read(&disk, journal.directory()).unwrap().continues(leaders.id()));
 }

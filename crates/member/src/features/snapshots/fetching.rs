@@ -8,9 +8,8 @@ use quorate_vfs::{Disk, DiskError, DiskOp};
 use super::Snapshots;
 use super::sending::MAX_CHUNK_RETRIES;
 use crate::action_queue::{Action, Actions};
-use crate::api::inputs_and_outputs::BatchId;
 use crate::api::peer_store_messages::StoreMessage;
-use crate::consensus::log_journal::StoredSnapshot;
+use crate::consensus::log_journal::{StoreBatch, StoredSnapshot};
 use crate::consensus::snapshot_of;
 use crate::core::Core;
 use crate::state::cluster_metadata::read_manifest;
@@ -35,7 +34,7 @@ pub(super) enum FetchStage {
     /// The member requests one chunk after another, once the batch `after` is durable. It reuses
     /// the files of earlier transfers, which change until their operations are done. A transfer
     /// that has run ahead of the disk waits in the same way.
-    Fetching { segments: Box<Incoming>, after: Option<BatchId> },
+    Fetching { segments: Box<Incoming>, after: Option<StoreBatch> },
     /// All chunks have arrived.
     Complete(Manifest),
 }
@@ -104,7 +103,7 @@ fn is_offer_useful(index: LogIndex, retries: u32, core: &Core) -> bool {
 }
 
 /// Whether a transfer still waits for the batch `after` to be durable.
-fn waits_for_disk(after: Option<BatchId>, core: &Core) -> bool {
+fn waits_for_disk(after: Option<StoreBatch>, core: &Core) -> bool {
     after.is_some_and(|batch| !core.consensus.journal.is_durable(batch))
 }
 
@@ -231,14 +230,14 @@ impl Snapshots {
     /// Queues operations on the files of an incoming snapshot.
     fn write_arrival(&mut self, operations: Vec<DiskOp>, core: &mut Core) {
         if !operations.is_empty() {
-            core.consensus.journal.before_log(operations);
+            core.consensus.journal.write_files(operations);
             self.last_arrival = Some(core.consensus.journal.next_batch());
         }
     }
 
     /// Registers a complete snapshot's files with the store once they are durable. This has to
     /// precede any search for unused files.
-    pub(crate) fn note_arrival(&mut self, batch: BatchId, core: &mut Core) {
+    pub(crate) fn note_arrival(&mut self, batch: StoreBatch, core: &mut Core) {
         if self.last_arrival.is_some_and(|last| last <= batch) {
             core.state.store.note_arrival(&std::mem::take(&mut self.finishing));
         }
@@ -247,7 +246,7 @@ impl Snapshots {
     /// Continues a transfer that waited for `batch` to be durable.
     pub(crate) fn resume_after_batch(
         &mut self,
-        batch: BatchId,
+        batch: StoreBatch,
         core: &mut Core,
         actions: &mut Actions,
         disk: &dyn Disk,

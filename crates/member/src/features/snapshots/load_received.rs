@@ -54,7 +54,7 @@ impl SnapshotLoader {
         if !core.state.store.prepare(&mut next, disk, core.step_limit)? {
             self.is_paused = true;
             actions.continue_work();
-        } else if !core.consensus.journal.is_writing() {
+        } else if !core.consensus.journal.is_writing_store() {
             // A batch in flight belongs to the old store. This runs again between that batch and
             // the next.
             return core.state.store.replace_by(*next, disk).map(|()| true);

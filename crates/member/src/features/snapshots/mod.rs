@@ -12,8 +12,8 @@
 //!   entry.
 //! - **Being installed**, until its file is durable and its store is loaded. It then replaces the
 //!   store and all other snapshots.
-//! - **Being written** ([`PendingSnapshot`]), until its file is durable. The member then compacts
-//!   the log. A fetched snapshot also replaces the store.
+//! - **Being written** ([`PendingSnapshot`]), until its file and then its record in the log are
+//!   durable. The member then compacts the log. A fetched snapshot also replaces the store.
 //! - **Kept**, until there are two newer ones. The member then removes its file, and the segments
 //!   that only it names.
 
@@ -34,8 +34,7 @@ pub(crate) use self::fetching::Offer;
 use self::replace_damaged_store::OfferRequests;
 use self::sending::OutgoingSnapshot;
 use crate::action_queue::{Action, Actions};
-use crate::api::inputs_and_outputs::BatchId;
-use crate::consensus::log_journal::StoredSnapshot;
+use crate::consensus::log_journal::{StoreBatch, StoredSnapshot};
 use crate::core::Core;
 
 #[derive(Debug, Default)]
@@ -48,7 +47,7 @@ pub(crate) struct Snapshots {
     being_installed: Option<StoredSnapshot>,
     incoming: Option<IncomingSnapshot>,
     /// The last batch that touches the files of an incoming snapshot.
-    last_arrival: Option<BatchId>,
+    last_arrival: Option<StoreBatch>,
     /// The renames that complete an incoming snapshot, until they are durable.
     finishing: Vec<DiskOp>,
     /// No transfer has begun since the member removed the files of abandoned ones.
@@ -66,7 +65,6 @@ pub(crate) struct Snapshots {
 /// A snapshot at an index of this member's own log, whose file is being written.
 #[derive(Debug)]
 pub(crate) struct PendingSnapshot {
-    batch: BatchId,
     pub(crate) state: StoredSnapshot,
     /// Whether it came from a peer.
     pub(crate) is_fetched: bool,
@@ -125,15 +123,12 @@ impl Snapshots {
 
     fn write(&mut self, state: StoredSnapshot, is_fetched: bool, core: &mut Core) {
         core.consensus.journal.write_snapshot(&state);
-        let batch = core.consensus.journal.next_batch();
-        self.being_written = Some(PendingSnapshot { batch, state, is_fetched });
+        self.being_written = Some(PendingSnapshot { state, is_fetched });
     }
 
     /// The snapshot that was being written, once it is durable.
     pub(crate) fn written(&self, core: &Core) -> Option<&PendingSnapshot> {
-        self.being_written
-            .as_ref()
-            .filter(|writing| core.consensus.journal.is_durable(writing.batch))
+        self.being_written.as_ref().filter(|_| core.consensus.journal.is_snapshot_durable())
     }
 
     pub(crate) fn take_written(&mut self) -> PendingSnapshot {

@@ -17,9 +17,10 @@ use quorate_wal::inspect::{self, ItemKind};
 
 use super::{KnownDamage, StoreMaintenance};
 use crate::action_queue::Actions;
-use crate::api::inputs_and_outputs::{BatchId, HaltReason};
+use crate::api::inputs_and_outputs::HaltReason;
 use crate::api::request::Request;
 use crate::codec;
+use crate::consensus::log_journal::StoreBatch;
 use crate::core::Core;
 use crate::features::snapshots::Snapshots;
 use crate::layout::LOST_RECORD_FILE;
@@ -32,7 +33,7 @@ const MAX_REBUILD_ATTEMPTS: u32 = 2;
 #[derive(Debug)]
 pub(super) struct LostRecord {
     damage: Damage,
-    marker_batch: BatchId,
+    marker_batch: StoreBatch,
 }
 
 impl StoreMaintenance {
@@ -107,7 +108,7 @@ impl StoreMaintenance {
         let journal = &mut core.consensus.journal;
         let (dir, text) = (journal.data_directory(), format!("{} {offset}\n", damage.segment));
         let file = dir.join(LOST_RECORD_FILE);
-        journal.before_log(vec![
+        journal.write_files(vec![
             DiskOp::Create { file: file.clone() },
             DiskOp::Write { file: file.clone(), offset: 0, data: Bytes::from(text) },
             DiskOp::Sync { file },
@@ -122,7 +123,7 @@ impl StoreMaintenance {
     }
 
     /// Halts the member if `batch` has made the marker file durable.
-    pub(crate) fn halt_if_marker_durable(&mut self, batch: BatchId, actions: &mut Actions) {
+    pub(crate) fn halt_if_marker_durable(&mut self, batch: StoreBatch, actions: &mut Actions) {
         if let Some(lost) = self.lost.take_if(|lost| lost.marker_batch <= batch) {
             actions.halt(HaltReason::NoCopy(lost.damage));
         }

@@ -1,0 +1,126 @@
+//! With two queues, the log waits for no other file, and any order of their batches is safe.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use quorate_member::{Config, DiskQueue, Error, Member, Request, Time, Timer};
+use quorate_mvcc::PutRequest;
+use quorate_raft::{LogIndex, Role};
+use quorate_vfs::DiskOp;
+
+use super::cluster_harness::{Group, SECOND, get, value};
+
+fn small_files(config: &mut Config) {
+    config.snapshot_every = 4;
+    config.snapshot_keep = 0;
+    config.wal.segment_bytes = 1_024;
+    config.store.segment_bytes = 512;
+    config.store.flush_bytes = 128;
+    config.max_unwritten_bytes = 16 << 10;
+}
+
+fn led_with_two_queues(size: usize) -> Group {
+    let mut group = Group::with(size, small_files);
+    group.members.iter_mut().for_each(Member::separate_disk_queues);
+    group.campaign(0);
+    group.settle();
+    group
+}
+
+fn numbered(number: u64) -> Bytes {
+    format!("{number:0200}").into()
+}
+
+fn put(number: u64) -> Request {
+    Request::Put(PutRequest { key: "k".into(), value: numbered(number), ..PutRequest::default() })
+}
+
+/// Carries out all but the batches of the first member's store.
+fn settle_without_store(group: &mut Group) {
+    loop {
+        if let Some(message) = group.messages.pop_front() {
+            group.deliver(message);
+        } else if let Some(index) = group.batches[1..].iter().position(|all| !all.is_empty()) {
+            group.sync(index + 1);
+        } else if !group.sync_queue(0, DiskQueue::Log) {
+            return;
+        }
+    }
+}
+
+#[test]
+fn puts_are_answered_while_a_removal_hangs_and_a_snapshot_waits_for_its_files() {
+    let mut group = led_with_two_queues(1);
+    let is_removal = |operation: &DiskOp| matches!(operation, DiskOp::Remove { file } if Member::is_of_log(file));
+    let mut numbers = 0..100;
+    while !group.batches[0].iter().any(|(_, operations)| operations.iter().any(is_removal)) {
+        if !group.sync_or_deliver() {
+            group.ask(0, put(numbers.next().expect("a segment of the log is released")));
+        }
+    }
+    let before = group.members[0].view().snapshot.index;
+    for number in 100..120 {
+        let token = group.ask(0, put(number));
+        settle_without_store(&mut group);
+        group.answer(token).expect("the put needs only the log");
+    }
+    assert_eq!(group.members[0].view().snapshot.index, before, "its files are not durable");
+    group.settle();
+    assert!(group.members[0].view().snapshot.index > before);
+}
+
+#[test]
+fn a_loss_of_power_in_any_order_of_the_queues_keeps_each_acknowledged_put() {
+    const CHOICES: u32 = 8;
+    let mut snapshots = BTreeSet::new();
+    // Each bit says which queue goes next, and the highest one marks the loss of power.
+    for order in 1..1_u32 << (CHOICES + 1) {
+        let mut group = led_with_two_queues(1);
+        group.write((0..9).map(put));
+        let mut acknowledged = 8;
+        let mut token = group.ask(0, put(9));
+        for choice in 0..order.ilog2() {
+            let queue = if order >> choice & 1 == 1 { DiskQueue::Store } else { DiskQueue::Log };
+            group.sync_queue(0, queue);
+            if group.replies.remove(&token).is_some_and(|reply| reply.is_ok()) {
+                acknowledged += 1;
+                token = group.ask(0, put(acknowledged + 1));
+            }
+        }
+        let recovery = group.power_loss(0);
+        assert_eq!((recovery.damaged_stores, recovery.set_aside), (vec![], vec![]), "{order:b}");
+        snapshots.insert(recovery.snapshot.unwrap_or(LogIndex::ZERO));
+        group.settle();
+        let token = group.ask(0, get("k"));
+        group.settle();
+        assert_eq!(value(group.answer(token)), Some(numbered(acknowledged)), "{order:b}");
+    }
+    assert!(snapshots.len() > 1, "some orders complete a snapshot: {snapshots:?}");
+}
+
+#[test]
+fn a_leader_hands_over_only_once_its_stores_queue_has_long_kept_it_from_writing() {
+    let mut group = led_with_two_queues(3);
+    let pass = |group: &mut Group, seconds: u64| {
+        for _ in 0..seconds * 2 {
+            group.now = Time(group.now.0 + SECOND / 2);
+            group.fire(0, Timer::Heartbeat);
+            settle_without_store(group);
+        }
+        group.members[0].view().role
+    };
+    let write = |group: &mut Group, number| {
+        let token = group.ask(0, put(number));
+        settle_without_store(group);
+        group.answer(token).err()
+    };
+    assert_eq!((0..10).find_map(|number| write(&mut group, number)), None);
+    assert_eq!(pass(&mut group, 30), Role::Leader);
+    assert!(!group.members[0].is_disk_stalled());
+
+    let refusal = (10..200).find_map(|number| write(&mut group, number));
+    assert_eq!(refusal, Some(Error::TooManyRequests));
+    assert_eq!(pass(&mut group, 7), Role::Leader);
+    assert_eq!(pass(&mut group, 2), Role::Follower);
+    assert!(group.members[0].is_disk_stalled());
+}

@@ -100,11 +100,13 @@ impl Server {
         prepare(options, settings.etcd_wal_dir.as_deref())?;
         let reader = disk.reader()?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
-        assemble(settings, &identity, listeners, disk, reader).await
+        let files = disk.second_writer();
+        assemble(settings, &identity, listeners, disk, reader, Some(files)).await
     }
 
     /// Starts a member on any disk, of which `reader` is a second handle for reading.
-    /// [`Options::data_dir`] only appears in messages.
+    /// [`Options::data_dir`] only appears in messages. The log and the store share the one handle
+    /// that writes, so the disk should be fast.
     ///
     /// # Errors
     /// Like [`Server::start`].
@@ -128,7 +130,7 @@ impl Server {
         let options = &settings.options;
         let listeners = Listeners::bind(settings, &settings.addresses()?).await?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
-        assemble(settings, &identity, listeners, disk, reader).await
+        assemble(settings, &identity, listeners, disk, reader, None).await
     }
 
     /// Facts about the server.

@@ -1,17 +1,21 @@
-//! The disk's thread: it carries out the member's batches in order, and reports when each is
-//! durable.
+//! The disk's threads, one for the log and one for the store. Each carries out the batches of its
+//! queue in order, and reports when they are durable.
 //!
-//! It decides nothing. Requests that arrive during a batch form the member's next one: that is
+//! They decide nothing. Requests that arrive during a batch form the member's next one: that is
 //! group commit.
 
-use quorate_member::{BatchId, Input};
+use std::io;
+
+use quorate_member::{BatchId, DiskQueue, Input};
 use quorate_vfs::{Disk, DiskError, DiskOp};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::fault_injection::Faults;
+use crate::join_handle::JoinHandle;
 use crate::member_channel::MemberHandle;
 use crate::metrics::Metrics;
+use crate::net;
 
 /// A batch of operations that the member submits.
 #[derive(Debug)]
@@ -20,13 +24,54 @@ pub(crate) struct DiskBatch {
     pub(crate) operations: Vec<DiskOp>,
 }
 
-/// The queue from the member to its disk. The member has only one batch under way at a time, which
-/// bounds the queue.
-pub(crate) type DiskQueue = mpsc::UnboundedSender<DiskBatch>;
+/// The queues from the member to its disk. Each has only one batch under way at a time, which
+/// bounds it.
+#[derive(Debug)]
+pub(crate) struct DiskQueues {
+    log: mpsc::UnboundedSender<DiskBatch>,
+    store: mpsc::UnboundedSender<DiskBatch>,
+}
+
+impl DiskQueues {
+    pub(crate) fn send(&self, queue: DiskQueue, batch: DiskBatch) {
+        let queue = match queue {
+            DiskQueue::Log => &self.log,
+            DiskQueue::Store => &self.store,
+        };
+        // If the thread is gone, a batch has failed, and the member is notified of that.
+        let _ = queue.send(batch);
+    }
+}
+
+/// Starts the threads. Without a handle for the store, the member has to keep to the log's queue.
+/// The result is that of [`serve`], once both have ended.
+pub(crate) fn start(
+    log_disk: impl Disk + Send + 'static,
+    store_disk: Option<impl Disk + Send + 'static>,
+    member: &MemberHandle,
+    observers: (Metrics, Faults),
+    skips_syncs: bool,
+) -> io::Result<(DiskQueues, JoinHandle<Option<DiskError>>)> {
+    let (log, log_batches) = mpsc::unbounded_channel();
+    let (store, store_batches) = mpsc::unbounded_channel();
+    let serving_store = store_disk
+        .map(|disk| serve(disk, store_batches, member.clone(), observers.clone(), skips_syncs));
+    let store_thread =
+        serving_store.map(|serving| net::spawn("store-disk", serving)).transpose()?;
+    let store_ended = async {
+        store_thread?.ended().await.expect("the thread of the store's queue does not panic")
+    };
+    let serving_log = serve(log_disk, log_batches, member.clone(), observers, skips_syncs);
+    let threads = net::spawn("disk", async {
+        let (of_log, of_store) = tokio::join!(serving_log, store_ended);
+        of_log.or(of_store)
+    })?;
+    Ok((DiskQueues { log, store }, threads))
+}
 
 /// Serves the member until it has ended, or until an operation fails, and returns that error. After
 /// a failure the contents of the disk are unknown, so nothing more may be written to it.
-pub(crate) async fn serve(
+async fn serve(
     mut disk: impl Disk,
     mut batches: mpsc::UnboundedReceiver<DiskBatch>,
     member: MemberHandle,

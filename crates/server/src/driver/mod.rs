@@ -27,7 +27,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 use self::compaction_waiters::CompactionWaiters;
-use self::disk_thread::{DiskBatch, DiskQueue};
+use self::disk_thread::{DiskBatch, DiskQueues};
 use self::event_logger::EventLogger;
 use self::membership::MembershipTracker;
 use self::timers::Timers;
@@ -50,12 +50,12 @@ const MAX_BUSY_TIME: Duration = Duration::from_micros(500);
 /// A member with everything that it needs to run.
 pub(crate) struct Driver<R> {
     pub(crate) member: Member,
-    /// A second handle on the disk, through which the member reads while the disk's thread writes.
+    /// A second handle on the disk, through which the member reads while the disk's threads write.
     pub(crate) reader: R,
     pub(crate) clock: Clock,
     pub(crate) timers: Timers,
     pub(crate) links: Links,
-    pub(crate) disk: DiskQueue,
+    pub(crate) disk: DiskQueues,
     pub(crate) waiting: WaitingClients,
     /// The open watch streams, each with its client's thread.
     pub(crate) streams: BTreeMap<StreamId, (WatchSender, ThreadIndex)>,
@@ -373,9 +373,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 }
                 Output::SetTimer(timer) => self.timers.set(timer, Instant::now()),
                 Output::Disk { batch, operations } => {
-                    // If the disk's thread is gone, a batch has failed, and the member is notified
-                    // of that.
-                    let _ = self.disk.send(DiskBatch { batch, operations });
+                    self.disk.send(self.member.queue_of(batch), DiskBatch { batch, operations });
                 }
                 Output::Halt(reason) => return Err(reason),
             }

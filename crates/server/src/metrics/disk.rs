@@ -37,15 +37,18 @@ impl DiskCounts {
                 _ => None,
             })
         };
-        self.batches.add(took);
+        let to_log = writes().filter(|(file, _)| Member::is_of_log(file));
+        let log_bytes: u64 = to_log.map(|(_, bytes)| bytes).sum();
+        if log_bytes > 0 {
+            self.batches.add(took);
+        }
         if operations.iter().any(|operation| Member::is_of_store(operation.path())) {
             self.with_store.add(took);
         }
         if writes().any(|(file, _)| Member::is_of_snapshots(file)) {
             self.with_snapshot.add(took);
         }
-        let to_log = writes().filter(|(file, _)| Member::is_of_log(file));
-        self.log_bytes.fetch_add(to_log.map(|(_, bytes)| bytes).sum(), Relaxed);
+        self.log_bytes.fetch_add(log_bytes, Relaxed);
     }
 
     pub(super) fn render(&self, text: &mut Exposition) {

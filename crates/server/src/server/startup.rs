@@ -5,15 +5,16 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_disk::FsDisk;
 use quorate_member::{Config, Member, Recovery};
 use quorate_vfs::Disk;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 
 use super::member_identity::{advertised_urls, check_name};
 use super::{About, Server, force_new_cluster};
 use crate::api::large_range::ListBudget;
 use crate::api::{Api, Services};
-use crate::driver::disk_thread::{self, DiskQueue};
+use crate::driver::disk_thread::{self, DiskQueues};
 use crate::driver::event_logger::EventLogger;
 use crate::driver::membership::MembershipTracker;
 use crate::driver::timers::Timers;
@@ -25,7 +26,7 @@ use crate::join_handle::Serving;
 use crate::member_channel::{self, MemberHandle, Outbox};
 use crate::member_registry::MemberRegistry;
 use crate::metrics::Metrics;
-use crate::net::{self, Clock, Signer, Spawner};
+use crate::net::{Clock, Signer, Spawner};
 use crate::options::{Identity, InitialMember, nanos};
 use crate::peer::{Links, PeerService};
 use crate::settings::Settings;
@@ -44,13 +45,15 @@ const MAX_MANIFEST_BYTES: usize = 64 << 20;
 /// A stream that needs a leader ends after this many election timeouts without one.
 const MAX_LEADERLESS_ELECTION_TIMEOUTS: u32 = 3;
 
-/// Recovers the member and starts everything around it.
+/// Recovers the member and starts everything around it. `files` is another handle of `disk`, if that
+/// is a real one. A caller's own disk has no such handle, and so only one queue.
 pub(super) async fn assemble(
     settings: &Settings,
     identity: &Identity,
     listeners: Listeners,
     mut disk: impl Disk + Send + 'static,
     reader: impl AsRef<dyn Disk> + Send + 'static,
+    files: Option<FsDisk>,
 ) -> Result<Server, StartError> {
     let options = &settings.options;
     settings.warnings().for_each(|warning| tracing::warn!("{warning}"));
@@ -71,16 +74,12 @@ pub(super) async fn assemble(
 
     let (metrics, faults) = (Metrics::default(), Faults::none());
     let (stop, stopping) = watch::channel(false);
-    let (batches, submitted) = mpsc::unbounded_channel();
-    let skips_syncs = settings.unsafe_no_fsync;
-    let disk = disk_thread::serve(
-        disk,
-        submitted,
-        handle.clone(),
-        (metrics.clone(), faults.clone()),
-        skips_syncs,
-    );
-    let disk = net::spawn("disk", disk)?;
+    if files.is_some() {
+        member.separate_disk_queues();
+    }
+    let observers = (metrics.clone(), faults.clone());
+    let (batches, disk) =
+        disk_thread::start(disk, files, &handle, observers, settings.unsafe_no_fsync)?;
     let thread = Spawner::start("member")?;
     let names = MemberRegistry::new(options.heard_peer_urls());
     let startup = Startup { settings, identity, config, handle, names, metrics, faults, thread };
@@ -160,7 +159,7 @@ impl Startup<'_> {
         mut member: Member,
         reader: R,
         clock: Clock,
-        disk: DiskQueue,
+        disk: DiskQueues,
         listeners: &Listeners,
     ) -> Driver<R> {
         let Startup { settings, identity, handle, names, metrics, faults, thread, .. } = self;

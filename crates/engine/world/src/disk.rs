@@ -1,6 +1,8 @@
 //! One node's disk in the world: contents, and a queue of batches that take time.
 //!
-//! Batches are carried out one after the other, their operations in order and spread over the
+//! A disk has a second queue, which works independently of the first, as another thread would.
+//!
+//! The batches of a queue are carried out one after the other, their operations in order and spread over the
 //! batch's latency. Nothing inside the world can see the contents between two operations, so the
 //! operations are carried out lazily: all of them when the batch completes, or, when a crash cuts
 //! in, those whose time had come. [`MemDisk`] decides what a disk stores, and what a power loss
@@ -63,6 +65,25 @@ struct Batch {
     token: u64,
     operations: Vec<DiskOp>,
     bits: u64,
+    /// How much longer than usual it takes.
+    delay: Nanos,
+}
+
+/// One of a disk's queues.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lane {
+    First,
+    Second,
+}
+
+impl Lane {
+    pub(crate) const ALL: [Lane; 2] = [Lane::First, Lane::Second];
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    batches: VecDeque<Batch>,
+    running: Option<RunningBatch>,
 }
 
 /// The batch at the front of the queue, once its time is known.
@@ -94,12 +115,11 @@ pub(crate) struct Completion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DiskEpoch(u32);
 
-/// A disk and its queue.
+/// A disk and its queues.
 #[derive(Debug)]
 pub(crate) struct NodeDisk {
     contents: MemDisk,
-    queue: VecDeque<Batch>,
-    running: Option<RunningBatch>,
+    queues: [Queue; 2],
     epoch: DiskEpoch,
     latency: Stream,
     crash: Stream,
@@ -117,8 +137,7 @@ impl NodeDisk {
         let stream = |purpose| Stream::new(seed, purpose, u64::from(node.0), 0);
         NodeDisk {
             contents: MemDisk::new(),
-            queue: VecDeque::new(),
-            running: None,
+            queues: Default::default(),
             epoch: DiskEpoch(0),
             latency: stream("disk latency"),
             crash: stream("disk crash"),
@@ -135,8 +154,7 @@ impl NodeDisk {
     /// on.
     pub(crate) fn replace(&mut self) {
         self.contents = MemDisk::new();
-        self.queue.clear();
-        self.running = None;
+        self.queues = Default::default();
         self.epoch = DiskEpoch(self.epoch.0.wrapping_add(1));
     }
 
@@ -150,32 +168,35 @@ impl NodeDisk {
 
     /// Adds a batch to the queue. Its random draw is taken here, so that the n-th batch always
     /// draws the same.
-    pub(crate) fn submit(&mut self, token: u64, operations: Vec<DiskOp>) {
+    pub(crate) fn submit(&mut self, lane: Lane, token: u64, operations: Vec<DiskOp>, delay: Nanos) {
         let bits = self.latency.next_u64();
-        self.queue.push_back(Batch { token, operations, bits });
+        self.queues[lane as usize].batches.push_back(Batch { token, operations, bits, delay });
     }
 
     /// Begins with the next batch unless one is running, and returns the time at which it will be
     /// done.
     pub(crate) fn start(
         &mut self,
+        lane: Lane,
         config: &DiskConfig,
         now: WorldTime,
         factor: u64,
     ) -> Option<(WorldTime, DiskEpoch)> {
-        let batch = self.queue.front().filter(|_| self.running.is_none())?;
+        let queue = &mut self.queues[lane as usize];
+        let batch = queue.batches.front().filter(|_| queue.running.is_none())?;
         let nominal = batch.operations.iter().map(|operation| config.cost(operation));
         let nominal = nominal.fold(Nanos::ZERO, Nanos::saturating_add);
         let takes = nominal.saturating_add(config.variation(batch.bits)).as_nanos();
-        let takes = Nanos::from_nanos(takes.saturating_mul(factor));
-        self.running = Some(RunningBatch { since: now, takes, is_slowed: factor > 1 });
+        let takes = Nanos::from_nanos(takes.saturating_mul(factor)).saturating_add(batch.delay);
+        queue.running = Some(RunningBatch { since: now, takes, is_slowed: factor > 1 });
         Some((now.saturating_add(takes), self.epoch))
     }
 
-    /// When the running batch will be done, if a fault has prolonged it.
+    /// When the last running batch that a fault has prolonged will be done.
     pub(crate) fn slowed_until(&self) -> Option<WorldTime> {
-        let batch = self.running.filter(|batch| batch.is_slowed)?;
-        Some(batch.since.saturating_add(batch.takes))
+        let running = self.queues.iter().filter_map(|queue| queue.running);
+        let slowed = running.filter(|batch| batch.is_slowed);
+        slowed.map(|batch| batch.since.saturating_add(batch.takes)).max()
     }
 
     /// Whether a completion is of the present queue.
@@ -184,8 +205,8 @@ impl NodeDisk {
     }
 
     /// Whether the running batch writes to a file in a directory.
-    pub(crate) fn is_about_to_write(&self, dir: &DiskPath) -> bool {
-        self.queue.front().is_some_and(|batch| {
+    pub(crate) fn is_about_to_write(&self, lane: Lane, dir: &DiskPath) -> bool {
+        self.queues[lane as usize].batches.front().is_some_and(|batch| {
             batch
                 .operations
                 .iter()
@@ -196,9 +217,14 @@ impl NodeDisk {
     /// Redirects one of the running batch's writes in `dir` to a random exposed offset, truncated
     /// at the end of that exposed part. Returns whether it did. The bytes are durable at once,
     /// since no process will sync them there.
-    pub(crate) fn misdirect_write(&mut self, dir: &DiskPath, exposed: &[Exposed]) -> bool {
+    pub(crate) fn misdirect_write(
+        &mut self,
+        lane: Lane,
+        dir: &DiskPath,
+        exposed: &[Exposed],
+    ) -> bool {
         let (which, place) = (self.damage.next_u64(), self.damage.next_u64());
-        let batch = self.queue.front_mut().expect("a batch is running");
+        let batch = self.queues[lane as usize].batches.front_mut().expect("a batch is running");
         let writes: Vec<usize> = (0..batch.operations.len())
             .filter(|at| {
                 matches!(&batch.operations[*at], DiskOp::Write { file, .. } if file.is_in(dir))
@@ -243,29 +269,43 @@ impl NodeDisk {
     }
 
     /// Carries out the batch that is done; `None` when a crash has overtaken it.
-    pub(crate) fn complete(&mut self, epoch: DiskEpoch) -> Option<Completion> {
+    pub(crate) fn complete(&mut self, lane: Lane, epoch: DiskEpoch) -> Option<Completion> {
         if epoch != self.epoch {
             return None;
         }
-        self.running.take().expect("a batch completes after it was started");
-        let batch = self.queue.pop_front().expect("a running batch is at the front of the queue");
+        let queue = &mut self.queues[lane as usize];
+        queue.running.take().expect("a batch completes after it was started");
+        let batch =
+            queue.batches.pop_front().expect("a running batch is at the front of the queue");
         let mut operations = batch.operations.iter();
         let result = operations.try_for_each(|operation| operation.execute(&mut self.contents));
         let mut undone = 0;
         if result.is_err() {
             // The operations behind a failed one must not be carried out.
-            let queued: usize = self.queue.drain(..).map(|batch| batch.operations.len()).sum();
+            let queued: usize = queue.batches.drain(..).map(|batch| batch.operations.len()).sum();
             undone = (1 + operations.len() + queued) as u64;
         }
         Some(Completion { token: batch.token, result, undone })
     }
 
-    /// Kills the process at `now`. Of the running batch, the operations whose time has passed are
+    /// Kills the process at `now`. Of each running batch, the operations whose time has passed are
     /// carried out, and a coin decides about the one in the middle. The rest is forgotten.
-    pub(crate) fn cut(&mut self, config: &DiskConfig, now: WorldTime) -> CancelledOperations {
-        let coin = self.crash.chance(500_000);
-        let mut operations = self.queue.iter().map(|batch| batch.operations.len() as u64).sum();
-        if let (Some(running), Some(batch)) = (self.running, self.queue.front()) {
+    pub(crate) fn cut(&mut self, config: &DiskConfig, now: WorldTime) -> [CancelledOperations; 2] {
+        self.epoch = DiskEpoch(self.epoch.0.wrapping_add(1));
+        Lane::ALL.map(|lane| self.cut_queue(lane, config, now))
+    }
+
+    fn cut_queue(
+        &mut self,
+        lane: Lane,
+        config: &DiskConfig,
+        now: WorldTime,
+    ) -> CancelledOperations {
+        let Queue { batches, running } = std::mem::take(&mut self.queues[lane as usize]);
+        // An idle second queue draws nothing, so that stored runs with one queue keep their coins.
+        let coin = (lane == Lane::First || running.is_some()) && self.crash.chance(500_000);
+        let mut operations = batches.iter().map(|batch| batch.operations.len() as u64).sum();
+        if let (Some(running), Some(batch)) = (running, batches.front()) {
             let costs = || batch.operations.iter().map(|operation| config.cost(operation));
             let total: u128 = costs().map(|cost| u128::from(cost.as_nanos())).sum();
             let passed = u128::from(now.since(running.since).as_nanos());
@@ -288,9 +328,6 @@ impl NodeDisk {
                 }
             }
         }
-        self.queue.clear();
-        self.running = None;
-        self.epoch = DiskEpoch(self.epoch.0.wrapping_add(1));
         CancelledOperations { operations }
     }
 

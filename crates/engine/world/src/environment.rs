@@ -15,7 +15,7 @@ use self::connection_notifications::ConnectionWatch;
 use self::message_interception::Intercept;
 use self::triggered_faults::ArmedTrigger;
 use crate::clock::{Clock, DriftPpm};
-use crate::disk::{DiskConfig, DiskEpoch, NodeDisk};
+use crate::disk::{DiskConfig, DiskEpoch, Lane, NodeDisk};
 use crate::event_queue::EventQueue;
 use crate::fault::{Fault, ScheduledFault};
 use crate::fault_and_event_counters::{Count, Counters};
@@ -58,6 +58,7 @@ pub(crate) enum Event<M> {
     },
     Disk {
         node: NodeId,
+        lane: Lane,
         epoch: DiskEpoch,
     },
     /// Checks whether the node should be started, or has waiting inputs that it may handle now.
@@ -101,8 +102,8 @@ pub(crate) struct Process<M> {
     pub(crate) disk: Option<Box<NodeDisk>>,
     /// The factor by which slow-disk faults multiply the disk's latency, minus one.
     pub(crate) slowness: u64,
-    /// Set by [`World::hang_disk`](crate::World::hang_disk), with the completion that is held back.
-    pub(crate) hung_disk: Option<Option<DiskEpoch>>,
+    /// Set by [`World::hang_disk`](crate::World::hang_disk), with the completions that are held back.
+    pub(crate) hung_disk: Option<Vec<(Lane, DiskEpoch)>>,
     pub(crate) incarnation: u32,
     pub(crate) running: bool,
     /// Whether its machine is being replaced. Not even healing starts the process before the new
@@ -376,22 +377,29 @@ impl<M: Clone> WorldState<M> {
         disk.unwrap_or_else(|| panic!("{node} used a disk, but its configuration gives it none"))
     }
 
-    pub(crate) fn submit(&mut self, node: NodeId, token: u64, operations: Vec<DiskOp>) {
+    pub(crate) fn submit(
+        &mut self,
+        node: NodeId,
+        lane: Lane,
+        token: u64,
+        operations: Vec<DiskOp>,
+        delay: Nanos,
+    ) {
         if let Some(recorder) = &mut self.recorder {
-            recorder.submitted(node, token, &operations);
+            recorder.submitted(node, lane, token, &operations);
         }
-        self.disk(node).submit(token, operations);
-        self.start_disk(node);
+        self.disk(node).submit(lane, token, operations, delay);
+        self.start_disk(node, lane);
     }
 
     /// Lets the disk begin with its next batch, if it is idle and there is one.
-    pub(crate) fn start_disk(&mut self, node: NodeId) {
+    pub(crate) fn start_disk(&mut self, node: NodeId, lane: Lane) {
         let now = self.now;
         let process = &mut self.processes[node.index()];
         let factor = process.disk_factor();
         let disk = process.disk.as_mut().expect("only a disk that exists is started");
-        if let Some((done, epoch)) = disk.start(&self.disk_config, now, factor) {
-            self.queue.push(done, Event::Disk { node, epoch });
+        if let Some((done, epoch)) = disk.start(lane, &self.disk_config, now, factor) {
+            self.queue.push(done, Event::Disk { node, lane, epoch });
             if factor > 1 {
                 let is_it =
                     |fault: &Fault| matches!(fault, Fault::SlowDisk { node: n, .. } if *n == node);

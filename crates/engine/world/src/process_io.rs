@@ -6,6 +6,7 @@
 use quorate_history::Time;
 use quorate_vfs::{DiskOp, MemDisk};
 
+use crate::disk::Lane;
 use crate::environment::WorldState;
 use crate::ids::{NodeId, TimerId};
 use crate::random_stream::Stream;
@@ -115,7 +116,20 @@ impl<'a, M: Clone> Io<'a, M> {
     /// # Panics
     /// On a node without a disk.
     pub fn submit(&mut self, token: u64, operations: Vec<DiskOp>) {
-        self.state.submit(self.node, token, operations);
+        self.submit_delayed(token, operations, Nanos::ZERO);
+    }
+
+    /// Like [`Io::submit`], for a batch that takes `delay` longer than usual.
+    #[doc(hidden)]
+    pub fn submit_delayed(&mut self, token: u64, operations: Vec<DiskOp>, delay: Nanos) {
+        self.state.submit(self.node, Lane::First, token, operations, delay);
+    }
+
+    /// Like [`Io::submit_delayed`], for the disk's second queue. Neither queue waits for the other,
+    /// and a failed operation cancels only those of its own.
+    #[doc(hidden)]
+    pub fn submit_to_second_queue(&mut self, token: u64, operations: Vec<DiskOp>, delay: Nanos) {
+        self.state.submit(self.node, Lane::Second, token, operations, delay);
     }
 
     /// Stops this process because its disk has failed: right after this step it is gone, and some

@@ -284,28 +284,29 @@ impl<S: System> World<S> {
                     TimerStatus::Stale => Ok(()),
                 }
             }
-            Event::Disk { node, epoch } => {
+            Event::Disk { node, lane, epoch } => {
                 let is_current = self.state.disk(node).is_current(epoch);
                 if is_current && let Some(held) = &mut self.state.processes[node.index()].hung_disk
                 {
-                    *held = Some(epoch);
+                    held.push((lane, epoch));
                     return Ok(());
                 }
                 if is_current && let Some(until) = self.state.batch_held_until(node) {
-                    self.state.queue.push(until, Event::Disk { node, epoch });
+                    self.state.queue.push(until, Event::Disk { node, lane, epoch });
                     return Ok(());
                 }
                 let may_misdirect = is_current && !self.state.without_effect.is_empty();
-                let misdirected = if may_misdirect { self.misdirect_write(node) } else { None };
-                let completion = self.state.disk(node).complete(epoch);
+                let misdirected =
+                    if may_misdirect { self.misdirect_write(node, lane) } else { None };
+                let completion = self.state.disk(node).complete(lane, epoch);
                 let Some(Completion { token, result, undone }) = completion else { return Ok(()) };
                 if let Some(recorder) = &mut self.state.recorder {
-                    recorder.completed(node, token, undone);
+                    recorder.completed(node, lane, token, undone);
                 }
                 self.state.count_disk_effects(node);
                 self.state.counters.one(Count::DiskBatch);
                 self.state.counters.add(Count::DiskFailure, u64::from(result.is_err()));
-                self.state.start_disk(node);
+                self.state.start_disk(node, lane);
                 if let Some((files, into)) = misdirected {
                     self.damaged(node, files)?;
                     if into != files {

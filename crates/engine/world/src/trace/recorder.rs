@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::disks::{describe, disk_changes, lost_at_power_loss};
 use super::{DiskOperation, DiskOutcome, Kind, SendOutcome, Sent, TraceEvent};
+use crate::disk::Lane;
 use crate::ids::{NodeId, TimerId};
 use crate::network::Delivery;
 use crate::step_and_cause::{Cause, Step};
@@ -39,8 +40,8 @@ pub(crate) struct Recorder<M> {
 struct NodeRecord {
     /// For each timer, the step that armed it last.
     timers: BTreeMap<TimerId, u64>,
-    /// The batches in the disk's queue.
-    queued: VecDeque<Batch>,
+    /// The batches in each of the disk's queues.
+    queued: [VecDeque<Batch>; 2],
     /// The batches that are done, and that the process has not handled yet. Their operations are
     /// those that failed or were cancelled.
     completed: VecDeque<Batch>,
@@ -56,8 +57,9 @@ struct Batch {
 
 impl NodeRecord {
     /// Empties the queue, and returns its last operations, which were not carried out.
-    fn cancel(&mut self, undone: u64) -> Vec<DiskOperation> {
-        let all: Vec<_> = self.queued.drain(..).flat_map(|batch| batch.operations).collect();
+    fn cancel(&mut self, lane: Lane, undone: u64) -> Vec<DiskOperation> {
+        let all: Vec<_> =
+            self.queued[lane as usize].drain(..).flat_map(|batch| batch.operations).collect();
         let done = all.len().saturating_sub(undone as usize);
         all.into_iter().skip(done).map(|it| it.with_outcome(DiskOutcome::Cancelled)).collect()
     }
@@ -151,23 +153,29 @@ impl<M> Recorder<M> {
     }
 
     #[cold]
-    pub(crate) fn submitted(&mut self, node: NodeId, token: u64, operations: &[DiskOp]) {
+    pub(crate) fn submitted(
+        &mut self,
+        node: NodeId,
+        lane: Lane,
+        token: u64,
+        operations: &[DiskOp],
+    ) {
         let operations: Vec<DiskOperation> = operations.iter().map(describe).collect();
         self.current().disk.extend(operations.iter().cloned());
         let batch = Batch { token, submitted_in: self.step, operations };
-        self.nodes.entry(node).or_default().queued.push_back(batch);
+        self.nodes.entry(node).or_default().queued[lane as usize].push_back(batch);
     }
 
     /// Records a finished batch. If it failed, the failed operation is the first of the queue's
     /// last `undone` ones.
     #[cold]
-    pub(crate) fn completed(&mut self, node: NodeId, token: u64, undone: u64) {
+    pub(crate) fn completed(&mut self, node: NodeId, lane: Lane, token: u64, undone: u64) {
         let record = self.nodes.entry(node).or_default();
-        let Some(batch) = pop_batch(&mut record.queued, token) else { return };
+        let Some(batch) = pop_batch(&mut record.queued[lane as usize], token) else { return };
         let (submitted_in, mut operations) = (batch.submitted_in, Vec::new());
         if undone > 0 {
-            record.queued.push_front(batch);
-            operations = record.cancel(undone);
+            record.queued[lane as usize].push_front(batch);
+            operations = record.cancel(lane, undone);
             operations.iter_mut().take(1).for_each(|first| first.fate = Some(DiskOutcome::Failed));
         }
         record.completed.push_back(Batch { token, submitted_in, operations });
@@ -175,9 +183,9 @@ impl<M> Recorder<M> {
 
     /// Records that the process has died, which cancels the last `undone` operations of its queue.
     #[cold]
-    pub(crate) fn cut(&mut self, node: NodeId, undone: u64) {
+    pub(crate) fn cut(&mut self, node: NodeId, lane: Lane, undone: u64) {
         let record = self.nodes.entry(node).or_default();
-        let cancelled = record.cancel(undone);
+        let cancelled = record.cancel(lane, undone);
         record.taken.extend(record.completed.drain(..).flat_map(|batch| batch.operations));
         record.taken.extend(cancelled);
     }

@@ -5,7 +5,7 @@
 
 use super::{Stop, World};
 use crate::clock::DriftPpm;
-use crate::disk::NodeDisk;
+use crate::disk::{Lane, NodeDisk};
 use crate::environment::Event;
 use crate::fault::{Exposed, Fault, FileKind};
 use crate::fault_and_event_counters::Count;
@@ -246,7 +246,11 @@ impl<S: System> World<S> {
     /// Misdirects a write of the batch that is about to be carried out, if a fault waits for one
     /// and the system allows it. Returns the kind of the files that the write was meant for, and
     /// the kind in which it landed.
-    pub(super) fn misdirect_write(&mut self, node: NodeId) -> Option<(FileKind, FileKind)> {
+    pub(super) fn misdirect_write(
+        &mut self,
+        node: NodeId,
+        lane: Lane,
+    ) -> Option<(FileKind, FileKind)> {
         let waits = self.state.without_effect.iter().find_map(|index| {
             match self.state.faults[*index as usize].scheduled.fault {
                 Fault::MisdirectedWrite { node: n, files, into } if n == node => {
@@ -257,12 +261,13 @@ impl<S: System> World<S> {
         });
         let (index, files, into) = waits?;
         let dir = self.system.directory(node, files)?;
-        if !self.state.disk(node).is_about_to_write(&dir) {
+        if !self.state.disk(node).is_about_to_write(lane, &dir) {
             return None;
         }
         let exposed = self.exposed(node, into);
-        let misdirected = exposed
-            .is_some_and(|exposed| self.damage(node, |disk| disk.misdirect_write(&dir, &exposed)));
+        let misdirected = exposed.is_some_and(|exposed| {
+            self.damage(node, |disk| disk.misdirect_write(lane, &dir, &exposed))
+        });
         if misdirected {
             self.state.count_effect(index);
         }
@@ -326,10 +331,12 @@ impl<S: System> World<S> {
         process.watch = None;
         if let Some(disk) = &mut process.disk {
             let cut = disk.cut(&self.state.disk_config, now);
-            if let Some(recorder) = &mut self.state.recorder {
-                recorder.cut(node, cut.operations);
+            for (lane, cut) in Lane::ALL.into_iter().zip(cut) {
+                if let Some(recorder) = &mut self.state.recorder {
+                    recorder.cut(node, lane, cut.operations);
+                }
+                self.state.counters.add(Count::DiskOperationCut, cut.operations);
             }
-            self.state.counters.add(Count::DiskOperationCut, cut.operations);
             self.state.count_disk_effects(node);
         }
         self.nodes[node.index()] = None;

@@ -39,7 +39,7 @@ impl<S: System> World<S> {
     /// # Panics
     /// When there is no such node.
     pub fn hang_disk(&mut self, node: NodeId) {
-        self.state.processes[node.index()].hung_disk.get_or_insert(None);
+        self.state.processes[node.index()].hung_disk.get_or_insert_default();
     }
 
     /// Lets a disk that [hangs](World::hang_disk) complete its batch, and go on.
@@ -47,8 +47,9 @@ impl<S: System> World<S> {
     /// # Panics
     /// When there is no such node.
     pub fn resume_disk(&mut self, node: NodeId) {
-        if let Some(epoch) = self.state.processes[node.index()].hung_disk.take().flatten() {
-            self.state.queue.push(self.state.now, Event::Disk { node, epoch });
+        let held = self.state.processes[node.index()].hung_disk.take();
+        for (lane, epoch) in held.unwrap_or_default() {
+            self.state.queue.push(self.state.now, Event::Disk { node, lane, epoch });
         }
     }
 

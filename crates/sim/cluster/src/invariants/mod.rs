@@ -66,12 +66,13 @@ use std::sync::Arc;
 pub(crate) use invariant_trait::Event;
 use invariant_trait::{Context, Invariant, MemberStep};
 use quorate_engine::{Cause, FileKind, NoiseSeed, Step};
+use quorate_member::DiskQueue;
 use quorate_oracle::consensus::{
     Breach, Checked, Judge, commit_current_term, committed_append_only, election_safety, ensure,
     leader_append_only, leader_completeness, log_matching, monotonic_log, monotonic_term_and_vote,
     state_machine_safety,
 };
-use quorate_oracle::disk_layout::{directory, log_is_durable};
+use quorate_oracle::disk_layout::{directory, is_set_aside, log_is_durable};
 use quorate_oracle::etcd_model::Model;
 use quorate_oracle::starts_as_previewed;
 use quorate_raft::Role;
@@ -137,6 +138,7 @@ invariants! { |schedule, members|
     removed_if_committed => removed_if_committed::RemovedIfCommitted;
     follows_specification => follows_specification::Specification::default();
     bounded_step_work => bounded_step_work::BoundedSteps::new(schedule);
+    log_goes_first => log_goes_first::LogGoesFirst;
     time_bounds => time_bounds::TimeBounds;
     refuses_lost_disk => refuses_lost_disk::LostDisk::new(NoiseSeed(schedule.noise_seed.0));
 }
@@ -231,7 +233,9 @@ impl Invariants {
             }
             // The entries of a failed batch may be on the disk or not, as after a crash.
             Cause::Disk { .. } if node.activity.batch_failed => {}
-            Cause::Disk { token } => self.shadow.completed(member, token, log_is_durable(disk)),
+            Cause::Disk { token } if node.activity.completed == Some(DiskQueue::Log) => {
+                self.shadow.completed(member, token, is_log_synced(node, disk));
+            }
             _ => {}
         }
         self.shadow.note_repairs(member, node, disk)?;
@@ -245,6 +249,14 @@ impl Invariants {
         }
         Ok(())
     }
+}
+
+/// Whether the log's batch has left nothing unsynced. A batch of the store's queue that has failed
+/// meanwhile may have left names or a snapshot's file so, and the member is yet to hear of that.
+fn is_log_synced(node: &MemberNode, disk: &MemDisk) -> bool {
+    let is_synced = |file: DiskPath| is_set_aside(&file) || disk.dirty_bytes(&file) == 0;
+    log_is_durable(disk)
+        || node.disk.store_batch.is_some() && files(disk, &[FileKind::Log]).all(is_synced)
 }
 
 /// Compares what a member has recovered with what was on its disk.

@@ -1,7 +1,7 @@
 //! Reports the moments at a member that can trigger faults.
 
 use quorate_engine::FileKind;
-use quorate_member::{Member, Output, PeerMessage, StoreMessage, Timer};
+use quorate_member::{DiskQueue, Member, Output, PeerMessage, StoreMessage, Timer};
 use quorate_oracle::disk_layout::directory;
 use quorate_raft::{Body, LogIndex, Role};
 use quorate_vfs::DiskOp;
@@ -24,7 +24,7 @@ pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_>) {
             io.moment(Moment::SnapshotWanted.name());
         }
         Output::SetTimer(Timer::Compaction) => io.moment(Moment::CompactionStep.name()),
-        Output::Disk { operations, .. } => {
+        Output::Disk { batch, operations } => {
             let creates = |files| {
                 operations.iter().any(|op| match op {
                     DiskOp::Create { file } => file.is_below(directory(files)),
@@ -32,7 +32,8 @@ pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_>) {
                 })
             };
             let view = member.view();
-            if view.log.last_index() > view.durable_index {
+            let is_of_log = member.queue_of(*batch) == DiskQueue::Log;
+            if is_of_log && view.log.last_index() > view.durable_index {
                 io.moment(Moment::EntryAppended.name());
             }
             for (files, moment) in [

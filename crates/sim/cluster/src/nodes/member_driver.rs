@@ -9,23 +9,25 @@ use quorate_engine::{
     Input, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId, WorldTime,
 };
 use quorate_member::{
-    Alarm, AlarmKind, BatchId, Error, HaltReason, Input as MemberInput, LeaseResponse, Member,
-    Output, PeerMessage, Recovery, RecoveryError, Request, RequestToken, Response, ResponseBody,
-    StreamRequest, StreamResponse, Ticket, Time, Timer,
+    Alarm, AlarmKind, BatchId, DiskQueue, Error, HaltReason, Input as MemberInput, LeaseResponse,
+    Member, Output, PeerMessage, Recovery, RecoveryError, Request, RequestToken, Response,
+    ResponseBody, StreamRequest, StreamResponse, Ticket, Time, Timer,
 };
 use quorate_mvcc::{OpenError, Revision, StreamId, WatchResponse};
 use quorate_oracle::etcd_model::{Kind, Route};
 use quorate_oracle::raft_to_spec_messages;
 use quorate_raft::{Body, LogIndex, NodeId as RaftId, Role, Term};
 use quorate_spec::trace::{self, Detail, ServerId};
-use quorate_vfs::{DiskError, DiskPath};
+use quorate_vfs::{DiskError, DiskOp, DiskPath};
 use quorate_wal::WalError;
 use serde_json::{Value, json};
 
 use super::coverage_marks::Milestones;
+use super::member_disk::MemberDisk;
 use super::message::{Io, Message, mark_if};
 use super::watch_streams::Streams;
 use super::{fault_triggers, member_settings, planted_mistakes};
+use crate::invariants::disk::log_goes_first::is_housekeeping;
 use crate::schedule::{Mistake, Schedule, StepsPlan};
 use crate::time_bounds::{Monitor, Settings};
 
@@ -40,6 +42,7 @@ const COMPACTION_PAUSE: Nanos = Nanos::from_millis(20);
 #[derive(Debug)]
 pub(crate) struct MemberNode {
     pub(crate) member: Member,
+    pub(crate) disk: MemberDisk,
     /// The member's activity in the last step.
     pub(crate) activity: Activity,
     pending: BTreeMap<RequestToken, PendingRequest>,
@@ -107,8 +110,12 @@ pub(crate) struct Activity {
     pub(crate) replies: Vec<Reply>,
     pub(crate) watch_responses: Vec<(StreamId, WatchResponse)>,
     pub(crate) watch_requests: Vec<(StreamId, StreamRequest)>,
-    /// The batch submitted to the disk.
+    /// The batch submitted to the log's queue.
     pub(crate) submitted: Option<BatchId>,
+    /// An operation in that batch that does not extend the log.
+    pub(crate) housekeeping_in_log: Option<DiskOp>,
+    /// The queue whose batch began the step.
+    pub(crate) completed: Option<DiskQueue>,
     /// The first log entry that changed.
     pub(crate) changed_from: Option<LogIndex>,
     /// Whether a disk batch failed. Its writes may or may not be on the disk.
@@ -204,6 +211,8 @@ impl Activity {
         self.watch_responses.clear();
         self.watch_requests.clear();
         self.submitted = None;
+        self.housekeeping_in_log = None;
+        self.completed = None;
         self.changed_from = None;
         self.batch_failed = false;
         self.halted = None;
@@ -266,6 +275,7 @@ impl MemberNode {
         let mut booted = MemberNode {
             milestones: Milestones::of(&member),
             monitor: Monitor::new(settings, now),
+            disk: MemberDisk::attach(&mut member, schedule),
             member,
             activity: Activity {
                 recovery: Some(Box::new(report.clone())),
@@ -365,6 +375,7 @@ impl MemberNode {
             Input::Timer(timer) => MemberInput::Timer(from_timer_id(timer)),
             Input::Disk { token, result } => {
                 self.activity.batch_failed = result.is_err();
+                self.activity.completed = Some(self.disk.complete(BatchId(token), io));
                 MemberInput::Disk { batch: BatchId(token), result }
             }
         };
@@ -435,7 +446,7 @@ impl MemberNode {
     fn handle_outputs(&mut self, io: &mut Io<'_>) {
         let is_moment_awaited = io.is_moment_awaited();
         while let Some(output) = self.member.poll() {
-            self.monitor.note_output(&output);
+            self.monitor.note_output(&output, &self.member);
             if is_moment_awaited {
                 fault_triggers::of_output(&output, &self.member, io);
             }
@@ -489,8 +500,7 @@ impl MemberNode {
                     if self.mistake == Some(Mistake::SkippedSync) {
                         planted_mistakes::skip_sync(&mut operations);
                     }
-                    self.activity.submitted = Some(batch);
-                    io.submit(batch.0, operations);
+                    self.submit(batch, operations, io);
                 }
                 Output::Halt(reason) => {
                     self.activity.halted = Some(reason);
@@ -504,6 +514,16 @@ impl MemberNode {
         if let Some(first) = self.activity.changed_from.filter(|_| is_moment_awaited) {
             fault_triggers::of_entries(first, &self.member, io);
         }
+    }
+
+    fn submit(&mut self, batch: BatchId, operations: Vec<DiskOp>, io: &mut Io<'_>) {
+        let queue = self.member.queue_of(batch);
+        if queue == DiskQueue::Log {
+            self.activity.submitted = Some(batch);
+            self.activity.housekeeping_in_log =
+                operations.iter().find(|operation| is_housekeeping(operation)).cloned();
+        }
+        self.disk.submit(queue, batch, operations, io);
     }
 
     fn note_scans(&mut self) {

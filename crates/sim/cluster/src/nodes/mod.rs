@@ -8,6 +8,7 @@ mod client_session;
 mod coverage_marks;
 mod fault_triggers;
 pub(crate) mod held_states;
+mod member_disk;
 mod member_driver;
 pub(crate) mod member_settings;
 mod message;

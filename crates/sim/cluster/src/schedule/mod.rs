@@ -7,6 +7,7 @@
 
 mod buffer_sizes;
 mod cluster_config;
+mod disk_delays;
 mod fault_trigger;
 #[cfg(test)]
 pub(crate) mod fixture;
@@ -32,6 +33,7 @@ use std::collections::BTreeMap;
 pub use auth::{AuthAction, Keys, Permits};
 use cluster_config::MAX_DRIFT_PPM;
 pub use cluster_config::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
+pub(crate) use disk_delays::{DiskDelays, FORMAT_WITH_ONE_QUEUE};
 pub use fault_trigger::Moment;
 use holds::{HELD, STATES, held_input};
 pub(crate) use hung_disk::FORMAT_WITHOUT_HUNG_DISKS;
@@ -62,8 +64,8 @@ use crate::component_drills::Drills;
 /// format 4 it also draws a disk that hangs. Format 5 has holds, limited steps in more runs, and
 /// stores without a cache. Format 6 has drills of single components, and more kinds of requests. In
 /// format 7 the seed's draws also depend on the scenario's name, and a short run ends its recovery
-/// once that is shown.
-pub const FORMAT: u32 = 7;
+/// once that is shown. In format 8 a disk has two queues, and the seed draws their delays.
+pub const FORMAT: u32 = 8;
 pub(crate) const FORMAT_WITHOUT_SHORT_RUNS: u32 = 6;
 pub(crate) const FORMAT_WITHOUT_COMPONENTS: u32 = 5;
 const FORMAT_WITHOUT_HOLDS: u32 = 4;

@@ -3,12 +3,12 @@
 use quorate_engine::{Fault, NodeId};
 
 use crate::schedule::{
-    FORMAT_WITHOUT_HUNG_DISKS, FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule, SnapshotPlan,
-    WAL_SEGMENT_BYTES,
+    FORMAT_WITH_ONE_QUEUE, FORMAT_WITHOUT_HUNG_DISKS, FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule,
+    SnapshotPlan, WAL_SEGMENT_BYTES,
 };
 
 /// Each function removes one special feature of the run, if the schedule has it.
-pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 22] = [
+pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 23] = [
     |schedule| schedule.watchers.clear(),
     |schedule| schedule.lockers.clear(),
     |schedule| schedule.operator.operations.clear(),
@@ -16,6 +16,11 @@ pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 22] = [
     |schedule| {
         if schedule.hung_disk().is_some() {
             lower_format(schedule, FORMAT_WITHOUT_HUNG_DISKS);
+        }
+    },
+    |schedule| {
+        if schedule.disk_delays().is_some() {
+            schedule.format = FORMAT_WITH_ONE_QUEUE;
         }
     },
     |schedule| schedule.phases.at_rest.clear(),

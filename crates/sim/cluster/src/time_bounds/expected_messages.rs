@@ -13,9 +13,9 @@ type Summary = (NodeId, Kind, bool);
 
 #[derive(Debug, Default)]
 pub(super) struct Messages {
-    /// Whether the disk has a batch that it has not completed.
+    /// Whether the log waits for the disk.
     pub(super) is_writing: bool,
-    /// When the member last had no such batch.
+    /// Since when the member has waited for anything of its disk.
     pub(super) writing_since: Instant,
     expected: Vec<Summary>,
     /// The messages of this step.

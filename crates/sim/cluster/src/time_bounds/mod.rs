@@ -7,6 +7,7 @@
 
 mod bounds_table;
 mod clock;
+mod disk_waits;
 mod elections;
 mod expected_messages;
 mod lease_expiry_and_compaction;
@@ -29,6 +30,7 @@ use self::clock::{Clock, Instant};
 pub(crate) struct Monitor {
     clock: Clock,
     messages: expected_messages::Messages,
+    disk: disk_waits::DiskWaits,
     elections: elections::Elections,
     replication: replication::Replication,
     requests: requests::Requests,
@@ -50,6 +52,7 @@ impl Monitor {
         Monitor {
             clock: Clock::new(settings, now),
             messages: expected_messages::Messages::default(),
+            disk: disk_waits::DiskWaits::default(),
             elections: elections::Elections::default(),
             replication: replication::Replication::default(),
             requests: requests::Requests::default(),
@@ -83,11 +86,9 @@ impl Monitor {
     pub(crate) fn note_input(&mut self, reading: Time, input: &Input, member: &Member) {
         self.timer = if let Input::Timer(timer) = input { Some(*timer) } else { None };
         self.clock.advance(reading, self.timer);
-        self.messages.is_writing &= !matches!(input, Input::Disk { .. });
         let now = self.clock.now;
-        if !self.messages.is_writing {
-            self.messages.writing_since = now;
-        }
+        self.disk.note_input(input);
+        self.messages.writing_since = self.disk.since(now);
         if let Input::Peer(PeerMessage::Raft { message, .. }) = input {
             self.elections.note_message(message, member, &self.clock, &mut self.messages);
             self.replication.note_message(message, member, &mut self.messages);
@@ -98,7 +99,7 @@ impl Monitor {
         self.watches.note_input(input, now);
     }
 
-    pub(crate) fn note_output(&mut self, output: &Output) {
+    pub(crate) fn note_output(&mut self, output: &Output, member: &Member) {
         match output {
             Output::Send(message) => {
                 self.messages.note_sent(message);
@@ -112,7 +113,9 @@ impl Monitor {
                 self.watches.note_response(*stream, result.as_ref().ok(), &mut self.clock);
             }
             Output::Halt(_) => self.has_halted = true,
-            Output::Disk { .. } => self.messages.is_writing = true,
+            Output::Disk { batch, .. } => {
+                self.disk.note_batch(member.queue_of(*batch), *batch, self.clock.now);
+            }
             Output::SetTimer(_) => {}
         }
     }
@@ -124,6 +127,7 @@ impl Monitor {
 
     /// Checks the promises at the end of a step.
     pub(crate) fn check(&mut self, member: &Member) {
+        self.messages.is_writing = self.disk.is_log_waiting(member);
         let Monitor { clock, messages, .. } = self;
         let (timer, is_damaged) = (self.timer.take(), member.damage().next().is_some());
         let is_blocked =
@@ -143,7 +147,7 @@ impl Monitor {
         // A sole member that has lost a record ignores all inputs while it records the loss on
         // disk.
         let may_halt = is_damaged
-            && self.messages.is_writing
+            && self.disk.is_writing()
             && member.view().configuration.members().len() <= 1;
         if self.has_halted || may_halt {
             self.clock.violation = None;
@@ -162,7 +166,7 @@ impl Monitor {
         self.expiry.check(member, clock);
         if timer == Timer::Upkeep {
             self.last_maintenance = clock.now;
-            if !self.messages.is_writing {
+            if !self.disk.is_writing() {
                 self.replication.check_snapshots(member, self.is_blocked, clock);
             }
             self.watches.check(member, self.blocked_at, clock);

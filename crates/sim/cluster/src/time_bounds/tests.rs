@@ -97,7 +97,7 @@ impl Cluster {
             if matches!(defect, Defect::Omits(words) if text.contains(words)) {
                 continue;
             }
-            node.monitor.note_output(&output);
+            node.monitor.note_output(&output, &node.member);
             match output {
                 Output::Send(message) if !text.contains(loses) => {
                     self.node(message.to().0).inputs.push((now + 1, Input::Peer(message)));

@@ -3,6 +3,7 @@
 pub(super) mod acknowledged_is_durable;
 pub(crate) mod damage_has_cause;
 pub(super) mod halts_only_on_disk_fault;
+pub(crate) mod log_goes_first;
 pub(super) mod recovery_drills;
 pub(super) mod refuses_lost_disk;
 pub(super) mod restart_preserves_state;

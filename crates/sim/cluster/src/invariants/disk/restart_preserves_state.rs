@@ -42,10 +42,12 @@ fn check(
     is_agreed: IsAgreed<'_>,
     rot_seed: Option<u64>,
 ) -> Checked {
-    let Some(MemberNode { member: running, .. }) = run.cluster.member(node) else { return Ok(()) };
+    let Some(MemberNode { member: running, disk: queues, .. }) = run.cluster.member(node) else {
+        return Ok(());
+    };
     let (schedule, sound) = (run.schedule, run.cluster.disk(node));
     // The run does not wait for the disk of a removed member, which may be writing a new term.
-    if run.shadow.members[node.index()].is_writing() {
+    if run.shadow.members[node.index()].is_writing() || queues.store_batch.is_some() {
         return Ok(());
     }
     let mut disk = sound.clone();

@@ -309,6 +309,11 @@ impl ShadowMember {
         self.pending_batch.is_some()
     }
 
+    /// Whether the log has changed since the last batch was submitted.
+    pub(crate) fn has_unsubmitted_changes(&self) -> bool {
+        self.unsubmitted.is_some()
+    }
+
     /// Whether the member is in doubt, now or when it starts again.
     pub(crate) fn abstains(&self) -> bool {
         if self.running { self.state.abstains } else { !self.lost.is_empty() }

@@ -1,0 +1,43 @@
+//! What a member has asked of its disk and not got yet. Each excuses only some promises.
+
+use quorate_member::{BatchId, DiskQueue, Input, Member};
+
+use super::clock::Instant;
+
+#[derive(Debug, Default)]
+pub(super) struct DiskWaits {
+    /// The batch of each queue, and when it was submitted.
+    log: Option<(BatchId, Instant)>,
+    store: Option<(BatchId, Instant)>,
+}
+
+impl DiskWaits {
+    pub(super) fn note_batch(&mut self, queue: DiskQueue, batch: BatchId, now: Instant) {
+        match queue {
+            DiskQueue::Log => self.log = Some((batch, now)),
+            DiskQueue::Store => self.store = Some((batch, now)),
+        }
+    }
+
+    pub(super) fn note_input(&mut self, input: &Input) {
+        if let Input::Disk { batch, .. } = input {
+            self.log.take_if(|(log, _)| log == batch);
+            self.store.take_if(|(store, _)| store == batch);
+        }
+    }
+
+    pub(super) fn is_writing(&self) -> bool {
+        self.log.is_some() || self.store.is_some()
+    }
+
+    /// The log waits for its own batch, and for the files of a leader's snapshot.
+    pub(super) fn is_log_waiting(&self, member: &Member) -> bool {
+        let is_installing = || member.applied() < member.view().snapshot.index;
+        self.log.is_some() || self.store.is_some() && is_installing()
+    }
+
+    /// The beginning of the longest wait.
+    pub(super) fn since(&self, now: Instant) -> Instant {
+        self.log.iter().chain(&self.store).fold(now, |first, (_, since)| first.min(*since))
+    }
+}

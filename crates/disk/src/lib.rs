@@ -313,6 +313,12 @@ impl ReadDisk for FsDisk {
         direct.map_or_else(|| self.read(file, offset, len), Ok)
     }
 
+    fn read_cached(&self, file: &DiskPath, offset: u64, len: usize) -> Option<Bytes> {
+        // Opening a file may have to read its directory.
+        let real = self.files.get(file)?;
+        page_cache::read_without_waiting(&real, offset, len)
+    }
+
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
         self.reading(file, "read the file", |real| {
             let mut len = len;

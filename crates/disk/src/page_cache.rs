@@ -1,4 +1,4 @@
-//! Finds out what the medium holds, where the page cache would give another answer.
+//! Tells the page cache and the medium apart: reads from only one of them.
 
 use std::fs::File;
 use std::io;
@@ -52,6 +52,27 @@ fn read_aligned(file: &File, offset: u64, len: usize) -> io::Result<Bytes> {
     let blocks = &mut buffer[start..start + blocks_len];
     let filled = read_at_least(file, first_block, blocks, wanted)?;
     Ok(Bytes::from(buffer).slice(start + skipped..start + filled.clamp(skipped, wanted)))
+}
+
+/// Reads from the cache. `None` if that lacks a byte, or the file system cannot tell.
+#[cfg(target_os = "linux")]
+pub(crate) fn read_without_waiting(file: &File, offset: u64, len: usize) -> Option<Bytes> {
+    use rustix::io::{ReadWriteFlags, preadv2};
+    let left = || usize::try_from(file.metadata().ok()?.len().saturating_sub(offset)).ok();
+    let mut bytes = vec![0; if len > crate::SMALL_READ_BYTES { len.min(left()?) } else { len }];
+    let buffers = &mut [io::IoSliceMut::new(&mut bytes)];
+    let filled = preadv2(file, buffers, offset, ReadWriteFlags::NOWAIT).ok()?;
+    // A short read ends either with the file, or at the first page that is not cached.
+    if filled < bytes.len() && filled != left()? {
+        return None;
+    }
+    bytes.truncate(filled);
+    Some(Bytes::from(bytes))
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn read_without_waiting(_: &File, _: u64, _: usize) -> Option<Bytes> {
+    None
 }
 
 /// The offset from which a file has only holes and preallocated space.

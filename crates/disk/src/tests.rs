@@ -433,3 +433,24 @@ fn a_file_that_is_replaced_while_a_reader_opens_it_is_not_read_again() {
     opened.expect("it was there");
     assert_eq!(reader.read(&keys, 0, 3), Ok(Bytes::from_static(b"new")));
 }
+
+#[test]
+fn a_cached_read_has_all_the_bytes_of_a_read_or_none() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut disk = FsDisk::open(folder.path()).expect("it is free");
+    let file = path("segment");
+    let content = Vec::from_iter((0..3_000_000_u32).map(|at| (at % 251) as u8));
+    disk.create(&file).expect("it is new");
+    disk.write(&file, 0, &content).expect("it is there");
+    disk.sync(&file).expect("it is there");
+    let real = disk.files.get(&file).expect("it stays open");
+    for (offset, len) in [(0, 10), (2_000_000, 500_000), (2_999_990, 100), (5, usize::MAX)] {
+        // A read from before this offset then ends early.
+        page_cache::evict_from(&real, 2 << 20);
+        let cached = disk.read_cached(&file, offset, len);
+        let read = disk.read(&file, offset, len).expect("it is there");
+        assert!(cached.is_none_or(|cached| cached == read), "{len} bytes at {offset}");
+    }
+    disk.files.forget(&file);
+    assert_eq!(disk.read_cached(&file, 0, 10), None, "opening it might wait");
+}

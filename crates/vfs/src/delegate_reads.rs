@@ -39,4 +39,9 @@ impl<V: DiskView> ReadDisk for V {
         let bytes = self.source().read_uncached(file, offset, len)?;
         Ok(self.shown(file, offset, bytes))
     }
+
+    fn read_cached(&self, file: &DiskPath, offset: u64, len: usize) -> Option<Bytes> {
+        let bytes = self.source().read_cached(file, offset, len)?;
+        Some(self.shown(file, offset, bytes))
+    }
 }

@@ -42,4 +42,12 @@ pub enum DiskError {
         /// The operating system's message.
         message: String,
     },
+    /// The read would have to wait for the medium, and this view of the disk never does. Nothing is
+    /// wrong with the file: the caller tries again later.
+    #[doc(hidden)]
+    #[error("{path}: not read yet")]
+    NotReady {
+        /// The path that was to be read.
+        path: DiskPath,
+    },
 }

@@ -18,6 +18,7 @@
 
 #[cfg(any(test, feature = "conformance"))]
 pub mod conformance;
+mod deferred_read;
 mod delegate_reads;
 mod error;
 #[cfg(any(test, feature = "conformance"))]
@@ -25,10 +26,13 @@ mod failing_disk;
 mod mem;
 mod op;
 mod path;
+mod read_only;
 mod uncached;
 
 use bytes::Bytes;
 
+#[doc(hidden)]
+pub use deferred_read::{DiskRead, ReadKind, ReadValue};
 pub use delegate_reads::DiskView;
 pub use error::DiskError;
 #[cfg(any(test, feature = "conformance"))]
@@ -36,6 +40,8 @@ pub use failing_disk::CutOff;
 pub use mem::{DiskFailure, FaultCounts, MemDisk, MemFile, PowerLoss, Unsynced};
 pub use op::DiskOp;
 pub use path::DiskPath;
+#[doc(hidden)]
+pub use read_only::ReadOnly;
 #[doc(hidden)]
 pub use uncached::Uncached;
 
@@ -80,6 +86,14 @@ pub trait ReadDisk {
     /// [`DiskError::NotFound`] if there is no such file.
     fn read_uncached(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
         self.read(file, offset, len)
+    }
+
+    /// What [`read`](ReadDisk::read) would return, if that takes no wait for the medium. `None` if
+    /// it would, if it fails, or if the disk cannot tell.
+    #[doc(hidden)]
+    fn read_cached(&self, file: &DiskPath, offset: u64, len: usize) -> Option<Bytes> {
+        let _ = (file, offset, len);
+        None
     }
 }
 

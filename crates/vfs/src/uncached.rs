@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{Disk, DiskError, DiskPath, ReadDisk};
+use super::{DiskError, DiskPath, ReadDisk};
 
 /// Turns each read into [`ReadDisk::read_uncached`], and refuses changes.
 #[doc(hidden)]
@@ -31,44 +31,4 @@ impl ReadDisk for Uncached<'_> {
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
         self.0.read_uncached(file, offset, len)
     }
-}
-
-/// The store's readers take a `&dyn Disk`, through which none of these can be called.
-impl Disk for Uncached<'_> {
-    fn create_dir(&mut self, dir: &DiskPath) -> Result<(), DiskError> {
-        refuse(dir)
-    }
-
-    fn create(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        refuse(file)
-    }
-
-    fn set_len(&mut self, file: &DiskPath, _: u64) -> Result<(), DiskError> {
-        refuse(file)
-    }
-
-    fn write(&mut self, file: &DiskPath, _: u64, _: &[u8]) -> Result<(), DiskError> {
-        refuse(file)
-    }
-
-    fn sync(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        refuse(file)
-    }
-
-    fn sync_dir(&mut self, dir: &DiskPath) -> Result<(), DiskError> {
-        refuse(dir)
-    }
-
-    fn rename(&mut self, from: &DiskPath, _: &DiskPath) -> Result<(), DiskError> {
-        refuse(from)
-    }
-
-    fn remove(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        refuse(file)
-    }
-}
-
-fn refuse(path: &DiskPath) -> Result<(), DiskError> {
-    let message = "this view of the disk only reads".to_owned();
-    Err(DiskError::Io { path: path.clone(), operation: "change", message })
 }

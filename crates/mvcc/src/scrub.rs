@@ -25,6 +25,8 @@ pub struct Scrubber {
     done: Option<ChangeRevision>,
     at: Option<SegmentCursor>,
     rounds: u64,
+    /// The rest of the budget of a step that has met a read which was not ready.
+    unspent: Option<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -51,7 +53,7 @@ impl Scrubber {
     pub fn step(&mut self, store: &Store, disk: &dyn Disk, budget: usize) -> Vec<Damage> {
         let log = store.keyspace().log();
         let mut found = Vec::new();
-        let mut left = budget as u64;
+        let mut left = self.unspent.take().unwrap_or(budget as u64);
         while left > 0 {
             let slot = match self.next(log) {
                 NextSegment::Segment(slot) => slot,
@@ -66,6 +68,10 @@ impl Scrubber {
             let at = self.at.as_mut().expect("the scrubber is at a segment");
             let Some(entry) = at.entries.pop_front() else {
                 let block = at.reader.next_block(disk);
+                if block.as_ref().is_err_and(Defect::is_not_ready) {
+                    self.unspent = Some(left);
+                    break;
+                }
                 left = left.saturating_sub(1 << 14);
                 match block {
                     Ok(block) if !block.is_empty() => at.entries = block.into(),
@@ -89,8 +95,14 @@ impl Scrubber {
                 }
                 continue;
             };
+            let checked = check_record(log, segment, &entry, &mut at.piece, disk);
+            if checked.as_ref().is_err_and(Damage::is_not_ready) {
+                at.entries.push_front(entry);
+                self.unspent = Some(left);
+                break;
+            }
             left = left.saturating_sub(u64::from(entry.frame_len));
-            found.extend(check_record(log, segment, &entry, &mut at.piece, disk).err());
+            found.extend(checked.err());
             self.done = Some(entry.record.revision);
         }
         found

@@ -93,9 +93,12 @@ fn condition_holds(
     let range = KeyRange::new(&condition.key, &condition.range_end);
     let mut found = false;
     let needs_value = matches!(condition.target, CompareTarget::Value(_));
-    for location in keyspace.index().visible(range, keyspace.current()) {
+    let mut locations = keyspace.index().visible(range, keyspace.current());
+    while let Some(location) = locations.next() {
         found = true;
-        let record = keyspace.log().get_needed(location, needs_value, disk)?;
+        let record = keyspace.log().get_needed(location, needs_value, disk);
+        let record =
+            record.inspect_err(|damage| keyspace.log().read_ahead(damage, &mut locations, disk))?;
         if !compare(condition, &record.kv) {
             return Ok(false);
         }

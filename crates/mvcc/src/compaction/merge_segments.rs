@@ -57,10 +57,12 @@ struct Copying {
     piece: (u32, Bytes),
     /// The batch that writes the records which were copied last.
     batch: u64,
+    /// What a step has copied before it met a read that was not ready. The next step adds to it.
+    unfinished: CopiedBytes,
 }
 
 /// The bytes that one step appends to the target's files.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 struct CopiedBytes {
     data: Vec<u8>,
     keys: Vec<u8>,
@@ -81,6 +83,7 @@ impl Merge {
             entries: VecDeque::new(),
             piece: (0, Bytes::new()),
             batch: 0,
+            unfinished: CopiedBytes::default(),
         });
         Merge { sources, cleaned, target: None, keys: KeysWriter::default(), phase }
     }
@@ -143,7 +146,7 @@ impl Merge {
     ) -> Result<MergeStatus, Damage> {
         let Merge { sources, cleaned, target, keys, phase } = self;
         let Phase::Copying(copying) = phase else { unreachable!("the merge is copying") };
-        let (mut copied, mut looked_up) = (CopiedBytes::default(), 0);
+        let (mut copied, mut looked_up) = (std::mem::take(&mut copying.unfinished), 0);
         let limit = max_lookups(keyspace.log());
         let is_last = loop {
             if copied.data.len() >= budget || looked_up >= limit {
@@ -152,6 +155,10 @@ impl Merge {
             let slot = sources[copying.source];
             let Some(entry) = copying.entries.pop_front() else {
                 let block = copying.reader.next_block(disk);
+                if block.as_ref().is_err_and(Defect::is_not_ready) {
+                    copying.unfinished = copied;
+                    return Ok(MergeStatus::Waits);
+                }
                 let segment = keyspace.log().segment(slot);
                 let block = block.map_err(|what| Damage::of_keys(segment.info.id, what))?;
                 if !block.is_empty() {
@@ -172,7 +179,13 @@ impl Merge {
             if !lives && !is_needed_tombstone(keyspace.log(), &entry.record, sources[0], *target) {
                 continue;
             }
-            let body = copy_body(keyspace.log(), slot, &entry, &mut copying.piece, disk)?;
+            let body = copy_body(keyspace.log(), slot, &entry, &mut copying.piece, disk);
+            if body.as_ref().is_err_and(Damage::is_not_ready) {
+                copying.entries.push_front(entry);
+                copying.unfinished = copied;
+                return Ok(MergeStatus::Waits);
+            }
+            let body = body?;
             let slot = *target.get_or_insert_with(|| {
                 let mut segment = Segment::empty(keyspace.log_mut().take_id());
                 segment.info.cleaned = *cleaned;
@@ -217,6 +230,9 @@ fn switch_step(
         // After damage the merge goes on with the same block, since it has counted the dead copies in
         // earlier ones. A target's keys file has the same blocks when it is rebuilt.
         let block = reader.next_block(disk).inspect_err(|_| reader.discard_buffer());
+        if block.as_ref().is_err_and(Defect::is_not_ready) {
+            return Ok(MergeStatus::Waits);
+        }
         let block = block.map_err(|what| Damage::of_keys(id, what))?;
         if block.is_empty() {
             return Ok(MergeStatus::Done);

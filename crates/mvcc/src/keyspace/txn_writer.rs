@@ -188,8 +188,11 @@ impl<'a> Writer<'a> {
             newest_writes.clear();
         }
         let mut prev_kvs = Vec::with_capacity(newest_writes.len());
-        for newest in newest_writes {
-            prev_kvs.push(log.get(newest, self.disk)?.kv);
+        let mut locations = newest_writes.into_iter();
+        while let Some(newest) = locations.next() {
+            let record = log.get(newest, self.disk);
+            let read_ahead = |damage: &Damage| log.read_ahead(damage, &mut locations, self.disk);
+            prev_kvs.push(record.inspect_err(read_ahead)?.kv);
         }
         let deleted = (changes.len() - before) as u64;
         Ok(DeleteRangeResponse { revision: self.revision(), deleted, prev_kvs })

@@ -3,6 +3,8 @@
 //! Guarantees that each walk gets past at least one key, however small the budget is, unless its
 //! visitor pauses.
 
+use std::iter::from_fn;
+
 use bytes::Bytes;
 use quorate_vfs::Disk;
 
@@ -88,10 +90,16 @@ impl<'s> View<'s> {
         let (mut all_reserved, mut is_spent) = (0, false);
         while let Some(entry) = if descends { entries.next_back() } else { entries.next() } {
             let control = match is_spent {
-                true => WalkControl::Pause,
-                false => entry.found().map_or(Ok(WalkControl::CONTINUE), &mut visit)?,
+                true => Ok(WalkControl::Pause),
+                false => entry.found().map_or(Ok(WalkControl::CONTINUE), &mut visit),
             };
-            match control {
+            if let Err(Failure::Damaged(damage)) = &control {
+                let rest = from_fn(|| if descends { entries.next_back() } else { entries.next() });
+                let rest = rest.take_while(|_| self.budget.remaining(self.keyspace) > all_reserved);
+                let locations = rest.filter_map(|entry| Some(entry.found()?.location()));
+                self.keyspace.log().read_ahead(damage, locations, self.disk);
+            }
+            match control? {
                 WalkControl::Continue { reserved } => all_reserved += reserved,
                 WalkControl::Pause => return Ok(Some(keys.resuming_at(entry.key(), descends))),
                 WalkControl::Stop => break,
@@ -125,7 +133,7 @@ impl<'s> View<'s> {
         keys_only: bool,
     ) -> Result<Vec<KeyValue>, Damage> {
         if keys_only {
-            return found.iter().map(|found| self.without_value(found)).collect();
+            return self.map_keys(found, |found| self.without_value(found));
         }
         let locations: Vec<Location> = found.iter().map(VisibleKey::location).collect();
         let records = self.keyspace.log().get_all(&locations, self.disk)?;
@@ -156,7 +164,21 @@ impl<'s> View<'s> {
                 Ok(size(&kv, value.len()))
             }
         };
-        found.iter().map(measure).sum()
+        Ok(self.map_keys(found, measure)?.into_iter().sum())
+    }
+
+    /// Goes on after a read that is not ready, so that all are ready for the next attempt.
+    fn map_keys<T>(
+        self,
+        found: &[VisibleKey<'_>],
+        map: impl Fn(&VisibleKey<'_>) -> Result<T, Damage>,
+    ) -> Result<Vec<T>, Damage> {
+        let mut rest = found.iter();
+        let mapped: Result<Vec<T>, Damage> = rest.by_ref().map(&map).collect();
+        if mapped.as_ref().is_err_and(Damage::is_not_ready) {
+            rest.for_each(|found| drop(map(found)));
+        }
+        mapped
     }
 
     /// A key's metadata. Fetches the record only if the write is not the key's newest.

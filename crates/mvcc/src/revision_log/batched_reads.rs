@@ -20,6 +20,9 @@ const MAX_GAP_BYTES: u64 = 4 << 10;
 /// The size of one disk read.
 const READ_BYTES: u64 = 64 << 10;
 
+/// As much as a step reads. Reading ahead is a guess, since the caller may stop at any record.
+const READ_AHEAD_BYTES: u64 = 1 << 20;
+
 /// A read of more records bypasses the cache, so that a large list does not evict hot records.
 const MAX_CACHED_RECORDS: usize = 16;
 
@@ -42,29 +45,69 @@ impl RevisionLog {
         let mut missing: Vec<(Location, usize)> = missing.map(|at| (locations[at], at)).collect();
         missing.sort_unstable();
         let (mut rest, is_cached) = (&missing[..], locations.len() <= MAX_CACHED_RECORDS);
+        // The other reads are tried all the same, so that they are all ready for the next attempt.
+        let mut not_ready = None;
         while !rest.is_empty() {
             let (together, others) = rest.split_at(close_together(rest));
             rest = others;
             let is_single = is_cached && together.len() == 1;
-            let piece = if is_single { None } else { self.read_together(together, disk) };
+            let piece = match (!is_single).then(|| self.read_together(together, disk)) {
+                Some(Err(what)) if what.is_not_ready() => {
+                    let (first, _) = together[0];
+                    let segment = self.segment(first.slot());
+                    not_ready = Some(self.damage(segment, first.offset(), what, disk));
+                    continue;
+                }
+                // After any other failure each record is read by itself, which finds the damage.
+                piece => piece.and_then(Result::ok),
+            };
             for (location, at) in together {
                 let found = piece.as_ref().and_then(|piece| self.find(piece, *location, is_cached));
-                records[*at] = Some(found.map_or_else(|| self.read(*location, disk), Ok)?);
+                match found.map_or_else(|| self.read(*location, disk), Ok) {
+                    Err(damage) if damage.is_not_ready() => not_ready = Some(damage),
+                    record => records[*at] = Some(record?),
+                }
             }
         }
+        not_ready.map_or(Ok(()), Err)?;
         Ok(records.into_iter().map(|record| record.expect("each was read")).collect())
     }
 
-    /// Reads from the first of these records to the last one. `None` if the disk fails: the caller
-    /// then reads each record by itself, and finds the damage.
-    fn read_together(&self, records: &[(Location, usize)], disk: &dyn Disk) -> Option<ReadBuffer> {
-        let ((first, _), (last, _)) = (records.first()?, records.last()?);
+    /// If a read was not ready, tries the records that its caller would get next. It would
+    /// otherwise need an attempt for each of them, and repeat its work so far in each.
+    pub(crate) fn read_ahead(
+        &self,
+        damage: &Damage,
+        next: impl Iterator<Item = Location>,
+        disk: &dyn Disk,
+    ) {
+        if !damage.is_not_ready() {
+            return;
+        }
+        let mut bytes = 0;
+        for location in next {
+            let _ = self.get(location, disk);
+            bytes += location.size_bound();
+            if bytes >= READ_AHEAD_BYTES {
+                return;
+            }
+        }
+    }
+
+    /// Reads from the first of these records to the last one.
+    fn read_together(
+        &self,
+        records: &[(Location, usize)],
+        disk: &dyn Disk,
+    ) -> Result<ReadBuffer, Defect> {
+        let (first, _) = &records[0];
+        let (last, _) = &records[records.len() - 1];
         let dir = &self.storage.as_ref().expect("a log with written records has a directory").dir;
         let file = self.segment(first.slot()).data_file(dir);
         let len = end(*last) - u64::from(first.offset());
-        let bytes = disk.read(file, first.offset().into(), len as usize).ok()?;
+        let bytes = disk.read(file, first.offset().into(), len as usize)?;
         let wanted: u64 = records.iter().map(|(location, _)| location.size_bound()).sum();
-        Some(ReadBuffer { begin: first.offset(), bytes, is_sparse: 2 * wanted < len })
+        Ok(ReadBuffer { begin: first.offset(), bytes, is_sparse: 2 * wanted < len })
     }
 
     /// Decodes the record at a location from `piece`, if it is intact.

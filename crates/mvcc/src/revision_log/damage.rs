@@ -73,6 +73,19 @@ impl Damage {
     pub fn of_keys(segment: SegmentId, what: Defect) -> Damage {
         Damage { segment, part: DamagedPart::Keys, what }
     }
+
+    /// Whether nothing is known to be damaged, and only a read is [not ready](DiskError::NotReady).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_not_ready(&self) -> bool {
+        self.what.is_not_ready()
+    }
+}
+
+impl Defect {
+    pub(crate) fn is_not_ready(&self) -> bool {
+        matches!(self, Defect::Unreadable(error) if matches!(**error, DiskError::NotReady { .. }))
+    }
 }
 
 impl From<DiskError> for Defect {

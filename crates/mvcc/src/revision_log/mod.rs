@@ -258,7 +258,7 @@ impl RevisionLog {
         disk: &dyn Disk,
     ) -> Result<Record, Damage> {
         self.get(location, disk).or_else(|damage| {
-            if needs_value {
+            if needs_value || damage.is_not_ready() {
                 return Err(damage);
             }
             let segment = self.segment(location.slot());
@@ -275,7 +275,12 @@ impl RevisionLog {
         what: Defect,
         disk: &dyn Disk,
     ) -> Damage {
-        let entry = self.keys_entry(segment, offset, disk);
+        let entry = match what.is_not_ready() {
+            true => Ok(None),
+            false => self.search_keys(segment, offset, disk),
+        };
+        // The damage is reported once it is known whose record this is.
+        let (entry, what) = entry.map_or_else(|not_ready| (None, not_ready), |entry| (entry, what));
         let change = entry.map(|entry| ChangeId {
             key: entry.record.kv.key.clone(),
             revision: entry.record.revision.main,
@@ -292,28 +297,43 @@ impl RevisionLog {
         offset: u32,
         disk: &dyn Disk,
     ) -> Option<KeysEntry> {
-        let storage = self.storage.as_ref()?;
+        self.search_keys(segment, offset, disk).ok()?
+    }
+
+    /// Like [`keys_entry`](Self::keys_entry). The error is that of a read which is not ready.
+    fn search_keys(
+        &self,
+        segment: &Segment,
+        offset: u32,
+        disk: &dyn Disk,
+    ) -> Result<Option<KeysEntry>, Defect> {
+        let Some(storage) = &self.storage else { return Ok(None) };
         let (id, keys) = (segment.info.id, segment.info.keys);
         let mut known = self.keys_block.borrow_mut();
         let found = known.as_ref().filter(|known| (known.segment, known.keys) == (id, keys));
         if let Some(entry) = found.and_then(|known| entry_at(&known.entries, offset)) {
-            return Some(entry);
+            return Ok(Some(entry));
         }
         let mut reader = KeysReader::new(&storage.dir, &segment.info);
-        while let Ok(entries) = reader.next_block(disk) {
+        loop {
+            let entries = match reader.next_block(disk) {
+                Ok(entries) => entries,
+                Err(what) if what.is_not_ready() => return Err(what),
+                Err(_) => break,
+            };
             match entries.last() {
                 None => break,
                 Some(last) if last.offset < offset => {}
                 Some(_) => {
                     let entry = entry_at(&entries, offset);
                     *known = Some(KeysBlock { segment: id, keys, entries });
-                    return entry;
+                    return Ok(entry);
                 }
             }
         }
         let is_tail = self.segment(self.tail_slot()).info.id == segment.info.id;
         let unwritten = if is_tail { self.unwritten_keys() } else { Vec::new() };
-        unwritten.into_iter().find(|entry| entry.offset == offset)
+        Ok(unwritten.into_iter().find(|entry| entry.offset == offset))
     }
 
     /// The entries of the tail's encoded records that its keys file does not have yet.

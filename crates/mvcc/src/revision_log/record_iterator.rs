@@ -179,6 +179,9 @@ impl Walk<'_> {
                     let damage = || self.log.damage(segment, at, Defect::Undecodable, disk);
                     return record.ok_or_else(damage).map(Some);
                 }
+                Err(what) if what.is_not_ready() => {
+                    return Err(self.log.damage(segment, self.offset, what, disk));
+                }
                 Err(what) => {
                     let at = self.offset;
                     let entry = self.log.keys_entry(segment, at, disk);

@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use quorate_vfs::Disk;
+use quorate_vfs::{Disk, DiskError};
 
 use crate::manifest::Manifest;
 use crate::revision_log::segment::{Extent, SegmentId, SegmentInfo};
@@ -68,6 +68,9 @@ impl SnapshotScrubber {
         };
         let length = (whole.len.saturating_sub(self.read.len)).min(budget as u64);
         let read = disk.read(&file, self.read.len, length as usize);
+        if matches!(read, Err(DiskError::NotReady { .. })) {
+            return false;
+        }
         let is_there = read.as_ref().is_ok_and(|bytes| bytes.len() as u64 == length);
         if let (true, Ok(bytes)) = (is_there, &read) {
             self.read.append(bytes);

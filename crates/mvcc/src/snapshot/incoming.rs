@@ -340,7 +340,14 @@ impl Incoming {
         };
         let mut arriving = IncomingSegment::new(number, &remote, true);
         let mut scan = DataScan::of_file(&data_file, remote.seed(), len.min(remote.data.len));
-        while let Ok(Some(scanned)) = scan.next(disk) {
+        loop {
+            let scanned = match scan.next(disk) {
+                Ok(Some(scanned)) => scanned,
+                Err((_, what)) if what.is_not_ready() => {
+                    return Err(DiskError::NotReady { path: data_file });
+                }
+                Ok(None) | Err(_) => break,
+            };
             if !arriving.follows(&scanned.record) {
                 break;
             }

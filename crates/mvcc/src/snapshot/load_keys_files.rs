@@ -9,6 +9,7 @@ use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
 use crate::manifest::Manifest;
 use crate::revision::ChangeRevision;
+use crate::revision_log::damage::Defect;
 use crate::revision_log::keys_file::{KeysEntry, KeysReader};
 use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo};
 use crate::revision_log::{Location, Slot};
@@ -102,6 +103,9 @@ impl SegmentLoader {
         while budget.remaining(keyspace) > 0 {
             if self.block.len() == 0 {
                 let block = self.reader.next_block(disk);
+                if block.as_ref().is_err_and(Defect::is_not_ready) {
+                    break;
+                }
                 self.block = block.map_err(|_| "its keys file cannot be read")?.into_iter();
             }
             match self.block.next() {

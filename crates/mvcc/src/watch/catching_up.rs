@@ -110,6 +110,14 @@ impl Cohorts {
         None
     }
 
+    fn unblock(&mut self, is_due: impl Fn(CohortId, Revision) -> bool) {
+        self.blocked.retain(|id| {
+            let is_due = is_due(*id, self.by_id[id].position);
+            self.turns.extend(is_due.then_some(*id));
+            !is_due
+        });
+    }
+
     /// Adds a cohort that waits for a repair. No watcher joins it: that one might keep its
     /// stream's credit reserved until the repair.
     fn block(&mut self, cohort: Cohort) -> CohortId {
@@ -140,13 +148,57 @@ impl Watches {
         self.cohorts.turns.extend(std::mem::take(&mut self.cohorts.blocked));
     }
 
+    /// Like [`retry`](Self::retry), for the cohorts at one position.
+    #[doc(hidden)]
+    pub fn retry_at(&mut self, position: Revision) {
+        self.cohorts.unblock(|_, at| at == position);
+    }
+
+    /// Calls `act`, and gives the cohorts that it blocks another turn, except at `position`.
+    #[doc(hidden)]
+    pub fn retrying_unless_at(
+        &mut self,
+        position: Option<Revision>,
+        act: impl FnOnce(&mut Watches) -> Vec<Damage>,
+    ) -> Vec<Damage> {
+        let known = CohortId(self.cohorts.last_id);
+        let damage = act(self);
+        if damage.iter().any(Damage::is_not_ready) {
+            self.cohorts.unblock(|id, at| id > known && Some(at) != position);
+        }
+        damage
+    }
+
+    /// Whether a cohort is blocked at this position.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_blocked_at(&self, position: Revision) -> bool {
+        self.cohorts.blocked.iter().any(|id| self.cohorts.position(*id) == position)
+    }
+
+    /// The first half of [`catch_up`](Self::catch_up). Returns the position of the cohort that has
+    /// the next turn.
+    #[doc(hidden)]
+    pub fn prepare_turn(&mut self, store: &Store) -> Option<Revision> {
+        assert_eq!(self.head, store.revision(), "watches follow each change of the store");
+        self.resume_waiting(store.compact_revision());
+        let Cohorts { turns, blocked, by_id, .. } = &self.cohorts;
+        let next = turns.iter().filter(|id| !blocked.contains(id)).find_map(|id| by_id.get(id));
+        next.map(|cohort| cohort.position)
+    }
+
     /// Gives the next cohort its turn. Returns the damage that keeps events from being built.
     ///
     /// # Panics
     /// If [`follow`](Self::follow) was not called since the store changed.
     pub fn catch_up(&mut self, store: &Store, disk: &dyn Disk) -> Vec<Damage> {
-        assert_eq!(self.head, store.revision(), "watches follow each change of the store");
-        self.resume_waiting(store.compact_revision());
+        self.prepare_turn(store);
+        self.take_turn(store, disk)
+    }
+
+    /// The second half of [`catch_up`](Self::catch_up).
+    #[doc(hidden)]
+    pub fn take_turn(&mut self, store: &Store, disk: &dyn Disk) -> Vec<Damage> {
         let Some((id, mut cohort)) = self.cohorts.next_turn() else { return Vec::new() };
         if cohort.position < store.compact_revision() {
             for id in cohort.index.ids() {

@@ -27,7 +27,14 @@ pub(super) struct EventBatch {
     stopped: BTreeMap<WatcherId, Revision>,
     /// The damage that keeps events from being built.
     pub(super) damage: Vec<Damage>,
+    /// The first revision with a previous value that was not ready.
+    not_ready: Option<Revision>,
+    /// How many previous values of later revisions were read ahead.
+    read_ahead: usize,
 }
+
+/// A turn reads so many previous values of later revisions ahead. Their sizes are unknown.
+const MAX_READ_AHEAD: usize = 64;
 
 impl EventBatch {
     pub(super) fn len(&self) -> usize {
@@ -57,6 +64,7 @@ impl EventBatch {
         store: &Store,
         disk: &dyn Disk,
     ) {
+        self.read_ahead(record, index, watchers, store, disk);
         let (mut plain, mut with_previous) = (None, None);
         index.visit(&record.kv.key, &mut |id| {
             let watcher = &watchers[&id];
@@ -74,6 +82,9 @@ impl EventBatch {
             match event {
                 Ok(event) => self.events.push((id, Arc::clone(event))),
                 Err(damage) => {
+                    if damage.is_not_ready() {
+                        self.not_ready.get_or_insert(record.revision.main);
+                    }
                     if self.damage.last() != Some(damage) {
                         self.damage.push(damage.clone());
                     }
@@ -83,6 +94,30 @@ impl EventBatch {
         });
         let built = [plain, with_previous].into_iter().flatten().flatten();
         self.bytes += built.map(|event| event.size() as u64).sum::<u64>();
+    }
+
+    /// Once a previous value was not ready, tries those that stopped watchers will need next. A
+    /// watcher gets a revision as a whole, and would otherwise need an attempt for each of its keys.
+    fn read_ahead(
+        &mut self,
+        record: &Record,
+        index: &WatcherIndex,
+        watchers: &BTreeMap<WatcherId, Watcher>,
+        store: &Store,
+        disk: &dyn Disk,
+    ) {
+        let Some(first) = self.not_ready else { return };
+        let mut is_needed = false;
+        index.visit(&record.kv.key, &mut |id| {
+            let watcher = &watchers[&id];
+            is_needed |=
+                self.stopped.contains_key(&id) && watcher.request.prev_kv && watcher.wants(record);
+        });
+        let is_later = record.revision.main > first;
+        if is_needed && (!is_later || self.read_ahead < MAX_READ_AHEAD) {
+            self.read_ahead += usize::from(is_later);
+            let _ = store.keyspace().previous(record, disk);
+        }
     }
 
     /// Blocks all watchers of a key from a revision on.

@@ -5,6 +5,7 @@ use quorate_mvcc::Budget;
 use crate::api::request::{Response, ResponseBody};
 use crate::config::Config;
 use crate::consensus::Consensus;
+use crate::disk_reads::DiskReads;
 use crate::state::AppliedState;
 use crate::time::Time;
 
@@ -21,6 +22,7 @@ pub(crate) struct Core {
     pub(crate) scrub_interval_ns: Option<u64>,
     pub(crate) consensus: Consensus,
     pub(crate) state: AppliedState,
+    pub(crate) disk_reads: DiskReads,
 }
 
 impl Core {
@@ -41,15 +43,16 @@ impl Core {
         self.config.quota_bytes.is_some_and(|quota| self.state.taken_bytes() > quota)
     }
 
-    /// Whether the member cannot take or apply writes until the disk has done something other than
-    /// write the log.
+    /// Whether the member cannot take or apply writes, or send a snapshot, until the disk has done
+    /// something other than write the log.
     pub(crate) fn is_blocked_by_disk(&self) -> bool {
         let journal = &self.consensus.journal;
         let store = &self.state.store;
-        journal.has_separate_queues()
+        let waits_for_store = journal.has_separate_queues()
             && journal.is_writing_store()
             && (self.unwritten_bytes() >= self.config.max_unwritten_bytes
-                || store.is_in_long_write() && store.is_ahead_of_disk())
+                || store.is_in_long_write() && store.is_ahead_of_disk());
+        waits_for_store || self.disk_reads.is_blocking()
     }
 
     /// The bytes that wait for the disk, not counting the store's write buffer.

@@ -18,6 +18,7 @@
 //! | `codec` | conversions to and from etcd's protobuf messages |
 //! | `consensus` | Raft, its log on the way to the disk, the queue of committed entries |
 //! | `state` | the applied state: store, alarms, members, permissions |
+//! | `disk_reads` | the reads that a step does not wait for, and their results |
 //! | `core`, `action_queue` | the state that features share, and the actions that they request |
 //! | `requests` | pending requests: proposals, reads, scans, lease queries |
 //! | `features` | leases, watches, snapshots, membership, maintenance |
@@ -34,6 +35,7 @@ mod config;
 mod consensus;
 mod core;
 mod deprecated;
+mod disk_reads;
 mod features;
 pub mod layout;
 mod member;
@@ -59,6 +61,8 @@ pub mod for_leader {
 
 pub use api::alarms::{Alarm, AlarmKind, AlarmRequest};
 pub use api::damage_counters::Health;
+#[doc(hidden)]
+pub use api::disk_reads::{ReadBatch, ReadResults, Reader};
 pub use api::error::Error;
 #[doc(hidden)]
 pub use api::inputs_and_outputs::DiskQueue;

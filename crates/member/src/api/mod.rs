@@ -2,6 +2,7 @@
 
 pub(crate) mod alarms;
 pub(crate) mod damage_counters;
+pub(crate) mod disk_reads;
 pub(crate) mod error;
 pub(crate) mod inputs_and_outputs;
 pub(crate) mod leases;

@@ -54,6 +54,13 @@ impl ApplyQueue {
         self.next.push_front(rest);
     }
 
+    /// Returns entries to the queue because the first of them waits for a read. If damage has
+    /// blocked that entry, it may still do so.
+    pub(crate) fn wait_for_read(&mut self, rest: EntryRange) {
+        self.blocked.take_if(|(applied, _)| applied.next() != rest.first);
+        self.next.push_front(ApplyItem::Entries(rest));
+    }
+
     /// Returns entries to the queue because damage blocks the first of them.
     pub(crate) fn block(&mut self, rest: EntryRange, now: Time) {
         let applied = LogIndex(rest.first.0 - 1);

@@ -234,14 +234,20 @@ impl Journal {
         loaded.is_ok_and(|loaded| loaded.snapshot.is_some())
     }
 
-    /// Scrubs the next `budget` bytes of the durable log.
+    /// All of the log before this is durable.
+    pub(crate) fn durable_end(&self) -> LogEnd {
+        self.durable
+    }
+
+    /// Scrubs the next `budget` bytes of the log, which is durable up to `end`.
     pub(crate) fn scrub(
         &self,
         scrubber: &mut LogScrubber,
+        end: LogEnd,
         disk: &dyn Disk,
         budget: u64,
     ) -> Option<Rot> {
-        scrubber.step(&self.wal, self.durable, disk, budget)
+        scrubber.step(&self.wal, end, disk, budget)
     }
 
     /// Continues a damaged log in a new segment, so that the older segments can be released later.

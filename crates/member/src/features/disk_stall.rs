@@ -6,8 +6,8 @@
 //! Slow disks must not cause elections without end. So a leader hands over only to a member that
 //! has written the same entry several times as fast, and a disk that was slow lately gets more time.
 //!
-//! That is about the log. The store's queue may take as long as it likes, unless it
-//! [blocks](Core::is_blocked_by_disk) the member. Followers do not report on theirs, so a blocked
+//! That is about the log. The store's queue and reads may take as long as they like, unless they
+//! [block](Core::is_blocked_by_disk) the member. Followers do not report on theirs, so a blocked
 //! leader waits for the longest time that a batch of the log may take, and then hands over anyway.
 
 use std::collections::VecDeque;
@@ -67,8 +67,7 @@ impl DiskStall {
 
     pub(crate) fn batch_completed(&mut self, queue: DiskQueue) {
         if queue == DiskQueue::Store {
-            self.blocked_since = None;
-            return;
+            return self.note_progress();
         }
         let took = self.submitted_at.take().map_or(0, |since| self.now - since);
         if took >= self.slowest_recently() {
@@ -77,6 +76,11 @@ impl DiskStall {
         if self.blocked_since.is_none() {
             self.attempts = 0;
         }
+    }
+
+    /// Notes that the disk has done something that may have blocked the member.
+    pub(crate) fn note_progress(&mut self) {
+        self.blocked_since = None;
     }
 
     fn slowest_recently(&self) -> u64 {

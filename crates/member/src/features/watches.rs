@@ -9,11 +9,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use quorate_auth::{Error as AuthError, Identity, Tokens};
-use quorate_mvcc::{CancelReason, RangeRequest, StreamId, WatchRequest, Watches};
+use quorate_mvcc::{CancelReason, Damage, RangeRequest, Revision, StreamId, WatchRequest, Watches};
 use quorate_raft::LogIndex;
 use quorate_vfs::Disk;
 
 use crate::action_queue::Actions;
+use crate::api::disk_reads::Reader;
 use crate::api::error::Error;
 use crate::api::inputs_and_outputs::{Output, StreamRequest, StreamResponse, Timer};
 use crate::api::request::Request;
@@ -267,7 +268,10 @@ impl WatchStreams {
 
     /// Sends the events of the last transaction, or follows a snapshot that has replaced the store.
     pub(crate) fn follow_store(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {
-        for damage in self.watches.follow(&core.state.store, disk) {
+        // A watch whose previous value is not cached falls behind, and reads it in its own turn.
+        let cached = core.disk_reads.cached(disk);
+        let follow = |watches: &mut Watches| watches.follow(&core.state.store, &cached);
+        for damage in self.watches.retrying_unless_at(None, follow) {
             actions.report_damage(damage);
         }
         // The events go out before any response with a later revision.
@@ -277,10 +281,43 @@ impl WatchStreams {
     /// One turn of the watches that are behind.
     fn catch_up(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {
         if self.watches.is_behind() {
-            for damage in self.watches.catch_up(&core.state.store, disk) {
+            for damage in self.attempt_turn(core, disk) {
                 actions.report_damage(damage);
             }
         }
+    }
+
+    /// Watches that lack a read are blocked, as by damage. The reads belong to the position at
+    /// which the turn began, so those that have got further ask for theirs in another turn.
+    fn attempt_turn(&mut self, core: &Core, disk: &dyn Disk) -> Vec<Damage> {
+        let store = &core.state.store;
+        let Some(position) = self.watches.prepare_turn(store) else {
+            // This only drops the turns of cohorts that are gone.
+            return self.watches.take_turn(store, disk);
+        };
+        let reader = Reader::Watches(position);
+        let attempt = core.disk_reads.attempt(reader, disk);
+        let turn = |watches: &mut Watches| watches.take_turn(store, &attempt);
+        let damage = self.watches.retrying_unless_at(Some(position), turn);
+        if damage.iter().any(|damage| !damage.is_not_ready()) {
+            attempt.0.note_damage();
+        }
+        if core.disk_reads.finish(attempt) && !self.watches.is_blocked_at(position) {
+            core.disk_reads.abandon(reader);
+        }
+        damage
+    }
+
+    /// Lets the watches go on whose reads are done.
+    pub(crate) fn resume(
+        &mut self,
+        position: Revision,
+        core: &Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        self.watches.retry_at(position);
+        self.catch_up(core, actions, disk);
     }
 
     pub(crate) fn timer_fired(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {

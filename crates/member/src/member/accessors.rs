@@ -139,7 +139,7 @@ impl Member {
     }
 
     /// Whether the batch in flight has taken several election timeouts, and far longer than usual.
-    /// A batch without a part of the log counts only while it keeps the member from writing.
+    /// The store's own queue, and a deferred read, count only while they block the member.
     #[must_use]
     pub fn is_disk_stalled(&self) -> bool {
         self.disk_stall.is_stalled()

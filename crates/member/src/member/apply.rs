@@ -8,6 +8,7 @@ use quorate_raft::{EntryRange, LogIndex, NodeId};
 use quorate_vfs::Disk;
 
 use super::Member;
+use crate::api::disk_reads::Reader;
 use crate::api::error::Error;
 use crate::api::leases::{Checkpoint, LeaseRequest, LeaseResponse};
 use crate::api::request::{Request, RequestId, ResponseBody};
@@ -26,12 +27,14 @@ enum Delay {
     NextStep,
     /// A long write waits for the disk to catch up.
     Disk,
+    /// A record that it needs is being read.
+    Read,
     Damage(Damage),
 }
 
 impl From<Damage> for Delay {
     fn from(damage: Damage) -> Delay {
-        Delay::Damage(damage)
+        if damage.is_not_ready() { Delay::Read } else { Delay::Damage(damage) }
     }
 }
 
@@ -72,6 +75,10 @@ impl Member {
                 self.maintenance.note_damage(damage);
             }
             Delay::Disk => queue.put_back(ApplyItem::Entries(rest)),
+            Delay::Read => {
+                queue.wait_for_read(rest);
+                self.leases.delay_expiries(self.core.consensus.raft.view().commit);
+            }
             Delay::NextStep => {
                 queue.put_back(ApplyItem::Entries(rest));
                 self.pause_applying();
@@ -109,6 +116,9 @@ impl Member {
             {
                 return Err(Delay::NextStep);
             }
+            if self.core.disk_reads.is_waiting(Reader::Apply) {
+                return Err(Delay::Read);
+            }
             self.core.state.store.count_work(ENTRY_WORK);
             let entry = self.core.consensus.journal.get(index);
             let entry = entry.expect("a committed entry is in the log");
@@ -127,7 +137,7 @@ impl Member {
             let (header, request) = codec::decode(&entry.payload).unwrap_or_else(|error| {
                 panic!("committed entry {index} cannot be decoded: {error}")
             });
-            let result = self.apply_request(index, &header, &request, disk)?;
+            let result = self.attempt_request(index, &header, &request, disk)?;
             *needed_space |= request.needs_space();
             self.core.state.applied = index;
             if request.may_end_read_access() {
@@ -147,6 +157,22 @@ impl Member {
             }
         }
         Ok(())
+    }
+
+    fn attempt_request(
+        &mut self,
+        index: LogIndex,
+        header: &Header,
+        request: &Request,
+        disk: &dyn Disk,
+    ) -> Result<Result<ResponseBody, Error>, Delay> {
+        let attempt = self.core.disk_reads.attempt(Reader::Apply, disk);
+        let result = self.apply_request(index, header, request, &attempt);
+        if matches!(result, Err(Delay::Damage(_))) {
+            attempt.0.note_damage();
+        }
+        self.core.disk_reads.finish(attempt);
+        result
     }
 
     /// Every member applies or refuses an entry alike. It builds the response only if a client

@@ -7,6 +7,7 @@ use quorate_mvcc::{
 use quorate_vfs::Disk;
 
 use super::Member;
+use crate::api::disk_reads::Reader;
 use crate::api::error::Error;
 use crate::api::request::{Request, RequestToken, Response, ResponseBody};
 use crate::requests::large_reads::ClientScan;
@@ -22,7 +23,7 @@ impl Member {
     /// The reads that go on in steps, each with the revision that its answer will have.
     pub fn scans(&self) -> impl Iterator<Item = (RequestToken, Revision)> {
         let scans = &self.requests.scans;
-        let all = scans.running.iter().chain(&scans.blocked);
+        let all = scans.running.iter().chain(&scans.blocked).chain(scans.reading.values());
         all.map(|pending| (pending.client.token, pending.scan.revision()))
     }
 
@@ -97,6 +98,30 @@ impl Member {
         true
     }
 
+    /// Makes a scan of a small read that has to wait for the disk. That keeps its revision, whereas
+    /// a read of the newest one might need other records at each attempt.
+    pub(super) fn wait_for_reads(&mut self, client: &ClientRequest) {
+        let store = &mut self.core.state.store;
+        let scan = match &client.request {
+            Request::Range(range) => store.scan_range(range),
+            Request::Txn(txn) => store.scan_txn(txn),
+            _ => unreachable!("no other read needs a record"),
+        };
+        let mut scan = scan.expect("a read is checked before it fetches a record");
+        scan.limit_answer(self.core.config.max_answer_bytes);
+        // With parts, it is not for the driver to take.
+        let pending = ClientScan { client: client.clone(), scan, parts: Some(Vec::new()) };
+        self.requests.scans.reading.insert(client.token, pending);
+    }
+
+    /// Gives a scan whose reads are done its turn.
+    pub(super) fn continue_after_reads(&mut self, token: RequestToken, disk: &dyn Disk) {
+        if let Some(pending) = self.requests.scans.reading.remove(&token) {
+            self.take_turn(pending, self.core.budget(), disk);
+            self.resume_scans();
+        }
+    }
+
     /// Gives the scans turns, until they have done the work of one step.
     pub(super) fn continue_scans(&mut self, disk: &dyn Disk) {
         let budget = self.core.budget();
@@ -109,11 +134,19 @@ impl Member {
     }
 
     fn take_turn(&mut self, mut pending: ClientScan, budget: Budget, disk: &dyn Disk) {
+        let token = pending.client.token;
         let ClientScan { scan, parts, .. } = &mut pending;
         if parts.is_none() {
             scan.limit_answer(self.core.config.max_answer_bytes);
         }
-        let result = match self.step_scan(scan, budget, parts.get_or_insert_default(), disk) {
+        let attempt = self.core.disk_reads.attempt(Reader::Client(token), disk);
+        let stepped = self.step_scan(scan, budget, parts.get_or_insert_default(), &attempt);
+        let is_reading = self.core.disk_reads.finish(attempt);
+        let result = match stepped {
+            Ok(false) if is_reading => {
+                self.requests.scans.reading.insert(token, pending);
+                return;
+            }
             Ok(false) => return self.requests.scans.blocked.push(pending),
             Ok(true) if !scan.is_done() => return self.requests.scans.running.push_back(pending),
             Ok(true) => Ok(match scan.response(parts.take().unwrap_or_default()) {

@@ -5,6 +5,7 @@
 
 mod accessors;
 mod apply;
+mod deferred_reads;
 mod disk_queues;
 mod large_reads;
 mod long_work_control;
@@ -23,7 +24,10 @@ use quorate_raft::{Event, LogIndex, NodeId, Raft, TimerKind};
 use quorate_vfs::Disk;
 
 use crate::action_queue::{Action, Actions};
-use crate::api::inputs_and_outputs::{BatchId, HaltReason, Input, Output, PeerMessage, Timer};
+use crate::api::disk_reads::Reader;
+use crate::api::inputs_and_outputs::{
+    BatchId, DiskQueue, HaltReason, Input, Output, PeerMessage, Timer,
+};
 use crate::api::members::KnownMember;
 use crate::api::peer_store_messages::StoreMessage;
 use crate::api::request::{Request, ResponseBody};
@@ -33,6 +37,7 @@ use crate::consensus::log_journal::{Completed, Journal, StoredSnapshot};
 use crate::consensus::read_lease::ReadLease;
 use crate::consensus::{Consensus, snapshot_of};
 use crate::core::Core;
+use crate::disk_reads::DiskReads;
 use crate::features::disk_stall::DiskStall;
 use crate::features::leases::lessor::Lessor;
 use crate::features::leases::renewal_streams::RenewalStreams;
@@ -155,6 +160,7 @@ impl Member {
                     applied,
                     is_caught_up: false,
                 },
+                disk_reads: DiskReads::default(),
             },
             actions: Actions::default(),
             outputs: VecDeque::new(),
@@ -186,7 +192,7 @@ impl Member {
         if self.halted || self.maintenance.has_lost_a_record() && !is_disk_result {
             return;
         }
-        self.advance_clocks(now);
+        self.advance_clock(now);
         match input {
             // The message is for an earlier member at this address.
             Input::Peer(message) if message.to() != self.core.config.id => {}
@@ -269,7 +275,14 @@ impl Member {
     pub fn has_room_for(&self, message: &PeerMessage) -> bool {
         !self.disk_stall.is_stalled()
             || !matches!(message, PeerMessage::Raft { payloads, .. } if !payloads.is_empty())
-            || self.core.unwritten_bytes() < self.core.config.max_unwritten_bytes
+            || self.backlog_bytes() < self.core.config.max_unwritten_bytes
+    }
+
+    /// The bytes that wait for the disk. Behind an entry that waits for a read, the log grows too.
+    fn backlog_bytes(&self) -> u64 {
+        let is_reading = self.core.disk_reads.is_waiting(Reader::Apply);
+        let unapplied = if is_reading { self.core.consensus.journal.bytes() } else { 0 };
+        self.core.unwritten_bytes() + unapplied
     }
 
     /// Takes the next output. The driver has to begin outputs in this order.
@@ -277,7 +290,7 @@ impl Member {
         self.outputs.pop_front()
     }
 
-    fn advance_clocks(&mut self, now: Time) {
+    fn advance_clock(&mut self, now: Time) {
         self.core.now = match self.elapsed.at(now) {
             Ok(now) => now,
             // The clock was set back, so the age of the read lease is unknown.
@@ -335,12 +348,7 @@ impl Member {
                 self.snapshots.take_chunk(index, (&chunk, &data), core, actions, disk);
             }
             StoreMessage::WantRecord { change } => {
-                match core.state.store.reader(disk).record_at(&change) {
-                    Ok(record) => {
-                        actions.send_to_store(core, from, StoreMessage::Record { change, record });
-                    }
-                    Err(damage) => self.maintenance.note_damage(damage),
-                }
+                self.maintenance.send_record(from, change, core, actions, disk);
             }
             StoreMessage::Record { change, record } => {
                 self.maintenance.repair(&change, record.as_deref(), core, disk);
@@ -396,6 +404,7 @@ impl Member {
         let Completed { written, store_batch } =
             consensus.journal.completed(batch, &mut state.store);
         if let Some(batch) = store_batch {
+            self.core.disk_reads.note_written();
             self.snapshots.note_arrival(batch, &mut self.core);
         }
         if let Some(written) = written {
@@ -421,11 +430,14 @@ impl Member {
         if let Some(proposal) = self.leases.run_periodic_tasks(&self.core) {
             self.propose_about_leases(proposal);
         }
+        self.core.disk_reads.run_periodic_tasks();
+        // The read may have been for the answer to a client that no longer waits.
+        self.core.disk_reads.stop_waiting(Reader::Apply);
         let Member { core, actions, snapshots, .. } = self;
         self.maintenance.run_periodic_tasks(core, snapshots, actions, disk);
         self.carry_out_actions();
         let Member { core, actions, snapshots, .. } = self;
-        self.log_repair.run_periodic_tasks(core, snapshots, disk);
+        self.log_repair.scrub_log(core, snapshots, disk);
         snapshots.release_old(core);
         snapshots.remove_unfinished(core, disk);
         snapshots.request_empty_entry(core, actions);
@@ -474,11 +486,14 @@ impl Member {
         self.carry_out_actions();
         self.snapshots.take_if_due(&mut self.core, &mut self.actions);
         self.carry_out_actions();
-        let Core { consensus, state, .. } = &mut self.core;
+        let Core { consensus, state, disk_reads, .. } = &mut self.core;
         if !consensus.raft.view().abstains {
             consensus.journal.caught_up();
         }
         while let Some((batch, operations)) = consensus.journal.submit(&mut state.store) {
+            if consensus.journal.queue_of(batch) == DiskQueue::Store {
+                disk_reads.note_submitted(&operations);
+            }
             self.outputs.push_back(Output::Disk { batch, operations });
         }
         if self.waiting() + self.renewals_under_way() > 0 && !self.housekeeping {

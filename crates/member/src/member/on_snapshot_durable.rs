@@ -5,6 +5,7 @@ use quorate_raft::{Event, LogIndex, ProgressState, Snapshot};
 use quorate_vfs::{Disk, DiskError};
 
 use super::Member;
+use crate::api::disk_reads::Reader;
 use crate::config::Config;
 use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
@@ -73,6 +74,7 @@ impl Member {
         state.applied = replacement.snapshot.index;
         self.requests.proposals.skipped_entries();
         self.leases.stop_counting();
+        self.core.disk_reads.abandon(Reader::Apply);
         self.maintenance.store_was_replaced(&self.core);
         self.watches.recheck(&self.core, &mut self.requests.tokens, &mut self.actions);
         self.watches.follow_store(&self.core, &mut self.actions, disk);

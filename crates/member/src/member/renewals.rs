@@ -23,7 +23,7 @@ impl Member {
         if self.halted || self.maintenance.has_lost_a_record() {
             return;
         }
-        self.advance_clocks(now);
+        self.advance_clock(now);
         self.renewals.handle(stream, request, &self.core);
         self.finish(disk);
     }

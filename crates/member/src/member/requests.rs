@@ -8,6 +8,7 @@ use quorate_vfs::Disk;
 
 use super::Member;
 use super::apply::refusal;
+use crate::api::disk_reads::Reader;
 use crate::api::error::Error;
 use crate::api::inputs_and_outputs::{Output, PeerMessage, Ticket};
 use crate::api::leases::{LeaseRequest, LeaseResponse};
@@ -261,9 +262,16 @@ impl Member {
                     }
                 }
                 Read::Client(client) => {
-                    if let Err(damage) = self.answer_read(&client, disk) {
-                        self.maintenance.note_damage(damage);
-                        blocked.push(client);
+                    let attempt = self.core.disk_reads.attempt(Reader::Client(client.token), disk);
+                    let answered = self.answer_read(&client, &attempt);
+                    self.core.disk_reads.finish(attempt);
+                    match answered {
+                        Ok(()) => {}
+                        Err(damage) if damage.is_not_ready() => self.wait_for_reads(&client),
+                        Err(damage) => {
+                            self.maintenance.note_damage(damage);
+                            blocked.push(client);
+                        }
                     }
                 }
                 Read::Lease(query) => {
@@ -350,6 +358,7 @@ impl Member {
         let mut reads = self.requests.reads.expire(now);
         reads.extend(self.requests.scans.expire(now));
         self.resume_scans();
+        reads.iter().for_each(|token| self.core.disk_reads.abandon(Reader::Client(*token)));
         self.activity.failed_reads += reads.len() as u64;
         expired.extend(reads);
         expired.extend(self.leases.expire(now));

@@ -1,10 +1,10 @@
-//! Reads that are too large for one step. They take turns, and each answers as of the moment at
+//! Reads that are too large for one step, or wait for the disk. They take turns, and each answers as of the moment at
 //! which it began.
 //!
 //! The member gathers their keys and replies once, unless its driver
 //! [takes a scan over](crate::Member::take_scan) to send the keys as they come.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use quorate_mvcc::{Revision, Scan, ScanPart, Store};
 
@@ -29,13 +29,15 @@ pub(crate) struct Scans {
     pub(crate) running: VecDeque<ClientScan>,
     /// These wait for the repair of a record.
     pub(crate) blocked: Vec<ClientScan>,
+    /// These wait for the disk.
+    pub(crate) reading: BTreeMap<RequestToken, ClientScan>,
     /// The compaction that reads delay, and since when.
     delayed: Option<(Revision, Time)>,
 }
 
 impl Scans {
     pub(crate) fn len(&self) -> usize {
-        self.running.len() + self.blocked.len()
+        self.running.len() + self.blocked.len() + self.reading.len()
     }
 
     /// Removes the scans whose deadline has passed, and returns their tokens. Blocked scans try
@@ -44,8 +46,10 @@ impl Scans {
         self.running.extend(self.blocked.drain(..));
         let is_over = |pending: &ClientScan| pending.client.deadline <= now;
         let expired = self.running.iter().filter(|pending| is_over(pending));
+        let expired = expired.chain(self.reading.values().filter(|pending| is_over(pending)));
         let expired = expired.map(|pending| pending.client.token).collect();
         self.running.retain(|pending| !is_over(pending));
+        self.reading.retain(|_, pending| !is_over(pending));
         expired
     }
 

@@ -7,6 +7,7 @@ mod bounded_step_work;
 mod cluster_harness;
 mod crash_points;
 mod defaults;
+mod deferred_reads;
 mod disk_queues;
 mod disk_space;
 mod durable_before_sending;

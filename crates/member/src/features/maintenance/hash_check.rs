@@ -18,6 +18,7 @@ use quorate_vfs::Disk;
 
 use crate::action_queue::Actions;
 use crate::api::alarms::{Alarm, AlarmKind, AlarmRequest};
+use crate::api::disk_reads::Reader;
 use crate::api::error::Error;
 use crate::api::peer_store_messages::StoreMessage;
 use crate::api::request::{Request, RequestToken, ResponseBody};
@@ -150,11 +151,17 @@ impl Hashes {
 
     /// Advances the first job by one step.
     pub(crate) fn step(&mut self, core: &mut Core, actions: &mut Actions, disk: &dyn Disk) {
+        if core.disk_reads.is_waiting(Reader::Hash) {
+            return;
+        }
         let Some(mut job) = self.jobs.pop_front() else { return };
         if job.requester.client().is_some() {
             job.hashing.pin(&mut core.state.store);
         }
-        match job.hashing.step(&core.state.store, disk, core.config.upkeep_bytes) {
+        let step =
+            |disk: &dyn Disk| job.hashing.step(&core.state.store, disk, core.config.upkeep_bytes);
+        // A step that has lacked a read goes on at that record.
+        match core.disk_reads.try_with(Reader::Hash, disk, step).unwrap_or(Ok(None)) {
             Ok(None) => {
                 self.jobs.push_front(job);
                 if let Some(comparison) = &mut self.comparison
@@ -173,7 +180,7 @@ impl Hashes {
             Err(Failure::Refused(_)) => self.restart(job.requester, core, actions),
             Err(Failure::TooLarge) => unreachable!("a hash is small"),
         }
-        if !self.jobs.is_empty() {
+        if !self.jobs.is_empty() && !core.disk_reads.is_waiting(Reader::Hash) {
             actions.continue_work();
         }
     }

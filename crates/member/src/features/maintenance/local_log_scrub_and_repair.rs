@@ -6,10 +6,11 @@
 //! repair loses nothing further.
 
 use quorate_vfs::{Disk, Uncached};
-use quorate_wal::{LogScrubber, Rot};
+use quorate_wal::{LogEnd, LogScrubber, Rot};
 
 use super::scrub_pace::ScrubPace;
 use crate::api::damage_counters::Health;
+use crate::api::disk_reads::Reader;
 use crate::core::Core;
 use crate::features::snapshots::Snapshots;
 
@@ -18,6 +19,9 @@ use crate::features::snapshots::Snapshots;
 pub(crate) struct LogRepair {
     scrubber: LogScrubber,
     pace: ScrubPace,
+    /// The end of the log when a step began that has lacked a read. Later bytes may have been
+    /// written after its other reads.
+    step_end: Option<LogEnd>,
     /// Whether the log was damaged at the last check.
     is_damaged: bool,
     last: Option<Rot>,
@@ -35,20 +39,14 @@ impl LogRepair {
         self.health
     }
 
-    /// Scrubs the next part of the log, and checks the snapshot files after each full pass.
-    pub(crate) fn run_periodic_tasks(
-        &mut self,
-        core: &mut Core,
-        snapshots: &Snapshots,
-        disk: &dyn Disk,
-    ) {
-        let LogRepair { scrubber, pace, is_damaged, last, health } = self;
-        let disk = &Uncached(disk);
-        let is_due = pace.is_due(scrubber.rounds(), core);
+    /// Scrubs the next part of the log, and checks the snapshot files after each full pass. A step
+    /// that has lacked a read is repeated.
+    pub(crate) fn scrub_log(&mut self, core: &mut Core, snapshots: &Snapshots, disk: &dyn Disk) {
+        let rounds = self.scrubber.rounds();
+        let is_due = self.pace.is_due(rounds, core);
+        let rot = if is_due { self.attempt_step(core, disk) } else { None };
+        let LogRepair { pace, is_damaged, last, health, .. } = self;
         let journal = &mut core.consensus.journal;
-        let rounds = scrubber.rounds();
-        let budget = core.config.scrub_bytes as u64;
-        let rot = if is_due { journal.scrub(scrubber, disk, budget) } else { None };
         if rot.is_some() {
             pace.repeat_round();
         }
@@ -64,13 +62,40 @@ impl LogRepair {
             journal.renew_log();
             (*is_damaged, *last) = (true, Some(rot));
         }
-        if scrubber.rounds() > rounds {
-            for state in snapshots.kept() {
-                if !journal.has_file(state, disk) {
-                    journal.write_file(state);
-                    health.snapshots_rewritten += 1;
-                }
-            }
+        if self.scrubber.rounds() > rounds {
+            self.scrub_snapshots(core, snapshots, disk);
+        }
+    }
+
+    fn attempt_step(&mut self, core: &Core, disk: &dyn Disk) -> Option<Rot> {
+        let journal = &core.consensus.journal;
+        let end = *self.step_end.get_or_insert(journal.durable_end());
+        let budget = core.config.scrub_bytes as u64;
+        // The scrubber takes any failed read for damage, so a copy of it makes the attempt.
+        let mut scrubber = self.scrubber.clone();
+        let rot = core.disk_reads.try_with(Reader::LogScrubber, disk, |disk| {
+            journal.scrub(&mut scrubber, end, &Uncached(disk), budget)
+        })?;
+        self.scrubber = scrubber;
+        self.step_end = None;
+        rot
+    }
+
+    /// Writes the snapshot files again that are missing or damaged.
+    pub(crate) fn scrub_snapshots(
+        &mut self,
+        core: &mut Core,
+        snapshots: &Snapshots,
+        disk: &dyn Disk,
+    ) {
+        let journal = &mut core.consensus.journal;
+        let damaged = core.disk_reads.try_with(Reader::SnapshotScrubber, disk, |disk| {
+            let disk = &Uncached(disk);
+            Vec::from_iter(snapshots.kept().filter(|state| !journal.has_file(state, disk)))
+        });
+        for state in damaged.unwrap_or_default() {
+            journal.write_file(state);
+            self.health.snapshots_rewritten += 1;
         }
     }
 }

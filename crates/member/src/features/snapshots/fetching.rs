@@ -8,6 +8,7 @@ use quorate_vfs::{Disk, DiskError, DiskOp};
 use super::Snapshots;
 use super::sending::MAX_CHUNK_RETRIES;
 use crate::action_queue::{Action, Actions};
+use crate::api::disk_reads::Reader;
 use crate::api::peer_store_messages::StoreMessage;
 use crate::consensus::log_journal::{StoreBatch, StoredSnapshot};
 use crate::consensus::snapshot_of;
@@ -163,9 +164,17 @@ impl Snapshots {
     }
 
     /// Requests the next chunk, or hands the complete snapshot over.
-    fn resume_fetching(&mut self, core: &mut Core, actions: &mut Actions, disk: &dyn Disk) {
-        match self.request_next_chunk(core, actions, disk) {
-            Ok(true) => {}
+    pub(crate) fn resume_fetching(
+        &mut self,
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let attempt = core.disk_reads.attempt(Reader::Transfer, disk);
+        let requested = self.request_next_chunk(core, actions, &attempt);
+        core.disk_reads.finish(attempt);
+        match requested {
+            Ok(true) | Err(DiskError::NotReady { .. }) => {}
             Ok(false) => self.hand_over(core, actions),
             Err(error) => actions.halt(error),
         }
@@ -281,7 +290,7 @@ impl Snapshots {
             return;
         }
         if let FetchStage::Fetching { after, .. } = incoming.stage
-            && waits_for_disk(after, core)
+            && (waits_for_disk(after, core) || core.disk_reads.is_waiting(Reader::Transfer))
         {
             // This member's own disk is slow, not the sender.
             return;
@@ -338,7 +347,8 @@ impl Snapshots {
             return;
         }
         // If the files cannot be listed now, the next call tries again.
-        if let Ok(unfinished) = core.state.store.remove_unfinished(disk) {
+        let list = |disk: &dyn Disk| core.state.store.remove_unfinished(disk);
+        if let Some(Ok(unfinished)) = core.disk_reads.try_with(Reader::Leftovers, disk, list) {
             self.unfinished_removed = true;
             self.write_arrival(unfinished, core);
         }

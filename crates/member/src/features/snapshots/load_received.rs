@@ -4,9 +4,10 @@
 
 use quorate_mvcc::{OpenError, Replacement};
 use quorate_raft::LogIndex;
-use quorate_vfs::Disk;
+use quorate_vfs::{Disk, DiskError};
 
 use crate::action_queue::Actions;
+use crate::api::disk_reads::Reader;
 use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
 
@@ -16,6 +17,8 @@ pub(crate) struct SnapshotLoader {
     next: Option<(LogIndex, Box<Replacement>)>,
     /// Loading has spent the budget of a step, and goes on with the next step of long work.
     pub(crate) is_paused: bool,
+    /// The snapshot is damaged, and the member reads on until it can say where, and halts.
+    has_failed: bool,
 }
 
 impl SnapshotLoader {
@@ -51,9 +54,11 @@ impl SnapshotLoader {
             Some((begun, next)) if begun == index => next,
             _ => Box::new(Replacement::new(state.manifest.clone())),
         };
-        if !core.state.store.prepare(&mut next, disk, core.step_limit)? {
+        if !self.load(&mut next, core, disk)? {
             self.is_paused = true;
-            actions.continue_work();
+            if !core.disk_reads.is_waiting(Reader::Load) {
+                actions.continue_work();
+            }
         } else if !core.consensus.journal.is_writing_store() {
             // A batch in flight belongs to the old store. This runs again between that batch and
             // the next.
@@ -61,5 +66,26 @@ impl SnapshotLoader {
         }
         self.next = Some((index, next));
         Ok(false)
+    }
+
+    /// Returns whether the replacement is ready.
+    fn load(
+        &mut self,
+        next: &mut Replacement,
+        core: &mut Core,
+        disk: &dyn Disk,
+    ) -> Result<bool, OpenError> {
+        let attempt = core.disk_reads.attempt(Reader::Load, disk);
+        let disk = if self.has_failed { disk } else { &attempt };
+        let loaded = core.state.store.prepare(next, disk, core.step_limit);
+        let is_reading = core.disk_reads.finish(attempt);
+        match loaded {
+            Err(OpenError::Disk(DiskError::NotReady { .. })) => Ok(false),
+            Err(_) if is_reading => {
+                self.has_failed = true;
+                Ok(false)
+            }
+            loaded => loaded,
+        }
     }
 }

@@ -3,10 +3,11 @@
 use bytes::Bytes;
 use quorate_mvcc::{ChunkId, SegmentInfo};
 use quorate_raft::{Event, LogIndex, NodeId, Snapshot};
-use quorate_vfs::Disk;
+use quorate_vfs::{Disk, DiskError};
 
 use super::Snapshots;
 use crate::action_queue::{Action, Actions};
+use crate::api::disk_reads::Reader;
 use crate::api::peer_store_messages::StoreMessage;
 use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
@@ -27,6 +28,8 @@ pub(super) struct OutgoingSnapshot {
     /// requests since then that did not go beyond it. A damaged record may span two chunks, which
     /// the peer then requests in turn.
     farthest_request: Option<((usize, u64), u32)>,
+    /// The chunk that is being read.
+    requested: Option<ChunkId>,
 }
 
 impl OutgoingSnapshot {
@@ -56,6 +59,7 @@ impl Snapshots {
             to,
             state,
             last_activity: core.now,
+            requested: None,
             farthest_request: None,
         });
         data
@@ -70,6 +74,7 @@ impl Snapshots {
             to,
             state,
             last_activity: now,
+            requested: None,
             farthest_request: None,
         });
     }
@@ -95,6 +100,10 @@ impl Snapshots {
             return;
         };
         outgoing.last_activity = core.now;
+        if outgoing.requested == Some(chunk) {
+            // The peer repeats its request because our disk is slow, not because of damage.
+            return;
+        }
         let position = (position, chunk.offset);
         let (farthest, repeats) = match outgoing.farthest_request {
             Some((farthest, repeats)) if position <= farthest => (farthest, repeats + 1),
@@ -109,10 +118,32 @@ impl Snapshots {
             actions.push(Action::Step(Event::SnapshotReport { to, delivered: false }));
             return;
         }
-        // A chunk that cannot be read is not sent. The scrubber will find the damage.
-        if let Ok(data) = core.state.store.reader(disk).chunk(&chunk) {
-            actions.send_to_store(core, to, StoreMessage::Chunk { index, chunk, data });
+        outgoing.requested = Some(chunk);
+        self.send_requested_chunk(to, core, actions, disk);
+    }
+
+    /// Sends a peer the chunks that it waits for, if they are read.
+    pub(crate) fn send_requested_chunk(
+        &mut self,
+        to: NodeId,
+        core: &Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let attempt = core.disk_reads.attempt(Reader::Chunk(to), disk);
+        for outgoing in self.outgoing.iter_mut().filter(|outgoing| outgoing.to == to) {
+            let Some(chunk) = outgoing.requested.take() else { continue };
+            let index = outgoing.state.snapshot.index;
+            match core.state.store.reader(&attempt).chunk(&chunk) {
+                Ok(data) => {
+                    actions.send_to_store(core, to, StoreMessage::Chunk { index, chunk, data })
+                }
+                Err(DiskError::NotReady { .. }) => outgoing.requested = Some(chunk),
+                // A chunk that cannot be read is not sent. The scrubber will find the damage.
+                Err(_) => {}
+            }
         }
+        core.disk_reads.finish(attempt);
     }
 
     /// Reports idle transfers to Raft as failed, so that it sends the snapshot again.

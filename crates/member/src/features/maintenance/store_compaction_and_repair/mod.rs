@@ -20,12 +20,14 @@ use std::collections::BTreeSet;
 use quorate_mvcc::{
     ChangeId, Damage, DamagedPart, RepairError, Scrubber, SegmentId, SnapshotScrubber, Store,
 };
+use quorate_raft::NodeId;
 use quorate_vfs::{Disk, Uncached};
 
 use self::local_repair::LostRecord;
 use super::scrub_pace::ScrubPace;
 use crate::action_queue::{Action, Actions};
 use crate::api::damage_counters::Health;
+use crate::api::disk_reads::Reader;
 use crate::api::inputs_and_outputs::{HaltReason, Timer};
 use crate::api::peer_store_messages::StoreMessage;
 use crate::core::Core;
@@ -43,6 +45,8 @@ pub(crate) struct StoreMaintenance {
     damaged: Vec<KnownDamage>,
     /// A record that a single-member cluster can recover from no file.
     lost: Option<LostRecord>,
+    /// The records that peers have asked for, while they are being read.
+    wanted: BTreeSet<(NodeId, ChangeId)>,
     health: Health,
     /// A client waits for the work that compactions have left.
     pub(crate) is_awaited: bool,
@@ -110,7 +114,7 @@ impl StoreMaintenance {
         let is_match = |known: &KnownDamage| {
             (known.damage.segment, &known.damage.part) == (damage.segment, &damage.part)
         };
-        if !self.damaged.iter().any(is_match) {
+        if !damage.is_not_ready() && !self.damaged.iter().any(is_match) {
             self.health.found += 1;
             self.damaged.push(KnownDamage { damage, requested_at: None, failures: 0 });
         }
@@ -124,7 +128,11 @@ impl StoreMaintenance {
         actions: &mut Actions,
         disk: &dyn Disk,
     ) {
-        let progress = core.state.store.work(disk, core.config.upkeep_bytes);
+        let attempt = core.disk_reads.attempt(Reader::Merge, disk);
+        let progress = core.state.store.work(&attempt, core.config.upkeep_bytes);
+        if core.disk_reads.finish(attempt) {
+            return;
+        }
         if let Some(damage) = progress.damage {
             self.note_damage(damage);
         }
@@ -145,8 +153,16 @@ impl StoreMaintenance {
         disk: &dyn Disk,
     ) {
         self.carry_out_compactions(core, actions, disk);
+        self.scrub_store(core, disk);
+        self.scrub_segments(core, snapshots, actions, disk);
+        self.repair_damage(core, snapshots, actions, disk);
+    }
+
+    /// Takes a step of the store's scrubber, or goes on with one that has lacked a read.
+    pub(crate) fn scrub_store(&mut self, core: &Core, disk: &dyn Disk) {
         let (store, budget) = (&core.state.store, core.config.scrub_bytes);
-        let medium = &Uncached(disk);
+        let attempt = core.disk_reads.attempt(Reader::StoreScrubber, disk);
+        let medium = &Uncached(&attempt);
         let is_due = self.pace.is_due(self.scrubber.rounds(), core);
         if is_due && self.damaged.len() < MAX_PENDING_REPAIRS {
             for damage in self.scrubber.step(store, medium, budget) {
@@ -156,6 +172,20 @@ impl StoreMaintenance {
                 self.health.found_by_scrubbing += self.health.found - before;
             }
         }
+        core.disk_reads.finish(attempt);
+    }
+
+    /// The same for the segments that only snapshots name.
+    pub(crate) fn scrub_segments(
+        &mut self,
+        core: &Core,
+        snapshots: &Snapshots,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let (store, budget) = (&core.state.store, core.config.scrub_bytes);
+        let attempt = core.disk_reads.attempt(Reader::SegmentScrubber, disk);
+        let medium = &Uncached(&attempt);
         if self.snapshot_pace.is_due(self.snapshot_scrubber.rounds(), core)
             && self.snapshot_scrubber.step(store, &snapshots.kept_manifests(), medium, budget)
         {
@@ -163,7 +193,7 @@ impl StoreMaintenance {
             self.health.snapshots_replaced += 1;
             actions.push(Action::ReplaceSnapshot);
         }
-        self.repair_damage(core, snapshots, actions, disk);
+        core.disk_reads.finish(attempt);
     }
 
     /// Rebuilds damaged keys files, and requests damaged records from the peers.
@@ -242,6 +272,41 @@ impl StoreMaintenance {
         let segments = core.state.store.segments();
         let segments: BTreeSet<_> = segments.iter().map(|segment| segment.id).collect();
         self.damaged.retain(|known| segments.contains(&known.damage.segment));
+    }
+
+    /// Answers a peer that needs a record for a repair.
+    pub(crate) fn send_record(
+        &mut self,
+        to: NodeId,
+        change: ChangeId,
+        core: &Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        // The peer repeats a request that finds no room.
+        if self.wanted.len() < MAX_PENDING_REPAIRS {
+            self.wanted.insert((to, change));
+        }
+        self.send_wanted_records(core, actions, disk);
+    }
+
+    pub(crate) fn send_wanted_records(
+        &mut self,
+        core: &Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let attempt = core.disk_reads.attempt(Reader::Records, disk);
+        for (to, change) in std::mem::take(&mut self.wanted) {
+            match core.state.store.reader(&attempt).record_at(&change) {
+                Ok(record) => {
+                    actions.send_to_store(core, to, StoreMessage::Record { change, record })
+                }
+                Err(damage) if damage.is_not_ready() => drop(self.wanted.insert((to, change))),
+                Err(damage) => self.note_damage(damage),
+            }
+        }
+        core.disk_reads.finish(attempt);
     }
 
     /// Repairs a record with a peer's copy. `record` is `None` if the peer has none.

@@ -1,0 +1,185 @@
+//! A member whose reads hang goes on with all that needs none, and each kind of work ends once they
+//! are done. The disk in memory has no page cache, and the store has no cache here either.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use quorate_member::{
+    Config, Error, Health, Input, ReadBatch, Reader, Request, ResponseBody, StreamRequest, Time,
+    Timer,
+};
+use quorate_mvcc::{
+    DeleteRangeRequest, PutRequest, RangeRequest, Revision, StreamId, WatchNews, WatchRequest,
+};
+use quorate_raft::Role;
+
+use super::cluster_harness::{Group, SECOND, get, put, value};
+
+const KEYS: usize = 300;
+
+fn cold(config: &mut Config) {
+    config.store.cache_bytes = 0;
+    config.store.flush_bytes = 1;
+    config.snapshot_every = 200;
+}
+
+/// A group whose leader has `KEYS` small keys on its disk, too far apart to share a read.
+fn scattered() -> Group {
+    let mut group = Group::with(3, cold);
+    group.members[0].separate_disk_queues();
+    group.members[0].defer_reads();
+    group.campaign(0);
+    group.settle();
+    let write = |key: String, value: Bytes| {
+        Request::Put(PutRequest { key: key.into(), value, ..PutRequest::default() })
+    };
+    group.write((0..KEYS).flat_map(|number| {
+        let filler = Bytes::from(vec![0; 5_000]);
+        [write(format!("a/{number:03}"), "up".into()), write("filler".into(), filler)]
+    }));
+    group
+}
+
+fn take_reads(group: &mut Group) -> Vec<ReadBatch> {
+    std::iter::from_fn(|| group.members[0].poll_reads()).collect()
+}
+
+/// Carries out these reads and all further ones, and returns how many rounds that took.
+fn finish_reads(group: &mut Group, mut batches: Vec<ReadBatch>) -> usize {
+    let mut rounds = 0;
+    loop {
+        group.settle();
+        batches.extend(take_reads(group));
+        if batches.is_empty() {
+            let mut timers = [Timer::Compaction, Timer::Watches].into_iter();
+            let Some(timer) = timers.find(|timer| group.timers.contains(&(0, *timer))) else {
+                return rounds;
+            };
+            group.fire(0, timer);
+            continue;
+        }
+        rounds += 1;
+        for batch in std::mem::take(&mut batches) {
+            let results = batch.execute(&group.disks[0]);
+            group.members[0].handle_reads(group.now, results, &group.disks[0]);
+            group.collect(0);
+        }
+    }
+}
+
+fn list() -> Request {
+    Request::Range(RangeRequest { key: "a/".into(), range_end: "a0".into(), ..Default::default() })
+}
+
+fn delete_with_values() -> Request {
+    let (key, range_end) = ("a/".into(), "a0".into());
+    Request::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv: true })
+}
+
+fn watch(group: &mut Group, start: Option<Revision>, prev_kv: bool) {
+    let (key, range_end) = ("a/".into(), "a0".into());
+    let watch = WatchRequest { key, range_end, start, prev_kv, ..WatchRequest::default() };
+    for request in [StreamRequest::Room(1 << 30), StreamRequest::Create(watch)] {
+        group.input(0, Input::Watch { stream: StreamId(1), request });
+    }
+}
+
+/// The previous value of each event so far.
+fn events(group: &Group) -> Vec<Option<Bytes>> {
+    let events = group.told[&(0, StreamId(1))].iter().flat_map(|told| match &told.news {
+        WatchNews::Events { events, .. } => events.clone(),
+        _ => Vec::new(),
+    });
+    events.map(|event| event.prev_kv.as_ref().map(|kv| kv.value.clone())).collect()
+}
+
+#[test]
+fn heartbeats_puts_and_reads_of_the_index_go_on_while_all_reads_hang() {
+    let mut group = scattered();
+    let [listed, one, hash] = [list(), get("a/007"), Request::Hash].map(|it| group.ask(0, it));
+    watch(&mut group, Some(Revision(1)), false);
+    group.settle();
+    [Timer::Compaction, Timer::Upkeep].into_iter().for_each(|timer| group.fire(0, timer));
+    let hung = take_reads(&mut group);
+    let readers = BTreeSet::from_iter(hung.iter().map(|batch| batch.reader));
+    let clients = [Reader::Client(listed), Reader::Client(one), Reader::Watches(Revision(1))];
+    let own = [Reader::Hash, Reader::StoreScrubber, Reader::LogScrubber];
+    assert!(clients.iter().chain(&own).all(|reader| readers.contains(reader)), "{readers:?}");
+
+    group.messages.clear();
+    group.fire(0, Timer::Heartbeat);
+    assert_eq!(group.messages.len(), 2);
+    group.write([put("a/007", "down")]);
+    let missing = group.ask(0, get("missing"));
+    group.settle();
+    assert_eq!(value(group.answer(missing)), None);
+    assert!(group.replies.is_empty() && events(&group).is_empty());
+
+    finish_reads(&mut group, hung);
+    assert_eq!(value(group.answer(one)), Some("up".into()), "as of its beginning");
+    let body = group.answer(listed).expect("it is answered").body;
+    assert!(matches!(body, ResponseBody::Range(range) if range.kvs.len() == KEYS));
+    assert!(matches!(group.answer(hash).expect("it is answered").body, ResponseBody::Hash { .. }));
+    assert_eq!(events(&group).len(), KEYS + 1);
+    assert_eq!(group.members[0].health().found, 0, "a read that waits is no damage");
+}
+
+#[test]
+fn an_entry_and_a_watch_get_all_their_previous_values_in_a_few_rounds() {
+    let mut group = scattered();
+    watch(&mut group, None, true);
+    let deleted = group.ask(0, delete_with_values());
+    let rounds = finish_reads(&mut group, Vec::new());
+    let body = group.answer(deleted).expect("it is applied").body;
+    assert!(matches!(body, ResponseBody::DeleteRange(it) if it.prev_kvs.len() == KEYS));
+    assert_eq!(events(&group), vec![Some(Bytes::from("up")); KEYS]);
+    assert!(rounds < KEYS / 10, "{rounds} rounds");
+}
+
+#[test]
+fn a_read_that_hangs_times_out_and_its_late_result_is_dropped() {
+    let mut group = scattered();
+    let token = group.ask(0, get("a/007"));
+    group.settle();
+    let hung = take_reads(&mut group);
+    group.now = Time(group.now.0 + 8 * SECOND);
+    group.fire(0, Timer::Housekeeping);
+    assert_eq!(group.answer(token).err(), Some(Error::TimedOut));
+    assert_eq!(finish_reads(&mut group, hung), 1);
+    assert_eq!((group.replies.len(), group.members[0].waiting()), (0, 0));
+}
+
+#[test]
+fn each_scrubber_finds_rot_through_deferred_reads() {
+    for (suffix, found) in [(".data", [1, 0, 0]), (".wal", [0, 1, 0]), (".snap", [0, 0, 1])] {
+        let mut group = scattered();
+        let disk = &mut group.disks[0];
+        let file = disk.files().find(|file| file.name().ends_with(suffix)).cloned();
+        assert!(disk.flip_bit(&file.expect("there is one"), 8 * 20));
+        for _ in 0..6 {
+            group.fire(0, Timer::Upkeep);
+            finish_reads(&mut group, Vec::new());
+        }
+        let Health { found_by_scrubbing, logs_damaged, snapshots_rewritten, .. } =
+            group.members[0].health();
+        assert_eq!([found_by_scrubbing, logs_damaged, snapshots_rewritten], found, "{suffix}");
+    }
+}
+
+#[test]
+fn a_leader_hands_over_only_if_an_entry_waits_for_a_read_that_hangs() {
+    let mut group = scattered();
+    let pass = |group: &mut Group, seconds: u64| {
+        for _ in 0..seconds * 2 {
+            group.now = Time(group.now.0 + SECOND / 2);
+            [Timer::Upkeep, Timer::Heartbeat].into_iter().for_each(|timer| group.fire(0, timer));
+            group.settle();
+        }
+        group.members[0].view().role
+    };
+    assert_eq!(pass(&mut group, 30), Role::Leader, "only its scrubbers wait");
+    group.ask(0, delete_with_values());
+    group.settle();
+    assert_eq!(pass(&mut group, 7), Role::Leader);
+    assert_eq!(pass(&mut group, 2), Role::Follower);
+}

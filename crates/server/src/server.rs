@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use quorate_member::{HaltReason, Recovery};
 use quorate_vfs::{Disk, DiskError};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 use self::member_identity::identify;
 pub(crate) use self::prepare_data_dir::prepare;
@@ -43,6 +43,8 @@ pub struct Server {
     stop: watch::Sender<bool>,
     driver: JoinHandle<DriverExit>,
     disk: JoinHandle<Option<DiskError>>,
+    /// Closed once no thread reads the disk any more.
+    reads: Option<mpsc::Receiver<()>>,
     listeners: Vec<Serving>,
     /// Keeps the peers' connections alive after the driver's end, until they are closed in order.
     _member_thread: net::Spawner,
@@ -106,7 +108,7 @@ impl Server {
 
     /// Starts a member on any disk, of which `reader` is a second handle for reading.
     /// [`Options::data_dir`] only appears in messages. The log and the store share the one handle
-    /// that writes, so the disk should be fast.
+    /// that writes, and the member waits for each read, so the disk should be fast.
     ///
     /// # Errors
     /// Like [`Server::start`].
@@ -203,6 +205,9 @@ impl Server {
         }
         if !ended.disk {
             let _ = self.disk.ended().await;
+        }
+        if let Some(reads) = &mut self.reads {
+            reads.recv().await;
         }
         for mut listener in self.listeners {
             if !listener.has_ended() {

@@ -152,8 +152,8 @@ impl EventLogger {
         let is_stalled = member.is_disk_stalled();
         match (std::mem::replace(&mut self.is_disk_stalled, is_stalled), is_stalled) {
             (false, true) => warn!(
-                "its disk does not answer: a write has taken several election timeouts, and the \
-                 member fails its health checks until that is done"
+                "its disk does not answer: a write or a read has taken several election timeouts, \
+                 and the member fails its health checks until that is done"
             ),
             (true, false) => info!("its disk answers again"),
             _ => {}

@@ -9,6 +9,7 @@
 //! under full load.
 
 mod compaction_waiters;
+pub(crate) mod disk_reads;
 pub(crate) mod disk_thread;
 pub(crate) mod event_logger;
 pub(crate) mod membership;
@@ -18,8 +19,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use quorate_member::{
-    Error, HaltReason, Input, Member, Output, RenewalRequest, RequestToken, Response,
-    StreamRequest, Timer,
+    Error, HaltReason, Input, Member, Output, ReadResults, Reader, RenewalRequest, RequestToken,
+    Response, StreamRequest, Time, Timer,
 };
 use quorate_mvcc::StreamId;
 use quorate_vfs::Disk;
@@ -27,22 +28,21 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 use self::compaction_waiters::CompactionWaiters;
+use self::disk_reads::{ClientStep, ReadThreads, StepDisk};
 use self::disk_thread::{DiskBatch, DiskQueues};
 use self::event_logger::EventLogger;
 use self::membership::MembershipTracker;
 use self::timers::Timers;
 use crate::fault_injection::Faults;
 use crate::member_channel::{
-    Delivery, Event, Inbox, InboxMessage, Outbox, QueuedRequest, RenewalSender, ScanProgress,
-    ScanSender, ThreadIndex, WatchSender,
+    Delivery, Event, Inbox, InboxMessage, Outbox, QueuedRequest, RenewalSender, ScanSender,
+    ThreadIndex, WatchSender,
 };
 use crate::member_status::MemberStatus;
 use crate::net::Clock;
 use crate::peer::Links;
 use crate::slow_log::LongSteps;
 
-/// How many bytes of history one step of a backup reads. Other requests wait during the step.
-const BACKUP_STEP_BYTES: usize = 1 << 20;
 /// After this long the driver yields to the peers' connections, which share its thread. They send
 /// the accumulated messages in one write per peer.
 const MAX_BUSY_TIME: Duration = Duration::from_micros(500);
@@ -52,6 +52,8 @@ pub(crate) struct Driver<R> {
     pub(crate) member: Member,
     /// A second handle on the disk, through which the member reads while the disk's threads write.
     pub(crate) reader: R,
+    /// `None` if the member waits for its reads.
+    pub(crate) read_threads: Option<ReadThreads>,
     pub(crate) clock: Clock,
     pub(crate) timers: Timers,
     pub(crate) links: Links,
@@ -79,6 +81,8 @@ pub(crate) struct WaitingClients {
     cleanups: CompactionWaiters,
     /// The open streams of renewals.
     renewals: BTreeMap<StreamId, RenewalSender>,
+    /// The steps of lists and backups that wait for the disk, by the numbers of their reads.
+    for_reads: BTreeMap<u64, ClientStep>,
     last: u64,
     clients: BTreeMap<RequestToken, (ResponseSender, ThreadIndex, ScanSender)>,
 }
@@ -109,6 +113,7 @@ impl Turn {
             Turn::Timer(_) => "a timer",
             Turn::InboxMessage(InboxMessage::Event(Event::Input(Input::Peer(_)))) => "a peer",
             Turn::InboxMessage(InboxMessage::Event(Event::Input(Input::Disk { .. }))) => "the disk",
+            Turn::InboxMessage(InboxMessage::Event(Event::Reads(_))) => "the disk",
             Turn::InboxMessage(_) | Turn::Requests => "a client",
         }
     }
@@ -230,6 +235,13 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
         let clients = &self.waiting.clients;
         self.member
             .cancel_hashes(|token| clients.get(&token).is_some_and(|client| client.0.is_closed()));
+        self.waiting.for_reads.retain(|number, step| {
+            let is_abandoned = step.is_abandoned();
+            if is_abandoned {
+                self.member.abandon_reads(*number);
+            }
+            !is_abandoned
+        });
         self.step(Input::Timer(timer))?;
         self.waiting.cleanups.answer(&mut self.member);
         Ok(())
@@ -243,6 +255,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 }
                 return self.step(input);
             }
+            Event::Reads(results) => return self.handle_reads(results),
             Event::Opened(stream, sender, reply_to) => {
                 let thread = self.outbox.index_of(&reply_to);
                 self.streams.insert(stream, (sender, thread));
@@ -270,25 +283,47 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 self.waiting.cleanups.begin(cleanup, client, &mut self.member);
                 return self.perform_outputs();
             }
-            Event::ContinueScan(mut scan, answer) => {
-                let mut parts = Vec::new();
-                let result = self.member.continue_scan(&mut scan, &mut parts, self.reader.as_ref());
-                let _ = answer.send(result.map(|went_on| ScanProgress {
-                    scan,
-                    parts,
-                    is_blocked: !went_on,
-                }));
+            // A step that waits for the disk leaves its place in the queue to other lists.
+            Event::ContinueScan(scan, _place, answer) => {
+                self.begin_client_step(ClientStep::List(scan, answer));
             }
             Event::BeginBackup(token, answer) => {
                 let _ = answer.send(self.member.begin_backup(token.as_deref()));
             }
-            Event::ReadHistory(mut history, answer) => {
-                let disk = self.reader.as_ref();
-                let changes = self.member.read_history(&mut history, BACKUP_STEP_BYTES, disk);
-                let _ = answer.send((history, changes));
+            Event::ReadHistory(history, answer) => {
+                self.begin_client_step(ClientStep::Backup(history, answer));
             }
         }
         Ok(())
+    }
+
+    fn begin_client_step(&mut self, step: ClientStep) {
+        self.waiting.last += 1;
+        self.take_client_step(self.waiting.last, step);
+    }
+
+    fn take_client_step(&mut self, number: u64, step: ClientStep) {
+        let disk = StepDisk::of(self.reader.as_ref());
+        let waiting = step.take(number, &mut self.member, &disk);
+        self.waiting.for_reads.extend(waiting.map(|step| (number, step)));
+        self.begin_reads();
+    }
+
+    fn handle_reads(&mut self, results: ReadResults) -> Result<(), HaltReason> {
+        let reader = results.reader;
+        self.step_with(|member, now, disk| member.handle_reads(now, results, disk))?;
+        if let Reader::Driver(number) = reader
+            && let Some(step) = self.waiting.for_reads.remove(&number)
+        {
+            self.take_client_step(number, step);
+        }
+        Ok(())
+    }
+
+    fn begin_reads(&mut self) {
+        while let Some(batch) = self.member.poll_reads() {
+            self.read_threads.as_ref().expect("reads are deferred for threads").begin(batch);
+        }
     }
 
     /// Hands waiting requests to the member, until their work reaches the limit for one step.
@@ -328,11 +363,19 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
     }
 
     fn step(&mut self, input: Input) -> Result<(), HaltReason> {
+        self.step_with(|member, now, disk| member.handle(now, input, disk))
+    }
+
+    fn step_with(
+        &mut self,
+        step: impl FnOnce(&mut Member, Time, &dyn Disk),
+    ) -> Result<(), HaltReason> {
         let was_caught_up = self.member.is_caught_up();
-        self.member.handle(self.clock.now(), input, self.reader.as_ref());
+        let disk = StepDisk::of(self.reader.as_ref());
+        step(&mut self.member, self.clock.now(), &disk);
         if !was_caught_up && self.member.is_caught_up() {
             // The member is ready only once its maintenance timer has published its name and URLs.
-            self.member.handle(self.clock.now(), Input::Timer(Timer::Upkeep), self.reader.as_ref());
+            self.member.handle(self.clock.now(), Input::Timer(Timer::Upkeep), &disk);
         }
         self.hand_over_scans();
         self.perform_outputs()
@@ -384,6 +427,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 let _ = client.send(answer);
             }
         }
+        self.begin_reads();
         Ok(())
     }
 }

@@ -6,11 +6,11 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use quorate_member::{
-    BackupStart, Config, Error, Input, RenewalRequest, RenewalResponse, Request, Response,
-    StreamRequest,
+    BackupStart, Config, Error, Input, ReadResults, RenewalRequest, RenewalResponse, Request,
+    Response, StreamRequest,
 };
 use quorate_mvcc::{HistoryPart, HistoryReader, Revision, Scan, ScanPart, StreamId};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::batcher::{self, DeliverySender, QueuedRequest, RequestBatch, ScanSender};
@@ -63,6 +63,8 @@ pub(crate) enum Refusal {
 pub(crate) enum Event {
     /// An input for the member.
     Input(Input),
+    /// Reads of the disk are done.
+    Reads(ReadResults),
     /// A client opens a stream of watches.
     Opened(StreamId, WatchSender, DeliverySender),
     /// A client opens a stream of renewals.
@@ -75,8 +77,8 @@ pub(crate) enum Event {
     Authorize(Option<String>, bool, oneshot::Sender<Option<Result<(), Error>>>),
     /// An operator wants the store's unused space freed.
     CleanUp(Cleanup, oneshot::Sender<()>),
-    /// A list reads more of its keys.
-    ContinueScan(Box<Scan>, oneshot::Sender<Result<ScanProgress, Error>>),
+    /// A list reads more of its keys. It holds one of the few places that lists have in the queue.
+    ContinueScan(Box<Scan>, OwnedSemaphorePermit, oneshot::Sender<Result<ScanProgress, Error>>),
     /// A caller with this token begins a backup.
     BeginBackup(Option<String>, oneshot::Sender<Result<BackupStart, Error>>),
     /// A backup reads more of its changes.
@@ -284,6 +286,11 @@ impl MemberHandle {
         self.response_timeout
     }
 
+    /// Sends the results of reads to the member.
+    pub(crate) async fn notify_of_reads(&self, results: ReadResults) -> Result<(), MemberStopped> {
+        self.send_event(Event::Reads(results)).await
+    }
+
     /// The member's current state.
     pub(crate) async fn status(&self) -> Result<MemberStatus, MemberStopped> {
         let (answer, answered) = oneshot::channel();
@@ -313,9 +320,14 @@ impl MemberHandle {
     }
 
     /// Takes the next step of a scan.
-    pub(crate) async fn continue_scan(&self, scan: Box<Scan>) -> Result<ScanProgress, Refusal> {
+    pub(crate) async fn continue_scan(
+        &self,
+        scan: Box<Scan>,
+        place: OwnedSemaphorePermit,
+    ) -> Result<ScanProgress, Refusal> {
         let (answer, answered) = oneshot::channel();
-        self.events.send(Event::ContinueScan(scan, answer)).await.map_err(|_| Refusal::Stopped)?;
+        let event = Event::ContinueScan(scan, place, answer);
+        self.events.send(event).await.map_err(|_| Refusal::Stopped)?;
         answered.await.map_err(|_| Refusal::Stopped)?.map_err(Refusal::Member)
     }
 

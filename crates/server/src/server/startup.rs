@@ -14,6 +14,7 @@ use super::member_identity::{advertised_urls, check_name};
 use super::{About, Server, force_new_cluster};
 use crate::api::large_range::ListBudget;
 use crate::api::{Api, Services};
+use crate::driver::disk_reads::ReadThreads;
 use crate::driver::disk_thread::{self, DiskQueues};
 use crate::driver::event_logger::EventLogger;
 use crate::driver::membership::MembershipTracker;
@@ -46,7 +47,7 @@ const MAX_MANIFEST_BYTES: usize = 64 << 20;
 const MAX_LEADERLESS_ELECTION_TIMEOUTS: u32 = 3;
 
 /// Recovers the member and starts everything around it. `files` is another handle of `disk`, if that
-/// is a real one. A caller's own disk has no such handle, and so only one queue.
+/// is a real one. A caller's own disk has no such handle, and so one queue, and reads that wait.
 pub(super) async fn assemble(
     settings: &Settings,
     identity: &Identity,
@@ -74,8 +75,12 @@ pub(super) async fn assemble(
 
     let (metrics, faults) = (Metrics::default(), Faults::none());
     let (stop, stopping) = watch::channel(false);
+    let shared_reader = files.as_ref().map(FsDisk::reader).transpose()?;
+    let (read_threads, reads) =
+        shared_reader.map(|reader| ReadThreads::new(reader, handle.clone())).unzip();
     if files.is_some() {
         member.separate_disk_queues();
+        member.defer_reads();
     }
     let observers = (metrics.clone(), faults.clone());
     let (batches, disk) =
@@ -84,7 +89,7 @@ pub(super) async fn assemble(
     let names = MemberRegistry::new(options.heard_peer_urls());
     let startup = Startup { settings, identity, config, handle, names, metrics, faults, thread };
     let about = startup.about(&member, recovery, &listeners);
-    let driver = startup.driver(member, reader, clock, batches, &listeners);
+    let driver = startup.driver(member, (reader, read_threads), clock, batches, &listeners);
     let services = startup.services(&driver.logger, signer);
     let ready = driver.logger.ready.subscribe();
     let driver = startup.thread.spawn(driver.run(inbox, stopping.clone()));
@@ -99,6 +104,7 @@ pub(super) async fn assemble(
         stop,
         driver,
         disk,
+        reads,
         listeners,
         _member_thread: startup.thread,
     })
@@ -157,7 +163,7 @@ impl Startup<'_> {
     fn driver<R>(
         &self,
         mut member: Member,
-        reader: R,
+        (reader, read_threads): (R, Option<ReadThreads>),
         clock: Clock,
         disk: DiskQueues,
         listeners: &Listeners,
@@ -178,6 +184,7 @@ impl Startup<'_> {
         Driver {
             member,
             reader,
+            read_threads,
             clock,
             timers: Timers::new(timing, settings.options.limits.watch_progress),
             links,

@@ -9,6 +9,7 @@ mod bursts;
 mod certificate_helpers;
 mod certificates;
 mod cluster;
+mod cold_reads;
 mod compression;
 mod connections;
 mod disaster_recovery;

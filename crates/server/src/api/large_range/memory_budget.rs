@@ -39,7 +39,7 @@ pub(crate) struct ListBudget {
     large_keys: Pool,
     sorts: Pool,
     /// The places in the member's queue.
-    pub(super) turns: Semaphore,
+    pub(super) turns: Arc<Semaphore>,
     /// The size above which a list in one message is refused.
     pub(super) max_list_bytes: Option<u64>,
 }
@@ -50,7 +50,7 @@ impl ListBudget {
             steps: Pool::new(bytes / 2),
             large_keys: Pool::new(bytes / 4),
             sorts: Pool::new(bytes / 4),
-            turns: Semaphore::new(MAX_QUEUED_STEPS),
+            turns: Arc::new(Semaphore::new(MAX_QUEUED_STEPS)),
             max_list_bytes,
         }
     }

@@ -6,6 +6,7 @@
 mod memory_budget;
 
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_member::{Error, Request, ResponseBody};
@@ -152,9 +153,8 @@ impl List {
 async fn step(api: &Api, mut scan: Box<Scan>) -> Result<(Box<Scan>, Vec<ScanPart>), Refusal> {
     let mut blocked_since = None;
     loop {
-        let turn = api.lists.turns.acquire().await.expect("nobody closes it");
-        let stepped = api.member.continue_scan(scan).await?;
-        drop(turn);
+        let turn = Arc::clone(&api.lists.turns).acquire_owned().await.expect("nobody closes it");
+        let stepped = api.member.continue_scan(scan, turn).await?;
         if !stepped.is_blocked || !stepped.parts.is_empty() {
             return Ok((stepped.scan, stepped.parts));
         }

@@ -54,6 +54,9 @@ exceptions! {
     StoreMayBeFull,
     /// BoundedSteps: the step has work that the store does not divide (`docs/limits/server.md`).
     IndivisibleWork,
+    /// StepsDoNotWait: a repair reads in its step, and a received store is listed and measured in
+    /// the step in which it replaces the old one (`docs/limits/server.md`).
+    ReadNotDeferred,
     /// PlaceKept: a client may have deleted a range with the lock's key.
     LockKeyDeleted,
     /// The history: a clock jumped forward by too little to be noticed, so the checker judges all

@@ -37,6 +37,8 @@
 //! - Long work, an incoming snapshot, a busy disk at rest, followers' windows, for TimeBounds,
 //!   Liveness. The member schedules this work itself. Phases have deadlines; WithinLimits counts
 //!   messages.
+//! - Whose reads the driver makes, for TimeBounds. The simulator does not map bytes to records.
+//!   StepsDoNotWait knows which entries can need one, and reads end with the faults.
 //! - A watch's position, a lease's time left, for WatchPrefix, TimeBounds, Liveness. Neither is
 //!   sent unless a client asks. Watchers have to receive all events, and leases to expire.
 //! - The work meter; the first changed entry of a step, for BoundedSteps; the copy of the log.
@@ -139,6 +141,7 @@ invariants! { |schedule, members|
     follows_specification => follows_specification::Specification::default();
     bounded_step_work => bounded_step_work::BoundedSteps::new(schedule);
     log_goes_first => log_goes_first::LogGoesFirst;
+    steps_do_not_wait => steps_do_not_wait::StepsDoNotWait;
     time_bounds => time_bounds::TimeBounds;
     refuses_lost_disk => refuses_lost_disk::LostDisk::new(NoiseSeed(schedule.noise_seed.0));
 }

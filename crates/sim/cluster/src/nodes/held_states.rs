@@ -37,7 +37,8 @@ impl MemberNode {
     /// Puts a step of long work off, if a hold says so. The member's timer is then overdue, so the
     /// time does not count against its [bounds](crate::time_bounds).
     pub(crate) fn puts_off(states: u32, timer: TimerId, io: &mut Io<'_>) -> bool {
-        let mut working = each(states).filter(|(_, end)| *end == End::Work(from_timer_id(timer)));
+        let work = from_timer_id(timer).map(End::Work);
+        let mut working = each(states).filter(|(_, end)| Some(*end) == work);
         let left = working.find_map(|(state, _)| io.intercepted_after(state));
         let Some(left) = left else { return false };
         let stream = io.stream("held-work");
@@ -136,7 +137,7 @@ impl Pairs {
                 return self.0[Met::ALL.len() + MessageKind::of(message) as usize] |= states;
             }
             Input::Message { .. } => Met::Watch,
-            Input::Timer(it) if from_timer_id(*it) == Timer::Election => Met::ElectionTimeout,
+            Input::Timer(it) if from_timer_id(*it) == Some(Timer::Election) => Met::ElectionTimeout,
             _ => return,
         };
         self.0[input as usize] |= states;

@@ -1,34 +1,89 @@
 //! The part of the simulator's driver that stands between a member and its disk, like the server's
-//! disk threads. It gives each batch to its queue, and [delays](DiskDelays) some of them.
+//! threads for the log, the store and reads. It [delays](DiskDelays) each of them by itself, and
+//! plays a page cache that may lose anything at any time.
 
-use quorate_engine::Nanos;
-use quorate_member::{BatchId, DiskQueue, Member};
-use quorate_vfs::DiskOp;
+use std::cell::RefCell;
+
+use bytes::Bytes;
+use quorate_engine::{Nanos, NoiseSeed, Stream, TimerId};
+use quorate_member::{BatchId, DiskQueue, Member, ReadBatch, ReadResults, Reader};
+use quorate_vfs::{DiskError, DiskOp, DiskPath, MemDisk, ReadDisk, ReadOnly};
 
 use super::message::Io;
-use crate::schedule::{DiskDelays, Schedule};
+use crate::schedule::{DiskDelays, DiskPart, Schedule};
+
+/// The timers from this one on end the batches of reads. Those below are the member's.
+const FIRST_READ_TIMER: u32 = 16;
+/// How long a batch of reads takes without a delay.
+const READ_TIME: Nanos = Nanos::from_micros(100);
+/// The share of batches that read at their beginning, and so miss what is written until their end.
+const EARLY_READ_SHARE: u32 = 500_000;
 
 #[derive(Debug)]
 pub(crate) struct MemberDisk {
-    /// `None` for a driver with one queue.
+    /// `None` for a driver with one queue, whose member reads for itself.
     delays: Option<DiskDelays>,
     heal_at: Nanos,
     /// The batch that each queue has under way.
     pub(crate) log_batch: Option<BatchId>,
     pub(crate) store_batch: Option<BatchId>,
+    /// The batches of reads under way, by their timers.
+    reads: Vec<Option<Reading>>,
+    page_cache: RefCell<Stream>,
+    hung: Option<DiskPart>,
+    /// What the part that hangs has held back.
+    held_operations: Option<Vec<DiskOp>>,
+    held_reads: Vec<TimerId>,
+}
+
+#[derive(Debug)]
+enum Reading {
+    Unread(ReadBatch),
+    Read(ReadResults),
+}
+
+pub(crate) fn is_read_timer(timer: TimerId) -> bool {
+    timer.0 >= FIRST_READ_TIMER
 }
 
 impl MemberDisk {
-    pub(super) fn attach(member: &mut Member, schedule: &Schedule) -> MemberDisk {
+    pub(super) fn attach(member: &mut Member, schedule: &Schedule, io: &Io<'_>) -> MemberDisk {
         let delays = schedule.disk_delays();
         if delays.is_some() {
             member.separate_disk_queues();
+            member.defer_reads();
         }
-        MemberDisk { delays, heal_at: schedule.phases.heal_at, log_batch: None, store_batch: None }
+        let noise = NoiseSeed(schedule.noise_seed.0);
+        let page_cache =
+            Stream::new(noise, "page-cache", io.node().0.into(), io.incarnation().into());
+        MemberDisk {
+            delays,
+            heal_at: schedule.phases.heal_at,
+            log_batch: None,
+            store_batch: None,
+            reads: Vec::new(),
+            page_cache: RefCell::new(page_cache),
+            hung: None,
+            held_operations: None,
+            held_reads: Vec::new(),
+        }
     }
 
-    pub(crate) fn has_two_queues(&self) -> bool {
+    /// Whether the driver has two queues, and reads for the member.
+    pub(crate) fn has_threads(&self) -> bool {
         self.delays.is_some()
+    }
+
+    /// Lets a part of the disk hang, or go on with what it has held back.
+    pub(crate) fn set_hung(&mut self, part: Option<DiskPart>, io: &mut Io<'_>) {
+        self.hung = part;
+        if part.is_some() {
+            return;
+        }
+        if let Some((batch, operations)) = self.store_batch.zip(self.held_operations.take()) {
+            io.submit_to_second_queue(batch.0, operations, Nanos::ZERO);
+        }
+        self.held_reads.drain(..).for_each(|timer| io.set_timer(timer, READ_TIME));
     }
 
     pub(super) fn submit(
@@ -50,6 +105,10 @@ impl MemberDisk {
                 io.submit_delayed(batch.0, operations, delay);
                 self.log_batch.replace(batch)
             }
+            DiskQueue::Store if self.hung == Some(DiskPart::StoreQueue) => {
+                self.held_operations = Some(operations);
+                self.store_batch.replace(batch)
+            }
             DiskQueue::Store => {
                 io.submit_to_second_queue(batch.0, operations, delay);
                 self.store_batch.replace(batch)
@@ -70,8 +129,100 @@ impl MemberDisk {
         DiskQueue::Log
     }
 
+    pub(super) fn begin_reads(&mut self, batch: ReadBatch, io: &mut Io<'_>) {
+        let delays = self.delays.expect("only deferred reads are handed out");
+        match batch.reader {
+            Reader::Apply => io.mark("entry-waited-for-read"),
+            Reader::Client(_) => io.mark("range-waited-for-read"),
+            Reader::Watches(_) => io.mark("watch-waited-for-read"),
+            _ => {}
+        }
+        let stream = io.stream("read-delays");
+        let delay = delays.reads.draw(stream);
+        let reading = match stream.chance(EARLY_READ_SHARE) {
+            true => Reading::Read(batch.execute(io.contents())),
+            false => Reading::Unread(batch),
+        };
+        let free = self.reads.iter().position(Option::is_none).unwrap_or_else(|| {
+            self.reads.push(None);
+            self.reads.len() - 1
+        });
+        self.reads[free] = Some(reading);
+        let takes = READ_TIME + self.until_healed(delay, io);
+        io.set_timer(TimerId(FIRST_READ_TIMER + free as u32), takes);
+    }
+
+    /// The results of the reads whose timer has fired, unless reads hang.
+    pub(super) fn end_reads(&mut self, timer: TimerId, io: &mut Io<'_>) -> Option<ReadResults> {
+        if self.hung == Some(DiskPart::Reads) {
+            self.held_reads.push(timer);
+            return None;
+        }
+        let reading = self.reads[(timer.0 - FIRST_READ_TIMER) as usize].take();
+        Some(match reading.expect("a timer fires for reads under way") {
+            Reading::Unread(batch) => batch.execute(io.contents()),
+            Reading::Read(results) => results,
+        })
+    }
+
+    /// The disk for one step of the member.
+    pub(super) fn for_step<'a>(&'a self, contents: &'a MemDisk) -> ReadOnly<StepDisk<'a>> {
+        ReadOnly(StepDisk { disk: self, contents, waits: RefCell::default() })
+    }
+
     /// Like any fault, a delay ends at `heal_at` in world time.
     fn until_healed(&self, delay: Nanos, io: &Io<'_>) -> Nanos {
         delay.min(self.heal_at.saturating_sub(Nanos::from_nanos(io.recorded_at().0)))
+    }
+}
+
+/// The reads for which a step has waited, although its driver would have made them.
+#[derive(Debug, Default)]
+pub(crate) struct Waits {
+    /// A file whose bytes it has read.
+    pub(crate) for_bytes: Option<DiskPath>,
+    /// A file or directory that it has only measured or listed.
+    pub(crate) for_metadata: Option<DiskPath>,
+}
+
+pub(super) struct StepDisk<'a> {
+    disk: &'a MemberDisk,
+    contents: &'a MemDisk,
+    pub(super) waits: RefCell<Waits>,
+}
+
+impl StepDisk<'_> {
+    fn wait(&self, path: &DiskPath, kind: fn(&mut Waits) -> &mut Option<DiskPath>) -> &MemDisk {
+        if self.disk.has_threads() {
+            kind(&mut self.waits.borrow_mut()).get_or_insert_with(|| path.clone());
+        }
+        self.contents
+    }
+}
+
+impl ReadDisk for StepDisk<'_> {
+    fn list(&self, dir: &DiskPath) -> Result<Vec<DiskPath>, DiskError> {
+        self.wait(dir, |waits| &mut waits.for_metadata).list(dir)
+    }
+
+    fn len(&self, file: &DiskPath) -> Result<u64, DiskError> {
+        self.wait(file, |waits| &mut waits.for_metadata).len(file)
+    }
+
+    fn data_end(&self, file: &DiskPath) -> Result<u64, DiskError> {
+        self.wait(file, |waits| &mut waits.for_metadata).data_end(file)
+    }
+
+    fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        self.wait(file, |waits| &mut waits.for_bytes).read(file, offset, len)
+    }
+
+    fn read_uncached(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        self.wait(file, |waits| &mut waits.for_bytes).read_uncached(file, offset, len)
+    }
+
+    fn read_cached(&self, file: &DiskPath, offset: u64, len: usize) -> Option<Bytes> {
+        let is_cached = self.disk.page_cache.borrow_mut().chance(self.disk.delays?.cached_share);
+        is_cached.then(|| self.contents.read(file, offset, len).ok())?
     }
 }

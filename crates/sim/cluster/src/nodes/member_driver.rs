@@ -10,7 +10,7 @@ use quorate_engine::{
 };
 use quorate_member::{
     Alarm, AlarmKind, BatchId, DiskQueue, Error, HaltReason, Input as MemberInput, LeaseResponse,
-    Member, Output, PeerMessage, Recovery, RecoveryError, Request, RequestToken, Response,
+    Member, Output, PeerMessage, Reader, Recovery, RecoveryError, Request, RequestToken, Response,
     ResponseBody, StreamRequest, StreamResponse, Ticket, Time, Timer,
 };
 use quorate_mvcc::{OpenError, Revision, StreamId, WatchResponse};
@@ -18,12 +18,12 @@ use quorate_oracle::etcd_model::{Kind, Route};
 use quorate_oracle::raft_to_spec_messages;
 use quorate_raft::{Body, LogIndex, NodeId as RaftId, Role, Term};
 use quorate_spec::trace::{self, Detail, ServerId};
-use quorate_vfs::{DiskError, DiskOp, DiskPath};
+use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath};
 use quorate_wal::WalError;
 use serde_json::{Value, json};
 
 use super::coverage_marks::Milestones;
-use super::member_disk::MemberDisk;
+use super::member_disk::{MemberDisk, Waits, is_read_timer};
 use super::message::{Io, Message, mark_if};
 use super::watch_streams::Streams;
 use super::{fault_triggers, member_settings, planted_mistakes};
@@ -86,6 +86,8 @@ pub(crate) struct Activity {
     pub(crate) work: u64,
     /// The timer with which the step began.
     pub(crate) timer: Option<Timer>,
+    /// The work whose reads began the step.
+    pub(crate) reader: Option<Reader>,
     /// The request with which the step began.
     pub(crate) call: Option<Arc<Call>>,
     /// The Raft message with which the step began.
@@ -116,6 +118,12 @@ pub(crate) struct Activity {
     pub(crate) housekeeping_in_log: Option<DiskOp>,
     /// The queue whose batch began the step.
     pub(crate) completed: Option<DiskQueue>,
+    /// The entry for which the member has asked its driver to read.
+    pub(crate) reads_for_entry: Option<LogIndex>,
+    /// The reads that the member has made itself.
+    pub(crate) waits: Waits,
+    /// Whether it made them while it repaired its store, or opened a peer's.
+    pub(crate) is_about_damage: bool,
     /// The first log entry that changed.
     pub(crate) changed_from: Option<LogIndex>,
     /// Whether a disk batch failed. Its writes may or may not be on the disk.
@@ -195,6 +203,7 @@ impl Activity {
     pub(crate) fn clear(&mut self) {
         self.work = 0;
         self.timer = None;
+        self.reader = None;
         self.call = None;
         self.received = None;
         self.sent.clear();
@@ -213,6 +222,9 @@ impl Activity {
         self.submitted = None;
         self.housekeeping_in_log = None;
         self.completed = None;
+        self.reads_for_entry = None;
+        self.waits = Waits::default();
+        self.is_about_damage = false;
         self.changed_from = None;
         self.batch_failed = false;
         self.halted = None;
@@ -275,7 +287,7 @@ impl MemberNode {
         let mut booted = MemberNode {
             milestones: Milestones::of(&member),
             monitor: Monitor::new(settings, now),
-            disk: MemberDisk::attach(&mut member, schedule),
+            disk: MemberDisk::attach(&mut member, schedule, io),
             member,
             activity: Activity {
                 recovery: Some(Box::new(report.clone())),
@@ -327,6 +339,11 @@ impl MemberNode {
     ) {
         self.activity.clear();
         let now = to_time(io.now());
+        if let Input::Timer(timer) = input
+            && is_read_timer(timer)
+        {
+            return self.handle_reads(now, timer, io);
+        }
         // A frame of a stream may never reach the member.
         if !matches!(input, Input::Message { message: Message::Stream { .. }, .. }) {
             self.read_clock(now);
@@ -372,7 +389,7 @@ impl MemberNode {
             Input::Message { message: Message::Reply { .. }, .. } => {
                 unreachable!("replies go to clients")
             }
-            Input::Timer(timer) => MemberInput::Timer(from_timer_id(timer)),
+            Input::Timer(timer) => MemberInput::Timer(TIMERS[timer.0 as usize]),
             Input::Disk { token, result } => {
                 self.activity.batch_failed = result.is_err();
                 self.activity.completed = Some(self.disk.complete(BatchId(token), io));
@@ -380,6 +397,19 @@ impl MemberNode {
             }
         };
         self.step(now, input, io);
+        self.end_step(io);
+    }
+
+    fn handle_reads(&mut self, now: Time, timer: TimerId, io: &mut Io<'_>) {
+        let Some(results) = self.disk.end_reads(timer, io) else { return };
+        self.read_clock(now);
+        self.activity.reader = Some(results.reader);
+        self.monitor.note_results(now, results.reader);
+        self.work(io, |member, disk| member.handle_reads(now, results, disk));
+        self.end_step(io);
+    }
+
+    fn end_step(&mut self, io: &mut Io<'_>) {
         self.handle_outputs(io);
         if self.is_short_of_space {
             let alarm = Alarm { member: self.member.view().id, kind: AlarmKind::NoSpace };
@@ -390,15 +420,28 @@ impl MemberNode {
         self.milestones.note(&self.member, io);
     }
 
-    /// Passes an input to the member, and charges time for the work that it causes.
     fn step(&mut self, now: Time, input: MemberInput, io: &mut Io<'_>) {
         if let MemberInput::Timer(timer) = input {
             self.activity.timer = Some(timer);
         }
+        self.monitor.note_input(now, &input, &self.member);
+        self.work(io, |member, disk| member.handle(now, input, disk));
+    }
+
+    /// Lets the member take a step, and charges time for its work.
+    fn work(&mut self, io: &mut Io<'_>, step: impl FnOnce(&mut Member, &dyn Disk)) {
         // Invariants read the store between steps, which its meter counts too.
         let before = self.member.work_done();
-        self.monitor.note_input(now, &input, &self.member);
-        self.member.handle(now, input, io.contents());
+        let repaired = self.member.health().repaired;
+        let disk = self.disk.for_step(io.contents());
+        step(&mut self.member, &disk);
+        let waits = disk.0.waits.into_inner();
+        if waits.for_bytes.is_some() || waits.for_metadata.is_some() {
+            self.activity.waits = waits;
+            self.activity.is_about_damage = self.member.damage().next().is_some()
+                || self.member.health().repaired > repaired
+                || self.member.is_receiving_snapshot();
+        }
         self.activity.work += self.member.work_done() - before;
         let Some(steps) = self.steps else { return };
         io.work_for(Nanos::from_nanos(self.activity.work * u64::from(steps.unit_ns)));
@@ -507,6 +550,13 @@ impl MemberNode {
                     io.halt();
                 }
             }
+        }
+        while let Some(batch) = self.member.poll_reads() {
+            if batch.reader == Reader::Apply {
+                self.activity.reads_for_entry = Some(self.member.applied().next());
+            }
+            self.monitor.note_reads(batch.reader);
+            self.disk.begin_reads(batch, io);
         }
         self.monitor.check(&self.member);
         self.note_scans();
@@ -665,6 +715,7 @@ fn to_timer_id(timer: Timer) -> TimerId {
     TimerId(TIMERS.iter().position(|it| *it == timer).expect("TIMERS lists every timer") as u32)
 }
 
-pub(crate) fn from_timer_id(timer: TimerId) -> Timer {
-    TIMERS[timer.0 as usize]
+/// `None` for the timer of a read.
+pub(crate) fn from_timer_id(timer: TimerId) -> Option<Timer> {
+    TIMERS.get(timer.0 as usize).copied()
 }

@@ -29,7 +29,7 @@ use crate::nodes::{
     OperatorContext, OperatorNode, SharedState, WatcherNode, from_timer_id, to_node, to_raft_id,
 };
 use crate::run_phase::Phase;
-use crate::schedule::{PlannedChange, Schedule};
+use crate::schedule::{DiskPart, PlannedChange, Schedule};
 
 /// The client id under which the history lists automatic compactions.
 pub(super) const AUTO_COMPACTION_CLIENT: ClientId = ClientId(1_000_000);
@@ -57,6 +57,8 @@ pub(crate) struct Cluster {
     pub(super) refusals: BTreeMap<NodeId, String>,
     /// The members that stay down at first when the faults are over.
     pub(super) absent: Vec<NodeId>,
+    /// The member of whose disk a part hangs, which its driver plays.
+    pub(super) hung: Option<(NodeId, DiskPart)>,
     /// The request for the members' state after a step, if the run is repeated for that.
     pub(super) rewound: Option<RewindRequest>,
     /// The member whose entries are altered, in [`Phase::Corruption`].
@@ -98,6 +100,7 @@ impl Cluster {
             replaced: vec![false; members],
             refusals: BTreeMap::new(),
             absent: Vec::new(),
+            hung: None,
             rewound: None,
             altered: None,
             history: None,
@@ -318,6 +321,8 @@ impl System for Cluster {
         match node {
             ClusterNode::Member(member) => {
                 let states = self.states[io.node().index()];
+                let hung = self.hung.filter(|(node, _)| *node == io.node());
+                member.disk.set_hung(hung.map(|(_, part)| part), io);
                 if let Input::Message { from, message } = &input {
                     if !self.reaches(&member.member, *from, message) {
                         return member.activity.clear();
@@ -445,6 +450,9 @@ impl System for Cluster {
     }
 
     fn timer_name(&self, node: NodeId, timer: TimerId) -> Option<String> {
-        self.is_member(node).then(|| format!("{:?}", from_timer_id(timer)).to_lowercase())
+        self.is_member(node).then(|| match from_timer_id(timer) {
+            Some(timer) => format!("{timer:?}").to_lowercase(),
+            None => "read".to_owned(),
+        })
     }
 }

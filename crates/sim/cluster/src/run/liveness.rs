@@ -4,8 +4,8 @@
 //! leader, commit, serve every kind of request and finish changes of the membership without them.
 //! Then the absent members return, and within the same bound all members have to recover.
 //!
-//! In some runs a member's disk hangs, mostly the leader's. It resumes only when the others have
-//! served every kind of request.
+//! In some runs a member's disk hangs, mostly the leader's: all writes, the store's queue, or reads.
+//! It resumes only when the others have served every kind of request.
 
 use quorate_engine::{Nanos, NodeId, World};
 use quorate_member::Member;
@@ -23,7 +23,7 @@ use super::{PhaseResult, Stopped, quiet_phases};
 use crate::check_exceptions::Exception;
 use crate::nodes::{ClusterNode, to_node};
 use crate::run_phase::Phase;
-use crate::schedule::{FORMAT_WITHOUT_SHORT_RUNS, Schedule};
+use crate::schedule::{DiskPart, FORMAT_WITHOUT_SHORT_RUNS, Schedule};
 
 /// A run with this much time of faults is a long one.
 const LONG_RUN: Nanos = Nanos::from_secs(4);
@@ -68,6 +68,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
             })));
         }
         world.resume_disk(node);
+        world.system_mut().hung = None;
         let now = world.now();
         world.system_mut().absent.pop();
         world.system_mut().record_fault(now, json!({ "kind": "disk_resumes", "node": node }));
@@ -125,7 +126,10 @@ fn hang_disk(world: &mut World<Cluster>, schedule: &Schedule) -> Option<NodeId> 
     if system.absent.contains(&node) || system.shadow().needs_any(&absent, planned) {
         return None;
     }
-    world.hang_disk(node);
+    match plan.part {
+        DiskPart::BothQueues => world.hang_disk(node),
+        part => world.system_mut().hung = Some((node, part)),
+    }
     world.mark(if leader == Some(node) { "leaders-disk-hung" } else { "followers-disk-hung" });
     let now = world.now();
     world.system_mut().absent = absent;

@@ -7,7 +7,7 @@ use quorate_engine::{Nanos, Stream};
 /// The last format in which a disk has one queue.
 pub(crate) const FORMAT_WITH_ONE_QUEUE: u32 = 7;
 
-/// The share of runs whose driver has one queue, as those have that were written for 0.6.0.
+/// The share of runs whose driver has one queue and makes no reads, like one written for 0.6.0.
 const ONE_QUEUE_SHARE: u32 = 100_000;
 
 const NEVER: Delays = Delays { share: 0, longest: Nanos::ZERO };
@@ -17,11 +17,17 @@ const SLOW: Delays = Delays { share: 500_000, longest: Nanos::from_millis(40) };
 const HANGS: Delays = Delays { share: 50_000, longest: Nanos::from_secs(3) };
 /// The log has far more batches, and clients get nothing done while a quorum's are delayed.
 const LOG_HANGS: Delays = Delays { share: 10_000, longest: Nanos::from_millis(400) };
+/// Most reads are the scrubbers', so a range seldom meets one that hangs unless many do.
+const READS_HANG: Delays = Delays { share: 100_000, longest: Nanos::from_secs(2) };
+const SLOW_READS: Delays = Delays { share: 800_000, longest: Nanos::from_millis(20) };
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DiskDelays {
     pub(crate) log: Delays,
     pub(crate) store: Delays,
+    pub(crate) reads: Delays,
+    /// The share of reads that the page cache answers, in parts per million.
+    pub(crate) cached_share: u32,
 }
 
 /// The share of batches that are delayed while faults strike, in parts per million, and for how
@@ -50,6 +56,8 @@ impl super::Schedule {
         is_modern.then(|| DiskDelays {
             log: *stream.pick(&[NEVER, NEVER, NEVER, LOG_HANGS]),
             store: *stream.pick(&[NEVER, SLOW, HANGS]),
+            reads: *stream.pick(&[NEVER, SLOW_READS, READS_HANG]),
+            cached_share: *stream.pick(&[0, 500_000, 900_000, 1_000_000]),
         })
     }
 }

@@ -16,14 +16,28 @@ pub(crate) struct HungDisk {
     pub(crate) prefers_leader: bool,
     /// Whose disk it is otherwise.
     pub(crate) node: NodeId,
+    pub(crate) part: DiskPart,
+}
+
+/// What hangs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DiskPart {
+    BothQueues,
+    StoreQueue,
+    Reads,
 }
 
 impl super::Schedule {
     pub(crate) fn hung_disk(&self) -> Option<HungDisk> {
+        use DiskPart::*;
         let mut stream = Stream::new(self.settings_seed(), "generate/hung-disk", 0, 0);
         (self.format > FORMAT_WITHOUT_HUNG_DISKS && stream.chance(HUNG_SHARE)).then(|| HungDisk {
             prefers_leader: stream.chance(LEADERS_SHARE),
             node: NodeId((stream.next_u64() % u64::from(self.cluster.members.max(1))) as u32),
+            part: match self.disk_delays() {
+                Some(_) => *stream.pick(&[BothQueues, BothQueues, StoreQueue, Reads]),
+                None => BothQueues,
+            },
         })
     }
 }

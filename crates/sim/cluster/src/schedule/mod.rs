@@ -36,7 +36,7 @@ pub use cluster_config::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
 pub(crate) use disk_delays::{DiskDelays, FORMAT_WITH_ONE_QUEUE};
 pub use fault_trigger::Moment;
 use holds::{HELD, STATES, held_input};
-pub(crate) use hung_disk::FORMAT_WITHOUT_HUNG_DISKS;
+pub(crate) use hung_disk::{DiskPart, FORMAT_WITHOUT_HUNG_DISKS};
 pub use key::Key;
 pub use kv::{Action, ClientPlan, Keeps, OperationError, PlannedOperation, Value};
 pub use leases::{Lease, LeaseAction};
@@ -64,7 +64,8 @@ use crate::component_drills::Drills;
 /// format 4 it also draws a disk that hangs. Format 5 has holds, limited steps in more runs, and
 /// stores without a cache. Format 6 has drills of single components, and more kinds of requests. In
 /// format 7 the seed's draws also depend on the scenario's name, and a short run ends its recovery
-/// once that is shown. In format 8 a disk has two queues, and the seed draws their delays.
+/// once that is shown. In format 8 a disk has two queues, reads take time,
+/// and the seed draws the delays of each.
 pub const FORMAT: u32 = 8;
 pub(crate) const FORMAT_WITHOUT_SHORT_RUNS: u32 = 6;
 pub(crate) const FORMAT_WITHOUT_COMPONENTS: u32 = 5;

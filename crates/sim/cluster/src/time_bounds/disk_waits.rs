@@ -1,6 +1,6 @@
 //! What a member has asked of its disk and not got yet. Each excuses only some promises.
 
-use quorate_member::{BatchId, DiskQueue, Input, Member};
+use quorate_member::{BatchId, DiskQueue, Input, Member, Reader};
 
 use super::clock::Instant;
 
@@ -9,6 +9,8 @@ pub(super) struct DiskWaits {
     /// The batch of each queue, and when it was submitted.
     log: Option<(BatchId, Instant)>,
     store: Option<(BatchId, Instant)>,
+    /// The work whose reads are under way, and since when.
+    reads: Vec<(Reader, Instant)>,
 }
 
 impl DiskWaits {
@@ -26,6 +28,18 @@ impl DiskWaits {
         }
     }
 
+    pub(super) fn note_reads(&mut self, reader: Reader, now: Instant) {
+        self.reads.push((reader, now));
+    }
+
+    pub(super) fn note_results(&mut self, reader: Reader) {
+        self.reads.retain(|(other, _)| *other != reader);
+    }
+
+    pub(super) fn is_reading(&self, is_it: impl Fn(Reader) -> bool) -> bool {
+        self.reads.iter().any(|(reader, _)| is_it(*reader))
+    }
+
     pub(super) fn is_writing(&self) -> bool {
         self.log.is_some() || self.store.is_some()
     }
@@ -36,8 +50,11 @@ impl DiskWaits {
         self.log.is_some() || self.store.is_some() && is_installing()
     }
 
-    /// The beginning of the longest wait.
+    /// The beginning of the longest wait that can be a reason to hand over.
     pub(super) fn since(&self, now: Instant) -> Instant {
-        self.log.iter().chain(&self.store).fold(now, |first, (_, since)| first.min(*since))
+        let writes = self.log.iter().chain(&self.store).map(|(_, since)| *since);
+        let may_block = |reader: &Reader| matches!(reader, Reader::Apply | Reader::Chunk(_));
+        let reads = self.reads.iter().filter(|(reader, _)| may_block(reader));
+        writes.chain(reads.map(|(_, since)| *since)).fold(now, Instant::min)
     }
 }

@@ -17,7 +17,7 @@ mod requests;
 mod tests;
 mod watches;
 
-use quorate_member::{Input, Member, Output, PeerMessage, Time, Timer};
+use quorate_member::{Input, Member, Output, PeerMessage, Reader, Time, Timer};
 use quorate_oracle::symptom::Symptom;
 use quorate_raft::NodeId;
 
@@ -39,7 +39,9 @@ pub(crate) struct Monitor {
     /// The timer with which the step began.
     timer: Option<Timer>,
     last_maintenance: Instant,
-    /// When damage, a long write or an incoming snapshot last blocked the store.
+    /// When the watches last waited for reads, or may have waited for a place among those of clients.
+    watches_read_at: Instant,
+    /// When damage, a long write, an entry's read or an incoming snapshot last blocked the store.
     blocked_at: Instant,
     is_blocked: bool,
     /// How often another member's store has replaced this one.
@@ -60,6 +62,7 @@ impl Monitor {
             watches: watches::Watches::default(),
             timer: None,
             last_maintenance: Instant::default(),
+            watches_read_at: Instant::default(),
             blocked_at: Instant::default(),
             is_blocked: false,
             fetched: 0,
@@ -99,6 +102,20 @@ impl Monitor {
         self.watches.note_input(input, now);
     }
 
+    /// Notes reads that the member has handed out.
+    pub(crate) fn note_reads(&mut self, reader: Reader) {
+        self.disk.note_reads(reader, self.clock.now);
+    }
+
+    /// Notes their results before the member handles them.
+    pub(crate) fn note_results(&mut self, reading: Time, reader: Reader) {
+        self.clock.advance(reading, None);
+        self.disk.note_results(reader);
+        if reader.is_of_clients() {
+            self.watches_read_at = self.clock.now;
+        }
+    }
+
     pub(crate) fn note_output(&mut self, output: &Output, member: &Member) {
         match output {
             Output::Send(message) => {
@@ -128,10 +145,13 @@ impl Monitor {
     /// Checks the promises at the end of a step.
     pub(crate) fn check(&mut self, member: &Member) {
         self.messages.is_writing = self.disk.is_log_waiting(member);
+        let is_reading = self.disk.is_reading(|reader| reader == Reader::Apply);
         let Monitor { clock, messages, .. } = self;
         let (timer, is_damaged) = (self.timer.take(), member.damage().next().is_some());
-        let is_blocked =
-            is_damaged || member.store().is_in_long_write() || member.is_receiving_snapshot();
+        let is_blocked = is_damaged
+            || is_reading
+            || member.store().is_in_long_write()
+            || member.is_receiving_snapshot();
         if std::mem::replace(&mut self.is_blocked, is_blocked) || is_blocked {
             self.blocked_at = clock.now;
         }
@@ -169,7 +189,10 @@ impl Monitor {
             if !self.disk.is_writing() {
                 self.replication.check_snapshots(member, self.is_blocked, clock);
             }
-            self.watches.check(member, self.blocked_at, clock);
+            if self.disk.is_reading(Reader::is_of_clients) {
+                self.watches_read_at = clock.now;
+            }
+            self.watches.check(member, self.blocked_at.max(self.watches_read_at), clock);
         }
     }
 }

@@ -102,9 +102,11 @@ impl Requests {
             timer == Timer::Housekeeping
                 && view.log.term(applied) > Some(term.max(self.forwarded).max(led_in))
         };
-        for &(_, since, kind) in &self.open {
+        for &(token, since, kind) in &self.open {
             clock.check_not_late(Promise::TimeOut, since);
             match kind {
+                // It is confirmed, and may wait for the disk.
+                Kind::Read if member.scans().any(|(scan, _)| scan == token) => {}
                 Kind::Read if follows && could_answer && view.durable.term == view.term => {
                     let since = since.max(self.asked).max(elections.stable_since).max(blocked_at);
                     clock.check_not_late(Promise::RetryRead, since);

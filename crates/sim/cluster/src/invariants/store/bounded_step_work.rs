@@ -5,7 +5,7 @@
 
 use prost::Message as _;
 use quorate_engine::NodeId;
-use quorate_member::{EntryKind, Member, Request, Timer};
+use quorate_member::{EntryKind, Member, Reader, Request, Timer};
 use quorate_proto::etcdserverpb::request_op::Request as Operation;
 use quorate_proto::etcdserverpb::{InternalRaftRequest, TxnRequest};
 use quorate_raft::LogIndex;
@@ -48,8 +48,9 @@ impl Invariant for BoundedSteps {
             self.largest = sizes.fold(self.largest, u64::max);
         }
         // Watchers that are catching up read whole revisions.
-        let catches_up =
-            activity.timer == Some(Timer::Watches) || !activity.watch_requests.is_empty();
+        let catches_up = activity.timer == Some(Timer::Watches)
+            || matches!(activity.reader, Some(Reader::Watches(_)))
+            || !activity.watch_requests.is_empty();
 
         // Only a step's last entry may exceed the budget. It is applied, or blocked by damage.
         let last = || {

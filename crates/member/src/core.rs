@@ -9,6 +9,10 @@ use crate::disk_reads::DiskReads;
 use crate::state::AppliedState;
 use crate::time::Time;
 
+/// A long write may fill this part of the backlog. By default that is some 300,000 deletions, which
+/// take several times as much in memory.
+const LONG_WRITE_DIVISOR: u64 = 16;
+
 #[derive(Debug)]
 pub(crate) struct Core {
     pub(crate) config: Config,
@@ -43,15 +47,22 @@ impl Core {
         self.config.quota_bytes.is_some_and(|quota| self.state.taken_bytes() > quota)
     }
 
+    /// Whether a long write has to wait for the store's queue. With a queue of its own that may be
+    /// busy removing files, which the puts behind the long write should not have to wait for.
+    pub(crate) fn is_ahead_of_disk(&self) -> bool {
+        let has_room = self.consensus.journal.has_separate_queues()
+            && self.unwritten_bytes() < self.config.max_unwritten_bytes / LONG_WRITE_DIVISOR;
+        self.state.store.is_ahead_of_disk() && !has_room
+    }
+
     /// Whether the member cannot take or apply writes, or send a snapshot, until the disk has done
     /// something other than write the log.
     pub(crate) fn is_blocked_by_disk(&self) -> bool {
         let journal = &self.consensus.journal;
-        let store = &self.state.store;
         let waits_for_store = journal.has_separate_queues()
             && journal.is_writing_store()
             && (self.unwritten_bytes() >= self.config.max_unwritten_bytes
-                || store.is_in_long_write() && store.is_ahead_of_disk());
+                || self.state.store.is_in_long_write() && self.is_ahead_of_disk());
         waits_for_store || self.disk_reads.is_blocking()
     }
 

@@ -236,7 +236,7 @@ impl Member {
     ) -> Result<Result<ResponseBody, Error>, Delay> {
         let Member { core, requests, .. } = self;
         self.leases.delay_expiries(core.consensus.raft.view().commit);
-        if core.state.store.is_ahead_of_disk() {
+        if core.is_ahead_of_disk() {
             return Err(Delay::Disk);
         }
         let mut store = core.state.store.applier(disk);

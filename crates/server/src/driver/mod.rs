@@ -267,10 +267,9 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 if request == RenewalRequest::Close {
                     self.waiting.renewals.remove(&stream);
                 }
-                let now = self.clock.now();
-                self.member.handle_renewals(now, stream, request, self.reader.as_ref());
-                self.hand_over_scans();
-                return self.perform_outputs();
+                return self.step_with(|member, now, disk| {
+                    member.handle_renewals(now, stream, request, disk)
+                });
             }
             Event::Status(answer) => {
                 // The receiver may be gone.

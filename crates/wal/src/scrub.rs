@@ -44,6 +44,8 @@ pub struct LogScrubber {
     /// A segment that failed a check. It is read once more from its start, since the read itself
     /// may have been faulty.
     suspect: Option<u64>,
+    /// The same for the witness, whose read may also have met a write.
+    is_witness_suspect: bool,
     rounds: u64,
 }
 
@@ -76,10 +78,10 @@ impl LogScrubber {
         self.rounds
     }
 
-    /// Whether a segment has failed a check and is being read again.
+    /// Whether a file has failed a check and is being read again.
     #[must_use]
     pub fn is_in_doubt(&self) -> bool {
-        self.suspect.is_some()
+        self.suspect.is_some() || self.is_witness_suspect
     }
 
     /// Reads about `budget` bytes more, from where the last step ended. The log before `end` has to
@@ -120,9 +122,13 @@ impl LogScrubber {
                 return None;
             }
             Ok(ReadOutcome::EndOfLog) => {
+                let rot = check_witness(wal, disk);
+                if rot.is_some() && !self.is_witness_suspect {
+                    self.is_witness_suspect = true;
+                    return None;
+                }
                 self.finish_round();
-                // The first read itself may have been faulty.
-                return check_witness(wal, disk).and_then(|_| check_witness(wal, disk));
+                return rot;
             }
             Ok(ReadOutcome::Rotten(offset, found)) => (offset, RotKind::Changed(found)),
             Err(error) => (0, RotKind::Unreadable(error)),
@@ -144,6 +150,7 @@ impl LogScrubber {
 
     fn finish_round(&mut self) {
         (self.at, self.suspect) = (None, None);
+        self.is_witness_suspect = false;
         self.rounds += 1;
     }
 }

@@ -10,7 +10,8 @@
 //! the caches are, since a reader keeps its results until an attempt has had all that it needs.
 //!
 //! A result is dropped when the store's queue changes what it has read. The log's queue drops
-//! none: the log is read only where it is durable, and there it no longer changes.
+//! none: the log is read only where it is durable, and there it no longer changes. Its witness
+//! does, but is only checked for damage, and an earlier content serves for that.
 
 mod attempt;
 mod shelf;

@@ -64,3 +64,18 @@ fn the_scrubber_finds_a_damaged_copy_and_a_renewal_writes_it_again() {
     save(&mut disk, &mut wal, Some(state(4, 3, 3)), &[]);
     assert_eq!(scrub(&wal, &disk), None);
 }
+
+#[test]
+fn a_single_wrong_read_of_the_witness_is_not_reported_as_damage() {
+    let (disk, wal) = voted();
+    let mut misread = disk.clone();
+    misread.flip_bit(&witness(), 8 * 4100);
+    let mut scrubber = LogScrubber::default();
+    let mut was_noticed = false;
+    while scrubber.rounds() == 0 {
+        was_noticed |= scrubber.is_in_doubt();
+        let seen = if was_noticed { &disk } else { &misread };
+        assert_eq!(scrubber.step(&wal, wal.end(), seen, 1 << 20), None);
+    }
+    assert!(was_noticed);
+}

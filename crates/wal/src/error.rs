@@ -1,7 +1,7 @@
 //! Why a log cannot be created or opened.
 
 use crate::disk::{DiskError, DiskPath};
-use crate::recovery::UNKNOWN_LAST_INDEX;
+use crate::indices_and_terms::UNKNOWN_LAST_INDEX;
 use crate::snap::SnapshotId;
 
 /// Why a log was not created or opened.

@@ -4,6 +4,10 @@
 //! The writer and recovery share this one rule for snapshots, so that recovery returns the log that
 //! was appended. Holds no entries itself.
 
+/// The index up to which a log is [in doubt](crate::Recovered::doubtful_up_to) after it has lost
+/// its end: nothing says how many entries it had.
+pub const UNKNOWN_LAST_INDEX: u64 = u64::MAX;
+
 /// Consecutive entries of one term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Run {

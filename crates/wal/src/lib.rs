@@ -61,9 +61,10 @@ pub use deprecated::{Outlook, flip};
 #[doc(hidden)]
 pub use error::doubtful_entries;
 pub use error::{Corruption, Damage, WalError};
-pub use recovery::{Contents, FlippedBit, OpenPreview, Recovered, TornTail, UNKNOWN_LAST_INDEX};
+pub use indices_and_terms::UNKNOWN_LAST_INDEX;
+pub use recovery::{Contents, FlippedBit, OpenPreview, Recovered, TornTail};
 pub use scrub::{LogScrubber, Rot, RotKind};
-pub use snap::SnapshotId;
 #[doc(hidden)]
-pub use witness::FILE_NAME as WITNESS_FILE;
+pub use segment::WITNESS_FILE;
+pub use snap::SnapshotId;
 pub use writer::{LogEnd, Wal, WalOptions};

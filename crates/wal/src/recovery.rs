@@ -23,10 +23,6 @@ use crate::witness::Witness;
 use crate::writer::{Wal, WalOptions};
 use read_segments::LogReader;
 
-/// The index up to which a log is [in doubt](Recovered::doubtful_up_to) after it has lost its end:
-/// nothing says how many entries it had.
-pub const UNKNOWN_LAST_INDEX: u64 = u64::MAX;
-
 /// A log as it was read, with the snapshots from which it can be [opened](Contents::open) and its
 /// [damage](Contents::damage). Reading has changed nothing on the disk, and nothing must change
 /// there until the log is opened.
@@ -101,7 +97,7 @@ pub struct Recovered {
     pub repaired: Option<TornTail>,
     /// The highest index of an entry that may have been acknowledged and is lost, to damage found
     /// now or to earlier damage from which the member has not caught up. 0 if nothing is in doubt;
-    /// [`UNKNOWN_LAST_INDEX`] if the end of the log is lost.
+    /// [`UNKNOWN_LAST_INDEX`](crate::UNKNOWN_LAST_INDEX) if the end of the log is lost.
     ///
     /// The member's acknowledgement may have committed a lost entry. So until a leader has sent it
     /// all committed entries up to this index, it must not vote for a log that may lack one, not

@@ -10,12 +10,15 @@ use quorate_proto::walpb;
 use crate::disk::{DiskOp, DiskPath};
 use crate::record::seal::{self, Batch, LogPosition, Statement};
 use crate::record::{self, RecordType};
-use crate::witness;
 
 const SUFFIX: &str = ".wal";
 const TEMPORARY_SUFFIX: &str = ".tmp";
 /// Appended to the name of a file that is set aside.
 pub(crate) const DAMAGED_SUFFIX: &str = ".damaged";
+/// Releases up to 0.6.0 would append to the log without updating the witness. But they remove each
+/// `.tmp` file when they open a log, so this name keeps a downgrade from leaving a stale witness.
+/// etcd's readers skip such files too.
+pub const WITNESS_FILE: &str = "witness.tmp";
 
 /// A segment's name: `%016x-%016x.wal` of its sequence number and of the first entry's index that
 /// may be in it, as in etcd.
@@ -56,7 +59,7 @@ pub(crate) fn parse_name(name: &str, suffix: &str) -> Option<(u64, u64)> {
 
 /// Whether a file is a segment that was being created.
 pub(crate) fn is_temporary(name: &str) -> bool {
-    name.ends_with(TEMPORARY_SUFFIX) && name != witness::FILE_NAME
+    name.ends_with(TEMPORARY_SUFFIX) && name != WITNESS_FILE
 }
 
 /// The header of a segment: the chain so far, the metadata, the snapshot from which the log begins

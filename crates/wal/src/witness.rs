@@ -20,12 +20,8 @@
 use bytes::{Buf as _, BufMut as _, Bytes};
 
 use crate::disk::{Disk, DiskError, DiskOp, DiskPath, ReadDisk, SECTOR_BYTES};
-use crate::segment::SegmentName;
+use crate::segment::{SegmentName, WITNESS_FILE};
 
-/// Releases up to 0.6.0 would append to the log without updating the witness. But they remove each
-/// `.tmp` file when they open a log, so this name keeps a downgrade from leaving a stale witness.
-/// etcd's readers skip such files too.
-pub const FILE_NAME: &str = "witness.tmp";
 const MAGIC: &[u8; 4] = b"wit1";
 /// The copies lie a page apart, since most disks lose 4 KiB at once.
 const COPIES_AT: [u64; 2] = [0, 4096];
@@ -140,7 +136,7 @@ impl Witness {
 }
 
 pub(crate) fn path(dir: &DiskPath) -> DiskPath {
-    dir.join(FILE_NAME)
+    dir.join(WITNESS_FILE)
 }
 
 /// The offset of the first copy that is damaged, if one is.

@@ -13,12 +13,11 @@ use quorate_proto::walpb;
 
 use crate::disk::{Disk, DiskOp, DiskPath, ReadDisk, SECTOR_BYTES};
 use crate::error::WalError;
-use crate::indices_and_terms::EntryRange;
+use crate::indices_and_terms::{EntryRange, UNKNOWN_LAST_INDEX};
 use crate::record::seal::{self, Batch, LogPosition, Statement};
 use crate::record::{self, Fields, RecordType};
-use crate::recovery::UNKNOWN_LAST_INDEX;
 use crate::segment::{self, SegmentName};
-use crate::witness::{self, Marks, Witness};
+use crate::witness::{Marks, Witness};
 
 /// How a log is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -178,7 +177,7 @@ impl Wal {
     /// [`WalError::Disk`] if the disk fails. A directory that does not exist has no log.
     pub fn exists(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<bool, WalError> {
         let is_of_log =
-            |name: &str| name == witness::FILE_NAME || SegmentName::parse(name).is_some();
+            |name: &str| name == segment::WITNESS_FILE || SegmentName::parse(name).is_some();
         match disk.list(dir) {
             Ok(files) => Ok(files.iter().any(|file| is_of_log(file.name()))),
             Err(crate::disk::DiskError::NotFound { .. }) => Ok(false),

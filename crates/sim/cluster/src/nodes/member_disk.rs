@@ -5,8 +5,9 @@
 use std::cell::RefCell;
 
 use bytes::Bytes;
-use quorate_engine::{Nanos, NoiseSeed, Stream, TimerId};
+use quorate_engine::{FileKind, Nanos, NoiseSeed, Stream, TimerId};
 use quorate_member::{BatchId, DiskQueue, Member, ReadBatch, ReadResults, Reader};
+use quorate_oracle::disk_layout::directory;
 use quorate_vfs::{DiskError, DiskOp, DiskPath, MemDisk, ReadDisk, ReadOnly};
 
 use super::message::Io;
@@ -44,6 +45,13 @@ enum Reading {
 
 pub(crate) fn is_read_timer(timer: TimerId) -> bool {
     timer.0 >= FIRST_READ_TIMER
+}
+
+/// Whether an operation does something other than extend the log.
+pub(crate) fn is_housekeeping(operation: &DiskOp) -> bool {
+    let log = directory(FileKind::Log);
+    let path = operation.path();
+    matches!(operation, DiskOp::Remove { .. }) || !(path == log || path.is_below(log))
 }
 
 impl MemberDisk {

@@ -22,12 +22,12 @@ use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath};
 use quorate_wal::WalError;
 use serde_json::{Value, json};
 
+use super::backup_reader::BackupReader;
 use super::coverage_marks::Milestones;
-use super::member_disk::{MemberDisk, Waits, is_read_timer};
+use super::member_disk::{MemberDisk, Waits, is_housekeeping, is_read_timer};
 use super::message::{Io, Message, mark_if};
 use super::watch_streams::Streams;
 use super::{fault_triggers, member_settings, planted_mistakes};
-use crate::invariants::disk::log_goes_first::is_housekeeping;
 use crate::schedule::{Mistake, Schedule, StepsPlan};
 use crate::time_bounds::{Monitor, Settings};
 
@@ -47,6 +47,7 @@ pub(crate) struct MemberNode {
     pub(crate) activity: Activity,
     pending: BTreeMap<RequestToken, PendingRequest>,
     streams: Streams,
+    backup: BackupReader,
     next_token: u64,
     milestones: Milestones,
     pub(crate) monitor: Monitor,
@@ -297,6 +298,7 @@ impl MemberNode {
             },
             pending: BTreeMap::new(),
             streams: Streams::default(),
+            backup: BackupReader::new(!schedule.damages_disks()),
             next_token: 0,
             schedule: Arc::clone(schedule),
             steps: schedule.steps(),
@@ -410,6 +412,8 @@ impl MemberNode {
     }
 
     fn end_step(&mut self, io: &mut Io<'_>) {
+        let Activity { timer, reader, .. } = self.activity;
+        self.backup.follow(timer, reader, &mut self.member, &self.disk, io);
         self.handle_outputs(io);
         if self.is_short_of_space {
             let alarm = Alarm { member: self.member.view().id, kind: AlarmKind::NoSpace };

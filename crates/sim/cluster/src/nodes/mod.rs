@@ -4,11 +4,12 @@
 //! kind of request. [`run`](crate::run) connects the nodes to the world.
 
 mod alarm_recovery;
+mod backup_reader;
 mod client_session;
 mod coverage_marks;
 mod fault_triggers;
 pub(crate) mod held_states;
-mod member_disk;
+pub(crate) mod member_disk;
 mod member_driver;
 pub(crate) mod member_settings;
 mod message;

@@ -4,8 +4,6 @@
 //! disk, so this check is about the first: the log's batch begins at once, and holds nothing else.
 //! Only the entries after a leader's snapshot wait for other files, which they continue.
 
-use quorate_engine::FileKind;
-use quorate_oracle::disk_layout::directory;
 use quorate_vfs::DiskOp;
 
 use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure};
@@ -32,13 +30,6 @@ impl Invariant for LogGoesFirst {
     }
 }
 
-/// Whether an operation does something other than extend the log.
-pub(crate) fn is_housekeeping(operation: &DiskOp) -> bool {
-    let log = directory(FileKind::Log);
-    let path = operation.path();
-    matches!(operation, DiskOp::Remove { .. }) || !(path == log || path.is_below(log))
-}
-
 fn judge(member: usize, housekeeping: Option<&DiskOp>, is_held: bool) -> Checked {
     ensure(housekeeping.is_none(), NAME, "shares-its-queue", &[&member], || {
         let path = housekeeping.map_or("", |operation| operation.path().as_str());
@@ -51,8 +42,12 @@ fn judge(member: usize, housekeeping: Option<&DiskOp>, is_held: bool) -> Checked
 
 #[cfg(test)]
 mod tests {
+    use quorate_engine::FileKind;
+    use quorate_oracle::disk_layout::directory;
+
     use super::*;
     use crate::invariants::tests::assert_reports;
+    use crate::nodes::member_disk::is_housekeeping;
 
     #[test]
     fn the_log_may_neither_share_its_queue_nor_wait_for_the_other() {

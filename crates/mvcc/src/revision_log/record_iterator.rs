@@ -184,7 +184,9 @@ impl Walk<'_> {
                 }
                 Err(what) => {
                     let at = self.offset;
-                    let entry = self.log.keys_entry(segment, at, disk);
+                    // Another search might find the entry cached, and report an unwanted record.
+                    let entry = self.log.search_keys(segment, at, disk);
+                    let entry = entry.map_err(|what| self.log.damage(segment, at, what, disk))?;
                     match entry.filter(|entry| !matters(&entry.record)) {
                         Some(entry) => {
                             self.offset = entry.end();

@@ -139,6 +139,14 @@ impl Store {
         self.repairer().give_up(damage, disk)
     }
 
+    /// Whether a segment has a record that was [given up](Self::give_up), and awaits its merge.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn awaits_rewrite(&self, segment: SegmentId) -> bool {
+        let log = self.keyspace.log();
+        log.slot_of(segment).is_some_and(|slot| log.segment(slot).must_rewrite)
+    }
+
     /// Repairs a damaged record from the local disk, and returns whether that succeeded. It tries,
     /// in order: merged segments that `manifests` still name; the record's own bytes, if one bit
     /// has flipped; the keys file, if the value is empty; and the key's previous value.

@@ -174,8 +174,9 @@ fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Phase
 }
 
 /// Names rot that a member has dealt with, and that RotRepaired would report if the run ended now.
-/// The repair may still be on its way to the disk. And a segment that a repaired store no longer
-/// uses stays until two new snapshots have released it.
+/// The repair may still be on its way to the disk. A record that was given up goes with the next
+/// merge. And a segment that a repaired store no longer uses stays until two new snapshots have
+/// released it.
 fn rot_about_to_go(world: &World<Cluster>) -> Option<Symptom> {
     let group = leader(world)?.view().configuration;
     running(world).find_map(|(node, member)| {
@@ -189,6 +190,13 @@ fn rot_about_to_go(world: &World<Cluster>) -> Option<Symptom> {
         {
             let text = format!("{node} has not written the repair of byte {byte} of {file}");
             return Some(Symptom::new("repair-unwritten", text).about(&[&node, &file]));
+        }
+        let awaits_rewrite = |id| member.store().awaits_rewrite(id);
+        if let Some((file, byte)) = rot_to_repair(member, disk)
+            .find(|(file, _)| SegmentId::of_file(file.name()).is_some_and(awaits_rewrite))
+        {
+            let text = format!("{node} has not merged {file}, whose byte {byte} it has given up");
+            return Some(Symptom::new("given-up-unmerged", text).about(&[&node, &file]));
         }
         let is_replaced = |id| member.store().segments().iter().all(|segment| segment.id != id);
         let (file, byte) = rot_to_repair(member, disk)

@@ -10,7 +10,7 @@
 //! checksum of the keys file is the record.
 
 use bytes::Bytes;
-use quorate_mvcc::{Damage, DamagedPart, RequestOp, SegmentId, TxnRequest};
+use quorate_mvcc::{Damage, DamagedPart, RequestOp, SegmentId, Store, TxnRequest};
 use quorate_proto::raftpb;
 use quorate_vfs::{Disk, DiskError, DiskOp};
 use quorate_wal::inspect::{self, ItemKind};
@@ -60,6 +60,7 @@ impl StoreMaintenance {
         });
         self.salvage_from_log(core, disk);
         self.health.repaired += (before - self.damaged.len()) as u64;
+        self.forget_changes_without_keys(&core.state.store, disk);
         let is_lost = |known: &&KnownDamage| {
             known.change().is_some() && !core.state.store.waits_for_keys(&known.damage, disk)
         };
@@ -69,6 +70,20 @@ impl StoreMaintenance {
         } else {
             // A restart can recover the keys from an older snapshot.
             self.halt_if_lost(MAX_REBUILD_ATTEMPTS, actions);
+        }
+    }
+
+    /// A keys file may rot after it has named a damaged change. No copy can be checked then, but the
+    /// record is not lost: an older snapshot and the log may still have it.
+    fn forget_changes_without_keys(&mut self, store: &Store, disk: &dyn Disk) {
+        for known in self.damaged.iter_mut().filter(|known| known.change().is_some()) {
+            let is_unwritten = store.waits_for_keys(&known.damage, disk);
+            if let DamagedPart::Record { offset, change } = &mut known.damage.part
+                && !is_unwritten
+                && store.damage_at(known.damage.segment, *offset, disk).is_none()
+            {
+                *change = None;
+            }
         }
     }
 

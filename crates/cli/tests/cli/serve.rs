@@ -318,8 +318,13 @@ fn damage_is_repaired_from_the_log_and_reported_while_the_member_serves() {
 
     let mut serving = with_snapshots(folder.path());
     assert!(serving.ready.contains("\"ready\":true"), "{}", serving.ready);
-    let said = serving.says("found damage in");
-    assert!(said.contains("WARN") && said.ends_with("one place of the store, and repaired it"));
+    let mut said = serving.says("found damage in");
+    assert!(said.contains("WARN"), "{said}");
+    // The scrubber's read ends between two upkeeps, so the repair may get a line of its own.
+    if !said.ends_with("one place of the store, and repaired it") {
+        said = serving.says("repaired");
+        assert!(said.ends_with("one place of the store: all that was damaged"), "{said}");
+    }
 }
 
 #[test]

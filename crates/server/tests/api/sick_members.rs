@@ -71,7 +71,13 @@ async fn a_leader_whose_disk_hangs_hands_over_fails_its_checks_and_sends_its_cli
         healthy.client().lease.lease_keep_alive(renewals).await?.into_inner().message().await
     });
     assert_eq!(renewal.await.expect("there is an answer").ttl, 60);
-    assert_ne!(leader_at(healthy).await, sick.member_id);
+    // Neither the write nor the renewal needs the leader's disk, so both may precede the handover.
+    let handover = async {
+        while leader_at(healthy).await == sick.member_id {
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    timeout(TEST_TIMEOUT, handover).await.expect("the leader hands over");
     until_metric(sick, "quorate_disk_stalled", 1.0).await;
     for path in ["/health", "/health?serializable=true", "/livez", "/readyz"] {
         let answer = get(&sick.client_url, path).await;

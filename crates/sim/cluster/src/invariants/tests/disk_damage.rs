@@ -53,7 +53,7 @@ fn a_damaged_member_may_restart_without_entries_that_it_counts_as_doubtful() {
 }
 
 #[test]
-fn rot_excuses_only_the_loss_of_later_entries_and_a_refusal_only_in_the_header() {
+fn rot_excuses_only_the_loss_of_later_entries_and_no_refusal() {
     let mut shadow = shadow(&[&[1, 1, 1], &[], &[]]);
     let mut disk = MemDisk::new();
     let dir = directory(FileKind::Log);
@@ -72,8 +72,9 @@ fn rot_excuses_only_the_loss_of_later_entries_and_a_refusal_only_in_the_header()
     assert_eq!(restarts(abstaining(&[1, 1], 3)), Ok(()));
     assert_reports(restarts(abstaining(&[1], 3)), acknowledged_is_durable::NAME, "has spared 2");
     assert!(starts_after_faults::check(&shadow, 0, "it is corrupt", &disk).is_err());
+    // The witness has the id too, so not even a damaged header excuses one.
     disk.flip_bit(&file, 0);
-    assert_eq!(starts_after_faults::check(&shadow, 0, "it is corrupt", &disk), Ok(()));
+    assert!(starts_after_faults::check(&shadow, 0, "it is corrupt", &disk).is_err());
 }
 
 #[test]

@@ -262,15 +262,18 @@ fn a_server_stands_after_pre_votes_or_a_handover_and_says_which() {
 }
 
 #[test]
-fn a_server_that_has_lost_acknowledged_entries_does_not_vote() {
-    for (kept, may_vote) in [(end(2, 2), true), (end(1, 1), false)] {
+fn a_server_that_has_lost_acknowledged_entries_votes_only_for_a_log_that_has_them() {
+    let whole = end(2, 2);
+    let short = end(1, 1);
+    let cases = [(whole, whole, true), (short, whole, true), (short, short, false)];
+    for (kept, candidate, may_vote) in cases {
         let mut run = led();
         let (append, accepted) = (entries(&[2], 1), Body::Accepted { matched: 2 });
         let [append, accepted] = [append, accepted].map(|body| Some((2, body, Detail::None)));
         exchange(&mut run, 1, append, &follower(2, Some(0), end(2, 2), 1), accepted).unwrap();
         run.step(1, &Event::Damage, None, &[]).unwrap();
         step(&mut run, 1, &Event::Start, &follower(2, Some(0), kept, 1), &[]).unwrap();
-        let asks = (3, Body::RequestVote { end: end(2, 2) }, Detail::None);
+        let asks = (3, Body::RequestVote { end: candidate }, Detail::None);
         assert_eq!(
             exchange(&mut run, 1, Some(asks), &follower(3, Some(0), kept, 1), None).is_ok(),
             may_vote

@@ -124,8 +124,8 @@ fn a_range_that_contradicts_its_count_is_refuted_among_many_unknown_outcomes() {
 #[test]
 fn a_transaction_that_lacks_an_answer_is_refuted_among_many_unknown_outcomes() {
     assert_refuted(include_str!("transaction-among-unknown-outcomes.toml"), |history, at| {
-        // The search reaches its limit long before this operation.
-        (history.calls[at].id.0 == 770).then_some(())?;
+        // The search reaches its limit long before these operations.
+        (history.calls[at].id.0 >= 770).then_some(())?;
         named("a transaction with an answer too few")(history, at)
     });
 }

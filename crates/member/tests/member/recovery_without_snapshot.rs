@@ -299,7 +299,7 @@ fn a_member_whose_vote_may_be_lost_does_not_start() {
     let error =
         Member::start(config, &mut group.disks[2], Time(0)).expect_err("it could vote twice");
     assert!(matches!(error, RecoveryError::Wal(WalError::Corrupt { .. })), "{error}");
-    assert!(error.to_string().contains("may have been acknowledged"), "{error}");
+    assert!(error.to_string().contains("nothing says what was lost"), "{error}");
     assert_eq!(image(&group.disks[2]), before);
 }
 
@@ -322,6 +322,9 @@ fn a_member_that_has_lost_the_end_of_its_log_keeps_its_vote_and_recovers_without
     group.settle();
     assert!(!group.members[2].view().abstains);
     assert_eq!(ballot(&group.members[2]), before);
+    // The log's next seal says that the doubt is over.
+    write(&mut group, 1);
+    group.beat(0);
     group.power_loss(2);
     assert!(!group.members[2].view().abstains);
 }

@@ -72,7 +72,8 @@ fn bytes_wait_and_a_batch_is_not_durable_until_the_disk_completes_it() {
     journal.append(WRITE, None, LogIndex(2), entries(&[2_000]));
     assert_eq!(journal.submit(&mut store), None, "one batch at a time");
     assert!(!journal.is_durable(first) && journal.is_writing());
-    assert_eq!(journal.unwritten_bytes() / 1_000, 3);
+    // The first entry of a term also writes the two sectors of the witness.
+    assert_eq!(journal.unwritten_bytes() / 1_000, 4);
     let completed = Completed { written: Some(WRITE), store_batch: Some(first) };
     assert_eq!(journal.completed(batch, &mut store), completed);
     assert_eq!(journal.unwritten_bytes() / 1_000, 2);

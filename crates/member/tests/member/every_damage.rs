@@ -18,7 +18,7 @@ const PUTS: u8 = 13;
 const MAX_ROUNDS: usize = 120;
 
 #[derive(Clone, Debug)]
-struct Place {
+struct FileDamage {
     member: usize,
     file: DiskPath,
     harm: Harm,
@@ -86,7 +86,7 @@ fn written() -> Group {
 }
 
 /// The beginning, the middle and the end of each file of a member, and the whole file.
-fn places(group: &Group, member: usize) -> Vec<Place> {
+fn places(group: &Group, member: usize) -> Vec<FileDamage> {
     let disk = &group.disks[member];
     let files = disk.files().filter(|file| disk.durable_end(file) > 0);
     let of_file = |file: &DiskPath| {
@@ -94,13 +94,13 @@ fn places(group: &Group, member: usize) -> Vec<Place> {
         // A frame may end with a few bytes of padding.
         let rot = [0, end / 2, end.saturating_sub(9)].map(Harm::Rot);
         let harms = rot.into_iter().chain([Harm::Cut(end / 2), Harm::Remove]);
-        Vec::from_iter(harms.map(|harm| Place { member, file: file.clone(), harm }))
+        Vec::from_iter(harms.map(|harm| FileDamage { member, file: file.clone(), harm }))
     };
     files.flat_map(of_file).collect()
 }
 
-fn strike(place: &Place, disk: &mut MemDisk) {
-    let Place { file, harm, .. } = place;
+fn strike(place: &FileDamage, disk: &mut MemDisk) {
+    let FileDamage { file, harm, .. } = place;
     // The other fault may have taken the place away.
     match *harm {
         Harm::Rot(byte) if byte < disk.durable_end(file) => {
@@ -115,7 +115,7 @@ fn strike(place: &Place, disk: &mut MemDisk) {
 }
 
 /// Returns false if the cluster has to wait for an operator, and panics if it waits without cause.
-fn recovers(places: &[&Place]) -> bool {
+fn recovers(places: &[&FileDamage]) -> bool {
     let mut group = written();
     let expected = hash(&group, 0).expect("nothing is damaged yet");
     let ballot = |member: &Member| (member.view().term, member.view().vote);
@@ -140,9 +140,9 @@ fn recovers(places: &[&Place]) -> bool {
 
 /// Whether one member loses its whole witness, and a part of its log. It may then refuse to start, and
 /// the enumeration of `quorate-wal` judges that.
-fn may_lose_both_copies_of_a_vote(places: &[&Place; 2]) -> bool {
+fn may_lose_both_copies_of_a_vote(places: &[&FileDamage; 2]) -> bool {
     let [one, other] = places;
-    let is_witness = |it: &Place| it.file.name() == WITNESS_FILE;
+    let is_witness = |it: &FileDamage| it.file.name() == WITNESS_FILE;
     one.member == other.member
         && places.iter().all(|it| Member::is_of_log(&it.file))
         && places.iter().any(|it| is_witness(it) && matches!(it.harm, Harm::Remove))

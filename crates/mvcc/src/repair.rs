@@ -24,7 +24,8 @@ pub enum RepairError {
     /// The store has no such record any more: there is nothing to repair.
     #[error("the store has no such record any more: there is nothing to repair")]
     Gone,
-    /// The segment has pending writes. It can be repaired once they complete.
+    /// The segment has pending writes, or a read is not ready. It can be repaired once they
+    /// complete.
     #[error("the segment is still being written; try again in a moment")]
     NotYet,
     /// The copy differs from the original record.
@@ -66,8 +67,8 @@ impl<'a> Repairer<'a> {
         };
         let slot = self.keyspace.log().slot_of(damage.segment).ok_or(RepairError::Gone)?;
         let segment = self.keyspace.log().segment(slot);
-        let entry =
-            self.keyspace.log().keys_entry(segment, offset, disk).ok_or(RepairError::Unknown)?;
+        let entry = self.keyspace.log().search_keys(segment, offset, disk);
+        let entry = entry.map_err(|_| RepairError::NotYet)?.ok_or(RepairError::Unknown)?;
         let is_same =
             record.len() == entry.body_len() as usize && crc32c::crc32c(record) == entry.body_crc;
         if !is_same {
@@ -106,6 +107,7 @@ impl<'a> Repairer<'a> {
                 self.resume_merges();
                 true
             }
+            Err(damage) if damage.is_not_ready() => false,
             Err(damage) => log
                 .frame_bytes(segment, &entry, &mut cached, disk)
                 .is_ok_and(|frame| self.repair(&damage, &frame[HEADER_BYTES..], disk).is_ok()),
@@ -122,8 +124,8 @@ impl<'a> Repairer<'a> {
         if location.is_some_and(|at| (at.slot(), at.offset()) == (slot, *offset)) {
             return false;
         }
-        let entry =
-            self.keyspace.log().keys_entry(self.keyspace.log().segment(slot), *offset, disk);
+        let log = self.keyspace.log();
+        let Ok(entry) = log.search_keys(log.segment(slot), *offset, disk) else { return false };
         if entry.is_some_and(|entry| entry.record.is_tombstone) {
             return self.salvage_with(damage, &Bytes::new(), disk);
         }
@@ -155,14 +157,18 @@ impl<'a> Repairer<'a> {
             .expect("a store with files has a directory")
             .dir
             .clone();
-        let is_intact = |disk: &dyn Disk| check_keys(&dir, &segment.info, disk).is_ok();
-        if is_intact(disk) && is_intact(&Uncached(disk)) {
+        let is_intact = |disk: &dyn Disk| match check_keys(&dir, &segment.info, disk) {
+            Err((_, what)) if what.is_not_ready() => Err(RepairError::NotYet),
+            checked => Ok(checked.is_ok()),
+        };
+        if is_intact(disk)? && is_intact(&Uncached(disk))? {
             // Only the read was wrong. The file stays as it is, since manifests have its checksum.
             self.resume_merges();
             return Ok(());
         }
         // The entries that describe damaged records may still be on their way to the disk.
-        let lost = |(at, what)| match self.keyspace.log().is_being_written(slot) {
+        let is_being_written = self.keyspace.log().is_being_written(slot);
+        let lost = |(at, what): (u64, Defect)| match is_being_written || what.is_not_ready() {
             true => RepairError::NotYet,
             false => RepairError::Lost { at, what },
         };

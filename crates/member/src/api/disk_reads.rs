@@ -25,12 +25,16 @@ pub enum Reader {
     Chunk(NodeId),
     /// The records with which peers repair theirs.
     Records,
+    /// The repair of this member's own records and keys files.
+    Repair,
     /// The search for the files of earlier transfers, from which this one resumes.
     Transfer,
     /// The same search, to remove them.
     Leftovers,
     /// The store of a received snapshot.
     Load,
+    /// The names and lengths of that store's files, when it replaces the old one.
+    Replace,
     /// The scrubber of the store.
     StoreScrubber,
     /// The scrubber of the segments that only snapshots name.

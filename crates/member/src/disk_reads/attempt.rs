@@ -38,6 +38,11 @@ impl<'a> Deferring<'a> {
         }
     }
 
+    /// Whether a read has not been ready, so that the work will be repeated.
+    pub(crate) fn has_lacked_a_read(&self) -> bool {
+        !self.lacking.borrow().is_empty()
+    }
+
     fn get(&self, path: &DiskPath, kind: ReadKind) -> Result<ReadValue, DiskError> {
         let read = DiskRead { path: path.clone(), kind };
         let Some(shelf) = &self.shelf else { return read.execute(self.disk) };

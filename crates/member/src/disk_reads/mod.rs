@@ -184,8 +184,8 @@ impl DiskReads {
 
 impl Deferred {
     fn wait(&mut self, reader: Reader, mut shelf: Shelf, lacking: BTreeSet<DiskRead>) {
-        // These two repeat their work from its beginning, and so need all of their results again.
-        if !matches!(reader, Reader::Apply | Reader::Watches(_)) {
+        // These repeat their work from its beginning, and so need all of their results again.
+        if !matches!(reader, Reader::Apply | Reader::Watches(_) | Reader::Repair) {
             shelf.trim();
         }
         self.shelves.insert(reader, shelf);

@@ -68,12 +68,15 @@ impl Member {
             Reader::Client(token) => self.continue_after_reads(token, disk),
             Reader::Driver(_) => {}
             Reader::Watches(position) => self.watches.resume(position, core, actions, disk),
-            Reader::Hash | Reader::Merge | Reader::Load => actions.continue_work(),
+            Reader::Hash | Reader::Merge | Reader::Load | Reader::Replace => {
+                actions.continue_work()
+            }
             Reader::Chunk(to) => {
                 self.disk_stall.note_progress();
                 snapshots.send_requested_chunk(to, core, actions, disk);
             }
             Reader::Records => maintenance.send_wanted_records(core, actions, disk),
+            Reader::Repair => maintenance.repair_damage(core, snapshots, actions, disk),
             Reader::Transfer => snapshots.resume_fetching(core, actions, disk),
             Reader::Leftovers => snapshots.remove_unfinished(core, disk),
             Reader::StoreScrubber => maintenance.scrub_store(core, disk),

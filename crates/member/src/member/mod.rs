@@ -355,7 +355,7 @@ impl Member {
                 self.maintenance.send_record(from, change, core, actions, disk);
             }
             StoreMessage::Record { change, record } => {
-                self.maintenance.repair(&change, record.as_deref(), core, disk);
+                self.maintenance.take_answer(&change, record, core, disk);
             }
             StoreMessage::WantSnapshot { after } => {
                 self.snapshots.offer(from, after, core, actions);

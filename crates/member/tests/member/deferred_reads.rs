@@ -12,6 +12,7 @@ use quorate_mvcc::{
     DeleteRangeRequest, PutRequest, RangeRequest, Revision, StreamId, WatchNews, WatchRequest,
 };
 use quorate_raft::Role;
+use quorate_vfs::MemDisk;
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
 
@@ -163,6 +164,32 @@ fn each_scrubber_finds_rot_through_deferred_reads() {
         let Health { found_by_scrubbing, logs_damaged, snapshots_rewritten, .. } =
             group.members[0].health();
         assert_eq!([found_by_scrubbing, logs_damaged, snapshots_rewritten], found, "{suffix}");
+    }
+}
+
+#[test]
+fn a_repair_makes_no_read_in_its_step() {
+    for kind in [".data", ".keys"] {
+        let mut group = scattered();
+        let disk = &mut group.disks[0];
+        let file = disk.files().find(|file| file.name().ends_with(kind)).cloned();
+        assert!(disk.flip_bit(&file.expect("there is one"), 8 * 20));
+        let mut repair_reads = 0;
+        for _ in 0..40 {
+            // A step that read for itself would find no file, and take that for damage.
+            group.members[0].handle(group.now, Input::Timer(Timer::Upkeep), &MemDisk::new());
+            group.collect(0);
+            let batches = take_reads(&mut group);
+            repair_reads += batches.iter().filter(|it| it.reader == Reader::Repair).count();
+            finish_reads(&mut group, batches);
+            group.write([put("next", "segment")]);
+        }
+        let Health { found, repaired, .. } = group.members[0].health();
+        assert!(
+            repair_reads > 0 && found > 0 && repaired == found,
+            "{kind}: {repaired} of {found}"
+        );
+        assert!(group.halted.is_empty(), "{kind}: {:?}", group.halted);
     }
 }
 

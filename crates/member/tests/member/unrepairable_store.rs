@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use quorate_mvcc::Revision;
+use quorate_mvcc::{RangeRequest, Revision};
 use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
-use quorate_member::{Config, HaltReason, Member, RecoveryError, Timer};
+use quorate_member::{Config, HaltReason, Member, RecoveryError, Request, Timer};
 
 /// Small files, so that the log and the older snapshot soon drop the first write.
 fn forgetful(config: &mut Config) {
@@ -70,6 +70,26 @@ fn a_single_member_restores_rotten_records_from_its_log() {
     assert_eq!(group.members[0].store().revision(), Revision(62));
     assert_eq!(look_after(&mut group, 4), None);
     assert_eq!(group.members[0].health().found, 0);
+}
+
+#[test]
+fn a_record_is_not_taken_for_lost_if_its_keys_file_rots_after_it_has_named_it() {
+    let mut group = aged(1, |config| {
+        forgetful(config);
+        config.store.cache_bytes = 0;
+    });
+    group.rot(0, &[".data"]);
+    // The member remembers only the last block of keys that it has read.
+    let revision = Some(Revision(50));
+    let later = RangeRequest { key: "other".into(), revision, ..RangeRequest::default() };
+    for read in [get("first"), Request::Range(later)] {
+        group.ask(0, read);
+        group.settle();
+    }
+    assert_eq!(group.members[0].damage().count(), 2);
+    group.rot(0, &[".keys"]);
+    let reason = look_after(&mut group, 8);
+    assert!(matches!(reason, Some(HaltReason::Unrepairable(_))), "{reason:?}");
 }
 
 #[test]

@@ -61,14 +61,25 @@ pub(crate) fn scan_entries(
     mut visit: impl FnMut(KeysEntry),
 ) -> Result<(), (u64, Defect)> {
     let mut scan = DataScan::new(dir, info);
+    // After a read that is not ready the scan begins again, so it reads the whole file at once.
+    match disk.read(&scan.file, 0, scan.len as usize).map_err(Defect::from) {
+        Ok(data) => scan.buffer = data,
+        Err(what) if what.is_not_ready() => return Err((0, what)),
+        // The pieces show where the file is unreadable.
+        Err(_) => {}
+    }
     let mut intact: Option<Vec<KeysEntry>> = None;
     let (mut records, mut last) = (0, None);
     loop {
         let entry = match scan.next(disk) {
             Ok(None) => break,
             Ok(Some(scanned)) => scanned.into_entry(),
+            Err((at, what)) if what.is_not_ready() => return Err((at, what)),
             Err((at, what)) => {
-                let intact = intact.get_or_insert_with(|| intact_entries(dir, info, disk));
+                let intact = match &mut intact {
+                    Some(intact) => intact,
+                    None => intact.insert(intact_entries(dir, info, disk).map_err(|it| (at, it))?),
+                };
                 let entry = intact.iter().find(|entry| u64::from(entry.offset) == at);
                 let entry = entry.ok_or((at, what))?;
                 scan.skip(entry.frame_len);
@@ -87,16 +98,21 @@ pub(crate) fn scan_entries(
     if is_it { Ok(()) } else { Err((0, Defect::Foreign)) }
 }
 
-/// The entries of a keys file up to the first damage.
-fn intact_entries(dir: &DiskPath, info: &SegmentInfo, disk: &dyn Disk) -> Vec<KeysEntry> {
-    let (mut reader, mut intact) = (KeysReader::new(dir, info), Vec::new());
-    while let Ok(entries) = reader.next_block(disk) {
-        if entries.is_empty() {
-            break;
+/// The entries of a keys file up to the first damage. The error is that of a read which is not ready.
+fn intact_entries(
+    dir: &DiskPath,
+    info: &SegmentInfo,
+    disk: &dyn Disk,
+) -> Result<Vec<KeysEntry>, Defect> {
+    let mut reader = KeysReader::new(dir, info);
+    let mut intact = Vec::new();
+    loop {
+        match reader.next_block(disk) {
+            Ok(entries) if !entries.is_empty() => intact.extend(entries),
+            Err(what) if what.is_not_ready() => return Err(what),
+            _ => return Ok(intact),
         }
-        intact.extend(entries);
     }
-    intact
 }
 
 /// A walk over the records of a segment's data.

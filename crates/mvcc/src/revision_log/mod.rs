@@ -301,7 +301,7 @@ impl RevisionLog {
     }
 
     /// Like [`keys_entry`](Self::keys_entry). The error is that of a read which is not ready.
-    fn search_keys(
+    pub(crate) fn search_keys(
         &self,
         segment: &Segment,
         offset: u32,

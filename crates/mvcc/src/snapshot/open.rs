@@ -133,6 +133,20 @@ impl Replacement {
         Replacement { manifest, loader: None, restarts: 0 }
     }
 
+    /// Makes the reads with which the replacement ends, so that the disk can have them ready.
+    #[doc(hidden)]
+    pub fn read_ahead(&self, disk: &dyn Disk) {
+        let storage =
+            self.loader.as_ref().and_then(|loader| loader.keyspace.log().storage.as_ref());
+        let Some(Storage { dir, .. }) = storage else { return };
+        let named = self.manifest.segments.iter();
+        let named = named.flat_map(|info| [info.id.data_file(dir), info.id.keys_file(dir)]);
+        for file in disk.list(dir).unwrap_or_default().into_iter().chain(named) {
+            // The replacement meets an error again, and judges it.
+            let _ = disk.len(&file);
+        }
+    }
+
     /// Loads for about `work` units, which count on the meter of `old`. Returns whether it is done.
     pub(crate) fn prepare(
         &mut self,

@@ -62,7 +62,15 @@ impl SnapshotLoader {
         } else if !core.consensus.journal.is_writing_store() {
             // A batch in flight belongs to the old store. This runs again between that batch and
             // the next.
-            return core.state.store.replace_by(*next, disk).map(|()| true);
+            let attempt = core.disk_reads.attempt(Reader::Replace, disk);
+            next.read_ahead(&attempt);
+            if !attempt.0.has_lacked_a_read() {
+                let replaced = core.state.store.replace_by(*next, &attempt);
+                core.disk_reads.finish(attempt);
+                return replaced.map(|()| true);
+            }
+            core.disk_reads.finish(attempt);
+            self.is_paused = true;
         }
         self.next = Some((index, next));
         Ok(false)

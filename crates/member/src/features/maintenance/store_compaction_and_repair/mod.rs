@@ -4,7 +4,7 @@
 //! Then:
 //! - It rebuilds a keys file from the data. After a few failures the member halts, and restarts
 //!   from an older snapshot.
-//! - It requests a record from all peers, until one sends a copy.
+//! - It [requests a record](repair_from_peers) from all peers, until one sends a copy.
 //! - If no peer has a record that blocks an entry, the member fetches [a peer's
 //!   snapshot](crate::features::snapshots).
 //! - A member without peers searches [its own disk](local_repair) for the record, or halts.
@@ -14,6 +14,7 @@
 //! other bytes than the last snapshot names, so the member takes another snapshot at once.
 
 mod local_repair;
+mod repair_from_peers;
 
 use std::collections::BTreeSet;
 
@@ -24,12 +25,12 @@ use quorate_raft::NodeId;
 use quorate_vfs::{Disk, Uncached};
 
 use self::local_repair::LostRecord;
+use self::repair_from_peers::PeerAnswer;
 use super::scrub_pace::ScrubPace;
 use crate::action_queue::{Action, Actions};
 use crate::api::damage_counters::Health;
 use crate::api::disk_reads::Reader;
 use crate::api::inputs_and_outputs::{HaltReason, Timer};
-use crate::api::peer_store_messages::StoreMessage;
 use crate::core::Core;
 use crate::features::snapshots::Snapshots;
 use crate::time::Time;
@@ -54,8 +55,6 @@ pub(crate) struct StoreMaintenance {
 
 /// The scrubber pauses while this many damaged parts wait for repair.
 const MAX_PENDING_REPAIRS: usize = 256;
-/// How many records are requested from peers at the same time.
-const MAX_RECORD_REQUESTS: usize = 32;
 /// The member halts after this many failures to rebuild a keys file.
 const MAX_REBUILD_ATTEMPTS: u32 = 8;
 
@@ -64,6 +63,8 @@ struct KnownDamage {
     damage: Damage,
     /// When the record was last requested from the peers.
     requested_at: Option<Time>,
+    /// The answer of a peer, until the reads that it needs are done.
+    answer: Option<PeerAnswer>,
     /// How often a local repair has failed.
     failures: u32,
 }
@@ -75,11 +76,6 @@ impl KnownDamage {
             DamagedPart::Record { change, .. } => change.as_ref(),
             DamagedPart::Keys => None,
         }
-    }
-
-    /// Whether the peers may still answer the last request.
-    fn waits(&self, now: Time, retry_ns: u64) -> bool {
-        self.requested_at.is_some_and(|requested_at| requested_at.after(retry_ns) > now)
     }
 
     /// Rebuilds the segment's keys file. Returns whether the damage is gone.
@@ -116,7 +112,12 @@ impl StoreMaintenance {
         };
         if !damage.is_not_ready() && !self.damaged.iter().any(is_match) {
             self.health.found += 1;
-            self.damaged.push(KnownDamage { damage, requested_at: None, failures: 0 });
+            self.damaged.push(KnownDamage {
+                damage,
+                requested_at: None,
+                answer: None,
+                failures: 0,
+            });
         }
     }
 
@@ -197,7 +198,7 @@ impl StoreMaintenance {
     }
 
     /// Rebuilds damaged keys files, and requests damaged records from the peers.
-    fn repair_damage(
+    pub(crate) fn repair_damage(
         &mut self,
         core: &mut Core,
         snapshots: &Snapshots,
@@ -205,44 +206,17 @@ impl StoreMaintenance {
         disk: &dyn Disk,
     ) {
         if self.damaged.is_empty() {
-            return;
+            return core.disk_reads.abandon(Reader::Repair);
         }
-        let others = core.consensus.others();
-        if others.is_empty() {
-            self.salvage(core, snapshots, actions, disk);
-            return;
+        if core.consensus.others().is_empty() {
+            return self.salvage(core, snapshots, actions, disk);
         }
-        self.rewrite_keys(core, actions, disk);
-        let (now, retry_ns) = (core.now, core.config.read_retry_ns);
-        let waiting = self.damaged.iter().filter(|known| known.waits(now, retry_ns));
-        let mut in_flight = waiting.count();
-        let mut wanted = Vec::new();
-        let store = &mut core.state.store;
-        let before = self.damaged.len();
-        self.damaged.retain_mut(|known| {
-            let DamagedPart::Record { offset, change: Some(change) } = &known.damage.part else {
-                return true;
-            };
-            if known.waits(now, retry_ns) || in_flight >= MAX_RECORD_REQUESTS {
-                return true;
-            }
-            if known.requested_at.is_none()
-                && store.recheck_record(known.damage.segment, *offset, disk)
-            {
-                return false;
-            }
-            known.requested_at = Some(now);
-            in_flight += 1;
-            wanted.push(change.clone());
-            true
-        });
-        self.health.repaired += (before - self.damaged.len()) as u64;
-        for change in wanted {
-            for to in &others {
-                let change = change.clone();
-                actions.send_to_store(core, *to, StoreMessage::WantRecord { change });
-            }
-        }
+        // A disk may take many seconds to give up on a bad sector.
+        let attempt = core.disk_reads.attempt(Reader::Repair, disk);
+        self.use_answers(core, &attempt);
+        self.rewrite_keys(core, actions, &attempt);
+        self.request_records(core, actions, &attempt);
+        core.disk_reads.finish(attempt);
         self.halt_if_lost(MAX_REBUILD_ATTEMPTS, actions);
     }
 
@@ -272,84 +246,5 @@ impl StoreMaintenance {
         let segments = core.state.store.segments();
         let segments: BTreeSet<_> = segments.iter().map(|segment| segment.id).collect();
         self.damaged.retain(|known| segments.contains(&known.damage.segment));
-    }
-
-    /// Answers a peer that needs a record for a repair.
-    pub(crate) fn send_record(
-        &mut self,
-        to: NodeId,
-        change: ChangeId,
-        core: &Core,
-        actions: &mut Actions,
-        disk: &dyn Disk,
-    ) {
-        // The peer repeats a request that finds no room.
-        if self.wanted.len() < MAX_PENDING_REPAIRS {
-            self.wanted.insert((to, change));
-        }
-        self.send_wanted_records(core, actions, disk);
-    }
-
-    pub(crate) fn send_wanted_records(
-        &mut self,
-        core: &Core,
-        actions: &mut Actions,
-        disk: &dyn Disk,
-    ) {
-        let attempt = core.disk_reads.attempt(Reader::Records, disk);
-        for (to, change) in std::mem::take(&mut self.wanted) {
-            match core.state.store.reader(&attempt).record_at(&change) {
-                Ok(record) => {
-                    actions.send_to_store(core, to, StoreMessage::Record { change, record })
-                }
-                Err(damage) if damage.is_not_ready() => drop(self.wanted.insert((to, change))),
-                Err(damage) => self.note_damage(damage),
-            }
-        }
-        core.disk_reads.finish(attempt);
-    }
-
-    /// Repairs a record with a peer's copy. `record` is `None` if the peer has none.
-    pub(crate) fn repair(
-        &mut self,
-        change: &ChangeId,
-        record: Option<&[u8]>,
-        core: &mut Core,
-        disk: &dyn Disk,
-    ) {
-        let is_match = |known: &KnownDamage| match &known.damage.part {
-            DamagedPart::Record { change: Some(damaged), .. } => damaged == change,
-            _ => false,
-        };
-        let Some(position) = self.damaged.iter().position(is_match) else { return };
-        let (known, store) = (&mut self.damaged[position], &mut core.state.store);
-        let damage = &known.damage;
-        let repaired = match record {
-            Some(record) => match store.repair(damage, record, disk) {
-                Ok(()) | Err(RepairError::Gone) => true,
-                Err(RepairError::Unknown) => {
-                    // The keys file has to be repaired first.
-                    let keys = Damage::of_keys(damage.segment, damage.what.clone());
-                    known.requested_at = Some(core.now);
-                    self.note_damage(keys);
-                    return;
-                }
-                Err(_) => false,
-            },
-            None => {
-                // The peer may have compacted the record away. A read that pins it would then wait
-                // for a copy, while its pin keeps the compaction from dropping the record here.
-                // That may be a later compaction than the one which the pin delays.
-                if change.revision <= store.compact_revision() {
-                    store.break_pins();
-                }
-                // A record that no read can reach needs no repair.
-                store.give_up(damage, disk)
-            }
-        };
-        if repaired {
-            self.damaged.remove(position);
-            self.health.repaired += 1;
-        }
     }
 }

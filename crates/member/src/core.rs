@@ -62,16 +62,8 @@ impl Core {
         let waits_for_store = journal.has_separate_queues()
             && journal.is_writing_store()
             && (self.unwritten_bytes() >= self.config.max_unwritten_bytes
-                || self.state.store.is_in_long_write() && self.is_ahead_of_disk()
-                || self.owes_a_snapshot());
+                || self.state.store.is_in_long_write() && self.is_ahead_of_disk());
         waits_for_store || self.disk_reads.is_blocking()
-    }
-
-    /// Whether a new member can catch up only from a snapshot that this leader has yet to write.
-    fn owes_a_snapshot(&self) -> bool {
-        let view = self.consensus.raft.view();
-        let mut behind = view.progress.iter().filter(|peer| peer.matched < view.log.base());
-        behind.any(|peer| !view.snapshot.configuration.contains(peer.id))
     }
 
     /// The bytes that wait for the disk, not counting the store's write buffer.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use quorate_member::{Config, DiskQueue, Error, Member, Request, Time, Timer};
 use quorate_mvcc::PutRequest;
-use quorate_raft::{LogIndex, Role};
+use quorate_raft::{Change, LogIndex, MembershipChange, NodeId, Role};
 use quorate_vfs::DiskOp;
 
 use super::cluster_harness::{Group, SECOND, get, value};
@@ -46,6 +46,16 @@ fn settle_without_store(group: &mut Group) {
             return;
         }
     }
+}
+
+/// The first member's role after so many seconds in which its store's queue hangs.
+fn role_after(group: &mut Group, seconds: u64) -> Role {
+    for _ in 0..seconds * 2 {
+        group.now = Time(group.now.0 + SECOND / 2);
+        group.fire(0, Timer::Heartbeat);
+        settle_without_store(group);
+    }
+    group.members[0].view().role
 }
 
 #[test]
@@ -101,26 +111,30 @@ fn a_loss_of_power_in_any_order_of_the_queues_keeps_each_acknowledged_put() {
 #[test]
 fn a_leader_hands_over_only_once_its_stores_queue_has_long_kept_it_from_writing() {
     let mut group = led_with_two_queues(3);
-    let pass = |group: &mut Group, seconds: u64| {
-        for _ in 0..seconds * 2 {
-            group.now = Time(group.now.0 + SECOND / 2);
-            group.fire(0, Timer::Heartbeat);
-            settle_without_store(group);
-        }
-        group.members[0].view().role
-    };
     let write = |group: &mut Group, number| {
         let token = group.ask(0, put(number));
         settle_without_store(group);
         group.answer(token).err()
     };
     assert_eq!((0..10).find_map(|number| write(&mut group, number)), None);
-    assert_eq!(pass(&mut group, 30), Role::Leader);
+    assert_eq!(role_after(&mut group, 30), Role::Leader);
     assert!(!group.members[0].is_disk_stalled());
 
     let refusal = (10..200).find_map(|number| write(&mut group, number));
     assert_eq!(refusal, Some(Error::TooManyRequests));
-    assert_eq!(pass(&mut group, 7), Role::Leader);
-    assert_eq!(pass(&mut group, 2), Role::Follower);
+    assert_eq!(role_after(&mut group, 7), Role::Leader);
+    assert_eq!(role_after(&mut group, 2), Role::Follower);
     assert!(group.members[0].is_disk_stalled());
+}
+
+#[test]
+fn a_new_member_catches_up_from_an_older_snapshot_while_the_stores_queue_hangs() {
+    let mut group = led_with_two_queues(3);
+    group.write((0..12).map(put));
+    assert!(group.members[0].view().log.base() > LogIndex::ZERO);
+    group.join();
+    let change = MembershipChange::single(Change::AddLearner(NodeId(4)));
+    group.ask(0, Request::ChangeMembers(change));
+    assert_eq!(role_after(&mut group, 30), Role::Leader);
+    assert_eq!(group.members[3].applied(), group.members[0].applied());
 }

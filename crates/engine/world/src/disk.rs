@@ -9,6 +9,7 @@
 //! takes.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 
 use quorate_vfs::{DiskError, DiskFailure, DiskOp, DiskPath, MemDisk, PowerLoss, ReadDisk as _};
 use serde::{Deserialize, Serialize};
@@ -230,31 +231,43 @@ impl NodeDisk {
                 matches!(&batch.operations[*at], DiskOp::Write { file, .. } if file.is_in(dir))
             })
             .collect();
-        let total: u64 = exposed.iter().map(|part| part.bytes.end - part.bytes.start).sum();
-        if writes.is_empty() || total == 0 {
+        let Some((target, room)) = rest_of_part(exposed, place).filter(|_| !writes.is_empty())
+        else {
             return false;
-        }
+        };
         let at = writes[scale(which, writes.len() as u64) as usize];
         let DiskOp::Write { file, offset, data } = &batch.operations[at] else {
             unreachable!("it is one of the writes")
         };
-        let mut to = scale(place, total);
-        for part in exposed {
-            let length = part.bytes.end - part.bytes.start;
-            if to < length {
-                let begin = part.bytes.start + to;
-                if *file == part.file && *offset == begin {
-                    return false;
-                }
-                let fits = (part.bytes.end - begin).min(data.len() as u64) as usize;
-                let data = data.slice(..fits);
-                batch.operations.remove(at);
-                self.overwrite(&part.file, begin, &data);
-                return true;
-            }
-            to -= length;
+        if file == target && *offset == room.start {
+            return false;
         }
-        unreachable!("the place lies in one of the parts")
+        let data = data.slice(..data.len().min((room.end - room.start) as usize));
+        batch.operations.remove(at);
+        self.overwrite(target, room.start, &data);
+        true
+    }
+
+    /// Like [`misdirect_write`](Self::misdirect_write), for one of these earlier writes. It leaves
+    /// zeros behind.
+    pub(crate) fn misdirect_past_write(&mut self, writes: &[Exposed], exposed: &[Exposed]) -> bool {
+        let write = writes.get(scale(self.damage.next_u64(), writes.len() as u64) as usize);
+        let landing = rest_of_part(exposed, self.damage.next_u64());
+        let (Some(Exposed { file, bytes }), Some((target, room))) = (write, landing) else {
+            return false;
+        };
+        if file == target && bytes.start == room.start {
+            return false;
+        }
+        let data = self.contents.read(file, bytes.start, (bytes.end - bytes.start) as usize);
+        let data = data.expect("what is exposed is there");
+        self.overwrite(file, bytes.start, &vec![0; data.len()]);
+        self.overwrite(
+            target,
+            room.start,
+            &data[..data.len().min((room.end - room.start) as usize)],
+        );
+        true
     }
 
     /// Puts bytes on the medium, below whatever the page cache has there.
@@ -430,4 +443,17 @@ impl DiskConfig {
         let tail = if in_tail { self.tail.as_nanos() * u64::from(pick) / threshold } else { 0 };
         Nanos::from_nanos(jitter).saturating_add(Nanos::from_nanos(tail))
     }
+}
+
+/// The exposed part with the byte that `random` selects, from that byte on.
+fn rest_of_part(exposed: &[Exposed], random: u64) -> Option<(&DiskPath, Range<u64>)> {
+    let length = |part: &Exposed| part.bytes.end - part.bytes.start;
+    let mut skipped = scale(random, exposed.iter().map(length).sum());
+    for part in exposed {
+        if skipped < length(part) {
+            return Some((&part.file, part.bytes.start + skipped..part.bytes.end));
+        }
+        skipped -= length(part);
+    }
+    None
 }

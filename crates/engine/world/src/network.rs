@@ -228,11 +228,13 @@ pub(crate) struct Link {
     pub(crate) blocks: u32,
     /// Whether the link is healed, so that faults no longer affect it.
     pub(crate) healed: bool,
+    /// Whether the link is [cut](crate::World::cut_link), healed or not.
+    pub(crate) cut: bool,
 }
 
 impl Link {
     pub(crate) fn is_blocked(&self) -> bool {
-        self.blocks > 0 && !self.healed
+        self.cut || self.blocks > 0 && !self.healed
     }
 
     /// The delay that slow-link faults add to the next message.

@@ -89,6 +89,21 @@ pub trait System: Sized {
         None
     }
 
+    /// The earlier writes to a node's files of a kind that may turn out to have been
+    /// [misdirected](crate::Fault::MisdirectedWrite); `None` if that fault takes the next write.
+    ///
+    /// A log that has lost its newest write has the bytes of a crash, so the fault is fair only
+    /// once another write has followed. Each of these writes must have replaced zeros.
+    #[doc(hidden)]
+    fn past_writes(
+        &self,
+        _node: NodeId,
+        _files: FileKind,
+        _view: &View<'_, Self>,
+    ) -> Option<Vec<Exposed>> {
+        None
+    }
+
     /// The kind of a message, by which [`Fault::Intercept`](crate::Fault::Intercept) chooses its
     /// victims.
     fn message_kind(&self, _message: &Self::Message) -> &'static str {

@@ -308,10 +308,7 @@ impl<S: System> World<S> {
                 self.state.counters.add(Count::DiskFailure, u64::from(result.is_err()));
                 self.state.start_disk(node, lane);
                 if let Some((files, into)) = misdirected {
-                    self.damaged(node, files)?;
-                    if into != files {
-                        self.damaged(node, into)?;
-                    }
+                    self.damaged_by_write(node, files, into)?;
                 }
                 self.offer(node, PendingInput::Disk { token, result })
             }

@@ -216,8 +216,9 @@ impl<S: System> World<S> {
                 None => self.state.deactivate(index),
             },
             Fault::BitRot { files, bits, .. } => return self.rot(index, node, *files, *bits),
-            // The fault waits for a write.
-            Fault::MisdirectedWrite { .. } => {}
+            Fault::MisdirectedWrite { files, into, .. } => {
+                return self.misdirect_past_write(index, node, *files, into.unwrap_or(*files));
+            }
             other => unreachable!("{} does not happen at one instant", other.kind()),
         }
         Ok(())
@@ -241,6 +242,27 @@ impl<S: System> World<S> {
         }
         self.state.deactivate(index);
         if changed > 0 { self.damaged(node, files) } else { Ok(()) }
+    }
+
+    /// Moves an earlier write elsewhere, if the system [offers](System::past_writes) those.
+    /// Otherwise the fault waits for a write.
+    fn misdirect_past_write(
+        &mut self,
+        index: u32,
+        node: NodeId,
+        files: FileKind,
+        into: FileKind,
+    ) -> Result<(), Stop<S::Violation>> {
+        let view = View { nodes: &self.nodes, state: &self.state };
+        let Some(writes) = self.system.past_writes(node, files, &view) else { return Ok(()) };
+        let misdirected = self.exposed(node, into).is_some_and(|exposed| {
+            self.damage(node, |disk| disk.misdirect_past_write(&writes, &exposed))
+        });
+        if misdirected {
+            self.state.count_effect(index);
+        }
+        self.state.deactivate(index);
+        if misdirected { self.damaged_by_write(node, files, into) } else { Ok(()) }
     }
 
     /// Misdirects a write of the batch that is about to be carried out, if a fault waits for one
@@ -289,6 +311,17 @@ impl<S: System> World<S> {
     /// Lets a fault destroy durable data.
     pub(super) fn damage<T>(&mut self, node: NodeId, fault: impl FnOnce(&mut NodeDisk) -> T) -> T {
         self.state.change_disk(node, Some(DiskOutcome::Damaged), |state| fault(state.disk(node)))
+    }
+
+    /// Reports a misdirected write, which is missing from some files and has landed in others.
+    pub(super) fn damaged_by_write(
+        &mut self,
+        node: NodeId,
+        files: FileKind,
+        into: FileKind,
+    ) -> Result<(), Stop<S::Violation>> {
+        self.damaged(node, files)?;
+        if into == files { Ok(()) } else { self.damaged(node, into) }
     }
 
     /// Reports a damaged disk to the system's invariants; no process is notified.

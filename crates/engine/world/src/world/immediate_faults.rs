@@ -53,6 +53,26 @@ impl<S: System> World<S> {
         }
     }
 
+    /// Drops all messages from one node to another, until the links are
+    /// [restored](World::restore_links).
+    ///
+    /// # Panics
+    /// When there is no such node.
+    #[doc(hidden)]
+    pub fn cut_link(&mut self, from: NodeId, to: NodeId) {
+        self.state.link_mut(from, to).cut = true;
+        self.state.update_connections();
+    }
+
+    /// Opens the links that were [cut](World::cut_link).
+    #[doc(hidden)]
+    pub fn restore_links(&mut self) {
+        for (from, to) in self.state.pairs() {
+            self.state.link_mut(from, to).cut = false;
+        }
+        self.state.update_connections();
+    }
+
     /// Lets a fault strike now. A node that it kills stays down until it is [let
     /// go](World::let_go). Returns whether anything changed: the system may spare files from rot,
     /// as in a schedule, and a misdirected read takes effect only when the process starts.

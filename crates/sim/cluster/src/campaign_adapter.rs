@@ -100,8 +100,12 @@ impl Describe for Schedule {
                 drills.component_name()
             )];
         }
-        let mut lines =
-            vec![format!("{}, heal at {}", settings(&self.cluster), self.phases.heal_at)];
+        let mut first = format!("{}, heal at {}", settings(&self.cluster), self.phases.heal_at);
+        if !self.phases.absent.is_empty() {
+            let absent = Vec::from_iter(self.phases.absent.iter().map(ToString::to_string));
+            first += &format!(", at first without {}", absent.join(" and "));
+        }
+        let mut lines = vec![first];
         lines.extend(self.faults.iter().map(ToString::to_string));
         let sent = SentRequests::of(self);
         lines.extend(self.operator.operations.iter().map(|change| sent.of_operator(change)));

@@ -13,67 +13,49 @@ macro_rules! exceptions {
     };
 }
 
-// Each reason begins with the check that makes the exception.
+// Each reason begins with the check that makes the exception. An entry has to fit one of the groups.
 exceptions! {
-    /// Fault model: damage does not strike, since the other members could not repair it.
-    DamageLeftOut,
-    /// Fault model: the operator reuses ids, which a server never does. A new machine without a
-    /// leader does not hear that its id has run before from a peer that has missed the removal.
-    AnswerAboutFormerMachine,
-    /// Fault model: for the same reason, a peer that has missed an id's return does not refuse it.
-    RemovedIdReturns,
+    // No protocol could do better: the data is gone, or nobody can know what happened.
+
+    /// Liveness: damage has hit a quorum, and each member's log falls short of what the others have
+    /// lost, or its store lacks a record that nobody has. Whoever led might drop an acknowledged write.
+    BeyondRepair,
     /// StartsAgain: a damaged member whose log names no peer, or may have lost the entries that
-    /// did, cannot fetch what it lost.
+    /// did, has nobody to ask for what it lost.
     RefusesAsSoleMember,
-    /// StopsForItsDisk: a member may halt on damage to its store, so that its next start skips the
-    /// file.
-    StopsForDamage,
-    /// AcknowledgedIsDurable: damage has destroyed entries from the log's first rot on, or all
-    /// snapshots. The member has to abstain instead.
-    EntriesLostToDamage,
-    /// MonotonicMatch: a follower has reported such a loss, so its match index goes back.
-    MatchLostToDamage,
-    /// PromotedInStep: the leader cannot know what the learner lost to damage or to a later leader.
-    LearnerLostEntries,
-    /// RotRepaired: the run ended before the member could repair the rot, or the member was
-    /// removed.
-    RotNotYetRepaired,
+    /// Liveness: such a member waits for a person.
+    RefusingMemberStaysDown,
     /// RepairsAlone: neither a checksum nor the log can restore the bytes
     /// (`docs/operating/recovery.md`).
     BeyondRepairAlone,
-    /// AsDocumented: while authentication is off, a follower may refuse a renewal by its own, older
-    /// state.
-    RenewalJudgedLocally,
-    /// RefusalHasCause: a follower seems fit again, but has reported lost entries in this term, or
-    /// was silent, which a leader whose clock was set back remembers longer. Or a voter only lags.
-    ChangeRefused,
-    /// AsDocumented: the member's disk is busy, and the model does not count the bytes that wait for it.
-    QueueMayBeFull,
-    /// AsDocumented: a write has waited for its token, and the step that refuses it has also
-    /// applied a snapshot or an entry that frees space, before which the store may have been full.
-    StoreMayBeFull,
-    /// BoundedSteps: the step has work that the store does not divide (`docs/limits/server.md`).
-    IndivisibleWork,
-    /// StepsDoNotWait: a repair reads in its step, and a received store is listed and measured in
-    /// the step in which it replaces the old one (`docs/limits/server.md`).
-    ReadNotDeferred,
-    /// PlaceKept: a client may have deleted a range with the lock's key.
-    LockKeyDeleted,
-    /// The history: a clock jumped forward by too little to be noticed, so the checker judges all
-    /// but the length of leases. NoEarlyExpiry allows them to be shorter by just those jumps.
+    /// AcknowledgedIsDurable: damage has destroyed entries from the log's first rot on, or all
+    /// snapshots. The member has to be in doubt instead.
+    EntriesLostToDamage,
+    /// MonotonicMatch: a follower has reported such a loss, so its match index goes back.
+    MatchLostToDamage,
+    /// PromotedInStep: the leader has not heard yet what the learner lost to damage or to a later
+    /// leader.
+    LearnerLostEntries,
+    /// The history: a clock jumped forward by too little to tell it from the passing of time, so the
+    /// checker judges all but the length of leases. NoEarlyExpiry allows them to be shorter by just
+    /// those jumps.
     LeaseShortenedByClock,
-    /// LeaseExclusion, ReadSafety: a clock jumped during a read lease, which then outlived the
-    /// leadership. The run ends there, and its history so far is judged.
+    /// LeaseExclusion, ReadSafety: a clock jumped during a read lease, which rests on clocks alone
+    /// and is off by default. The run ends there, and its history so far is judged.
     ReadLeaseVoidedByClock,
-    /// CorruptionNoticed: the altered write was refused or is compacted, so that no hash differs.
+    /// CorruptionNoticed: the altered write was refused or is compacted, so that no store differs.
     AlterationVanished,
-    /// CorruptionNoticed: no store is altered while a disk is damaged, since a repair may replace it.
-    AlterationLeftOut,
+    /// PlaceKept: a client may have deleted a range with the lock's key, which ends a lock in etcd.
+    LockKeyDeleted,
+    /// Liveness: a member that was to stay down is started, since a quorum or the operator needs
+    /// it.
+    AbsentMemberNeeded,
+
+    // Progress takes as long as its work does. Each gets more time only while it advances.
+
     /// Liveness: faults may hold up dozens of changes, so the cluster has half its bound after
     /// each.
     OperatorBacklog,
-    /// Liveness: the operator skips a change that makes no sense any more, and records why.
-    OperatorSkipped,
     /// Liveness: a watcher with a small window gets more time while it advances every second.
     SlowWatcher,
     /// Liveness: under constant writes a follower may be behind at every poll. It gets a second to
@@ -87,11 +69,52 @@ exceptions! {
     /// Liveness: the operator or a compaction waits for a hash, which gets more time while a member
     /// works on it.
     SlowHash,
-    /// Liveness: a member that refuses its disk waits for a person. StartsAgain judges the refusal.
-    RefusingMemberStaysDown,
-    /// Liveness: a member that was to stay down is started, since a quorum or the operator needs
-    /// it.
-    AbsentMemberNeeded,
+
+    // One run cannot test everything at once. Other runs do what this one leaves out.
+
+    /// Fault model: this run spares a quorum of disks, so that it has to recover whatever happens.
+    DamageLeftOut,
+    /// RotRepaired: the run ended before the member could repair the rot, for which runs with a quiet
+    /// phase wait. Or the member was removed.
+    RotNotYetRepaired,
+    /// CorruptionNoticed: no store is altered while a disk is damaged, since a repair may replace it.
+    AlterationLeftOut,
+    /// Liveness: the operator skips a change that makes no sense any more, and records why.
+    OperatorSkipped,
+
+    // The simulator is harsher than a real cluster: its operator reuses ids, which a server never does.
+
+    /// Fault model: a new machine without a leader does not hear that its id has run before from a
+    /// peer that has missed the removal.
+    AnswerAboutFormerMachine,
+    /// Fault model: a peer that has missed an id's return does not refuse it.
+    RemovedIdReturns,
+
+    // A check knows less than the member, and has to allow either answer.
+
+    /// RefusalHasCause: a follower seems fit again, but has reported lost entries in this term, or
+    /// was silent, which a leader whose clock was set back remembers longer. Or a voter only lags.
+    ChangeRefused,
+    /// AsDocumented: a write has waited for its token, and the step that refuses it has also
+    /// applied a snapshot or an entry that frees space, before which the store may have been full.
+    StoreMayBeFull,
+
+    // The store could do better, at a price. `docs/limits/server.md` has each as a limit.
+
+    /// Liveness: a half-connected leader keeps its quorum, and the members that it does not reach
+    /// serve nobody. They would have to pass their messages through the others.
+    LeaderOutOfReach,
+    /// StopsForItsDisk: a member may halt on damage to its store, so that its next start skips the
+    /// file.
+    StopsForDamage,
+    /// AsDocumented: while authentication is off, a follower judges a renewal by its own, older
+    /// state. Otherwise its disk could delay renewals.
+    RenewalJudgedLocally,
+    /// BoundedSteps: the step has work that the store does not divide.
+    IndivisibleWork,
+    /// StepsDoNotWait: a member without peers searches its disk for a lost record in one step, and
+    /// one that is about to halt finds out where a received snapshot is damaged.
+    ReadNotDeferred,
 }
 
 impl Exception {

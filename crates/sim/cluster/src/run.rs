@@ -4,6 +4,7 @@
 //! deadline. Invariants check every step; the checker judges the history at the end.
 
 mod altered_entries;
+mod beyond_repair;
 mod committed_log_as_watch;
 mod corruption_phase;
 mod deadline;
@@ -12,7 +13,9 @@ mod engine_adapter;
 mod history_annotations;
 mod liveness;
 mod member_progress;
+mod outsiders;
 mod quiet_phases;
+mod removed_members;
 mod state_at_step;
 mod voided_read_lease;
 
@@ -131,6 +134,10 @@ fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<Classif
         let healed = WorldTime::ZERO + schedule.phases.heal_at;
         world.run_until(healed)?;
         if let Some(missing) = liveness::run(world, schedule)? {
+            if beyond_repair::explains(world) {
+                world.mark(Exception::BeyondRepair.mark());
+                return Ok(None);
+            }
             return Ok(Some(liveness_failure(world.now().since(healed), missing)));
         }
         Cluster::check(world, invariants::Event::End)?;
@@ -336,11 +343,13 @@ fn judge_history(outcome: &mut Run, schedule: &Schedule) -> Option<ClassifiedFai
 fn missed_floor(schedule: &Schedule, outcome: &Run) -> Option<&'static str> {
     let floors = &schedule.floors;
     let before_heal = outcome.operations.ok.saturating_sub(outcome.operations.ok_after_heal);
+    let can_recover = !outcome.marks.contains_key(Exception::BeyondRepair.mark());
+    let after_heal = outcome.operations.ok_after_heal;
     [
         (outcome.commits < floors.commits, "commits"),
         (outcome.elections < floors.elections, "elections"),
         (before_heal < floors.operations, "operations"),
-        (outcome.operations.ok_after_heal < floors.operations_after_heal, "operations_after_heal"),
+        (can_recover && after_heal < floors.operations_after_heal, "operations_after_heal"),
     ]
     .into_iter()
     .find_map(|(missed, floor)| missed.then_some(floor))

@@ -106,6 +106,29 @@ pub fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
     parts.into_iter().filter(|part| !part.bytes.is_empty()).collect()
 }
 
+/// The batches of the log that may turn out to have been written elsewhere: those that an intact
+/// seal follows in their segment. Without one, the log would have the bytes of a crash.
+pub fn followed_batches(disk: &MemDisk) -> Vec<Exposed> {
+    let mut batches = Vec::new();
+    for segment in log_segments(disk).iter().filter(|_| log_is_durable(disk)) {
+        // The offsets at which batches begin, after the first; and how many of those have a seal.
+        let mut starts = Vec::new();
+        let mut sealed = 0;
+        let mut follows_seal = false;
+        let shown = inspect::segment(disk, segment, None, |found| {
+            if std::mem::take(&mut follows_seal) {
+                starts.push(found.offset);
+            }
+            if let ItemKind::Seal(_) = found.what {
+                (follows_seal, sealed) = (true, starts.len());
+            }
+        });
+        let pairs = starts[..sealed].windows(2).filter(|_| shown.is_ok());
+        batches.extend(pairs.map(|at| Exposed { file: segment.file.clone(), bytes: at[0]..at[1] }));
+    }
+    batches
+}
+
 /// The parts of a segment's last sealed batch that may rot, sector by sector. Faults leave
 /// sectors alone that a few flips would make zero, as if they had never been written.
 fn end(disk: &MemDisk, segment: &Segment, batch: &Range<u64>) -> Vec<Exposed> {

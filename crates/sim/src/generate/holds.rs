@@ -19,6 +19,7 @@ const HOLD_TENTHS: Within<u32> = Within::new(2, 40);
 const MAX_HOLD_SHARE: u64 = 8;
 const AIMED_CLIENTS: u32 = 3;
 const MAX_AIMED_FAULTS: u64 = 4;
+const AIMED_JUMP_SHARE: u32 = 250_000;
 /// The steps of held members that an aimed fault lets pass.
 const AIMED_FAULT_STEPS: Within<u32> = Within::new(1, 60);
 /// Where stores rot, a held member's does so in bursts of so many faults.
@@ -89,6 +90,13 @@ fn aim_faults(schedule: &mut Schedule, stream: &mut Stream) {
         let (fault, times) =
             (stream.pick(&faults).clone(), AIMED_FAULT_STEPS.draw_magnitude(stream));
         schedule.faults.push(waiting(HELD, times, fault, span, stream));
+    }
+    // A jump is over at once, and would hardly meet a hold by chance. Moving it keeps the sum.
+    for scheduled in &mut schedule.faults {
+        if matches!(scheduled.fault, Fault::ClockJump { .. }) && stream.chance(AIMED_JUMP_SHARE) {
+            let times = AIMED_FAULT_STEPS.draw_magnitude(stream);
+            *scheduled = waiting(HELD, times, scheduled.fault.clone(), span, stream);
+        }
     }
     // Single flips mostly hit bytes that nobody reads before the scrubber has had them repaired.
     let rots = |fault: &&Fault| matches!(fault, Fault::BitRot { files: FileKind::Store, .. });

@@ -17,12 +17,15 @@ mod leases;
 mod locks;
 mod membership;
 mod watches;
+mod zone;
 
 use quorate_sim_cluster::store_segment_bytes;
 
 use crate::Seed;
 use crate::engine::nemesis::SeededNemesis;
-use crate::engine::{Nanos, NodeConfig, NodeId, NoiseSeed, Stream};
+use crate::engine::{
+    Fault, FileKind, Nanos, NodeConfig, NodeId, NoiseSeed, ScheduledFault, Stream,
+};
 use crate::scenario::{Choices, LimitsSpec, Quantity, Scenario, Spec, Within};
 use crate::schedule::{
     ClockPlan, ClusterPlan, FORMAT, LeasePlan, LimitsPlan, OperatorAction, Phases, Schedule,
@@ -39,6 +42,8 @@ const MAX_ALARM_TIME: Nanos = Nanos::from_secs(4);
 const AUTO_COMPACTION_SHARE: u32 = 150_000;
 const MIN_RETENTION: Nanos = Nanos::from_millis(300);
 const MAX_RETENTION: Nanos = Nanos::from_millis(1_500);
+/// The share of misdirected reads and writes that are the log's.
+const MISDIRECTED_IN_LOG_SHARE: u32 = 300_000;
 /// The longest time that the operator waits for old messages to drain.
 const MAX_DRAIN_TIME: Nanos = Nanos::from_millis(2_500);
 
@@ -54,7 +59,9 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     let clients = spec.cluster.clients.draw(&mut draw.stream("clients", 0, 0));
     let everybody = clients + leases::count(spec, draw);
     let nodes = cluster.member_nodes();
-    let faults = nemesis.faults(nodes, everybody, &|at| churn.members_around(at));
+    let mut faults = nemesis.faults(nodes, everybody, &|at| churn.members_around(at));
+    misdirect_in_log(draw, &mut faults);
+    zone::spread(spec, draw, nodes, &mut faults);
     let clock = |node: NodeConfig| ClockPlan { offset: node.clock_offset, drift: node.clock_drift };
     let mut schedule = Schedule {
         format: FORMAT,
@@ -103,6 +110,26 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     schedule.cluster.lease = lease(spec, draw, &schedule);
     extend_budget_for_catch_up::allow_for(&mut schedule);
     schedule
+}
+
+/// Aims some misdirected reads and writes at the log. The engine spares it, since the logs of most
+/// systems could not survive that.
+fn misdirect_in_log(draw: Draw, faults: &mut [ScheduledFault]) {
+    let mut stream = draw.stream("misdirected-in-log", 0, 0);
+    for scheduled in faults {
+        match &mut scheduled.fault {
+            Fault::MisdirectedRead { files, .. } if stream.chance(MISDIRECTED_IN_LOG_SHARE) => {
+                *files = FileKind::Log;
+            }
+            Fault::MisdirectedWrite { files, into, .. }
+                if stream.chance(MISDIRECTED_IN_LOG_SHARE) =>
+            {
+                *into = Some(into.unwrap_or(*files)).filter(|into| *into != FileKind::Log);
+                *files = FileKind::Log;
+            }
+            _ => {}
+        }
+    }
 }
 
 /// Adds a last crash, whose victim returns only after the others have recovered without it.

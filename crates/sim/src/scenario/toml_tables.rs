@@ -165,6 +165,7 @@ const MARKS: &[&str] = &[
     "linearizable-read",
     "linearizable-read-at-follower",
     "leader-observed",
+    "live-beside-outsiders",
     "live-without-some",
     "leaders-disk-hung",
     "followers-disk-hung",
@@ -201,6 +202,8 @@ const MARKS: &[&str] = &[
     "refused-as-written-twice",
     "refused-by-auth",
     "refused-by-store",
+    "removed-member-stopped",
+    "renewal-streamed",
     "replaced-member-returned",
     "scrub-found-damage",
     "scrub-found-log-damage",
@@ -383,8 +386,8 @@ table! {
         /// How many [drills](../internals/drills.md) of a single component a run has, and at most
         /// how many drills of recovery. Drills reach states that a whole cluster rarely does.
         drills: u32 = 0,
-        /// The share of runs in which some members stay down at first after the faults, so that a
-        /// quorum has to recover without them.
+        /// The share of runs in which some members stay down or half connected at first after the
+        /// faults, so that a quorum has to recover without them.
         ///
         /// Default: `"25%"`.
         absent: Ppm = Ppm(250_000) => "single",

@@ -3,17 +3,17 @@
 //! Faults of the network, of clocks and of processes, losses of power and failed disk operations
 //! strike whenever the schedule says. Three kinds are limited here, since no protocol survives them
 //! in every state: damage to durable data, the replacement of a disk, and members that stay down.
-//! Damage beyond these limits strikes copies of disks instead (`recovery_drills`,
-//! `sole_member_repairs`, `refuses_lost_disk`). [`exposed`](crate::nodes::exposed) finds the bytes
-//! of a file that may rot.
+//! [`exposed`](quorate_oracle::disk_layout::exposed) finds the bytes of a file that may rot.
 //!
 //! A member counts as damaged until it has read the damaged bytes, has caught up, and is out of
-//! doubt. Any number of members may be damaged at once, while the others are a quorum. At rest all
-//! logs but one may be: a member in doubt can then tell that the intact log has what it lost. While
+//! doubt. A cluster is sure to recover while the other members are a quorum. At rest all logs but
+//! one may be damaged: a member in doubt can then tell that the intact log has what it lost. While
 //! logs grow it often cannot, since it may have committed an entry with another damaged member.
+//! Most runs stay within that limit. The [others](QuorumDamage) have none.
 //!
-//! Damage spares the last batch of a log as far as it would look like a torn write. No write to the
-//! log is misdirected: the log would have the bytes of a crash before that write.
+//! No run leaves a log with the bytes of a crash before an acknowledged write, which no reader could
+//! notice. So damage spares the last batch as far as it would look torn, and a write to the log is
+//! misdirected only if another one follows.
 //!
 //! A replaced machine gets its old id, where a server would draw a new one. So the simulator drops
 //! a peer's answer that the machine has run before, and delivers messages of an id that was added
@@ -40,6 +40,15 @@ pub(crate) fn unnoticed_jumps(schedule: &Schedule) -> Nanos {
     Nanos::from_nanos(jumps.filter(|by| (0..MIN_NOTICED_JUMP_NS).contains(by)).sum::<i64>() as u64)
 }
 
+/// What a run does about damage that leaves no quorum of sound disks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum QuorumDamage {
+    #[default]
+    LeftOut,
+    Allowed,
+    Done,
+}
+
 impl ShadowCluster {
     /// Whether a fault may damage a member's files. `asked` is the operator's pending configuration,
     /// and `at_rest` has the absent members once no scheduled fault strikes any more.
@@ -55,7 +64,26 @@ impl ShadowCluster {
             || at_rest.is_some_and(|absent| {
                 asked.is_none() && self.may_damage_at_rest(node.index(), files, absent)
             });
-        !self.exceptions.allow(Exception::DamageLeftOut, !is_repairable)
+        is_repairable || self.may_damage_a_quorum()
+    }
+
+    /// Decides on a fault after which the cluster may be beyond repair.
+    fn may_damage_a_quorum(&self) -> bool {
+        let is_left_out = self.quorum_damage.get() == QuorumDamage::LeftOut;
+        if !is_left_out {
+            self.quorum_damage.set(QuorumDamage::Done);
+        }
+        !self.exceptions.allow(Exception::DamageLeftOut, is_left_out)
+    }
+
+    pub(crate) fn has_damaged_a_quorum(&self) -> bool {
+        self.quorum_damage.get() == QuorumDamage::Done
+    }
+
+    /// Whether the operator may ask for a group. One that depends on a damaged disk does as much
+    /// harm as damage to its quorum.
+    pub(crate) fn may_change_to(&self, group: &Configuration) -> bool {
+        self.has_sound_quorum(group, None) || self.may_damage_a_quorum()
     }
 
     /// Whether the other members can repair a member's disk: they have committed something, and
@@ -100,7 +128,7 @@ impl ShadowCluster {
     }
 
     /// Whether the members with sound disks are a quorum of a group, without the member `but`.
-    pub(crate) fn has_sound_quorum(&self, group: &Configuration, but: Option<NodeId>) -> bool {
+    fn has_sound_quorum(&self, group: &Configuration, but: Option<NodeId>) -> bool {
         let sound = self.members_where(|it| it.damage.is_none() && Some(it.node) != but);
         Group::of(group).has_quorum(sound)
     }
@@ -111,8 +139,7 @@ impl ShadowCluster {
         let is_fatal = fault.destroys()
             && !is_repaired_by_one
             && !self.can_do_without(&[absent, &nodes].concat(), &[]);
-        !nodes.iter().any(|node| absent.contains(node))
-            && !self.exceptions.allow(Exception::DamageLeftOut, is_fatal)
+        !nodes.iter().any(|node| absent.contains(node)) && (!is_fatal || self.may_damage_a_quorum())
     }
 
     /// The members that stay down after the faults: those that the schedule names, unless a quorum

@@ -13,8 +13,8 @@
 //! They derive durability, configurations, quorums and the expiry of leases by themselves. In these
 //! cases the member decides whether a check applies. Each item says why, and what limits the harm
 //! of a wrong answer.
-//! - Queue length, for AsDocumented, for `TooManyRequests`. The queues also hold the member's own
-//!   requests and its peers'. They have to be empty at rest, and the drills of requests count them.
+//! - Queue length and unwritten bytes, for AsDocumented, for `TooManyRequests`. The queues also
+//!   hold the member's own requests and its peers'. They have to be empty at rest, and the drills of requests count them.
 //! - Store size and files, for AsDocumented, for `NoSpace`; `SlowHash`, `SlowScrub`. The size
 //!   includes what is not swept yet. FullOnlyWithData compares it with the readable history after
 //!   each sweep, and at rest the real files are compared with that too.
@@ -34,6 +34,8 @@
 //! - Abstaining, for QuorumLog, NoDisjointQuorums, TimeBounds. It depends on what the damage
 //!   destroyed. Only a member with a damaged disk may abstain, and Specification derives when it
 //!   has to.
+//! - How far its doubt reaches, for Liveness (`BeyondRepair`). It may not know the end of its log.
+//!   Runs that spare a quorum have to recover, and the enumerations of the log bound the doubt.
 //! - Long work, an incoming snapshot, a busy disk at rest, followers' windows, for TimeBounds,
 //!   Liveness. The member schedules this work itself. Phases have deadlines; WithinLimits counts
 //!   messages.
@@ -177,7 +179,11 @@ impl Invariants {
         let members = schedule.cluster.member_nodes() as usize;
         let drills = recovery_drills::Drills::new(&schedule);
         let all = RefCell::new(all(&schedule, members));
-        Invariants { shadow: ShadowCluster::new(members), all, drills, schedule }
+        let shadow = ShadowCluster::new(members);
+        if !schedule.spares_a_quorum() {
+            shadow.quorum_damage.set(fault_model::QuorumDamage::Allowed);
+        }
+        Invariants { shadow, all, drills, schedule }
     }
 
     /// Follows a step of any node in the shadow, and judges it.

@@ -97,8 +97,8 @@ pub(crate) struct ClientNode {
     is_recovering: bool,
     /// The member of the last request, unless it has failed to serve that.
     serving: Option<NodeId>,
-    /// The phase that a prober is probing.
-    phase: Phase,
+    /// The phase and the round that a prober is probing.
+    probing: (Phase, u32),
 }
 
 impl ClientNode {
@@ -122,7 +122,7 @@ impl ClientNode {
             recovery: AlarmRecovery::new(member.is_some()),
             is_recovering: false,
             serving: None,
-            phase: Phase::Recovery,
+            probing: (Phase::Recovery, 0),
         };
         if let Some(first) = client.planned() {
             io.set_timer(NEXT, first.think);
@@ -165,8 +165,8 @@ impl ClientNode {
         if let Some((member, _)) = self.probe {
             // A prober's first request coincides with the heal.
             let phase = if run.phase.is_healed() { run.phase } else { Phase::Recovery };
-            if self.phase != phase {
-                (self.phase, self.position) = (phase, 0);
+            if self.probing != (phase, run.probe_round) {
+                (self.probing, self.position) = ((phase, run.probe_round), 0);
                 self.recovery = AlarmRecovery::new(true);
                 return false;
             }
@@ -407,7 +407,7 @@ impl ClientNode {
         if let Some(next) = self.planned() {
             io.set_timer(NEXT, next.think);
         } else if let Some((member, _)) = self.probe {
-            run.counts.probers_done[member.index()] = true;
+            run.counts.probers_done[member.index()] = self.probing.1 == run.probe_round;
             // Lockers and watchers still rely on the probers to clear alarms.
             self.position -= 1;
             if run.phase.is_quiet() {

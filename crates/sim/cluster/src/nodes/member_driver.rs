@@ -10,8 +10,8 @@ use quorate_engine::{
 };
 use quorate_member::{
     Alarm, AlarmKind, BatchId, DiskQueue, Error, HaltReason, Input as MemberInput, LeaseResponse,
-    Member, Output, PeerMessage, Reader, Recovery, RecoveryError, Request, RequestToken, Response,
-    ResponseBody, StreamRequest, StreamResponse, Ticket, Time, Timer,
+    Member, Output, PeerMessage, Reader, Recovery, RecoveryError, RenewalRequest, Request,
+    RequestToken, Response, ResponseBody, StreamRequest, StreamResponse, Ticket, Time, Timer,
 };
 use quorate_mvcc::{OpenError, Revision, StreamId, WatchResponse};
 use quorate_oracle::etcd_model::{Kind, Route};
@@ -26,6 +26,7 @@ use super::backup_reader::BackupReader;
 use super::coverage_marks::Milestones;
 use super::member_disk::{MemberDisk, Waits, is_housekeeping, is_read_timer};
 use super::message::{Io, Message, mark_if};
+use super::renewal_streams::{RenewalStreams, renewed_by};
 use super::watch_streams::Streams;
 use super::{fault_triggers, member_settings, planted_mistakes};
 use crate::schedule::{Mistake, Schedule, StepsPlan};
@@ -47,6 +48,7 @@ pub(crate) struct MemberNode {
     pub(crate) activity: Activity,
     pending: BTreeMap<RequestToken, PendingRequest>,
     streams: Streams,
+    renewals: RenewalStreams,
     backup: BackupReader,
     next_token: u64,
     milestones: Milestones,
@@ -168,6 +170,8 @@ pub(crate) struct Answer {
 pub(crate) struct Call {
     pub(crate) request: Request,
     pub(crate) route: Route,
+    /// Whether it is a renewal on a stream, whose answer may be ahead of what the member has applied.
+    pub(crate) is_streamed: bool,
     /// `None` for the requests of a login, which need no credential.
     pub(crate) credential: Option<String>,
     /// The last index acknowledged to any client.
@@ -298,6 +302,7 @@ impl MemberNode {
             },
             pending: BTreeMap::new(),
             streams: Streams::default(),
+            renewals: RenewalStreams::default(),
             backup: BackupReader::new(!schedule.damages_disks()),
             next_token: 0,
             schedule: Arc::clone(schedule),
@@ -429,7 +434,20 @@ impl MemberNode {
             self.activity.timer = Some(timer);
         }
         self.monitor.note_input(now, &input, &self.member);
+        if let MemberInput::Request { token, credential, request } = &input
+            && self.is_streamed(request)
+        {
+            let leases = vec![renewed_by(request)];
+            let request = RenewalRequest::Renew { credential: credential.clone(), leases };
+            let renew = self.renewals.renew(now, *token, request);
+            return self.work(io, renew);
+        }
         self.work(io, |member, disk| member.handle(now, input, disk));
+    }
+
+    /// A driver that was written for 0.6.0 has neither threads nor streams of renewals.
+    fn is_streamed(&self, request: &Request) -> bool {
+        self.disk.has_threads() && renewed_by(request).is_some()
     }
 
     /// Lets the member take a step, and charges time for its work.
@@ -442,9 +460,11 @@ impl MemberNode {
         let waits = disk.0.waits.into_inner();
         if waits.for_bytes.is_some() || waits.for_metadata.is_some() {
             self.activity.waits = waits;
-            self.activity.is_about_damage = self.member.damage().next().is_some()
-                || self.member.health().repaired > repaired
-                || self.member.is_receiving_snapshot();
+            let is_repairing =
+                self.member.damage().next().is_some() || self.member.health().repaired > repaired;
+            let is_alone = self.member.view().configuration.members().len() <= 1;
+            self.activity.is_about_damage =
+                is_repairing && is_alone || self.member.is_receiving_snapshot();
         }
         self.activity.work += self.member.work_done() - before;
         let Some(steps) = self.steps else { return };
@@ -480,6 +500,7 @@ impl MemberNode {
             authorized: [false, true].map(|root| self.member.authorize(Some(vouched?), root)),
             request: request.clone(),
             route: Route::of(request),
+            is_streamed: self.is_streamed(request),
             credential,
             acknowledged,
             applied: self.member.applied(),
@@ -492,7 +513,8 @@ impl MemberNode {
 
     fn handle_outputs(&mut self, io: &mut Io<'_>) {
         let is_moment_awaited = io.is_moment_awaited();
-        while let Some(output) = self.member.poll() {
+        while let Some(output) = self.member.poll().or_else(|| self.renewals.poll(&mut self.member))
+        {
             self.monitor.note_output(&output, &self.member);
             if is_moment_awaited {
                 fault_triggers::of_output(&output, &self.member, io);
@@ -625,6 +647,7 @@ impl MemberNode {
         }
         let (is_linearizable_read, mark) = match pending.call.route {
             Route::Log | Route::Consensus => (false, "write-acknowledged"),
+            Route::Lessor if pending.call.is_streamed => (false, "renewal-streamed"),
             Route::Linearizable | Route::Lessor => (true, "linearizable-read"),
             Route::Serializable => (false, "serializable-read"),
         };

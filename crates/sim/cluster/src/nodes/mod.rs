@@ -14,6 +14,7 @@ mod member_driver;
 pub(crate) mod member_settings;
 mod message;
 mod planted_mistakes;
+mod renewal_streams;
 mod request_translation;
 pub(crate) mod state_features;
 pub(crate) mod step_descriptions;
@@ -140,6 +141,8 @@ pub(crate) struct SharedState {
     pub(crate) left_behind: BTreeSet<Bytes>,
     /// The member whose state is [held open](held_states).
     pub(crate) held: Option<NodeId>,
+    /// How often the present phase has begun again.
+    pub(crate) probe_round: u32,
 }
 
 /// The engine's [`View`], for code that does not know the run's [`System`].

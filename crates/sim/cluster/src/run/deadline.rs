@@ -7,8 +7,8 @@
 use quorate_engine::{Nanos, World, WorldTime};
 use quorate_oracle::symptom::Symptom;
 
-use super::PhaseResult;
 use super::engine_adapter::Cluster;
+use super::{PhaseResult, removed_members};
 use crate::check_exceptions::Exception;
 
 pub(super) const POLL_INTERVAL: Nanos = Nanos::from_millis(50);
@@ -70,6 +70,7 @@ impl Deadline {
         let backlog = |world: &World<Cluster>| world.system().planned_changes(&world.view()).len();
         let (mut left, mut counted) = (backlog(world), Vec::new());
         loop {
+            removed_members::stop(world)?;
             let now = world.now();
             if std::mem::replace(&mut left, backlog(world)) > left {
                 self.extend(Exception::OperatorBacklog, now + self.after_change);

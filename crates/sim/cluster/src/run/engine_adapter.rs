@@ -12,7 +12,7 @@ use quorate_history::{ClientId, EtcdOp, History, Model, Recorder};
 use quorate_member::{FirstStartMessage, Member, Standing};
 use quorate_mvcc::Revision;
 use quorate_oracle::consensus::Breach;
-use quorate_oracle::disk_layout::{directory, exposed};
+use quorate_oracle::disk_layout::{directory, exposed, followed_batches};
 use quorate_raft::{Configuration, LogIndex};
 use quorate_vfs::DiskPath;
 use serde_json::{Map, Value};
@@ -29,7 +29,7 @@ use crate::nodes::{
     OperatorContext, OperatorNode, SharedState, WatcherNode, from_timer_id, to_node, to_raft_id,
 };
 use crate::run_phase::Phase;
-use crate::schedule::{DiskPart, PlannedChange, Schedule};
+use crate::schedule::{DiskPart, FORMAT_WITH_ONE_QUEUE, PlannedChange, Schedule};
 
 /// The client id under which the history lists automatic compactions.
 pub(super) const AUTO_COMPACTION_CLIENT: ClientId = ClientId(1_000_000);
@@ -57,6 +57,9 @@ pub(crate) struct Cluster {
     pub(super) refusals: BTreeMap<NodeId, String>,
     /// The members that stay down at first when the faults are over.
     pub(super) absent: Vec<NodeId>,
+    pub(super) stops_removed_members: bool,
+    /// The members that have stopped because they were removed.
+    pub(super) stopped: BTreeSet<NodeId>,
     /// The member of whose disk a part hangs, which its driver plays.
     pub(super) hung: Option<(NodeId, DiskPart)>,
     /// The request for the members' state after a step, if the run is repeated for that.
@@ -89,6 +92,7 @@ impl Cluster {
             alarm_is_active: false,
             left_behind: BTreeSet::new(),
             held: None,
+            probe_round: 0,
         };
         Cluster {
             shared,
@@ -100,6 +104,8 @@ impl Cluster {
             replaced: vec![false; members],
             refusals: BTreeMap::new(),
             absent: Vec::new(),
+            stops_removed_members: schedule.removed_members_stop(),
+            stopped: BTreeSet::new(),
             hung: None,
             rewound: None,
             altered: None,
@@ -130,8 +136,9 @@ impl Cluster {
         self.operator_in(view).map_or(&[], OperatorNode::planned)
     }
 
-    /// Begins a phase. Members have to answer their probers anew in each.
+    /// Begins a phase, or the present one again. Members have to answer their probers anew.
     pub(super) fn enter(&mut self, phase: Phase) {
+        self.shared.probe_round += u32::from(self.shared.phase == phase);
         self.shared.phase = phase;
         self.note_reachable();
         match phase {
@@ -358,7 +365,7 @@ impl System for Cluster {
                 let mut context = OperatorContext {
                     committed: &self.committed.1,
                     may_replace: &|node| shadow.may_replace(node.index()),
-                    may_change_to: &|next| shadow.has_sound_quorum(next, None),
+                    may_change_to: &|next| shadow.may_change_to(next),
                     stays_down: &stays_down,
                     recorder: &mut self.shared.recorder,
                     held: self.shared.held,
@@ -419,6 +426,16 @@ impl System for Cluster {
             self.is_member(node) && self.shadow().may_damage_now(node, files, asked, at_rest);
         let disk = view.disk(node).filter(|_| allowed)?;
         Some(exposed(disk, files))
+    }
+
+    fn past_writes(
+        &self,
+        node: NodeId,
+        files: FileKind,
+        view: &View<'_, Cluster>,
+    ) -> Option<Vec<Exposed>> {
+        let is_offered = files == FileKind::Log && self.schedule.format > FORMAT_WITH_ONE_QUEUE;
+        view.disk(node).filter(|_| is_offered).map(followed_batches)
     }
 
     fn message_kind(&self, message: &Message) -> &'static str {

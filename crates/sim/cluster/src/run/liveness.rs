@@ -2,7 +2,8 @@
 //!
 //! In some runs a few members stay down at first. The others, who are a quorum, have to elect a
 //! leader, commit, serve every kind of request and finish changes of the membership without them.
-//! Then the absent members return, and within the same bound all members have to recover.
+//! Then the absent members return, and within the same bound all members have to recover. Some
+//! absent members are not down, but [half connected](super::outsiders).
 //!
 //! In some runs a member's disk hangs, mostly the leader's: all writes, the store's queue, or reads.
 //! It resumes only when the others have served every kind of request.
@@ -13,12 +14,14 @@ use quorate_mvcc::{Revision, SegmentId};
 use quorate_oracle::disk_layout::rot_to_repair;
 use quorate_oracle::symptom::Symptom;
 use quorate_raft::LogIndex;
+use quorate_vfs::DiskPath;
 use serde_json::json;
 
 use super::deadline::{Deadline, POLL_INTERVAL};
 use super::deadline_extensions::SlowClients;
 use super::engine_adapter::Cluster;
 use super::member_progress::{leader, missing_at_members, running};
+use super::outsiders::Outsiders;
 use super::{PhaseResult, Stopped, quiet_phases};
 use crate::check_exceptions::Exception;
 use crate::nodes::{ClusterNode, to_node};
@@ -45,13 +48,21 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
         world.mark("absent-needed");
         world.mark(Exception::AbsentMemberNeeded.mark());
     }
-    absent.iter().try_for_each(|node| world.keep_down(*node))?;
+    let outsiders = Outsiders::among(&absent, world, schedule);
+    // A quiet phase demands too much of an outsider, which therefore starts only after it.
+    let mut down =
+        absent.iter().filter(|it| schedule.phases.quiet || !outsiders.nodes.contains(it));
+    down.try_for_each(|node| world.keep_down(*node))?;
     heal(world, &absent);
     if schedule.phases.quiet
         && let Some(missing) = quiet_phases::come_to_rest(world, schedule)?
     {
         return Ok(Some(missing.within("quiet", |text| format!("and without a write, {text}"))));
     }
+    if let Some(missing) = outsiders.run(world, schedule)? {
+        return Ok(Some(missing));
+    }
+    let absent = world.system().absent.clone();
     world.system_mut().enter(Phase::Recovery);
     let hung = hang_disk(world, schedule);
     let mut deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
@@ -118,21 +129,22 @@ fn have_clients_worked(world: &World<Cluster>) -> bool {
 
 /// Lets the schedule's disk hang, if the others can do without its member, which counts as absent.
 fn hang_disk(world: &mut World<Cluster>, schedule: &Schedule) -> Option<NodeId> {
-    let (plan, system) = (schedule.hung_disk()?, world.system());
+    let plan = schedule.hung_disk()?;
     let leader = leader(world).map(|leader| to_node(leader.view().id));
     let node = leader.filter(|_| plan.prefers_leader).unwrap_or(plan.node);
+    let system = world.system();
     let absent = [&system.absent[..], &[node]].concat();
     let planned = system.planned_changes(&world.view());
     if system.absent.contains(&node) || system.shadow().needs_any(&absent, planned) {
         return None;
     }
+    world.system_mut().absent = absent;
     match plan.part {
         DiskPart::BothQueues => world.hang_disk(node),
         part => world.system_mut().hung = Some((node, part)),
     }
     world.mark(if leader == Some(node) { "leaders-disk-hung" } else { "followers-disk-hung" });
     let now = world.now();
-    world.system_mut().absent = absent;
     world.system_mut().record_fault(now, json!({ "kind": "disk_hangs", "node": node }));
     Some(node)
 }
@@ -184,33 +196,25 @@ fn rot_about_to_go(world: &World<Cluster>) -> Option<Symptom> {
         if is_damaged || !group.contains(member.view().id) {
             return None;
         }
-        let disk = world.view().disk(node)?;
-        if member.is_writing()
-            && let Some((file, byte)) = rot_to_repair(member, disk).next()
-        {
-            let text = format!("{node} has not written the repair of byte {byte} of {file}");
-            return Some(Symptom::new("repair-unwritten", text).about(&[&node, &file]));
-        }
-        let awaits_rewrite = |id| member.store().awaits_rewrite(id);
-        if let Some((file, byte)) = rot_to_repair(member, disk)
-            .find(|(file, _)| SegmentId::of_file(file.name()).is_some_and(awaits_rewrite))
-        {
-            let text = format!("{node} has not merged {file}, whose byte {byte} it has given up");
-            return Some(Symptom::new("given-up-unmerged", text).about(&[&node, &file]));
-        }
-        let is_replaced = |id| member.store().segments().iter().all(|segment| segment.id != id);
-        let (file, byte) = rot_to_repair(member, disk)
-            .find(|(file, _)| SegmentId::of_file(file.name()).is_some_and(is_replaced))?;
-        Some(
-            Symptom::new(
-                "replaced-file-kept",
-                format!(
-                    "{node} still keeps the replaced file {file}, whose byte {byte} has rotted"
-                ),
-            )
-            .about(&[&node, &file]),
-        )
+        rot_to_repair(member, world.view().disk(node)?).find_map(|(file, byte)| {
+            let (case, fate) = pending_removal(member, file)?;
+            let text = format!("byte {byte} of {file} has rotted at {node}, which {fate}");
+            Some(Symptom::new(case, text).about(&[&node, &file]))
+        })
     })
+}
+
+/// How the rot in a file may be about to go: a name for the case, and its description.
+fn pending_removal(member: &Member, file: &DiskPath) -> Option<(&'static str, &'static str)> {
+    if member.is_writing() {
+        return Some(("repair-unwritten", "has not written its repair"));
+    }
+    let segment = SegmentId::of_file(file.name())?;
+    if member.store().awaits_rewrite(segment) {
+        return Some(("given-up-unmerged", "has given the record up, and not merged the file"));
+    }
+    let is_replaced = member.store().segments().iter().all(|own| own.id != segment);
+    is_replaced.then_some(("replaced-file-kept", "has replaced the file, and still keeps it"))
 }
 
 fn missing_at_lockers(world: &World<Cluster>) -> Option<Symptom> {

@@ -73,14 +73,8 @@ fn missing_at_member(
     leader: &Member,
     applied: Option<LogIndex>,
 ) -> Option<Symptom> {
-    if !system.shared.counts.probers_done[node.index()] {
-        return Some(
-            Symptom::new(
-                "prober-unserved",
-                format!("the prober of {node} has not got all its answers"),
-            )
-            .about(&[&node]),
-        );
+    if let Some(missing) = unserved_prober(system, node) {
+        return Some(missing);
     }
     if !member.is_caught_up() {
         return Some(
@@ -108,6 +102,13 @@ fn missing_at_member(
         );
     }
     None
+}
+
+pub(super) fn unserved_prober(system: &Cluster, node: NodeId) -> Option<Symptom> {
+    (!system.shared.counts.probers_done[node.index()]).then(|| {
+        let text = format!("the prober of {node} has not got all its answers");
+        Symptom::new("prober-unserved", text).about(&[&node])
+    })
 }
 
 /// Whether the member list of `at` has a member's attributes. The operator may change peer URLs.

@@ -5,6 +5,7 @@
 //! Those draws are keyed, so removing an entry leaves the others unchanged. A `repro.toml` holds a
 //! schedule, and so survives a change of the generators.
 
+mod aftermath;
 mod buffer_sizes;
 mod cluster_config;
 mod disk_delays;
@@ -64,8 +65,8 @@ use crate::component_drills::Drills;
 /// format 4 it also draws a disk that hangs. Format 5 has holds, limited steps in more runs, and
 /// stores without a cache. Format 6 has drills of single components, and more kinds of requests. In
 /// format 7 the seed's draws also depend on the scenario's name, and a short run ends its recovery
-/// once that is shown. In format 8 a disk has two queues, reads take time,
-/// and the seed draws the delays of each.
+/// once that is shown. In format 8 a disk has two queues, reads take time, and the seed draws the
+/// delays of each. It also draws half-connected members, and whether damage spares a quorum.
 pub const FORMAT: u32 = 8;
 pub(crate) const FORMAT_WITHOUT_SHORT_RUNS: u32 = 6;
 pub(crate) const FORMAT_WITHOUT_COMPONENTS: u32 = 5;
@@ -388,6 +389,7 @@ pub struct Phases {
     pub event_budget: u64,
     /// Members that stay down at first when the faults are over, as far as the others are a quorum
     /// without them. The cluster has to be live all the same, and again once they have returned.
+    /// From format 8 on, the seed lets some of them run half connected instead.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<NodeId>,
     /// Whether members that are down at `heal_at` stay absent in preference to `absent`, so that

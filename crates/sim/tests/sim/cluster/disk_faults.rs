@@ -2,6 +2,7 @@
 
 use super::*;
 use quorate_sim::engine::{Count, FileKind};
+use quorate_sim::schedule::FORMAT;
 
 #[test]
 fn members_whose_disks_fail_are_started_again_and_lose_nothing() {
@@ -151,4 +152,41 @@ fn a_deadline_that_waits_for_a_slowed_batch_is_counted_as_an_exception() {
         assert_eq!(outcome.failure, None);
         assert_eq!(outcome.marks.get("exception:SlowedDiskBatch"), uses, "{factor}");
     }
+}
+
+/// The runs of the first seeds in the present format, of which some set no limit to damage.
+fn lived_by_seeds(schedule: &Schedule) -> Vec<Outcome> {
+    let of_seed = |seed| lived(Schedule { format: FORMAT, seed: Seed(seed), ..schedule.clone() });
+    let outcomes = Vec::from_iter((0..8).map(of_seed));
+    outcomes.iter().for_each(|outcome| assert_eq!(outcome.failure, None));
+    outcomes
+}
+
+#[test]
+fn a_member_notices_a_write_of_its_log_that_went_elsewhere() {
+    let node = NodeId(1);
+    let faults = vec![
+        at(700, Fault::Crash { node, down_for: Nanos::from_millis(100) }),
+        at(750, Fault::MisdirectedWrite { node, files: FileKind::Log, into: None }),
+    ];
+    let outcomes = lived_by_seeds(&Schedule { faults, ..quiet() });
+    let is_misdirected = |it: &&Outcome| it.counters.get(Count::MisdirectedWrite) == 1;
+    let misdirected = Vec::from_iter(outcomes.iter().filter(is_misdirected));
+    assert!(!misdirected.is_empty());
+    assert!(misdirected.iter().all(|outcome| outcome.marks.contains_key("log-damage-met")));
+}
+
+#[test]
+fn a_cluster_that_has_lost_entries_in_all_logs_elects_nobody() {
+    let nodes = Vec::from_iter((0..3).map(NodeId));
+    let rot = |node: &NodeId| at(950, Fault::BitRot { node: *node, files: FileKind::Log, bits: 8 });
+    let mut faults = Vec::from_iter(nodes.iter().map(rot));
+    faults.insert(0, at(900, Fault::PowerLoss { nodes, down_for: Nanos::from_millis(100) }));
+    let outcomes = lived_by_seeds(&Schedule { faults, ..quiet() });
+    let (spared, lost): (Vec<_>, Vec<_>) =
+        outcomes.iter().partition(|outcome| outcome.counters.get(Count::BitRot) < 3);
+    assert!(!spared.is_empty() && !lost.is_empty());
+    let is_beyond_repair = |it: &&Outcome| it.marks.contains_key("exception:BeyondRepair");
+    assert!(!spared.iter().any(is_beyond_repair));
+    assert!(lost.iter().all(|it| is_beyond_repair(it) && it.operations.ok_after_heal == 0));
 }

@@ -39,10 +39,10 @@ impl Invariant for StepsDoNotWait {
         };
         let may_be_damaged =
             run.shadow.members[node].was_damaged || may_misread(run.schedule, FileKind::Store);
-        let is_repairing = may_be_damaged && activity.is_about_damage;
-        let replaces_store = step.change.restored() && waits.for_bytes.is_none();
-        let is_allowed =
-            run.shadow.exceptions.allow(Exception::ReadNotDeferred, is_repairing || replaces_store);
+        let is_allowed = run
+            .shadow
+            .exceptions
+            .allow(Exception::ReadNotDeferred, may_be_damaged && activity.is_about_damage);
         ensure(is_allowed, NAME, "step-reads", &[&node], || {
             format!("n{node} waits for a read of {path}, and handles nothing else meanwhile")
         })

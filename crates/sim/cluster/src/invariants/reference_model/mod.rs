@@ -158,7 +158,7 @@ impl AsDocumented {
         if is_reloaded || has_met_damage {
             self.compare_keys(member, disk, true)?;
         }
-        self.check_load(step, &run.shadow.exceptions)?;
+        self.check_load(step)?;
         for reply in &activity.replies {
             self.check_reply(reply, &Responder::of(change, member, reply, run.shadow))?;
         }

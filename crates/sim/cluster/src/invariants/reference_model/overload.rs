@@ -10,11 +10,7 @@ use quorate_oracle::symptom::Symptom;
 use quorate_raft::{LogIndex, Role};
 
 use super::{AsDocumented, Verdict};
-use crate::check_exceptions::{Exception, Exceptions};
 use crate::invariants::MemberStep;
-
-/// No run has a backlog of this size, so a higher limit cannot justify a refusal.
-const MAX_BACKLOG_BYTES: u64 = 64 << 20;
 
 /// A member's load after a step in which it has refused something for lack of room.
 #[derive(Clone, Copy, Debug, Default)]
@@ -28,21 +24,15 @@ pub(super) struct Load {
     pub(super) hashes: usize,
     /// The size of a leader's uncommitted entries.
     uncommitted_bytes: u64,
-    is_writing: bool,
+    unwritten_bytes: u64,
 }
 
 impl Load {
     /// Whether an entry of at most this size may have found no room.
-    pub(super) fn may_refuse_entry(
-        self,
-        bytes: usize,
-        config: &Config,
-        exceptions: &Exceptions,
-    ) -> bool {
+    pub(super) fn may_refuse_entry(self, bytes: usize, config: &Config) -> bool {
         let uncommitted = self.uncommitted_bytes;
-        let waits_for_disk = self.is_writing && config.max_unwritten_bytes < MAX_BACKLOG_BYTES;
         uncommitted > 0 && uncommitted + bytes as u64 > config.raft.max_uncommitted_bytes
-            || exceptions.allow(Exception::QueueMayBeFull, waits_for_disk)
+            || self.unwritten_bytes >= config.max_unwritten_bytes
     }
 }
 
@@ -62,7 +52,7 @@ fn may_free_space(entry: &Entry) -> bool {
 
 impl AsDocumented {
     /// Notes the load for the step's replies, and judges the refusals that it sends to followers.
-    pub(super) fn check_load(&mut self, step: &MemberStep<'_>, exceptions: &Exceptions) -> Verdict {
+    pub(super) fn check_load(&mut self, step: &MemberStep<'_>) -> Verdict {
         let MemberStep { change, node, .. } = *step;
         let activity = change.activity;
         let refuses_peer = activity.forwarded.iter().any(|message| {
@@ -88,10 +78,10 @@ impl AsDocumented {
                 Role::Leader => view.log.bytes(view.commit.next(), view.log.last_index()),
                 _ => 0,
             },
-            is_writing: node.member.is_writing() || node.member.unwritten_bytes() > 0,
+            unwritten_bytes: node.member.unwritten_bytes(),
         };
         let largest = record.config.max_request_bytes;
-        if refuses_peer && !record.load.may_refuse_entry(largest, &record.config, exceptions) {
+        if refuses_peer && !record.load.may_refuse_entry(largest, &record.config) {
             return Err(Symptom::new(
                 "refuses-without-backlog",
                 "refuses a forwarded write as one too many, though it has no backlog",

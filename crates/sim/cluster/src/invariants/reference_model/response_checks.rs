@@ -133,6 +133,7 @@ impl AsDocumented {
                 || match call.route {
                     Route::Log => false,
                     Route::Consensus => self.is_decided(call, answer, by),
+                    Route::Lessor if call.is_streamed => self.is_renewal(call, answer, by),
                     Route::Linearizable | Route::Serializable | Route::Lessor => {
                         self.is_read(call, answer, by)
                     }
@@ -147,7 +148,8 @@ impl AsDocumented {
     /// The refusals that are certain when a request arrives.
     fn check_arrival(&self, call: &Call, by: &Responder<'_>) -> Result<(), Error> {
         validate(&call.request)?;
-        if call.waiting >= self.members[by.member].config.max_waiting_requests {
+        let is_crowded = call.waiting >= self.members[by.member].config.max_waiting_requests;
+        if is_crowded && !call.is_streamed {
             return Err(Error::TooManyRequests);
         }
         // The member checks a token first, and the store may have free space again by then.
@@ -212,6 +214,31 @@ impl AsDocumented {
         }
     }
 
+    /// A renewal on a stream shows its lease as the cluster has it, but the member's own revision.
+    fn is_renewal(&mut self, call: &Call, answer: Answer<'_>, by: &Responder<'_>) -> bool {
+        if self.is_read(call, answer, by) {
+            return true;
+        }
+        let first = call.applied.max(call.acknowledged);
+        let own_revision = self.model.state(by.applied).revision;
+        let is_answer = |at| match self.model.answer(at, &call.request) {
+            Ok(ResponseBody::Lease(LeaseResponse::KeptAlive { id, ttl, .. })) => {
+                let kept = LeaseResponse::KeptAlive { revision: own_revision, id, ttl };
+                answer == Ok(&ResponseBody::Lease(kept))
+            }
+            other => agrees(answer, &other),
+        };
+        let mut states = window(first, self.model.last_index());
+        let is_admitted = |at| self.admit(call, at).is_ok();
+        let is_judged_early = || {
+            let mut own_states = window(call.applied, by.applied);
+            own_states.any(|at| !self.model.state(at).auth.enabled && is_admitted(at))
+        };
+        states.clone().any(is_answer)
+            && (states.any(is_admitted)
+                || by.shadow.exceptions.allow(Exception::RenewalJudgedLocally, is_judged_early()))
+    }
+
     /// The hash function is unspecified, but two histories must hash alike only if they are equal.
     fn note_hash(&mut self, actual: &KvHash, by: &Responder<'_>) -> bool {
         let history = (actual.compact_revision, actual.hash_revision);
@@ -240,9 +267,7 @@ impl AsDocumented {
             }
             Error::TooManyRequests => {
                 let bytes = encoded_bytes(&call.request);
-                needs_leader
-                    && (load.is_leader_overloaded
-                        || load.may_refuse_entry(bytes, config, &by.shadow.exceptions))
+                needs_leader && (load.is_leader_overloaded || load.may_refuse_entry(bytes, config))
             }
             Error::TooLarge => {
                 call.route == Route::Log && encoded_bytes(&call.request) > config.max_request_bytes

@@ -8,6 +8,7 @@ mod disk_damage;
 mod log_rot;
 pub(super) mod update_checks;
 
+use std::cell::Cell;
 use std::hash::{Hash as _, Hasher as _};
 
 pub(crate) use disk_damage::Damage;
@@ -24,6 +25,7 @@ use quorate_raft::{
 use quorate_vfs::MemDisk;
 
 use crate::check_exceptions::Exceptions;
+use crate::invariants::fault_model::QuorumDamage;
 use crate::invariants::{Breach, Checked};
 use crate::nodes::{Activity, MemberNode, to_node};
 
@@ -163,6 +165,7 @@ pub(crate) struct ShadowCluster {
     pub(crate) forgotten: Vec<LogIndex>,
     /// Elections won so far.
     pub(crate) elections: u64,
+    pub(crate) quorum_damage: Cell<QuorumDamage>,
     pub(crate) exceptions: Exceptions,
 }
 

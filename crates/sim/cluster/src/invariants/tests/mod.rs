@@ -188,6 +188,7 @@ fn answer(term: u64, revision: i64, applied: u64) -> Answer {
 /// A request that arrives at a member which has applied nothing.
 pub(super) fn call(request: Request) -> Call {
     Call {
+        is_streamed: false,
         route: Route::of(&request),
         request,
         credential: None,

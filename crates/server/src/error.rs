@@ -89,7 +89,7 @@ pub enum StartError {
     },
     /// A new cluster cannot be forced, since the member's log lacks entries.
     #[error(
-        "{data_dir}: no new cluster is forced, since this member lacks entries that the others have"
+        "{data_dir}: no new cluster is forced, since this member has lost entries; force one with an intact log, or else run 'quorate restore'"
     )]
     CannotForce {
         /// The data directory.

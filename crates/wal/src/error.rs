@@ -277,7 +277,7 @@ pub enum Corruption {
     /// A segment ends before the next one begins.
     #[error("the log ends here, although another segment follows")]
     EndBeforeNextSegment,
-    /// The segment that continues the log is gone, though later ones are there.
+    /// The segment that continues the log is gone, though later ones or the witness show it.
     #[error("the log ends here, and segment {0:016x} is missing")]
     NextSegmentMissing(u64),
     /// The log is shorter than it has been, by its witness or by the length of its file.

@@ -67,4 +67,6 @@ pub use scrub::{LogScrubber, Rot, RotKind};
 #[doc(hidden)]
 pub use segment::WITNESS_FILE;
 pub use snap::SnapshotId;
+#[doc(hidden)]
+pub use witness::unreadable_witness;
 pub use writer::{LogEnd, Wal, WalOptions};

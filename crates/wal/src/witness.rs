@@ -22,6 +22,8 @@ use bytes::{Buf as _, BufMut as _, Bytes};
 use crate::disk::{Disk, DiskError, DiskOp, DiskPath, ReadDisk, SECTOR_BYTES};
 use crate::segment::{SegmentName, WITNESS_FILE};
 
+/// A start removes it like any temporary file.
+const NEW_FILE: &str = "witness.new.tmp";
 const MAGIC: &[u8; 4] = b"wit1";
 /// The copies lie a page apart, since most disks lose 4 KiB at once.
 const COPIES_AT: [u64; 2] = [0, 4096];
@@ -73,7 +75,21 @@ impl Witness {
 
     /// The operations that overwrite the file.
     pub(crate) fn write_ops(&self, dir: &DiskPath) -> [DiskOp; 3] {
-        let file = path(dir);
+        self.write_ops_for(path(dir))
+    }
+
+    /// The operations that put a new file in its place. Writes would not bring back a file that was
+    /// removed or replaced while it was open.
+    pub(crate) fn replacement_ops(&self, dir: &DiskPath) -> Vec<DiskOp> {
+        let new = dir.join(NEW_FILE);
+        let mut operations = vec![DiskOp::Create { file: new.clone() }];
+        operations.extend(self.write_ops_for(new.clone()));
+        operations.push(DiskOp::Rename { from: new, to: path(dir) });
+        operations.push(DiskOp::SyncDir { dir: dir.clone() });
+        operations
+    }
+
+    fn write_ops_for(&self, file: DiskPath) -> [DiskOp; 3] {
         let data = self.encode();
         let [first, second] = COPIES_AT.map(|offset| DiskOp::Write {
             file: file.clone(),
@@ -137,6 +153,14 @@ impl Witness {
 
 pub(crate) fn path(dir: &DiskPath) -> DiskPath {
     dir.join(WITNESS_FILE)
+}
+
+/// The file of a log's witness, if it is there and has no intact copy. A lost end of that log would
+/// go unnoticed, as in one that has no witness yet.
+#[doc(hidden)]
+#[must_use]
+pub fn unreadable_witness(disk: &dyn ReadDisk, dir: &DiskPath) -> Option<DiskPath> {
+    matches!(read_copies(disk, dir), Ok([None, None])).then(|| path(dir))
 }
 
 /// The offset of the first copy that is damaged, if one is.

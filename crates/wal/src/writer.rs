@@ -73,6 +73,8 @@ pub struct Wal {
     pub(crate) opened_in: u64,
     /// What the witness says once all operations are done; `None` while the log is being opened.
     pub(crate) witnessed: Option<Marks>,
+    /// Whether the witness may be damaged or gone, so that it needs a new file.
+    pub(crate) replaces_witness: bool,
     /// As in [`Witness::has_etcd_segments`].
     pub(crate) has_etcd_segments: bool,
     /// Segments up to this sequence number may have the damage that the scrubber found.
@@ -149,6 +151,7 @@ impl Wal {
             entry_term: 0,
             opened_in: 0,
             witnessed: None,
+            replaces_witness: false,
             has_etcd_segments: false,
             damaged_through: None,
             batch: BytesMut::new(),
@@ -293,6 +296,7 @@ impl Wal {
     /// begins with the hard state, so that it needs none of them.
     pub fn renew(&mut self) {
         self.damaged_through = Some(self.segment.sequence);
+        self.replaces_witness = true;
     }
 
     /// Whether the log still needs a segment that was damaged when it was last
@@ -352,7 +356,10 @@ impl Wal {
         }
         if self.witnessed.is_some_and(|witnessed| witnessed != self.marks()) {
             self.witnessed = Some(self.marks());
-            self.ops.extend(self.witness().write_ops(&self.dir));
+            match std::mem::take(&mut self.replaces_witness) {
+                true => self.ops.extend(self.witness().replacement_ops(&self.dir)),
+                false => self.ops.extend(self.witness().write_ops(&self.dir)),
+            }
         }
         // Remove segments only after the snapshot record that makes them obsolete is durable.
         self.ops.append(&mut self.removals);

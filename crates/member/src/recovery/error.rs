@@ -208,6 +208,10 @@ impl fmt::Display for RecoveryError {
             }
             RecoveryError::TermGoesBack { .. } => "; restore the member from its peers",
             RecoveryError::NotAFounder(_) => ": name it there, or let it join the cluster",
+            RecoveryError::Alone { damage, .. } if lacks_segment(damage) => {
+                "; there is no other member to get them from, so nothing was changed: put the file \
+                 back if it was moved away; otherwise restore a backup"
+            }
             RecoveryError::Alone { .. } => {
                 "; there is no other member to get them from, so nothing was changed: restore a \
                  backup"
@@ -224,3 +228,8 @@ impl fmt::Display for RecoveryError {
 }
 
 impl std::error::Error for RecoveryError {}
+
+/// Whether a file of the log is gone, which its operator may still have.
+pub(super) fn lacks_segment(damage: &[quorate_wal::Damage]) -> bool {
+    damage.iter().any(|it| matches!(it.found, quorate_wal::Corruption::NextSegmentMissing(_)))
+}

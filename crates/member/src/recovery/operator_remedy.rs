@@ -4,7 +4,7 @@ use quorate_mvcc::{Damage, DamagedPart};
 use quorate_wal::WalError;
 
 use super::dry_run::{RecoveryPreview, StartFrom};
-use super::error::RecoveryError;
+use super::error::{RecoveryError, lacks_segment};
 use super::known_peers::Peers;
 
 /// The remedy for damage to a member's files.
@@ -105,6 +105,9 @@ impl RecoveryPreview {
                 RecoveryError::Wal(WalError::MissingSegment { .. })
                 | RecoveryError::LogMissing { .. },
             ) => return Some(Remedy::RestoreFile),
+            Err(RecoveryError::Alone { damage, .. }) if lacks_segment(damage) => {
+                return Some(Remedy::RestoreFile);
+            }
             Err(_) => return Some(Remedy::ReplaceMember),
         };
         let log = self.log.as_ref().ok()?;

@@ -89,8 +89,9 @@ fn log_doubt(member: &Member) {
     warn!(
         "not ready: has no leader, and has lost entries that may have been committed; so it votes \
          only for a member that has {needed}. Start the members that are down. If all run and \
-         none is elected, nobody can tell whether a write is lost: accept that by starting the \
-         member with the longest intact log with --force-new-cluster, or run 'quorate restore'"
+         none is elected, the members cannot tell whether a write is lost. To accept that, start \
+         the member with the longest intact log with --force-new-cluster; if no log is intact, \
+         run 'quorate restore' with a backup, or with the data directory that has most entries"
     );
 }
 

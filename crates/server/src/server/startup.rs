@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_disk::FsDisk;
+use quorate_member::layout::Layout;
 use quorate_member::{Config, Member, Recovery};
 use quorate_vfs::Disk;
 use tokio::sync::watch;
@@ -120,6 +121,11 @@ fn recover(
     let data_dir = settings.options.data_dir.display().to_string();
     let mut config = config.clone();
     config.wal.segment_bytes = settings.wal_segment_bytes;
+    if let Some(file) = quorate_wal::unreadable_witness(disk, &Layout::default().wal) {
+        tracing::warn!(
+            "{file} is unreadable, so a lost end of the log would not show; writes it anew"
+        );
+    }
     let (mut member, recovery) = Member::start(config, disk, clock.now())
         .map_err(|error| StartError::Recovery { data_dir, error })?;
     member.set_strict_reconfiguration(settings.strict_reconfig_check);

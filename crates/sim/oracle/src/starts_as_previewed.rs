@@ -11,7 +11,7 @@ use quorate_member::{
 };
 use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk};
-use quorate_wal::{WalError, snap};
+use quorate_wal::{Corruption, WalError, snap};
 use quorate_world::FileKind;
 
 use crate::consensus::{Breach, Checked, ensure};
@@ -95,6 +95,11 @@ fn check_refusal(preview: &RecoveryPreview, error: &RecoveryError) -> Checked {
     let remedy = match error {
         RecoveryError::NothingLeft(_) => Remedy::StartOver,
         RecoveryError::LogMissing { .. } | RecoveryError::Wal(WalError::MissingSegment { .. }) => {
+            Remedy::RestoreFile
+        }
+        RecoveryError::Alone { damage, .. }
+            if damage.iter().any(|it| matches!(it.found, Corruption::NextSegmentMissing(_))) =>
+        {
             Remedy::RestoreFile
         }
         RecoveryError::Wal(_) | RecoveryError::Alone { .. } | RecoveryError::Manifest { .. } => {

@@ -122,7 +122,12 @@ impl<'a> LogReader<'a> {
         let witnessed = self.witness.as_ref().and_then(|witness| witness.metadata.as_ref());
         let sealed = self.replay.metadata.as_ref();
         if sealed.zip(witnessed).is_some_and(|(sealed, witnessed)| sealed != witnessed) {
-            return Err(corrupt(&witness::path(&self.dir), 0, Corruption::Metadata));
+            return Err(WalError::Corrupt {
+                segment: witness::path(&self.dir),
+                offset: 0,
+                found: Corruption::Metadata,
+                because: "this is the witness of another member's log",
+            });
         }
         match (sealed.or(witnessed).or(self.unsealed_metadata.as_ref()), self.damage.first()) {
             (Some(metadata), _) => Ok(metadata.clone()),
@@ -140,7 +145,7 @@ impl<'a> LogReader<'a> {
     fn walk(&mut self) -> Result<Option<SegmentEnd>, WalError> {
         if let (Some(witness), []) = (&self.witness, &self.segments[..]) {
             let segment = witness.marks.segment.path(&self.dir);
-            let found = Corruption::NoHeader;
+            let found = Corruption::NextSegmentMissing(witness.marks.segment.sequence);
             self.lose_end(
                 Damage { segment, start: 0, end: 0, found_at: 0, found, lost: None },
                 None,

@@ -47,7 +47,7 @@ fn the_witness_of_another_log_is_refused() {
 }
 
 #[test]
-fn the_scrubber_finds_a_damaged_copy_and_a_renewal_writes_it_again() {
+fn the_scrubber_finds_a_damaged_or_missing_witness_and_a_renewal_writes_it_again() {
     let (mut disk, mut wal) = voted();
     let scrub = |wal: &Wal, disk: &MemDisk| {
         let mut scrubber = LogScrubber::default();
@@ -63,6 +63,24 @@ fn the_scrubber_finds_a_damaged_copy_and_a_renewal_writes_it_again() {
     wal.renew();
     save(&mut disk, &mut wal, Some(state(4, 3, 3)), &[]);
     assert_eq!(scrub(&wal, &disk), None);
+
+    disk.remove(&witness()).expect("it is there");
+    assert!(matches!(scrub(&wal, &disk), Some((_, 0, RotKind::Unreadable(_)))));
+    wal.renew();
+    save(&mut disk, &mut wal, Some(state(5, 3, 3)), &[]);
+    assert_eq!(scrub(&wal, &disk), None);
+}
+
+#[test]
+fn a_witness_is_unreadable_only_without_both_copies() {
+    let (mut disk, _) = voted();
+    let unreadable = |disk: &MemDisk| quorate_wal::unreadable_witness(disk, &dir());
+    disk.flip_bit(&witness(), 8 * 20);
+    assert_eq!(unreadable(&disk), None);
+    disk.flip_bit(&witness(), 8 * 4100);
+    assert_eq!(unreadable(&disk), Some(witness()));
+    disk.remove(&witness()).expect("it is there");
+    assert_eq!(unreadable(&disk), None, "the log of an earlier release has none");
 }
 
 #[test]

@@ -13,11 +13,14 @@ use quorate_cli_core::flag_value_parsers::{count, parse_number, plural};
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
+use quorate_member::{RecoveryPreview, StartFrom};
 use quorate_server::{OfflineError, RestoreError, Restored};
+use quorate_wal::{OpenPreview, doubtful_entries};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use serde_json::json;
 
+use super::data_dir::DataDir;
 use super::serve::{FoundingArgs, founding_options};
 
 const RESTORE_EXAMPLES: &str = "\
@@ -106,7 +109,7 @@ pub(crate) fn restore(args: &RestoreArgs, output: &Output) -> Result<Exit, Error
     let RestoreArgs { file, founding, backup_args } = args;
     let read = || {
         if file.is_dir() {
-            backup_of_member(file, founding)
+            backup_of_member(file, founding).inspect(|_| warn_of_doubt(file, output))
         } else {
             open(file, backup_args.skip_hash_check)
         }
@@ -139,6 +142,26 @@ fn backup_of_member(dir: &Path, founding: &FoundingArgs) -> Result<Backup, Error
             _ => Error::new(what),
         }
     })
+}
+
+/// A member whose log is damaged has only the writes before that damage.
+fn warn_of_doubt(dir: &Path, output: &Output) {
+    let Ok(RecoveryPreview { log: Ok(log), start: Ok(StartFrom::Snapshot(start)), .. }) =
+        DataDir::of_store(dir).and_then(|data_dir| data_dir.preview())
+    else {
+        return;
+    };
+    let Ok(OpenPreview { last_index, doubtful_up_to, .. }) = log.preview_open(start) else {
+        return;
+    };
+    if doubtful_up_to > last_index {
+        let lost = doubtful_entries(doubtful_up_to);
+        output.warning(format_args!(
+            "{}: the log is whole only up to entry {last_index}; {lost} may have been acknowledged, \
+             and are not restored",
+            dir.display()
+        ));
+    }
 }
 
 pub(crate) fn migrate(args: &MigrateArgs, output: &Output) -> Result<Exit, Error> {

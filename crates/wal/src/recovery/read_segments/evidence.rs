@@ -77,7 +77,7 @@ impl LogReader<'_> {
             }
             (None, _) if !scan.reader.zero_from(scan.at)? => Corruption::Length { field: 0 },
             (None, _) if beyond == Beyond::NextSegment => Corruption::EndBeforeNextSegment,
-            (None, _) if segment_index + 1 < self.segments.len() => {
+            (None, _) if self.had_later_segment(segment_index) => {
                 Corruption::NextSegmentMissing(self.segments[segment_index].sequence + 1)
             }
             (None, _) => Corruption::LostEnd,
@@ -97,6 +97,11 @@ impl LogReader<'_> {
                 has_witness: self.witness.is_some(),
             },
         })
+    }
+
+    fn had_later_segment(&self, segment_index: usize) -> bool {
+        let newest = self.witness.as_ref().map(|witness| witness.marks.segment);
+        segment_index + 1 < self.segments.len() || newest > Some(self.segments[segment_index])
     }
 
     fn beyond(&self, segment_index: usize, scan: &Scan<'_>, bad: Option<&Corruption>) -> Beyond {

@@ -104,6 +104,15 @@ pub(super) fn apply(disk: &MemDisk, faults: &[&Fault]) -> MemDisk {
     disk
 }
 
+/// Whether the last frame of the newest segment, or anything after it, has changed.
+pub(super) fn has_changed_end(sound: &MemDisk, damaged: &MemDisk) -> bool {
+    let newest = segments(sound).pop().expect("a log has a segment");
+    let bytes = content(sound, &newest);
+    let frames = std::iter::successors(frame_at(&bytes, 0), |(_, it)| frame_at(&bytes, it.end));
+    let last = frames.last().map_or(0, |(_, frame)| frame.start);
+    !damaged.read(&newest, last as u64, bytes.len()).is_ok_and(|rest| rest == bytes[last..])
+}
+
 pub(super) fn has_no_witness(disk: &MemDisk) -> bool {
     let copy = |at: usize| disk.read(&witness(), at as u64, SECTOR).unwrap_or_default();
     WITNESS_COPIES_AT.map(copy).iter().all(|copy| copy.is_empty() || **copy == GARBAGE)

@@ -130,11 +130,24 @@ impl Tally {
             }
             Err(violation) => violation,
             Ok(starts) => {
-                let Err(violation) = starts.check(acknowledged) else { return };
+                // A crash may tear the last seal, and leave the witness behind.
+                let has_crashed = !std::ptr::eq(disk, history.disk());
+                let lost = specification::Lost {
+                    end: has_crashed || faults::has_changed_end(disk, &damaged),
+                    witness: has_crashed || faults::has_no_witness(&damaged),
+                };
+                let check_doubt = |it| specification::check_doubt(history.states(), it, lost);
+                let Err(violation) = (starts.recovered.iter().try_for_each(check_doubt))
+                    .and_then(|()| starts.check(acknowledged))
+                else {
+                    return;
+                };
                 let files = files_of(&damaged);
-                if has_bytes_of_crash(history, &files, faults, |batches| {
-                    starts.check(batches).is_ok()
-                }) {
+                if violation != Violation::DoubtsTooMuch
+                    && has_bytes_of_crash(history, &files, faults, |batches| {
+                        starts.check(batches).is_ok()
+                    })
+                {
                     self.excused += 1;
                     return;
                 }

@@ -29,6 +29,7 @@ pub(super) enum Violation {
     CommitsTooMuch,
     ForgetsVote,
     LosesEntriesWithoutDoubt,
+    DoubtsTooMuch,
     Refuses,
     ChangesOwner,
     NextStartDiffers,
@@ -60,6 +61,24 @@ pub(super) fn check(states: &[State], acknowledged: usize, start: &Start) -> Res
     )?;
     require(latest.iter().any(has_vote_of), Violation::ForgetsVote)?;
     require(latest.iter().any(|it| keeps(it) || doubts(it)), Violation::LosesEntriesWithoutDoubt)
+}
+
+/// A doubt reaches no further than the log ever has, or nobody could be elected. Only the end of a log
+/// tells its length, and only the witness which terms have had entries.
+pub(super) fn check_doubt(states: &[State], start: &Start, lost: Lost) -> Result<(), Violation> {
+    let (term, index) = start.doubt;
+    let has_index = states.iter().any(|it| index <= it.end().1);
+    let highest_term =
+        |it: &State| if lost.witness { it.hard_state.term } else { 0 }.max(it.end().0);
+    let has_term = index == 0 || states.iter().any(|it| term <= highest_term(it));
+    require((has_index || lost.end) && has_term, Violation::DoubtsTooMuch)
+}
+
+/// What a start may be unable to rely on.
+#[derive(Clone, Copy)]
+pub(super) struct Lost {
+    pub(super) end: bool,
+    pub(super) witness: bool,
 }
 
 fn require(holds: bool, violation: Violation) -> Result<(), Violation> {

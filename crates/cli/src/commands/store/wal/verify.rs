@@ -9,6 +9,7 @@ use quorate_proto::raftpb;
 use quorate_vfs::DiskPath;
 use quorate_wal::{
     Contents, OpenPreview, SnapshotId, TornTail, WalError, doubtful_entries, inspect,
+    unreadable_witness,
 };
 use serde::Serialize;
 
@@ -86,6 +87,12 @@ impl Verdict {
             }
         }
         verdict.remedy = preview.remedy().map(|remedy| remedy.advice(preview.peers));
+        if let Some(file) = unreadable_witness(data_dir.disk(), &data_dir.wal) {
+            let what = "both copies are unreadable, so a lost end of the log would not show";
+            verdict.damage.push(Span::of_file(&file, what.to_owned()));
+            let remedy = "put back any file of the log that was moved away, and start the member";
+            verdict.remedy.get_or_insert_with(|| remedy.to_owned());
+        }
         verdict.verdict = if verdict.is_whole() { "whole" } else { "damaged" };
         Ok(verdict)
     }

@@ -182,7 +182,17 @@ impl Replacement {
                 let (disk, opened) = (&mut ReadOnlyDisk(disk), &mut Opened::default());
                 let mut opener = Opener { disk, dir, manifest, opened };
                 for info in manifest.segments.iter().filter(|info| info.id == segment) {
-                    opener.with_intact_keys(*info, loader.keyspace.log_mut())?;
+                    match opener.with_intact_keys(*info, loader.keyspace.log_mut()) {
+                        // The next start will say where, without holding up a running member.
+                        Err(OpenError::Lost { keys, data, .. })
+                            if keys.is_not_ready() || data.is_not_ready() =>
+                        {
+                            let path = segment.keys_file(dir);
+                            let message = reason.to_owned();
+                            return Err(DiskError::Io { path, operation: "load", message }.into());
+                        }
+                        checked => drop(checked?),
+                    }
                 }
                 Err(OpenError::Incoherent { segment, reason })
             }

@@ -17,8 +17,6 @@ pub(crate) struct SnapshotLoader {
     next: Option<(LogIndex, Box<Replacement>)>,
     /// Loading has spent the budget of a step, and goes on with the next step of long work.
     pub(crate) is_paused: bool,
-    /// The snapshot is damaged, and the member reads on until it can say where, and halts.
-    has_failed: bool,
 }
 
 impl SnapshotLoader {
@@ -54,7 +52,7 @@ impl SnapshotLoader {
             Some((begun, next)) if begun == index => next,
             _ => Box::new(Replacement::new(state.manifest.clone())),
         };
-        if !self.load(&mut next, core, disk)? {
+        if !Self::load(&mut next, core, disk)? {
             self.is_paused = true;
             if !core.disk_reads.is_waiting(Reader::Load) {
                 actions.continue_work();
@@ -77,22 +75,12 @@ impl SnapshotLoader {
     }
 
     /// Returns whether the replacement is ready.
-    fn load(
-        &mut self,
-        next: &mut Replacement,
-        core: &mut Core,
-        disk: &dyn Disk,
-    ) -> Result<bool, OpenError> {
+    fn load(next: &mut Replacement, core: &mut Core, disk: &dyn Disk) -> Result<bool, OpenError> {
         let attempt = core.disk_reads.attempt(Reader::Load, disk);
-        let disk = if self.has_failed { disk } else { &attempt };
-        let loaded = core.state.store.prepare(next, disk, core.step_limit);
-        let is_reading = core.disk_reads.finish(attempt);
+        let loaded = core.state.store.prepare(next, &attempt, core.step_limit);
+        core.disk_reads.finish(attempt);
         match loaded {
             Err(OpenError::Disk(DiskError::NotReady { .. })) => Ok(false),
-            Err(_) if is_reading => {
-                self.has_failed = true;
-                Ok(false)
-            }
             loaded => loaded,
         }
     }

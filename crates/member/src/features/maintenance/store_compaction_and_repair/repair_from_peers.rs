@@ -57,7 +57,8 @@ impl StoreMaintenance {
         disk: &Attempt<'_>,
     ) {
         let others = core.consensus.others();
-        let (now, retry_ns) = (core.now, core.config.read_retry_ns);
+        let now = core.now;
+        let retry_ns = core.config.read_retry_ns;
         let waiting = self.damaged.iter().filter(|known| known.waits(now, retry_ns));
         let mut in_flight = waiting.count();
         let mut wanted = Vec::new();

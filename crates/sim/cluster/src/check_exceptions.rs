@@ -17,9 +17,6 @@ macro_rules! exceptions {
 exceptions! {
     // No protocol could do better: the data is gone, or nobody can know what happened.
 
-    /// Liveness: damage has hit a quorum, and each member's log falls short of what the others have
-    /// lost, or its store lacks a record that nobody has. Whoever led might drop an acknowledged write.
-    BeyondRepair,
     /// StartsAgain: a damaged member whose log names no peer, or may have lost the entries that
     /// did, has nobody to ask for what it lost.
     RefusesAsSoleMember,
@@ -101,6 +98,10 @@ exceptions! {
 
     // The store could do better, at a price. `docs/limits/server.md` has each as a limit.
 
+    /// Liveness: damage has hit a quorum, and each member's log falls short of what the others have
+    /// lost, or its store lacks a record that nobody has. Often the data is gone. But the logs may
+    /// also have different holes, which a repair entry by entry could fill.
+    BeyondRepair,
     /// Liveness: a half-connected leader keeps its quorum, and the members that it does not reach
     /// serve nobody. They would have to pass their messages through the others.
     LeaderOutOfReach,
@@ -112,8 +113,7 @@ exceptions! {
     RenewalJudgedLocally,
     /// BoundedSteps: the step has work that the store does not divide.
     IndivisibleWork,
-    /// StepsDoNotWait: a member without peers searches its disk for a lost record in one step, and
-    /// one that is about to halt finds out where a received snapshot is damaged.
+    /// StepsDoNotWait: a member without peers searches its disk for a lost record in one step.
     ReadNotDeferred,
 }
 

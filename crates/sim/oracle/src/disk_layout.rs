@@ -106,6 +106,13 @@ pub fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
     parts.into_iter().filter(|part| !part.bytes.is_empty()).collect()
 }
 
+/// The first copy in the log's witness. Without both, a log that loses its end may forget a vote.
+pub fn witness_copy(disk: &MemDisk) -> Option<Exposed> {
+    let file = directory(FileKind::Log).join(quorate_wal::WITNESS_FILE);
+    let is_written = log_is_durable(disk) && disk.durable_end(&file) > SECTOR_BYTES;
+    is_written.then_some(Exposed { file, bytes: 0..SECTOR_BYTES })
+}
+
 /// The batches of the log that may turn out to have been written elsewhere: those that an intact
 /// seal follows in their segment. Without one, the log would have the bytes of a crash.
 pub fn followed_batches(disk: &MemDisk) -> Vec<Exposed> {

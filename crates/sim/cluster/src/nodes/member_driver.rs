@@ -125,7 +125,7 @@ pub(crate) struct Activity {
     pub(crate) reads_for_entry: Option<LogIndex>,
     /// The reads that the member has made itself.
     pub(crate) waits: Waits,
-    /// Whether it made them while it repaired its store, or opened a peer's.
+    /// Whether it made them while it repaired its store without peers.
     pub(crate) is_about_damage: bool,
     /// The first log entry that changed.
     pub(crate) changed_from: Option<LogIndex>,
@@ -463,8 +463,7 @@ impl MemberNode {
             let is_repairing =
                 self.member.damage().next().is_some() || self.member.health().repaired > repaired;
             let is_alone = self.member.view().configuration.members().len() <= 1;
-            self.activity.is_about_damage =
-                is_repairing && is_alone || self.member.is_receiving_snapshot();
+            self.activity.is_about_damage = is_repairing && is_alone;
         }
         self.activity.work += self.member.work_done() - before;
         let Some(steps) = self.steps else { return };

@@ -15,7 +15,17 @@ use super::member_progress::running;
 pub(super) fn explains(world: &World<Cluster>) -> bool {
     let may_lead =
         |(node, member)| is_electable(world, node, member) && !has_lost_a_record(world, member);
-    world.system().shadow().has_damaged_a_quorum() && !running(world).any(may_lead)
+    let system = world.system();
+    // A member may be down only because it was told to, or because StartsAgain accepts its refusal.
+    let is_accounted_for = |node: NodeId| {
+        world.view().node(node).is_some()
+            || system.refusals.contains_key(&node)
+            || system.absent.contains(&node)
+            || system.stopped.contains(&node)
+    };
+    system.shadow().has_damaged_a_quorum()
+        && system.shadow().members.iter().all(|member| is_accounted_for(member.node))
+        && !running(world).any(may_lead)
 }
 
 /// Whether a quorum may vote for a member: its log has to reach theirs, and all that they have lost.

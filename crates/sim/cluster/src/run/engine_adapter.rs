@@ -12,7 +12,7 @@ use quorate_history::{ClientId, EtcdOp, History, Model, Recorder};
 use quorate_member::{FirstStartMessage, Member, Standing};
 use quorate_mvcc::Revision;
 use quorate_oracle::consensus::Breach;
-use quorate_oracle::disk_layout::{directory, exposed, followed_batches};
+use quorate_oracle::disk_layout::{directory, exposed, followed_batches, witness_copy};
 use quorate_raft::{Configuration, LogIndex};
 use quorate_vfs::DiskPath;
 use serde_json::{Map, Value};
@@ -425,7 +425,10 @@ impl System for Cluster {
         let allowed =
             self.is_member(node) && self.shadow().may_damage_now(node, files, asked, at_rest);
         let disk = view.disk(node).filter(|_| allowed)?;
-        Some(exposed(disk, files))
+        let has_witness = files == FileKind::Log && self.schedule.format > FORMAT_WITH_ONE_QUEUE;
+        let mut parts = exposed(disk, files);
+        parts.extend(witness_copy(disk).filter(|_| has_witness));
+        Some(parts)
     }
 
     fn past_writes(

@@ -40,6 +40,8 @@ impl Invariant for RotRepaired {
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let member = &step.node.member;
         let rotten = member.log_damage().map(|rot| &rot.segment);
+        // The new witness has the name of the old one.
+        let rotten = rotten.filter(|file| file.name() != quorate_wal::WITNESS_FILE);
         self.check(run.member(), member.health().logs_damaged, rotten)
     }
 

@@ -26,7 +26,7 @@ jobs:
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }
           - { cache: canaries, steps: canaries mutants models debug-equals-release }
           - { cache: canaries, steps: guests }
-          - { cache: canaries, steps: fixed-examples etcd-keeps-its-leases }
+          - { cache: canaries, steps: fixed-examples etcd-meets-delays }
           - { cache: canaries, steps: programs antithesis postgres pages }
           - { cache: peers, steps: peers }
     uses: ./.github/workflows/steps.yml

@@ -42,11 +42,12 @@ struct Pool {
 pub(super) struct Upload {
     budget: Arc<UploadBudget>,
     /// `None` between messages.
-    place: Option<Place>,
+    handle: Option<Handle>,
 }
 
+/// Finds the bytes of an upload: the length selects the pool, and the number is their key there.
 #[derive(Clone, Copy, Debug)]
-struct Place {
+struct Handle {
     length: usize,
     number: u64,
 }
@@ -73,7 +74,7 @@ impl UploadBudget {
     }
 
     pub(super) fn begin(self: &Arc<Self>) -> Upload {
-        Upload { budget: Arc::clone(self), place: None }
+        Upload { budget: Arc::clone(self), handle: None }
     }
 
     fn pool_for(&self, length: usize) -> MutexGuard<'_, Pool> {
@@ -85,7 +86,7 @@ impl UploadBudget {
 impl Upload {
     /// How many bytes of the message have arrived.
     pub(super) fn len(&self) -> usize {
-        self.place.map_or(0, |place| place.length)
+        self.handle.map_or(0, |handle| handle.length)
     }
 
     /// Adds a piece that does not end the message.
@@ -101,13 +102,13 @@ impl Upload {
         }
         bytes.extend_from_slice(piece);
         let number = self.budget.pool_for(length).insert(bytes);
-        self.place = Some(Place { length, number });
+        self.handle = Some(Handle { length, number });
         Ok(())
     }
 
     /// Returns all pieces with the last one. The next piece begins another message.
     pub(super) fn finish(&mut self, last: Bytes) -> Result<Bytes, Displaced> {
-        if self.place.is_none() {
+        if self.handle.is_none() {
             return Ok(last);
         }
         let mut bytes = self.take()?;
@@ -118,7 +119,7 @@ impl Upload {
 
     /// Takes the bytes out of their pool, so that no lock is held while they are copied.
     fn take(&mut self) -> Result<Vec<u8>, Displaced> {
-        let Some(Place { length, number }) = self.place.take() else { return Ok(Vec::new()) };
+        let Some(Handle { length, number }) = self.handle.take() else { return Ok(Vec::new()) };
         self.budget.pool_for(length).remove(number).ok_or(Displaced)
     }
 }

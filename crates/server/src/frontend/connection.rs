@@ -27,6 +27,7 @@ use super::peer_threads::{Executor, PeerConnection};
 use super::port_access;
 use super::port_state::Port;
 use super::short_reads::ShortReads;
+use super::upload_budget::MAX_PAUSED_STREAMS;
 use crate::member_channel::ConnectionId;
 use crate::peer::Admission;
 use crate::settings::PortKind;
@@ -41,9 +42,11 @@ const MAX_HEADER_BYTES: u32 = 256 << 10;
 /// largest size takes six round trips with it.
 const CLIENT_STREAM_WINDOW_BYTES: u32 = 256 << 10;
 /// h2 charges up to 256 bytes for each small frame that is not read yet, and ends the connection once
-/// that exceeds half of this window. With this ratio a stream's own window is full before that, even
-/// if each frame has one byte, so that a burst of small messages only makes its client wait.
-const CLIENT_CONNECTION_WINDOW_BYTES: u32 = 2 * 256 * CLIENT_STREAM_WINDOW_BYTES;
+/// that exceeds half of this window. With this ratio the windows of all paused streams are full before
+/// that, even if each frame has one byte, so that a burst of small messages only makes its client
+/// wait. The window itself never fills, since all other streams are read at once.
+const CLIENT_CONNECTION_WINDOW_BYTES: u32 =
+    2 * 256 * CLIENT_STREAM_WINDOW_BYTES * MAX_PAUSED_STREAMS;
 /// How many calls a connection for peers or metrics may have under way. A peer needs two.
 const MAX_OTHER_STREAMS: u32 = 64;
 /// How many bytes a peer may send before the first ones are processed: a full append, so that a

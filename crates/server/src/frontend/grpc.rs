@@ -22,6 +22,7 @@ use super::handler_trait::{Client, ClientConnection, ResponseFuture};
 use super::kv_fast_path::KvFastPath;
 use super::large_range_encoding::Format;
 use super::message_limits::{LimitedMessages, MessageBoundaries, MessageLimits};
+use super::read_ahead::read_ahead;
 use super::upload_budget::UploadBudget;
 use crate::api::large_range::ListBudget;
 use crate::api::watch::WatchService;
@@ -83,10 +84,17 @@ fn split(path: &str) -> (&str, &str) {
 impl Grpc {
     /// Answers a request that a client has sent as gRPC.
     pub(super) fn answer(&self, request: Request<Incoming>, client: &Client) -> ResponseFuture {
-        match admit(&request) {
-            Ok(deadline) => self.call(request, deadline, client.connection.clone(), &client.user),
-            Err((code, status)) => refuse(code, status),
+        let deadline = match admit(&request) {
+            Ok(deadline) => deadline,
+            Err((code, status)) => return refuse(code, status),
+        };
+        let connection = client.connection.clone();
+        let method = self.metrics.of_method(request.uri().path());
+        if method.is_some_and(|method| !method.takes_stream()) {
+            return self.call(request, deadline, connection, &client.user);
         }
+        let request = request.map(|body| read_ahead(body, &self.uploads));
+        self.call(request, deadline, connection, &client.user)
     }
 
     /// Identifies the caller and calls a method. Every call of every client comes through here.

@@ -4,7 +4,8 @@
 //! gRPC call goes on to [`grpc`], and from there to [`kv_fast_path`] or to tonic's
 //! [services](serve_clients_and_peers). Any other request goes to [`http`], which has the JSON
 //! [`gateway`] and the [`health_probes`]. A connection at the peer port also passes
-//! [`peer_threads`]. A client's message that arrives in pieces waits in the [`upload_budget`].
+//! [`peer_threads`]. A client's message that arrives in pieces waits in the [`upload_budget`], and so
+//! do the requests of a stream that [`read_ahead`] has taken for a busy service.
 //!
 //! With `--cfg madsim`, `simulated/frontend.rs` replaces this module.
 
@@ -30,6 +31,7 @@ mod message_limits;
 mod peer_threads;
 mod port_access;
 mod port_state;
+mod read_ahead;
 mod rejection_log;
 mod router;
 mod serve_clients_and_peers;

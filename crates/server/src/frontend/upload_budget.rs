@@ -7,25 +7,32 @@
 //! uploads would starve those that move. Instead a full pool drops the uploads that have been silent
 //! for the longest time. The pool owns their bytes, so the memory is free at once, and their clients
 //! are refused when they go on. Small uploads have a pool of their own, from which no flood of large
-//! ones displaces them.
+//! ones displaces them. So have the requests that wait in a stream, which
+//! [`read_ahead`](super::read_ahead) takes out of h2.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
 /// An upload is small up to this size, which nearly all requests stay below.
 const MAX_SMALL_BYTES: usize = 64 << 10;
-/// The pool of small uploads has this fraction of the budget.
+/// The pool of small uploads has this fraction of the budget, and so has that of backlogs.
 const SMALL_POOL_DIVISOR: usize = 8;
-/// The other pool holds at least this many of the largest messages, whatever the budget is.
+/// The pool of large uploads holds at least this many of the largest messages, whatever the budget is.
 const MIN_LARGE_UPLOADS: usize = 4;
+/// How many streams may leave their requests in h2, where flow control pauses their clients. A full
+/// window takes about 4 MiB there with renewals, and 64 MiB if each frame has one byte.
+pub(super) const MAX_PAUSED_STREAMS: u32 = 4;
 
 #[derive(Debug)]
 pub(super) struct UploadBudget {
     small: Mutex<Pool>,
     large: Mutex<Pool>,
+    backlogs: Mutex<Pool>,
+    paused_streams: Arc<Semaphore>,
 }
 
 #[derive(Debug, Default)]
@@ -52,6 +59,14 @@ struct Handle {
     number: u64,
 }
 
+/// The chunks of a stream that its service has not read yet.
+#[derive(Debug)]
+pub(super) struct Backlog {
+    budget: Arc<UploadBudget>,
+    /// Their keys in the pool, the oldest first.
+    numbers: VecDeque<u64>,
+}
+
 /// The upload was dropped to make room for others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Displaced;
@@ -68,13 +83,27 @@ impl From<Displaced> for Status {
 impl UploadBudget {
     pub(super) fn new(bytes: usize, max_message_bytes: usize) -> Arc<UploadBudget> {
         let small = bytes / SMALL_POOL_DIVISOR;
-        let large = (bytes - small).max(max_message_bytes.saturating_mul(MIN_LARGE_UPLOADS));
+        let large = (bytes - 2 * small).max(max_message_bytes.saturating_mul(MIN_LARGE_UPLOADS));
         let pool = |max_bytes| Mutex::new(Pool { max_bytes, ..Pool::default() });
-        Arc::new(UploadBudget { small: pool(small), large: pool(large) })
+        Arc::new(UploadBudget {
+            small: pool(small),
+            large: pool(large),
+            backlogs: pool(small),
+            paused_streams: Arc::new(Semaphore::new(MAX_PAUSED_STREAMS as usize)),
+        })
     }
 
     pub(super) fn begin(self: &Arc<Self>) -> Upload {
         Upload { budget: Arc::clone(self), handle: None }
+    }
+
+    pub(super) fn backlog(self: &Arc<Self>) -> Backlog {
+        Backlog { budget: Arc::clone(self), numbers: VecDeque::new() }
+    }
+
+    /// Allows a stream to leave its requests in h2, unless too many do so.
+    pub(super) fn try_pause(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.paused_streams).try_acquire_owned().ok()
     }
 
     fn pool_for(&self, length: usize) -> MutexGuard<'_, Pool> {
@@ -127,6 +156,37 @@ impl Upload {
 impl Drop for Upload {
     fn drop(&mut self) {
         drop(self.take());
+    }
+}
+
+impl Backlog {
+    pub(super) fn is_empty(&self) -> bool {
+        self.numbers.is_empty()
+    }
+
+    /// Fails if the oldest chunk has been dropped, since the others are useless without it.
+    pub(super) fn push(&mut self, chunk: Vec<u8>) -> Result<(), Displaced> {
+        let number = self.pool().insert(chunk);
+        self.numbers.push_back(number);
+        let is_whole = self.pool().uploads.contains_key(&self.numbers[0]);
+        is_whole.then_some(()).ok_or(Displaced)
+    }
+
+    pub(super) fn pop(&mut self) -> Result<Option<Vec<u8>>, Displaced> {
+        let oldest = self.numbers.pop_front();
+        oldest.map(|number| self.pool().remove(number).ok_or(Displaced)).transpose()
+    }
+
+    fn pool(&self) -> MutexGuard<'_, Pool> {
+        self.budget.backlogs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Backlog {
+    fn drop(&mut self) {
+        for number in &self.numbers {
+            self.pool().remove(*number);
+        }
     }
 }
 

@@ -1,14 +1,18 @@
-//! A burst of small messages on one stream gets all its answers, over each protocol.
+//! A burst of small messages on one stream gets all its answers, over each protocol. Streams
+//! whose client reads no answers cost neither the connection nor unbounded memory.
 
 use bytes::Bytes;
+use futures_util::stream::FuturesUnordered;
 use futures_util::{SinkExt as _, StreamExt as _, stream};
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::Request;
 use hyper::body::Frame;
+use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_proto::etcdserverpb::watch_request::RequestUnion;
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, WatchRequest};
 use quorate_server::Url;
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tonic::Status;
 
@@ -27,7 +31,7 @@ const WATCH: &str = r#"{"create_request":{"key":"aw=="}}"#;
 /// answers have `mark` as often.
 async fn burst(url: &Url, path: &str, kind: &str, message: Vec<u8>, mark: &[u8]) {
     let socket = TokioIo::new(connect(url).await);
-    let connected = hyper::client::conn::http2::handshake(TokioExecutor::new(), socket).await;
+    let connected = http2::handshake(TokioExecutor::new(), socket).await;
     let (mut client, connection) = connected.expect("it speaks HTTP/2");
     tokio::spawn(connection);
     let frames = stream::repeat(Bytes::from(message)).take(BURST).map(Frame::data);
@@ -62,6 +66,50 @@ async fn a_burst_of_small_frames_does_not_end_its_connection() {
     burst(&url, "/etcdserverpb.Watch/Watch", "application/grpc", watch, &mark).await;
     let json = "application/json";
     burst(&url, "/v3/lease/keepalive", json, RENEWAL.into(), br#""TTL":"600""#).await;
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn blocked_streams_beyond_the_budget_end_alone() {
+    const STREAMS_OF_EACH_KIND: usize = 6;
+    /// The server leaves this many streams to flow control, so it empties some of each kind.
+    const PAUSED_STREAMS: usize = 4;
+    /// Of a kilobyte each. That is more than a window, and the eighth of the budget for backlogs.
+    const WATCHES: usize = 1_500;
+    let (_folder, server, url) = start(|settings| settings.upload_memory_bytes = 4 << 20).await;
+    let mut builder = http2::Builder::new(TokioExecutor::new());
+    // An answer or two block a stream.
+    let connected =
+        builder.initial_stream_window_size(100).handshake(TokioIo::new(connect(&url).await)).await;
+    let (mut client, connection) = connected.expect("it speaks HTTP/2");
+    tokio::spawn(connection);
+    let key = "a".repeat(1_000);
+    let create = RequestUnion::CreateRequest(prefix(&key, "b"));
+    let in_protobuf = framed(&WatchRequest { request_union: Some(create) });
+    let in_json = format!(r#"{{"create_request":{{"key":"{key}"}}}}"#).into_bytes();
+    let kinds = [
+        ("/etcdserverpb.Watch/Watch", "application/grpc", Bytes::from(in_protobuf)),
+        ("/v3/watch", "application/json", Bytes::from(in_json)),
+    ];
+    let mut sent = FuturesUnordered::new();
+    for (path, kind, message) in std::iter::repeat_n(kinds, STREAMS_OF_EACH_KIND).flatten() {
+        let (ends, ended) = oneshot::channel();
+        let end = stream::once(async { ends.send(()) }).flat_map(|_| stream::pending());
+        let frames = stream::repeat(message).take(WATCHES).chain(end).map(Frame::data);
+        let body = StreamBody::new(frames.map(Ok::<_, Status>).boxed());
+        let request = Request::post(format!("http://test{path}")).header("content-type", kind);
+        let response = client.send_request(request.body(body).expect("it is a request"));
+        sent.push(async { ended.await.map(|()| response) });
+    }
+    let emptied = sent.by_ref().take(2 * STREAMS_OF_EACH_KIND - PAUSED_STREAMS).collect::<Vec<_>>();
+    for response in timeout(TEST_TIMEOUT, emptied).await.expect("the server reads them") {
+        let response = response.expect("the stream stays").await.expect("it is answered");
+        let answers = timeout(TEST_TIMEOUT, response.into_body().collect()).await;
+        let answers = answers.expect("the stream ends").expect("the connection stays");
+        let status = answers.trailers().and_then(Status::from_header_map);
+        let said = format!("{status:?} {:?}", answers.to_bytes());
+        assert!(said.contains("others needed their memory"), "{said}");
+    }
     server.stop().await;
 }
 

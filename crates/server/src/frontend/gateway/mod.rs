@@ -20,7 +20,7 @@ use axum::response::{IntoResponse as _, Response};
 use futures_util::{StreamExt as _, stream};
 use http_body_util::BodyExt as _;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, WWW_AUTHENTICATE};
-use hyper::{HeaderMap, Method, Request, StatusCode};
+use hyper::{HeaderMap, Method, Request, StatusCode, Version};
 use prost_reflect::MethodDescriptor;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
@@ -34,6 +34,7 @@ use super::grpc_deadline;
 use super::handler_trait::Client;
 use super::large_range_encoding::Format;
 use super::message_limits::MessageLimits;
+use super::read_ahead::read_ahead;
 use crate::frontend::handler_trait::ClientConnection;
 use crate::net::caller_identity::CertificateUser;
 
@@ -68,7 +69,11 @@ impl Gateway {
         if request.method() != Method::POST {
             return refusal(&Status::unimplemented("Method Not Allowed"));
         }
-        let (head, body) = request.into_parts();
+        let (head, mut body) = request.into_parts();
+        // What is unread of HTTP/1.1 stays in the socket.
+        if head.version == Version::HTTP_2 && method.is_client_streaming() {
+            body = read_ahead(body, &self.grpc.uploads);
+        }
         let called = self.send(
             &method,
             &head.headers,

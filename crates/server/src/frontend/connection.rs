@@ -39,7 +39,7 @@ const MAX_PENDING_RESETS: usize = 10_000;
 /// The size of all headers of a request, which are a call's metadata.
 const MAX_HEADER_BYTES: u32 = 256 << 10;
 /// How many bytes a client may send on one stream before the first ones are read. A put of the
-/// largest size takes six round trips with it.
+/// largest size takes about seven round trips with it.
 const CLIENT_STREAM_WINDOW_BYTES: u32 = 256 << 10;
 /// h2 charges up to 256 bytes for each small frame that is not read yet, and ends the connection once
 /// that exceeds half of this window. With this ratio the windows of all paused streams are full before

@@ -185,3 +185,23 @@ fn a_batch_that_ends_in_zeros_anywhere_costs_nothing_that_was_synced() {
     }
     assert!(refused > 0 && recovered > 0);
 }
+
+/// The files of etcd and of earlier releases may have any length, which a crash may restore.
+#[test]
+fn a_batch_that_outgrows_its_file_is_torn_wherever_the_file_ended() {
+    let (mut created, mut wal) = created(SMALL_SEGMENTS);
+    save(&mut created, &mut wal, Some(state(1, 1, 0)), &[entry(1, 1, "kept")]);
+    remove_witness(&mut created);
+    let file = segments(&created).remove(0);
+    let end = wal.end().offset;
+    for len in end..end + 150 {
+        let mut disk = created.clone();
+        disk.set_len(&file, len).expect("a segment");
+        let mut wal = open(&mut disk).expect("a whole log").wal;
+        let entries = [entry(2, 1, "first"), entry(3, 1, "second")];
+        save(&mut disk, &mut wal, Some(state(1, 1, 1)), &entries);
+        assert!(wal.end().offset > len);
+        disk.set_len(&file, len).expect("a segment");
+        assert_eq!(indices(&open(&mut disk).expect("a torn log")), [1], "at {len}");
+    }
+}

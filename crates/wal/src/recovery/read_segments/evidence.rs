@@ -63,7 +63,7 @@ impl LogReader<'_> {
             (Rest::Data, Beyond::Nothing) => {
                 // A wrong length must not make the zeros after the log part of the batch.
                 let limit = seal.map(|seal| seal.found.at);
-                let is_cut = limit.is_none() && matches!(bad, Some(Corruption::Truncated { .. }));
+                let is_cut = limit.is_none() && ends_within_batch(scan, bad.as_ref());
                 scan.reader.tear(start, scan.at, scan.chain, limit, is_cut)?
             }
             _ => Tear::RuledOut,
@@ -113,14 +113,12 @@ impl LogReader<'_> {
         let witness = self.witness.as_ref();
         let known_len = witness.filter(|it| it.marks.segment == name).map(|it| it.file_len);
         let len = scan.reader.len();
-        let ends_within_batch = matches!(bad, Some(Corruption::Truncated { .. }))
-            || scan.batch.len > 0 && scan.at == len;
         // A batch may make its file grow. A crash then leaves the old length, or whole sectors.
         let is_odd = Some(len) != known_len && !len.is_multiple_of(SECTOR_BYTES);
         let is_missing = segment_index + 1 < self.segments.len()
             || witness.is_some_and(|witness| sealed < witness.position())
             || known_len.is_some_and(|known_len| len < known_len)
-            || ends_within_batch && is_odd;
+            || ends_within_batch(scan, bad) && is_odd;
         if is_missing { Beyond::Missing } else { Beyond::Nothing }
     }
 
@@ -162,4 +160,10 @@ impl LogReader<'_> {
         let mut reader = Reader::open(self.disk, &file, self.segments[seal.segment_index])?;
         Ok(matches!(reader.frame(seal.found.end, Some(seal.found.chain))?, Frame::Record { .. }))
     }
+}
+
+/// Whether the file ends before the seal of its last batch: within a frame, or between two.
+fn ends_within_batch(scan: &Scan<'_>, bad: Option<&Corruption>) -> bool {
+    matches!(bad, Some(Corruption::Truncated { .. }))
+        || scan.batch.len > 0 && scan.at == scan.reader.len()
 }

@@ -225,7 +225,7 @@ impl Watches {
     pub(super) fn deliver(&mut self, mut batch: EventBatch, index: &mut WatcherIndex) {
         for (id, events) in batch.by_watcher() {
             let first = events[0].kv.mod_revision;
-            if !self.streams[&id.stream].credit.admits(id.watch, &events) {
+            if !self.streams[&id.stream].credit.admits(self.watchers[&id].rank, &events) {
                 index.remove(&self.watchers[&id].keys, id);
                 self.set_state(id, WatcherState::Waiting, first);
                 self.wait_for_credit(id);

@@ -41,9 +41,10 @@ impl Credit {
         self.last_rank
     }
 
-    /// Whether a watcher may be sent these events now.
-    pub(super) fn admits(&self, watch: WatchId, events: &[Arc<Event>]) -> bool {
-        if self.reserved.is_none_or(|(_, reserved)| reserved == watch) {
+    /// Whether a watcher may be sent these events now. One of a lower rank than the reservation
+    /// goes first: it may have passed that on to wait for a read, which it would have to repeat.
+    pub(super) fn admits(&self, rank: Rank, events: &[Arc<Event>]) -> bool {
+        if self.reserved.is_none_or(|(reserved, _)| rank <= reserved) {
             return self.is_left();
         }
         // At worst each event becomes a fragment of its own.

@@ -94,8 +94,8 @@ impl Member {
         lost
     }
 
-    /// Schedules a snapshot after a keys file was rebuilt. The file has the same content in
-    /// different bytes, so it no longer matches the newest snapshot's checksum.
+    /// Schedules a snapshot, since the newest will not do: it is the only one, or a keys file was
+    /// rebuilt, which has the same content in different bytes and so another checksum.
     #[doc(hidden)]
     pub fn replace_snapshot(&mut self) {
         self.snapshots.replace_newest();

@@ -133,15 +133,20 @@ impl Member {
         let Some(contents) = contents else {
             let metadata = Bytes::from(metadata.encode_to_vec());
             let wal = Wal::create(disk, &layout.wal, metadata, config.wal)?;
-            return start_new_member(config, disk, wal, &layout, now);
+            return Ok((start_new_member(config, disk, wal, &layout, now)?, Recovery::default()));
         };
-        let (start, recovered) = match plan(&config, disk, &contents, &layout)? {
+        let plan = plan(&config, disk, &contents, &layout)?;
+        let lacks_fallback = plan.lacks_fallback(&config, disk, &contents, &layout)?;
+        let (start, recovered) = match plan {
             Plan::Resume(start) => open_log(&config, disk, contents, *start, &layout)?,
             Plan::StartOver { why, members } => {
                 start_over(&config, disk, contents, why, members, &layout)?
             }
         };
         let (mut member, recovery) = restart_member(config, disk, start, recovered, layout, now)?;
+        if lacks_fallback {
+            member.replace_snapshot();
+        }
         match member.check_earlier_loss(disk)? {
             Some(damage) => Err(RecoveryError::RecordLost(damage)),
             None => Ok((member, recovery)),
@@ -192,7 +197,6 @@ fn start_over(
     layout: &Layout,
 ) -> Result<(OpenedStore, Recovered), RecoveryError> {
     let mut recovered = contents.start_over(disk, members, config.wal)?;
-    assert!(recovered.doubtful_up_to > 0, "a log without its beginning has held something");
     let snapshots = snap::files(disk, &layout.snapshots)?;
     recovered.set_aside.extend(snap::set_aside(disk, &layout.snapshots, &snapshots)?);
     let (store, opened) = Store::open(disk, &layout.store, None, config.store)
@@ -219,28 +223,9 @@ fn restart_member(
 ) -> Result<(Member, Recovery), RecoveryError> {
     let OpenedStore { state, damaged, damaged_stores, opened, started_over, .. } = start;
     let Recovered { wal, hard_state, entries, repaired, .. } = recovered;
-    let untouched = hard_state == raftpb::HardState::default() && entries.is_empty();
-    if untouched && state.kept.is_empty() && recovered.doubtful_up_to == 0 {
-        // An earlier run ended before its first write to the log.
-        return start_new_member(config, disk, wal, &layout, now);
-    }
-    let base = state.kept.back().map_or(SnapshotId::BEGINNING, StoredSnapshot::id);
-    let snapshot = state.kept.back().map(|state| state.snapshot.clone());
-    let replayed = replay(snapshot.as_ref(), entries)?;
-    let mut raft = Raft::new(Restored {
-        id: config.id,
-        snapshot: snapshot.clone().unwrap_or_default(),
-        hard_state: from_record(hard_state),
-        log: replayed.log,
-        changes: replayed.changes,
-        doubtful: LogIndex(recovered.doubtful_up_to),
-        options: config.raft.clone(),
-    })
-    .map_err(RecoveryError::State)?;
-    raft.limit_doubt_to_term(Term(wal.doubtful_term()));
     let recovery = Recovery {
-        entries: replayed.entries.len() as u64,
-        snapshot: snapshot.map(|snapshot| snapshot.index),
+        entries: entries.len() as u64,
+        snapshot: state.kept.back().map(|state| state.snapshot.index),
         damaged_snapshots: damaged,
         damaged_stores,
         started_over,
@@ -250,6 +235,25 @@ fn restart_member(
         set_aside: recovered.set_aside,
         store: opened,
     };
+    let untouched = hard_state == raftpb::HardState::default() && entries.is_empty();
+    if untouched && state.kept.is_empty() && recovered.doubtful_up_to == 0 {
+        // An earlier run ended before its first write to the log.
+        return Ok((start_new_member(config, disk, wal, &layout, now)?, recovery));
+    }
+    let base = state.kept.back().map_or(SnapshotId::BEGINNING, StoredSnapshot::id);
+    let snapshot = state.kept.back().map(|state| state.snapshot.clone());
+    let replayed = replay(snapshot.as_ref(), entries)?;
+    let mut raft = Raft::new(Restored {
+        id: config.id,
+        snapshot: snapshot.unwrap_or_default(),
+        hard_state: from_record(hard_state),
+        log: replayed.log,
+        changes: replayed.changes,
+        doubtful: LogIndex(recovered.doubtful_up_to),
+        options: config.raft.clone(),
+    })
+    .map_err(RecoveryError::State)?;
+    raft.limit_doubt_to_term(Term(wal.doubtful_term()));
     let journal = Journal::new(base, replayed.entries, wal, layout.snapshots);
     let mut member = Member::assemble(config, raft, journal, state, now, disk);
     if !recovery.store.rebuilt.is_empty() {
@@ -266,7 +270,7 @@ fn start_new_member(
     mut wal: Wal,
     layout: &Layout,
     now: Time,
-) -> Result<(Member, Recovery), RecoveryError> {
+) -> Result<Member, RecoveryError> {
     let mut entries = VecDeque::new();
     let restored = match &config.founders {
         None => Restored::joiner(config.id, config.raft.clone()),
@@ -298,7 +302,7 @@ fn start_new_member(
     let (store, _) = Store::open(disk, &layout.store, None, config.store)
         .map_err(|error| RecoveryError::Store { index: LogIndex::ZERO, error })?;
     let state = InitialState { store, kept: VecDeque::new() };
-    Ok((Member::assemble(config, raft, journal, state, now, disk), Recovery::default()))
+    Ok(Member::assemble(config, raft, journal, state, now, disk))
 }
 
 /// The entries of a log, as consensus and the journal need them.

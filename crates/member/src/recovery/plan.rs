@@ -35,6 +35,26 @@ pub(super) enum Plan {
     StartOver { why: NothingLeft, members: Option<raftpb::ConfState> },
 }
 
+impl Plan {
+    /// Whether the member will depend on one snapshot's file: it has no peer, no older snapshot,
+    /// and no log from the beginning. The log that replaces a damaged one continues only the newest.
+    pub(super) fn lacks_fallback(
+        &self,
+        config: &Config,
+        disk: &dyn Disk,
+        contents: &Contents,
+        layout: &Layout,
+    ) -> Result<bool, RecoveryError> {
+        let Plan::Resume(start) = self else { return Ok(false) };
+        let kept = start.state.kept.len();
+        let has_older = kept > 1 || contents.continues(SnapshotId::BEGINNING);
+        if kept == 0 || has_older && contents.damage().is_empty() {
+            return Ok(false);
+        }
+        Ok(is_alone(config, last_members(disk, contents, layout)?, contents))
+    }
+}
+
 /// The opened store, and the damage that was found on the way to it.
 pub(super) struct OpenedStore {
     pub(super) state: InitialState,

@@ -115,6 +115,14 @@ impl<'a> Compared<'a> {
         self.segment.frames[frame].is_seal() && self.flipped_bits(&(frame..frame + 1)) == Some(1)
     }
 
+    /// Whether a record has just become one of another type. Only its seal covers the type.
+    pub(super) fn has_only_other_type(&self, frame: usize) -> bool {
+        let format::Frame { at, end, .. } = self.segment.frames[frame];
+        (format::METADATA..=format::SNAPSHOT).contains(&self.held[at + TYPE_AT])
+            && self.is_unchanged(at..at + TYPE_AT)
+            && self.is_unchanged(at + TYPE_AT + 1..end)
+    }
+
     /// Whether the search for one flipped bit may, very rarely, go wrong. CRC-32C keeps the parity,
     /// so that takes an odd number of them.
     pub(super) fn may_pass_for_one_flip(&self) -> bool {

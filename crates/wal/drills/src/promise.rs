@@ -77,7 +77,7 @@ impl Promise {
         // A reader that finds the last sealed batch damaged goes on after its seal. What follows may
         // still look torn.
         let sealed_end = last_intact_seal(files).map(|(file, seal)| file.boundary(seal + 1));
-        let mut stops = tail.into_iter().chain(first_change(files, sealed_end));
+        let mut stops = tail.into_iter().chain(first_change(files, sealed_end)).map(past_types);
         let torn = stops.find(|(file, it)| file.may_look_torn(*it) && !has_later_save(file, *it));
         let durable = match torn {
             Some((file, frame)) => durable_before(files, file.boundary(frame))?,
@@ -210,6 +210,14 @@ fn first_change<'a>(
 ) -> Option<(&'a Compared<'a>, usize)> {
     let mut changed = files.iter().flat_map(|file| file.changed.iter().map(move |it| (file, *it)));
     changed.find(|(file, it)| Some(file.boundary(*it)) >= from && !file.is_seal_with_one_flip(*it))
+}
+
+/// A reader passes over records with another type, and so may stop at a later change of their batch.
+fn past_types<'a>((file, first): (&'a Compared<'a>, usize)) -> (&'a Compared<'a>, usize) {
+    let batch = first..=file.segment.seal_of(first).unwrap_or(first);
+    let mut changed = file.changed.iter().copied().filter(|frame| batch.contains(frame));
+    let is_passed = |frame| file.has_only_other_type(frame) && !file.may_look_torn(frame);
+    (file, changed.find(|frame| !is_passed(*frame)).unwrap_or(first))
 }
 
 /// Where a log may end that seems torn at a frame: after the last seal, or in etcd's log at the

@@ -222,8 +222,9 @@ impl<'a> CompactionSearch<'_, 'a> {
             if index > 0 {
                 graph.before(position - 1, position);
             }
+            graph.before(revision(compaction.at.max(1)), position);
+            // etcd reads the header's revision after the work, so later writes may have raised it.
             let header = self.history.items[compaction.item].revision;
-            graph.before(revision(header.max(compaction.at)), position);
             if header > 0 && header < max_revision {
                 graph.before(position, revision(header + 1));
             }

@@ -13,7 +13,9 @@ pub(crate) fn is_valid(made: &[GeneratedOp]) -> bool {
     match made.first().map(|one| one.op.model()) {
         None => true,
         Some(Model::Etcd) => {
-            place(&relevant, &mut vec![false; relevant.len()], &ReferenceStore::new())
+            let reads = Vec::from_iter(made.iter().filter_map(read_of_header));
+            let all = Vec::from_iter(relevant.into_iter().chain(&reads));
+            place(&all, &mut vec![false; all.len()], &ReferenceStore::new())
         }
         Some(Model::Kv) => place(&relevant, &mut vec![false; relevant.len()], &Texts::new()),
         Some(Model::Register) => place(&relevant, &mut vec![false; relevant.len()], &Value::Null),
@@ -23,6 +25,22 @@ pub(crate) fn is_valid(made: &[GeneratedOp]) -> bool {
 /// A refusal for another reason than its revision says only that nothing happened.
 fn tells_something(one: &GeneratedOp) -> bool {
     !matches!(one.outcome, Outcome::Fail(error) if error != COMPACTED && error != FUTURE)
+}
+
+/// etcd reads the revision for a compaction's answer in a step of its own.
+fn read_of_header(one: &GeneratedOp) -> Option<GeneratedOp> {
+    let (Op::Etcd(EtcdOp::Compact { .. }), Outcome::Ok(OpResult::Etcd(result))) =
+        (&one.op, &one.outcome)
+    else {
+        return None;
+    };
+    let mut read = result.revision.map(|_| result.clone())?;
+    read.response = EtcdResponse::Range(Default::default());
+    Some(GeneratedOp {
+        op: Op::Etcd(EtcdOp::Range(Range { key: "any".into(), ..Range::default() })),
+        outcome: Outcome::Ok(OpResult::Etcd(read)),
+        ..*one
+    })
 }
 
 trait Object: Clone {
@@ -71,10 +89,13 @@ impl Object for ReferenceStore {
             }
             (Outcome::Fail(observed), Err(error)) => *observed == error,
             (Outcome::Ok(OpResult::Etcd(observed)), Ok(expected)) => {
-                let is_unplaced =
-                    matches!(op, EtcdOp::Compact { .. }) && observed.revision.is_none();
-                (is_unplaced || observed.revision == expected.revision)
-                    && response_fits(&observed.response, &expected.response)
+                let revision_fits = match op {
+                    EtcdOp::Compact { .. } => {
+                        observed.revision.is_none() || observed.revision >= expected.revision
+                    }
+                    _ => observed.revision == expected.revision,
+                };
+                revision_fits && response_fits(&observed.response, &expected.response)
             }
             _ => false,
         };

@@ -18,6 +18,7 @@ const STORE: &[&str] = &[
     "mvcc-reference",
     "member",
     "models",
+    "proof",
     "mvcc",
     "mvcc-drills",
     "oracle",

@@ -26,7 +26,19 @@ pub mod heading {
 pub const GROUPS: [(&str, &[&str]); 4] = [
     (
         "Test a system",
-        &["test", "crash", "run", "maelstrom", "sim", "replay", "shrink", "pack", "model", "trace"],
+        &[
+            "test",
+            "crash",
+            "run",
+            "maelstrom",
+            "sim",
+            "replay",
+            "shrink",
+            "pack",
+            "model",
+            "prove",
+            "trace",
+        ],
     ),
     ("Check a history", &["check", "record", "view", "verify", "convert", "generate"]),
     ("Operate the store", &["serve", "restore", "migrate", "store", "wal"]),

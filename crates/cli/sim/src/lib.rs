@@ -1,4 +1,4 @@
-//! The commands of the store's simulator and of its models.
+//! The commands of the store's simulator, its models and its proof.
 //!
 //! They are a crate so that `cargo run` builds neither the server nor the simulated Linux for them.
 //! Only quorate's own programs use it, and its API may change with any release.
@@ -7,6 +7,7 @@
 
 mod mistake_arg;
 mod model;
+mod prove;
 mod replay_and_shrink;
 mod sim;
 mod step_through_server;
@@ -19,6 +20,7 @@ use quorate_history::Error;
 
 pub use self::mistake_arg::MistakeArg;
 use self::model::ModelArgs;
+use self::prove::ProveArgs;
 pub use self::replay_and_shrink::{replay, shrink};
 use self::sim::SimArgs;
 pub use self::step_through_server::serve as step_through;
@@ -29,6 +31,8 @@ pub enum SimulatorCommand {
     Sim(SimArgs),
     /// Model-check the store's Raft protocol or code; without a name, list the models
     Model(ModelArgs),
+    /// Check the proof that the store's Raft protocol is safe at every size; needs z3 or cvc5
+    Prove(ProveArgs),
     /// Check the trace of a simulated run against the specification of the protocol
     Trace(TraceArgs),
 }
@@ -38,6 +42,7 @@ impl SimulatorCommand {
         match self {
             Self::Sim(args) => sim::run(args, output),
             Self::Model(args) => model::run(args, output),
+            Self::Prove(args) => prove::run(args, output),
             Self::Trace(args) => Ok(validate_trace::run(args, output)),
         }
     }

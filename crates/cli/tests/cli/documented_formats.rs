@@ -388,6 +388,12 @@ fn checks_and_certificates_have_the_fields_of_the_page() {
 }
 
 #[test]
+fn a_failed_proof_has_the_fields_of_the_page() {
+    quorate_testing::require!(quorate_testing::need_programs(&["z3"]));
+    hold("quorate prove", 0, &json_lines(&["prove", "--mistake", "votes-twice"], 1));
+}
+
+#[test]
 fn models_and_their_counterexamples_have_the_fields_of_the_page() {
     hold("quorate model", 0, &json_lines(&["model"], 0));
     let folder = tempfile::tempdir().expect("there is room for a folder");

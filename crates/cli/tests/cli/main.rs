@@ -34,6 +34,7 @@ mod operators_guide;
 mod pack;
 mod porcupine;
 mod prerequisites;
+mod prove;
 mod record;
 mod remedies;
 mod replay_flags;

@@ -18,6 +18,7 @@ const COMMANDS: &[&str] = &[
     "shrink",
     "pack",
     "model",
+    "prove",
     "trace",
     "check",
     "record",

@@ -1,0 +1,148 @@
+//! `quorate prove`: has a solver check the proof of the store's protocol, or writes its queries.
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "it runs solvers in parallel, measures how long they take, and writes files"
+)]
+
+mod report;
+mod solver;
+
+use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use clap::Args;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::{parse_count, parse_duration, plural};
+use quorate_cli_core::output::Output;
+use quorate_cli_core::progress::Progress;
+use quorate_history::Error;
+use quorate_proof::{Mistake, Obligation, Proof};
+
+use self::report::Report;
+use self::solver::{Decision, Solver};
+
+/// With a mistake, the first try at an obligation is this short. Most take a tenth of it.
+const FIRST_TRY: Duration = Duration::from_secs(1);
+
+const EXAMPLES: &str = "\
+Examples:
+  quorate prove
+  quorate prove --mistake joint-only-new
+  quorate prove --out queries";
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct ProveArgs {
+    /// Plant this mistake in the protocol, to see which obligation it breaks
+    #[arg(long, value_name = "NAME", value_parser = mistake_parser())]
+    mistake: Option<&'static Mistake>,
+    /// The SMT solver [default: the first that is installed]
+    #[arg(long, value_name = "NAME")]
+    solver: Option<Solver>,
+    /// The time that the solver gets for one obligation, which is undecided after that
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = parse_duration)]
+    solver_timeout: Duration,
+    /// How many solvers to run in parallel [default: the number of processors]
+    #[arg(long, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
+    jobs: Option<NonZeroUsize>,
+    /// Write each obligation into this directory as SMT-LIB, and run no solver
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["solver", "solver_timeout", "jobs"])]
+    out: Option<PathBuf>,
+}
+
+fn mistake_parser() -> impl TypedValueParser<Value = &'static Mistake> {
+    let values = Mistake::ALL.iter().map(|it| PossibleValue::new(it.name).help(it.about));
+    let named = |name: String| Mistake::ALL.iter().find(|it| it.name == name);
+    PossibleValuesParser::new(values).map(move |name| named(name).expect("clap has checked it"))
+}
+
+pub(crate) fn run(args: &ProveArgs, output: &Output) -> Result<Exit, Error> {
+    let proof = Proof::new(args.mistake);
+    let mut obligations = proof.obligations();
+    if let Some(dir) = &args.out {
+        write_queries(&obligations, dir)?;
+        let written = plural(obligations.len() as u64, "file");
+        output.message(format_args!("wrote {written}; a solver has to answer 'unsat' to each"));
+        return Ok(Exit::Success);
+    }
+    let solver = Solver::find(args.solver)?;
+    let mut limits = vec![args.solver_timeout];
+    if args.mistake.is_some() {
+        put_changed_first(&mut obligations);
+        limits.insert(0, FIRST_TRY.min(args.solver_timeout));
+    }
+    let jobs = args.jobs.or(thread::available_parallelism().ok()).unwrap_or(NonZeroUsize::MIN);
+    let start = Instant::now();
+    let decisions = decide_all(&obligations, jobs, &|it| solver.decide(it, &limits))?;
+    let report = Report::new(solver, args.mistake, &obligations, decisions, start.elapsed());
+    if output.is_json() {
+        output.json(&report);
+    } else {
+        output.data(report.to_text(&proof, output.paint()));
+    }
+    Ok(report.exit())
+}
+
+fn write_queries(obligations: &[Obligation<'_>], dir: &Path) -> Result<(), Error> {
+    let failed = |error| {
+        Error::with_remedy(
+            format!("cannot write {}: {error}", dir.display()),
+            "choose another --out",
+        )
+    };
+    fs::create_dir_all(dir).map_err(failed)?;
+    obligations.iter().try_for_each(|obligation| {
+        let file = dir.join(obligation.name.replace(' ', "-") + ".smt2");
+        fs::write(file, obligation.to_smt_lib()).map_err(failed)
+    })
+}
+
+/// Only an obligation that a mistake has changed can fail.
+fn put_changed_first(obligations: &mut [Obligation<'_>]) {
+    let correct = Proof::new(None);
+    let correct = BTreeSet::from_iter(correct.obligations().iter().map(Obligation::to_smt_lib));
+    obligations.sort_by_cached_key(|obligation| correct.contains(&obligation.to_smt_lib()));
+}
+
+/// Decides the obligations in their order, up to the first that is refuted.
+fn decide_all(
+    obligations: &[Obligation<'_>],
+    jobs: NonZeroUsize,
+    decide: &(dyn Fn(&Obligation<'_>) -> Result<Decision, Error> + Sync),
+) -> Result<Vec<Decision>, Error> {
+    let ends_all = |it: &Result<_, _>| matches!(it, Ok(Decision::Refuted(_)) | Err(_));
+    let next = &AtomicUsize::new(0);
+    let progress = Progress::new(Some(obligations.len() as u64));
+    let mut decided = Vec::new();
+    thread::scope(|scope| {
+        let (sender, results) = mpsc::channel();
+        for sender in std::iter::repeat_n(sender, jobs.get().min(obligations.len())) {
+            scope.spawn(move || {
+                let turns = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+                for position in turns.take_while(|position| *position < obligations.len()) {
+                    let decision = decide(&obligations[position]);
+                    if ends_all(&decision) {
+                        next.store(obligations.len(), Ordering::Relaxed);
+                    }
+                    sender.send((position, decision)).expect("the results are awaited");
+                }
+            });
+        }
+        for (position, decision) in results {
+            decided.push((position, decision));
+            progress.update(decided.len() as u64, obligations[position].name.clone());
+        }
+    });
+    // Which later ones were decided meanwhile depends on the number of jobs.
+    decided.sort_by_key(|(position, _)| *position);
+    let last = decided.iter().position(|(_, decision)| ends_all(decision));
+    decided.truncate(last.map_or(usize::MAX, |last| last + 1));
+    decided.into_iter().map(|(_, decision)| decision).collect()
+}

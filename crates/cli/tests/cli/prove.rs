@@ -1,0 +1,80 @@
+//! Tests `quorate prove` with the real solvers.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use quorate_testing::{need_programs, require};
+use serde_json::{Value, json};
+
+use crate::common::{Workdir, finish, quorate, run};
+
+fn verdict(flags: &[&str], code: i32) -> Value {
+    run([&["prove", "--format", "json"], flags].concat()).expect_code(code).json_lines().remove(0)
+}
+
+#[test]
+fn each_solver_proves_all_obligations() {
+    require!(need_programs(&["z3", "cvc5"]));
+    for solver in ["z3", "cvc5"] {
+        let verdict = verdict(&["--solver", solver], 0);
+        assert_eq!(verdict["outcome"], "proved");
+        assert_eq!(verdict["proved"], verdict["obligations"]);
+    }
+}
+
+#[test]
+fn each_mistake_breaks_an_obligation_in_a_small_cluster_and_all_of_the_models_are_among_them() {
+    require!(need_programs(&["z3"]));
+    let help = run(["prove", "--help"]).expect_code(0).stdout;
+    let listed = help.lines().filter_map(|line| line.trim().strip_prefix("- ")?.split_once(':'));
+    let mistakes = BTreeSet::from_iter(listed.map(|(name, _)| name));
+    for model in run(["model", "--format", "json"]).expect_code(0).json_lines() {
+        for name in model["mistakes"].as_array().expect("a list") {
+            assert!(mistakes.contains(name.as_str().expect("a name")), "{name}");
+        }
+    }
+    for mistake in mistakes {
+        let verdict = verdict(&["--solver", "z3", "--jobs", "1", "--mistake", mistake], 1);
+        assert_ne!(verdict["failed"]["counterexample"], json!([]), "{mistake}");
+    }
+}
+
+#[test]
+fn a_second_vote_is_shown_as_one_step_by_either_solver() {
+    require!(need_programs(&["z3", "cvc5"]));
+    for solver in ["z3", "cvc5"] {
+        let flags = ["prove", "--solver", solver, "--mistake", "votes-twice"];
+        let text = run(flags).expect_code(1).stdout;
+        for part in
+            ["expected: a server votes once in a term", "Before:\n  n1: term ", " votes for n"]
+        {
+            assert!(text.contains(part), "{part}: {text}");
+        }
+        assert_eq!(text.matches(" has voted for n").count(), 2, "{text}");
+    }
+}
+
+#[test]
+fn an_obligation_that_takes_too_long_is_undecided() {
+    require!(need_programs(&["z3"]));
+    let verdict = verdict(&["--solver", "z3", "--solver-timeout", "1ms"], 3);
+    assert_eq!(verdict["outcome"], "undecided");
+    assert_ne!(verdict["undecided"], json!([]));
+}
+
+#[test]
+fn without_a_solver_it_says_how_to_get_one_and_still_writes_the_queries() {
+    let folder = Workdir::new();
+    let prove = |flags: &[&str]| {
+        let mut command = quorate();
+        command.current_dir(folder.path()).env("PATH", folder.path()).arg("prove").args(flags);
+        finish(&mut command, "")
+    };
+    let refusal = prove(&[]).expect_code(2).stderr;
+    assert!(refusal.contains("z3 or cvc5") && refusal.contains("apt install z3"), "{refusal}");
+    prove(&["--out", "queries"]).expect_code(0);
+
+    require!(need_programs(&["z3"]));
+    let query = folder.path().join("queries/vote-keeps-voted_once.smt2");
+    assert_eq!(finish(Command::new("z3").arg(query), "").stdout, "unsat\n");
+}

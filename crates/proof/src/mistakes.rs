@@ -1,0 +1,208 @@
+//! Mistakes in the protocol, each of which has to break an obligation. Otherwise the proof might
+//! hold for a reason that has nothing to do with Raft.
+
+/// A mistake that can be planted in the protocol.
+#[derive(Debug)]
+pub struct Mistake {
+    /// Its name. A mistake that the models have too has the same name there.
+    pub name: &'static str,
+    /// What is wrong, in a sentence without its full stop.
+    pub about: &'static str,
+    /// The beginning of a step or a definition, the next text in it to replace, and the replacement.
+    edit: (&'static str, &'static str, &'static str),
+}
+
+impl Mistake {
+    /// All mistakes.
+    pub const ALL: &[Mistake] = &[
+        Mistake {
+            name: "skips-log-check",
+            about: "Voters do not compare logs",
+            edit: ("step vote", "require !behind(b, log(n))", ""),
+        },
+        Mistake {
+            name: "compares-length-only",
+            about: "Voters take the longer log for the more recent one",
+            edit: ("step vote", "!behind(", "!shorter("),
+        },
+        Mistake {
+            name: "votes-twice",
+            about: "Voters vote more than once in a term",
+            edit: ("step vote", "require !has_voted(n)", ""),
+        },
+        Mistake {
+            name: "forgets-vote",
+            about: "A server forgets its vote in a crash",
+            edit: ("step crash", "commit(n) := k", "commit(n) := k\n  has_voted(n) := false"),
+        },
+        Mistake {
+            name: "forgets-term",
+            about: "A server forgets its term in a crash",
+            edit: ("step crash", "commit(n) := k", "commit(n) := k\n  term(n) := last(l)"),
+        },
+        Mistake {
+            name: "answers-before-persisting",
+            about: "A server sends its vote, and crashes before it has written that",
+            edit: ("step vote", "has_voted(n) := true", ""),
+        },
+        Mistake {
+            name: "asks-before-persisting",
+            about: "A server asks for votes, and crashes before it has written its term",
+            edit: ("step stand", "term(n) := t", ""),
+        },
+        Mistake {
+            name: "accepts-older-term",
+            about: "A server goes back to the term of an old message",
+            edit: ("step enter", "term(n) < t", "term(n) != t"),
+        },
+        Mistake {
+            name: "counts-older-votes",
+            about: "A candidate counts the votes of earlier terms",
+            edit: ("step win", "voted(term(n), M, n)", "exists T. voted(T, M, n)"),
+        },
+        Mistake {
+            name: "counts-repeated-votes",
+            about: "A candidate counts one vote as often as it arrives",
+            edit: ("step win", "quorum(q, log(n))", "exists M. M in q & M != n"),
+        },
+        Mistake {
+            name: "small-quorum",
+            about: "A candidate wins with one vote less than a quorum",
+            edit: ("step win", "quorum(q, log(n))", "exists R. quorum(R, log(n)) & near(q, R)"),
+        },
+        Mistake {
+            name: "commits-older-term",
+            about: "Leaders commit entries of earlier terms by counting",
+            edit: ("step advance", "require last(e) = term(n)", ""),
+        },
+        Mistake {
+            name: "counts-unsynced",
+            about: "A leader counts itself before its entries are on its disk",
+            edit: ("step advance", "e <= disk(n)", "true"),
+        },
+        Mistake {
+            name: "acknowledges-unsynced",
+            about: "A follower acknowledges entries before they are on its disk",
+            edit: (
+                "step accept",
+                "disk(n) := if l <= log(n) then log(n) else l",
+                "disk(n) := if disk(n) <= l | l <= log(n) then disk(n) else commit(n)",
+            ),
+        },
+        Mistake {
+            name: "truncates-always",
+            about: "A follower truncates its log after the entries of an old message",
+            edit: (
+                "step accept",
+                "if l <= log(n) then log(n) else l\n  disk(n) := if l <= log(n) then log(n) else l",
+                "l\n  disk(n) := l",
+            ),
+        },
+        Mistake {
+            name: "commits-unmatched",
+            about: "A follower takes a commit index for entries that may not be the leader's",
+            edit: ("step learn", "require accepted(term(n), n, a) & !shorter(a, l)", ""),
+        },
+        Mistake {
+            name: "reads-before-own-commit",
+            about: "A new leader answers reads before an entry of its term is committed",
+            edit: ("step ask", " & has_committed(n)", ""),
+        },
+        Mistake {
+            name: "confirms-from-later-term",
+            about: "A server of a later term confirms a leader's read",
+            edit: ("step confirm", "term(n) = read_term", "read_term <= term(n)"),
+        },
+        Mistake {
+            name: "joint-only-new",
+            about: "In a joint group the majority of the new voters is enough",
+            edit: ("define quorum", " & (joint(L) -> majority(Q, outgoing(L)))", ""),
+        },
+        Mistake {
+            name: "joint-only-old",
+            about: "In a joint group the majority of the old voters is enough",
+            edit: (
+                "define quorum",
+                "majority(Q, voters(L))",
+                "(joint(L) | majority(Q, voters(L)))",
+            ),
+        },
+        Mistake {
+            name: "skips-joint-group",
+            about: "Several voters change at once, without a joint group",
+            edit: ("define follows", "near(voters(P), voters(C))", "true"),
+        },
+        Mistake {
+            name: "leaves-to-another-group",
+            about: "A joint group is left for other voters than its new ones",
+            edit: ("define follows", " & voters(C) = voters(P)", ""),
+        },
+        Mistake {
+            name: "changes-before-own-commit",
+            about: "A change of one voter does not wait for a commit of the leader's term",
+            edit: ("step reconfigure", "require joint(p) | joint(l) | has_committed(n)", ""),
+        },
+        Mistake {
+            name: "changes-while-changing",
+            about: "A leader changes the group before the last change is committed",
+            edit: ("step reconfigure", "require p <= commit(n)", ""),
+        },
+        Mistake {
+            name: "keeps-group-on-truncation",
+            about: "A server goes by a change that a later leader has removed from its log",
+            edit: ("step win", "quorum(q, log(n))", "exists T X. accepted(T, n, X) & quorum(q, X)"),
+        },
+        Mistake {
+            name: "votes-in-doubt",
+            about: "A server in doubt votes for a log that may lack what it has lost",
+            edit: ("step vote", "require covers_doubt(n, b)", ""),
+        },
+        Mistake {
+            name: "doubts-too-briefly",
+            about: "An entry of the damaged term ends a server's doubt",
+            edit: ("define in_doubt", "<= doubt_term(N)", "< doubt_term(N)"),
+        },
+        Mistake {
+            name: "commits-in-doubt",
+            about: "A server in doubt trusts what it acknowledged before the damage",
+            edit: ("step learn", "require !in_doubt(n) | a <= disk(n)", ""),
+        },
+        Mistake {
+            name: "forgets-earlier-damage",
+            about: "A second damage lets a server forget what it lost to the first",
+            edit: (
+                "step damage",
+                "require in_doubt(n) -> !shorter(d, doubt(n)) & doubt_term(n) <= t",
+                "",
+            ),
+        },
+    ];
+
+    pub(crate) fn plant_in(&self, text: &str) -> String {
+        let (place, old, new) = self.edit;
+        let start =
+            text.find(&format!("\n{place}(")).expect("the proof has this step or definition");
+        let (before, rest) = text.split_at(start);
+        before.to_owned() + &rest.replacen(old, new, 1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Proof;
+
+    #[test]
+    fn each_mistake_changes_an_obligation_in_a_way_of_its_own() {
+        let queries = |mistake| {
+            let proof = Proof::new(mistake);
+            Vec::from_iter(proof.obligations().iter().map(|it| it.to_smt_lib()))
+        };
+        let mut seen = vec![queries(None)];
+        for mistake in Mistake::ALL {
+            let changed = queries(Some(mistake));
+            assert!(!seen.contains(&changed), "{}", mistake.name);
+            seen.push(changed);
+        }
+    }
+}

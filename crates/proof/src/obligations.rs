@@ -1,0 +1,128 @@
+//! What has to be shown: the invariant holds at the start, the lemmas follow from it, and each step
+//! keeps it. By induction over the steps, all of them then hold in every state that can be reached.
+
+use crate::formula::{Formula, Operator};
+use crate::mistakes::Mistake;
+use crate::small_search::SmallSearch;
+use crate::smt_lib::Query;
+use crate::theory::{Fact, FactKind, Step, Theory};
+use crate::{counting, parser};
+
+pub(crate) const TEXT: &str = include_str!("../raft.proof");
+/// The copies from this one on are made here. No fact or step has as many of its own.
+const FIRST_COPY: u32 = 1_000;
+
+/// The protocol and its proof.
+#[derive(Debug)]
+pub struct Proof {
+    pub(crate) theory: Theory,
+}
+
+/// One part of the proof.
+#[derive(Debug)]
+pub struct Obligation<'a> {
+    /// Such as `vote keeps voted_once`.
+    pub name: String,
+    /// The claim, in words.
+    pub meaning: &'a str,
+    /// `None` for the obligation about counting, which has no states.
+    pub(crate) claim: Option<Claim<'a>>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Claim<'a> {
+    /// The step that has to keep the query's goal.
+    pub(crate) step: Option<&'a Step>,
+    pub(crate) query: Query<'a>,
+}
+
+impl Proof {
+    /// The proof as it ships, or with a mistake in its protocol.
+    #[must_use]
+    pub fn new(mistake: Option<&Mistake>) -> Proof {
+        let text = mistake.map_or_else(|| TEXT.to_owned(), |mistake| mistake.plant_in(TEXT));
+        Proof { theory: parser::parse(&text).expect("the tests have read each text") }
+    }
+
+    /// The names and meanings of the safety properties that it proves.
+    pub fn properties(&self) -> impl Iterator<Item = (&str, &str)> {
+        let lemmas = self.theory.facts_of(FactKind::Lemma);
+        let properties = lemmas.filter(|it| it.name.starts_with(char::is_uppercase));
+        properties.map(|it| (it.name.as_str(), it.meaning.as_str()))
+    }
+
+    /// All that a solver has to show.
+    #[must_use]
+    pub fn obligations(&self) -> Vec<Obligation<'_>> {
+        let theory = &self.theory;
+        let counting =
+            Obligation { name: "majorities_meet".into(), meaning: counting::MEANING, claim: None };
+        let mut obligations = vec![counting, self.of_start()];
+        let is_derived = |it: &&Fact| matches!(it.kind, FactKind::Lemma | FactKind::Theorem);
+        obligations.extend(theory.facts.iter().filter(is_derived).map(|it| self.of_lemma(it)));
+        for step in &theory.steps {
+            let is_affected =
+                |it: &&Fact| step.updates.iter().any(|to| it.claim.mentions(to.symbol));
+            let affected = theory.facts_of(FactKind::Invariant).filter(is_affected);
+            obligations.extend(affected.map(|invariant| self.of_step(step, invariant)));
+        }
+        obligations
+    }
+
+    fn of_start(&self) -> Obligation<'_> {
+        let theory = &self.theory;
+        let invariants = theory.facts_of(FactKind::Invariant).map(Fact::in_general).collect();
+        let given = automatic(theory.facts_of(FactKind::Axiom));
+        let goal = Formula::join(Operator::And, invariants);
+        let query = Query { theory, given, updates: theory.start(), goal };
+        let meaning = "the invariant holds before the first step";
+        Obligation { name: "start".into(), meaning, claim: Some(Claim { step: None, query }) }
+    }
+
+    fn of_lemma<'a>(&'a self, lemma: &'a Fact) -> Obligation<'a> {
+        let theory = &self.theory;
+        let mut uses = lemma.uses.clone();
+        uses.sort_unstable();
+        let used = uses.into_iter().map(|at| &theory.facts[at]);
+        let mut given = automatic(theory.facts_of(FactKind::Axiom).chain(used));
+        given.extend(lemma.hints.iter().cloned());
+        let query = Query { theory, given, updates: Vec::new(), goal: lemma.claim.clone() };
+        let claim = Some(Claim { step: None, query });
+        Obligation { name: lemma.name.clone(), meaning: &lemma.meaning, claim }
+    }
+
+    fn of_step<'a>(&'a self, step: &'a Step, invariant: &'a Fact) -> Obligation<'a> {
+        let theory = &self.theory;
+        // The invariant's parameters are not those of the step, even if they have the same names.
+        let apart = invariant.parameters.iter();
+        let apart = Vec::from_iter(apart.map(|it| (*it, Formula::Variable(it.copied(FIRST_COPY)))));
+        let goal = invariant.claim.substitute(&apart, &mut { FIRST_COPY });
+        let mut given = automatic(&theory.facts);
+        given.extend(step.guards.iter().chain(&step.hints).chain([&goal]).cloned());
+        let query = Query { theory, given, updates: step.updates.clone(), goal };
+        Obligation {
+            name: format!("{} keeps {}", step.name, invariant.name),
+            meaning: &invariant.meaning,
+            claim: Some(Claim { step: Some(step), query }),
+        }
+    }
+}
+
+fn automatic<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Vec<Formula> {
+    facts.into_iter().filter(|fact| fact.is_automatic()).map(Fact::in_general).collect()
+}
+
+impl Obligation<'_> {
+    /// A script in SMT-LIB 2. The obligation is proved if a solver answers `unsat`.
+    #[must_use]
+    pub fn to_smt_lib(&self) -> String {
+        let script =
+            self.claim.as_ref().map_or_else(counting::script, |it| it.query.assertions(None));
+        format!("; {}: {}\n{script}(check-sat)\n", self.name, self.meaning)
+    }
+
+    /// Searches for a counterexample, in ever larger clusters.
+    pub fn small_searches(&self) -> impl Iterator<Item = SmallSearch<'_>> {
+        self.claim.iter().flat_map(SmallSearch::all)
+    }
+}

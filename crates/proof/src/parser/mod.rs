@@ -1,0 +1,290 @@
+//! Reads a `.proof` file.
+//!
+//! The proof is only as sound as this module: it lets a fact rest only on earlier ones, gives each
+//! witness a new name, and forms the hypothesis of an induction.
+
+mod expressions;
+
+use std::collections::BTreeMap;
+
+use self::expressions::variable;
+use crate::formula::{Formula, Operator, Quantifier, Sort, Variable, free_variables_of};
+use crate::theory::{Fact, FactKind, Step, Symbol, SymbolKind, Theory, Update};
+use crate::tokens::{Parsed, Statement, statements};
+
+#[derive(Default)]
+struct Parser {
+    theory: Theory,
+    definitions: BTreeMap<String, (Vec<Variable>, Formula)>,
+    /// The last number that a copy of a variable has got. It begins anew with each fact and step, so
+    /// that a change of one leaves the queries about the others as they are.
+    copies: u32,
+}
+
+pub(crate) fn parse(text: &str) -> Parsed<Theory> {
+    let mut parser = Parser::default();
+    for mut statement in statements(text) {
+        let read = parser.statement(&mut statement).and_then(|()| match statement.peek() {
+            Some(token) => Err(format!("'{token}' is unexpected")),
+            None => Ok(()),
+        });
+        read.map_err(|problem| format!("line {}: {problem}", statement.line))?;
+    }
+    Ok(parser.theory)
+}
+
+impl Parser {
+    fn statement(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
+        match input.take()? {
+            "fixed" => self.symbol(SymbolKind::Fixed, input),
+            "state" => self.symbol(SymbolKind::State, input),
+            "ghost" => self.symbol(SymbolKind::Ghost, input),
+            "define" => self.definition(input),
+            "axiom" => self.fact(FactKind::Axiom, input),
+            "invariant" => self.fact(FactKind::Invariant, input),
+            "lemma" => self.fact(FactKind::Lemma, input),
+            "theorem" => self.fact(FactKind::Theorem, input),
+            "using" => self.using(input),
+            "induct" => self.induction(input),
+            "take" => self.instance(input),
+            "step" => self.step(input),
+            "require" => self.guard(input),
+            name => self.update(name, input),
+        }
+    }
+
+    fn symbol(&mut self, kind: SymbolKind, input: &mut Statement<'_>) -> Parsed<()> {
+        let sort = |input: &mut Statement<'_>| {
+            let name = input.take()?;
+            let sort = Sort::DECLARED.into_iter().find(|sort| format!("{sort:?}") == name);
+            sort.ok_or(format!("there is no sort '{name}'"))
+        };
+        let name = input.take()?.to_owned();
+        let takes = input.list(sort)?;
+        let gives = if input.skip(":") { sort(input)? } else { Sort::Bool };
+        let meaning = input.quoted();
+        let mut initial = None;
+        if kind != SymbolKind::Fixed {
+            input.expect("=")?;
+            initial = Some(self.expression(input)?);
+        }
+        self.theory.symbols.push(Symbol { name, kind, takes, gives, meaning, initial });
+        Ok(())
+    }
+
+    fn definition(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
+        let name = input.take()?.to_owned();
+        let parameters = input.list(variable)?;
+        input.expect("=")?;
+        let body = self.expression(input)?;
+        require_declared(&body, &parameters)?;
+        self.definitions.insert(name, (parameters, body));
+        Ok(())
+    }
+
+    fn fact(&mut self, kind: FactKind, input: &mut Statement<'_>) -> Parsed<()> {
+        if !self.theory.steps.is_empty() {
+            return Err("facts come before steps".into());
+        }
+        self.copies = 0;
+        let name = input.take()?.to_owned();
+        let parameters = input.list(variable)?;
+        let meaning = input.quoted().unwrap_or_default();
+        input.expect(":")?;
+        let claim = self.expression(input)?.closed();
+        require_declared(&claim, &parameters)?;
+        let (uses, hints) = Default::default();
+        self.theory.facts.push(Fact { name, kind, meaning, parameters, claim, uses, hints });
+        Ok(())
+    }
+
+    /// `using sent` names the fact `sent`, and all whose names begin with `sent_`.
+    fn using(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
+        let (fact, earlier) = self.theory.facts.split_last_mut().ok_or("no fact comes before")?;
+        while let Ok(name) = input.take() {
+            let group = format!("{name}_");
+            let is_named = |it: &Fact| it.name == name || it.name.starts_with(&group);
+            let named = Vec::from_iter((0..earlier.len()).filter(|at| is_named(&earlier[*at])));
+            if named.is_empty() {
+                return Err(format!("no earlier fact is named '{name}'"));
+            }
+            fact.uses.extend(named);
+        }
+        Ok(())
+    }
+
+    /// `induct e` assumes the claim for everything lesser. Neither terms nor pairs of a term and a
+    /// length can descend for ever.
+    fn induction(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
+        let parameter = variable(input)?;
+        let fact = self.theory.facts.last().filter(|_| self.theory.steps.is_empty());
+        let fact = fact.filter(|it| it.hints.is_empty() && it.parameters.contains(&parameter));
+        let claim = fact.ok_or("induct is a fact's first hint, on a parameter")?.claim.clone();
+        let lesser = self.copy_of(parameter.sort());
+        let pair = [lesser, parameter].map(Formula::Variable);
+        let is_lesser = match parameter.sort() {
+            Sort::Log => self.call("behind", pair.into())?,
+            Sort::Term => self.compare("<", pair)?,
+            other => return Err(format!("a {other:?} has no order")),
+        };
+        let claim = claim.substitute(&[(parameter, Formula::Variable(lesser))], &mut self.copies);
+        let hypothesis = Formula::apply(Operator::Implies, [is_lesser, claim]);
+        self.present_scope()?.1.push(Formula::for_all(vec![lesser], hypothesis));
+        Ok(())
+    }
+
+    /// `take a b from fact(x)` is an instance of an earlier fact, with new names for what exists.
+    fn instance(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
+        let mut witnesses = Vec::new();
+        while !input.skip("from") {
+            witnesses.push(variable(input)?);
+        }
+        let name = input.take()?;
+        let arguments = input.list(|input| self.expression(input))?;
+        let (parameters, hints) = self.present_scope()?;
+        let mut used = [parameters, &free_variables_of(hints.iter().chain(&arguments))].concat();
+        for witness in &witnesses {
+            if used.contains(witness) || witness.is_capital() {
+                return Err(format!("the witness {witness} needs a new, small name"));
+            }
+            used.push(*witness);
+        }
+        let earlier = self.theory.facts.len() - usize::from(self.theory.steps.is_empty());
+        let fact = self.theory.facts[..earlier].iter().find(|fact| fact.name == name);
+        let fact = fact.ok_or(format!("no earlier fact is named '{name}'"))?;
+        let values = self.bind(name, &fact.parameters, arguments)?;
+        let mut instance = fact.claim.substitute(&values, &mut self.copies);
+        if !witnesses.is_empty() {
+            self.name_witnesses(&mut instance, &witnesses)?;
+        }
+        self.present_scope()?.1.push(instance.closed());
+        Ok(())
+    }
+
+    /// Replaces "there is an x" in a conclusion by a name for it.
+    fn name_witnesses(&mut self, instance: &mut Formula, witnesses: &[Variable]) -> Parsed<()> {
+        if instance.free_variables().iter().any(|it| it.is_capital()) {
+            return Err("one witness cannot serve for all values of a capital".into());
+        }
+        let conclusion = match instance {
+            Formula::Apply(Operator::Implies, parts) => &mut parts[1],
+            whole => whole,
+        };
+        let Formula::Quantified(Quantifier::Exists, bound, body) = &*conclusion else {
+            return Err("that fact has no witnesses".into());
+        };
+        let names = witnesses.iter().copied().map(Formula::Variable).collect();
+        *conclusion = body.substitute(&self.bind("exists", bound, names)?, &mut self.copies);
+        Ok(())
+    }
+
+    /// The parameters and the hints of the step or the fact that is being read.
+    fn present_scope(&mut self) -> Parsed<(&[Variable], &mut Vec<Formula>)> {
+        match (self.theory.steps.last_mut(), self.theory.facts.last_mut()) {
+            (Some(step), _) => Ok((&step.parameters, &mut step.hints)),
+            (None, Some(fact)) => Ok((&fact.parameters, &mut fact.hints)),
+            (None, None) => Err("no fact comes before".into()),
+        }
+    }
+
+    fn step(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
+        self.copies = 0;
+        let name = input.take()?.to_owned();
+        let parameters = input.list(variable)?;
+        let meaning = input.quoted().unwrap_or_default();
+        let (guards, updates, hints) = Default::default();
+        self.theory.steps.push(Step { name, meaning, parameters, guards, updates, hints });
+        Ok(())
+    }
+
+    fn guard(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
+        let guard = self.expression(input)?;
+        let step = self.theory.steps.last_mut().ok_or("no step comes before")?;
+        require_declared(&guard, &step.parameters)?;
+        step.guards.push(guard);
+        Ok(())
+    }
+
+    /// `symbol(n, L) := value` changes the symbol at `n`, for all `L`.
+    fn update(&mut self, name: &str, input: &mut Statement<'_>) -> Parsed<()> {
+        let symbol = self.theory.find(name);
+        let symbol = symbol.filter(|id| self.theory.symbol(*id).kind != SymbolKind::Fixed);
+        let symbol = symbol.ok_or(format!("'{name}' is neither a keyword nor state"))?;
+        let places = input.list(|input| self.expression(input))?;
+        input.expect(":=")?;
+        let mut value = self.expression(input)?;
+        let mut arguments = Vec::new();
+        let mut conditions = Vec::new();
+        for place in places {
+            match place {
+                Formula::Variable(capital) if capital.is_capital() => arguments.push(capital),
+                _ => {
+                    let argument = self.copy_of(self.theory.sort_of(&place));
+                    arguments.push(argument);
+                    conditions.push(Formula::apply(
+                        Operator::Equal,
+                        [Formula::Variable(argument), place],
+                    ));
+                }
+            }
+        }
+        let before = self.call(name, arguments.iter().copied().map(Formula::Variable).collect())?;
+        if !conditions.is_empty() {
+            let is_here = Formula::join(Operator::And, conditions);
+            value = Formula::apply(Operator::If, [is_here, value, before]);
+        }
+        let step = self.theory.steps.last_mut().ok_or("no step comes before")?;
+        if step.updates.iter().any(|update| update.symbol == symbol) {
+            return Err(format!("'{name}' changes twice"));
+        }
+        require_declared(&value, &[&arguments[..], &step.parameters].concat())?;
+        step.updates.push(Update { symbol, arguments, value });
+        Ok(())
+    }
+
+    fn copy_of(&mut self, sort: Sort) -> Variable {
+        self.copies += 1;
+        Variable::of_sort(sort, self.copies)
+    }
+}
+
+fn require_declared(formula: &Formula, declared: &[Variable]) -> Parsed<()> {
+    match formula.free_variables().into_iter().find(|it| !declared.contains(it)) {
+        Some(variable) => Err(format!("{variable} is not declared")),
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_proof_cannot_assume_more_than_it_may() {
+        let start =
+            "fixed p(Log, Log)\naxiom some(a): exists B. p(a, B)\nlemma all(a): p(a, a)\n  ";
+        for (statement, problem) in [
+            ("take from all(a)", "no earlier fact is named 'all'"),
+            ("using all", "no earlier fact is named 'all'"),
+            ("take a from some(c)", "the witness a needs a new, small name"),
+            ("take b from some(b)", "the witness b needs a new, small name"),
+            ("take b from some(A)", "one witness cannot serve for all values of a capital"),
+            ("take n from some(a)", "'exists' takes [Log], not [Server]"),
+            ("induct b", "induct is a fact's first hint, on a parameter"),
+            ("p(a, a) := true", "'p' is neither a keyword nor state"),
+        ] {
+            let found = parse(&format!("{start}{statement}")).expect_err(statement);
+            assert_eq!(found, format!("line 4: {problem}"));
+        }
+    }
+
+    #[test]
+    fn a_definition_captures_no_argument() {
+        let text = "fixed p(Log, Log)\ndefine d(A) = exists B. p(A, B)\naxiom a: d(B)";
+        let theory = parse(text).expect("it is well formed");
+        let Formula::Quantified(Quantifier::ForAll, outer, _) = &theory.facts[0].claim else {
+            panic!("B is not free any more: {:?}", theory.facts[0].claim)
+        };
+        assert_eq!(outer, &[Variable::named("B").expect("a name")]);
+    }
+}

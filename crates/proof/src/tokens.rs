@@ -1,0 +1,95 @@
+//! Splits a `.proof` file into statements, and those into tokens.
+
+/// The signs of more than one character, the longest first.
+const SIGNS: [&str; 5] = ["<->", "->", "<=", "!=", ":="];
+/// A line with this indentation continues the one before.
+const CONTINUATION: &str = "    ";
+
+/// What is wrong with a statement.
+pub(crate) type Parsed<T> = Result<T, String>;
+
+#[derive(Debug)]
+pub(crate) struct Statement<'a> {
+    /// The number of its first line, from 1.
+    pub(crate) line: usize,
+    tokens: Vec<&'a str>,
+    position: usize,
+}
+
+pub(crate) fn statements(text: &str) -> Vec<Statement<'_>> {
+    let mut statements: Vec<Statement<'_>> = Vec::new();
+    for (text, line) in text.lines().zip(1..) {
+        let tokens = tokens(text);
+        match statements.last_mut() {
+            _ if tokens.is_empty() => {}
+            Some(last) if text.starts_with(CONTINUATION) => last.tokens.extend(tokens),
+            _ => statements.push(Statement { line, tokens, position: 0 }),
+        }
+    }
+    statements
+}
+
+fn tokens(line: &str) -> Vec<&str> {
+    let mut tokens = Vec::new();
+    let mut rest = line.trim_start();
+    while let Some(first) = rest.chars().next().filter(|first| *first != '#') {
+        let is_word = |it: char| it.is_alphanumeric() || it == '_';
+        let length = match first {
+            '"' => rest[1..].find('"').map_or(rest.len(), |end| end + 2),
+            _ if is_word(first) => rest.find(|it| !is_word(it)).unwrap_or(rest.len()),
+            _ => SIGNS
+                .iter()
+                .find(|it| rest.starts_with(**it))
+                .map_or(first.len_utf8(), |it| it.len()),
+        };
+        tokens.push(&rest[..length]);
+        rest = rest[length..].trim_start();
+    }
+    tokens
+}
+
+impl<'a> Statement<'a> {
+    pub(crate) fn peek(&self) -> Option<&'a str> {
+        self.tokens.get(self.position).copied()
+    }
+
+    pub(crate) fn take(&mut self) -> Parsed<&'a str> {
+        let token = self.peek().ok_or("it ends too early")?;
+        self.position += 1;
+        Ok(token)
+    }
+
+    /// Takes the next token if it is this one.
+    pub(crate) fn skip(&mut self, token: &str) -> bool {
+        let is_next = self.peek() == Some(token);
+        self.position += usize::from(is_next);
+        is_next
+    }
+
+    pub(crate) fn expect(&mut self, token: &str) -> Parsed<()> {
+        if self.skip(token) { Ok(()) } else { Err(format!("'{token}' is missing")) }
+    }
+
+    /// Takes the next token if it is a text in quotes.
+    pub(crate) fn quoted(&mut self) -> Option<String> {
+        let text = self.peek()?.strip_prefix('"')?.strip_suffix('"')?;
+        self.position += 1;
+        Some(text.to_owned())
+    }
+
+    /// The items of a list in parentheses; none if no list follows.
+    pub(crate) fn list<T>(
+        &mut self,
+        mut item: impl FnMut(&mut Self) -> Parsed<T>,
+    ) -> Parsed<Vec<T>> {
+        let mut items = Vec::new();
+        if self.skip("(") {
+            items.push(item(self)?);
+            while self.skip(",") {
+                items.push(item(self)?);
+            }
+            self.expect(")")?;
+        }
+        Ok(items)
+    }
+}

@@ -22,6 +22,8 @@
 mod atomic_spec;
 mod interner;
 mod message_spec;
+#[cfg(test)]
+mod proof_tie;
 mod raft_configurations;
 mod raft_implementation;
 mod registry;

@@ -1,8 +1,9 @@
 //! Tells a counterexample as a cluster before and after one step.
 
+use crate::evaluation::{Bindings, Element, Interpretation};
 use crate::formula::{Formula, Operator, Quantifier, Sort};
 use crate::obligations::Claim;
-use crate::structure::{Bindings, Element, Structure};
+use crate::structure::Structure;
 
 /// `None` if the state does not refute the claim.
 pub(crate) fn describe(
@@ -139,7 +140,9 @@ fn describe_server(state: &Structure<'_>, server: Element) -> String {
     let of = |symbol| state.get(symbol, &[server]);
     let is = |symbol| state.is(symbol, &[server]);
     let log = of("log");
-    let unwritten = length(state, log).saturating_sub(length(state, of("disk")));
+    let has_written = (of("saved_term"), of("disk")) == (of("term"), log);
+    let disk = format!("term {} and {} on its disk", of("saved_term"), name_log(state, of("disk")));
+    let vote = (0..state.sizes.servers).find(|it| state.is("chose", &[of("term"), server, *it]));
     let committed = length(state, of("commit"));
     let doubt = length(state, of("doubt"));
     let is_in_doubt = committed < doubt && state.get("last", &[log]) <= of("doubt_term");
@@ -147,9 +150,10 @@ fn describe_server(state: &Structure<'_>, server: Element) -> String {
         Some(format!("term {}", of("term"))),
         is("leader").then(|| "leads".to_owned()),
         is("candidate").then(|| "stands".to_owned()),
-        is("has_voted").then(|| "has voted".to_owned()),
+        vote.map(|vote| format!("votes for {}", name(state, Sort::Server, vote))),
+        is("loyal").then(|| "is loyal".to_owned()),
         Some(format!("log {}", name_log(state, log))),
-        (unwritten > 0).then(|| format!("{unwritten} not written")),
+        (!has_written).then_some(disk),
         (committed > 0).then(|| format!("{committed} committed")),
         is_in_doubt.then(|| format!("in doubt up to entry {doubt} and term {}", of("doubt_term"))),
         Some(format!("voters {}", name_group(state, log))),

@@ -3,12 +3,14 @@
 //! `raft.proof` has the protocol, an inductive invariant, and the properties that follow from it.
 //! This crate reads that one text in two ways. As [`Obligation`]s it is a list of queries, each of
 //! which an SMT solver has to refute. As a program it is evaluated on finite values: on a solver's
-//! counterexample, and in the tests on the runs of `quorate-spec`.
+//! counterexample, and in [`tie`] on the runs of the models and of the real code.
 //!
 //! It starts no solver. `quorate prove` does that.
 
+mod clock_drift;
 mod counterexample;
 mod counting;
+mod evaluation;
 mod formula;
 mod mistakes;
 mod obligations;
@@ -17,8 +19,7 @@ mod small_search;
 mod smt_lib;
 mod structure;
 mod theory;
-#[cfg(test)]
-mod tie;
+pub mod tie;
 mod tokens;
 
 pub use self::mistakes::Mistake;

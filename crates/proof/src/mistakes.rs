@@ -28,27 +28,27 @@ impl Mistake {
         Mistake {
             name: "votes-twice",
             about: "Voters vote more than once in a term",
-            edit: ("step vote", "require !has_voted(n)", ""),
+            edit: ("step vote", "require forall M. !chose(term(n), n, M)", ""),
         },
         Mistake {
             name: "forgets-vote",
             about: "A server forgets its vote in a crash",
-            edit: ("step crash", "commit(n) := k", "commit(n) := k\n  has_voted(n) := false"),
+            edit: ("step crash", " when !voted(T, n, M)", ""),
         },
         Mistake {
             name: "forgets-term",
             about: "A server forgets its term in a crash",
-            edit: ("step crash", "commit(n) := k", "commit(n) := k\n  term(n) := last(l)"),
+            edit: ("step crash", "term(n) := saved_term(n)", "term(n) := last(l)"),
         },
         Mistake {
             name: "answers-before-persisting",
             about: "A server sends its vote, and crashes before it has written that",
-            edit: ("step vote", "has_voted(n) := true", ""),
+            edit: ("step send_vote", "<= saved_term(n)", "<= saved_term(n) | n != m"),
         },
         Mistake {
             name: "asks-before-persisting",
             about: "A server asks for votes, and crashes before it has written its term",
-            edit: ("step stand", "term(n) := t", ""),
+            edit: ("step send_vote", "<= saved_term(n)", "<= saved_term(n) | n = m"),
         },
         Mistake {
             name: "accepts-older-term",
@@ -78,30 +78,37 @@ impl Mistake {
         Mistake {
             name: "counts-unsynced",
             about: "A leader counts itself before its entries are on its disk",
-            edit: ("step advance", "e <= disk(n)", "true"),
+            edit: ("step advance", "-> accepted(", "-> M = n | accepted("),
         },
         Mistake {
             name: "acknowledges-unsynced",
             about: "A follower acknowledges entries before they are on its disk",
-            edit: (
-                "step accept",
-                "disk(n) := if l <= log(n) then log(n) else l",
-                "disk(n) := if disk(n) <= l | l <= log(n) then disk(n) else commit(n)",
-            ),
+            edit: ("step acknowledge", " & l <= disk(n)", ""),
+        },
+        Mistake {
+            name: "writes-out-of-order",
+            about: "An older write reaches the disk after a newer one",
+            edit: ("step persist", "when !no_later(t, l, T, L)", "when T = t & L = l"),
         },
         Mistake {
             name: "truncates-always",
             about: "A follower truncates its log after the entries of an old message",
-            edit: (
-                "step accept",
-                "if l <= log(n) then log(n) else l\n  disk(n) := if l <= log(n) then log(n) else l",
-                "l\n  disk(n) := l",
-            ),
+            edit: ("step accept", " when !(l <= log(n))", ""),
+        },
+        Mistake {
+            name: "installs-always",
+            about: "A follower drops the entries after a snapshot whose last entry it has",
+            edit: ("step install", " when !(l <= log(n))", ""),
+        },
+        Mistake {
+            name: "snapshots-uncommitted",
+            about: "A snapshot has entries that are not committed",
+            edit: ("step install", "known(l, k, term(n))", "sent(term(n), l) & k = l"),
         },
         Mistake {
             name: "commits-unmatched",
             about: "A follower takes a commit index for entries that may not be the leader's",
-            edit: ("step learn", "require accepted(term(n), n, a) & !shorter(a, l)", ""),
+            edit: ("step learn", "require matched(term(n), n, a) & !shorter(a, l)", ""),
         },
         Mistake {
             name: "reads-before-own-commit",
@@ -165,23 +172,44 @@ impl Mistake {
         Mistake {
             name: "commits-in-doubt",
             about: "A server in doubt trusts what it acknowledged before the damage",
-            edit: ("step learn", "require !in_doubt(n) | a <= disk(n)", ""),
+            edit: ("step learn", "require !in_doubt(n) | a <= log(n)", ""),
         },
         Mistake {
             name: "forgets-earlier-damage",
             about: "A second damage lets a server forget what it lost to the first",
-            edit: (
-                "step damage",
-                "require in_doubt(n) -> !shorter(d, doubt(n)) & doubt_term(n) <= t",
-                "",
-            ),
+            edit: ("step damage", " | in_doubt(n) & excused(n, log(n), A)", ""),
+        },
+        Mistake {
+            name: "stands-in-doubt",
+            about: "A server in doubt stands with a log that may lack what it has lost",
+            edit: ("step stand", "require covers_doubt(n, log(n))", ""),
+        },
+        Mistake {
+            name: "votes-while-loyal",
+            about: "A server votes for another, although it has just heard its leader",
+            edit: ("step vote", "require !loyal(n) | urged(u) & next(u, term(n))", ""),
+        },
+        Mistake {
+            name: "forgets-loyalty",
+            about: "A server may vote at once after a restart, while its leader has a lease",
+            edit: ("step crash", "saved_term(n) != zero", "false"),
+        },
+        Mistake {
+            name: "keeps-lease-in-transfer",
+            about: "A leader reads by its lease after it has asked a successor to stand",
+            edit: ("define lease_is_open", " & !urged(lease_term)", ""),
+        },
+        Mistake {
+            name: "lease-ignores-drift",
+            about: "A lease may outlast the election timeout of a follower with a fast clock",
+            edit: ("step time_out", "!(heard(n) & lease_runs)", "true"),
         },
     ];
 
     pub(crate) fn plant_in(&self, text: &str) -> String {
         let (place, old, new) = self.edit;
-        let start =
-            text.find(&format!("\n{place}(")).expect("the proof has this step or definition");
+        let start = ['(', ' '].iter().find_map(|next| text.find(&format!("\n{place}{next}")));
+        let start = start.expect("the proof has this step or definition");
         let (before, rest) = text.split_at(start);
         before.to_owned() + &rest.replacen(old, new, 1)
     }

@@ -6,7 +6,7 @@ use crate::mistakes::Mistake;
 use crate::small_search::SmallSearch;
 use crate::smt_lib::Query;
 use crate::theory::{Fact, FactKind, Step, Theory};
-use crate::{counting, parser};
+use crate::{clock_drift, counting, parser};
 
 pub(crate) const TEXT: &str = include_str!("../raft.proof");
 /// The copies from this one on are made here. No fact or step has as many of its own.
@@ -21,12 +21,18 @@ pub struct Proof {
 /// One part of the proof.
 #[derive(Debug)]
 pub struct Obligation<'a> {
-    /// Such as `vote keeps voted_once`.
+    /// Such as `vote keeps chose_once`.
     pub name: String,
     /// The claim, in words.
     pub meaning: &'a str,
-    /// `None` for the obligation about counting, which has no states.
-    pub(crate) claim: Option<Claim<'a>>,
+    subject: Subject<'a>,
+}
+
+#[derive(Debug)]
+enum Subject<'a> {
+    Protocol(Claim<'a>),
+    /// Something that the text assumes, and that this script proves with numbers.
+    Arithmetic(String),
 }
 
 #[derive(Debug)]
@@ -55,9 +61,16 @@ impl Proof {
     #[must_use]
     pub fn obligations(&self) -> Vec<Obligation<'_>> {
         let theory = &self.theory;
-        let counting =
-            Obligation { name: "majorities_meet".into(), meaning: counting::MEANING, claim: None };
-        let mut obligations = vec![counting, self.of_start()];
+        let arithmetic = |name: &str, meaning, script| Obligation {
+            name: name.to_owned(),
+            meaning,
+            subject: Subject::Arithmetic(script),
+        };
+        let mut obligations = vec![
+            arithmetic("majorities_meet", counting::MEANING, counting::script()),
+            arithmetic("lease_ends_first", clock_drift::MEANING, clock_drift::SCRIPT.to_owned()),
+            self.of_start(),
+        ];
         let is_derived = |it: &&Fact| matches!(it.kind, FactKind::Lemma | FactKind::Theorem);
         obligations.extend(theory.facts.iter().filter(is_derived).map(|it| self.of_lemma(it)));
         for step in &theory.steps {
@@ -76,7 +89,8 @@ impl Proof {
         let goal = Formula::join(Operator::And, invariants);
         let query = Query { theory, given, updates: theory.start(), goal };
         let meaning = "the invariant holds before the first step";
-        Obligation { name: "start".into(), meaning, claim: Some(Claim { step: None, query }) }
+        let subject = Subject::Protocol(Claim { step: None, query });
+        Obligation { name: "start".into(), meaning, subject }
     }
 
     fn of_lemma<'a>(&'a self, lemma: &'a Fact) -> Obligation<'a> {
@@ -87,8 +101,8 @@ impl Proof {
         let mut given = automatic(theory.facts_of(FactKind::Axiom).chain(used));
         given.extend(lemma.hints.iter().cloned());
         let query = Query { theory, given, updates: Vec::new(), goal: lemma.claim.clone() };
-        let claim = Some(Claim { step: None, query });
-        Obligation { name: lemma.name.clone(), meaning: &lemma.meaning, claim }
+        let subject = Subject::Protocol(Claim { step: None, query });
+        Obligation { name: lemma.name.clone(), meaning: &lemma.meaning, subject }
     }
 
     fn of_step<'a>(&'a self, step: &'a Step, invariant: &'a Fact) -> Obligation<'a> {
@@ -98,12 +112,13 @@ impl Proof {
         let apart = Vec::from_iter(apart.map(|it| (*it, Formula::Variable(it.copied(FIRST_COPY)))));
         let goal = invariant.claim.substitute(&apart, &mut { FIRST_COPY });
         let mut given = automatic(&theory.facts);
-        given.extend(step.guards.iter().chain(&step.hints).chain([&goal]).cloned());
+        let guards = step.guards.iter().map(|guard| &guard.formula);
+        given.extend(guards.chain(&step.hints).chain([&goal]).cloned());
         let query = Query { theory, given, updates: step.updates.clone(), goal };
         Obligation {
             name: format!("{} keeps {}", step.name, invariant.name),
             meaning: &invariant.meaning,
-            claim: Some(Claim { step: Some(step), query }),
+            subject: Subject::Protocol(Claim { step: Some(step), query }),
         }
     }
 }
@@ -116,13 +131,19 @@ impl Obligation<'_> {
     /// A script in SMT-LIB 2. The obligation is proved if a solver answers `unsat`.
     #[must_use]
     pub fn to_smt_lib(&self) -> String {
-        let script =
-            self.claim.as_ref().map_or_else(counting::script, |it| it.query.assertions(None));
+        let script = match &self.subject {
+            Subject::Protocol(claim) => &claim.query.assertions(None),
+            Subject::Arithmetic(script) => script,
+        };
         format!("; {}: {}\n{script}(check-sat)\n", self.name, self.meaning)
     }
 
     /// Searches for a counterexample, in ever larger clusters.
     pub fn small_searches(&self) -> impl Iterator<Item = SmallSearch<'_>> {
-        self.claim.iter().flat_map(SmallSearch::all)
+        let claim = match &self.subject {
+            Subject::Protocol(claim) => Some(claim),
+            Subject::Arithmetic(_) => None,
+        };
+        claim.into_iter().flat_map(SmallSearch::all)
     }
 }

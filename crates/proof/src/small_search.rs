@@ -5,10 +5,11 @@
 //! script asks only for truth values, since solvers print their models in different ways.
 
 use crate::counterexample;
+use crate::evaluation::{Element, Sizes};
 use crate::formula::Sort;
 use crate::obligations::Claim;
 use crate::smt_lib::{application, element};
-use crate::structure::{Element, Sizes, Structure};
+use crate::structure::Structure;
 use crate::theory::{Fact, FactKind};
 
 /// Term 0 and the empty log count too. Each planted mistake shows in one of these.
@@ -110,6 +111,10 @@ impl<'a> SmallSearch<'a> {
         let mut meanings = vec![format!("(= empty_ {})", element(Sort::Log, 0))];
         for server in (0..self.sizes.servers).filter(|_| !self.allows_damage) {
             meanings.push(format!("(= (doubt_ {}) empty_)", element(Sort::Server, server)));
+        }
+        for (term, other) in self.sizes.tabulate(&[Sort::Term; 2], |at| (at[0], at[1])) {
+            let both = [term, other].map(|it| element(Sort::Term, it)).join(" ");
+            meanings.push(format!("(= (next_ {both}) {})", term + 1 == other));
         }
         // A group without voters, or a joint one from the start, would only distract.
         meanings.push("(not (joint_ empty_))".to_owned());

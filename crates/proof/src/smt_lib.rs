@@ -1,7 +1,7 @@
 //! Writes queries in SMT-LIB 2.
 
+use crate::evaluation::{Element, Sizes};
 use crate::formula::{Formula, Operator, Quantifier, Sort, SymbolId, Variable, free_variables_of};
-use crate::structure::{Element, Sizes};
 use crate::theory::{Theory, Update};
 
 /// Is there a state in which all that is given holds, and the goal does not after the updates?
@@ -16,7 +16,7 @@ pub(crate) struct Query<'a> {
 impl Query<'_> {
     /// The parameters and witnesses, whose values the solver chooses.
     pub(crate) fn constants(&self) -> Vec<Variable> {
-        let value = |it: &Update| Formula::for_all(it.arguments.clone(), it.value.clone());
+        let value = |it: &Update| Formula::for_all(it.arguments.clone(), it.everywhere());
         let values = Vec::from_iter(self.updates.iter().map(value));
         free_variables_of(self.given.iter().chain(&values).chain([&self.goal]))
     }
@@ -45,10 +45,11 @@ impl Query<'_> {
         for constant in self.constants() {
             lines.push(format!("(declare-const {constant} {})", sort_name(constant.sort())));
         }
-        for Update { symbol, arguments, value } in &self.updates {
-            let symbol = self.theory.symbol(*symbol);
-            let signature = format!("({}) {}", binders(arguments), sort_name(symbol.gives));
-            lines.push(format!("(define-fun {}_after {signature} {})", symbol.name, before(value)));
+        for update in &self.updates {
+            let symbol = self.theory.symbol(update.symbol);
+            let signature = format!("({}) {}", binders(&update.arguments), sort_name(symbol.gives));
+            let value = self.write(&update.everywhere(), &[], sizes);
+            lines.push(format!("(define-fun {}_after {signature} {value})", symbol.name));
         }
         lines.extend(self.given.iter().map(|it| format!("(assert {})", before(it))));
         lines.push(format!("(assert (not {}))\n", self.write(&self.goal, &self.updates, sizes)));

@@ -24,7 +24,7 @@ pub(crate) struct Symbol {
 pub(crate) enum SymbolKind {
     Fixed,
     State,
-    /// State that `quorate-spec` does not have.
+    /// History, which no server has.
     Ghost,
 }
 
@@ -57,17 +57,46 @@ pub(crate) struct Step {
     /// What happens, with `{1}` for its first parameter.
     pub(crate) meaning: String,
     pub(crate) parameters: Vec<Variable>,
-    pub(crate) guards: Vec<Formula>,
+    pub(crate) guards: Vec<Guard>,
     pub(crate) updates: Vec<Update>,
     pub(crate) hints: Vec<Formula>,
 }
 
-/// A symbol's new value at any arguments.
+/// A `require` of a step.
+#[derive(Debug)]
+pub(crate) struct Guard {
+    pub(crate) formula: Formula,
+    /// The number of its first line in the text, from 1.
+    pub(crate) line: usize,
+}
+
+/// `symbol(places) := value when condition`.
 #[derive(Clone, Debug)]
 pub(crate) struct Update {
     pub(crate) symbol: SymbolId,
     pub(crate) arguments: Vec<Variable>,
+    /// The one value of each argument at which the symbol changes; `None` stands for all.
+    pub(crate) places: Vec<Option<Formula>>,
     pub(crate) value: Formula,
+    pub(crate) condition: Option<Formula>,
+}
+
+impl Update {
+    /// The symbol's new value at any arguments, changed or not.
+    pub(crate) fn everywhere(&self) -> Formula {
+        let arguments = Vec::from_iter(self.arguments.iter().copied().map(Formula::Variable));
+        let is_at = |(argument, place): (&Formula, &Option<Formula>)| {
+            Some(Formula::apply(Operator::Equal, [argument.clone(), place.clone()?]))
+        };
+        let conditions = arguments.iter().zip(&self.places).filter_map(is_at);
+        let conditions = Vec::from_iter(conditions.chain(self.condition.clone()));
+        if conditions.is_empty() {
+            return self.value.clone();
+        }
+        let changes = Formula::join(Operator::And, conditions);
+        let before = Formula::Apply(Operator::Symbol(self.symbol), arguments);
+        Formula::apply(Operator::If, [changes, self.value.clone(), before])
+    }
 }
 
 impl Theory {
@@ -97,7 +126,9 @@ impl Theory {
         let update = |(position, symbol): (usize, &Symbol)| {
             let arguments = symbol.takes.iter().zip(1..);
             let arguments = arguments.map(|(sort, copy)| Variable::of_sort(*sort, copy)).collect();
-            Some(Update { symbol: SymbolId(position), arguments, value: symbol.initial.clone()? })
+            let places = vec![None; symbol.takes.len()];
+            let value = symbol.initial.clone()?;
+            Some(Update { symbol: SymbolId(position), arguments, places, value, condition: None })
         };
         self.symbols.iter().enumerate().filter_map(update).collect()
     }

@@ -29,6 +29,14 @@ pub(crate) fn statements(text: &str) -> Vec<Statement<'_>> {
     statements
 }
 
+/// The statement that begins on this line, as one line.
+pub(crate) fn text_of_statement(text: &str, line: usize) -> String {
+    let mut lines = text.lines().skip(line - 1);
+    let first = lines.next();
+    let rest = lines.take_while(|line| line.starts_with(CONTINUATION));
+    Vec::from_iter(first.into_iter().chain(rest).map(str::trim)).join(" ")
+}
+
 fn tokens(line: &str) -> Vec<&str> {
     let mut tokens = Vec::new();
     let mut rest = line.trim_start();

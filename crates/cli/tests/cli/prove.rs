@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use quorate_testing::{need_programs, require};
+use quorate_testing::{need_programs, require, seed, size};
 use serde_json::{Value, json};
 
 use crate::common::{Workdir, finish, quorate, run};
@@ -33,7 +33,9 @@ fn each_mistake_breaks_an_obligation_in_a_small_cluster_and_all_of_the_models_ar
             assert!(mistakes.contains(name.as_str().expect("a name")), "{name}");
         }
     }
-    for mistake in mistakes {
+    // Each takes seconds, so `cargo test` plants every fifth, and the seed says which.
+    let stride = size(5, 1);
+    for mistake in mistakes.into_iter().skip(seed() as usize % stride).step_by(stride) {
         let verdict = verdict(&["--solver", "z3", "--jobs", "1", "--mistake", mistake], 1);
         assert_ne!(verdict["failed"]["counterexample"], json!([]), "{mistake}");
     }
@@ -45,12 +47,12 @@ fn a_second_vote_is_shown_as_one_step_by_either_solver() {
     for solver in ["z3", "cvc5"] {
         let flags = ["prove", "--solver", solver, "--mistake", "votes-twice"];
         let text = run(flags).expect_code(1).stdout;
-        for part in
-            ["expected: a server votes once in a term", "Before:\n  n1: term ", " votes for n"]
+        for part in ["expected: a server votes once in a term", "Before:\n  n1: term ", "\nThen n"]
         {
             assert!(text.contains(part), "{part}: {text}");
         }
-        assert_eq!(text.matches(" has voted for n").count(), 2, "{text}");
+        let (_, facts) = text.split_once("The claim fails where:").expect("it names the facts");
+        assert_eq!(facts.matches(" votes for n").count(), 2, "{text}");
     }
 }
 
@@ -75,6 +77,6 @@ fn without_a_solver_it_says_how_to_get_one_and_still_writes_the_queries() {
     prove(&["--out", "queries"]).expect_code(0);
 
     require!(need_programs(&["z3"]));
-    let query = folder.path().join("queries/vote-keeps-voted_once.smt2");
+    let query = folder.path().join("queries/vote-keeps-chose_once.smt2");
     assert_eq!(finish(Command::new("z3").arg(query), "").stdout, "unsat\n");
 }

@@ -1,7 +1,7 @@
 //! Accessors for drivers, invariants and traces.
 
 use quorate_mvcc::{Damage, LeaseId, Manifest, Store, Ttl, Watches};
-use quorate_raft::{LogIndex, NodeId, ProtocolView};
+use quorate_raft::{LogIndex, NodeId, ProtocolView, Raft};
 use quorate_wal::Rot;
 
 use super::Member;
@@ -27,6 +27,13 @@ impl Member {
     #[inline(always)]
     pub fn view(&self) -> ProtocolView<'_> {
         self.core.consensus.raft.view()
+    }
+
+    /// The consensus core, for the tie to the proof.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn raft(&self) -> &Raft {
+        &self.core.consensus.raft
     }
 
     /// One entry of the log, in memory.

@@ -11,6 +11,8 @@ use quorate_raft::{
 use quorate_spec::atomic::{Group, Servers};
 
 use super::packed_log::{CHANGE_BYTES, Entries};
+#[cfg(test)]
+use crate::proof_tie::Happening;
 use crate::raft_configurations::{Groups, Roster};
 
 /// A member between two events.
@@ -206,6 +208,13 @@ impl Member {
     /// Its log, with the compacted entries.
     pub(crate) fn entries(&self) -> Entries {
         Entries::of(self.compacted, self.raft.log())
+    }
+
+    /// The event that it has just handled, in which it has sent these messages.
+    #[cfg(test)]
+    pub(crate) fn happening(&self, sent: &[Envelope], is_crash: bool) -> Happening {
+        let sent = sent.iter().map(|envelope| envelope.message.clone()).collect();
+        Happening { after: self.raft.clone(), sent, is_crash }
     }
 
     /// The group in force at this member.

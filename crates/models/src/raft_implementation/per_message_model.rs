@@ -16,6 +16,8 @@ use super::intern_tables::{Address, Event, Tables};
 use super::member::LocalEvent;
 use super::properties::{self, Facts, History};
 use super::{MAX_MEMBERS, Scenario, describe};
+#[cfg(test)]
+use crate::proof_tie::{Happening, Shown};
 use crate::raft_configurations::Groups;
 use crate::run_options::Request;
 use crate::search::Model;
@@ -240,5 +242,22 @@ impl Model for Core {
         if tables.networks.len() > MAX_NETWORKS {
             *tables = Tables::new();
         }
+    }
+}
+
+#[cfg(test)]
+impl Shown for Core {
+    fn members(&self) -> Vec<quorate_raft::Raft> {
+        self.scenario.founders().0.into_iter().map(|member| member.raft).collect()
+    }
+
+    fn happenings(&self, before: &State, step: Step) -> Vec<Happening> {
+        let tables = &mut *self.tables();
+        let member = before.members[usize::from(step.member)];
+        let (after, sent) = tables.after(member, step.event, &self.scenario.environment);
+        let sent = tables.networks.get(sent).iter();
+        let sent = Vec::from_iter(sent.map(|envelope| tables.envelopes.get(*envelope).clone()));
+        let is_crash = step.event == Event::Local(LocalEvent::Crash);
+        vec![tables.members.get(after).happening(&sent, is_crash)]
     }
 }

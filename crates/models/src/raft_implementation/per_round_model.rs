@@ -23,6 +23,8 @@ use super::properties::member_index;
 use super::properties::{self, Facts, History};
 use super::{MAX_MEMBERS, Scenario, describe};
 use crate::interner::{FoldMap, Interner};
+#[cfg(test)]
+use crate::proof_tie::{Happening, Shown};
 use crate::raft_configurations::Groups;
 use crate::run_options::Request;
 use crate::search::Model;
@@ -138,11 +140,19 @@ struct Exchange<'a> {
     /// `None` for members that take no part.
     members: [Option<Member>; MAX_MEMBERS],
     in_flight: VecDeque<Envelope>,
+    #[cfg(test)]
+    happenings: Vec<Happening>,
 }
 
 impl Exchange<'_> {
     fn of(members: [Option<Member>; MAX_MEMBERS], environment: &Environment) -> Exchange<'_> {
-        Exchange { environment, members, in_flight: VecDeque::new() }
+        Exchange {
+            environment,
+            members,
+            in_flight: VecDeque::new(),
+            #[cfg(test)]
+            happenings: Vec::new(),
+        }
     }
 
     fn carry_out(&mut self, step: Step) {
@@ -186,6 +196,8 @@ impl Exchange<'_> {
         let member = self.members[usize::from(member)].as_mut().expect("it takes part");
         let mut sent = Vec::new();
         member.handle(event, self.environment, &mut sent);
+        #[cfg(test)]
+        self.happenings.push(member.happening(&sent, event == LocalEvent::Crash));
         self.in_flight.extend(sent);
     }
 
@@ -208,6 +220,8 @@ impl Exchange<'_> {
                         self.environment,
                         &mut sent,
                     );
+                    #[cfg(test)]
+                    self.happenings.push(member.happening(&sent, false));
                     self.in_flight.extend(sent);
                     if ends(&envelope) {
                         break;
@@ -495,5 +509,23 @@ impl Model for Rounds {
 
     fn describe_state(&self, state: &State) -> String {
         describe(&self.facts(&self.tables(), state))
+    }
+}
+
+#[cfg(test)]
+impl Shown for Rounds {
+    fn members(&self) -> Vec<quorate_raft::Raft> {
+        self.scenario.founders().0.into_iter().map(|member| member.raft).collect()
+    }
+
+    fn happenings(&self, before: &State, step: Step) -> Vec<Happening> {
+        let tables = self.tables();
+        let member = |at: usize| {
+            let takes_part = step.participants() >> at & 1 == 1;
+            takes_part.then(|| tables.members.get(before.members[at]).member.clone())
+        };
+        let mut exchange = Exchange::of(std::array::from_fn(member), &self.scenario.environment);
+        exchange.carry_out(step);
+        exchange.happenings
     }
 }

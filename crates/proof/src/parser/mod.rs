@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use self::expressions::variable;
 use crate::formula::{Formula, Operator, Quantifier, Sort, Variable, free_variables_of};
-use crate::theory::{Fact, FactKind, Step, Symbol, SymbolKind, Theory, Update};
+use crate::theory::{Fact, FactKind, Guard, Step, Symbol, SymbolKind, Theory, Update};
 use crate::tokens::{Parsed, Statement, statements};
 
 #[derive(Default)]
@@ -198,47 +198,37 @@ impl Parser {
     }
 
     fn guard(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
-        let guard = self.expression(input)?;
+        let formula = self.expression(input)?;
         let step = self.theory.steps.last_mut().ok_or("no step comes before")?;
-        require_declared(&guard, &step.parameters)?;
-        step.guards.push(guard);
+        require_declared(&formula, &step.parameters)?;
+        step.guards.push(Guard { formula, line: input.line });
         Ok(())
     }
 
-    /// `symbol(n, L) := value` changes the symbol at `n`, for all `L`.
+    /// `symbol(n, L) := value when condition` changes the symbol at `n`, for all `L` that meet the
+    /// condition, if there is one.
     fn update(&mut self, name: &str, input: &mut Statement<'_>) -> Parsed<()> {
         let symbol = self.theory.find(name);
         let symbol = symbol.filter(|id| self.theory.symbol(*id).kind != SymbolKind::Fixed);
         let symbol = symbol.ok_or(format!("'{name}' is neither a keyword nor state"))?;
         let places = input.list(|input| self.expression(input))?;
+        self.call(name, places.clone())?;
         input.expect(":=")?;
-        let mut value = self.expression(input)?;
-        let mut arguments = Vec::new();
-        let mut conditions = Vec::new();
-        for place in places {
-            match place {
-                Formula::Variable(capital) if capital.is_capital() => arguments.push(capital),
-                _ => {
-                    let argument = self.copy_of(self.theory.sort_of(&place));
-                    arguments.push(argument);
-                    conditions.push(Formula::apply(
-                        Operator::Equal,
-                        [Formula::Variable(argument), place],
-                    ));
-                }
-            }
-        }
-        let before = self.call(name, arguments.iter().copied().map(Formula::Variable).collect())?;
-        if !conditions.is_empty() {
-            let is_here = Formula::join(Operator::And, conditions);
-            value = Formula::apply(Operator::If, [is_here, value, before]);
-        }
+        let value = self.expression(input)?;
+        let condition = input.skip("when").then(|| self.expression(input)).transpose()?;
+        let name_place = |place| match place {
+            Formula::Variable(capital) if capital.is_capital() => (capital, None),
+            _ => (self.copy_of(self.theory.sort_of(&place)), Some(place)),
+        };
+        let (arguments, places) = places.into_iter().map(name_place).unzip();
+        let update = Update { symbol, arguments, places, value, condition };
         let step = self.theory.steps.last_mut().ok_or("no step comes before")?;
         if step.updates.iter().any(|update| update.symbol == symbol) {
             return Err(format!("'{name}' changes twice"));
         }
-        require_declared(&value, &[&arguments[..], &step.parameters].concat())?;
-        step.updates.push(Update { symbol, arguments, value });
+        let declared = [&update.arguments[..], &step.parameters].concat();
+        require_declared(&update.everywhere(), &declared)?;
+        step.updates.push(update);
         Ok(())
     }
 

@@ -1,191 +1,140 @@
-//! Ties the proof to `quorate-spec`, without a solver.
+//! Ties the proof to a run of a model or of the real code, without a solver.
 //!
-//! Each step of a random run of the specification has to be a few steps of the proof, with the same
-//! state afterwards. The axioms, the invariant and the lemmas have to be true of the real logs and
-//! sets of that run, so they cannot contradict each other.
+//! The caller shows each server after each of its events. The tie proposes steps of `raft.proof` that
+//! could lead there, and the text decides: it has to allow each step, and its state afterwards has to
+//! be the server's. So a wrong proposal can cause a false alarm, but cannot hide a wrong step. A run
+//! that the tie follows to its end is one of those that the proof is about.
 
-mod interpretation;
+mod execution;
+mod explanation;
+mod facts;
+mod observation;
+mod shipped_code;
+mod values;
+mod words;
 
-use quorate_spec::atomic::{Change, Group};
-use quorate_spec::messages::{Messages, Mistake, Role, State, Step};
+use std::collections::BTreeMap;
+use std::fmt;
 
-use self::interpretation::Interpretation;
-use crate::Proof;
-use crate::formula::{Formula, Operator, Quantifier, Variable};
-use crate::structure::{Element, Structure};
+use self::execution::{Execution, theory};
+use self::explanation::Explanation;
+pub use self::observation::{Ballot, End, Group, Log, Observation, Promise, Role, Servers};
+pub use self::shipped_code::Shipped;
+use self::values::Values;
+use crate::evaluation::Element;
 
-/// The groups of a model, and the changes between them.
-const SHAPES: [(&[Group], &[Change]); 6] = [
-    (&[Group::of(0b111)], &[]),
-    (&[Group::of(0b001), joint(0b110, 0b001), Group::of(0b110)], &[(0, 1), (1, 2)]),
-    (&[Group::of(0b00111), joint(0b11100, 0b00111), Group::of(0b11100)], &[(0, 1), (1, 2)]),
-    (&[Group::of(0b00111), Group::of(0b01111), Group::of(0b11111)], &[(0, 1), (1, 2)]),
-    (&[Group::of(0b01111), Group::of(0b11111), Group::of(0b01110)], &[(0, 1), (0, 2)]),
-    (
-        &[Group::of(0b0111), Group::of(0b0011), joint(0b1100, 0b0111), Group::of(0b1100)],
-        &[(0, 1), (0, 2), (2, 3)],
-    ),
-];
-
-const fn joint(voters: u8, outgoing: u8) -> Group {
-    Group { voters, outgoing }
+/// The steps of the proof that a run has taken so far.
+#[derive(Clone, Debug)]
+pub struct Tie {
+    execution: Execution,
+    /// What the proof calls term zero and the empty log.
+    founding: End,
+    hints: Hints,
 }
 
-/// A random run of the largest model with these groups.
-struct Run {
-    groups: &'static [Group],
-    servers: usize,
-    steps: Vec<(Step, State)>,
+/// What helps to find the arguments of a step. Nothing here is trusted.
+#[derive(Clone, Debug, Default)]
+struct Hints {
+    /// By term, its leader's log.
+    sent: BTreeMap<Element, Element>,
+    /// By term, its leader's latest commit.
+    committed: BTreeMap<Element, Element>,
+    /// By term and server, the log with which it has entered the term.
+    entered: BTreeMap<(Element, usize), Element>,
+    /// By term and server, the longest log that it has acknowledged.
+    acknowledged: BTreeMap<(Element, usize), Element>,
 }
 
-impl Run {
-    fn all(mistake: Mistake, seeds: u64) -> impl Iterator<Item = Run> {
-        (0..seeds).flat_map(move |seed| SHAPES.map(|shape| Run::draw(shape, mistake, seed)))
-    }
+/// Why a run is none of the proof's.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    /// The name of the step that the proof does not allow, or of the state or the fact that differs.
+    pub rule: &'static str,
+    /// What has happened, and what the proof requires.
+    pub reason: String,
+}
 
-    /// It prefers steps that make progress, or it would spend its four terms at once.
-    fn draw((groups, changes): (&'static [Group], &[Change]), mistake: Mistake, seed: u64) -> Run {
-        let model = Messages::new(4, 3, 3, groups, changes).with(mistake);
-        let rarity = [2, 6, 20][seed as usize % 3];
-        let mut steps: Vec<(Step, State)> = Vec::new();
-        let mut random = seed;
-        for _ in 0..30 + seed * 7 % 60 {
-            let mut possible = Vec::new();
-            model.steps(&steps.last().map_or(model.initial(), |last| last.1), |step, after| {
-                let weight = match step {
-                    Step::Stand { .. } | Step::Crash { .. } => 1,
-                    Step::Propose { .. } => rarity / 2,
-                    _ => 2 * rarity,
-                };
-                possible.extend(std::iter::repeat_n((step, after), weight));
-            });
-            // Knuth's linear congruential generator.
-            random = random.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(0x1405_7b7e_f767_814f);
-            steps.extend(possible.get((random >> 33) as usize % possible.len().max(1)));
-        }
-        Run { groups, servers: model.servers(), steps }
-    }
-
-    /// The proof's state at the end, or the first step that the proof does not have.
-    fn follow<'a>(&self, proof: &'a Proof) -> Result<Structure<'a>, Step> {
-        let states = self.steps.iter().map(|(_, state)| state);
-        let interpretation = Interpretation::new(&proof.theory, self.groups, self.servers, states);
-        let mut state = interpretation.initial();
-        let mut before = State::default();
-        for (step, after) in &self.steps {
-            let (server, names) = explanation(*step, &before, after);
-            let agrees = interpretation.agrees_with(after);
-            state = take_steps(&state, server.into(), &names, &agrees).ok_or(*step)?;
-            before = *after;
-        }
-        Ok(state)
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.reason)
     }
 }
 
-/// The server that acts in a step of the specification, and the steps of the proof that it stands for.
-fn explanation(step: Step, before: &State, after: &State) -> (u8, Vec<&'static str>) {
-    let leads = |server: u8| after.servers[usize::from(server)].role == Role::Leader;
-    let (server, mut names) = match step {
-        Step::Stand { server, .. } => return (server, vec!["stand"]),
-        Step::Vote { voter, .. } => (voter, vec!["vote"]),
-        Step::Win { server, .. } => (server, vec!["win"]),
-        Step::Propose { leader } => (leader, vec!["propose"]),
-        Step::Change { leader, .. } => (leader, vec!["reconfigure"]),
-        Step::Sync { leader } => (leader, vec!["sync"]),
-        Step::Accept { follower, .. } => (follower, vec!["accept"]),
-        Step::Learn { follower, .. } => (follower, vec!["learn"]),
-        Step::Commit { leader, .. } if leads(leader) => (leader, vec!["advance"]),
-        Step::Commit { leader, .. } => (leader, vec!["advance", "resign"]),
-        Step::Ask { leader, .. } => (leader, vec!["ask"]),
-        Step::Confirm { follower } => (follower, vec!["resign", "sync", "confirm"]),
-        Step::Crash { server } => (server, vec!["crash"]),
-    };
-    if after.servers[usize::from(server)].term > before.servers[usize::from(server)].term {
-        names.insert(0, "enter");
+impl std::error::Error for Refusal {}
+
+impl Tie {
+    /// A run of servers with numbers below `servers`. At first, none has more than the entries up to
+    /// `founding`, which have made the group of `founders`.
+    #[must_use]
+    pub fn new(servers: usize, founders: Group, founding: End) -> Tie {
+        let execution = Execution::new(Values::new(servers, founders));
+        Tie { execution, founding, hints: Hints::default() }
     }
-    (server, names)
-}
 
-/// Searches for parameters with which a server's steps lead to a state that `agrees`.
-fn take_steps<'a>(
-    state: &Structure<'a>,
-    server: Element,
-    names: &[&str],
-    agrees: &dyn Fn(&Structure<'_>) -> bool,
-) -> Option<Structure<'a>> {
-    let Some((name, later)) = names.split_first() else {
-        return agrees(state).then(|| state.clone());
-    };
-    let step = state.theory.steps.iter().find(|step| step.name == *name).expect("it is a step");
-    let sorts = Vec::from_iter(step.parameters[1..].iter().map(|it| it.sort()));
-    state.sizes.tabulate(&sorts, <[Element]>::to_vec).into_iter().find_map(|others| {
-        let values = [server].into_iter().chain(others);
-        let bindings = &mut step.parameters.iter().copied().zip(values).collect();
-        let is_enabled = step.guards.iter().all(|guard| state.holds(guard, bindings));
-        let after = is_enabled.then(|| state.after(&step.updates, bindings))?;
-        take_steps(&after, server, later, agrees)
-    })
-}
-
-/// The same claim, with each premise tested as soon as its variables have values. A lemma with seven
-/// parameters has billions of instances, and hardly any that meet its premises.
-fn with_early_premises(claim: &Formula) -> Formula {
-    let Formula::Quantified(Quantifier::ForAll, variables, body) = claim else {
-        return claim.clone();
-    };
-    let Formula::Apply(Operator::Implies, parts) = &**body else { return claim.clone() };
-    nest(variables.clone(), conjuncts(&parts[0]), &parts[1])
-}
-
-fn nest(mut unbound: Vec<Variable>, mut premises: Vec<&Formula>, conclusion: &Formula) -> Formula {
-    if premises.is_empty() {
-        return Formula::for_all(unbound, conclusion.clone());
+    /// Follows an event of a server, in which it has sent these promises.
+    ///
+    /// # Errors
+    /// If the proof does not allow the event. The tie is then of no further use.
+    pub fn follow(
+        &mut self,
+        seen: &Observation,
+        log: &dyn Log,
+        sent: &[Promise],
+    ) -> Result<(), Refusal> {
+        Explanation::new(self, seen, log).event(sent)
     }
-    let needs = |premise: &Formula| {
-        Vec::from_iter(premise.free_variables().into_iter().filter(|it| unbound.contains(it)))
-    };
-    let next = premises.iter().position(|premise| needs(premise).is_empty()).unwrap_or(0);
-    let premise = premises.remove(next);
-    let bound = needs(premise);
-    unbound.retain(|it| !bound.contains(it));
-    let rest = nest(unbound, premises, conclusion);
-    Formula::for_all(bound, Formula::apply(Operator::Implies, [premise.clone(), rest]))
-}
 
-fn conjuncts(formula: &Formula) -> Vec<&Formula> {
-    match formula {
-        Formula::Apply(Operator::And, parts) => parts.iter().flat_map(conjuncts).collect(),
-        other => vec![other],
+    /// Follows a server that has started again from its disk.
+    ///
+    /// # Errors
+    /// Like [`Tie::follow`].
+    pub fn restart(&mut self, seen: &Observation, log: &dyn Log) -> Result<(), Refusal> {
+        Explanation::new(self, seen, log).restart()
     }
-}
 
-#[test]
-fn each_step_of_the_specification_is_one_of_the_proof() {
-    let proof = Proof::new(None);
-    let mut kinds = Messages::new(4, 3, 3, SHAPES[1].0, SHAPES[1].1).marks().map(|it| (it.0, 0));
-    for run in Run::all(Mistake::None, 20) {
-        assert_eq!(run.follow(&proof).err(), None, "of {:?}", run.steps);
-        run.steps.iter().for_each(|(step, _)| kinds[step.mark()].1 += 1);
+    /// Follows a leader that takes its commit index for a read index.
+    ///
+    /// # Errors
+    /// Like [`Tie::follow`].
+    pub fn ask(&mut self, leader: usize) -> Result<(), Refusal> {
+        self.take("ask", &[leader])
     }
-    assert!(kinds.iter().all(|(_, taken)| *taken > 0), "{kinds:?}");
-}
 
-#[test]
-fn the_axioms_the_invariant_and_the_lemmas_are_true_of_real_states() {
-    let proof = Proof::new(None);
-    for run in Run::all(Mistake::None, 3) {
-        let state = run.follow(&proof).expect("the proof has its steps");
-        for fact in &proof.theory.facts {
-            let claim = with_early_premises(&fact.in_general());
-            assert!(state.holds(&claim, &mut Vec::new()), "{} after {:?}", fact.name, run.steps);
-        }
+    /// Follows a server that confirms the leader of the latest read.
+    ///
+    /// # Errors
+    /// Like [`Tie::follow`].
+    pub fn confirm(&mut self, server: usize) -> Result<(), Refusal> {
+        self.take("confirm", &[server])
     }
-}
 
-#[test]
-fn the_proof_lacks_a_step_of_each_mistaken_specification() {
-    let proof = Proof::new(None);
-    for (name, mistake) in Mistake::PLANTED {
-        assert!(Run::all(mistake, 200).any(|run| run.follow(&proof).is_err()), "{name}");
+    /// The names of the steps so far.
+    pub fn steps(&self) -> impl Iterator<Item = &'static str> {
+        self.execution.steps()
+    }
+
+    /// The number of different logs so far. The time of [`Tie::check_facts`] grows with its cube.
+    #[must_use]
+    pub fn logs(&self) -> usize {
+        self.execution.values.sizes().logs
+    }
+
+    /// Evaluates the axioms, the invariant and the lemmas on the run's own logs and sets. If the
+    /// solver is right, only a false axiom can make this fail.
+    ///
+    /// # Errors
+    /// The first of them that is false.
+    pub fn check_facts(&self) -> Result<(), Refusal> {
+        facts::first_false(&self.execution).map_or(Ok(()), |fact| {
+            let reason = format!("the proof's {} is false: {}", fact.name, fact.meaning);
+            Err(Refusal { rule: &fact.name, reason })
+        })
+    }
+
+    fn take(&mut self, name: &str, arguments: &[Element]) -> Result<(), Refusal> {
+        let step = theory().steps.iter().find(|it| it.name == name).expect("the proof has it");
+        self.execution
+            .take(step, arguments)
+            .map_err(|guard| self.refuse_step(step, arguments, guard))
     }
 }

@@ -86,6 +86,9 @@ exceptions! {
     AnswerAboutFormerMachine,
     /// Fault model: a peer that has missed an id's return does not refuse it.
     RemovedIdReturns,
+    /// FollowsProof: a server of the proof keeps its term, so the tie follows a run only until a new
+    /// machine takes part under an old id.
+    NewMachineHasOldId,
 
     // A check knows less than the member, and has to allow either answer.
 

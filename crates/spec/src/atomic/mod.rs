@@ -9,8 +9,8 @@
 //! server that does less does not allow the others to do more. The module
 //! [`messages`](crate::messages) has the network and the disk.
 //!
-//! A server knows the commit index at once. So it can propose a change earlier than a real one,
-//! never later.
+//! A leader knows at once what its own and earlier terms have committed. So it can propose a change
+//! earlier than a real one, never later.
 //!
 //! While the group changes, a few behaviours are missing: a leader sends entries only to members,
 //! and commits all that it can at once. The module `messages` has them.
@@ -153,6 +153,12 @@ impl Atomic {
     #[must_use]
     pub fn servers(&self) -> usize {
         self.servers
+    }
+
+    /// Its groups, by their numbers.
+    #[must_use]
+    pub fn groups(&self) -> &[Group] {
+        &self.groups
     }
 
     /// The group with this number.

@@ -194,7 +194,8 @@ impl Atomic {
     /// Whether a leader may change the group now: the last change has to be committed, and, for a
     /// change without a joint group, an entry of the leader's own term as well.
     fn may_change(&self, state: &State, leader: &Server, to: u8) -> bool {
-        let committed = leader.log.common(state.committed);
+        let common = leader.log.common(state.committed);
+        let committed = state.committed_in[..common].partition_point(|term| *term <= leader.term);
         let is_settled = leader.log.group().1.is_none_or(|at| at < committed);
         let is_joint = self.group(leader.group).is_joint() || self.group(to).is_joint();
         let has_committed =

@@ -138,6 +138,12 @@ impl Messages {
         self.servers
     }
 
+    /// Its groups, by their numbers.
+    #[must_use]
+    pub fn groups(&self) -> &[Group] {
+        &self.groups
+    }
+
     /// The initial state: all logs are empty, and the first group is in force.
     #[must_use]
     pub fn initial(&self) -> State {

@@ -28,8 +28,8 @@ use quorate_proof::{Mistake, Obligation, Proof};
 use self::report::Report;
 use self::solver::{Decision, Solver};
 
-/// With a mistake, the first try at an obligation is this short. Most take a tenth of it.
-const FIRST_TRY: Duration = Duration::from_secs(1);
+/// With a mistake, the first tries at an obligation are this short. Most take a tenth of a second.
+const FIRST_TRIES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(8)];
 
 const EXAMPLES: &str = "\
 Examples:
@@ -76,7 +76,7 @@ pub(crate) fn run(args: &ProveArgs, output: &Output) -> Result<Exit, Error> {
     let mut limits = vec![args.solver_timeout];
     if args.mistake.is_some() {
         put_changed_first(&mut obligations);
-        limits.insert(0, FIRST_TRY.min(args.solver_timeout));
+        limits.splice(..0, FIRST_TRIES.into_iter().filter(|it| *it < args.solver_timeout));
     }
     let jobs = args.jobs.or(thread::available_parallelism().ok()).unwrap_or(NonZeroUsize::MIN);
     let start = Instant::now();

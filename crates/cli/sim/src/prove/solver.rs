@@ -47,7 +47,7 @@ impl Solver {
     }
 
     /// Tries for a proof within each of the limits in turn. A solver may search for a long time where
-    /// there is none, so it looks for a small counterexample after the first.
+    /// there is none, so it looks for a small counterexample after each try.
     pub(super) fn decide(
         self,
         obligation: &Obligation<'_>,
@@ -55,14 +55,14 @@ impl Solver {
     ) -> Result<Decision, Error> {
         let query = obligation.to_smt_lib();
         let longest = *limits.last().expect("there is a limit");
-        for (attempt, limit) in limits.iter().enumerate() {
-            let answer = self.run(&query, *limit)?;
-            if answer.trim() == "unsat" {
-                return Ok(Decision::Proved);
+        for limit in limits {
+            match self.run(&query, *limit)?.trim() {
+                "unsat" => return Ok(Decision::Proved),
+                "sat" => return Ok(Decision::Refuted(self.search(obligation, longest)?)),
+                _ => {}
             }
-            let example = if attempt == 0 { self.search(obligation, longest)? } else { None };
-            if example.is_some() || answer.trim() == "sat" {
-                return Ok(Decision::Refuted(example));
+            if let Some(example) = self.search(obligation, *limit)? {
+                return Ok(Decision::Refuted(Some(example)));
             }
         }
         Ok(Decision::Undecided)

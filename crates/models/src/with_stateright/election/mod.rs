@@ -9,6 +9,8 @@
 //! The space is finite: elections happen in a few terms only, and the number of crashes is limited.
 
 mod describe_steps;
+#[cfg(test)]
+mod proof_tie;
 mod properties;
 mod state;
 mod step;

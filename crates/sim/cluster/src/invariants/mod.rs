@@ -105,8 +105,8 @@ macro_rules! invariants {
     };
 }
 
-// The first violation names the failure, so the general `follows_specification` follows the special
-// ones.
+// The first violation names the failure, so the general `follows_specification` and `follows_proof`
+// come after the special ones.
 invariants! { |schedule, members|
     halts_only_on_disk_fault => halts_only_on_disk_fault::check;
     message_term_is_durable => message_term_is_durable::check;
@@ -141,6 +141,7 @@ invariants! { |schedule, members|
     refusal_has_cause => refusal_has_cause::RefusalHasCause::new(members);
     removed_if_committed => removed_if_committed::RemovedIfCommitted;
     follows_specification => follows_specification::Specification::default();
+    follows_proof => follows_proof::FollowsProof::new(schedule);
     bounded_step_work => bounded_step_work::BoundedSteps::new(schedule);
     log_goes_first => log_goes_first::LogGoesFirst;
     steps_do_not_wait => steps_do_not_wait::StepsDoNotWait;

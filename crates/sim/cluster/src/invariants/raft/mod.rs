@@ -2,6 +2,7 @@
 
 pub(super) mod candidate_term_not_in_log;
 pub(super) mod committed_is_durable;
+pub(super) mod follows_proof;
 pub(super) mod follows_specification;
 pub(super) mod generic_safety;
 pub(super) mod inflight_limits;

@@ -1,0 +1,84 @@
+//! The specification with messages, of which each step is an event of one server.
+
+use quorate_proof::tie::{self, Promise, Refusal};
+use quorate_spec::messages::{Messages, Role, State, Step};
+
+use super::search::{PATIENCE, TiedModel, budget, search};
+use super::spec_cluster::{SpecCluster, SpecServer, ballot};
+use super::{mistakes, requests};
+use crate::message_spec::model;
+
+const MODELS: [&str; 2] = ["messages", "handover"];
+
+impl TiedModel for Messages {
+    type Follower = SpecCluster;
+
+    fn follower(&self) -> SpecCluster {
+        SpecCluster::new(self.groups().to_vec())
+    }
+
+    fn follow(
+        &self,
+        cluster: &mut SpecCluster,
+        _: &State,
+        step: Step,
+        after: &State,
+    ) -> Result<(), Refusal> {
+        let server = usize::from(match step {
+            Step::Stand { server, .. } | Step::Win { server, .. } | Step::Crash { server } => {
+                server
+            }
+            Step::Vote { voter, .. } => voter,
+            Step::Propose { leader }
+            | Step::Change { leader, .. }
+            | Step::Sync { leader }
+            | Step::Commit { leader, .. }
+            | Step::Ask { leader, .. } => leader,
+            Step::Accept { follower, .. }
+            | Step::Learn { follower, .. }
+            | Step::Confirm { follower } => follower,
+        });
+        let now = after.servers[server];
+        let change = |server: &mut SpecServer| {
+            server.ballot = ballot(now.term, usize::from(now.vote).checked_sub(1));
+            server.role = match now.role {
+                Role::Follower => tie::Role::Follower,
+                Role::Candidate => tie::Role::Candidate,
+                Role::Leader => tie::Role::Leader,
+            };
+            server.log = now.log;
+            server.unsynced = now.log.len() - usize::from(now.synced);
+            server.commit = now.commit.into();
+        };
+        match step {
+            Step::Crash { .. } => cluster.restart(server, change),
+            Step::Ask { .. } => cluster.tie.ask(server + 1),
+            Step::Confirm { .. } => {
+                cluster.show(server, &[], change)?;
+                cluster.tie.confirm(server + 1)
+            }
+            Step::Accept { term, length, .. } => {
+                let acknowledgement = Promise::Acknowledgement(term.into(), length.into());
+                cluster.show(server, &[acknowledgement], change)
+            }
+            _ => cluster.show(server, &[], change),
+        }
+    }
+}
+
+#[test]
+fn each_step_is_one_of_the_proof() {
+    for request in MODELS.into_iter().flat_map(|name| requests(name, None)) {
+        let taken = search(&model(&request), budget());
+        let taken = taken.unwrap_or_else(|refusal| panic!("{request:?}: {refusal}"));
+        assert!(taken.contains("accept"), "{request:?}: {taken:?}");
+    }
+}
+
+#[test]
+fn the_proof_lacks_a_step_of_each_mistake() {
+    for (name, mistake) in MODELS.into_iter().flat_map(|it| mistakes(it).map(move |m| (it, m))) {
+        let [_, largest] = requests(name, Some(mistake));
+        assert!(search(&model(&largest), PATIENCE).is_err(), "{name} {mistake}");
+    }
+}

@@ -1,0 +1,135 @@
+//! A search in which a tie follows each step.
+
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::rc::Rc;
+
+use quorate_proof::tie::{Refusal, Tie};
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+use crate::interner::Interner;
+use crate::search::Model;
+
+/// The steps of a search that has to find no refusal: in `cargo test`, and at full size.
+pub(crate) fn budget() -> usize {
+    quorate_testing::size(6_000, 3_000_000)
+}
+
+/// The steps of a search that has to find a mistake.
+pub(crate) const PATIENCE: usize = 2_000_000;
+/// The search evaluates the proof's invariant in so many states, which takes far longer than a step.
+const FACT_CHECKS: usize = 10;
+/// It goes deep, and turns to a random other place once in so many steps.
+const STEPS_PER_JUMP: u64 = 64;
+
+/// A model's states and steps, and how a tie follows them.
+pub(crate) trait Tied {
+    type State: Clone;
+    type Key: Eq + Hash;
+    type Step: Copy + Debug;
+    /// The tie, with whatever else the model's state lacks.
+    type Follower: Clone + AsRef<Tie>;
+
+    fn starts(&self) -> Vec<(Self::State, Self::Follower)>;
+    fn successors(&self, state: &Self::State) -> Vec<(Self::Step, Self::State)>;
+    fn key(&self, state: &Self::State) -> Self::Key;
+    fn follow(
+        &self,
+        follower: &mut Self::Follower,
+        before: &Self::State,
+        step: Self::Step,
+        after: &Self::State,
+    ) -> Result<(), Refusal>;
+}
+
+/// What [`Tied`] needs beyond a [`Model`].
+pub(crate) trait TiedModel: Model {
+    type Follower: Clone + AsRef<Tie>;
+
+    fn follower(&self) -> Self::Follower;
+    fn follow(
+        &self,
+        follower: &mut Self::Follower,
+        before: &Self::State,
+        step: Self::Step,
+        after: &Self::State,
+    ) -> Result<(), Refusal>;
+}
+
+impl<M: TiedModel> Tied for M {
+    type State = M::State;
+    type Key = M::Packed;
+    type Step = M::Step;
+    type Follower = M::Follower;
+
+    fn starts(&self) -> Vec<(M::State, M::Follower)> {
+        vec![(self.initial(), self.follower())]
+    }
+
+    fn successors(&self, state: &M::State) -> Vec<(M::Step, M::State)> {
+        let mut next = Vec::new();
+        self.steps(state, &mut next);
+        next
+    }
+
+    fn key(&self, state: &M::State) -> M::Packed {
+        self.pack(state)
+    }
+
+    fn follow(
+        &self,
+        follower: &mut M::Follower,
+        before: &M::State,
+        step: M::Step,
+        after: &M::State,
+    ) -> Result<(), Refusal> {
+        TiedModel::follow(self, follower, before, step, after)
+    }
+}
+
+struct Visit<T: Tied> {
+    state: T::State,
+    follower: T::Follower,
+    path: Vec<T::Step>,
+}
+
+/// Follows all steps of all states, or `budget` of them. Returns the names of the proof's steps that
+/// it has taken, or the refusal with the way there.
+pub(crate) fn search<T: Tied>(model: &T, budget: usize) -> Result<BTreeSet<&'static str>, String> {
+    let mut random = ChaCha8Rng::seed_from_u64(quorate_testing::seed());
+    let mut seen = Interner::new();
+    let mut open = Vec::new();
+    let mut taken = BTreeSet::new();
+    let expand = |visit: Visit<T>, open: &mut Vec<_>| {
+        let successors = model.successors(&visit.state);
+        let count = successors.len();
+        let visit = Rc::new(visit);
+        open.extend(successors.into_iter().map(|(step, after)| (Rc::clone(&visit), step, after)));
+        count
+    };
+    let mut latest = 0;
+    for (state, follower) in model.starts() {
+        latest += expand(Visit { state, follower, path: Vec::new() }, &mut open);
+    }
+    for done in 1..=budget {
+        let jumps = latest == 0 || random.next_u64().is_multiple_of(STEPS_PER_JUMP);
+        let choices = if jumps { open.len() } else { latest };
+        let Some(choice) = (random.next_u64() as usize).checked_rem(choices) else { break };
+        let (from, step, state) = open.swap_remove(open.len() - 1 - choice);
+        let mut follower = from.follower.clone();
+        let path = [&from.path[..], &[step]].concat();
+        let refused = |refusal| format!("{refusal}\nafter {path:?}");
+        model.follow(&mut follower, &from.state, step, &state).map_err(refused)?;
+        if done.is_multiple_of(budget / FACT_CHECKS) {
+            follower.as_ref().check_facts().map_err(refused)?;
+        }
+        latest = latest.saturating_sub(1);
+        if seen.add(model.key(&state)).1 {
+            taken.extend(follower.as_ref().steps().skip(from.follower.as_ref().steps().count()));
+            latest = expand(Visit { state, follower, path }, &mut open);
+        }
+    }
+    Ok(taken)
+}

@@ -1,0 +1,87 @@
+//! The models of `quorate-raft`.
+
+use quorate_proof::tie::{Log, Promise, Refusal, Shipped, Tie};
+use quorate_raft::{AppendOutcome, Body, Message, Raft};
+
+use super::requests;
+use super::search::{TiedModel, budget, search};
+use crate::raft_implementation::per_message_model::Core;
+use crate::raft_implementation::per_round_model::Rounds;
+
+/// One event of one member.
+pub(crate) struct Happening {
+    pub(crate) after: Raft,
+    pub(crate) sent: Vec<Message>,
+    pub(crate) is_crash: bool,
+}
+
+/// A model of `quorate-raft` that can tell the events of which its steps consist.
+pub(crate) trait Shown: crate::search::Model {
+    /// All members at the start. The first is a founder.
+    fn members(&self) -> Vec<Raft>;
+    fn happenings(&self, before: &Self::State, step: Self::Step) -> Vec<Happening>;
+}
+
+impl<M: Shown> TiedModel for M {
+    type Follower = Box<Tie>;
+
+    fn follower(&self) -> Box<Tie> {
+        let members = self.members();
+        let founders = shipped(&members[0]).group().expect("a founder knows its group");
+        Box::new(Tie::new(members.len() + 1, founders, Shipped::FOUNDING))
+    }
+
+    fn follow(
+        &self,
+        tie: &mut Box<Tie>,
+        before: &M::State,
+        step: M::Step,
+        _: &M::State,
+    ) -> Result<(), Refusal> {
+        self.happenings(before, step).iter().try_for_each(|Happening { after, sent, is_crash }| {
+            let member = shipped(after);
+            if *is_crash {
+                tie.restart(&member.observation(), &member)?;
+            }
+            let sent = Vec::from_iter(sent.iter().filter_map(promise));
+            tie.follow(&member.observation(), &member, &sent)
+        })
+    }
+}
+
+fn shipped(raft: &Raft) -> Shipped<'_> {
+    Shipped { raft, number: |id| id.0 as usize }
+}
+
+fn promise(Message { from, to, term, body }: &Message) -> Option<Promise> {
+    Some(match body {
+        Body::RequestVote { .. } => Promise::Vote(term.0, from.0 as usize),
+        Body::RequestVoteReply { granted: true } => Promise::Vote(term.0, to.0 as usize),
+        Body::AppendReply(AppendOutcome::Accepted { matched }) => {
+            Promise::Acknowledgement(term.0, matched.0)
+        }
+        Body::TimeoutNow => Promise::Handover(term.0),
+        _ => return None,
+    })
+}
+
+#[test]
+fn each_round_is_steps_of_the_proof() {
+    let models = ["core-raft", "core-joint", "core-growth", "core-rivals", "core-learners"];
+    for request in models.into_iter().flat_map(|name| requests(name, None)) {
+        // A round has about ten events.
+        let taken = search(&Rounds::of(&request), budget() / 4);
+        let taken = taken.unwrap_or_else(|refusal| panic!("{request:?}: {refusal}"));
+        assert!(taken.contains("learn"), "{request:?}: {taken:?}");
+    }
+}
+
+#[test]
+fn each_event_is_steps_of_the_proof() {
+    for request in ["core-messages", "core-handover"].into_iter().flat_map(|it| requests(it, None))
+    {
+        let taken = search(&Core::of(&request), budget());
+        let taken = taken.unwrap_or_else(|refusal| panic!("{request:?}: {refusal}"));
+        assert!(taken.contains("win"), "{request:?}: {taken:?}");
+    }
+}

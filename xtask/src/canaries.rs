@@ -25,6 +25,9 @@ const RUNS_OF_A_CONTROL: u64 = 500;
 const SEED_DISTANCE: u64 = 1_000_000;
 /// A campaign ends after this number of reports that the canary does not accept.
 const MAX_OTHERS: usize = 50;
+/// The invariant that ties a run to the proof, and the control that leaves only this one.
+const TIE: &str = "FollowsProof";
+const TIE_ALONE: &str = "tie-alone";
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -49,6 +52,9 @@ pub(crate) struct Options {
     /// Hunt the canaries in the server's shell, with 'quorate run', in place of those in the core
     #[arg(long, conflicts_with_all = ["quick", "record"])]
     server: bool,
+    /// Hunt with the tie to the proof alone; without names, the canaries whose header has it
+    #[arg(long, conflicts_with_all = ["quick", "record", "server"])]
+    tie: bool,
 }
 
 /// Keeps the controls, and one part of the mistakes.
@@ -68,6 +74,12 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
             it.is_control() || results.rows.get(&it.name).is_some_and(|it| is_quick(it))
         });
     }
+    if options.tie {
+        chosen.retain(|it| !options.names.is_empty() || it.violations.iter().any(|it| it == TIE));
+        for canary in chosen.iter_mut().filter(|it| !it.is_control()) {
+            canary.violations = vec![TIE.to_owned()];
+        }
+    }
     keep_shard(&mut chosen, options.shard);
     let runs_server = chosen.iter().any(Canary::is_of_server);
     let program =
@@ -79,7 +91,11 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         if out.exists() {
             std::fs::remove_dir_all(&out).map_err(Error::io("remove", &out))?;
         }
-        let quorate = &mut |arguments: &[String]| program.run(&canary.name, arguments);
+        let planted = match options.tie {
+            true => format!("{},{TIE_ALONE}", canary.name),
+            false => canary.name.clone(),
+        };
+        let quorate = &mut |arguments: &[String]| program.run(&planted, arguments);
         let campaigns = (0..options.campaigns).map(|number| hunt(canary, number, &out, quorate));
         let campaigns = campaigns.collect::<Result<Vec<_>, _>>()?;
         let (results, right) = &mut *state.lock().unwrap_or_else(PoisonError::into_inner);

@@ -13,7 +13,7 @@ use crate::Error;
 use crate::canary_patch::Canary;
 use crate::source_tree_copy::Files;
 
-/// Names the canary whose mistake the built program makes; without it, it makes none.
+/// Names the canary whose mistake the built program makes, or several with commas between them.
 pub(crate) const CHOICE_VARIABLE: &str = "QUORATE_CANARY";
 
 /// Plants all of `canaries` in `files`.
@@ -49,15 +49,16 @@ pub(crate) fn plant(files: &mut Files, canaries: &[Canary]) -> Result<(), Error>
 
 /// The code, for the root of a crate, that reads the choice of the canary.
 fn choice(names: &[&str]) -> String {
+    let count = names.len();
     format!(
         "
 /// Whether the environment chooses the canary of this number.
 pub(crate) fn is_planted(canary: usize) -> bool {{
-    static CHOSEN: std::sync::LazyLock<Option<usize>> = std::sync::LazyLock::new(|| {{
-        let name = std::env::var(\"{CHOICE_VARIABLE}\").ok()?;
-        {names:?}.iter().position(|known| *known == name)
+    static CHOSEN: std::sync::LazyLock<[bool; {count}]> = std::sync::LazyLock::new(|| {{
+        let chosen = std::env::var(\"{CHOICE_VARIABLE}\").unwrap_or_default();
+        {names:?}.map(|known| chosen.split(',').any(|name| name == known))
     }});
-    *CHOSEN == Some(canary)
+    CHOSEN[canary]
 }}
 "
     )

@@ -66,6 +66,15 @@ impl Mistake {
             edit: ("step win", "quorum(q, log(n))", "exists M. M in q & M != n"),
         },
         Mistake {
+            name: "counts-pre-votes",
+            about: "A candidate counts a late pre-vote as a vote",
+            edit: (
+                "step win",
+                "voted(term(n), M, n)",
+                "voted(term(n), M, n) | !behind(log(n), log(M))",
+            ),
+        },
+        Mistake {
             name: "small-quorum",
             about: "A candidate wins with one vote less than a quorum",
             edit: ("step win", "quorum(q, log(n))", "exists R. quorum(R, log(n)) & near(q, R)"),
@@ -84,6 +93,11 @@ impl Mistake {
             name: "acknowledges-unsynced",
             about: "A follower acknowledges entries before they are on its disk",
             edit: ("step acknowledge", " & l <= disk(n)", ""),
+        },
+        Mistake {
+            name: "acknowledges-by-length",
+            about: "A follower takes the entries of a replaced log on its disk for the new ones",
+            edit: ("step acknowledge", "l <= disk(n)", "!shorter(disk(n), l)"),
         },
         Mistake {
             name: "writes-out-of-order",
@@ -155,6 +169,16 @@ impl Mistake {
             edit: ("step reconfigure", "require p <= commit(n)", ""),
         },
         Mistake {
+            name: "leaves-before-commit",
+            about: "A leader leaves a joint group before that is committed",
+            edit: ("step reconfigure", "p <= commit(n)", "p <= commit(n) | joint(p)"),
+        },
+        Mistake {
+            name: "elects-by-committed-group",
+            about: "A candidate counts votes in the latest committed group, not in the latest of its log",
+            edit: ("step win", "quorum(q, log(n))", "quorum(q, commit(n))"),
+        },
+        Mistake {
             name: "keeps-group-on-truncation",
             about: "A server goes by a change that a later leader has removed from its log",
             edit: ("step win", "quorum(q, log(n))", "exists T X. accepted(T, n, X) & quorum(q, X)"),
@@ -163,6 +187,11 @@ impl Mistake {
             name: "votes-in-doubt",
             about: "A server in doubt votes for a log that may lack what it has lost",
             edit: ("step vote", "require covers_doubt(n, b)", ""),
+        },
+        Mistake {
+            name: "doubts-length-only",
+            about: "A server in doubt votes for any log that is as long as the one that it has lost",
+            edit: ("step vote", "covers_doubt(n, b)", "!in_doubt(n) | !shorter(b, doubt(n))"),
         },
         Mistake {
             name: "doubts-too-briefly",
@@ -185,6 +214,15 @@ impl Mistake {
             edit: ("step stand", "require covers_doubt(n, log(n))", ""),
         },
         Mistake {
+            name: "succeeds-in-doubt",
+            about: "A server in doubt stands if its leader asks for that",
+            edit: (
+                "step stand",
+                "covers_doubt(n, log(n))",
+                "covers_doubt(n, log(n)) | urged(u) & next(u, t)",
+            ),
+        },
+        Mistake {
             name: "votes-while-loyal",
             about: "A server votes for another, although it has just heard its leader",
             edit: ("step vote", "require !loyal(n) | urged(u) & next(u, term(n))", ""),
@@ -193,6 +231,11 @@ impl Mistake {
             name: "forgets-loyalty",
             about: "A server may vote at once after a restart, while its leader has a lease",
             edit: ("step crash", "saved_term(n) != zero", "false"),
+        },
+        Mistake {
+            name: "new-term-ends-loyalty",
+            about: "A server may vote at once when it learns of a later term, while its leader has a lease",
+            edit: ("step enter", "term(n) := t", "term(n) := t\n  loyal(n) := false"),
         },
         Mistake {
             name: "keeps-lease-in-transfer",

@@ -90,6 +90,7 @@ impl SpecLog<'_> {
             saved: saved.unwrap_or(ballot),
             saved_index: (log.len() - unsynced) as u64,
             is_loyal: false,
+            may_time_out: true,
             doubt: None,
         }
     }

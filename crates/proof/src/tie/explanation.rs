@@ -30,10 +30,14 @@ impl<'a> Explanation<'a> {
         if self.is("leader") {
             self.lead(sent)?;
         }
-        if self.is("loyal") && !self.seen.is_loyal {
+        let leaves_leader = self.is("loyal") && !self.seen.is_loyal;
+        if leaves_leader && self.seen.may_time_out {
             self.take("time_out", &[])?;
         }
         self.enter_and_vote()?;
+        if leaves_leader && self.is("loyal") {
+            return Err(self.refuse("time_out", "is free to vote before its election timeout"));
+        }
         self.save_ballot()?;
         if self.seen.role == Role::Leader && self.is("candidate") {
             self.win()?;

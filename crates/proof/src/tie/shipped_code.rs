@@ -38,6 +38,7 @@ impl Shipped<'_> {
             saved: ballot(view.durable.term, view.durable.vote),
             saved_index: view.durable_index.0,
             is_loyal: !view.leader_silent,
+            may_time_out: true,
             doubt: self.raft.doubt().map(|(term, index)| End { term: term.0, index: index.0 }),
         }
     }

@@ -1,6 +1,7 @@
 //! In a share of the runs, every event of a member is a few steps of `raft.proof`. The proof's own
 //! text judges them, so what it proves is true of these runs.
 
+use quorate_member::Timer;
 use quorate_oracle::consensus::Checked;
 use quorate_proof::tie::{Log, Observation, Promise, Refusal, Shipped, Tie};
 use quorate_spec::trace::{Body, Detail};
@@ -64,7 +65,9 @@ impl FollowsProof {
             tie.restart(&seen, &member)?;
         }
         if before != Some(seen) || !sent.is_empty() {
-            tie.follow(&seen, &member, &sent)?;
+            let may_time_out =
+                step.change.booted || step.node.activity.timer == Some(Timer::Election);
+            tie.follow(&Observation { may_time_out, ..seen }, &member, &sent)?;
         }
         let is_due = logs_before < LOGS_FOR_FACTS && tie.logs() == LOGS_FOR_FACTS;
         if is_due { tie.check_facts() } else { Ok(()) }

@@ -61,6 +61,7 @@ fn promise(Message { from, to, term, body }: &Message) -> Option<Promise> {
             Promise::Acknowledgement(term.0, matched.0)
         }
         Body::TimeoutNow => Promise::Handover(term.0),
+        Body::ReadIndexReply { .. } => Promise::ReadIndex(term.0),
         _ => return None,
     })
 }

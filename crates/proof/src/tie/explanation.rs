@@ -163,7 +163,11 @@ impl<'a> Explanation<'a> {
         if term == self.term {
             self.advance(self.length_of(self.seen.commit))?;
         }
-        if sent.contains(&Promise::Handover(self.tie.founding.term + term as u64)) {
+        let own_term = self.tie.founding.term + term as u64;
+        if sent.contains(&Promise::ReadIndex(own_term)) {
+            self.take("ask", &[])?;
+        }
+        if sent.contains(&Promise::Handover(own_term)) {
             self.take("urge", &[])?;
         }
         Ok(())
@@ -242,6 +246,8 @@ impl<'a> Explanation<'a> {
                 }
                 self.acknowledge(term, log)
             }
+            // `lead` has taken its step.
+            Promise::ReadIndex(_) => Ok(()),
             Promise::Handover(term) => match self.tie.execution.get("urged", &[self.term_of(term)])
             {
                 1 => Ok(()),

@@ -88,4 +88,6 @@ pub enum Promise {
     Acknowledgement(u64, u64),
     /// The leader of this term asks a successor to stand.
     Handover(u64),
+    /// The leader of this term gives a follower a read index.
+    ReadIndex(u64),
 }

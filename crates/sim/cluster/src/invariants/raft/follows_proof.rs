@@ -91,6 +91,7 @@ fn promises(activity: &Activity, sender: usize) -> Vec<Promise> {
         (Body::Vote { granted: true }, _) => Some(Promise::Vote(message.term, *to as usize)),
         (Body::Accepted { matched }, _) => Some(Promise::Acknowledgement(message.term, *matched)),
         (_, Detail::TimeoutNow) => Some(Promise::Handover(message.term)),
+        (_, Detail::Answers(_)) => Some(Promise::ReadIndex(message.term)),
         _ => None,
     });
     promises.collect()

@@ -48,6 +48,7 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::initial_values::InferredInitial;
 use crate::jepsen_workload_names::NOT_JUDGED;
+use crate::reader::json_lines::has_other_layout;
 use crate::{History, Remarks, Value, WorkloadKind};
 
 /// The length of the prefix from which a file's format is detected.
@@ -92,7 +93,8 @@ impl FileFormat {
         if jepsen_log::is_json(first_line) || jepsen_log::is_event(first_line) {
             return Some(Self::JepsenLog);
         }
-        if text.is_empty() || first_line.contains("\"format\"") {
+        let is_after_jq = has_other_layout(text.as_bytes()) && text.contains("\"quorate-history\"");
+        if text.is_empty() || first_line.contains("\"format\"") || is_after_jq {
             return Some(Self::Quorate);
         }
         let has = |part: &str| text.contains(part);

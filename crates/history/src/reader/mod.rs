@@ -4,6 +4,7 @@
 
 pub(crate) mod event_counts;
 mod fast_path;
+pub(crate) mod json_lines;
 mod misspelt_fields;
 pub(crate) mod outcomes;
 mod result_fields;
@@ -20,6 +21,7 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value as Json};
 
+use self::json_lines::JsonLines;
 use self::misspelt_fields::is_observed;
 use self::result_fields::{ResultFields, answer};
 use self::sort_by_time::{TeeReader, sort_lines};
@@ -46,7 +48,7 @@ impl<R: BufRead> Reader<R> {
     /// # Errors
     /// If the input cannot be read, or does not start with a header of version 1.
     pub fn new(input: R) -> Result<Self, ReadError> {
-        let mut lines = Lines { input, buffer: Vec::new(), line: 0 };
+        let mut lines = Lines { input: JsonLines::new(input), buffer: Vec::new(), line: 0 };
         if !lines.advance()? {
             let (line, column) = (1, None);
             let problem = Problem::Empty;
@@ -128,7 +130,7 @@ impl History {
         input: impl BufRead,
         remarks: &mut Remarks,
     ) -> Result<Self, ReadError> {
-        let mut input = TeeReader::new(input);
+        let mut input = TeeReader::new(JsonLines::new(input));
         let error = match Self::read_in_order(&mut input, remarks, |line| line) {
             Err(error @ ReadError::Line { .. }) => error,
             read => return read,
@@ -186,7 +188,7 @@ impl From<Problem> for LineError {
 
 #[derive(Debug)]
 struct Lines<R> {
-    input: R,
+    input: JsonLines<R>,
     buffer: Vec<u8>,
     line: u64,
 }

@@ -267,7 +267,10 @@ mod tests {
     fn each_mistake_changes_an_obligation_in_a_way_of_its_own() {
         let queries = |mistake| {
             let proof = Proof::new(mistake);
-            Vec::from_iter(proof.obligations().iter().map(|it| it.to_smt_lib()))
+            // Each obligation of a step has the whole step, and writing them all takes long.
+            let mut obligations = proof.obligations();
+            obligations.dedup_by_key(|it| it.name.split(' ').next().map(str::to_owned));
+            Vec::from_iter(obligations.iter().map(|it| it.to_smt_lib()))
         };
         let mut seen = vec![queries(None)];
         for mistake in Mistake::ALL {

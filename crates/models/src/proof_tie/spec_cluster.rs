@@ -98,7 +98,9 @@ impl SpecLog<'_> {
 
 impl tie::Log for SpecLog<'_> {
     fn term(&self, index: u64) -> Option<u64> {
-        self.server.log.entries().nth(index as usize - 1).map(|entry| entry.term.into())
+        // The acknowledgement of an empty log has index 0.
+        let at = (index as usize).checked_sub(1)?;
+        self.server.log.entries().nth(at).map(|entry| entry.term.into())
     }
 
     fn change(&self, index: u64) -> Option<tie::Group> {

@@ -7,8 +7,9 @@
 //! | module | contents |
 //! | --- | --- |
 //! | `registry` | the models ([`registry()`]), and [`run`], [`explore`], [`replay`] |
+//! | `default_search` | what a run searches if it names no size |
 //! | `atomic_spec`, `message_spec` | the models of the specification, which is in the crate `spec` |
-//! | `raft_implementation` | the models of the shipped core |
+//! | `raft_implementation` | the models of the shipped core, for safety and for liveness |
 //! | `search` | our own search and random walks, for all of these |
 //! | `with_stateright` | the model `election`, and the Explorer (feature `stateright`) |
 //!
@@ -20,6 +21,7 @@
 //! ```
 
 mod atomic_spec;
+mod default_search;
 mod interner;
 mod message_spec;
 #[cfg(test)]
@@ -34,7 +36,8 @@ mod size_parameter;
 #[cfg(feature = "stateright")]
 mod with_stateright;
 
-pub use registry::{Error, ModelInfo, explore, registry, replay, run};
+pub use default_search::{DefaultSearch, Extent};
+pub use registry::{Checks, Error, ModelInfo, explore, registry, replay, run, run_each};
 pub use report::{Expectation, Outcome, PropertyReport, Replay, Report, Trail, Verdict};
 pub use run_options::{Planted, RunOptions};
 pub use size_parameter::{Bounds, Parameter, Sizes};

@@ -52,6 +52,11 @@ impl Groups {
         Groups::through_a_joint_one(0b00111, 0b11100)
     }
 
+    /// n4 takes the place of n1 beside n2 n3.
+    pub(crate) fn replacement() -> Groups {
+        Groups::through_a_joint_one(0b0111, 0b1110)
+    }
+
     /// n1 hands over to n2 n3.
     pub(crate) fn handover() -> Groups {
         Groups::through_a_joint_one(0b001, 0b110)
@@ -84,6 +89,13 @@ impl Groups {
     fn through_a_joint_one(old: u8, new: u8) -> Groups {
         let joint = Roster { voters: Group { voters: new, outgoing: old }, learners: 0 };
         Groups { all: vec![Roster::of(old), joint, Roster::of(new)], changes: &[(0, 1), (1, 2)] }
+    }
+
+    /// Whether two servers have the same part in every group.
+    pub(crate) fn are_interchangeable(&self, one: u8, other: u8) -> bool {
+        let mut sets =
+            self.all.iter().flat_map(|it| [it.voters.voters, it.voters.outgoing, it.learners]);
+        sets.all(|servers| servers >> one & 1 == servers >> other & 1)
     }
 
     /// The voters of each group, for the specification, which has no learners.

@@ -3,9 +3,11 @@
 use std::fmt;
 use std::net::SocketAddr;
 
+use crate::default_search::{DefaultSearch, Extent, enclosing_sizes};
+use crate::raft_implementation::liveness::Liveness;
 use crate::raft_implementation::per_message_model::Core;
 use crate::raft_implementation::per_round_model::Rounds;
-use crate::report::{Replay, Report};
+use crate::report::{Outcome, Replay, Report};
 use crate::run_options::{Planted, Request, RunOptions};
 use crate::search::{self, Model};
 use crate::size_parameter::{Bounds, Parameter, Sizes};
@@ -20,11 +22,24 @@ pub struct ModelInfo {
     pub name: &'static str,
     /// A description in one line.
     pub summary: &'static str,
+    /// What kind of properties it checks, and so what its mistakes break.
+    pub checks: Checks,
     /// The parameters of its size, with their bounds.
     pub sizes: &'static [(Parameter, Bounds)],
     /// The mistakes that can be planted in it, to test that a search finds them.
     pub mistakes: &'static [Planted],
+    /// The default searches, each with the sizes that differ from the defaults in `sizes`.
+    searches: &'static [(&'static [(Parameter, u8)], Extent)],
     runner: &'static dyn Runner,
+}
+
+/// The kind of a model's properties.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Checks {
+    /// Nothing bad ever happens. The proof covers this at every size.
+    Safety,
+    /// The cluster recovers. The proof says nothing about this.
+    Liveness,
 }
 
 /// Builds a model and runs it. The defaults are those of a build without the feature `stateright`.
@@ -180,19 +195,25 @@ const fn bounds(default: u8, min: u8, max: u8) -> Bounds {
     Bounds { default, min, max }
 }
 
-/// A mistake that the search finds in the model's default sizes.
+/// A mistake that the search finds in the model's first default size.
 const fn planted(name: &'static str) -> Planted {
     Planted { name, sizes: &[] }
 }
+
+/// Only with more than three servers can a repeated vote complete a quorum.
+const FIVE_SERVERS: &[(Parameter, u8)] = &[(Parameter::Servers, 5), (Parameter::Terms, 1)];
+/// One term appends a change, the second truncates it, and the third goes by the stale group.
+const THREE_TERMS: &[(Parameter, u8)] = &[(Parameter::Terms, 3), (Parameter::Entries, 2)];
 
 const MODELS: &[ModelInfo] = &[
     ModelInfo {
         name: "election",
         summary: "Raft's leader election, one message at a time, with crashes and an unreliable \
                   network",
+        checks: Checks::Safety,
         sizes: &[
             (Parameter::Servers, bounds(3, 3, 5)),
-            (Parameter::Terms, bounds(2, 2, 4)),
+            (Parameter::Terms, bounds(2, 1, 4)),
             (Parameter::Crashes, bounds(1, 1, 3)),
         ],
         mistakes: &[
@@ -202,12 +223,13 @@ const MODELS: &[ModelInfo] = &[
             planted("answers-before-persisting"),
             planted("asks-before-persisting"),
             planted("skips-log-check"),
-            Planted { name: "compares-length-only", sizes: &[(Parameter::Servers, 5)] },
+            planted("compares-length-only"),
             planted("accepts-older-term"),
             planted("counts-older-votes"),
-            Planted { name: "counts-repeated-votes", sizes: &[(Parameter::Servers, 5)] },
+            Planted { name: "counts-repeated-votes", sizes: FIVE_SERVERS },
             planted("small-quorum"),
         ],
+        searches: &[(&[], Extent::Whole), (FIVE_SERVERS, Extent::Whole)],
         runner: &Election,
     },
     ModelInfo {
@@ -233,14 +255,16 @@ const MODELS: &[ModelInfo] = &[
         mistakes: &[
             planted("joint-only-new"),
             planted("joint-only-old"),
-            Planted { name: "keeps-group-on-truncation", sizes: &[(Parameter::Terms, 3)] },
+            Planted { name: "keeps-group-on-truncation", sizes: THREE_TERMS },
             planted("skips-joint-group"),
         ],
+        searches: &[(&[], Extent::Whole), (THREE_TERMS, Extent::Whole)],
         ..ATOMIC
     },
     ModelInfo {
         name: "growth",
         summary: "Raft in atomic steps, while a cluster of three adds two voters, one at a time",
+        sizes: &[(Parameter::Terms, bounds(2, 2, 4)), (Parameter::Entries, bounds(3, 3, 3))],
         mistakes: &[planted("changes-while-changing")],
         ..ATOMIC
     },
@@ -258,22 +282,16 @@ const MODELS: &[ModelInfo] = &[
                   unreliable network",
         sizes: &[
             (Parameter::Servers, bounds(3, 3, 5)),
-            (Parameter::Terms, bounds(2, 2, 4)),
-            (Parameter::Entries, bounds(1, 1, 3)),
+            (Parameter::Terms, bounds(4, 2, 4)),
+            (Parameter::Entries, bounds(2, 1, 3)),
             (Parameter::Crashes, bounds(1, 0, 3)),
         ],
         mistakes: &[
             planted("skips-log-check"),
-            Planted {
-                name: "compares-length-only",
-                sizes: &[(Parameter::Terms, 3), (Parameter::Entries, 2), (Parameter::Crashes, 0)],
-            },
+            planted("compares-length-only"),
             planted("votes-twice"),
             planted("forgets-vote"),
-            Planted {
-                name: "commits-older-term",
-                sizes: &[(Parameter::Terms, 4), (Parameter::Crashes, 0)],
-            },
+            planted("commits-older-term"),
             planted("counts-unsynced"),
             planted("truncates-always"),
             planted("commits-unmatched"),
@@ -316,6 +334,11 @@ const MODELS: &[ModelInfo] = &[
         name: "core-rivals",
         summary: "The store's Raft code, while rival leaders of a cluster of four add or remove \
                   a voter",
+        // Two canaries need a snapshot. They need no second election, which would multiply the space.
+        searches: &[
+            (&[], Extent::Whole),
+            (&[(Parameter::Elections, 1), (Parameter::Snapshots, 1)], Extent::Whole),
+        ],
         ..CORE_ROUNDS
     },
     ModelInfo {
@@ -330,7 +353,7 @@ const MODELS: &[ModelInfo] = &[
                   snapshots",
         sizes: &[
             (Parameter::Servers, bounds(3, 3, 5)),
-            (Parameter::Elections, bounds(1, 1, 4)),
+            (Parameter::Elections, bounds(2, 1, 4)),
             (Parameter::Entries, bounds(0, 0, 3)),
             (Parameter::Crashes, bounds(0, 0, 3)),
             (Parameter::Snapshots, bounds(0, 0, 3)),
@@ -343,14 +366,42 @@ const MODELS: &[ModelInfo] = &[
                   to n2 n3",
         ..CORE_MESSAGES
     },
+    ModelInfo {
+        name: "core-liveness",
+        summary: "The store's Raft code has to recover from every state, once all but one of three \
+                  servers stay connected",
+        mistakes: &[planted("skips-pre-vote"), planted("skips-check-quorum")],
+        searches: &[
+            (&[(Parameter::Elections, 3), (Parameter::Entries, 1)], Extent::Whole),
+            (&[(Parameter::Crashes, 1), (Parameter::Snapshots, 1)], Extent::Whole),
+        ],
+        ..CORE_LIVENESS
+    },
+    ModelInfo {
+        name: "core-liveness-joint",
+        summary: "The store's Raft code has to recover, while joint consensus changes the voters \
+                  from n1 n2 n3 to n2 n3 n4",
+        mistakes: &[planted("only-voters-stand"), planted("drops-auto-leave")],
+        ..CORE_LIVENESS
+    },
 ];
+
+/// The common parts of the models of liveness.
+const CORE_LIVENESS: ModelInfo = ModelInfo {
+    checks: Checks::Liveness,
+    sizes: CORE_CHANGES,
+    runner: &Searched(Liveness::of),
+    ..ATOMIC
+};
 
 /// The common parts of the models with atomic steps.
 const ATOMIC: ModelInfo = ModelInfo {
     name: "",
     summary: "",
-    sizes: &[(Parameter::Terms, bounds(2, 2, 4)), (Parameter::Entries, bounds(3, 3, 3))],
+    checks: Checks::Safety,
+    sizes: &[(Parameter::Terms, bounds(2, 2, 4)), (Parameter::Entries, bounds(3, 2, 3))],
     mistakes: &[],
+    searches: &[(&[], Extent::Whole)],
     runner: &Searched(atomic_spec::model),
 };
 
@@ -358,7 +409,7 @@ const ATOMIC: ModelInfo = ModelInfo {
 const MESSAGES: ModelInfo = ModelInfo {
     sizes: &[
         (Parameter::Terms, bounds(2, 2, 4)),
-        (Parameter::Entries, bounds(3, 3, 3)),
+        (Parameter::Entries, bounds(3, 2, 3)),
         (Parameter::Crashes, bounds(0, 0, 3)),
     ],
     runner: &Searched(message_spec::model),
@@ -369,26 +420,53 @@ const MESSAGES: ModelInfo = ModelInfo {
 const CORE_ROUNDS: ModelInfo =
     ModelInfo { sizes: CORE_CHANGES, runner: &Searched(Rounds::of), ..ATOMIC };
 
-/// The common parts of the shipped core's models with messages.
-const CORE_MESSAGES: ModelInfo =
-    ModelInfo { sizes: CORE_CHANGES, runner: &Searched(Core::of), ..ATOMIC };
+/// The common parts of the shipped core's models with messages. Two elections already have
+/// too many states, and an acknowledgement of an older term takes four to do harm.
+const CORE_MESSAGES: ModelInfo = ModelInfo {
+    sizes: CORE_CHANGES,
+    searches: &[(
+        &[(Parameter::Elections, 4), (Parameter::Entries, 2), (Parameter::Crashes, 1)],
+        Extent::Walks(5_000_000),
+    )],
+    runner: &Searched(Core::of),
+    ..ATOMIC
+};
 
 const CORE_CHANGES: &[(Parameter, Bounds)] = &[
-    (Parameter::Elections, bounds(1, 1, 4)),
+    (Parameter::Elections, bounds(2, 1, 4)),
     (Parameter::Entries, bounds(0, 0, 3)),
     (Parameter::Crashes, bounds(0, 0, 3)),
     (Parameter::Snapshots, bounds(0, 0, 3)),
 ];
 
-/// Searches the space of the model called `name` and reports on every property.
+/// Searches the space of the model called `name` and reports on every property. Of several
+/// default searches it returns the [deciding](Report::deciding) report.
 ///
 /// # Errors
 /// [`Error::UnknownModel`]; [`Error::Size`], [`Error::NoSuchSize`] or [`Error::UnknownMistake`] if
 /// the model does not have the size or the mistake; [`Error::NeedsStateright`] for `election` in a
 /// build without stateright.
 pub fn run(name: &str, options: &RunOptions) -> Result<Report, Error> {
+    Ok(Report::deciding(&run_each(name, options)?).clone())
+}
+
+/// Like [`run`], with a report for each search. Only the last one may be other than sound.
+///
+/// # Errors
+/// Like [`run`].
+pub fn run_each(name: &str, options: &RunOptions) -> Result<Vec<Report>, Error> {
     let model = find(name)?;
-    model.runner.run(&model.request(options)?, options)
+    let searches = match options.sizes.is_empty() && options.walk.is_none() {
+        true => model.default_searches().iter().map(|search| search.options(options)).collect(),
+        false => vec![model.with_one_size(options)],
+    };
+    let mut reports: Vec<Report> = Vec::new();
+    for options in searches {
+        if reports.iter().all(|report| report.outcome() == Outcome::Sound) {
+            reports.push(model.runner.run(&model.request(&options)?, &options)?);
+        }
+    }
+    Ok(reports)
 }
 
 /// Serves stateright's Explorer for the model called `name` as a web page on `address`, until the
@@ -399,7 +477,7 @@ pub fn run(name: &str, options: &RunOptions) -> Result<Report, Error> {
 /// [`Error::NeedsStateright`] for every model in a build without stateright.
 pub fn explore(name: &str, options: &RunOptions, address: SocketAddr) -> Result<(), Error> {
     let model = find(name)?;
-    model.runner.explore(&model.request(options)?, address)
+    model.runner.explore(&model.request(&model.with_one_size(options))?, address)
 }
 
 /// Takes `steps` through the model called `name` again: those of a [`Trail`](crate::Trail). Only
@@ -409,7 +487,17 @@ pub fn explore(name: &str, options: &RunOptions, address: SocketAddr) -> Result<
 /// Like [`run`].
 pub fn replay(name: &str, options: &RunOptions, steps: &[String]) -> Result<Replay, Error> {
     let model = find(name)?;
-    model.runner.replay(&model.request(options)?, steps)
+    let replay = |options: &RunOptions| model.runner.replay(&model.request(options)?, steps);
+    // Without sizes, the steps may be those of any default search.
+    if options.sizes.is_empty() {
+        for search in model.default_searches() {
+            let replayed = replay(&search.options(options))?;
+            if replayed.possible.is_none() {
+                return Ok(replayed);
+            }
+        }
+    }
+    replay(&model.with_one_size(options))
 }
 
 fn find(name: &str) -> Result<&'static ModelInfo, Error> {
@@ -420,6 +508,26 @@ fn find(name: &str) -> Result<&'static ModelInfo, Error> {
 }
 
 impl ModelInfo {
+    /// The searches of a run that names no size, in order. Together they find each of the model's
+    /// mistakes, and each canary that names the model.
+    pub fn default_searches(&self) -> Vec<DefaultSearch> {
+        let defaults = self.sizes.iter().map(|(parameter, bounds)| (*parameter, bounds.default));
+        let search = |&(sizes, extent): &(&[(Parameter, u8)], Extent)| DefaultSearch {
+            sizes: defaults.clone().chain(sizes.iter().copied()).collect(),
+            extent,
+        };
+        self.searches.iter().map(search).collect()
+    }
+
+    /// A walk and the Explorer have one size, which need not be small.
+    fn with_one_size(&self, options: &RunOptions) -> RunOptions {
+        let mut options = options.clone();
+        if options.sizes.is_empty() {
+            options.sizes = enclosing_sizes(&self.default_searches());
+        }
+        options
+    }
+
     fn request(&self, options: &RunOptions) -> Result<Request, Error> {
         let known = |parameter: &Parameter| self.sizes.iter().any(|(known, _)| known == parameter);
         if let Some(parameter) = options.sizes.keys().find(|parameter| !known(parameter)) {
@@ -438,10 +546,7 @@ impl ModelInfo {
         let mistake = mistake.transpose()?;
         let mut sizes = Sizes::new();
         for &(parameter, Bounds { default, min, max }) in self.sizes {
-            let needed = mistake.map_or(&[][..], |mistake| mistake.sizes).iter();
-            let needed =
-                needed.copied().find_map(|(known, size)| (known == parameter).then_some(size));
-            let asked = options.sizes.get(&parameter).copied().or(needed).unwrap_or(default);
+            let asked = options.sizes.get(&parameter).copied().unwrap_or(default);
             if !(min..=max).contains(&asked) {
                 return Err(Error::Size { model: self.name, parameter, asked, min, max });
             }
@@ -464,7 +569,6 @@ mod tests {
     use std::net::TcpListener;
 
     use super::*;
-    use crate::report::Verdict;
 
     #[test]
     fn the_error_for_an_unknown_model_lists_all_models() {
@@ -473,7 +577,7 @@ mod tests {
             error.to_string(),
             "there is no model named \"elections\"; the models are: election, raft, joint, growth, \
              rivals, messages, handover, core-raft, core-joint, core-growth, core-rivals, \
-             core-learners, core-messages, core-handover"
+             core-learners, core-messages, core-handover, core-liveness, core-liveness-joint"
         );
     }
 
@@ -498,33 +602,6 @@ mod tests {
             error.to_string(),
             "model growth knows no mistake \"haste\"; its mistakes are: changes-while-changing"
         );
-    }
-
-    #[test]
-    fn replaying_a_counterexample_gives_the_same_violation() {
-        let planted = registry()
-            .iter()
-            .filter(|model| cfg!(feature = "stateright") || model.name != "election")
-            .flat_map(|model| model.mistakes.iter().map(move |mistake| (model.name, mistake.name)));
-        // This one needs millions of states.
-        let quick = planted.filter(|planted| *planted != ("messages", "commits-older-term"));
-        for (model, mistake) in quick {
-            let options = RunOptions { mistake: Some(mistake.to_owned()), ..RunOptions::default() };
-            let report = run(model, &options).expect("a listed mistake");
-            let found = report.properties.iter().find_map(|property| match &property.verdict {
-                Verdict::Violated { counterexample } => Some((property.name, counterexample)),
-                _ => None,
-            });
-            let (violated, trail) = found.unwrap_or_else(|| panic!("{mistake} is not found"));
-            let again = replay(model, &options, &trail.steps).expect("the same model");
-            assert_eq!(
-                (again.taken, again.possible),
-                (trail.steps.len(), None),
-                "{model} {mistake}"
-            );
-            assert!(again.violated.contains(&violated), "{model} {mistake}");
-            assert_eq!(again.end, trail.end, "{model} {mistake}");
-        }
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub struct Trail {
     pub start: String,
     /// Each step, in order.
     pub steps: Vec<String>,
-    /// The last state.
+    /// The last state. For liveness, further lines tell the fair run from there.
     pub end: String,
 }
 
@@ -91,6 +91,15 @@ pub struct Report {
 }
 
 impl Report {
+    /// The report that stands for all of [`run_each`](crate::run_each): the one that is not sound,
+    /// or else the first.
+    ///
+    /// # Panics
+    /// If there is none.
+    pub fn deciding(reports: &[Report]) -> &Report {
+        reports.iter().find(|report| report.outcome() != Outcome::Sound).unwrap_or(&reports[0])
+    }
+
     /// The verdict on the run as a whole.
     pub fn outcome(&self) -> Outcome {
         let any = |wanted: fn(&Verdict) -> bool| {
@@ -117,7 +126,7 @@ pub struct Replay {
     pub properties: Vec<&'static str>,
     /// The properties that the last state violates.
     pub violated: Vec<&'static str>,
-    /// The last state, in one line.
+    /// The last state, as in [`Trail::end`].
     pub end: String,
 }
 

@@ -10,7 +10,8 @@ use crate::size_parameter::{Parameter, Sizes};
 pub struct Planted {
     /// Its name.
     pub name: &'static str,
-    /// Defaults for this mistake, if the model's own are too small to show it, or far too large.
+    /// Empty if the first [default search](crate::ModelInfo::default_searches) finds it, and
+    /// otherwise the sizes that select the one that does. Planting a mistake changes no size.
     pub sizes: &'static [(Parameter, u8)],
 }
 
@@ -22,10 +23,12 @@ pub(crate) struct Request {
     pub(crate) mistake: Option<&'static str>,
 }
 
-/// How to run a model. The default searches the model's default space completely, in one thread.
+/// How to run a model. The default is the model's default searches, in one thread.
 #[derive(Clone, Default)]
 pub struct RunOptions {
-    /// The sizes; parameters that are not named have the model's defaults.
+    /// The sizes. If it names some, there is one search, and the other parameters have their
+    /// [defaults](crate::Bounds::default). If it names none, there are the model's
+    /// [default searches](crate::ModelInfo::default_searches).
     pub sizes: Sizes,
     /// A mistake to plant, by name.
     pub mistake: Option<String>,
@@ -35,7 +38,7 @@ pub struct RunOptions {
     /// Worker threads, one if `None`. The counts of states do not depend on it; only one thread
     /// makes every path a shortest one. Only `election` can use more.
     pub threads: Option<NonZeroUsize>,
-    /// The search ends once it has expanded this many states; no limit if `None`. This limits
+    /// Each search ends once it has expanded this many states; no limit if `None`. This limits
     /// memory as well: a state takes 50 to 300 bytes, one of the shipped core up to 900.
     pub state_limit: Option<u64>,
     /// The search calls this about once in a thousand states, and ends soon after the first `true`.

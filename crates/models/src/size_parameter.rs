@@ -49,7 +49,7 @@ impl fmt::Display for Parameter {
 /// The sizes that a parameter of a model may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
-    /// The default size. A search covers the whole space within seconds.
+    /// The size in a search that names only other parameters.
     pub default: u8,
     /// Smallest size at which a search can reach all `sometimes` properties.
     pub min: u8,

@@ -38,7 +38,7 @@ fn a_complete_search_reports_every_property_and_exits_with_0() {
       sometimes  a leader is deposed                          reached in 8 steps
       sometimes  an old leader lives on beside its successor  reached in 10 steps
 
-    sound: the whole space was searched; 210,927 different states of 821,057 generated, up to 21 steps deep, in [TIME]
+    sound: the whole space was searched, with 3 servers, 2 terms, 1 crash, and with 5 servers, 1 term, 1 crash; 310,608 different states of 1,216,242 generated, up to 21 steps deep, in [TIME]
     --- exit code 0
     ");
 }
@@ -74,11 +74,31 @@ fn a_planted_mistake_is_shown_step_by_step_and_replay_follows_its_counterexample
 }
 
 #[test]
+fn a_mistake_keeps_the_size_that_is_asked_for_and_the_default_is_large_enough_for_it() {
+    let workdir = Workdir::new();
+    let planted = "model joint --mistake keeps-group-on-truncation";
+    let small = workdir.run(&format!("{planted} --terms 2 --entries 2")).expect_code(0);
+    let default = workdir.run(planted).expect_code(1);
+    assert_snapshot!(transcript([small, default]));
+}
+
+#[test]
+fn a_violation_of_liveness_is_shown_with_its_fair_run_and_replays() {
+    let workdir = Workdir::new();
+    let args = "model core-liveness --mistake skips-pre-vote --out flapping.toml";
+    let found = workdir.run(args).expect_code(1);
+    let again = workdir.run("replay flapping.toml").expect_code(1);
+    assert_snapshot!(transcript([found, again]));
+}
+
+#[test]
 fn a_random_walk_ends_at_its_limit() {
     let walk = ["model", "core-messages", "--elections", "3", "--walk", "7", "--states", "2000"];
     let run = run(walk).expect_code(3);
     let last = run.stdout.lines().last().expect("there is a summary");
-    assert!(last.starts_with("undecided: nothing was violated on the way; 2,000 steps"), "{last}");
+    let verdict = "undecided: nothing was violated on the way, with 3 servers, 3 elections, \
+                   0 entries, 0 crashes, 0 snapshots; 2,000 steps";
+    assert!(last.starts_with(verdict), "{last}");
 }
 
 #[test]
@@ -105,7 +125,7 @@ fn an_unknown_model_and_an_impossible_size_are_refused() {
     assert_snapshot!(refusals(&Workdir::new(), &commands), @r#"
     $ quorate model elections
     --- stderr
-    error: there is no model named "elections"; the models are: election, raft, joint, growth, rivals, messages, handover, core-raft, core-joint, core-growth, core-rivals, core-learners, core-messages, core-handover
+    error: there is no model named "elections"; the models are: election, raft, joint, growth, rivals, messages, handover, core-raft, core-joint, core-growth, core-rivals, core-learners, core-messages, core-handover, core-liveness, core-liveness-joint
     --- exit code 2
 
     $ quorate model election --servers 9

@@ -12,6 +12,20 @@ fn verdict(flags: &[&str], code: i32) -> Value {
     run([&["prove", "--format", "json"], flags].concat()).expect_code(code).json_lines().remove(0)
 }
 
+/// The mistakes of the models that check this, each with the name of its model first.
+fn mistakes_of_models(checks: &str) -> Vec<(String, String)> {
+    let text = |name: &Value| name.as_str().expect("a name").to_owned();
+    let mut mistakes = Vec::new();
+    for model in run(["model", "--format", "json"]).expect_code(0).json_lines() {
+        if model["checks"] == checks {
+            let names = model["mistakes"].as_array().expect("a list");
+            mistakes.extend(names.iter().map(|name| (text(&model["model"]), text(name))));
+        }
+    }
+    assert!(!mistakes.is_empty(), "no model of {checks} has a mistake");
+    mistakes
+}
+
 #[test]
 fn each_solver_proves_all_obligations() {
     require!(need_programs(&["z3", "cvc5"]));
@@ -23,21 +37,28 @@ fn each_solver_proves_all_obligations() {
 }
 
 #[test]
-fn each_mistake_breaks_an_obligation_in_a_small_cluster_and_all_of_the_models_are_among_them() {
+fn each_mistake_breaks_an_obligation_in_a_small_cluster_and_all_of_safety_are_among_them() {
     require!(need_programs(&["z3"]));
     let help = run(["prove", "--help"]).expect_code(0).stdout;
     let listed = help.lines().filter_map(|line| line.trim().strip_prefix("- ")?.split_once(':'));
     let mistakes = BTreeSet::from_iter(listed.map(|(name, _)| name));
-    for model in run(["model", "--format", "json"]).expect_code(0).json_lines() {
-        for name in model["mistakes"].as_array().expect("a list") {
-            assert!(mistakes.contains(name.as_str().expect("a name")), "{name}");
-        }
+    for (model, name) in mistakes_of_models("safety") {
+        assert!(mistakes.contains(name.as_str()), "{model} has {name}");
     }
     // Each takes seconds, so `cargo test` plants every fifth, and the seed says which.
     let stride = size(5, 1);
     for mistake in mistakes.into_iter().skip(seed() as usize % stride).step_by(stride) {
         let verdict = verdict(&["--solver", "z3", "--jobs", "1", "--mistake", mistake], 1);
         assert_ne!(verdict["failed"]["counterexample"], json!([]), "{mistake}");
+    }
+}
+
+#[test]
+fn a_mistake_of_liveness_is_refused_with_the_model_that_finds_it() {
+    for (model, name) in mistakes_of_models("liveness") {
+        let refusal = run(["prove", "--mistake", &name]).expect_code(2).stderr;
+        assert!(refusal.contains("the proof is about safety"), "{refusal}");
+        assert!(refusal.contains(&format!("model {model} --mistake {name}")), "{refusal}");
     }
 }
 

@@ -36,7 +36,7 @@ impl Model for Messages {
     }
 
     fn pack(&self, state: &State) -> Packed {
-        self.canonical(state)
+        self.canonical(&self.without_spent_messages(state))
     }
 
     fn unpack(packed: Packed) -> State {

@@ -12,19 +12,43 @@ fn options(sizes: &[(Parameter, u8)]) -> RunOptions {
     RunOptions { sizes: sizes.iter().copied().collect(), ..RunOptions::default() }
 }
 
-/// States generated, different states, and the steps of the longest of the shortest paths. Only a
-/// change of the specification may change these numbers.
-const COUNTS: [(&str, u64, u64, u64); 2] =
-    [("messages", 78_939, 26_082, 19), ("handover", 1_196_736, 369_143, 28)];
+type Counted = (&'static str, &'static [(Parameter, u8)], u64, u64, u64);
+
+/// Model, sizes, states generated, different states, and the steps of the longest of the shortest
+/// paths. Only a change of the specification may change these numbers.
+const COUNTS: &[Counted] = &[
+    ("messages", &[], 10_856_838, 1_518_273, 31),
+    ("messages", &[(Parameter::Terms, 2), (Parameter::Entries, 1)], 13_666, 2_945, 18),
+    ("messages", &[(Parameter::Terms, 3), (Parameter::Crashes, 0)], 250_568, 49_210, 24),
+    ("handover", &[], 8_044_402, 1_359_953, 29),
+    ("handover", &[(Parameter::Entries, 2)], 552_804, 103_536, 23),
+];
 
 #[test]
 fn the_spaces_are_searched_completely_and_are_sound() {
-    let counted = COUNTS.map(|(name, ..)| {
-        let report = run(name, &options(&[])).expect("within the bounds");
-        assert_eq!(report.outcome(), Outcome::Sound, "{report:#?}");
-        (name, report.states, report.unique_states, report.depth - 1)
-    });
-    assert_eq!(counted, COUNTS);
+    let mut counts = COUNTS.to_vec();
+    counts.retain(|(_, _, states, ..)| *states <= size(1_000_000, u64::MAX));
+    let counted: Vec<_> = counts
+        .iter()
+        .map(|&(name, sizes, ..)| {
+            let report = run(name, &options(sizes)).expect("within the bounds");
+            assert_eq!(report.outcome(), Outcome::Sound, "{report:#?}");
+            (name, sizes, report.states, report.unique_states, report.depth - 1)
+        })
+        .collect();
+    assert_eq!(counted, counts);
+}
+
+#[test]
+fn a_server_outside_the_group_stands_and_its_own_vote_does_not_count() {
+    let taken = |steps: &[&str]| {
+        let steps: Vec<String> = steps.iter().map(|step| (*step).to_owned()).collect();
+        crate::replay("handover", &options(&[]), &steps).expect("a listed model").taken
+    };
+    let stands = "n2 asks for votes in term 1";
+    let leads = "n2 leads in term 1";
+    assert_eq!(taken(&[stands, "n1 votes for n2 in term 1", leads]), 3);
+    assert_eq!(taken(&[stands, "n3 votes for n2 in term 1", leads]), 2);
 }
 
 /// Each mistake, and the property that it violates first.
@@ -48,7 +72,7 @@ fn every_planted_mistake_is_found() {
         models.flat_map(|model| model.mistakes.iter().map(move |planted| (model, planted.name)));
     for ((model, mistake), (name, broken)) in planted.zip(BROKEN) {
         assert_eq!(mistake, name, "in the order of the registry");
-        // This one takes ten times as long as all others together. The model `raft` has it too.
+        // This one takes seconds, which the tests of the default searches already spend on it.
         if size(mistake == "commits-older-term", false) {
             continue;
         }
@@ -66,8 +90,8 @@ fn every_planted_mistake_is_found() {
     }
 }
 
-/// The search merges states that differ only by a permutation of interchangeable servers. A search
-/// without merging finds more states, and the same number of classes.
+/// The search merges states that differ only by a permutation of interchangeable servers, or by
+/// spent messages. A search without merging finds more states, and the same number of classes.
 #[test]
 fn symmetry_leaves_no_state_out() {
     let sizes = [
@@ -85,7 +109,7 @@ fn symmetry_leaves_no_state_out() {
     let mut expanded = 0;
     while expanded < met.len() {
         let state = met.get(expanded as u32).unpack();
-        kinds.add(model.canonical(&state));
+        kinds.add(model.pack(&state));
         Messages::steps(&model, &state, |_, after| {
             met.add(pack(&after));
         });

@@ -3,7 +3,7 @@
 use quorate_proof::tie::{Promise, Refusal, Role};
 use quorate_spec::atomic::{Atomic, Servers, State, Step};
 
-use super::search::{PATIENCE, TiedModel, budget, search};
+use super::search::{PATIENCE, TiedModel, budget, follow_path, search};
 use super::spec_cluster::{SpecCluster, ballot};
 use super::{mistakes, requests};
 use crate::atomic_spec::model;
@@ -92,6 +92,19 @@ fn each_step_is_one_of_the_proof() {
         let taken = taken.unwrap_or_else(|refusal| panic!("{request:?}: {refusal}"));
         assert!(taken.contains("advance"), "{request:?}: {taken:?}");
     }
+}
+
+#[test]
+fn the_proof_has_the_steps_of_a_leader_outside_its_group() {
+    let [request, _] = requests("joint", None);
+    let path = [
+        "n4 is elected in term 1 by n1 n2 n4",
+        "n4 appends an entry",
+        "n1 takes an entry from n4",
+        "n2 takes an entry from n4",
+        "n4 commits its first 1",
+    ];
+    follow_path(&model(&request), &path).unwrap_or_else(|refusal| panic!("{refusal}"));
 }
 
 #[test]

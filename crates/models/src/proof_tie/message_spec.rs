@@ -3,7 +3,7 @@
 use quorate_proof::tie::{self, Promise, Refusal};
 use quorate_spec::messages::{Messages, Role, State, Step};
 
-use super::search::{PATIENCE, TiedModel, budget, search};
+use super::search::{PATIENCE, TiedModel, budget, follow_path, search};
 use super::spec_cluster::{SpecCluster, SpecServer, ballot};
 use super::{mistakes, requests};
 use crate::message_spec::model;
@@ -73,6 +73,13 @@ fn each_step_is_one_of_the_proof() {
         let taken = taken.unwrap_or_else(|refusal| panic!("{request:?}: {refusal}"));
         assert!(taken.contains("accept"), "{request:?}: {taken:?}");
     }
+}
+
+#[test]
+fn the_proof_has_the_steps_of_a_candidate_outside_its_group() {
+    let [request, _] = requests("handover", None);
+    let path = ["n2 asks for votes in term 1", "n1 votes for n2 in term 1", "n2 leads in term 1"];
+    follow_path(&model(&request), &path).unwrap_or_else(|refusal| panic!("{refusal}"));
 }
 
 #[test]

@@ -133,3 +133,18 @@ pub(crate) fn search<T: Tied>(model: &T, budget: usize) -> Result<BTreeSet<&'sta
     }
     Ok(taken)
 }
+
+/// Follows one path, whose steps have the words of a counterexample. It serves for behaviours that a
+/// search within its budget may miss.
+pub(crate) fn follow_path<M: TiedModel>(model: &M, path: &[&str]) -> Result<(), Refusal> {
+    let (mut state, mut follower) = (model.initial(), model.follower());
+    for words in path {
+        let mut successors = model.successors(&state).into_iter();
+        let named = successors.find(|(step, _)| model.describe_step(*step) == *words);
+        let (step, after) = named.unwrap_or_else(|| panic!("this step is not possible: {words}"));
+        TiedModel::follow(model, &mut follower, &state, step, &after)?;
+        follower.as_ref().check_facts()?;
+        state = after;
+    }
+    Ok(())
+}

@@ -4,7 +4,7 @@ use quorate_proof::tie::{Log, Promise, Refusal, Shipped, Tie};
 use quorate_raft::{AppendOutcome, Body, Message, Raft};
 
 use super::requests;
-use super::search::{TiedModel, budget, search};
+use super::search::{TiedModel, budget, follow_path, search};
 use crate::raft_implementation::per_message_model::Core;
 use crate::raft_implementation::per_round_model::Rounds;
 
@@ -75,6 +75,15 @@ fn each_round_is_steps_of_the_proof() {
         let taken = taken.unwrap_or_else(|refusal| panic!("{request:?}: {refusal}"));
         assert!(taken.contains("learn"), "{request:?}: {taken:?}");
     }
+}
+
+/// The models of liveness begin with such rounds.
+#[test]
+fn a_lost_election_is_steps_of_the_proof() {
+    let [request, _] = requests("core-raft", None);
+    let path = ["n1 stands, and its requests for votes are lost", "n2 is elected by itself and n3"];
+    follow_path(&Rounds::of(&request).with_lost_elections(), &path)
+        .unwrap_or_else(|refusal| panic!("{refusal}"));
 }
 
 #[test]

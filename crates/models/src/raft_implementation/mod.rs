@@ -3,10 +3,11 @@
 //! The crate `quorate-raft` itself is the transition function, and a state holds whole
 //! [`Raft`](quorate_raft::Raft)s. In [`per_message_model`], the network may deliver every message
 //! that was ever sent, in any order. In [`per_round_model`], an election is one step, and so is an
-//! exchange between a leader and one follower.
+//! exchange between a leader and one follower. [`liveness`] goes on from each state of that model.
 
 mod describe_messages;
 mod intern_tables;
+pub(crate) mod liveness;
 mod member;
 mod packed_log;
 pub(crate) mod per_message_model;

@@ -13,7 +13,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use quorate_raft::{
-    AppendOutcome, Body, HardState, LogIndex, NodeId, Options, ProgressState, Role,
+    AppendOutcome, Body, HardState, LogIndex, Message, NodeId, Options, ProgressState, Raft, Role,
 };
 use quorate_spec::atomic::Servers;
 
@@ -33,9 +33,16 @@ use crate::size_parameter::Parameter;
 /// A group of the shipped core.
 pub(crate) struct Rounds {
     scenario: Scenario,
+    /// Whether there are steps [`Step::StandInVain`]. Only liveness needs them: a candidate that
+    /// loses enables nobody else to do more.
+    has_lost_elections: bool,
+    in_transit: InTransit,
     /// The search fills the tables as it goes.
     tables: Mutex<Tables>,
 }
+
+/// What happens to each message on its way: nothing, but for a planted mistake.
+type InTransit = fn(&mut Message);
 
 /// A state: indexes into the tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -44,11 +51,20 @@ pub(crate) struct State {
     history: u32,
 }
 
+impl State {
+    /// The same for all states with these members.
+    pub(super) fn without_history(self) -> State {
+        State { history: 0, ..self }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Step {
     /// A member campaigns, and exchanges messages with these others, whose election timeout has
     /// passed as well.
     Elect { member: u8, with: Servers },
+    /// Like `Elect`, but only the pre-votes arrive. The member is left alone in a later term.
+    StandInVain { member: u8, with: Servers },
     /// A leader and one follower exchange messages until the follower has another entry, or lacks
     /// none.
     Replicate { leader: u8, follower: u8 },
@@ -60,7 +76,7 @@ impl Step {
     /// The members that take part.
     fn participants(self) -> Servers {
         match self {
-            Step::Elect { member, with } => with | 1 << member,
+            Step::Elect { member, with } | Step::StandInVain { member, with } => with | 1 << member,
             Step::Replicate { leader, follower } => 1 << leader | 1 << follower,
             Step::Local { member, .. } => 1 << member,
         }
@@ -137,6 +153,7 @@ impl Hash for IdleMember {
 /// The members that exchange messages in a step.
 struct Exchange<'a> {
     environment: &'a Environment,
+    in_transit: InTransit,
     /// `None` for members that take no part.
     members: [Option<Member>; MAX_MEMBERS],
     in_flight: VecDeque<Envelope>,
@@ -145,9 +162,10 @@ struct Exchange<'a> {
 }
 
 impl Exchange<'_> {
-    fn of(members: [Option<Member>; MAX_MEMBERS], environment: &Environment) -> Exchange<'_> {
+    fn of(members: [Option<Member>; MAX_MEMBERS], model: &Rounds) -> Exchange<'_> {
         Exchange {
-            environment,
+            environment: &model.scenario.environment,
+            in_transit: model.in_transit,
             members,
             in_flight: VecDeque::new(),
             #[cfg(test)]
@@ -169,6 +187,12 @@ impl Exchange<'_> {
                     )
                 };
                 self.deliver(is_of_election, |_| false);
+            }
+            Step::StandInVain { member, .. } => {
+                self.handle(member, LocalEvent::Campaign);
+                let is_of_pre_vote =
+                    |body: &Body| matches!(body, Body::PreVote { .. } | Body::PreVoteReply { .. });
+                self.deliver(is_of_pre_vote, |_| false);
             }
             Step::Replicate { leader, follower } => {
                 // The exchange ends with the first acknowledgement of a new entry.
@@ -209,7 +233,8 @@ impl Exchange<'_> {
         mut ends: impl FnMut(&Envelope) -> bool,
     ) {
         let mut lost = Vec::new();
-        while let Some(envelope) = self.in_flight.pop_front() {
+        while let Some(mut envelope) = self.in_flight.pop_front() {
+            (self.in_transit)(&mut envelope.message);
             let to = usize::from(member_index(envelope.message.to));
             match &mut self.members[to] {
                 Some(member) if is_delivered(&envelope.message.body) => {
@@ -249,10 +274,16 @@ impl Rounds {
             "core-learners" => Groups::learners(),
             other => unreachable!("{other} is no model of rounds"),
         };
+        Rounds::new(request, groups)
+    }
+
+    pub(super) fn new(request: &Request, groups: Groups) -> Rounds {
         let one_by_one =
             Options { max_entries_per_message: 1, max_inflight_messages: 1, ..Options::default() };
         Rounds {
             scenario: Scenario::new(request, groups, 0, false, one_by_one),
+            has_lost_elections: false,
+            in_transit: |_| {},
             tables: Mutex::new(Tables {
                 members: Interner::new(),
                 facts: Vec::new(),
@@ -260,6 +291,21 @@ impl Rounds {
                 results: FoldMap::default(),
             }),
         }
+    }
+
+    pub(crate) fn with_lost_elections(self) -> Rounds {
+        Rounds { has_lost_elections: true, ..self }
+    }
+
+    pub(super) fn with_in_transit(self, in_transit: InTransit) -> Rounds {
+        Rounds { in_transit, ..self }
+    }
+
+    /// A copy of each member's core.
+    pub(super) fn cores(&self, state: &State) -> Vec<Raft> {
+        let tables = self.tables();
+        let members = state.members[..self.scenario.servers].iter();
+        members.map(|number| tables.members.get(*number).member.raft.clone()).collect()
     }
 
     fn tables(&self) -> MutexGuard<'_, Tables> {
@@ -283,7 +329,7 @@ impl Rounds {
         let members = match tables.results.get(&key) {
             Some(members) => *members,
             None => {
-                let members = tables.carry_out(step, &key.1, &self.scenario.environment);
+                let members = tables.carry_out(step, &key.1, self);
                 tables.results.insert(key, members);
                 members
             }
@@ -291,7 +337,7 @@ impl Rounds {
         let before = *tables.histories.get(state.history);
         let mut history = before;
         history.budget.spend(match step {
-            Step::Elect { .. } => LocalEvent::Campaign,
+            Step::Elect { .. } | Step::StandInVain { .. } => LocalEvent::Campaign,
             Step::Replicate { .. } => LocalEvent::Heartbeat,
             Step::Local { event, .. } => event,
         });
@@ -334,7 +380,7 @@ impl Rounds {
             for at in (0..MAX_MEMBERS).filter(|at| step.participants() >> at & 1 == 0) {
                 apart[at] = None;
             }
-            let mut exchange = Exchange::of(apart, &self.scenario.environment);
+            let mut exchange = Exchange::of(apart, self);
             exchange.carry_out(step);
             for (member, after) in members.iter_mut().zip(exchange.members) {
                 *member = after.or(member.take());
@@ -377,6 +423,22 @@ impl Rounds {
             }
         }
     }
+
+    /// The election that `member` loses, if those who do not lead give it enough pre-votes.
+    fn lost_election(
+        &self,
+        tables: &mut Tables,
+        state: &State,
+        member: u8,
+    ) -> Option<(Step, State)> {
+        let facts = self.facts(tables, state);
+        let term = facts[usize::from(member)].term;
+        let others = (0..).zip(facts).filter(|(other, facts)| *other != member && !facts.leads);
+        let with = others.fold(0, |all, (other, _)| all | 1 << other);
+        let step = Step::StandInVain { member, with };
+        let after = self.after(tables, state, step);
+        (self.facts(tables, &after)[usize::from(member)].term > term).then_some((step, after))
+    }
 }
 
 impl Tables {
@@ -394,14 +456,14 @@ impl Tables {
         &mut self,
         step: Step,
         members: &[u32; MAX_MEMBERS],
-        environment: &Environment,
+        model: &Rounds,
     ) -> [u32; MAX_MEMBERS] {
         let member =
             |number: u32| (number != u32::MAX).then(|| self.members.get(number).member.clone());
-        let mut exchange = Exchange::of(members.map(member), environment);
+        let mut exchange = Exchange::of(members.map(member), model);
         exchange.carry_out(step);
         exchange.members.map(|member| match member {
-            Some(member) => self.add(member, &environment.groups),
+            Some(member) => self.add(member, &model.scenario.environment.groups),
             None => u32::MAX,
         })
     }
@@ -429,6 +491,9 @@ impl Model for Rounds {
             let Facts { leads, group, .. } = tables.facts[number as usize];
             if !leads && self.scenario.can_campaign(member, &budget) {
                 self.elections(tables, state, member, next);
+                if self.has_lost_elections {
+                    next.extend(self.lost_election(tables, state, member));
+                }
             }
             let mut steps = Vec::new();
             if leads {
@@ -448,6 +513,20 @@ impl Model for Rounds {
                 }
             }
         }
+    }
+
+    /// Any behaviour can be renamed so that, among interchangeable members, its first election has
+    /// the candidate first, and then the voters.
+    fn is_redundant(&self, state: &State, step: Step) -> bool {
+        let (Step::Elect { member, with } | Step::StandInVain { member, with }) = step else {
+            return false;
+        };
+        let Scenario { servers, budget, environment, .. } = &self.scenario;
+        let part = |at: u8| (at == member, with >> at & 1 == 1);
+        let is_out_of_order =
+            |at: u8| environment.groups.are_interchangeable(at - 1, at) && part(at - 1) < part(at);
+        self.tables().histories.get(state.history).budget.elections == budget.elections
+            && (1..*servers as u8).any(is_out_of_order)
     }
 
     fn pack(&self, state: &State) -> State {
@@ -498,6 +577,9 @@ impl Model for Rounds {
                 };
                 format!("n{} is elected by itself and {with}", member + 1)
             }
+            Step::StandInVain { member, .. } => {
+                format!("n{} stands, and its requests for votes are lost", member + 1)
+            }
             Step::Replicate { leader, follower } => {
                 format!("n{} replicates to n{}", leader + 1, follower + 1)
             }
@@ -524,7 +606,7 @@ impl Shown for Rounds {
             let takes_part = step.participants() >> at & 1 == 1;
             takes_part.then(|| tables.members.get(before.members[at]).member.clone())
         };
-        let mut exchange = Exchange::of(std::array::from_fn(member), &self.scenario.environment);
+        let mut exchange = Exchange::of(std::array::from_fn(member), self);
         exchange.carry_out(step);
         exchange.happenings
     }

@@ -28,6 +28,7 @@ pub(super) fn run<M: Model>(request: &Request, model: &M, options: &RunOptions) 
         }
         let before = M::unpack(space.state(expanded));
         model.steps(&before, &mut next);
+        next.retain(|(step, _)| !model.is_redundant(&before, *step));
         for (step, after) in next.drain(..) {
             states += 1;
             let (at, is_new) = space.add(model.pack(&after), expanded);

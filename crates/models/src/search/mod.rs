@@ -36,6 +36,11 @@ pub(crate) trait Model: Sized + Send + Sync + 'static {
         let steps: Vec<Self::Step> = next.iter().map(|(step, _)| *step).collect();
         Some(next.swap_remove(choose(&steps)?))
     }
+    /// Whether a search may leave this step out, since another possible step differs from it only
+    /// by a permutation of interchangeable servers. This serves models that cannot permute a state.
+    fn is_redundant(&self, _state: &Self::State, _step: Self::Step) -> bool {
+        false
+    }
     /// The weight with which a walk draws a possible step; `again` is true if the walk has taken
     /// the same step before. A walk ends if no step weighs more than 1.
     fn weight(&self, _step: Self::Step, _again: bool) -> u32 {

@@ -27,6 +27,7 @@ fn stateright_finds_the_same_states_of_the_specification() {
     use Parameter::{Crashes, Entries, Servers, Terms};
 
     compare_states(atomic_spec::model, "raft", &[(Servers, 3), (Terms, 4), (Entries, 2)]);
+    compare_states(atomic_spec::model, "joint", &[(Terms, 2), (Entries, 2)]);
     compare_states(atomic_spec::model, "growth", &[(Terms, 2), (Entries, 3)]);
     compare_states(atomic_spec::model, "rivals", &[(Terms, 2), (Entries, 2)]);
     let sizes = [(Servers, 3), (Terms, 2), (Entries, 1), (Crashes, 1)];

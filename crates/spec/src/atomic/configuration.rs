@@ -48,6 +48,7 @@ impl Group {
     }
 
     /// The minimal quorums that include `server`: none of their other members can be left out.
+    /// If `server` is not a voter, the others are a quorum without it.
     pub(super) fn quorums_with(self, server: usize) -> Vec<Servers> {
         let own = 1 << server;
         let spares_nobody = |quorum: Servers| {
@@ -55,7 +56,7 @@ impl Group {
             others.into_iter().all(|other| quorum & other == 0 || !self.has_quorum(quorum & !other))
         };
         (0..1 << MAX_SERVERS)
-            .filter(|quorum| quorum & own != 0 && quorum & !self.members() == 0)
+            .filter(|quorum| quorum & own != 0)
             .filter(|quorum| self.has_quorum(*quorum) && spares_nobody(*quorum))
             .collect()
     }

@@ -9,6 +9,9 @@
 //! server that does less does not allow the others to do more. The module
 //! [`messages`](crate::messages) has the network and the disk.
 //!
+//! Any server may be elected, also one outside its own group, like a learner or a removed voter.
+//! Its own vote then does not count.
+//!
 //! A leader knows at once what its own and earlier terms have committed. So it can propose a change
 //! earlier than a real one, never later.
 //!

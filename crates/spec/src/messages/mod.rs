@@ -6,14 +6,15 @@
 //! leader sends its entries before it has written them itself. The rules are those of the Raft
 //! paper and of Ongaro's dissertation.
 //!
-//! A server may stand for election at any time. So the steps cover PreVote, which only makes fewer
-//! servers stand. Servers outside the group, like learners, receive the log as well, and count in
-//! no quorum.
+//! Any server may stand for election at any time. So the steps cover PreVote, which only makes
+//! fewer servers stand. Servers outside the group, like learners and removed voters, receive the
+//! log, vote and stand as well, but count in no quorum, not even in their own election.
 //!
 //! A state has all messages that were ever sent, so loss, repetition and reordering need no steps.
 //! A leader's log only grows during its term, so it stands for the messages with its entries.
 
 mod properties;
+mod spent;
 mod state;
 mod step;
 
@@ -259,6 +260,39 @@ mod tests {
             state = *next.get((random >> 33) as usize % next.len().max(1))?;
             Some(state)
         })
+    }
+
+    #[test]
+    fn spent_messages_change_no_step_and_no_property() {
+        let joint = Group { voters: 0b110, outgoing: 0b001 };
+        let handover = [Group::of(0b001), joint, Group::of(0b110)];
+        let models = [
+            Messages::new(4, 2, 2, &[Group::of(0b111)], &[]),
+            Messages::new(4, 3, 2, &handover, &[(0, 1), (1, 2)]),
+        ];
+        let mistakes = Mistake::PLANTED.map(|(_, mistake)| mistake);
+        for mistake in mistakes.into_iter().chain([Mistake::None]) {
+            for model in models.clone().map(|model| model.with(mistake)) {
+                let holding = |state: &State| -> Vec<bool> {
+                    ALWAYS.iter().map(|(_, holds)| holds(&model, state)).collect()
+                };
+                let future = |state: &State| {
+                    let mut next = Vec::new();
+                    model.steps(state, |step, after| {
+                        next.push((step, model.without_spent_messages(&after)));
+                    });
+                    (holding(state), next)
+                };
+                for seed in 0..25 {
+                    // A search ends at the first violation.
+                    let walk = states(&model, seed).take(100);
+                    for state in walk.take_while(|state| !state.second_leader) {
+                        let forgetful = model.without_spent_messages(&state);
+                        assert_eq!(future(&forgetful), future(&state), "{mistake:?}");
+                    }
+                }
+            }
+        }
     }
 
     #[test]

@@ -203,8 +203,7 @@ impl Messages {
 
     fn stand(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
         let candidate = state.servers[server];
-        let is_voter = self.group_of(&candidate).members() >> server & 1 == 1;
-        if candidate.role == Role::Leader || candidate.term == self.last_term || !is_voter {
+        if candidate.role == Role::Leader || candidate.term == self.last_term {
             return;
         }
         let mut after = *state;

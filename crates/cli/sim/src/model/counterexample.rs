@@ -117,7 +117,7 @@ impl CounterexampleFile {
     fn format_text(&self, replayed: &quorate_models::Replay, paint: Paint) -> String {
         let mut text = format!("{}, step by step:\n", paint.bold(&self.model));
         text += &numbered(&self.steps[..replayed.taken]);
-        text += &format!("       {}\n\n", replayed.end);
+        text += &(indented(&replayed.end) + "\n");
         if let Some(possible) = &replayed.possible {
             text += &format!("the next step is not possible: {}\n", self.steps[replayed.taken]);
             text += "possible are:\n";
@@ -159,8 +159,11 @@ struct ReplayLine<'a> {
 
 /// Formats a path through a model, one line per step.
 pub(crate) fn format_text(trail: &Trail) -> String {
-    let [start, end] = [&trail.start, &trail.end].map(|state| format!("       {state}\n"));
-    start + &numbered(&trail.steps) + &end
+    indented(&trail.start) + &numbered(&trail.steps) + &indented(&trail.end)
+}
+
+fn indented(state: &str) -> String {
+    state.lines().map(|line| format!("       {line}\n")).collect()
 }
 
 fn numbered(steps: &[String]) -> String {

@@ -7,6 +7,7 @@
 )]
 
 pub(crate) mod counterexample;
+mod verdict_line;
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
@@ -29,12 +30,13 @@ use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 use quorate_models::{
-    Bounds, Expectation, ModelInfo, Outcome, Parameter, PropertyReport, Report, RunOptions,
-    Verdict, explore, registry, run as search,
+    Bounds, Checks, DefaultSearch, Expectation, Extent, ModelInfo, Outcome, Parameter,
+    PropertyReport, Report, RunOptions, Sizes, Verdict, explore, registry, run_each,
 };
 use serde::Serialize;
 
 use self::counterexample::{CounterexampleFile, name_of};
+use self::verdict_line::format_sizes;
 
 /// More states do not fit in the memory of many machines.
 const DEFAULT_MAX_STATES: u64 = 10_000_000;
@@ -48,6 +50,7 @@ Examples:
   quorate model
   quorate model election --servers 5 --for 10m --jobs 2
   quorate model election --serve localhost:3000
+  quorate model core-liveness --mistake skips-pre-vote
   quorate model core-rivals --elections 2 --out counterexample.toml";
 
 #[derive(Debug, Args)]
@@ -157,19 +160,27 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
     let stopping = interrupt.clone();
     options.stop = Some(Arc::new(move || stopping.is_raised() || start.elapsed() >= limit));
     let progress = Progress::new(None);
-    let doing = if options.walk.is_some() { "walking through" } else { "searching all states of" };
+    let doing = if options.walk.is_some() { "walking through" } else { "searching" };
     progress.update(0, format!("{doing} {name}"));
-    let report = search(name, &options).map_err(to_error)?;
+    let reports = run_each(name, &options).map_err(to_error)?;
+    let report = Report::deciding(&reports);
     drop(progress);
     let took = RoundedNanos::from(start.elapsed());
     if output.is_json() {
-        output.json(&ReportLine::new(&report, took));
+        output.json(&ReportLine::new(&reports, took));
     } else {
-        output.data(format_text(&report, took, output.paint()));
+        output.data(format_text(&reports, took, output.paint()));
+    }
+    if let (Some(mistake), Outcome::Sound) = (report.mistake, report.outcome()) {
+        output.message(format_args!(
+            "this size is too small to show the mistake; the default shows it: {} model {name} \
+             --mistake {mistake}",
+            quorate()
+        ));
     }
     if let Some(file) = &args.out {
         let file_name = file.display();
-        match CounterexampleFile::of(&report) {
+        match CounterexampleFile::of(report) {
             Some(trail) => {
                 trail.write(file)?;
                 output.message(format_args!(
@@ -208,12 +219,25 @@ fn list(output: &Output) {
             };
             output.data(format_args!("  --{parameter:<11}{values}"));
         }
+        for (at, search) in model.default_searches().iter().enumerate() {
+            let label = if at == 0 { "no size:" } else { "and then:" };
+            output.data(format_args!("  {label:<13}{}", format_default_search(search)));
+        }
         if !model.mistakes.is_empty() {
             output.data(hanging("  --mistake    ", &names(model).join(", ")));
         }
         output.data("\n");
     }
     output.message(format_args!("search one with: {} model NAME", quorate()));
+}
+
+fn format_default_search(search: &DefaultSearch) -> String {
+    let extent = match search.extent {
+        Extent::Whole => "all states".to_owned(),
+        Extent::Walks(steps) => format!("{} random steps", count(steps)),
+        _ => "some states".to_owned(),
+    };
+    format!("{extent} with {}", format_sizes(&search.sizes))
 }
 
 /// A text beside a label, with its further lines indented as far.
@@ -230,6 +254,7 @@ fn names(model: &ModelInfo) -> Vec<&'static str> {
 struct ModelLine {
     model: &'static str,
     summary: &'static str,
+    checks: &'static str,
     /// The bounds of each parameter.
     #[serde(flatten)]
     sizes: BTreeMap<String, BoundsLine>,
@@ -252,6 +277,10 @@ impl ModelLine {
         Self {
             model: model.name,
             summary: model.summary,
+            checks: match model.checks {
+                Checks::Safety => "safety",
+                Checks::Liveness => "liveness",
+            },
             sizes: model.sizes.iter().map(line).collect(),
             mistakes: names(model),
         }
@@ -275,6 +304,17 @@ struct ReportLine<'a> {
     depth: u64,
     duration_ns: u64,
     properties: Vec<PropertyLine<'a>>,
+    searches: Vec<SearchLine>,
+}
+
+/// One of the searches of a run.
+#[derive(Serialize)]
+struct SearchLine {
+    #[serde(flatten)]
+    sizes: BTreeMap<String, u8>,
+    outcome: &'static str,
+    states: u64,
+    unique_states: u64,
 }
 
 #[derive(Serialize)]
@@ -288,7 +328,14 @@ struct PropertyLine<'a> {
 }
 
 impl<'a> ReportLine<'a> {
-    fn new(report: &'a Report, took: RoundedNanos) -> Self {
+    fn new(reports: &'a [Report], took: RoundedNanos) -> Self {
+        let report = Report::deciding(reports);
+        let search = |report: &Report| SearchLine {
+            sizes: by_name(&report.sizes),
+            outcome: name_of(report.outcome()),
+            states: report.states,
+            unique_states: report.unique_states,
+        };
         let property = |property: &'a PropertyReport| PropertyLine {
             name: property.name,
             expectation: expectation(property),
@@ -297,7 +344,7 @@ impl<'a> ReportLine<'a> {
         };
         Self {
             model: report.model,
-            sizes: report.sizes.iter().map(|(name, size)| (name.to_string(), *size)).collect(),
+            sizes: by_name(&report.sizes),
             mistake: report.mistake,
             outcome: name_of(report.outcome()),
             complete: report.complete,
@@ -307,8 +354,13 @@ impl<'a> ReportLine<'a> {
             depth: report.depth,
             duration_ns: took.0,
             properties: report.properties.iter().map(property).collect(),
+            searches: reports.iter().map(search).collect(),
         }
     }
+}
+
+fn by_name(sizes: &Sizes) -> BTreeMap<String, u8> {
+    sizes.iter().map(|(name, size)| (name.to_string(), *size)).collect()
 }
 
 const fn expectation(property: &PropertyReport) -> &'static str {
@@ -337,16 +389,9 @@ fn path(property: &PropertyReport) -> Option<Vec<&String>> {
     }
 }
 
-fn format_text(report: &Report, took: RoundedNanos, paint: Paint) -> String {
-    let size = |(parameter, size): (&Parameter, &u8)| match (parameter, size) {
-        (Parameter::Crashes, 1) => "1 crash".to_owned(),
-        (Parameter::Elections, 1) => "1 election".to_owned(),
-        (Parameter::Entries, 1) => "1 entry".to_owned(),
-        (Parameter::Snapshots, 1) => "1 snapshot".to_owned(),
-        _ => format!("{size} {parameter}"),
-    };
-    let sizes: Vec<String> = report.sizes.iter().map(size).collect();
-    let mut text = format!("{}: {}", paint.bold(report.model), sizes.join(", "));
+fn format_text(reports: &[Report], took: RoundedNanos, paint: Paint) -> String {
+    let report = Report::deciding(reports);
+    let mut text = format!("{}: {}", paint.bold(report.model), format_sizes(&report.sizes));
     if let Some(mistake) = report.mistake {
         text += &format!(", with the mistake {}", paint.bold(mistake));
     }
@@ -362,30 +407,7 @@ fn format_text(report: &Report, took: RoundedNanos, paint: Paint) -> String {
             text += &counterexample::format_text(counterexample);
         }
     }
-    let steps = count(report.depth.saturating_sub(1));
-    let states = match report.walks {
-        Some(walks) => {
-            let walks = plural(walks, "walk");
-            format!("{} steps in {walks} of up to {steps}, in {took}", count(report.states))
-        }
-        None => format!(
-            "{} different states of {} generated, up to {steps} steps deep, in {took}",
-            count(report.unique_states),
-            count(report.states),
-        ),
-    };
-    let (word, rest) = match (report.outcome(), report.complete) {
-        (Outcome::Sound, _) => (paint.green("sound"), "the whole space was searched"),
-        (Outcome::Undecided, _) if report.walks.is_some() => {
-            (paint.yellow("undecided"), "nothing was violated on the way")
-        }
-        (Outcome::Violated, true) => (paint.bold_red("violated"), "the whole space was searched"),
-        (Outcome::Violated, false) => (paint.bold_red("violated"), "the search was stopped"),
-        (Outcome::Undecided, _) => {
-            (paint.yellow("undecided"), "the search was stopped before its end")
-        }
-    };
-    text + &format!("\n{word}: {rest}; {states}")
+    text + "\n" + &verdict_line::format_text(reports, took, paint)
 }
 
 fn format_verdict(property: &PropertyReport, paint: Paint) -> String {

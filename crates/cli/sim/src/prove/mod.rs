@@ -5,6 +5,7 @@
     reason = "it runs solvers in parallel, measures how long they take, and writes files"
 )]
 
+mod mistake_flag;
 mod report;
 mod solver;
 
@@ -17,7 +18,6 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use clap::Args;
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{parse_count, parse_duration, plural};
 use quorate_cli_core::output::Output;
@@ -41,7 +41,7 @@ Examples:
 #[command(after_help = EXAMPLES)]
 pub struct ProveArgs {
     /// Plant this mistake in the protocol, to see which obligation it breaks
-    #[arg(long, value_name = "NAME", value_parser = mistake_parser())]
+    #[arg(long, value_name = "NAME", value_parser = mistake_flag::parser())]
     mistake: Option<&'static Mistake>,
     /// The SMT solver [default: the first that is installed]
     #[arg(long, value_name = "NAME")]
@@ -55,12 +55,6 @@ pub struct ProveArgs {
     /// Write each obligation into this directory as SMT-LIB, and run no solver
     #[arg(long, value_name = "DIR", conflicts_with_all = ["solver", "solver_timeout", "jobs"])]
     out: Option<PathBuf>,
-}
-
-fn mistake_parser() -> impl TypedValueParser<Value = &'static Mistake> {
-    let values = Mistake::ALL.iter().map(|it| PossibleValue::new(it.name).help(it.about));
-    let named = |name: String| Mistake::ALL.iter().find(|it| it.name == name);
-    PossibleValuesParser::new(values).map(move |name| named(name).expect("clap has checked it"))
 }
 
 pub(crate) fn run(args: &ProveArgs, output: &Output) -> Result<Exit, Error> {

@@ -183,6 +183,10 @@ impl Model for Election {
     }
 
     fn properties(&self) -> Vec<Property<Election>> {
-        properties::properties()
+        let mut all = properties::properties();
+        if self.terms().count() > 1 {
+            all.extend(properties::of_several_terms());
+        }
+        all
     }
 }

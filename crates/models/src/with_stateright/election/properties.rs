@@ -23,6 +23,12 @@ pub(super) fn properties() -> Vec<Property<Election>> {
         Property::sometimes("a crashed voter comes back", voter_came_back),
         Property::sometimes("a voter that came back refuses a rival", voter_refuses_rival),
         Property::sometimes("a candidate with a stale log is refused", stale_log_refused),
+    ]
+}
+
+/// The situations that take more than one term.
+pub(super) fn of_several_terms() -> [Property<Election>; 2] {
+    [
         Property::sometimes("a leader is deposed", leader_deposed),
         Property::sometimes("an old leader lives on beside its successor", two_leaders),
     ]

@@ -11,10 +11,10 @@ use stateright::HasDiscoveries;
 use super::*;
 use crate::report::{Expectation, Outcome, Report, Verdict};
 use crate::with_stateright::search::search_until;
-use crate::{RunOptions, run};
+use crate::{RunOptions, run, run_each};
 
-/// Size of the default space: three servers, two terms, one crash. Only a change of the protocol
-/// may change these numbers.
+/// Size of the first default space: three servers, two terms, one crash. Only a change of the
+/// protocol may change these numbers.
 const DEFAULT_STATES: u64 = 821_057;
 const DEFAULT_UNIQUE_STATES: u64 = 210_927;
 const DEFAULT_DEPTH: u64 = 22;
@@ -28,6 +28,10 @@ fn verdict<'a>(report: &'a Report, name: &str) -> &'a Verdict {
         .verdict
 }
 
+fn three_servers() -> RunOptions {
+    RunOptions { sizes: [(Parameter::Servers, 3)].into(), ..RunOptions::default() }
+}
+
 fn always_names() -> BTreeSet<&'static str> {
     properties::properties()
         .iter()
@@ -37,8 +41,10 @@ fn always_names() -> BTreeSet<&'static str> {
 }
 
 #[test]
-fn the_default_space_is_searched_completely_and_is_sound() {
-    let report = run("election", &RunOptions::default()).expect("the defaults are in bounds");
+fn the_default_spaces_are_searched_completely_and_are_sound() {
+    let reports = run_each("election", &RunOptions::default()).expect("the defaults are in bounds");
+    let [report, of_five] = &reports[..] else { panic!("two searches: {reports:#?}") };
+    assert_eq!((of_five.outcome(), of_five.unique_states), (Outcome::Sound, 99_681));
     assert_eq!(report.outcome(), Outcome::Sound, "{report:#?}");
     assert!(report.complete);
     assert_eq!(
@@ -56,7 +62,7 @@ fn the_default_space_is_searched_completely_and_is_sound() {
 
 #[test]
 fn the_number_of_threads_does_not_change_the_result() {
-    let options = RunOptions { threads: NonZeroUsize::new(2), ..RunOptions::default() };
+    let options = RunOptions { threads: NonZeroUsize::new(2), ..three_servers() };
     let report = run("election", &options).expect("the defaults are in bounds");
     assert_eq!(report.outcome(), Outcome::Sound, "{report:#?}");
     assert_eq!((report.states, report.unique_states), (DEFAULT_STATES, DEFAULT_UNIQUE_STATES));
@@ -89,7 +95,7 @@ fn a_stopped_search_is_undecided_and_reports_its_examples() {
 
 #[test]
 fn an_example_is_the_shortest_path_in_sentences() {
-    let report = run("election", &RunOptions::default()).expect("the defaults are in bounds");
+    let report = run("election", &three_servers()).expect("the defaults are in bounds");
     let Verdict::Reached { example } = verdict(&report, "a leader is elected") else {
         panic!("a leader is elected somewhere: {report:#?}");
     };
@@ -157,7 +163,7 @@ fn some_mistake_violates_each_property() {
 
 #[test]
 fn a_limit_of_states_ends_the_search_undecided() {
-    let options = RunOptions { state_limit: Some(1000), ..RunOptions::default() };
+    let options = RunOptions { state_limit: Some(1000), ..three_servers() };
     let report = run("election", &options).expect("the defaults are in bounds");
     assert_eq!(report.outcome(), Outcome::Undecided);
     assert!((1000..20_000).contains(&report.unique_states), "{}", report.unique_states);

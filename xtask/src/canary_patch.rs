@@ -24,7 +24,7 @@ pub(crate) struct Canary {
     pub(crate) violations: Vec<String>,
     /// The scenarios that run, in turns.
     pub(crate) scenarios: Vec<String>,
-    /// The arguments of `quorate model` that find it as well; empty if none do.
+    /// The model whose default searches find it as well; empty if none do.
     pub(crate) model: String,
     /// The exit code of a report: 1, or 4 if it is liveness that is violated.
     pub(crate) exit_code: i32,

@@ -1,5 +1,5 @@
 //! `xtask models`: requires that searches of the models find the mistakes that `quorate model` plants
-//! in the specification, and the canaries that name a model.
+//! in the specification, and the canaries that name a model. Each model has its default sizes.
 
 use serde_json::Value;
 
@@ -18,7 +18,13 @@ pub(crate) fn run(is_recorded: bool) -> Result<bool, Error> {
         searches.extend(mistakes.map(|it| (String::new(), format!("{name} --mistake {it}"))));
     }
     let canaries = canary_patch::load(&root)?.into_iter().filter(|it| !it.model.is_empty());
-    searches.extend(canaries.map(|it| (it.name, it.model)));
+    for canary in canaries {
+        if canary.model.contains(' ') {
+            let problem = "'model' takes only a name: the default searches have to find it".into();
+            return Err(Error::Patch { file: canary.file, problem });
+        }
+        searches.push((canary.name, canary.model));
+    }
     let (mut results, mut are_all_found) = (Results::read(&root, "models")?, true);
     for (canary, arguments) in searches {
         let line = model(&program, &canary, &format!("{arguments} --for 5m"))?.pop();

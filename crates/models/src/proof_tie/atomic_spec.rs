@@ -3,7 +3,7 @@
 use quorate_proof::tie::{Promise, Refusal, Role};
 use quorate_spec::atomic::{Atomic, Servers, State, Step};
 
-use super::search::{PATIENCE, TiedModel, budget, follow_path, search};
+use super::search::{MISTAKE_BUDGET, TiedModel, budget, follow_path, search};
 use super::spec_cluster::{SpecCluster, ballot};
 use super::{mistakes, requests};
 use crate::atomic_spec::model;
@@ -111,6 +111,6 @@ fn the_proof_has_the_steps_of_a_leader_outside_its_group() {
 fn the_proof_lacks_a_step_of_each_mistake() {
     for (name, mistake) in MODELS.into_iter().flat_map(|it| mistakes(it).map(move |m| (it, m))) {
         let [_, largest] = requests(name, Some(mistake));
-        assert!(search(&model(&largest), PATIENCE).is_err(), "{name} {mistake}");
+        assert!(search(&model(&largest), MISTAKE_BUDGET).is_err(), "{name} {mistake}");
     }
 }

@@ -9,8 +9,6 @@ pub(crate) mod search;
 mod shipped_code;
 pub(crate) mod spec_cluster;
 
-pub(crate) use shipped_code::{Happening, Shown};
-
 use crate::run_options::Request;
 use crate::size_parameter::Bounds;
 

@@ -18,8 +18,11 @@ pub(crate) fn budget() -> usize {
 }
 
 /// The steps of a search that has to find a mistake.
-pub(crate) const PATIENCE: usize = 2_000_000;
-/// The search evaluates the proof's invariant in so many states, which takes far longer than a step.
+pub(crate) const MISTAKE_BUDGET: usize = 2_000_000;
+/// A search keeps a tie for each state that it meets. To bound its memory, it begins anew after so
+/// many steps.
+const STEPS_PER_ATTEMPT: usize = 20_000;
+/// An attempt evaluates the proof's invariant in so many states, which takes far longer than a step.
 const FACT_CHECKS: usize = 10;
 /// It goes deep, and turns to a random other place once in so many steps.
 const STEPS_PER_JUMP: u64 = 64;
@@ -95,10 +98,23 @@ struct Visit<T: Tied> {
     path: Vec<T::Step>,
 }
 
-/// Follows all steps of all states, or `budget` of them. Returns the names of the proof's steps that
+/// Follows up to `budget` steps. Returns the names of the proof's steps that
 /// it has taken, or the refusal with the way there.
 pub(crate) fn search<T: Tied>(model: &T, budget: usize) -> Result<BTreeSet<&'static str>, String> {
     let mut random = ChaCha8Rng::seed_from_u64(quorate_testing::seed());
+    let mut taken = BTreeSet::new();
+    for _ in 0..budget.div_ceil(STEPS_PER_ATTEMPT) {
+        taken.extend(attempt(model, budget.min(STEPS_PER_ATTEMPT), &mut random)?);
+    }
+    Ok(taken)
+}
+
+/// Follows all steps of all states, or `budget` of them.
+fn attempt<T: Tied>(
+    model: &T,
+    budget: usize,
+    random: &mut ChaCha8Rng,
+) -> Result<BTreeSet<&'static str>, String> {
     let mut seen = Interner::new();
     let mut open = Vec::new();
     let mut taken = BTreeSet::new();

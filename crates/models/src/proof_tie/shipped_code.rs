@@ -5,22 +5,9 @@ use quorate_raft::{AppendOutcome, Body, Message, Raft};
 
 use super::requests;
 use super::search::{TiedModel, budget, follow_path, search};
+use crate::raft_implementation::happenings::{Happening, Shown};
 use crate::raft_implementation::per_message_model::Core;
 use crate::raft_implementation::per_round_model::Rounds;
-
-/// One event of one member.
-pub(crate) struct Happening {
-    pub(crate) after: Raft,
-    pub(crate) sent: Vec<Message>,
-    pub(crate) is_crash: bool,
-}
-
-/// A model of `quorate-raft` that can tell the events of which its steps consist.
-pub(crate) trait Shown: crate::search::Model {
-    /// All members at the start. The first is a founder.
-    fn members(&self) -> Vec<Raft>;
-    fn happenings(&self, before: &Self::State, step: Self::Step) -> Vec<Happening>;
-}
 
 impl<M: Shown> TiedModel for M {
     type Follower = Box<Tie>;

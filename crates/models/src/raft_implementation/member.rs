@@ -10,9 +10,9 @@ use quorate_raft::{
 
 use quorate_spec::atomic::{Group, Servers};
 
-use super::packed_log::{CHANGE_BYTES, Entries};
 #[cfg(test)]
-use crate::proof_tie::Happening;
+use super::happenings::Happening;
+use super::packed_log::{CHANGE_BYTES, Entries};
 use crate::raft_configurations::{Groups, Roster};
 
 /// A member between two events.

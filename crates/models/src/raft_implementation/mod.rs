@@ -6,6 +6,8 @@
 //! exchange between a leader and one follower. [`liveness`] goes on from each state of that model.
 
 mod describe_messages;
+#[cfg(test)]
+pub(crate) mod happenings;
 mod intern_tables;
 pub(crate) mod liveness;
 mod member;

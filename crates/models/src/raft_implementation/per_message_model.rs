@@ -12,12 +12,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use quorate_raft::Options;
 
+#[cfg(test)]
+use super::happenings::{Happening, Shown};
 use super::intern_tables::{Address, Event, Tables};
 use super::member::LocalEvent;
 use super::properties::{self, Facts, History};
 use super::{MAX_MEMBERS, Scenario, describe};
-#[cfg(test)]
-use crate::proof_tie::{Happening, Shown};
 use crate::raft_configurations::Groups;
 use crate::run_options::Request;
 use crate::search::Model;

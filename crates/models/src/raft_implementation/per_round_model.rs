@@ -17,14 +17,14 @@ use quorate_raft::{
 };
 use quorate_spec::atomic::Servers;
 
+#[cfg(test)]
+use super::happenings::{Happening, Shown};
 use super::member::{Envelope, Environment, LocalEvent, Member};
 use super::packed_log::Entries;
 use super::properties::member_index;
 use super::properties::{self, Facts, History};
 use super::{MAX_MEMBERS, Scenario, describe};
 use crate::interner::{FoldMap, Interner};
-#[cfg(test)]
-use crate::proof_tie::{Happening, Shown};
 use crate::raft_configurations::Groups;
 use crate::run_options::Request;
 use crate::search::Model;

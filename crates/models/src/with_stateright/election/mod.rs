@@ -10,7 +10,7 @@
 
 mod describe_steps;
 #[cfg(test)]
-mod proof_tie;
+mod proof_tie_tests;
 mod properties;
 mod state;
 mod step;

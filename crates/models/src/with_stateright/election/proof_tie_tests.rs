@@ -6,7 +6,7 @@ use stateright::Model;
 
 use super::state::{FIRST_TERM, HardState, LogShape, MessageKind, Role, ServerId, State, Term};
 use super::{Action, Election};
-use crate::proof_tie::search::{PATIENCE, Tied, budget, search};
+use crate::proof_tie::search::{MISTAKE_BUDGET, Tied, budget, search};
 use crate::proof_tie::spec_cluster::{SpecCluster, SpecServer, ballot};
 use crate::proof_tie::{mistakes, requests};
 
@@ -121,6 +121,6 @@ fn each_step_is_one_of_the_proof() {
 fn the_proof_lacks_a_step_of_each_mistake() {
     for mistake in mistakes("election") {
         let [_, largest] = requests("election", Some(mistake));
-        assert!(search(&Election::of(&largest), PATIENCE).is_err(), "{mistake}");
+        assert!(search(&Election::of(&largest), MISTAKE_BUDGET).is_err(), "{mistake}");
     }
 }

@@ -1,8 +1,8 @@
 //! Tells a counterexample as a cluster before and after one step.
 
+use crate::claim::Claim;
 use crate::evaluation::{Bindings, Element, Interpretation};
 use crate::formula::{Formula, Operator, Quantifier, Sort};
-use crate::obligations::Claim;
 use crate::structure::Structure;
 
 /// `None` if the state does not refute the claim.

@@ -7,6 +7,7 @@
 //!
 //! It starts no solver. `quorate prove` does that.
 
+mod claim;
 mod clock_drift;
 mod counterexample;
 mod counting;

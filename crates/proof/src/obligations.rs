@@ -1,6 +1,7 @@
 //! What has to be shown: the invariant holds at the start, the lemmas follow from it, and each step
 //! keeps it. By induction over the steps, all of them then hold in every state that can be reached.
 
+use crate::claim::Claim;
 use crate::formula::{Formula, Operator};
 use crate::mistakes::Mistake;
 use crate::small_search::SmallSearch;
@@ -33,13 +34,6 @@ enum Subject<'a> {
     Protocol(Claim<'a>),
     /// Something that the text assumes, and that this script proves with numbers.
     Arithmetic(String),
-}
-
-#[derive(Debug)]
-pub(crate) struct Claim<'a> {
-    /// The step that has to keep the query's goal.
-    pub(crate) step: Option<&'a Step>,
-    pub(crate) query: Query<'a>,
 }
 
 impl Proof {

@@ -4,10 +4,10 @@
 //! are counted and the whole invariant holds, so that the answer is a cluster that makes sense. The
 //! script asks only for truth values, since solvers print their models in different ways.
 
+use crate::claim::Claim;
 use crate::counterexample;
 use crate::evaluation::{Element, Sizes};
 use crate::formula::Sort;
-use crate::obligations::Claim;
 use crate::smt_lib::{application, element};
 use crate::structure::Structure;
 use crate::theory::{Fact, FactKind};

@@ -60,7 +60,7 @@ pub struct Observation {
     pub saved_index: u64,
     /// Whether its election timeout has not passed since it heard a leader, or started.
     pub is_loyal: bool,
-    /// Whether the event may have been its election timeout.
+    /// Whether its election timeout may have passed, in this event or before.
     pub may_time_out: bool,
     /// While it is in doubt, a term and an index that no lost entry exceeds.
     pub doubt: Option<End>,

@@ -65,8 +65,9 @@ impl FollowsProof {
             tie.restart(&seen, &member)?;
         }
         if before != Some(seen) || !sent.is_empty() {
-            let may_time_out =
-                step.change.booted || step.node.activity.timer == Some(Timer::Election);
+            let may_time_out = step.change.booted
+                || step.node.activity.timer == Some(Timer::Election)
+                || before.is_none_or(|before| !before.is_loyal);
             tie.follow(&Observation { may_time_out, ..seen }, &member, &sent)?;
         }
         let is_due = logs_before < LOGS_FOR_FACTS && tie.logs() == LOGS_FOR_FACTS;

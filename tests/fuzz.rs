@@ -7,14 +7,16 @@
 use std::io::Write as _;
 use std::num::NonZeroUsize;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use quorate_history::program_name;
 use quorate_sim::Seed;
 use quorate_sim::campaign::{Batch, CampaignOptions, Ended, Failed, Finding, Shard};
-use quorate_sim::cluster::{FailureKind, RunOptions};
+use quorate_sim::cluster::FailureKind;
 use quorate_sim::engine::campaign::investigate_failure;
-use quorate_sim::repro::{Program, Repro};
+use quorate_sim::engine::campaign::subject::{RunFor, Schedule as _};
+use quorate_sim::repro::{Program, load_steered};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::shrink::ShrinkLimits;
 
@@ -91,10 +93,9 @@ fn what_was_found_and_fixed_stays_fixed() {
         if path.extension().is_none_or(|extension| extension != "toml") {
             continue;
         }
-        let repro = Repro::read(&path).unwrap_or_else(|error| panic!("{error}"));
-        let file = path.display().to_string();
-        let replay = repro.replay(&file, RunOptions::default());
-        let failure = replay.unwrap_or_else(|error| panic!("{error}")).outcome.failure;
-        assert_eq!(failure, None, "{file}");
+        let (schedule, _) = load_steered(&path).unwrap_or_else(|error| panic!("{error}"));
+        let outcome = Arc::new(schedule).run(RunFor::Verdict);
+        let failure = outcome.unwrap_or_else(|error| panic!("{error}")).failure;
+        assert_eq!(failure, None, "{}", path.display());
     }
 }

@@ -1,5 +1,5 @@
 // @ts-check
-/* exported byId, counted, lower, make, showView */
+/* exported byId, counted, lower, make, showView, unpack */
 "use strict";
 // What all scripts of the page use.
 
@@ -48,4 +48,18 @@ function lower(end, holds) {
     if (holds(middle)) end = middle; else from = middle + 1;
   }
   return from;
+}
+
+/**
+ * Reads the data that template.rs has packed.
+ * @param {string} text
+ */
+async function unpack(text) {
+  let packed;
+  try {
+    packed = await (await fetch("data:application/octet-stream;base64," + text)).blob();
+  } catch {
+    packed = new Blob([Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0))]);
+  }
+  return new Response(packed.stream().pipeThrough(new DecompressionStream("gzip"))).json();
 }

@@ -14,35 +14,39 @@
 //! | `explanation` | the search for the steps that led to a failure, their sentences, and the comparison with its twin |
 //! | `describe_operations` | descriptions of operations and values |
 //! | `page_data` | the scripts' data, with parts from `timeline_lanes`, `space_time_diagram` and `transaction_anomalies` |
+//! | `picture` | a Raft cluster at each step, on which a run of the store opens |
 //! | `perfetto_and_mermaid` | exports for other tools |
 
 mod describe_operations;
 mod explanation;
 mod page_data;
 mod perfetto_and_mermaid;
+#[doc(hidden)]
+pub mod picture;
 mod space_time_diagram;
 mod string_table;
+mod template;
 mod timeline_lanes;
 mod transaction_anomalies;
 
 use std::io::{self, Write};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 #[doc(hidden)]
 pub use describe_operations::{Ending, Phrase};
 pub use describe_operations::{NO_ANSWER, Wording, format_of};
 #[doc(hidden)]
 pub use explanation::tokens::list;
 pub use explanation::{Comparison, ExplainedStep, Explanation, message_in_words};
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use quorate_history::{History, OperationId};
 #[doc(inline)]
 pub use quorate_trace as trace;
 use serde_json::Value as Json;
 use trace::TraceEvent;
 pub use transaction_anomalies::Anomaly;
+
+/// The colours and the font of all our pages, as CSS.
+#[doc(hidden)]
+pub const THEME: &str = include_str!("theme.css");
 
 /// The contents of a page.
 #[derive(Clone, Debug)]
@@ -157,6 +161,14 @@ impl<'a> TracedRun<'a> {
         explanation::explain(self)
     }
 
+    /// The picture of its cluster, if its nodes are members of quorate's store.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn picture(&self) -> Option<picture::Picture> {
+        let described = explanation::DescribedRun::new(self.events, self.history);
+        picture::of_run(self, &described, &described.explain(self.finding.as_ref(), None))
+    }
+
     /// Writes the page, which opens on the [explanation](TracedRun::explain).
     ///
     /// # Errors
@@ -172,29 +184,18 @@ impl<'a> TracedRun<'a> {
     #[doc(hidden)]
     pub fn write_page_and_explain(&self, out: &mut impl Write) -> io::Result<Explanation> {
         let (data, explanation) = page_data::with_diagram(self);
-        let data = serde_json::to_vec(&data)?;
-        let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-        packed.write_all(&data)?;
-        let packed = STANDARD.encode(packed.finish()?);
-        let title = self.title.replace('&', "&amp;").replace('<', "&lt;");
+        let style =
+            [THEME, include_str!("page.css"), include_str!("diagram/diagram.css"), picture::STYLE];
         let parts = [
-            ("TITLE", &*title),
-            ("STYLE", concat!(include_str!("page.css"), include_str!("diagram/diagram.css"))),
-            ("DATA", &packed),
+            ("TITLE", &*template::escape(&self.title)),
+            ("STYLE", &style.concat()),
+            ("DATA", &template::pack(&data)?),
             ("DIAGRAM", space_time_diagram::SCRIPT),
+            ("PICTURE", picture::SCRIPT),
             ("ANOMALIES", include_str!("anomalies.js")),
             ("SCRIPT", include_str!("timeline.js")),
         ];
-        let mut rest = include_str!("page.html");
-        for (name, part) in parts {
-            let mark = format!("<!--{name}-->");
-            let (before, behind) =
-                rest.split_once(&mark).expect("the page has a placeholder for each part");
-            out.write_all(before.as_bytes())?;
-            out.write_all(part.as_bytes())?;
-            rest = behind;
-        }
-        out.write_all(rest.as_bytes())?;
+        template::fill(include_str!("page.html"), &parts, out)?;
         Ok(explanation)
     }
 }

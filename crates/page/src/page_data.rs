@@ -7,7 +7,8 @@ use quorate_history::{EtcdOp, EtcdResponse, EventKind, History, Op, OpResult, Op
 use serde::Serialize;
 
 use crate::describe_operations::key_of as key;
-use crate::explanation::Explanation;
+use crate::explanation::{DescribedRun, Explanation};
+use crate::picture::{self, Picture};
 use crate::space_time_diagram::{self, Diagram};
 use crate::string_table::StringTable;
 use crate::timeline_lanes::{self, Member, Span};
@@ -31,6 +32,8 @@ pub(crate) struct PageData {
     notes: Vec<Span>,
     pub(crate) members: Vec<Member>,
     diagram: Option<Diagram>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    picture: Option<Picture>,
     /// When the trace ends.
     pub(crate) until: u64,
     /// Whether the times are real, and not just the order of events.
@@ -96,9 +99,13 @@ struct HistoryOperation<'h> {
 
 /// All data of the page, and the explanation that it opens on.
 pub(crate) fn with_diagram(run: &TracedRun<'_>) -> (PageData, Explanation) {
-    let (diagram, explanation) =
-        (!run.events.is_empty()).then(|| space_time_diagram::of(run)).unzip();
-    (PageData { diagram, ..of(run) }, explanation.unwrap_or_default())
+    if run.events.is_empty() {
+        return (of(run), Explanation::default());
+    }
+    let described = DescribedRun::new(run.events, run.history);
+    let (diagram, explanation) = space_time_diagram::of(run, &described);
+    let picture = picture::of_run(run, &described, &explanation);
+    (PageData { diagram: Some(diagram), picture, ..of(run) }, explanation)
 }
 
 /// The data of the time line.
@@ -146,6 +153,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
     PageData {
         title: page.title.clone(),
         diagram: None,
+        picture: None,
         finding,
         anomalies: page.anomalies.clone(),
         leases: leases(history),

@@ -2,9 +2,13 @@
 
 use std::collections::BTreeMap;
 
-#[derive(Default)]
+use serde::Serialize;
+
+#[derive(Debug, Default, Serialize)]
+#[serde(transparent)]
 pub(crate) struct StringTable {
     pub(crate) all: Vec<String>,
+    #[serde(skip)]
     indexes: BTreeMap<String, u32>,
 }
 

@@ -1,4 +1,4 @@
-/* global Diagram, lower, showAnomalies, showView */
+/* global Diagram, Picture, lower, showAnomalies, showView, unpack */
 "use strict";
 (async () => {
   const $ = (id) => document.getElementById(id);
@@ -74,14 +74,14 @@
   const AXIS = 22;
   let view = { from: first, to: last, top: 0 };
   let wide = 0, high = 0, gutter = 0, colors = {}, waits = false;
-  let cursor = NaN, chosen = -1, matches = [], matchAt = -1, isDim = Boolean(finding && finding.operations.length);
+  let chosen = -1, matches = [], matchAt = -1, isDim = Boolean(finding && finding.operations.length);
   const forcing = new Set(finding ? finding.operations : []);
   if (finding && finding.wrong != null) forcing.add(finding.wrong);
 
   /// A text colour that can be read on this background.
   function inkOn(color) {
     const [red, green, blue] = [1, 3, 5].map((at) => (parseInt(color.slice(at, at + 2), 16) / 255) ** 2.2);
-    return 0.2126 * red + 0.7152 * green + 0.0722 * blue > 0.18 ? "#000000" : "#ffffff";
+    return 0.2126 * red + 0.7152 * green + 0.0722 * blue > 0.24 ? "#000000" : "#ffffff";
   }
 
   const x = (time) => gutter + ((time - view.from) / (view.to - view.from)) * (wide - gutter);
@@ -93,7 +93,6 @@
     const middle = Math.min(Math.max((from + to) / 2, first), last);
     view.from = middle - span / 2;
     view.to = middle + span / 2;
-    if (parent !== window) parent.postMessage({ view: [view.from, view.to] }, "*");
     redraw();
   }
   function zoom(factor, at = (gutter + wide) / 2) {
@@ -107,19 +106,9 @@
   }
   const redraw = () => { if (!waits) { waits = true; requestAnimationFrame(draw); } };
 
-  /// The height of a window that shows all lanes. The other views can use any height.
-  function neededHeight() {
-    if (!wide) return Infinity;
-    const header = document.querySelector("header").scrollHeight + 1;
-    const stage = Math.max(AXIS + height + BAR, parseFloat(getComputedStyle($("stage")).minHeight));
-    // The header gets at most half of the window.
-    return header + Math.max(stage + document.querySelector("footer").offsetHeight + 1, header);
-  }
-
   function measure() {
     const scale = window.devicePixelRatio || 1, box = canvas.getBoundingClientRect();
     [wide, high] = [box.width, box.height];
-    if (parent !== window) parent.postMessage({ height: neededHeight() }, "*");
     if (!wide) return;
     canvas.width = Math.round(wide * scale);
     canvas.height = Math.round(high * scale);
@@ -161,7 +150,7 @@
       else if (lane.kind === "client") drawClient(lane, top);
       else drawSpans(lane, top);
       pen.fillStyle = colors.faint;
-      label(lane.name, 6, top + Math.min(lane.height, BAR) / 2, gutter - 8);
+      pen.fillText(lane.name, 6, top + Math.min(lane.height, BAR) / 2, gutter - 8);
     }
     if (finding) {
       const until = finding.valid_until ?? finding.at;
@@ -171,10 +160,6 @@
         const words = finding.valid_until != null ? "valid until here" : "here", width = pen.measureText(words).width;
         pen.fillText(words, x(until) + (x(until) + width + 8 > wide ? -width - 6 : 5), high - 9);
       }
-    }
-    if (cursor >= view.from && cursor <= view.to) {
-      pen.fillStyle = colors.ink;
-      pen.fillRect(x(cursor), AXIS, 1, high);
     }
     pen.restore();
     drawAxis();
@@ -223,14 +208,13 @@
     return width;
   }
 
-  /// Draws a label, clipped to `maxWidth`.
+  /// Draws as many whole words of a label as fit into `maxWidth`.
   function label(text, left, middle, maxWidth) {
-    pen.save();
-    pen.beginPath();
-    pen.rect(left, middle - 10, maxWidth, 20);
-    pen.clip();
-    pen.fillText(text, left, middle);
-    pen.restore();
+    // No letter is narrower than two pixels, and a text may have thousands.
+    const words = text.slice(0, maxWidth / 2).split(" ");
+    const first = (count) => (count === words.length && text.length <= maxWidth / 2 ? text : words.slice(0, count).join(" ") + "…");
+    const count = lower(words.length + 1, (count) => pen.measureText(first(count)).width > maxWidth) - 1;
+    if (count > 0) pen.fillText(first(count), left, middle);
   }
 
   function drawMember({ member }, top) {
@@ -242,7 +226,7 @@
     roles(false);
     eachSpan(member.terms, (from, to, term) => {
       pen.fillStyle = "#000000";
-      if (to - from > 24) label("term " + term, from + 4, top + 9, to - from - 6);
+      if (to - from > 24) label(`term\u00a0${term}`, from + 4, top + 9, to - from - 6);
       pen.fillRect(from, top + 2, 1, 14);
     });
     roles(true);
@@ -450,8 +434,6 @@
       // Touch screens have no hover, so a tap shows a member's state.
       const text = chosen < 0 && hint(at(event));
       if (text) $("detail").textContent = text;
-      // A page that contains this one may show more about that time.
-      if (parent !== window) parent.postMessage({ at: time(at(event).left) }, "*");
     });
   }
   canvas.addEventListener("wheel", (event) => {
@@ -469,6 +451,10 @@
   const diagram = pageData.diagram && new Diagram(pageData.diagram, finding?.is_sound ? null : finding);
   const open = diagram ? (view) => diagram.open(view) : showView;
   for (const button of $("views").children) button.onclick = () => open(button.dataset.view);
+  if (pageData.picture) {
+    $("views").querySelector("[data-view=cluster]").hidden = false;
+    new Picture($("cluster")).show(pageData.picture);
+  }
   showAnomalies(pageData.anomalies, (id) => { open("timeline"); measure(); choose(positionOf(id), true); });
   // Shows as much time before the violation as its explanation takes.
   const near = diagram?.firstCause ?? null;
@@ -517,7 +503,7 @@
   if (operations.outcome.includes(3)) legend.push(["watch", "watch, lease"]);
   if (finding?.wrong != null) legend.push(["wrong", "wrong answer"]);
   if (forcing.size) legend.push(["forcing", "what shows it"]);
-  if (members.length) legend.push(["leader", "leads"], ["follower", "follows"], ["candidate", "stands for election"], ["down", "is down"]);
+  if (members.length) legend.push(["leader", "leads"], ["follower", "follows"], ["candidate", "stands for election"], ["down", "is down"], ["faint", "the line below a member: entries applied"]);
   for (const [color, meaning] of legend) {
     const mark = document.createElement("i");
     mark.style.background = `var(--${color})`;
@@ -558,26 +544,13 @@
     return position >= 0;
   };
   window.addEventListener("hashchange", follow);
-  window.addEventListener("message", ({ data }) => {
-    if (data && Number.isFinite(data.time)) { cursor = data.time; redraw(); }
-    // Two runs side by side show the same time.
-    if (data && data.view && data.view.every(Number.isFinite)) { [view.from, view.to] = data.view; redraw(); }
-  });
   $("detail").textContent = help;
   if (!follow()) {
     goWrong();
     if (pageData.anomalies.length) open("anomalies");
-    diagram?.start();
+    // A link leads to a step of the diagram.
+    if (pageData.picture && !location.hash) open("cluster");
+    else diagram?.start();
   }
   document.documentElement.dataset.ready = "";
 })();
-
-async function unpack(text) {
-  let packed;
-  try {
-    packed = await (await fetch("data:application/octet-stream;base64," + text)).blob();
-  } catch {
-    packed = new Blob([Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0))]);
-  }
-  return new Response(packed.stream().pipeThrough(new DecompressionStream("gzip"))).json();
-}

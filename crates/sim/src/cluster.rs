@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use quorate_engine::history::History;
 use quorate_engine::{Counters, Nanos, NodeId, TraceHash, trace};
+#[doc(hidden)]
+pub use quorate_sim_cluster::run::rewind_steered;
 use quorate_sim_cluster::run::simulate;
 pub use quorate_sim_cluster::run::{Failure, FailureKind, RunOptions, rewind};
 pub use quorate_sim_cluster::{ClientCounts, Connection, Frame, Message};

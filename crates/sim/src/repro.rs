@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::{self, Outcome, RunOptions};
 use crate::engine::campaign::repro;
 pub use crate::engine::campaign::repro::{Expected, FORMAT, Program, ReproError};
-use crate::schedule::Schedule;
+use crate::engine::campaign::subject::Store as _;
+use crate::schedule::{Schedule, Steered};
 use crate::{DocumentError, files};
 
 /// A schedule and its expected outcome.
@@ -33,6 +34,24 @@ pub struct Replay {
     pub same_violation: bool,
     /// Whether the run took the same steps as before.
     pub same_trace: bool,
+}
+
+/// Whether a file is the repro of a run that somebody has steered.
+#[doc(hidden)]
+pub fn is_steered(path: &Path) -> bool {
+    repro::Head::read(path).is_some_and(|head| head.subject == Steered::SUBJECT)
+}
+
+/// Reads a repro file, with or without interventions.
+///
+/// # Errors
+/// Like [`Repro::read`].
+#[doc(hidden)]
+pub fn load_steered(path: &Path) -> Result<(Steered, Expected), ReproError> {
+    match is_steered(path) {
+        true => repro::load(path),
+        false => repro::load::<Schedule>(path).map(|(plan, expected)| (plan.into(), expected)),
+    }
 }
 
 impl Repro {

@@ -21,6 +21,8 @@ mod entity;
 mod excerpt;
 mod exchange;
 mod log_line;
+#[doc(hidden)]
+pub mod replica;
 
 use std::fmt;
 
@@ -65,6 +67,10 @@ pub struct TraceEvent {
     /// The state of the process after the step. Explanations track each field of an object.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<Value>,
+    /// What the step of a Raft member adds to the picture of its cluster.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub member: Option<Box<replica::MemberRecord>>,
     /// The messages that the step sent.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sent: Vec<Sent>,

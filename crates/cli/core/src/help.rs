@@ -32,6 +32,7 @@ pub const GROUPS: [(&str, &[&str]); 4] = [
             "run",
             "maelstrom",
             "sim",
+            "steer",
             "replay",
             "shrink",
             "pack",

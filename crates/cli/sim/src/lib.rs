@@ -10,7 +10,7 @@ mod model;
 mod prove;
 mod replay_and_shrink;
 mod sim;
-mod step_through_server;
+mod steer;
 mod validate_trace;
 
 use clap::Subcommand;
@@ -23,12 +23,14 @@ use self::model::ModelArgs;
 use self::prove::ProveArgs;
 pub use self::replay_and_shrink::{replay, shrink};
 use self::sim::SimArgs;
-pub use self::step_through_server::serve as step_through;
+use self::steer::SteerArgs;
+pub use self::steer::view as step_through;
 use self::validate_trace::TraceArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum SimulatorCommand {
     Sim(SimArgs),
+    Steer(SteerArgs),
     /// Model-check the store's Raft protocol or code; without a name, list the models
     Model(ModelArgs),
     /// Check the proof that the store's Raft protocol is safe at every size; needs z3 or cvc5
@@ -41,6 +43,7 @@ impl SimulatorCommand {
     pub fn run(&self, output: &Output) -> Result<Exit, Error> {
         match self {
             Self::Sim(args) => sim::run(args, output),
+            Self::Steer(args) => steer::run(args, output),
             Self::Model(args) => model::run(args, output),
             Self::Prove(args) => prove::run(args, output),
             Self::Trace(args) => Ok(validate_trace::run(args, output)),

@@ -4,11 +4,13 @@ use quorate_cli_core::commands::replay::{Replay, RunArgs, Wording, repro_file};
 use quorate_cli_core::commands::shrink::{self, ShrinkArgs};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
-use quorate_engine::campaign::repro;
+use quorate_engine::campaign::{repro, subject};
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
+use quorate_sim::repro::is_steered;
 use quorate_sim::scenario::Scenario;
-use quorate_sim::schedule::Schedule;
+use quorate_sim::schedule::{Schedule, Steered};
+use serde::de::DeserializeOwned;
 
 use crate::mistake_arg::MistakeArg;
 use crate::model::counterexample::CounterexampleFile;
@@ -24,17 +26,25 @@ pub fn replay(args: &RunArgs, mistake: &MistakeArg, output: &Output) -> Result<E
             return Err(Error::with_remedy(what, format!("leave out --out {}", shell_path(out))));
         }
     }
+    let file = repro_file(&args.what);
+    if args.seed.is_none() && is_steered(&file) {
+        let (schedule, expected) = repro::load::<Steered>(&file)?;
+        return Ok(report(&Replay::run(args, schedule, Some(expected), None, false)?, "", output));
+    }
     let options = mistake.to_words();
     let (schedule, expected) =
         args.load(|_| Ok(Scenario::find(&mistake.plant_in(&name))?), &options)?;
-    let replay = Replay::run(args, schedule, expected, None, false)?;
+    Ok(report(&Replay::run(args, schedule, expected, None, false)?, &options, output))
+}
+
+fn report<S: subject::Schedule>(replay: &Replay<'_, S>, options: &str, output: &Output) -> Exit {
     if output.is_json() {
         output.json(&replay.to_json());
     } else {
         output.data(replay.to_text(&Wording::default(), output.paint()));
     }
-    replay.explain_seed(&options, output);
-    Ok(replay.exit())
+    replay.explain_seed(options, output);
+    replay.exit()
 }
 
 /// Finds a smaller schedule that fails in the same way, and writes its files.
@@ -44,7 +54,17 @@ pub fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
         let what = format!("{name} is a model's counterexample, not a schedule of the simulator");
         return Err(Error::with_remedy(what, "it is already minimal"));
     }
-    let (schedule, expected) = repro::load::<Schedule>(&repro_file(&args.repro))?;
+    match is_steered(&repro_file(&args.repro)) {
+        true => shrink_as::<Steered>(args, output),
+        false => shrink_as::<Schedule>(args, output),
+    }
+}
+
+fn shrink_as<S: subject::Schedule + DeserializeOwned>(
+    args: &ShrinkArgs,
+    output: &Output,
+) -> Result<Exit, Error> {
+    let (schedule, expected) = repro::load::<S>(&repro_file(&args.repro))?;
     shrink::run(
         args,
         schedule,

@@ -19,8 +19,8 @@ pub(crate) enum Command {
     #[command(
         name = "sim",
         aliases = [
-            "record", "model", "prove", "trace", "serve", "restore", "migrate", "store", "wal",
-            "etcd-client"
+            "record", "steer", "model", "prove", "trace", "serve", "restore", "migrate", "store",
+            "wal", "etcd-client"
         ],
         hide = true,
         disable_help_flag = true

@@ -176,6 +176,8 @@ pub(crate) struct WorldState<M> {
     pub(crate) waiting: Vec<ArmedTrigger>,
     /// The active faults that intercept messages.
     pub(crate) intercepts: Vec<Intercept<M>>,
+    /// The senders, receivers and numbers of single messages that never arrive.
+    pub(crate) dropped: Vec<(NodeId, NodeId, u64)>,
     pub(crate) counters: Counters,
     marks: NameTable<u64>,
     pub(crate) hash: TraceHash,
@@ -224,6 +226,7 @@ impl<M: Clone> WorldState<M> {
             without_effect: Vec::new(),
             waiting: Vec::new(),
             intercepts: Vec::new(),
+            dropped: Vec::new(),
             counters: Counters::default(),
             marks: NameTable::new(),
             hash: TraceHash::EMPTY,

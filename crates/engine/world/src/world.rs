@@ -468,6 +468,10 @@ impl<S: System> World<S> {
 
     #[inline]
     fn handle_message(&mut self, envelope: Envelope<S::Message>) -> Result<(), Stop<S::Violation>> {
+        if self.state.dropped.contains(&(envelope.from, envelope.to, envelope.number)) {
+            self.state.note_drop(&envelope, Count::MessageBlocked);
+            return Ok(());
+        }
         self.state.count_handled(&envelope);
         let Envelope { from, to, number, message, .. } = envelope;
         let digest = self.system.message_digest(&message);

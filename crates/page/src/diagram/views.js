@@ -41,9 +41,9 @@ class Diagram {
     showView(this.view);
   }
 
-  /** Opens the view that the address asks for, else the report. A page around this one moves along the time line. */
+  /** Opens the view that the address asks for, else the report. */
   start() {
-    if (this.followLink() || parent !== window) return;
+    if (this.followLink()) return;
     if (this.has("cause")) this.open("cause");
     else if (this.parting) this.open("events");
   }
@@ -136,8 +136,6 @@ class Diagram {
     this.describeChosen();
     history.replaceState(null, "", location.pathname + location.search + (place ? this.linkTo(place) : ""));
     if (!place) return;
-    // A page that contains this one may show more about that time.
-    if (parent !== window) parent.postMessage({ at: this.runs[place.side].times[place.row] }, "*");
     const line = this.table.lineOf(place);
     if (line < 0) this.open("events");
     else this.table.list.reveal(line);

@@ -17,7 +17,7 @@ mod differences;
 mod observation;
 mod selection;
 mod stack_traces;
-mod symptom;
+pub(crate) mod symptom;
 pub(crate) mod tokens;
 
 use std::collections::BTreeSet;

@@ -11,7 +11,7 @@ use crate::trace::Entity;
 pub(super) const MAX_OPERATIONS: usize = 4;
 
 /// The number of events up to the one in which the failure shows.
-pub(super) fn end(links: &CausalLinks<'_>, finding: &Finding) -> usize {
+pub(crate) fn end(links: &CausalLinks<'_>, finding: &Finding) -> usize {
     let shown = steps_of(links, finding).map(|(position, ..)| position + 1).max();
     let at = finding.at.unwrap_or(u64::MAX);
     shown.unwrap_or_else(|| links.events.partition_point(|event| event.time <= at))
@@ -19,7 +19,7 @@ pub(super) fn end(links: &CausalLinks<'_>, finding: &Finding) -> usize {
 
 /// The steps of clients in which the finding's operations had an event. A watch goes on after its
 /// wrong notification, so its later ones are left out.
-pub(super) fn steps_of<'a>(
+pub(crate) fn steps_of<'a>(
     links: &'a CausalLinks<'a>,
     finding: &'a Finding,
 ) -> impl Iterator<Item = (usize, OperationId, &'a Step)> {

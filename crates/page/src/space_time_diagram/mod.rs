@@ -85,12 +85,11 @@ struct Side<'a> {
 }
 
 /// The diagram of a run, and the explanation that it opens on.
-pub(crate) fn of(run: &TracedRun<'_>) -> (Diagram, Explanation) {
-    let described = DescribedRun::new(run.events, run.history);
+pub(crate) fn of(run: &TracedRun<'_>, described: &DescribedRun<'_>) -> (Diagram, Explanation) {
     let described_twin = run.twin.map(|twin| DescribedRun::new(twin.events, twin.history));
     let explanation = described.explain(run.finding.as_ref(), described_twin.as_ref());
     let mut failing = Side {
-        run: &described,
+        run: described,
         steps: &explanation.steps,
         only: &BTreeSet::new(),
         first: 0,

@@ -9,11 +9,12 @@ use quorate_engine::campaign::subject::{self, Describe, RunFor, Shrink, Store};
 use quorate_engine::campaign::{self, Expected, Outcome, Shrinker, Size};
 use quorate_engine::judge::text::plural;
 use quorate_engine::trace::TraceEvent;
-use quorate_engine::{ScheduledFault, Seed};
+use quorate_engine::{NodeId, ScheduledFault, Seed};
 use quorate_history::Error;
 
 use crate::chronicle::{self, Happening};
-use crate::schedule::{self, ClusterPlan, LimitsPlan, Schedule, SnapshotPlan};
+use crate::nodes::NodeKind;
+use crate::schedule::{self, ClusterPlan, Intervention, LimitsPlan, Schedule, SnapshotPlan};
 use crate::sent_requests::SentRequests;
 use crate::{run, shrink};
 
@@ -29,18 +30,18 @@ impl subject::Schedule for Schedule {
         } else {
             run::simulate(self, purpose.options()).map(Outcome::from)
         };
-        outcome.map_err(|reason| {
-            Error::with_remedy(
-                format!("the schedule is not possible: {reason}"),
-                "correct it there",
-            )
-        })
+        outcome.map_err(impossible)
     }
+}
+
+pub(crate) fn impossible(reason: String) -> Error {
+    Error::with_remedy(format!("the schedule is not possible: {reason}"), "correct it there")
 }
 
 impl Store for Schedule {
     const SUBJECT: &'static str = "sim";
     const FORMATS: RangeInclusive<u32> = schedule::OLDEST_FORMAT..=schedule::FORMAT;
+    const STEER_COMMAND: Option<&'static str> = Some("steer");
 
     fn origin(&self) -> (&str, Seed) {
         (&self.scenario, self.seed)
@@ -67,7 +68,7 @@ impl Shrink for Schedule {
     }
 
     fn without_one_entry(&self) -> impl Iterator<Item = (String, Schedule)> {
-        let sent = Rc::new(LazyCell::new(|| SentRequests::of(self)));
+        let sent = Rc::new(LazyCell::new(|| SentRequests::of(self, &[])));
         let of_operator = Rc::clone(&sent);
         let without_change = (0..self.operator.operations.len()).rev().map(move |at| {
             let mut less = self.clone();
@@ -91,35 +92,43 @@ impl Describe for Schedule {
     }
 
     fn describe(&self) -> Vec<String> {
-        let drills = self.component_drills();
-        if drills.fail() {
-            let steps =
-                if drills.shrinks { "only the steps that it needs" } else { "all its steps" };
-            return vec![format!(
-                "a drill of the component '{}', with {steps}",
-                drills.component_name()
-            )];
-        }
-        let mut first = format!("{}, heal at {}", settings(&self.cluster), self.phases.heal_at);
-        if !self.phases.absent.is_empty() {
-            let absent = Vec::from_iter(self.phases.absent.iter().map(ToString::to_string));
-            first += &format!(", at first without {}", absent.join(" and "));
-        }
-        let mut lines = vec![first];
-        lines.extend(self.faults.iter().map(ToString::to_string));
-        let sent = SentRequests::of(self);
-        lines.extend(self.operator.operations.iter().map(|change| sent.of_operator(change)));
-        let mut operations = sent.of_clients();
-        operations.truncate(MAX_OPERATIONS_LISTED);
-        let more = self.size().operations - operations.len();
-        lines.extend(operations);
-        lines.extend((more > 0).then(|| format!("and {more} operations more, in the repro file")));
-        lines
+        describe(self, &[])
+    }
+
+    fn node_name(&self, node: NodeId) -> String {
+        NodeKind::name_among(&NodeKind::all(self), node)
     }
 
     fn chronicle(trace: &[TraceEvent]) -> Vec<Happening> {
         chronicle::of_events(trace)
     }
+}
+
+/// The entries of a schedule, whose clients send what they do in a run with these interventions.
+pub(crate) fn describe(schedule: &Schedule, interventions: &[Intervention]) -> Vec<String> {
+    let drills = schedule.component_drills();
+    if drills.fail() {
+        let steps = if drills.shrinks { "only the steps that it needs" } else { "all its steps" };
+        return vec![format!(
+            "a drill of the component '{}', with {steps}",
+            drills.component_name()
+        )];
+    }
+    let mut first = format!("{}, heal at {}", settings(&schedule.cluster), schedule.phases.heal_at);
+    if !schedule.phases.absent.is_empty() {
+        let absent = Vec::from_iter(schedule.phases.absent.iter().map(ToString::to_string));
+        first += &format!(", at first without {}", absent.join(" and "));
+    }
+    let mut lines = vec![first];
+    lines.extend(schedule.faults.iter().map(|fault| schedule.describe_fault(fault)));
+    let sent = SentRequests::of(schedule, interventions);
+    lines.extend(schedule.operator.operations.iter().map(|change| sent.of_operator(change)));
+    let mut operations = sent.of_clients();
+    operations.truncate(MAX_OPERATIONS_LISTED);
+    let more = schedule.size().operations - operations.len();
+    lines.extend(operations);
+    lines.extend((more > 0).then(|| format!("and {more} operations more, in the repro file")));
+    lines
 }
 
 /// Describes a cluster's nodes and its non-default settings.

@@ -18,6 +18,7 @@ mod run_phase;
 pub mod schedule;
 mod sent_requests;
 mod shrink;
+mod steered_adapter;
 mod time_bounds;
 
 pub use nodes::held_states::{PAIR_PREFIX, pairs};

@@ -17,6 +17,7 @@ mod outsiders;
 mod quiet_phases;
 mod removed_members;
 mod state_at_step;
+mod steering;
 mod voided_read_lease;
 
 use std::collections::BTreeMap;
@@ -34,11 +35,12 @@ use quorate_oracle::consensus::Breach;
 use quorate_oracle::symptom::Symptom;
 
 use self::engine_adapter::Cluster;
-pub use self::state_at_step::rewind;
+pub use self::state_at_step::{rewind, rewind_steered};
+pub(crate) use self::steering::Steering;
 use crate::check_exceptions::Exception;
 use crate::invariants::{self, Invariants, fault_model};
 use crate::nodes::ClientCounts;
-use crate::schedule::Schedule;
+use crate::schedule::{self, Intervention, Schedule};
 
 /// A hundredth of the checker's default limit, which nearly all histories stay far below.
 const QUICK_CHECK_STEPS: u64 = 10_000;
@@ -106,14 +108,27 @@ impl From<Run> for campaign::Outcome {
 /// # Errors
 /// If the schedule is invalid, for example with a fault of an unknown member or a rate above one.
 pub fn simulate(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Run, String> {
-    let mut world = build(schedule, u64::MAX)?;
+    simulate_steered(schedule, &[], options)
+}
+
+/// Runs a schedule with interventions.
+///
+/// # Errors
+/// If those or the schedule are invalid.
+pub fn simulate_steered(
+    plan: &Arc<Schedule>,
+    interventions: &[Intervention],
+    options: RunOptions,
+) -> Result<Run, String> {
+    let mut world = build(plan, interventions, u64::MAX)?;
+    let schedule = &Arc::clone(&world.system().schedule);
     if options.trace {
         world.record_trace();
     }
     let drilled = schedule.component_drills().run();
     let failure = match &drilled.failed {
         Some(drill) => Some(drill.failure.clone()),
-        None => run_phases(&mut world, schedule),
+        None => run_phases(&mut world),
     };
     let mut outcome = into_outcome(world, failure, schedule);
     if let Some(drill) = &drilled.failed {
@@ -129,8 +144,10 @@ pub fn simulate(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Run, St
     Ok(outcome)
 }
 
-fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<ClassifiedFailure> {
+fn run_phases(world: &mut World<Cluster>) -> Option<ClassifiedFailure> {
+    let schedule = &Arc::clone(&world.system().schedule);
     judge_phases(world, schedule, |world| {
+        steering::run(world)?;
         let healed = WorldTime::ZERO + schedule.phases.heal_at;
         world.run_until(healed)?;
         if let Some(missing) = liveness::run(world, schedule)? {
@@ -172,7 +189,7 @@ pub(crate) fn run_prefix(
     schedule: &Arc<Schedule>,
     until: WorldTime,
 ) -> Result<campaign::Outcome, String> {
-    let mut world = build(schedule, u64::MAX)?;
+    let mut world = build(schedule, &[], u64::MAX)?;
     let prefix = |world: &mut World<Cluster>| world.run_until(until).map(|()| None);
     let failure = judge_phases(&mut world, schedule, prefix);
     let mut outcome = campaign::Outcome::of_world(&mut world, None);
@@ -187,7 +204,11 @@ fn from_breach(Breach { invariant, symptom }: Breach) -> ClassifiedFailure {
         .about(symptom.about)
 }
 
-fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, String> {
+fn build(
+    schedule: &Arc<Schedule>,
+    interventions: &[Intervention],
+    max_steps: u64,
+) -> Result<World<Cluster>, String> {
     schedule.check()?;
     let members = schedule.cluster.member_nodes() as usize;
     let asked = schedule.clients.iter().flat_map(|client| &client.operations);
@@ -200,7 +221,9 @@ fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, Str
     for (node, clock) in nodes.iter_mut().zip(&schedule.clocks) {
         (node.clock_offset, node.clock_drift) = (clock.offset, clock.drift);
     }
-    let cluster = Cluster::new(Arc::clone(schedule));
+    let cluster = Cluster::new(Arc::clone(schedule), interventions);
+    schedule::steering::check(schedule, interventions, cluster.nodes.len())?;
+    let added = Vec::from_iter(cluster.steering.added_nodes());
     nodes.resize(cluster.nodes.len(), NodeConfig::diskless());
     let config = WorldConfig {
         noise_seed: NoiseSeed(schedule.noise_seed.0),
@@ -209,7 +232,11 @@ fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, Str
         disk: schedule.disk.clone(),
         event_budget: schedule.phases.event_budget.min(max_steps),
     };
-    World::with_faults(&config, cluster, &schedule.faults, false)
+    let mut world = World::with_faults(&config, cluster, &schedule.faults, false)?;
+    for node in added {
+        world.keep_down(node).expect("a node that has not started takes no step");
+    }
+    Ok(world)
 }
 
 /// Why a run ended early.
@@ -238,6 +265,8 @@ fn into_outcome(
     marks.append(&mut world.system().pairs.marks().collect());
     marks.extend(world.system().states_by_role.marks(schedule));
     let faults = world.injected_faults();
+    let mut trace = world.take_events();
+    history_annotations::name_clients_in_faults(&mut trace, &world.system().nodes);
     let (history, invariants);
     let mut outcome = Run {
         failure: None,
@@ -250,7 +279,7 @@ fn into_outcome(
         commits: world.system().shadow().committed.len() as u64,
         elections: world.system().shadow().elections,
         empty: None,
-        trace: world.take_events(),
+        trace,
         took_effect: world.faults().map(|(_, took_effect)| took_effect).collect(),
         refusals: world.system().refusals.clone(),
         history: {

@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_engine::{NodeId, WorldTime};
 
-use crate::schedule::{PlannedChange, Schedule};
+use crate::run::{RunOptions, simulate_steered};
+use crate::schedule::{Intervention, PlannedChange, Schedule};
 
 /// The last request sent for each operation; earlier ones are logins and failed attempts.
 #[derive(Default)]
@@ -21,8 +21,9 @@ pub(crate) struct SentRequests {
 }
 
 impl SentRequests {
-    pub(crate) fn of(schedule: &Schedule) -> SentRequests {
-        let run = Arc::new(schedule.clone()).run(RunFor::Trace);
+    pub(crate) fn of(schedule: &Schedule, interventions: &[Intervention]) -> SentRequests {
+        let options = RunOptions { trace: true };
+        let run = simulate_steered(&Arc::new(schedule.clone()), interventions, options);
         let mut requests = SentRequests::default();
         for event in run.map(|outcome| outcome.trace).unwrap_or_default() {
             let Some(sent) = event.sent.last() else { continue };
@@ -57,7 +58,8 @@ impl SentRequests {
 
     /// The line of an operator's change; the planned action if it needed no request.
     pub(crate) fn of_operator(&self, change: &PlannedChange) -> String {
-        let planned = || format!("from {} on: the operator: {}", change.not_before, change.action);
+        let PlannedChange { not_before, action } = change;
+        let planned = || format!("from {not_before} on: the operator: {}", action.in_words());
         self.operator.get(&change.to_string()).cloned().unwrap_or_else(planned)
     }
 }

@@ -131,7 +131,7 @@ fn runs_programs(name: &Path) -> Result<bool, Error> {
         return Ok(!cfg!(feature = "store") || is_cluster_file(name));
     };
     match head.subject.as_str() {
-        "sim" => Ok(false),
+        "sim" | "steer" => Ok(false),
         Plan::SUBJECT => Ok(true),
         other => Err(Error::with_remedy(
             format!("{} is a run of '{other}', which this program does not know", name.display()),

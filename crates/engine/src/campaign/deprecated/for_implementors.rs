@@ -188,6 +188,7 @@ impl<S: old::Schedule> Shrink for Adapter<S> {
             run: |candidate, failure| S::run_candidate(candidate, failure).ok(),
             group: shrinker.group,
             faults: S::faults_mut,
+            clarity: None,
         };
         S::shrink(&mut inner);
         shrinker.best = Adapter::new(inner.best);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use quorate_history::program_name;
 use quorate_history::units::TimeUnit;
+use quorate_history::user_text::shell_path;
 use quorate_judge::text::{count, plural};
 use quorate_page::list;
 use serde_json::{Value, json};
@@ -198,7 +199,16 @@ impl<S: Schedule> Investigation<S> {
         for (label, file) in usual.map(|(label, file)| (label, file.clone())).chain(own) {
             write!(f, "\n{label:<8} {}", file.display())?;
         }
-        write!(f, "\nreplay   {}\ncommit   {}", self.replay_command(), self.program)
+        write!(f, "\nreplay   {}", self.replay_command())?;
+        if let Some(command) = S::STEER_COMMAND {
+            write!(
+                f,
+                "\nsteer    {} {command} {}",
+                program_name::quorate(),
+                shell_path(directory)
+            )?;
+        }
+        write!(f, "\ncommit   {}", self.program)
     }
 }
 

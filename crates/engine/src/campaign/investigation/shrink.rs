@@ -90,6 +90,7 @@ pub fn shrink_schedule<S: Schedule>(
         run: |candidate, failure| candidate.run(RunFor::Shrinking { failure }).ok(),
         group: S::group,
         faults: S::faults_mut,
+        clarity: None,
     };
     let repeats = !failure.is_nondeterminism();
     let mut candidates = Vec::new();
@@ -169,7 +170,12 @@ pub struct Shrinker<S> {
     pub(crate) run: fn(&Arc<S>, &Failure) -> Option<Outcome>,
     pub(crate) group: fn(&Failure) -> Option<String>,
     pub(crate) faults: fn(&mut S) -> &mut Vec<ScheduledFault>,
+    /// See [`Shrinker::prefer`]. The number is that of the best schedule.
+    pub(crate) clarity: Option<(Clarity, u8)>,
 }
+
+/// How easy the failure of a run is to understand: the higher, the easier.
+type Clarity = fn(&Outcome) -> u8;
 
 /// What a shrinker's runs have shown, and what they have cost.
 #[derive(Debug, Default)]
@@ -208,6 +214,12 @@ impl<S: Clone + PartialEq> Shrinker<S> {
         self.progress.outcome.as_ref()
     }
 
+    /// From now on, takes no candidate whose failure is less clear than the best schedule's.
+    #[doc(hidden)]
+    pub fn prefer(&mut self, clarity: Clarity) {
+        self.clarity = Some((clarity, self.outcome().map_or(0, clarity)));
+    }
+
     /// Whether a limit is reached. No attempt succeeds from then on.
     pub fn is_over(&self) -> bool {
         self.progress.reruns >= self.limits.reruns
@@ -242,6 +254,13 @@ impl<S: Clone + PartialEq> Shrinker<S> {
                 && (self.progress.group.is_none() || group == self.progress.group)
         };
         let Some(failure) = outcome.failure.clone().filter(is_the_same) else { return false };
+        if let Some((clarity, best)) = &mut self.clarity {
+            let own = clarity(&outcome);
+            if own < *best {
+                return false;
+            }
+            *best = own;
+        }
         self.progress.group = group;
         self.progress.original_hash.get_or_insert(outcome.trace_hash);
         self.failure = failure;

@@ -25,6 +25,10 @@ pub trait Store: Clone {
     #[doc(hidden)]
     const OTHER_FILES: &'static [&'static str] = &[];
 
+    /// The command of quorate that opens a saved run in a browser, to steer it.
+    #[doc(hidden)]
+    const STEER_COMMAND: Option<&'static str> = None;
+
     /// The subject's name, and the seed that generated the schedule.
     fn origin(&self) -> (&str, Seed);
 

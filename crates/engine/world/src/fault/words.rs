@@ -57,7 +57,10 @@ impl Fault {
     /// The fault in words, with the nodes that `name` names.
     #[doc(hidden)]
     pub fn describe(&self, name: &dyn Fn(NodeId) -> String) -> String {
-        let list = |nodes: &[NodeId]| Vec::from_iter(nodes.iter().copied().map(name)).join(" ");
+        let list = |nodes: &[NodeId]| {
+            let names = Vec::from_iter(nodes.iter().copied().map(name));
+            names.join(if names.iter().any(|it| it.contains(' ')) { ", " } else { " " })
+        };
         let action = match self {
             Fault::Crash { node, .. } => format!("crash {node}", node = name(*node)),
             Fault::PowerLoss { nodes, .. } => format!("cut the power of {}", list(nodes)),

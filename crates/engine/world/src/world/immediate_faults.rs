@@ -64,6 +64,12 @@ impl<S: System> World<S> {
         self.state.update_connections();
     }
 
+    /// Drops the message of this number on a link, also if it already waits at its receiver.
+    #[doc(hidden)]
+    pub fn drop_message(&mut self, from: NodeId, to: NodeId, number: u64) {
+        self.state.dropped.push((from, to, number));
+    }
+
     /// Opens the links that were [cut](World::cut_link).
     #[doc(hidden)]
     pub fn restore_links(&mut self) {

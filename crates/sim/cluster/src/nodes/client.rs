@@ -85,6 +85,8 @@ pub(crate) struct ClientNode {
     schedule: Arc<Schedule>,
     /// The member of a prober, and its operations. It repeats each until it is answered.
     probe: Option<(NodeId, Vec<PlannedOperation>)>,
+    /// The one request of a client that a person has added to the run.
+    steered: Option<PlannedOperation>,
     position: usize,
     repeats: u32,
     /// How many more operations are replaced by reads. A prober reads until it has an answer.
@@ -106,14 +108,21 @@ impl ClientNode {
     pub(crate) const NEXT: TimerId = TimerId(0);
 
     /// The client of this index: first the schedule's, then a prober for each member and
-    /// spare.
-    pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> ClientNode {
-        let member = index.checked_sub(schedule.clients.len()).map(|member| NodeId(member as u32));
+    /// spare, and then those that start only for a `steered` request.
+    pub(crate) fn boot(
+        schedule: &Arc<Schedule>,
+        index: usize,
+        steered: Option<&PlannedOperation>,
+        io: &mut Io<'_>,
+    ) -> ClientNode {
+        let prober = index.checked_sub(schedule.clients.len()).filter(|_| steered.is_none());
+        let member = prober.map(|member| NodeId(member as u32));
         let user = schedule.clients.get(index).map_or(Some(ROOT), |plan| plan.user.as_deref());
         let client = ClientNode {
             session: ClientSession::new(ClientId(index as u64), TIMEOUT, (0, 1), user, schedule),
             schedule: Arc::clone(schedule),
             probe: member.map(|member| (member, probe_operations(member, &schedule.phases))),
+            steered: steered.map(|it| PlannedOperation { think: Nanos::ZERO, ..it.clone() }),
             position: 0,
             repeats: 0,
             forced_reads: 0,
@@ -155,6 +164,9 @@ impl ClientNode {
     }
 
     fn planned(&self) -> Option<&PlannedOperation> {
+        if self.steered.is_some() {
+            return self.steered.as_slice().get(self.position);
+        }
         let scheduled = || &self.schedule.clients[self.session.client.0 as usize].operations;
         self.probe.as_ref().map_or_else(scheduled, |(_, operations)| operations).get(self.position)
     }
@@ -200,7 +212,7 @@ impl ClientNode {
                 }
                 return;
             }
-            Some(held) if io.stream("aim").below(2) == 0 => held,
+            Some(held) if self.steered.is_none() && io.stream("aim").below(2) == 0 => held,
             _ => planned,
         };
         let is_prober = self.probe.is_some();

@@ -263,7 +263,11 @@ impl MemberNode {
         let noise = NoiseSeed(schedule.noise_seed.0);
         let drawn = Stream::new(noise, "request-ids", u64::from(node.0), life).next_u64();
         let first_request_id = drawn >> 32 << 32;
-        let config = member_settings::config(schedule, node, founds, first_request_id);
+        let mut config = member_settings::config(schedule, node, founds, first_request_id);
+        let mistake = schedule.mistake();
+        if mistake == Some(Mistake::TrustedClock) {
+            config.clock_drift_ppm = 0;
+        }
         let now = to_time(io.now());
         let settings = Settings {
             config: config.clone(),
@@ -272,7 +276,6 @@ impl MemberNode {
             upkeep: MAINTENANCE_INTERVAL.as_nanos(),
             work_pause: COMPACTION_PAUSE.as_nanos(),
         };
-        let mistake = schedule.mistake();
         if mistake == Some(Mistake::ForgottenVote) {
             planted_mistakes::forget_vote(io.disk(), config.wal);
         }
@@ -521,6 +524,12 @@ impl MemberNode {
             match output {
                 Output::Send(message) => {
                     self.note_message(&message);
+                    if self.mistake == Some(Mistake::JointOnlyNew)
+                        && let Some(vote) = planted_mistakes::forge_vote(&message, &self.member)
+                    {
+                        io.send(io.node(), Message::Peer(vote));
+                        continue;
+                    }
                     io.send(to_node(message.to()), Message::Peer(message));
                 }
                 Output::Reply { token, result } => {

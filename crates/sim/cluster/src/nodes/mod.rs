@@ -15,12 +15,13 @@ pub(crate) mod member_settings;
 mod message;
 mod planted_mistakes;
 mod renewal_streams;
+pub(crate) mod replica_record;
 mod request_translation;
 pub(crate) mod state_features;
 pub(crate) mod step_descriptions;
 mod watch_streams;
 
-mod admin_requests;
+pub(crate) mod admin_requests;
 mod client;
 mod knowledge;
 mod locker;
@@ -87,6 +88,11 @@ impl NodeKind {
         let watcher = watcher::index_of(client).map(NodeKind::Watcher);
         // The lockers' ids lie above the watchers'.
         locker.or(watcher).unwrap_or(NodeKind::Client(client.0 as usize))
+    }
+
+    /// The name of a node of a run that has these `nodes`.
+    pub(crate) fn name_among(nodes: &[NodeKind], node: NodeId) -> String {
+        nodes.get(node.index()).and_then(|kind| kind.name()).unwrap_or_else(|| node.to_string())
     }
 
     /// Its name in reports, traces and histories. A member is known by its id.

@@ -5,7 +5,7 @@
 //! operator reads the outcome from the committed configuration, which the simulator shows it. It
 //! skips a change that no longer applies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use quorate_engine::{Input, LocalTime, Nanos, NodeId, TimerId};
@@ -27,6 +27,7 @@ use crate::schedule::{MemberChange, OperatorAction, PlannedChange, ROOT, Schedul
 
 const NEXT: TimerId = OperatorNode::NEXT;
 const TIMEOUT: TimerId = TimerId(1);
+const STEERED: TimerId = TimerId(2);
 
 /// How long the operator waits before it retries.
 const BACKOFF: Nanos = Nanos::from_millis(25);
@@ -47,7 +48,11 @@ pub(crate) const FALSE_ALARM: Alarm = Alarm { member: RaftId(1_000_000), kind: A
 #[derive(Debug)]
 pub(crate) struct OperatorNode {
     schedule: Arc<Schedule>,
-    /// The index of the present operation in the schedule.
+    /// Those of the schedule, and those of `steered` whose time has come.
+    operations: Vec<PlannedChange>,
+    /// The changes that a person will add to the run, in the order of time.
+    steered: VecDeque<PlannedChange>,
+    /// The index of the present operation.
     position: usize,
     /// The member that the operator asks: the leader, as far as it knows.
     target: NodeId,
@@ -100,10 +105,16 @@ impl OperatorNode {
     /// The timer at which the operator goes on.
     pub(crate) const NEXT: TimerId = TimerId(0);
 
-    pub(crate) fn boot(schedule: &Arc<Schedule>, io: &mut Io<'_>) -> OperatorNode {
+    pub(crate) fn boot(
+        schedule: &Arc<Schedule>,
+        steered: VecDeque<PlannedChange>,
+        io: &mut Io<'_>,
+    ) -> OperatorNode {
         io.set_timer(NEXT, Nanos::ZERO);
-        OperatorNode {
+        let operator = OperatorNode {
             schedule: Arc::clone(schedule),
+            operations: schedule.operator.operations.clone(),
+            steered,
             position: 0,
             target: NodeId(0),
             requests: 0,
@@ -114,12 +125,33 @@ impl OperatorNode {
             waits: 0,
             expected: None,
             clean_from: BTreeMap::new(),
+        };
+        operator.await_steered(io);
+        operator
+    }
+
+    fn await_steered(&self, io: &mut Io<'_>) {
+        if let Some(next) = self.steered.front() {
+            io.set_timer(STEERED, (LocalTime::EPOCH + next.not_before).since(io.now()));
+        }
+    }
+
+    /// A person's change comes before all operations that are not due yet.
+    fn take_steered(&mut self, run: &mut OperatorContext<'_>, io: &mut Io<'_>) {
+        let change = self.steered.pop_front().expect("the timer was set for it");
+        self.await_steered(io);
+        let begun = usize::from(self.attempts > 0);
+        let later = self.planned()[begun..].iter();
+        let ahead = begun + later.take_while(|it| it.not_before <= change.not_before).count();
+        self.operations.insert(self.position + ahead, change);
+        if ahead == 0 {
+            self.proceed(run, io);
         }
     }
 
     /// The present change; `None` once all is done.
     pub(crate) fn present(&self) -> Option<&PlannedChange> {
-        self.schedule.operator.operations.get(self.position)
+        self.operations.get(self.position)
     }
 
     /// The configuration that the operator has asked for, and still waits for.
@@ -129,7 +161,7 @@ impl OperatorNode {
 
     /// The remaining changes.
     pub(crate) fn planned(&self) -> &[PlannedChange] {
-        &self.schedule.operator.operations[self.position..]
+        &self.operations[self.position..]
     }
 
     pub(crate) fn handle(
@@ -140,6 +172,7 @@ impl OperatorNode {
     ) {
         match input {
             Input::Timer(NEXT) => self.proceed(run, io),
+            Input::Timer(STEERED) => self.take_steered(run, io),
             Input::Timer(_) => {
                 self.pending_id = None;
                 self.try_next_member(io);
@@ -445,7 +478,7 @@ impl OperatorNode {
     /// Records the present action among the history's faults, for readers and the viewer.
     fn record(&self, mut event: Json, run: &mut OperatorContext<'_>, io: &Io<'_>) {
         let Some(planned) = self.present() else { return };
-        (event["kind"], event["action"]) = ("operator".into(), planned.action.to_string().into());
+        (event["kind"], event["action"]) = ("operator".into(), planned.action.in_words().into());
         run.recorder.fault(world_time(io.now()), event);
     }
 

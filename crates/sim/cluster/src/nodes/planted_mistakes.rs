@@ -2,9 +2,10 @@
 //! what passes between it and the world. The checks are not told.
 
 use quorate_engine::FileKind;
-use quorate_member::Request;
+use quorate_member::{Member, PeerMessage, Request};
 use quorate_oracle::disk_layout::directory;
 use quorate_proto::raftpb::{Entry, HardState};
+use quorate_raft::{Body, Message};
 use quorate_vfs::{Disk, DiskOp};
 use quorate_wal::{SnapshotId, Wal, WalOptions};
 
@@ -31,4 +32,21 @@ pub(super) fn read_locally(request: &mut Request) {
     if let Request::Range(range) = request {
         range.serializable = true;
     }
+}
+
+/// If a candidate asks a voter that leaves its joint configuration, makes up that voter's consent.
+pub(super) fn forge_vote(request: &PeerMessage, candidate: &Member) -> Option<PeerMessage> {
+    let PeerMessage::Raft { message, .. } = request else { return None };
+    let (term, body) = match message.body {
+        Body::PreVote { .. } => {
+            let term = candidate.view().term;
+            (term, Body::PreVoteReply { campaign: term.next(), granted: true })
+        }
+        Body::RequestVote { .. } => (message.term, Body::RequestVoteReply { granted: true }),
+        _ => return None,
+    };
+    let group = candidate.view().configuration;
+    let leaves = group.outgoing.contains(&message.to) && !group.voters.contains(&message.to);
+    let message = Message { from: message.to, to: message.from, term, body };
+    leaves.then(|| PeerMessage::Raft { message, payloads: Vec::new() })
 }

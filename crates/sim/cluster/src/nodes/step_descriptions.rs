@@ -485,12 +485,16 @@ fn of_entries(first: u64, last: u64) -> Description {
 /// An entry, with the request that it has.
 fn of_entry(member: &Member, index: u64) -> Description {
     let bare = of_entries(index, index);
-    let entry = member.entry(LogIndex(index));
-    let request = match (entry.map(|entry| entry.kind), entry.and_then(|entry| entry.request())) {
-        (_, Some(request)) => of_request(&request),
-        (Some(EntryKind::Change), _) => say("change-group", &[], "change the group"),
-        _ => return bare,
-    };
+    let Some(request) = request_of_entry(member, index) else { return bare };
     let text = format!("{} “{}”", bare.text, request.text);
     Description { text, about: [bare.about, request.about].concat(), short: Some(bare.text) }
+}
+
+pub(super) fn request_of_entry(member: &Member, index: u64) -> Option<Description> {
+    let entry = member.entry(LogIndex(index))?;
+    match (entry.kind, entry.request()) {
+        (_, Some(request)) => Some(of_request(&request)),
+        (EntryKind::Change, _) => Some(say("change-group", &[], "change the group")),
+        _ => None,
+    }
 }

@@ -18,6 +18,7 @@ use quorate_vfs::DiskPath;
 use serde_json::{Map, Value};
 
 use super::state_at_step::RewindRequest;
+use super::steering::Steering;
 use super::{Stopped, altered_entries};
 use crate::check_exceptions::Exception;
 use crate::invariants::{Event, Invariants, Observation, ShadowCluster};
@@ -26,10 +27,11 @@ use crate::nodes::state_features::StatesByRole;
 use crate::nodes::step_descriptions::{self, MemberState};
 use crate::nodes::{
     ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message, NodeKind,
-    OperatorContext, OperatorNode, SharedState, WatcherNode, from_timer_id, to_node, to_raft_id,
+    OperatorContext, OperatorNode, SharedState, WatcherNode, from_timer_id, replica_record,
+    to_node, to_raft_id,
 };
 use crate::run_phase::Phase;
-use crate::schedule::{DiskPart, FORMAT_WITH_ONE_QUEUE, PlannedChange, Schedule};
+use crate::schedule::{DiskPart, FORMAT_WITH_ONE_QUEUE, Intervention, PlannedChange, Schedule};
 
 /// The client id under which the history lists automatic compactions.
 pub(super) const AUTO_COMPACTION_CLIENT: ClientId = ClientId(1_000_000);
@@ -37,7 +39,11 @@ pub(super) const AUTO_COMPACTION_CLIENT: ClientId = ClientId(1_000_000);
 const WOKEN_SHARE: u32 = 300_000;
 
 pub(crate) struct Cluster {
+    /// It has the faults of `steering` too.
     pub(super) schedule: Arc<Schedule>,
+    /// The schedule as the nodes know it.
+    plan: Arc<Schedule>,
+    pub(super) steering: Steering,
     pub(super) nodes: Vec<NodeKind>,
     pub(super) invariants: Invariants,
     pub(super) shared: SharedState,
@@ -77,13 +83,17 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    pub(crate) fn new(schedule: Arc<Schedule>) -> Cluster {
-        let members = schedule.cluster.member_nodes() as usize;
-        let nodes = NodeKind::all(&schedule);
+    pub(crate) fn new(plan: Arc<Schedule>, interventions: &[Intervention]) -> Cluster {
+        let members = plan.cluster.member_nodes() as usize;
+        let mut nodes = NodeKind::all(&plan);
+        let steering = Steering::new(interventions, &mut nodes);
+        let schedule = steering.with_faults(&plan);
         let founders = (0..schedule.cluster.members).map(|index| to_raft_id(NodeId(index)));
         let mut source = Map::new();
         source.insert("scenario".into(), schedule.scenario.clone().into());
         source.insert("seed".into(), schedule.seed.to_string().into());
+        let name = |node| (to_raft_id(node).0.to_string(), Value::from(node.to_string()));
+        source.insert("member_names".into(), (0..members as u32).map(NodeId).map(name).collect());
         let shared = SharedState {
             phase: Phase::Faults,
             recorder: Recorder::new(Model::Etcd, source),
@@ -116,10 +126,12 @@ impl Cluster {
             states_by_role: StatesByRole::default(),
             nodes,
             schedule,
+            plan,
+            steering,
         }
     }
 
-    fn find(&self, kind: NodeKind) -> Option<NodeId> {
+    pub(super) fn find(&self, kind: NodeKind) -> Option<NodeId> {
         self.nodes.iter().position(|it| *it == kind).map(|index| NodeId(index as u32))
     }
 
@@ -288,7 +300,7 @@ impl System for Cluster {
     type Violation = Breach;
 
     fn boot(&mut self, io: &mut Io<'_, Message>) -> Result<ClusterNode, NoStart> {
-        let (node, schedule) = (io.node(), &self.schedule);
+        let (node, schedule) = (io.node(), &self.plan);
         Ok(match self.nodes[node.index()] {
             NodeKind::Member => {
                 let founds = node.0 < schedule.cluster.members && !self.replaced[node.index()];
@@ -302,11 +314,18 @@ impl System for Cluster {
                     })?;
                 self.aim(&member, io);
                 step_descriptions::note_start(&member.member, io);
+                replica_record::note(None, &member.member, None, io);
                 ClusterNode::Member(member.into())
             }
-            NodeKind::Client(at) => ClusterNode::Client(ClientNode::boot(schedule, at, io).into()),
+            NodeKind::Client(at) => {
+                let steered = self.steering.request_of(node);
+                ClusterNode::Client(ClientNode::boot(schedule, at, steered, io).into())
+            }
             NodeKind::Locker(at) => ClusterNode::Locker(LockerNode::boot(schedule, at, io).into()),
-            NodeKind::Operator => ClusterNode::Operator(OperatorNode::boot(schedule, io).into()),
+            NodeKind::Operator => {
+                let steered = self.steering.changes().cloned().collect();
+                ClusterNode::Operator(OperatorNode::boot(schedule, steered, io).into())
+            }
             NodeKind::Watcher(at) => {
                 ClusterNode::Watcher(WatcherNode::boot(schedule, at, io).into())
             }
@@ -346,11 +365,14 @@ impl System for Cluster {
                     member.control_compactions(io);
                 }
                 let acknowledged = self.invariants.shadow.acknowledged;
-                let before = io.is_traced().then(|| MemberState::of(&member.member));
+                let traced = Some(&member.member).filter(|_| io.is_traced());
+                let before = traced.map(|it| (MemberState::of(it), replica_record::of(it)));
                 member.handle(input, acknowledged, io);
                 self.aim(member, io);
-                if let Some(before) = before {
-                    step_descriptions::note_step(&before, member, io);
+                if let Some((state, replica)) = before {
+                    step_descriptions::note_step(&state, member, io);
+                    let changed_from = member.activity.changed_from;
+                    replica_record::note(Some(&replica), &member.member, changed_from, io);
                 }
             }
             ClusterNode::Client(client) => {

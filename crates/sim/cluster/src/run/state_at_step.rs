@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::invariants::files;
 use crate::nodes::{ClusterNode, MemberNode, NodeKind, to_node};
-use crate::schedule::Schedule;
+use crate::schedule::{Intervention, Schedule};
 
 /// How many items of each list are shown: the last entries of a log, the first keys of a store.
 const MAX_ITEMS: usize = 40;
@@ -46,7 +46,7 @@ impl RewindRequest {
 
 /// A step as a sentence.
 fn in_words(step: &Step, kinds: &[NodeKind]) -> String {
-    let name = |node: NodeId| kinds[node.index()].name().unwrap_or_else(|| node.to_string());
+    let name = |node| NodeKind::name_among(kinds, node);
     let cause = match step.cause {
         Cause::Message { from, number } => format!("handles message {number} from {}", name(from)),
         other => other.to_string(),
@@ -60,10 +60,22 @@ fn in_words(step: &Step, kinds: &[NodeKind]) -> String {
 /// # Errors
 /// If the schedule does not describe a world.
 pub fn rewind(schedule: &Arc<Schedule>, step: u64) -> Result<Option<Value>, String> {
-    let mut world = super::build(schedule, step.saturating_add(1))?;
+    rewind_steered(schedule, &[], step)
+}
+
+/// Like [`rewind`], with interventions.
+///
+/// # Errors
+/// If those or the schedule are invalid.
+pub fn rewind_steered(
+    schedule: &Arc<Schedule>,
+    interventions: &[Intervention],
+    step: u64,
+) -> Result<Option<Value>, String> {
+    let mut world = super::build(schedule, interventions, step.saturating_add(1))?;
     world.system_mut().rewound = Some(RewindRequest { step, found: None });
     // The run's failure, if any, is of no interest here.
-    super::run_phases(&mut world, schedule);
+    super::run_phases(&mut world);
     Ok(world.into_system().rewound.and_then(|rewound| rewound.found))
 }
 

@@ -38,6 +38,12 @@ pub(crate) struct Delays {
     longest: Nanos,
 }
 
+impl DiskDelays {
+    pub(super) fn are_none(self) -> bool {
+        [self.log, self.store, self.reads].iter().all(|delays| delays.share == 0)
+    }
+}
+
 impl Delays {
     pub(crate) fn draw(self, stream: &mut Stream) -> Nanos {
         if !stream.chance(self.share) {

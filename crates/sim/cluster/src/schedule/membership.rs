@@ -11,6 +11,7 @@ use quorate_engine::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::nodes::admin_requests;
 use crate::schedule::syntax::{Word, action_syntax, number, serde_as_string};
 
 /// The operator's actions, in order.
@@ -105,6 +106,15 @@ impl OperatorAction {
             Self::Change(ref changes) | Self::ChangeExplicit(ref changes) => changes.clone(),
             Self::Leave | Self::Transfer(_) | Self::TransferAny(_) => Vec::new(),
             Self::ReplaceDisk(_) | Self::FalseAlarm | Self::Administer(_) => Vec::new(),
+        }
+    }
+
+    /// The action for a reader, to whom the numbers that it was drawn from say nothing.
+    pub(crate) fn in_words(&self) -> String {
+        match self {
+            Self::TransferAny(_) => "transfer to another voter".to_owned(),
+            Self::Administer(number) => admin_requests::in_words(*number).to_owned(),
+            _ => self.to_string(),
         }
     }
 

@@ -18,11 +18,21 @@ pub enum Mistake {
     SkippedSync,
     /// A member answers reads from its own state.
     StaleRead,
+    /// A member takes its clock for exact.
+    TrustedClock,
+    /// A candidate in a joint configuration needs no votes of the voters that leave.
+    JointOnlyNew,
 }
 
 impl Mistake {
     /// All mistakes.
-    pub const ALL: &[Mistake] = &[Mistake::ForgottenVote, Mistake::SkippedSync, Mistake::StaleRead];
+    pub const ALL: &[Mistake] = &[
+        Mistake::ForgottenVote,
+        Mistake::SkippedSync,
+        Mistake::StaleRead,
+        Mistake::TrustedClock,
+        Mistake::JointOnlyNew,
+    ];
 
     /// The mistake with this name.
     pub fn named(name: &str) -> Option<Mistake> {
@@ -35,6 +45,8 @@ impl Mistake {
             Mistake::ForgottenVote => "forgotten-vote",
             Mistake::SkippedSync => "skipped-sync",
             Mistake::StaleRead => "stale-read",
+            Mistake::TrustedClock => "trusted-clock",
+            Mistake::JointOnlyNew => "joint-only-new",
         }
     }
 
@@ -44,6 +56,10 @@ impl Mistake {
             Mistake::ForgottenVote => "A member that restarts forgets whom it has voted for",
             Mistake::SkippedSync => "A member writes its log, and goes on without a sync",
             Mistake::StaleRead => "A member answers a read without asking a quorum",
+            Mistake::TrustedClock => "A member times leases as if no clock could drift",
+            Mistake::JointOnlyNew => {
+                "In a joint configuration, a candidate needs no votes of the voters that leave"
+            }
         }
     }
 

@@ -17,6 +17,8 @@ pub mod holds;
 mod hung_disk;
 mod message_kind;
 mod mistake;
+mod quiet_cluster;
+pub(crate) mod steering;
 #[doc(hidden)]
 pub mod syntax;
 mod work_per_step;
@@ -52,6 +54,8 @@ use quorate_engine::{
 };
 pub use quorate_oracle::etcd_model::ROOT;
 use serde::{Deserialize, Serialize};
+#[doc(hidden)]
+pub use steering::{Intervention, Steered};
 use syntax::Word;
 pub use watches::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
 pub(crate) use work_per_step::{FORMAT_WITHOUT_STEPS, StepsPlan};

@@ -9,6 +9,7 @@
 //!
 //! If an invariant broke, a candidate runs only a little past that time, so most runs are short.
 
+mod clarity;
 mod simplifications;
 
 use std::collections::BTreeSet;
@@ -51,6 +52,7 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
     remove_what_comes_later(shrinker);
     shrinker.simplify(&SIMPLIFICATIONS);
     shrinker.attempt_with(|schedule| schedule.clients.fill(ClientPlan::default()));
+    clarity::prefer_plain_requests(shrinker);
     lower(shrinker, &THRESHOLD_REDUCTIONS);
     remove_clients(shrinker);
     remove_operations(shrinker, COARSE_PARTS);

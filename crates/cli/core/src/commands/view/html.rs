@@ -3,11 +3,12 @@
 use std::path::Path;
 
 use quorate_engine::campaign::Finding;
+use quorate_page::THEME;
 
-const STYLE: &str = ":root{color-scheme:light dark}body{font:14px/1.5 system-ui,sans-serif;max-width:70rem;margin:1rem auto;\
+const STYLE: &str = "body{max-width:70rem;margin:1rem auto;\
     padding:0 1rem}table{border-collapse:collapse;margin:.3rem 0 1rem}td,th{padding:.1rem .8rem .1rem 0;text-align:left}\
-    table{display:block;overflow-x:auto}td.n{text-align:right;font-variant-numeric:tabular-nums}.bar{background:#0072b2;height:.7rem;min-width:1px}\
-    article{border-left:4px solid #d55e00;padding-left:.8rem;margin:.8rem 0}.never{color:#d55e00}h2{margin-top:1.6rem}\
+    table{display:block;overflow-x:auto}td.n{text-align:right;font-variant-numeric:tabular-nums}.bar{background:var(--ok);height:.7rem;min-width:1px}\
+    article{border-left:4px solid var(--wrong);padding-left:.8rem;margin:.8rem 0}.never{color:var(--failing)}h2{margin-top:1.6rem}\
     code,pre{white-space:pre-wrap;overflow-wrap:anywhere}details details,details pre{margin:0 0 0 1rem}";
 
 /// A page up to the contents of its body.
@@ -15,7 +16,7 @@ pub(super) fn beginning(title: &str, own_style: &str) -> String {
     format!(
         "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"utf-8\"><link rel=\"icon\" href=\"data:,\">\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
-         <title>quorate: {title}</title><style>{STYLE}{own_style}</style></head><body>"
+         <title>quorate: {title}</title><style>{THEME}{STYLE}{own_style}</style></head><body>"
     )
 }
 

@@ -1,5 +1,4 @@
-//! `quorate view`: draws a history or a simulated run as a page that opens from disk, or serves a
-//! run to step through.
+//! `quorate view`: draws a history or a simulated run as a page that opens from disk.
 
 mod calls_section;
 mod campaign_page;
@@ -34,8 +33,7 @@ Examples:
   quorate view out/swarm-42                       a failing seed, with each member's state
   quorate view out                                a whole campaign
   quorate view store/latest/history.edn           what Jepsen wrote, as page.html
-  quorate view history.jsonl --out failure.html
-  quorate view out/swarm-42 --serve               step through the run in a browser";
+  quorate view history.jsonl --out failure.html";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
@@ -61,9 +59,7 @@ pub struct ViewArgs {
     /// The file to write to [default: page.html, trace.json, sequence.mmd or lcov.info]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Step through a simulated run in a browser, with the state of each member after every step,
-    /// and repeat it without some of its faults. Takes a repro file or its folder, and listens at
-    /// this address [default: a free port of this machine]
+    /// Like 'quorate steer', but listen at this address [default: a free port of this machine]
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "127.0.0.1:0",
           value_parser = parse_address)]
     serve: Option<SocketAddr>,

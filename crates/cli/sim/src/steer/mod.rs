@@ -1,0 +1,94 @@
+//! `quorate steer`: shows a simulated cluster in a browser, and lets the user intervene in its run.
+//!
+//! No past state is stored. An intervention becomes an entry of the schedule, which then runs again
+//! from its start.
+
+mod inspection;
+mod server;
+mod session;
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use quorate_cli_core::commands::replay::repro_file;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::parse_seed;
+use quorate_cli_core::output::Output;
+use quorate_engine::Seed;
+use quorate_history::Error;
+use quorate_sim::repro::load_steered;
+use quorate_sim::scenario::Scenario;
+use quorate_sim::schedule::{Schedule, Steered};
+
+use self::session::Session;
+use crate::mistake_arg::MistakeArg;
+
+const DEFAULT_OUT: &str = "out";
+const EXAMPLES: &str = "\
+Examples:
+  quorate steer                            a quiet cluster of three
+  quorate steer --mistake stale-read       the same with a bug, for you to provoke
+  quorate steer out/swarm-42               a failure
+  quorate steer membership-churn --seed 7  one run of a scenario";
+
+/// See the store's simulated cluster in a browser, and inject faults and requests by hand
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct SteerArgs {
+    /// A failure's folder or repro file; or, with --seed, a scenario [default: a quiet cluster]
+    #[arg(value_name = "REPRO|SCENARIO")]
+    what: Option<PathBuf>,
+    /// The seed of the scenario, decimal or 0x…
+    #[arg(long, value_name = "S", value_parser = parse_seed, requires = "what")]
+    seed: Option<Seed>,
+    #[command(flatten)]
+    mistake: MistakeArg,
+    /// The port on 127.0.0.1 [default: a free one]
+    #[arg(long, value_name = "N")]
+    port: Option<u16>,
+    /// The folder below which the page saves runs
+    #[arg(long, value_name = "DIR", default_value = DEFAULT_OUT)]
+    out: PathBuf,
+}
+
+pub(crate) fn run(args: &SteerArgs, output: &Output) -> Result<Exit, Error> {
+    let session = Session::new(args.schedule()?, args.out.clone());
+    let session = session.map_err(|error| match &args.what {
+        Some(what) => error.about(what.display()),
+        None => error,
+    })?;
+    server::serve(session, (Ipv4Addr::LOCALHOST, args.port.unwrap_or(0)).into(), output)
+}
+
+/// `quorate view --serve`, which is the older name.
+pub fn view(repro: &Path, address: SocketAddr, output: &Output) -> Result<Exit, Error> {
+    let (schedule, _) = load_steered(&repro_file(repro)).map_err(|error| {
+        Error::with_remedy(
+            error.to_string(),
+            "--serve is for simulated runs: name a run's folder that has a repro.toml",
+        )
+    })?;
+    server::serve(Session::new(schedule, DEFAULT_OUT.into())?, address, output)
+}
+
+impl SteerArgs {
+    fn schedule(&self) -> Result<Steered, Error> {
+        let Some(what) = &self.what else {
+            return Ok(Schedule::quiet(&self.mistake.plant_in("quiet")).into());
+        };
+        let scenario = Scenario::find(&self.mistake.plant_in(&what.to_string_lossy()));
+        if let Some(seed) = self.seed {
+            return Ok(quorate_sim::generate(&scenario?, seed).into());
+        }
+        if scenario.is_ok() && !what.is_dir() {
+            return Err(Error::with_remedy(
+                format!("{} is a scenario, and stands for many schedules", what.display()),
+                "choose one with --seed, such as --seed 1",
+            ));
+        }
+        let (schedule, _) = load_steered(&repro_file(what))?;
+        self.mistake.refuse()?;
+        Ok(schedule)
+    }
+}

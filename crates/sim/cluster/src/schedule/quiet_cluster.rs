@@ -1,0 +1,78 @@
+//! A cluster in which nothing happens until somebody steers it.
+
+use quorate_engine::{DiskConfig, Nanos, NetworkConfig, Seed};
+
+use super::{
+    ClusterPlan, FORMAT, Floors, LimitsPlan, OperatorPlan, Phases, Schedule, SnapshotPlan,
+};
+
+/// Enough for a dozen elections. Each intervention runs all of it again.
+const TIME_TO_STEER: Nanos = Nanos::from_secs(8);
+
+impl Schedule {
+    /// Three members and two spares with a scenario's default settings, and no clients or faults.
+    #[doc(hidden)]
+    pub fn quiet(scenario: &str) -> Schedule {
+        let mut all = (1..).map(|seed| with_seed(scenario, Seed(seed)));
+        let mut schedule = all.find(draws_no_trouble).expect("one seed in a few hundred is such");
+        schedule.phases.heal_at = TIME_TO_STEER;
+        schedule
+    }
+}
+
+/// The seed also draws delays and limits, which have no field.
+fn draws_no_trouble(schedule: &Schedule) -> bool {
+    schedule.disk_delays().is_some_and(|delays| delays.are_none())
+        && schedule.hung_disk().is_none()
+        && schedule.steps().is_none()
+        && !schedule.is_tuned()
+        && !schedule.spares_a_quorum()
+}
+
+pub(super) fn with_seed(scenario: &str, seed: Seed) -> Schedule {
+    Schedule {
+        format: FORMAT,
+        scenario: scenario.to_owned(),
+        seed,
+        noise_seed: Seed(1),
+        cluster: ClusterPlan {
+            members: 3,
+            spares: 2,
+            election_timeout: Nanos::from_millis(150),
+            heartbeat: Nanos::from_millis(30),
+            request_timeout: Nanos::from_millis(300),
+            read_retry: Nanos::from_millis(60),
+            client_timeout: Nanos::from_millis(400),
+            wal_segment_bytes: 64 << 10,
+            priorities: Vec::new(),
+            snapshots: SnapshotPlan::default(),
+            limits: LimitsPlan::default(),
+            lease: None,
+            quota: None,
+            token_ttl: None,
+            retention: None,
+        },
+        phases: Phases {
+            heal_at: Nanos::from_secs(4),
+            live_within: Nanos::from_secs(10),
+            event_budget: 1_000_000,
+            absent: Vec::new(),
+            stay_down: false,
+            alarms_seen_every: None,
+            quiet: false,
+            altered: None,
+            probes_leases: true,
+            at_rest: Vec::new(),
+            drills: 0,
+        },
+        floors: Floors::default(),
+        network: NetworkConfig::default(),
+        disk: DiskConfig::default(),
+        clocks: Vec::new(),
+        clients: Vec::new(),
+        watchers: Vec::new(),
+        lockers: Vec::new(),
+        operator: OperatorPlan::default(),
+        faults: Vec::new(),
+    }
+}

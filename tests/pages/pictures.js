@@ -2,12 +2,12 @@
 // Makes the pictures in docs/images: node pictures.js PROGRAM WORK [GROUP…]
 // WORK is a scratch folder with the files of the tutorial on fsync. `tests/pages/run pictures` prepares it.
 const assert = require("node:assert/strict");
-const { execFileSync, spawn, spawnSync } = require("node:child_process");
-const { once } = require("node:events");
+const { execFileSync, spawnSync } = require("node:child_process");
 const fs = require("node:fs");
 const path = require("node:path");
 const { launch, isReady } = require("./browser.js");
 const { findDoubleCharge } = require("./shop.js");
+const { provokeStaleRead, withServer } = require("./steer.js");
 
 /** @typedef {import("playwright-core").Page} Page */
 
@@ -49,13 +49,14 @@ async function shop(page) {
 }
 
 /**
- * Three views of a planted bug. Only this group needs a program with the canaries in it.
+ * Planted bugs of the store.
  * @param {Page} page
  */
 async function sim(page) {
   expectFailure(["sim", "crash-loop", "--seed", "1", "--mistake", "forgotten-vote", "--out", "sim"]);
   const failure = path.join(work, "sim/crash-loop+forgotten-vote-1");
-  await shootCause(page, failure, "a-failing-seed.png");
+  await load(page, failure, 560);
+  await shoot(page, "a-failing-seed.png");
 
   // The run as it was found, with all its faults and clients.
   expectFailure(["replay", path.join(failure, "repro-full.toml"), "--out", "whole"]);
@@ -63,20 +64,14 @@ async function sim(page) {
   await page.click("#views >> text=Timeline");
   await shoot(page, "a-run.png");
 
-  const server = spawn(program, ["view", failure, "--serve"], { stdio: ["ignore", "pipe", "ignore"] });
-  try {
-    const greeting = String(await once(server.stdout, "data"));
+  await withServer(program, work, ["--mistake", "stale-read"], async (url) => {
     await page.setViewportSize({ width: 1200, height: 900 });
-    await page.goto(greeting.match(/http:\S+/)[0]);
-    await isReady(page.frames()[1]);
-    await page.click("text=next fault");
-    await page.waitForSelector("article");
-    const hidden = await page.locator("#members").evaluate((members) => members.scrollHeight - members.clientHeight);
-    await page.setViewportSize({ width: 1200, height: 900 + hidden });
-    await shoot(page, "step-by-step.png");
-  } finally {
-    server.kill();
-  }
+    await page.goto(url);
+    await isReady(page);
+    await provokeStaleRead(page);
+    await page.getByRole("button", { name: "to the violation" }).click();
+    await shoot(page, "steer.png");
+  });
 }
 
 /**

@@ -1,12 +1,13 @@
 "use strict";
-// node test.js PROGRAM: pages of several histories and runs, and a run step by step, as somebody uses them.
+// node test.js PROGRAM: pages of several histories and runs, and a steered cluster, as somebody uses them.
 const assert = require("node:assert/strict");
-const { execFileSync, spawn } = require("node:child_process");
+const { execFileSync } = require("node:child_process");
 const fs = require("node:fs");
 const os = require("node:os");
 const path = require("node:path");
 const { launch, isReady } = require("./browser.js");
 const { findDoubleCharge } = require("./shop.js");
+const { steer } = require("./steer.js");
 const { followSweep } = require("./sweep.js");
 
 const program = path.resolve(process.argv[2]);
@@ -225,30 +226,16 @@ async function searchBothRuns(page) {
   quorate("replay", "crash-loop", "--seed", "1", "--out", "run");
   page = await open("file://" + file("run/index.html"));
   await isReady(page);
+  assert.ok(await page.isVisible(".role.leader"), "a run of the store opens on its cluster");
+  await page.click("#views >> text=Timeline");
   await page.mouse.move(700, (await page.locator("#canvas").boundingBox()).y + 34);
   assert.match(await page.textContent("#detail"), /^n0 · .* · term \d+ — log to/, "members have a lane");
 
-  const server = spawn(program, ["view", "run", "--serve"], { cwd: folder, stdio: ["ignore", "pipe", "ignore"] });
-  try {
-    const said = await new Promise((resolve) => server.stdout.once("data", resolve));
-    page = await open(String(said).match(/http:\S+/)[0]);
-    await isReady(page.frames()[1]);
-    await page.click("text=next election");
-    await page.waitForSelector("article.leader");
-    const [, step] = (await page.textContent("#where")).match(/\bstep (\d+) /);
-    await page.click("text=step ▶");
-    await page.waitForFunction((step) => document.getElementById("where").textContent.includes(`step ${step} `), Number(step) + 1);
-    await page.uncheck("#list label:first-child input[type=checkbox]");
-    await page.click("text=Run again");
-    await page.waitForSelector("#other");
-    assert.match(await page.textContent("#outcome"), /violat|\w+: /);
-  } finally {
-    server.kill();
-  }
+  await steer(program, folder, open);
   await browser.close();
   assert.deepEqual(complaints, [], "the browser has nothing to complain about");
   fs.rmSync(folder, { recursive: true });
-  console.log("pages: opened, searched, linked, read on a phone, explained, compared, travelled in time");
+  console.log("pages: opened, searched, linked, read on a phone, explained, compared, steered");
 })().catch((error) => {
   console.error(error);
   process.exit(1);

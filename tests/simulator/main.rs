@@ -5,6 +5,7 @@ mod corruptions;
 mod determinism;
 mod histories;
 mod quickstart;
+mod steer;
 
 /// The program's allocator, with which schedules take a tenth less time.
 #[global_allocator]

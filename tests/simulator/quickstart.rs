@@ -34,18 +34,20 @@ fn labelled<'a>(report: &'a str, label: &str) -> &'a str {
 fn each_mistake_is_found_and_the_printed_command_replays_it() {
     for mistake in Mistake::ALL {
         let folder = TempDir::new().unwrap();
-        let report = run(
-            &folder,
-            &format!("$Q sim lease-reads --mistake {mistake} --from 1 --no-shrink"),
-            1,
-        );
+        let scenario = match mistake {
+            Mistake::TrustedClock => "clock-skew",
+            Mistake::JointOnlyNew => "membership-churn",
+            _ => "lease-reads",
+        };
+        let report =
+            run(&folder, &format!("$Q sim {scenario} --mistake {mistake} --from 1 --no-shrink"), 1);
         let replay = run(&folder, labelled(&report, "replay"), 1);
         assert!(labelled(&replay, "trace").starts_with("the same"), "{replay}");
 
         let repro = labelled(&report, "repro");
         let seed = repro.trim_end_matches("/repro.toml").rsplit('-').next().unwrap();
-        run(&folder, &format!("$Q replay lease-reads --seed {seed} --mistake {mistake}"), 1);
-        run(&folder, &format!("$Q replay lease-reads --seed {seed}"), 0);
+        run(&folder, &format!("$Q replay {scenario} --seed {seed} --mistake {mistake}"), 1);
+        run(&folder, &format!("$Q replay {scenario} --seed {seed}"), 0);
     }
 }
 

@@ -34,6 +34,8 @@ pub struct Replica {
     pub durable: u64,
     /// Its commit index.
     pub commit: u64,
+    /// How many committed entries it has not applied yet.
+    pub unapplied: u64,
     /// The configuration that it goes by.
     pub group: Group,
     /// If it is in doubt, the last index that it may have lost.

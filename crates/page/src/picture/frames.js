@@ -8,7 +8,7 @@
  * @typedef {{begins: number, ends: number}} During
  * @typedef {{index: number, voters: number[], outgoing: number[], learners: number[]}} Group
  * @typedef {{since: number, is_down: boolean, role: string, term: number, vote: number | null, compacted: number,
- *   terms: [number, number][], durable: number, commit: number, group: Group, doubt: number | null}} MemberState
+ *   terms: [number, number][], durable: number, commit: number, unapplied: number, group: Group, doubt: number | null}} MemberState
  * @typedef {During & {from: number, to: number, number: number, text: number, is_lost: boolean}} InFlight
  * @typedef {{client: string, member: number | null, request: string, asked: number, answer: [number, string] | null,
  *   is_wrong: boolean}} Contradicting
@@ -24,7 +24,7 @@ const FRAMES_PER_BLOCK = 256;
 
 /** @type {MemberState} */
 const NOT_STARTED = {
-  since: 0, is_down: true, role: "follower", term: 0, vote: null, compacted: 0, terms: [], durable: 0, commit: 0,
+  since: 0, is_down: true, role: "follower", term: 0, vote: null, compacted: 0, terms: [], durable: 0, commit: 0, unapplied: 0,
   group: { index: 0, voters: [], outgoing: [], learners: [] }, doubt: null,
 };
 

@@ -71,7 +71,7 @@ class Logs {
     const most = Math.max(Math.floor(room / CELL.narrow), 1);
     const least = Math.max(Math.floor(room / CELL.wide), 1);
     const blamed = violation?.entries.map(([, last]) => last) ?? [];
-    const agreed = states.filter((state) => Frames.lastIndex(state) > 0).map((state) => Math.min(state.commit, state.durable));
+    const agreed = states.filter((state) => Frames.lastIndex(state) > 0).map((state) => Math.min(state.commit - state.unapplied, state.durable));
     // One more cell shows where a member in doubt may have had entries.
     let last = Math.max(1, ...states.map((state) => Frames.lastIndex(state) + Number(state.doubt !== null)));
     const first = Math.min(last, ...agreed, ...blamed);
@@ -100,7 +100,7 @@ class Logs {
    * @param {MemberState[]} states
    */
   describe(frames, frame, member, states) {
-    const { role, term, vote, group, doubt, commit, is_down: isDown } = states[member];
+    const { role, term, vote, group, doubt, commit, unapplied, is_down: isDown } = states[member];
     const isPaused = Frames.during(frames.data.faults, frame).some((fault) => fault.pauses === member);
     const isLearner = group.learners.includes(member) && !group.outgoing.includes(member);
     const isOutside = !isLearner && ![...group.voters, ...group.outgoing].includes(member);
@@ -115,6 +115,7 @@ class Logs {
     else if (group.voters.length) more.push(`voters ${frames.list(group.voters)}`);
     if (group.learners.length) more.push(` · learners ${frames.list(group.learners)}`);
     if (group.voters.length) more.push(` · commit ${commit}`);
+    if (unapplied) more.push(" ", make("span", "flag", `applied ${commit - unapplied}`));
     const clock = frames.clock(member, frame) / 1e3;
     if (frames.data.is_timed && !isDown) facts.push(`clock ${clock < 0 ? "−" : "+"}${Math.abs(clock).toFixed(0)} ms`);
     return make("div", "who", make("p", "", ...first, facts.join(" · ")), make("p", "group", ...more));
@@ -138,6 +139,7 @@ class Logs {
     const cell = make("span", "entry", make("b", "", `${isChange ? "◆" : ""}${term}`), make("small", "", request));
     cell.style.setProperty("--term", termColor(term));
     cell.classList.toggle("committed", index <= state.commit);
+    cell.classList.toggle("unapplied", index > state.commit - state.unapplied);
     cell.classList.toggle("unsynced", index > state.durable);
     const facts = [index <= state.commit ? "committed" : "not committed", index <= state.durable ? "on disk" : "not on disk"];
     return titled(cell, [`entry ${index} of term ${term}`, ...facts, request].filter(Boolean).join(", "));
@@ -150,7 +152,8 @@ class Logs {
       return make("span", "", cell, meaning);
     };
     return make("p", "logs-key",
-      sample("committed", "2", "committed, of term 2"), sample("", "2", "on disk, not committed"), sample("unsynced", "2", "not on disk"),
+      sample("committed", "2", "applied, of term 2"), sample("committed unapplied", "2", "committed, not applied"),
+      sample("", "2", "on disk, not committed"), sample("unsynced", "2", "not on disk"),
       sample("compacted", "", "in the snapshot"), sample("doubted", "?", "may be lost"), sample("", "◆", "made the group"));
   }
 }

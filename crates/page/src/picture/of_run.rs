@@ -214,6 +214,11 @@ fn operations(finding: &Finding, links: &CausalLinks<'_>) -> Vec<Operation> {
         by_id.entry(id).and_modify(|it: &mut Operation| it.answer = Some((frame, answer)));
     }
     let mut all = Vec::from_iter(by_id.into_values());
+    // If no answer is wrong by itself, the last one has made the contradiction.
+    let last = all.iter_mut().max_by_key(|it| it.answer.as_ref().map(|(frame, _)| *frame));
+    if let Some(last) = last.filter(|_| finding.wrong.is_none()) {
+        last.is_wrong = true;
+    }
     all.sort_by_key(|operation| !operation.is_wrong);
     all.truncate(MAX_OPERATIONS);
     all.sort_by_key(|operation| operation.asked);

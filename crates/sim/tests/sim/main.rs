@@ -7,3 +7,4 @@ mod deprecated;
 mod failure_files;
 mod repro;
 mod shrink;
+mod steering;

@@ -15,6 +15,8 @@ use quorate_sim::schedule::{Intervention, Steered};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::effects;
+
 pub(super) struct Session {
     pub(super) run: Run,
     /// The schedule before each edit.
@@ -93,15 +95,17 @@ impl Session {
             is_sound: sentences.is_none(),
             sentences: sentences.unwrap_or_else(|| vec!["no violation".to_owned()]),
         };
-        let intervention = |it: &Intervention| {
-            let text = it.describe(&|node| schedule.node_name(node));
+        let intervention = |(index, it): (usize, &Intervention)| {
+            let mut text = it.describe(&|node| schedule.node_name(node));
+            let effect = effects::of(schedule, index, &self.run.outcome);
+            text.extend(effect.map(|effect| format!(" → {effect}")));
             json!({ "at": it.at().as_nanos(), "text": text })
         };
         Shown {
             caption,
             picture: traced.picture(),
             heal_at: schedule.plan.phases.heal_at.as_nanos(),
-            interventions: schedule.interventions.iter().map(intervention).collect(),
+            interventions: schedule.interventions.iter().enumerate().map(intervention).collect(),
             faults: self.planned_faults(),
             can_undo: !self.earlier.is_empty(),
         }

@@ -141,6 +141,7 @@ invariants! { |schedule, members|
     refusal_has_cause => refusal_has_cause::RefusalHasCause::new(members);
     removed_if_committed => removed_if_committed::RemovedIfCommitted;
     follows_specification => follows_specification::Specification::default();
+    leader_has_quorum => leader_has_quorum::LeaderHasQuorum::default();
     follows_proof => follows_proof::FollowsProof::new(schedule);
     bounded_step_work => bounded_step_work::BoundedSteps::new(schedule);
     log_goes_first => log_goes_first::LogGoesFirst;

@@ -25,6 +25,7 @@ pub(crate) fn of(member: &Member) -> Replica {
         terms: terms(view.log),
         durable: view.durable_index.0,
         commit: view.commit.0,
+        unapplied: view.commit.0.saturating_sub(member.applied().0),
         group: Group {
             index: view.membership.current_index().0,
             voters: nodes(&view.configuration.voters),

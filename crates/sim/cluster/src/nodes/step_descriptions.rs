@@ -7,8 +7,9 @@ use quorate_auth::Request as AuthRequest;
 use quorate_engine::NodeId;
 use quorate_history::{Op, OpResult};
 use quorate_member::{
-    EntryKind, Error, LeaseMessage, LeaseRequest, LeaseResponse, Member, MembersRequest,
-    PeerMessage, Request, Response, ResponseBody, StoreMessage, StreamRequest, StreamResponse,
+    EntryKind, Error, FirstStartMessage, LeaseMessage, LeaseRequest, LeaseResponse, Member,
+    MembersRequest, PeerMessage, Request, Response, ResponseBody, StoreMessage, StreamRequest,
+    StreamResponse,
 };
 use quorate_mvcc::{LeaseId, WatchNews, WatchRequest};
 use quorate_oracle::mention::{self, About};
@@ -62,6 +63,11 @@ fn say(topic: &str, about: About<'_>, text: impl Into<String>) -> Description {
 }
 
 pub(crate) fn of_message(message: &Message) -> Description {
+    if let Message::Peer(message) = message
+        && let Some(first_start) = FirstStartMessage::of(message)
+    {
+        return of_first_start(first_start);
+    }
     match message {
         Message::Peer(PeerMessage::Raft { message, .. }) => of_raft(&message.body, message.term),
         Message::Peer(PeerMessage::Propose { payload, .. } | PeerMessage::Ask { payload, .. }) => {
@@ -74,7 +80,7 @@ pub(crate) fn of_message(message: &Message) -> Description {
                 Some(request) => {
                     of_request(&request).within("propose", |it| format!("propose {it}"))
                 }
-                None => say("propose", &[], "a proposal"),
+                None => say("propose", &[], "a change of the group or the leader"),
             }
         }
         Message::Peer(PeerMessage::Refuse { error, .. }) => {
@@ -86,6 +92,15 @@ pub(crate) fn of_message(message: &Message) -> Description {
         Message::Reply { result, .. } => of_reply(result),
         Message::Stream { frame, .. } => of_frame(frame),
     }
+}
+
+fn of_first_start(message: FirstStartMessage) -> Description {
+    let text = match message {
+        FirstStartMessage::Question => "have I run before?",
+        FirstStartMessage::HasStarted => "you have run before",
+        _ => "you have not run before",
+    };
+    say("first-start", &[], text)
 }
 
 fn of_raft(body: &Body, term: Term) -> Description {

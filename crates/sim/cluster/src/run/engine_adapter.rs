@@ -236,7 +236,10 @@ impl Cluster {
                     }
                 }
                 let watchers = (0..).map_while(|index| self.find(NodeKind::Watcher(index)));
-                let operator = self.find(NodeKind::Operator).zip(Some(OperatorNode::NEXT));
+                // A draw for an operator that only an intervention needs would change the past.
+                let is_planned = !self.plan.operator.operations.is_empty();
+                let operator =
+                    self.find(NodeKind::Operator).zip(is_planned.then_some(OperatorNode::NEXT));
                 for (node, timer) in watchers.map(|it| (it, WatcherNode::LEAVE)).chain(operator) {
                     if io.stream("aim").chance(WOKEN_SHARE) {
                         io.fire_timer_of(node, timer);

@@ -39,8 +39,8 @@ fn clarity(outcome: &Outcome) -> u8 {
             Step::Invoke(Op::Etcd(EtcdOp::Put(put))) => drop(keys.insert(&put.key)),
             Step::Invoke(Op::Etcd(EtcdOp::Range(range))) => drop(keys.insert(&range.key)),
             Step::Invoke(_) => return 0,
-            Step::Ok(OpResult::Etcd(answer)) if finding.wrong == Some(*id) => {
-                has_value = matches!(&answer.response, EtcdResponse::Range(found)
+            Step::Ok(OpResult::Etcd(answer)) => {
+                has_value |= matches!(&answer.response, EtcdResponse::Range(found)
                     if found.kvs.as_ref().is_some_and(|kvs| !kvs.is_empty()));
             }
             _ => {}

@@ -7,6 +7,8 @@
 //! watchers and lockers, single operations and members, until nothing more goes. At last it makes
 //! the faults shorter.
 //!
+//! An invalid history is first made [clearer](clarity), and then never gets less clear.
+//!
 //! If an invariant broke, a candidate runs only a little past that time, so most runs are short.
 
 mod clarity;
@@ -50,9 +52,9 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
         return;
     }
     remove_what_comes_later(shrinker);
+    clarity::prefer_plain_requests(shrinker);
     shrinker.simplify(&SIMPLIFICATIONS);
     shrinker.attempt_with(|schedule| schedule.clients.fill(ClientPlan::default()));
-    clarity::prefer_plain_requests(shrinker);
     lower(shrinker, &THRESHOLD_REDUCTIONS);
     remove_clients(shrinker);
     remove_operations(shrinker, COARSE_PARTS);

@@ -59,3 +59,22 @@ fn candidate_term_not_in_log_accounts_for_members_with_another_group() {
     let open = candidate_term_not_in_log::check(&has_entry, &shadow);
     assert_reports(open, candidate_term_not_in_log::NAME, "in which [n1 n2] may still elect n1");
 }
+
+#[test]
+fn leader_has_quorum_reports_a_leader_that_only_one_of_three_has_voted_for() {
+    let shadow = shadow(&[&[1], &[1], &[1]]);
+    let for_n0 = |mut change: Change<'static>| {
+        (change.after.term, change.after.vote) = (Term(2), Some(raft_id(0)));
+        change
+    };
+    let mut invariant = leader_has_quorum::LeaderHasQuorum::default();
+    let wins = for_n0(leading(&shadow, 0, 2));
+    let alone = invariant.check(&wins, &shadow);
+    assert_reports(
+        alone,
+        leader_has_quorum::NAME,
+        "votes of [n0], no majority of the voters [n0 n1 n2]",
+    );
+    assert_eq!(invariant.check(&for_n0(idle(&shadow, 1)), &shadow), Ok(()));
+    assert_eq!(invariant.check(&wins, &shadow), Ok(()));
+}

@@ -1,0 +1,116 @@
+"use strict";
+// Steers a cluster with a planted mistake into a stale read, using only the page.
+const assert = require("node:assert/strict");
+const { spawn, spawnSync } = require("node:child_process");
+const { once } = require("node:events");
+const { isReady } = require("./browser.js");
+
+/** @typedef {import("playwright-core").Page} Page */
+
+/**
+ * Starts `quorate steer`, and stops it after `use`.
+ * @param {string} program
+ * @param {string} folder
+ * @param {string[]} words
+ * @param {(url: string) => Promise<void>} use
+ */
+async function withServer(program, folder, words, use) {
+  const server = spawn(program, ["steer", ...words], { cwd: folder, stdio: ["ignore", "pipe", "inherit"] });
+  try {
+    await use(String(await once(server.stdout, "data")).match(/http:\S+/)[0]);
+  } finally {
+    server.kill();
+  }
+}
+
+/**
+ * Presses a button, and waits until the run has been repeated.
+ * @param {Page} page
+ * @param {string} name
+ */
+async function press(page, name) {
+  await page.getByRole("button", { name, exact: true }).first().click();
+  await page.waitForSelector("body[aria-busy=false]");
+}
+
+/**
+ * Steps forward until the page tells of a step like this.
+ * @param {Page} page
+ * @param {RegExp} step
+ */
+async function stepTo(page, step) {
+  for (let steps = 0; !step.test(await page.textContent(".now")); steps++) {
+    assert.ok(steps < 500, `no step is like ${step}`);
+    await page.keyboard.press("ArrowRight");
+  }
+}
+
+/**
+ * Writes a key, isolates a follower, writes the key again, and reads it from that follower.
+ * @param {Page} page
+ */
+async function provokeStaleRead(page) {
+  const choose = (/** @type {string} */ row) => page.locator(`.member[data-member]:has(${row}) .name`).first().click();
+  await choose(".role.leader");
+  await press(page, "put");
+  await stepTo(page, /client \d+ gets “ok/);
+  await stepTo(page, /gets “heartbeat reply”/);
+  await choose(".role:text-is('follower')");
+  await press(page, "isolate");
+  await choose(".role.leader");
+  await press(page, "put");
+  await page.keyboard.press("ArrowRight");
+  await stepTo(page, /client \d+ gets “ok/);
+  assert.equal(await page.textContent("#headline"), "no violation");
+  await choose(".role:text-is('follower')");
+  await press(page, "get");
+}
+
+/**
+ * @param {string} program
+ * @param {string} folder
+ * @param {(url: string, viewport?: {width: number, height: number}) => Promise<Page>} open
+ */
+async function steer(program, folder, open) {
+  await withServer(program, folder, ["--mistake", "stale-read"], async (url) => {
+    const page = await open(url);
+    await isReady(page);
+    await provokeStaleRead(page);
+    assert.match(await page.textContent("#headline"), /^a read of k0 /);
+    assert.match(await page.textContent(".operations .wrong"), /get k0 → k0 = v1 /, "it has read the first value");
+    assert.equal(await page.locator(".network .cut").count(), 4, "the follower's links are drawn as cut");
+
+    await press(page, "save");
+    const repro = (await page.textContent(".steering code")).split(" ").at(-1);
+    const replay = spawnSync(program, ["replay", repro], { cwd: folder, encoding: "utf8" });
+    assert.equal(replay.status, 1, replay.stderr);
+    assert.match(replay.stdout, /^trace +the same/m, "the command line repeats the run");
+
+    const saved = await open(`file://${folder}/${repro.replace("repro.toml", "index.html")}`);
+    await isReady(saved);
+    assert.match(await saved.textContent(".now.wrong:visible"), /answers client \d+ with “k0 = v1 /, "its page opens on the wrong answer");
+    const wrong = await saved.textContent(".now");
+    await saved.keyboard.press("b");
+    await saved.waitForFunction((text) => document.querySelector(".now").textContent !== text, wrong);
+    await saved.keyboard.press("x");
+    assert.equal(await saved.textContent(".now"), wrong, "it plays backwards, and finds the violation again");
+
+    await press(page, "undo");
+    assert.equal(await page.textContent("#headline"), "no violation");
+    await page.click("text=Inside the member");
+    await page.waitForSelector("text=/Keys: k0 = v1 /");
+  });
+
+  await withServer(program, folder, [], async (url) => {
+    const page = await open(url);
+    await isReady(page);
+    await press(page, "drop");
+    await page.getByLabel("Other member").selectOption("n3");
+    await press(page, "replace by other");
+    await page.locator(".now").click();
+    for (let jumps = 0; jumps < 200 && !(await page.isVisible(".flag:text-is('joint')")); jumps++) await page.keyboard.press("ArrowDown");
+    assert.match(await page.textContent(".logs"), /old n0 n1 n2 → new n1 n2 n3/, "both halves of a joint configuration show");
+  });
+}
+
+module.exports = { provokeStaleRead, steer, withServer };

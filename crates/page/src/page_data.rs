@@ -219,6 +219,7 @@ fn to_columns(
             {
                 format!("{} → {error}", wording.request(op))
             }
+            (Op::Etcd(_), _) if !page.events.is_empty() => wording.request(op),
             _ => wording.operation(op, end),
         };
         columns.text.push(texts.intern(&match key(op) {

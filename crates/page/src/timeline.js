@@ -222,6 +222,10 @@
       if ((role === "down") !== isDown) return;
       pen.fillStyle = colors[role] || colors.candidate;
       pen.fillRect(from, top + 2, Math.max(to - from, 1), 14);
+      // The name of a term stands at the left.
+      const word = { leader: "leads", down: "down", candidate: "stands" }[role], width = pen.measureText(word).width + 4;
+      pen.fillStyle = isDown ? "#ffffff" : "#000000";
+      if (word && to - from > width + (isDown ? 4 : 50)) pen.fillText(word, to - width, top + 9);
     });
     roles(false);
     eachSpan(member.terms, (from, to, term) => {

@@ -146,7 +146,7 @@ pub(crate) fn answer(result: &EtcdResult) -> String {
 fn response(answer: &EtcdResponse) -> String {
     match answer {
         EtcdResponse::Put(put) => match &put.prev_kv {
-            Some(Some(before)) => format!("ok, it was {}", pair(before)),
+            Some(Some(before)) => format!("ok (it was {})", pair(before)),
             _ => "ok".to_owned(),
         },
         EtcdResponse::Range(range) => match (range.kvs.as_deref(), range.count) {

@@ -23,12 +23,36 @@ pub(super) fn prefer_plain_requests(shrinker: &mut Shrinker) {
     }
 }
 
+/// Numbers the values from 1 in the order of their writes, so that an old one looks old.
+pub(super) fn renumber_values(shrinker: &mut Shrinker) {
+    let outcome = shrinker.outcome().filter(|outcome| clarity(outcome) > 0);
+    let Some(history) = outcome.and_then(|outcome| outcome.history.as_ref()) else { return };
+    let mut written = Vec::new();
+    for event in history.events() {
+        if let EventKind::Operation { step: Step::Invoke(Op::Etcd(EtcdOp::Put(put))), .. } =
+            &event.kind
+        {
+            // Of the attempts at one write, the last has taken effect.
+            written.retain(|value| *value != put.value);
+            written.push(put.value.clone());
+        }
+    }
+    shrinker.attempt_with(|schedule| {
+        for operation in schedule.clients.iter_mut().flat_map(|client| &mut client.operations) {
+            if let Action::Put(_, value) = &mut operation.action
+                && let Some(at) = written.iter().position(|it| **it == *value.bytes())
+            {
+                value.number = at as u32 + 1;
+            }
+        }
+    });
+}
+
 /// 1 if the operations that contradict each other are of one key, and 2 if a read among them has
 /// found a value too.
 fn clarity(outcome: &Outcome) -> u8 {
-    let Some((failure, history)) = outcome.failure.as_ref().zip(outcome.history.as_ref()) else {
-        return 0;
-    };
+    let failure = outcome.failure.as_ref().filter(|it| it.kind == FailureKind::History);
+    let Some((failure, history)) = failure.zip(outcome.history.as_ref()) else { return 0 };
     let finding = failure.finding(history);
     let mut keys = BTreeSet::new();
     let mut has_value = false;

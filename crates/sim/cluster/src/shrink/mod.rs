@@ -81,6 +81,7 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
         lower(shrinker, &THRESHOLD_REDUCTIONS);
     }
     shrinker.shorten_faults();
+    clarity::renumber_values(shrinker);
 }
 
 /// The time by which a candidate fails like `failure`, if at all; `None` for its whole run.

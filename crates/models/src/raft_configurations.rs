@@ -47,17 +47,17 @@ impl Groups {
         Groups { all: vec![Roster::of((1 << servers) - 1)], changes: &[] }
     }
 
-    /// n1 n2 n3 hand over to n3 n4 n5.
+    /// n0 n1 n2 hand over to n2 n3 n4.
     pub(crate) fn joint() -> Groups {
         Groups::through_a_joint_one(0b00111, 0b11100)
     }
 
-    /// n4 takes the place of n1 beside n2 n3.
+    /// n3 takes the place of n0 beside n1 n2.
     pub(crate) fn replacement() -> Groups {
         Groups::through_a_joint_one(0b0111, 0b1110)
     }
 
-    /// n1 hands over to n2 n3.
+    /// n0 hands over to n1 n2.
     pub(crate) fn handover() -> Groups {
         Groups::through_a_joint_one(0b001, 0b110)
     }
@@ -70,7 +70,7 @@ impl Groups {
         }
     }
 
-    /// One leader of n1 n2 n3 n4 may add n5, while another one removes n1.
+    /// One leader of n0 n1 n2 n3 may add n4, while another one removes n0.
     pub(crate) fn rivals() -> Groups {
         Groups {
             all: [0b01111, 0b11111, 0b01110].map(Roster::of).into(),

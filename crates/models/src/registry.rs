@@ -250,8 +250,8 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "joint",
-        summary: "Raft in atomic steps, while joint consensus changes the voters from n1 n2 n3 \
-                  to n3 n4 n5",
+        summary: "Raft in atomic steps, while joint consensus changes the voters from n0 n1 n2 \
+                  to n2 n3 n4",
         mistakes: &[
             planted("joint-only-new"),
             planted("joint-only-old"),
@@ -301,8 +301,8 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "handover",
-        summary: "Raft one message at a time, while joint consensus changes the voters from n1 \
-                  to n2 n3",
+        summary: "Raft one message at a time, while joint consensus changes the voters from n0 \
+                  to n1 n2",
         mistakes: &[planted("joint-only-new")],
         ..MESSAGES
     },
@@ -321,8 +321,8 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "core-joint",
-        summary: "The store's Raft code, while joint consensus changes the voters from n1 n2 n3 \
-                  to n3 n4 n5",
+        summary: "The store's Raft code, while joint consensus changes the voters from n0 n1 n2 \
+                  to n2 n3 n4",
         ..CORE_ROUNDS
     },
     ModelInfo {
@@ -362,8 +362,8 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "core-handover",
-        summary: "The store's Raft code, one message at a time, while the voters change from n1 \
-                  to n2 n3",
+        summary: "The store's Raft code, one message at a time, while the voters change from n0 \
+                  to n1 n2",
         ..CORE_MESSAGES
     },
     ModelInfo {
@@ -380,7 +380,7 @@ const MODELS: &[ModelInfo] = &[
     ModelInfo {
         name: "core-liveness-joint",
         summary: "The store's Raft code has to recover, while joint consensus changes the voters \
-                  from n1 n2 n3 to n2 n3 n4",
+                  from n0 n1 n2 to n1 n2 n3",
         mistakes: &[planted("only-voters-stand"), planted("drops-auto-leave")],
         ..CORE_LIVENESS
     },

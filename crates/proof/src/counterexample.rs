@@ -92,7 +92,7 @@ fn fill(
 
 fn name(state: &Structure<'_>, sort: Sort, element: Element) -> String {
     match sort {
-        Sort::Server => format!("n{}", element + 1),
+        Sort::Server => format!("n{element}"),
         Sort::Set => name_set(state, element),
         Sort::Log => name_log(state, element),
         Sort::Term | Sort::Bool => element.to_string(),

@@ -57,7 +57,7 @@ fn a_planted_mistake_is_shown_step_by_step_and_replay_follows_its_counterexample
     assert_snapshot!(transcript([found, again, fixed]));
 
     workdir.write("haste.toml", &text.replace("LeaderCompleteness", "Haste"));
-    workdir.write("future.toml", &text.replace("format = 1", "format = 9"));
+    workdir.write("future.toml", &text.replace("format = 2", "format = 9"));
     assert_snapshot!(refusals(&workdir, &["replay haste.toml", "replay future.toml"]), @"
     $ quorate replay haste.toml
     --- stderr
@@ -67,10 +67,52 @@ fn a_planted_mistake_is_shown_step_by_step_and_replay_follows_its_counterexample
 
     $ quorate replay future.toml
     --- stderr
-    error: future.toml has format 9, and this program knows 1
+    error: future.toml has format 9, and this program knows 2
     help:  use the program that wrote it
     --- exit code 2
     ");
+}
+
+#[test]
+fn a_counterexample_of_format_1_replays_with_the_names_of_today() {
+    let workdir = Workdir::new();
+    let old = r#"
+        format = 1
+        model = "joint"
+        mistake = "joint-only-new"
+        violation = "ElectionSafety"
+        steps = [
+            "n1 is elected in term 1 by n1 n2",
+            "n2 is elected in term 2 by n2 n3",
+            "n1 appends the change to group g1",
+            "n1 is elected in term 2 by n1 n4 n5",
+        ]
+        sizes = { entries = 3, terms = 2 }
+    "#;
+    workdir.write("old.toml", old);
+    let text = workdir.run("replay old.toml").expect_code(1).stdout;
+    assert!(text.contains("4  n0 is elected in term 2 by n0 n3 n4\n"), "{text}");
+    assert!(text.contains("ElectionSafety, as before"), "{text}");
+}
+
+#[test]
+fn format_1_has_the_ids_of_members_in_a_change_of_the_group() {
+    let workdir = Workdir::new();
+    let old = r#"
+        format = 1
+        model = "core-handover"
+        violation = "ElectionSafety"
+        steps = [
+            "n1 hears of no leader for a while, and is the first to stand",
+            "n1 is asked to make the group n2 n3 | n1",
+            "n2 receives from n1, in term 2: Append after entry 2 of term 2: [2 (add voter 2, add voter 3, remove 1)], of which 2 committed",
+        ]
+        sizes = { crashes = 0, elections = 2, entries = 0, snapshots = 0 }
+    "#;
+    workdir.write("old.toml", old);
+    // All steps are possible, and the shipped code violates nothing.
+    let text = workdir.run("replay old.toml").expect_code(0).stdout;
+    assert!(text.contains("(add voter n1, add voter n2, remove n0)"), "{text}");
 }
 
 #[test]

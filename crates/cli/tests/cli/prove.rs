@@ -68,7 +68,7 @@ fn a_second_vote_is_shown_as_one_step_by_either_solver() {
     for solver in ["z3", "cvc5"] {
         let flags = ["prove", "--solver", solver, "--mistake", "votes-twice"];
         let text = run(flags).expect_code(1).stdout;
-        for part in ["expected: a server votes once in a term", "Before:\n  n1: term ", "\nThen n"]
+        for part in ["expected: a server votes once in a term", "Before:\n  n0: term ", "\nThen n"]
         {
             assert!(text.contains(part), "{part}: {text}");
         }

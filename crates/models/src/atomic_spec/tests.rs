@@ -63,24 +63,24 @@ fn a_counterexample_is_a_shortest_path_in_sentences() {
     };
     assert_eq!(
         counterexample.start,
-        "nobody has an entry (logs are shown as their entries' terms); g0 is n1 n2 n3"
+        "nobody has an entry (logs are shown as their entries' terms); g0 is n0 n1 n2"
     );
     assert_eq!(
         counterexample.steps,
         [
-            "n1 is elected in term 1 by n1 n2",
-            "n2 is elected in term 2 by n2 n3",
+            "n0 is elected in term 1 by n0 n1",
+            "n1 is elected in term 2 by n1 n2",
+            "n0 appends an entry",
             "n1 appends an entry",
-            "n2 appends an entry",
-            "n1 is elected in term 3 by n1 n3",
-            "n3 takes an entry from n1",
-            "n1 commits its first 1",
-            "n2 is elected in term 4 by n2 n3",
+            "n0 is elected in term 3 by n0 n2",
+            "n2 takes an entry from n0",
+            "n0 commits its first 1",
+            "n1 is elected in term 4 by n1 n2",
         ]
     );
     assert_eq!(
         counterexample.end,
-        "n1 (term 3, leads) has [1], n2 (term 4, leads) has [2], n3 (term 4) has [1]; committed: [1]"
+        "n0 (term 3, leads) has [1], n1 (term 4, leads) has [2], n2 (term 4) has [1]; committed: [1]"
     );
 }
 
@@ -88,8 +88,8 @@ fn a_counterexample_is_a_shortest_path_in_sentences() {
 fn a_server_outside_the_group_is_elected_by_a_quorum_without_itself() {
     let taken =
         |step: &str| crate::replay("joint", &options(&[]), &[step.to_owned()]).map(|it| it.taken);
-    assert_eq!(taken("n4 is elected in term 1 by n1 n2 n4").ok(), Some(1));
-    assert_eq!(taken("n4 is elected in term 1 by n1 n4").ok(), Some(0));
+    assert_eq!(taken("n3 is elected in term 1 by n0 n1 n3").ok(), Some(1));
+    assert_eq!(taken("n3 is elected in term 1 by n0 n3").ok(), Some(0));
 }
 
 #[test]

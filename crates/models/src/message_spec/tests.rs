@@ -45,10 +45,10 @@ fn a_server_outside_the_group_stands_and_its_own_vote_does_not_count() {
         let steps: Vec<String> = steps.iter().map(|step| (*step).to_owned()).collect();
         crate::replay("handover", &options(&[]), &steps).expect("a listed model").taken
     };
-    let stands = "n2 asks for votes in term 1";
-    let leads = "n2 leads in term 1";
-    assert_eq!(taken(&[stands, "n1 votes for n2 in term 1", leads]), 3);
-    assert_eq!(taken(&[stands, "n3 votes for n2 in term 1", leads]), 2);
+    let stands = "n1 asks for votes in term 1";
+    let leads = "n1 leads in term 1";
+    assert_eq!(taken(&[stands, "n0 votes for n1 in term 1", leads]), 3);
+    assert_eq!(taken(&[stands, "n2 votes for n1 in term 1", leads]), 2);
 }
 
 /// Each mistake, and the property that it violates first.

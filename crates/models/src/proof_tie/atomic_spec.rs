@@ -98,11 +98,11 @@ fn each_step_is_one_of_the_proof() {
 fn the_proof_has_the_steps_of_a_leader_outside_its_group() {
     let [request, _] = requests("joint", None);
     let path = [
-        "n4 is elected in term 1 by n1 n2 n4",
-        "n4 appends an entry",
-        "n1 takes an entry from n4",
-        "n2 takes an entry from n4",
-        "n4 commits its first 1",
+        "n3 is elected in term 1 by n0 n1 n3",
+        "n3 appends an entry",
+        "n0 takes an entry from n3",
+        "n1 takes an entry from n3",
+        "n3 commits its first 1",
     ];
     follow_path(&model(&request), &path).unwrap_or_else(|refusal| panic!("{refusal}"));
 }

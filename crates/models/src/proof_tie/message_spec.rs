@@ -78,7 +78,7 @@ fn each_step_is_one_of_the_proof() {
 #[test]
 fn the_proof_has_the_steps_of_a_candidate_outside_its_group() {
     let [request, _] = requests("handover", None);
-    let path = ["n2 asks for votes in term 1", "n1 votes for n2 in term 1", "n2 leads in term 1"];
+    let path = ["n1 asks for votes in term 1", "n0 votes for n1 in term 1", "n1 leads in term 1"];
     follow_path(&model(&request), &path).unwrap_or_else(|refusal| panic!("{refusal}"));
 }
 

@@ -68,7 +68,7 @@ fn each_round_is_steps_of_the_proof() {
 #[test]
 fn a_lost_election_is_steps_of_the_proof() {
     let [request, _] = requests("core-raft", None);
-    let path = ["n1 stands, and its requests for votes are lost", "n2 is elected by itself and n3"];
+    let path = ["n0 stands, and its requests for votes are lost", "n1 is elected by itself and n2"];
     follow_path(&Rounds::of(&request).with_lost_elections(), &path)
         .unwrap_or_else(|refusal| panic!("{refusal}"));
 }

@@ -2,15 +2,16 @@
 
 use std::fmt;
 
-use quorate_raft::{AppendOutcome, Body, EntryMeta, LogIndex, MembershipChange, Message};
+use quorate_raft::{AppendOutcome, Body, Change, EntryMeta, LogIndex, MembershipChange, Message};
 
 use super::member::Envelope;
+use super::properties::member_index;
 
 impl fmt::Display for Envelope {
     /// The contents that distinguish it from other messages between the same two members.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Message { from, term, body, .. } = &self.message;
-        write!(f, "from n{from}, in term {term}: ")?;
+        write!(f, "from n{}, in term {term}: ", member_index(*from))?;
         match body {
             Body::PreVote { last_index, last_term, .. } => {
                 write!(f, "PreVote, with a log up to entry {last_index} of term {last_term}")
@@ -70,7 +71,7 @@ fn verdict(granted: bool) -> &'static str {
     if granted { "granted" } else { "refused" }
 }
 
-/// The entries' terms and changes: `[1, 2 (add voter 5)]`.
+/// The entries' terms and changes: `[1, 2 (add voter n4)]`.
 fn write_entries(
     f: &mut fmt::Formatter<'_>,
     previous: LogIndex,
@@ -82,8 +83,21 @@ fn write_entries(
         let separator = if index > previous.0 + 1 { ", " } else { "" };
         write!(f, "{separator}{}", entry.term)?;
         if let Some((_, change)) = changes.iter().find(|(changed, _)| changed.0 == index) {
-            write!(f, " ({change})")?;
+            write!(f, " ({})", describe_change(change))?;
         }
     }
     f.write_str("]")
+}
+
+/// The core's own text has the members' ids, which count from 1, and not their names.
+fn describe_change(change: &MembershipChange) -> String {
+    if change.is_leave() {
+        return change.to_string();
+    }
+    let describe = |change: &Change| match *change {
+        Change::AddVoter(id) => format!("add voter n{}", member_index(id)),
+        Change::AddLearner(id) => format!("add learner n{}", member_index(id)),
+        Change::Remove(id) => format!("remove n{}", member_index(id)),
+    };
+    Vec::from_iter(change.changes.iter().map(describe)).join(", ")
 }

@@ -79,7 +79,7 @@ impl Scenario {
         ((0..self.servers as u64).map(member).collect(), sent)
     }
 
-    /// Whether a member may campaign next. The first candidate is always n1 if all members are
+    /// Whether a member may campaign next. The first candidate is always n0 if all members are
     /// interchangeable.
     fn can_campaign(&self, member: u8, budget: &Budget) -> bool {
         let are_interchangeable =
@@ -105,7 +105,7 @@ fn describe(members: &[&Facts]) -> String {
     let members = members.iter().enumerate().map(|(at, member)| {
         let leads = if member.leads { ", leads" } else { "" };
         let Facts { term, log, commit, .. } = member;
-        format!("n{} (term {term}{leads}) has {log}, of which {commit} committed", at + 1)
+        format!("n{at} (term {term}{leads}) has {log}, of which {commit} committed")
     });
     members.collect::<Vec<_>>().join("; ")
 }

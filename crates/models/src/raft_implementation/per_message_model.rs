@@ -218,7 +218,7 @@ impl Model for Core {
 
     fn describe_step(&self, step: Step) -> String {
         let tables = self.tables();
-        let member = format!("n{}", step.member + 1);
+        let member = format!("n{}", step.member);
         match step.event {
             Event::Message(envelope) => {
                 format!("{member} receives {}", tables.envelopes.get(envelope))

@@ -570,21 +570,21 @@ impl Model for Rounds {
         match step {
             Step::Elect { member, with } => {
                 let others = (0..self.scenario.servers).filter(|at| with >> at & 1 == 1);
-                let others: Vec<String> = others.map(|at| format!("n{}", at + 1)).collect();
+                let others: Vec<String> = others.map(|at| format!("n{at}")).collect();
                 let with = match &others[..] {
                     [] => "nobody else".to_owned(),
                     _ => others.join(" "),
                 };
-                format!("n{} is elected by itself and {with}", member + 1)
+                format!("n{member} is elected by itself and {with}")
             }
             Step::StandInVain { member, .. } => {
-                format!("n{} stands, and its requests for votes are lost", member + 1)
+                format!("n{member} stands, and its requests for votes are lost")
             }
             Step::Replicate { leader, follower } => {
-                format!("n{} replicates to n{}", leader + 1, follower + 1)
+                format!("n{leader} replicates to n{follower}")
             }
             Step::Local { member, event } => {
-                format!("n{} {}", member + 1, self.scenario.environment.describe(event))
+                format!("n{} {}", member, self.scenario.environment.describe(event))
             }
         }
     }

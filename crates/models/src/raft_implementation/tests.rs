@@ -114,7 +114,7 @@ fn redundant_first_elections_lead_only_to_renamed_states() {
             let state = *met.get(expanded as u32);
             let text = model.describe_state(&state);
             let mut members: Vec<String> =
-                text.split("; ").map(|member| member["n1".len()..].to_owned()).collect();
+                text.split("; ").map(|member| member["n0".len()..].to_owned()).collect();
             members[..2].sort();
             members[3..].sort();
             nameless.insert(members);

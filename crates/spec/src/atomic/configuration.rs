@@ -63,11 +63,10 @@ impl Group {
 }
 
 impl fmt::Display for Group {
-    /// `n1 n2 n3`, in a joint group the new voters before the old ones: `n3 n4 n5 | n1 n2 n3`.
+    /// `n0 n1 n2`, in a joint group the new voters before the old ones: `n2 n3 n4 | n0 n1 n2`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let list = |servers: Servers| {
-            let names: Vec<String> =
-                members(servers).map(|server| format!("n{}", server + 1)).collect();
+            let names: Vec<String> = members(servers).map(|server| format!("n{server}")).collect();
             names.join(" ")
         };
         f.write_str(&list(self.voters))?;

@@ -200,7 +200,7 @@ impl Atomic {
     pub fn describe(&self, state: &State) -> String {
         let servers = state.servers[..self.servers].iter().enumerate().map(|(at, server)| {
             let leads = if server.leads { ", leads" } else { "" };
-            format!("n{} (term {}{leads}) has {}", at + 1, server.term, server.log)
+            format!("n{} (term {}{leads}) has {}", at, server.term, server.log)
         });
         let servers: Vec<String> = servers.collect();
         format!("{}; committed: {}", servers.join(", "), state.committed)

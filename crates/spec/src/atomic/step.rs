@@ -87,9 +87,9 @@ impl Step {
 }
 
 impl fmt::Display for Step {
-    /// Servers are named from n1 on.
+    /// Servers are named from n0 on.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = |server: u8| format!("n{}", server + 1);
+        let name = |server: u8| format!("n{server}");
         match *self {
             Step::Elect { server, term, voters, .. } => {
                 let voters: Vec<String> = members(voters).map(|voter| name(voter as u8)).collect();

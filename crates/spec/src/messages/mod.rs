@@ -217,7 +217,7 @@ impl Messages {
             let unsynced = server.log.len() - usize::from(server.synced);
             let unsynced =
                 if unsynced > 0 { format!(", {unsynced} not written") } else { String::new() };
-            format!("n{} (term {}{role}) has {}{unsynced}", at + 1, server.term, server.log)
+            format!("n{} (term {}{role}) has {}{unsynced}", at, server.term, server.log)
         });
         let servers: Vec<String> = servers.collect();
         format!("{}; committed: {}", servers.join(", "), state.committed)

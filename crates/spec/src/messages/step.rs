@@ -118,9 +118,9 @@ impl Step {
 }
 
 impl fmt::Display for Step {
-    /// Servers are named from n1 on.
+    /// Servers are named from n0 on.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = |server: u8| format!("n{}", server + 1);
+        let name = |server: u8| format!("n{server}");
         match *self {
             Step::Stand { server, term } => {
                 write!(f, "{} asks for votes in term {term}", name(server))

@@ -14,8 +14,10 @@ use quorate_history::Error;
 use quorate_models::{Outcome, Parameter, Report, RunOptions, Trail, Verdict, replay};
 use serde::{Deserialize, Serialize};
 
+use super::format_1;
+
 /// The version of the file format. A change of meaning raises it.
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
 
 /// A path through a model to a violation.
 #[derive(Debug, Serialize, Deserialize)]
@@ -62,7 +64,11 @@ impl CounterexampleFile {
         };
         let Some(text) = files::read(file).ok().filter(is_ours) else { return Ok(None) };
         let name = file.display().to_string();
-        let trail: Self = document::read(&name, &text)?;
+        let mut trail: Self = document::read(&name, &text)?;
+        if trail.format == 1 {
+            trail.steps = trail.steps.iter().map(|step| format_1::migrate(step)).collect();
+            trail.format = 2;
+        }
         if trail.format != FORMAT {
             let what =
                 format!("{name} has format {}, and this program knows {FORMAT}", trail.format);

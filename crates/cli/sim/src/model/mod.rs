@@ -7,6 +7,7 @@
 )]
 
 pub(crate) mod counterexample;
+mod format_1;
 mod verdict_line;
 
 use std::collections::BTreeMap;

@@ -112,10 +112,10 @@ impl fmt::Display for Record {
 impl fmt::Display for Leader {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let group = if self.is_joint { " a joint group" } else { "" };
-        write!(f, "n{} leads{group} in term {}, ", self.member + 1, self.term)?;
+        write!(f, "n{} leads{group} in term {}, ", self.member, self.term)?;
         match (self.has_committed_all, self.lagging) {
             (false, _) => write!(f, "and commits nothing after entry {}", self.commit),
-            (true, Some(lagging)) => write!(f, "and n{} lacks what it commits", lagging + 1),
+            (true, Some(lagging)) => write!(f, "and n{lagging} lacks what it commits"),
             (true, None) => f.write_str("and has committed all its entries"),
         }
     }

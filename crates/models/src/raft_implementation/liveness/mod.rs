@@ -150,7 +150,7 @@ impl Model for Liveness {
         match step {
             Step::Round(step) => self.rounds.describe_step(step),
             Step::Settle(Fairness { network, quickest }) => {
-                format!("from now on {network}; n{} is the quickest to stand", quickest + 1)
+                format!("from now on {network}; n{quickest} is the quickest to stand")
             }
         }
     }

@@ -62,12 +62,12 @@ impl fmt::Display for Network {
         let Network::Faulty(server, fault) = *self else {
             return f.write_str("all stay connected");
         };
-        write!(f, "n{} ", server + 1)?;
+        write!(f, "n{server} ")?;
         match fault {
             Fault::CutOff => f.write_str("is cut off")?,
             Fault::SendsOnly => f.write_str("sends but receives nothing")?,
             Fault::ReceivesOnly => f.write_str("receives but sends nothing")?,
-            Fault::LinkedOnlyTo(peer) => write!(f, "is linked only to n{}", peer + 1)?,
+            Fault::LinkedOnlyTo(peer) => write!(f, "is linked only to n{peer}")?,
             Fault::Flaps => {
                 write!(f, "is cut off for {FLAP_TIMEOUTS} timeouts in every {}", FLAP_TIMEOUTS + 1)?
             }

@@ -18,7 +18,7 @@ fn violations(model: &str, mistake: &str) -> Vec<(&'static str, Trail)> {
 fn without_pre_vote_a_flapping_server_deposes_each_leader() {
     let found = violations("core-liveness", "skips-pre-vote");
     let [("LeaderIsElected", _), ("LeaderStays", trail)] = &found[..] else { panic!("{found:#?}") };
-    assert!(trail.steps[0].contains("n1 is cut off for 2 timeouts in every 3"), "{trail:#?}");
+    assert!(trail.steps[0].contains("n0 is cut off for 2 timeouts in every 3"), "{trail:#?}");
 }
 
 #[test]
@@ -28,14 +28,14 @@ fn without_check_quorum_a_deaf_leader_keeps_its_followers_and_commits_nothing() 
     assert_eq!(
         trail.steps,
         [
-            "n1 is elected by itself and n2",
-            "from now on n1 sends but receives nothing, and the others stay connected; n1 is the \
+            "n0 is elected by itself and n1",
+            "from now on n0 sends but receives nothing, and the others stay connected; n0 is the \
              quickest to stand",
         ]
     );
     assert_eq!(
         trail.end.lines().last(),
-        Some("timeouts 1 to 15: n1 leads in term 2, and commits nothing after entry 1")
+        Some("timeouts 1 to 15: n0 leads in term 2, and commits nothing after entry 1")
     );
 }
 
@@ -43,7 +43,7 @@ fn without_check_quorum_a_deaf_leader_keeps_its_followers_and_commits_nothing() 
 fn a_new_leader_that_stays_in_a_joint_group_misses_only_that_goal() {
     let found = violations("core-liveness-joint", "drops-auto-leave");
     let [("JointGroupIsLeft", trail)] = &found[..] else { panic!("{found:#?}") };
-    assert!(trail.end.contains("n2 leads a joint group in term 3"), "{trail:#?}");
+    assert!(trail.end.contains("n1 leads a joint group in term 3"), "{trail:#?}");
 }
 
 #[test]

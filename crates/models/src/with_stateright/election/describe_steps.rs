@@ -8,7 +8,7 @@ use crate::with_stateright::search::Narrate;
 
 impl fmt::Display for ServerId {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "n{}", self.0 + 1)
+        write!(out, "n{}", self.0)
     }
 }
 

@@ -70,7 +70,7 @@ impl Tied for Election {
 }
 
 impl Election {
-    /// The way to the model's first logs: n2 leads term 1, and n1 term 2.
+    /// The way to the model's first logs: n1 leads term 1, and n0 term 2.
     fn two_terms(&self, logs: LogShape) -> Result<SpecCluster, Refusal> {
         let mut cluster = SpecCluster::new(vec![Group::of((1 << self.servers) - 1)]);
         for (term, leader) in [(1, ServerId(1)), (2, ServerId(0))] {

@@ -54,8 +54,8 @@ pub(crate) struct LogEnd {
 pub(crate) enum LogShape {
     /// All logs are equal.
     Equal,
-    /// n2 led term 1, wrote three entries and reached n3 with one, n4 with two of them; then n1
-    /// led term 2 with its votes of n3 and n5, and wrote one entry more, which reached n5. So the
+    /// n1 led term 1, wrote three entries and reached n2 with one, n3 with two of them; then n0
+    /// led term 2 with its votes of n2 and n4, and wrote one entry more, which reached n4. So the
     /// longest log is not the most recent.
     Diverged,
 }

@@ -100,17 +100,17 @@ fn an_example_is_the_shortest_path_in_sentences() {
         panic!("a leader is elected somewhere: {report:#?}");
     };
     let logs = &example.start;
-    assert!(logs.starts_with("the logs: n1 "), "{logs}");
+    assert!(logs.starts_with("the logs: n0 "), "{logs}");
     assert_eq!(
         example.steps,
         [
-            "n1 times out: begins to write term 3 with a vote for n1, is a candidate",
-            "n1's oldest write completes: has term 3 with a vote for n1 on disk, \
+            "n0 times out: begins to write term 3 with a vote for n0, is a candidate",
+            "n0's oldest write completes: has term 3 with a vote for n0 on disk, \
              sends a vote request of term 3",
-            "n2 receives n1's vote request of term 3: begins to write term 3 with a vote for n1",
-            "n2's oldest write completes: has term 3 with a vote for n1 on disk, \
-             sends n1 a vote of term 3",
-            "n1 receives n2's vote of term 3: is elected, sends a heartbeat of term 3",
+            "n1 receives n0's vote request of term 3: begins to write term 3 with a vote for n0",
+            "n1's oldest write completes: has term 3 with a vote for n0 on disk, \
+             sends n0 a vote of term 3",
+            "n0 receives n1's vote of term 3: is elected, sends a heartbeat of term 3",
         ]
     );
 }

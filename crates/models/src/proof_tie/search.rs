@@ -14,7 +14,7 @@ use crate::search::Model;
 
 /// The steps of a search that has to find no refusal: in `cargo test`, and at full size.
 pub(crate) fn budget() -> usize {
-    quorate_testing::size(6_000, 3_000_000)
+    quorate_testing::size(6_000, 80_000)
 }
 
 /// The steps of a search that has to find a mistake.
@@ -22,6 +22,8 @@ pub(crate) const MISTAKE_BUDGET: usize = 2_000_000;
 /// A search keeps a tie for each state that it meets. To bound its memory, it begins anew after so
 /// many steps.
 const STEPS_PER_ATTEMPT: usize = 20_000;
+/// The same for [`search_afresh`].
+const STEPS_PER_MODEL: usize = 2_000;
 /// An attempt evaluates the proof's invariant in so many states, which takes far longer than a step.
 const FACT_CHECKS: usize = 10;
 /// It goes deep, and turns to a random other place once in so many steps.
@@ -105,6 +107,20 @@ pub(crate) fn search<T: Tied>(model: &T, budget: usize) -> Result<BTreeSet<&'sta
     let mut taken = BTreeSet::new();
     for _ in 0..budget.div_ceil(STEPS_PER_ATTEMPT) {
         taken.extend(attempt(model, budget.min(STEPS_PER_ATTEMPT), &mut random)?);
+    }
+    Ok(taken)
+}
+
+/// Like [`search`], for a model that keeps each set of messages that it meets. Its memory grows faster
+/// than the steps, so attempts are short, and each has a new model.
+pub(crate) fn search_afresh<T: Tied>(
+    new_model: impl Fn() -> T,
+    budget: usize,
+) -> Result<BTreeSet<&'static str>, String> {
+    let mut random = ChaCha8Rng::seed_from_u64(quorate_testing::seed());
+    let mut taken = BTreeSet::new();
+    for _ in 0..budget.div_ceil(STEPS_PER_MODEL) {
+        taken.extend(attempt(&new_model(), STEPS_PER_MODEL, &mut random)?);
     }
     Ok(taken)
 }

@@ -4,7 +4,7 @@ use quorate_proof::tie::{Log, Promise, Refusal, Shipped, Tie};
 use quorate_raft::{AppendOutcome, Body, Message, Raft};
 
 use super::requests;
-use super::search::{TiedModel, budget, follow_path, search};
+use super::search::{TiedModel, budget, follow_path, search, search_afresh};
 use crate::raft_implementation::happenings::{Happening, Shown};
 use crate::raft_implementation::per_message_model::Core;
 use crate::raft_implementation::per_round_model::Rounds;
@@ -77,7 +77,7 @@ fn a_lost_election_is_steps_of_the_proof() {
 fn each_event_is_steps_of_the_proof() {
     for request in ["core-messages", "core-handover"].into_iter().flat_map(|it| requests(it, None))
     {
-        let taken = search(&Core::of(&request), budget());
+        let taken = search_afresh(|| Core::of(&request), budget());
         let taken = taken.unwrap_or_else(|refusal| panic!("{request:?}: {refusal}"));
         assert!(taken.contains("win"), "{request:?}: {taken:?}");
     }

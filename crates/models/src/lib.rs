@@ -10,6 +10,7 @@
 //! | `default_search` | what a run searches if it names no size |
 //! | `atomic_spec`, `message_spec` | the models of the specification, which is in the crate `spec` |
 //! | `raft_implementation` | the models of the shipped core, for safety and for liveness |
+//! | `frames` | a path as the picture of a cluster shows it |
 //! | `search` | our own search and random walks, for all of these |
 //! | `with_stateright` | the model `election`, and the Explorer (feature `stateright`) |
 //!
@@ -22,6 +23,7 @@
 
 mod atomic_spec;
 mod default_search;
+mod frames;
 mod interner;
 mod message_spec;
 #[cfg(test)]
@@ -37,6 +39,10 @@ mod size_parameter;
 mod with_stateright;
 
 pub use default_search::{DefaultSearch, Extent};
+#[doc(hidden)]
+pub use frames::{Frame, Frames};
+#[doc(hidden)]
+pub use registry::frames;
 pub use registry::{Checks, Error, ModelInfo, explore, registry, replay, run, run_each};
 pub use report::{Expectation, Outcome, PropertyReport, Replay, Report, Trail, Verdict};
 pub use run_options::{Planted, RunOptions};

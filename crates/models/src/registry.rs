@@ -4,6 +4,7 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use crate::default_search::{DefaultSearch, Extent, enclosing_sizes};
+use crate::frames::Frames;
 use crate::raft_implementation::liveness::Liveness;
 use crate::raft_implementation::per_message_model::Core;
 use crate::raft_implementation::per_round_model::Rounds;
@@ -52,6 +53,10 @@ trait Runner: fmt::Debug + Send + Sync {
         Err(Error::NeedsStateright)
     }
 
+    fn frames(&self, _: &Request, _: &[String], _violated: Option<&str>) -> Result<Frames, Error> {
+        Err(Error::NeedsStateright)
+    }
+
     /// Serves the Explorer until the process ends.
     fn explore(&self, _: &Request, _: SocketAddr) -> Result<(), Error> {
         Err(Error::NeedsStateright)
@@ -76,6 +81,16 @@ impl<M: Model> Runner for Searched<M> {
         Ok(search::replay(&(self.0)(request), steps))
     }
 
+    fn frames(
+        &self,
+        request: &Request,
+        steps: &[String],
+        violated: Option<&str>,
+    ) -> Result<Frames, Error> {
+        let model = (self.0)(request);
+        Ok(model.frames(&search::follow(&model, steps), violated))
+    }
+
     #[cfg(feature = "stateright")]
     fn explore(&self, request: &Request, address: SocketAddr) -> Result<(), Error> {
         with_stateright::explore((self.0)(request), address)
@@ -98,6 +113,15 @@ impl Runner for Election {
 
     fn replay(&self, request: &Request, steps: &[String]) -> Result<Replay, Error> {
         Ok(election::replay(request, steps))
+    }
+
+    fn frames(
+        &self,
+        request: &Request,
+        steps: &[String],
+        violated: Option<&str>,
+    ) -> Result<Frames, Error> {
+        Ok(election::frames(request, steps, violated))
     }
 
     fn explore(&self, request: &Request, address: SocketAddr) -> Result<(), Error> {
@@ -487,17 +511,22 @@ pub fn explore(name: &str, options: &RunOptions, address: SocketAddr) -> Result<
 /// Like [`run`].
 pub fn replay(name: &str, options: &RunOptions, steps: &[String]) -> Result<Replay, Error> {
     let model = find(name)?;
-    let replay = |options: &RunOptions| model.runner.replay(&model.request(options)?, steps);
-    // Without sizes, the steps may be those of any default search.
-    if options.sizes.is_empty() {
-        for search in model.default_searches() {
-            let replayed = replay(&search.options(options))?;
-            if replayed.possible.is_none() {
-                return Ok(replayed);
-            }
-        }
-    }
-    replay(&model.with_one_size(options))
+    model.runner.replay(&model.request_for(steps, options)?, steps)
+}
+
+/// The picture of those steps that [`replay`] can take. `violated` is the property that they break,
+/// if any.
+///
+/// # Errors
+/// Like [`run`].
+pub fn frames(
+    name: &str,
+    options: &RunOptions,
+    steps: &[String],
+    violated: Option<&str>,
+) -> Result<Frames, Error> {
+    let model = find(name)?;
+    model.runner.frames(&model.request_for(steps, options)?, steps, violated)
 }
 
 fn find(name: &str) -> Result<&'static ModelInfo, Error> {
@@ -526,6 +555,19 @@ impl ModelInfo {
             options.sizes = enclosing_sizes(&self.default_searches());
         }
         options
+    }
+
+    /// Without sizes, the steps may be those of any default search.
+    fn request_for(&self, steps: &[String], options: &RunOptions) -> Result<Request, Error> {
+        if options.sizes.is_empty() {
+            for search in self.default_searches() {
+                let request = self.request(&search.options(options))?;
+                if self.runner.replay(&request, steps)?.possible.is_none() {
+                    return Ok(request);
+                }
+            }
+        }
+        self.request(&self.with_one_size(options))
     }
 
     fn request(&self, options: &RunOptions) -> Result<Request, Error> {

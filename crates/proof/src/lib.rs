@@ -23,6 +23,7 @@ mod theory;
 pub mod tie;
 mod tokens;
 
+pub use self::counterexample::Counterexample;
 pub use self::mistakes::Mistake;
 pub use self::obligations::{Obligation, Proof};
 pub use self::small_search::SmallSearch;

@@ -5,7 +5,7 @@
 //! script asks only for truth values, since solvers print their models in different ways.
 
 use crate::claim::Claim;
-use crate::counterexample;
+use crate::counterexample::{self, Counterexample};
 use crate::evaluation::{Element, Sizes};
 use crate::formula::Sort;
 use crate::smt_lib::{application, element};
@@ -68,10 +68,10 @@ impl<'a> SmallSearch<'a> {
         lines.join("\n")
     }
 
-    /// Describes the counterexample in a solver's output, in lines. `None` if it has none, or one that
+    /// The counterexample in a solver's output. `None` if it has none, or one that
     /// turns out to be no counterexample when it is evaluated here.
     #[must_use]
-    pub fn read(&self, output: &str) -> Option<Vec<String>> {
+    pub fn read(&self, output: &str) -> Option<Counterexample> {
         let words = output.strip_prefix("sat")?.split([' ', '(', ')', '\n', '\r']);
         let mut answers = words.filter_map(|word| word.parse::<bool>().ok());
         let mut next = |sort| -> Option<Element> {

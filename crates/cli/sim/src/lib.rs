@@ -7,6 +7,7 @@
 
 mod mistake_arg;
 mod model;
+mod picture_file;
 mod prove;
 mod replay_and_shrink;
 mod sim;

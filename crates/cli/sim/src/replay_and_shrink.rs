@@ -6,7 +6,6 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::{repro, subject};
 use quorate_history::Error;
-use quorate_history::user_text::shell_path;
 use quorate_sim::repro::is_steered;
 use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::{Schedule, Steered};
@@ -21,9 +20,7 @@ pub fn replay(args: &RunArgs, mistake: &MistakeArg, output: &Output) -> Result<E
     if args.seed.is_none() && args.what.exists() {
         mistake.refuse()?;
         if let Some(counterexample) = CounterexampleFile::read(&args.what)? {
-            let Some(out) = &args.out else { return counterexample.replay(&name, output) };
-            let what = format!("{name} is a model's counterexample, and leaves no files");
-            return Err(Error::with_remedy(what, format!("leave out --out {}", shell_path(out))));
+            return counterexample.replay(&name, args.out.as_deref(), output);
         }
     }
     let file = repro_file(&args.what);

@@ -74,6 +74,22 @@ fn a_planted_mistake_is_shown_step_by_step_and_replay_follows_its_counterexample
 }
 
 #[test]
+fn a_search_and_a_replay_write_the_same_page_and_a_sound_search_writes_none() {
+    let workdir = Workdir::new();
+    let args = "model joint --mistake joint-only-new --out two.toml --page two.html";
+    let found = workdir.run(args).expect_code(1).stderr;
+    assert!(found.ends_with("to see it: open two.html\n"), "{found}");
+    let page = workdir.read("two.html");
+    assert!(page.contains("model joint, 2 terms, 3 entries, with the mistake joint-only-new"));
+    workdir.run("replay two.toml --out again").expect_code(1);
+    assert!(workdir.read("again/index.html") == page, "the pages differ");
+
+    let sound = workdir.run("model raft --terms 2 --page none.html").expect_code(0).stderr;
+    assert_eq!(sound, "no counterexample: nothing is written to none.html\n");
+    assert!(!workdir.join("none.html").exists());
+}
+
+#[test]
 fn a_counterexample_of_format_1_replays_with_the_names_of_today() {
     let workdir = Workdir::new();
     let old = r#"

@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use flate2::read::GzDecoder;
 use quorate_testing::{need_programs, require, seed, size};
 use serde_json::{Value, json};
 
@@ -75,6 +78,32 @@ fn a_second_vote_is_shown_as_one_step_by_either_solver() {
         let (_, facts) = text.split_once("The claim fails where:").expect("it names the facts");
         assert_eq!(facts.matches(" votes for n").count(), 2, "{text}");
     }
+}
+
+/// The picture in the page of the obligation that a mistake breaks.
+fn picture(mistake: &str) -> Value {
+    let workdir = Workdir::new();
+    workdir.run(&format!("prove --solver z3 --mistake {mistake} --page p.html")).expect_code(1);
+    let page = workdir.read("p.html");
+    // Gzip in base64 begins like this.
+    let packed = page.split(['<', '>']).map(str::trim).find(|text| text.starts_with("H4sI"));
+    let packed = STANDARD.decode(packed.expect("the page has data")).expect("it is base64");
+    let data: Value = serde_json::from_reader(GzDecoder::new(&packed[..])).expect("it is JSON");
+    data["picture"].clone()
+}
+
+#[test]
+fn the_page_has_two_frames_for_a_step_and_one_for_a_lemma() {
+    require!(need_programs(&["z3"]));
+    let step = picture("votes-twice");
+    assert_eq!(step["frames"]["step"], json!([0, 1]));
+    assert_eq!(step["violation"]["frame"], 1);
+    assert_ne!(step["violation"]["members"], json!([]));
+
+    let lemma = picture("joint-only-new");
+    assert_eq!(lemma["frames"]["step"], json!([0]));
+    let members = lemma["members"].as_array().expect("a list");
+    assert!(members.iter().any(|states| states[0]["group"]["outgoing"] != json!([])), "{lemma}");
 }
 
 #[test]

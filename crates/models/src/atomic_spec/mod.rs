@@ -1,8 +1,11 @@
 //! Models of the specification with atomic steps: one fixed group, and three with changes of the
 //! group.
 
+mod frames;
+
 use quorate_spec::atomic::{ALWAYS, Atomic, Mistake, Packed, State, Step};
 
+use crate::frames::{Frames, Path};
 use crate::raft_configurations::Groups;
 use crate::run_options::Request;
 use crate::search::Model;
@@ -73,6 +76,10 @@ impl Model for Atomic {
 
     fn describe_state(&self, state: &State) -> String {
         Atomic::describe(self, state)
+    }
+
+    fn frames(&self, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
+        frames::of(self, path, violated)
     }
 }
 

@@ -1,7 +1,10 @@
 //! Models of the specification message by message.
 
+mod frames;
+
 use quorate_spec::messages::{ALWAYS, Messages, Mistake, Packed, State, Step};
 
+use crate::frames::{Frames, Path};
 use crate::raft_configurations::Groups;
 use crate::run_options::Request;
 use crate::search::Model;
@@ -70,6 +73,10 @@ impl Model for Messages {
 
     fn describe_state(&self, state: &State) -> String {
         Messages::describe(self, state)
+    }
+
+    fn frames(&self, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
+        frames::of(self, path, violated)
     }
 }
 

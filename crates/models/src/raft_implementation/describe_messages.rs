@@ -10,9 +10,23 @@ use super::properties::member_index;
 impl fmt::Display for Envelope {
     /// The contents that distinguish it from other messages between the same two members.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Message { from, term, body, .. } = &self.message;
-        write!(f, "from n{}, in term {term}: ", member_index(*from))?;
-        match body {
+        let Message { from, term, .. } = &self.message;
+        write!(f, "from n{}, in term {term}: {}", member_index(*from), self.contents())
+    }
+}
+
+impl Envelope {
+    /// The message without its sender and its term.
+    pub(super) fn contents(&self) -> impl fmt::Display {
+        Contents(&self.message.body)
+    }
+}
+
+struct Contents<'a>(&'a Body);
+
+impl fmt::Display for Contents<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
             Body::PreVote { last_index, last_term, .. } => {
                 write!(f, "PreVote, with a log up to entry {last_index} of term {last_term}")
             }

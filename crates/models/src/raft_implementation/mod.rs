@@ -15,6 +15,7 @@ mod packed_log;
 pub(crate) mod per_message_model;
 pub(crate) mod per_round_model;
 mod properties;
+mod replica;
 #[cfg(test)]
 mod tests;
 

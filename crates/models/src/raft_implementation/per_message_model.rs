@@ -17,7 +17,8 @@ use super::happenings::{Happening, Shown};
 use super::intern_tables::{Address, Event, Tables};
 use super::member::LocalEvent;
 use super::properties::{self, Facts, History};
-use super::{MAX_MEMBERS, Scenario, describe};
+use super::{MAX_MEMBERS, Scenario, describe, replica};
+use crate::frames::{Flight, Frames, Path};
 use crate::raft_configurations::Groups;
 use crate::run_options::Request;
 use crate::search::Model;
@@ -235,6 +236,28 @@ impl Model for Core {
 
     fn describe_state(&self, state: &State) -> String {
         describe(&self.facts(&self.tables(), state))
+    }
+
+    fn frames(&self, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
+        let tables = self.tables();
+        let members = |_: &[Step], state: &State| {
+            let numbers = state.members[..self.scenario.servers].iter();
+            numbers.map(|number| replica::of(&tables.members.get(*number).raft)).collect()
+        };
+        let flight = |&number: &u32| {
+            let Address { from, to, .. } = tables.addresses[number as usize];
+            let lacks = |state: &&State| !tables.networks.get(state.network).contains(&number);
+            let deliveries = [Event::Message(number), Event::AfterTimeout(number)];
+            Flight {
+                from,
+                to,
+                text: tables.envelopes.get(number).contents().to_string(),
+                sent: path.states.iter().take_while(lacks).count(),
+                received: path.steps.iter().rposition(|step| deliveries.contains(&step.event)),
+            }
+        };
+        let flights = Vec::from_iter(tables.networks.get(path.end().network).iter().map(flight));
+        path.to_frames(members, &flights, violated)
     }
 
     fn release_memory(&mut self) {

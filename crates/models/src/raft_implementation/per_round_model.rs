@@ -23,7 +23,8 @@ use super::member::{Envelope, Environment, LocalEvent, Member};
 use super::packed_log::Entries;
 use super::properties::member_index;
 use super::properties::{self, Facts, History};
-use super::{MAX_MEMBERS, Scenario, describe};
+use super::{MAX_MEMBERS, Scenario, describe, replica};
+use crate::frames::{Frames, Path};
 use crate::interner::{FoldMap, Interner};
 use crate::raft_configurations::Groups;
 use crate::run_options::Request;
@@ -591,6 +592,14 @@ impl Model for Rounds {
 
     fn describe_state(&self, state: &State) -> String {
         describe(&self.facts(&self.tables(), state))
+    }
+
+    fn frames(&self, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
+        path.to_frames(
+            |_, state| self.cores(state).iter().map(replica::of).collect(),
+            &[],
+            violated,
+        )
     }
 }
 

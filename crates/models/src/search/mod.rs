@@ -12,6 +12,7 @@ mod random_walk;
 use std::fmt::Debug;
 use std::hash::Hash;
 
+use crate::frames::{Frames, Path};
 use crate::report::{Expectation, PropertyReport, Replay, Report, Trail, Verdict};
 use crate::run_options::{Request, RunOptions};
 
@@ -67,6 +68,8 @@ pub(crate) trait Model: Sized + Send + Sync + 'static {
     fn preface(&self) -> String;
     fn describe_step(&self, step: Self::Step) -> String;
     fn describe_state(&self, state: &Self::State) -> String;
+    /// The picture of a path, whose last state may violate a property.
+    fn frames(&self, path: &Path<Self::Step, Self::State>, violated: Option<&str>) -> Frames;
     /// A walk calls this before it starts again: no state but the initial one is needed any more.
     fn release_memory(&mut self) {}
 }
@@ -82,23 +85,30 @@ pub(crate) fn run<M: Model>(request: &Request, model: M, options: &RunOptions) -
 
 /// Takes the steps with these descriptions, as long as they are possible.
 pub(crate) fn replay<M: Model>(model: &M, steps: &[String]) -> Replay {
-    let mut state = model.initial();
-    let (mut taken, mut possible) = (0, None);
-    for step in steps {
+    let path = follow(model, steps);
+    let (state, taken) = (path.end(), path.steps.len());
+    let possible = (taken < steps.len()).then(|| {
         let mut next = Vec::new();
-        model.steps(&state, &mut next);
-        let Some(at) = next.iter().position(|(other, _)| model.describe_step(*other) == *step)
-        else {
-            possible = Some(next.iter().map(|(other, _)| model.describe_step(*other)).collect());
-            break;
-        };
-        state = next.swap_remove(at).1;
-        taken += 1;
-    }
+        model.steps(state, &mut next);
+        next.iter().map(|(step, _)| model.describe_step(*step)).collect()
+    });
     let properties = model.always();
-    let broken = if possible.is_none() { model.violations(&state) } else { 0 };
+    let broken = if possible.is_none() { model.violations(state) } else { 0 };
     let violated = bits(broken).map(|property| properties[property]).collect();
-    Replay { taken, possible, properties, violated, end: model.describe_state(&state) }
+    Replay { taken, possible, properties, violated, end: model.describe_state(state) }
+}
+
+/// The path of the steps with these descriptions, up to the first that is not possible.
+pub(crate) fn follow<M: Model>(model: &M, steps: &[String]) -> Path<M::Step, M::State> {
+    let mut path = Path::new(model.preface(), model.initial());
+    for text in steps {
+        let mut next = Vec::new();
+        model.steps(path.end(), &mut next);
+        let found = next.into_iter().find(|(step, _)| model.describe_step(*step) == *text);
+        let Some((step, after)) = found else { break };
+        path.push(text.clone(), step, after);
+    }
+    path
 }
 
 /// The number of expanded states between two calls of the caller's `stop`.

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
+use crate::frames::Path;
 use crate::report::{Expectation, PropertyReport, Replay, Report, Trail, Verdict};
 use crate::run_options::{Request, RunOptions};
 
@@ -79,35 +80,47 @@ where
     }
 }
 
-/// Takes the steps with these descriptions, as long as they are possible, from the initial state
-/// that allows most of them.
+/// Takes the steps with these descriptions, as long as they are possible.
 pub(crate) fn replay<M: Narrate>(model: &M, steps: &[String]) -> Replay {
-    let replays = model.init_states().into_iter().map(|state| replay_from(model, state, steps));
-    replays
-        .max_by_key(|replay| (replay.taken, replay.violated.len()))
+    replay_of(model, &follow(model, steps), steps)
+}
+
+/// The path of the steps with these descriptions, from the initial state that allows most of them.
+pub(crate) fn follow<M: Narrate>(model: &M, steps: &[String]) -> Path<M::Action, M::State> {
+    let paths = model.init_states().into_iter().map(|state| follow_from(model, state, steps));
+    paths
+        .max_by_key(|path| (path.steps.len(), replay_of(model, path, steps).violated.len()))
         .expect("a model begins somewhere")
 }
 
-fn replay_from<M: Narrate>(model: &M, mut state: M::State, steps: &[String]) -> Replay {
-    let (mut taken, mut possible) = (0, None);
-    for step in steps {
-        let next = model.next_steps(&state).into_iter();
-        let described = next.map(|(action, after)| (model.narrate(&state, &action, &after), after));
-        let mut described: Vec<(String, M::State)> = described.collect();
-        let Some(at) = described.iter().position(|(other, _)| other == step) else {
-            possible = Some(described.into_iter().map(|(other, _)| other).collect());
-            break;
-        };
-        state = described.swap_remove(at).1;
-        taken += 1;
+fn follow_from<M: Narrate>(
+    model: &M,
+    state: M::State,
+    steps: &[String],
+) -> Path<M::Action, M::State> {
+    let mut path = Path::new(model.describe(&state), state);
+    for text in steps {
+        let mut next = model.next_steps(path.end()).into_iter();
+        let found = next.find(|(action, after)| model.narrate(path.end(), action, after) == *text);
+        let Some((action, after)) = found else { break };
+        path.push(text.clone(), action, after);
     }
+    path
+}
+
+fn replay_of<M: Narrate>(model: &M, path: &Path<M::Action, M::State>, steps: &[String]) -> Replay {
+    let (state, taken) = (path.end(), path.steps.len());
+    let possible = (taken < steps.len()).then(|| {
+        let next = model.next_steps(state);
+        next.iter().map(|(action, after)| model.narrate(state, action, after)).collect()
+    });
     let always = |property: &Property<M>| property.expectation == stateright::Expectation::Always;
     let properties: Vec<Property<M>> = model.properties().into_iter().filter(always).collect();
     let breaks =
-        |property: &&Property<M>| possible.is_none() && !(property.condition)(model, &state);
+        |property: &&Property<M>| possible.is_none() && !(property.condition)(model, state);
     let violated = properties.iter().filter(breaks).map(|property| property.name).collect();
     let properties = properties.iter().map(|property| property.name).collect();
-    Replay { taken, possible, properties, violated, end: model.describe(&state) }
+    Replay { taken, possible, properties, violated, end: model.describe(state) }
 }
 
 fn report_of<M: Model>(

@@ -11,10 +11,15 @@ use quorate_cli_core::output::{Output, Paint};
 use quorate_engine::document;
 use quorate_engine::files;
 use quorate_history::Error;
-use quorate_models::{Outcome, Parameter, Report, RunOptions, Trail, Verdict, replay};
+use quorate_models::{
+    Outcome, Parameter, Report, RunOptions, Sizes, Trail, Verdict, frames, replay,
+};
+use quorate_page::picture::Caption;
 use serde::{Deserialize, Serialize};
 
 use super::format_1;
+use super::verdict_line::format_sizes;
+use crate::picture_file;
 
 /// The version of the file format. A change of meaning raises it.
 const FORMAT: u32 = 2;
@@ -77,8 +82,7 @@ impl CounterexampleFile {
         Ok(Some(trail))
     }
 
-    /// Replays the steps, and reports whether they still lead to the violation.
-    pub(crate) fn replay(&self, name: &str, output: &Output) -> Result<Exit, Error> {
+    fn options(&self) -> Result<RunOptions, Error> {
         let size = |(name, size): (&String, &u8)| {
             let parameter = Parameter::ALL.into_iter().find(|known| known.to_string() == *name);
             parameter.map(|parameter| (parameter, *size)).ok_or_else(|| {
@@ -86,11 +90,60 @@ impl CounterexampleFile {
                 Error::new(format!("no model has a size {name:?}: there are {known}"))
             })
         };
-        let options = RunOptions {
+        Ok(RunOptions {
             sizes: self.sizes.iter().map(size).collect::<Result<_, _>>()?,
             mistake: self.mistake.clone(),
             ..RunOptions::default()
+        })
+    }
+
+    /// Writes the page of those steps that are possible.
+    pub(crate) fn write_page(&self, file: &Path, output: &Output) -> Result<(), Error> {
+        let failed = |error: quorate_models::Error| Error::new(error.to_string());
+        let options = self.options()?;
+        let replayed = replay(&self.model, &options, &self.steps).map_err(failed)?;
+        let violated = replayed.violated.iter().find(|name| **name == self.violation);
+        let violated = violated.or(replayed.violated.first()).copied();
+        let frames = frames(&self.model, &options, &self.steps, violated).map_err(failed)?;
+        // A fair run has many frames after the step that says what is wrong with the network.
+        let has_fair_run = frames.all.len() > replayed.taken + 1;
+        let network = has_fair_run.then(|| frames.all[replayed.taken].step.clone());
+        let mut picture = picture_file::picture_of(frames.all[0].members.len());
+        for frame in frames.all {
+            picture.push(&frame.step, frame.members, &frame.messages);
+        }
+        if violated.is_some() {
+            picture.end_with_violation(frames.blamed);
+        }
+        let verdict = match (violated, self.steps.get(replayed.taken)) {
+            (Some(property), _) => format!("{property} is violated"),
+            (None, Some(next)) => format!("The next step is not possible: {next}"),
+            (None, None) => format!("{} is not violated any more", self.violation),
         };
+        let caption = Caption {
+            title: self.title(&options.sizes),
+            sentences: [verdict].into_iter().chain(network).collect(),
+            is_sound: replayed.outcome() == Outcome::Sound,
+        };
+        picture_file::write(&picture, &caption, file, output)
+    }
+
+    fn title(&self, sizes: &Sizes) -> String {
+        let sizes = (!sizes.is_empty()).then(|| format_sizes(sizes));
+        let mistake = self.mistake.as_ref().map(|name| format!("with the mistake {name}"));
+        let parts = [Some(format!("model {}", self.model)), sizes, mistake];
+        Vec::from_iter(parts.into_iter().flatten()).join(", ")
+    }
+
+    /// Replays the steps, and reports whether they still lead to the violation. Their page goes into
+    /// the folder `out`.
+    pub(crate) fn replay(
+        &self,
+        name: &str,
+        out: Option<&Path>,
+        output: &Output,
+    ) -> Result<Exit, Error> {
+        let options = self.options()?;
         let replayed = replay(&self.model, &options, &self.steps)
             .map_err(|error| Error::new(format!("{name}: {error}")))?;
         if !replayed.properties.contains(&self.violation.as_str()) || self.steps.is_empty() {
@@ -116,6 +169,11 @@ impl CounterexampleFile {
             });
         } else {
             output.data(self.format_text(&replayed, output.paint()));
+        }
+        match out {
+            Some(folder) => self.write_page(&folder.join("index.html"), output)?,
+            None if replayed.violated.is_empty() => {}
+            None => output.message("to see it as a picture, add --out DIR"),
         }
         Ok(exit_of(replayed.outcome()))
     }

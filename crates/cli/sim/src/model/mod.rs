@@ -38,6 +38,7 @@ use serde::Serialize;
 
 use self::counterexample::{CounterexampleFile, name_of};
 use self::verdict_line::format_sizes;
+use crate::picture_file;
 
 /// More states do not fit in the memory of many machines.
 const DEFAULT_MAX_STATES: u64 = 10_000_000;
@@ -51,7 +52,7 @@ Examples:
   quorate model
   quorate model election --servers 5 --for 10m --jobs 2
   quorate model election --serve localhost:3000
-  quorate model core-liveness --mistake skips-pre-vote
+  quorate model core-liveness --mistake skips-pre-vote --page flapping.html
   quorate model core-rivals --elections 2 --out counterexample.toml";
 
 #[derive(Debug, Args)]
@@ -105,6 +106,9 @@ pub struct ModelArgs {
     /// Write the counterexample, if there is one, to this file; 'quorate replay' follows it again
     #[arg(long, value_name = "FILE", requires = "name")]
     pub(crate) out: Option<PathBuf>,
+    /// Write the counterexample, if there is one, as a web page with the cluster after each step
+    #[arg(long, value_name = "FILE", requires = "name")]
+    pub(crate) page: Option<PathBuf>,
     /// Serve the model as a web page to step through, on HOST:PORT or a port of localhost
     /// [default: a free port of this machine]
     #[arg(
@@ -115,7 +119,7 @@ pub struct ModelArgs {
         default_missing_value = "127.0.0.1:0",
         value_parser = parse_address,
         requires = "name",
-        conflicts_with_all = ["time_limit", "states", "jobs", "walk", "out"]
+        conflicts_with_all = ["time_limit", "states", "jobs", "walk", "out", "page"]
     )]
     pub(crate) serve: Option<SocketAddr>,
 }
@@ -179,23 +183,27 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
             quorate()
         ));
     }
-    if let Some(file) = &args.out {
-        let file_name = file.display();
-        match CounterexampleFile::of(report) {
-            Some(trail) => {
-                trail.write(file)?;
-                output.message(format_args!(
-                    "to replay it: {} replay {}",
-                    quorate(),
-                    shell_path(file)
-                ));
-            }
-            None => {
-                output.message(format_args!("no counterexample: nothing is written to {file_name}"))
-            }
-        }
-    }
+    write_files(args, report, output)?;
     Ok(counterexample::exit_of(report.outcome()))
+}
+
+fn write_files(args: &ModelArgs, report: &Report, output: &Output) -> Result<(), Error> {
+    let Some(trail) = CounterexampleFile::of(report) else {
+        for file in args.out.iter().chain(&args.page) {
+            let file = file.display();
+            output.message(format_args!("no counterexample: nothing is written to {file}"));
+        }
+        return Ok(());
+    };
+    if let Some(file) = &args.out {
+        trail.write(file)?;
+        output.message(format_args!("to replay it: {} replay {}", quorate(), shell_path(file)));
+    }
+    match &args.page {
+        Some(file) => trail.write_page(file, output)?,
+        None => output.message(picture_file::HINT),
+    }
+    Ok(())
 }
 
 /// The messages of the crate `models` include their remedy.

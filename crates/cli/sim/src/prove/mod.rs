@@ -6,6 +6,7 @@
 )]
 
 mod mistake_flag;
+mod page;
 mod report;
 mod solver;
 
@@ -27,6 +28,7 @@ use quorate_proof::{Mistake, Obligation, Proof};
 
 use self::report::Report;
 use self::solver::{Decision, Solver};
+use crate::picture_file;
 
 /// With a mistake, the first tries at an obligation are this short. Most take a tenth of a second.
 const FIRST_TRIES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(8)];
@@ -35,6 +37,7 @@ const EXAMPLES: &str = "\
 Examples:
   quorate prove
   quorate prove --mistake joint-only-new
+  quorate prove --mistake votes-twice --page failed.html
   quorate prove --out queries";
 
 #[derive(Debug, Args)]
@@ -55,6 +58,10 @@ pub struct ProveArgs {
     /// Write each obligation into this directory as SMT-LIB, and run no solver
     #[arg(long, value_name = "DIR", conflicts_with_all = ["solver", "solver_timeout", "jobs"])]
     out: Option<PathBuf>,
+    /// Write the counterexample, if there is one, as a web page with the cluster before and after
+    /// the step
+    #[arg(long, value_name = "FILE", conflicts_with = "out")]
+    page: Option<PathBuf>,
 }
 
 pub(crate) fn run(args: &ProveArgs, output: &Output) -> Result<Exit, Error> {
@@ -75,11 +82,26 @@ pub(crate) fn run(args: &ProveArgs, output: &Output) -> Result<Exit, Error> {
     let jobs = args.jobs.or(thread::available_parallelism().ok()).unwrap_or(NonZeroUsize::MIN);
     let start = Instant::now();
     let decisions = decide_all(&obligations, jobs, &|it| solver.decide(it, &limits))?;
-    let report = Report::new(solver, args.mistake, &obligations, decisions, start.elapsed());
+    let report = Report::new(solver, args.mistake, &obligations, &decisions, start.elapsed());
     if output.is_json() {
         output.json(&report);
     } else {
         output.data(report.to_text(&proof, output.paint()));
+    }
+    let refuted = obligations.iter().zip(&decisions).find_map(|(it, decision)| match decision {
+        Decision::Refuted(example) => Some((it, example.as_ref()?)),
+        Decision::Proved | Decision::Undecided => None,
+    });
+    match (refuted, &args.page) {
+        (Some((obligation, example)), Some(file)) => {
+            page::write(args.mistake, obligation, example, file, output)?;
+        }
+        (Some(_), None) => output.message(picture_file::HINT),
+        (None, Some(file)) => {
+            let file = file.display();
+            output.message(format_args!("no counterexample: nothing is written to {file}"));
+        }
+        (None, None) => {}
     }
     Ok(report.exit())
 }

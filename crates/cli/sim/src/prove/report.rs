@@ -46,7 +46,7 @@ impl<'a> Report<'a> {
         solver: Solver,
         mistake: Option<&Mistake>,
         obligations: &'a [Obligation<'a>],
-        decisions: Vec<Decision>,
+        decisions: &[Decision],
         took: Duration,
     ) -> Report<'a> {
         let mut proved = 0;
@@ -56,11 +56,11 @@ impl<'a> Report<'a> {
             match decision {
                 Decision::Proved => proved += 1,
                 Decision::Undecided => undecided.push(obligation.name.as_str()),
-                Decision::Refuted(lines) => {
+                Decision::Refuted(example) => {
                     failed = Some(Failed {
                         obligation: &obligation.name,
                         claim: obligation.meaning,
-                        counterexample: lines.unwrap_or_default(),
+                        counterexample: example.iter().flat_map(|it| it.lines.clone()).collect(),
                     });
                 }
             }

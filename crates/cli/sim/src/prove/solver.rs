@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use quorate_history::Error;
-use quorate_proof::Obligation;
+use quorate_proof::{Counterexample, Obligation};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Solver {
@@ -17,8 +17,8 @@ pub(super) enum Solver {
 #[derive(Debug)]
 pub(super) enum Decision {
     Proved,
-    /// With the lines of a counterexample, if there is a small one.
-    Refuted(Option<Vec<String>>),
+    /// With a counterexample, if there is a small one.
+    Refuted(Option<Counterexample>),
     Undecided,
 }
 
@@ -73,7 +73,7 @@ impl Solver {
         self,
         obligation: &Obligation<'_>,
         limit: Duration,
-    ) -> Result<Option<Vec<String>>, Error> {
+    ) -> Result<Option<Counterexample>, Error> {
         for search in obligation.small_searches() {
             let output = self.run(&search.to_smt_lib(), limit)?;
             if !output.starts_with("unsat") {

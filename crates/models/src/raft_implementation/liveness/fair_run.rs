@@ -73,6 +73,10 @@ impl FairRun {
         latest.map(|leader| self.report_on(leader))
     }
 
+    pub(super) fn cores(&self) -> &[Raft] {
+        &self.cores
+    }
+
     fn report_on(&self, leader: u8) -> Leader {
         let core = self.core(leader);
         let group = core.membership().current();

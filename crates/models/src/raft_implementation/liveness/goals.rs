@@ -3,6 +3,7 @@
 //! Terms and logs grow without bound, so no search can follow a run for ever. "Eventually, and from
 //! then on" therefore has two bounds: [`TIMEOUTS_TO_RECOVER`] and [`TIMEOUTS_TO_LAST`].
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use quorate_raft::{LogIndex, Term};
@@ -86,18 +87,27 @@ impl Record {
 
     /// The first goal that the last timeouts do not meet.
     pub(super) fn missed(&self) -> Option<Goal> {
-        let last = &self.0[self.0.len() - TIMEOUTS_TO_LAST..];
-        Goal::ALL.into_iter().find(|goal| !goal.is_met(last))
+        Goal::ALL.into_iter().find(|goal| !goal.is_met(self.last()))
     }
+
+    /// The leaders of the last timeouts, and the members that lag behind them.
+    pub(super) fn blamed(&self) -> Vec<u32> {
+        let members = self.last().iter().flatten().flat_map(|it| [Some(it.member), it.lagging]);
+        BTreeSet::from_iter(members.flatten()).into_iter().map(u32::from).collect()
+    }
+
+    fn last(&self) -> &[Timeout] {
+        &self.0[self.0.len() - TIMEOUTS_TO_LAST..]
+    }
+}
+
+pub(super) fn describe(timeout: &Timeout) -> String {
+    timeout.map_or_else(|| "nobody leads".to_owned(), |leader| leader.to_string())
 }
 
 impl fmt::Display for Record {
     /// A line for each stretch of timeouts that end alike.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let describe = |timeout: &Timeout| match timeout {
-            Some(leader) => leader.to_string(),
-            None => "nobody leads".to_owned(),
-        };
         let timeouts: Vec<(usize, String)> = (1..).zip(self.0.iter().map(describe)).collect();
         let stretches = timeouts.chunk_by(|(_, one), (_, other)| one == other);
         let lines = stretches.map(|stretch| match stretch {

@@ -14,6 +14,8 @@ mod network;
 mod tests;
 
 use super::per_round_model::{self as rounds, Rounds};
+use super::replica;
+use crate::frames::{Frame, Frames, Path};
 use crate::raft_configurations::Groups;
 use crate::run_options::Request;
 use crate::search::Model;
@@ -163,5 +165,30 @@ impl Model for Liveness {
                 format!("{}\n{record}", self.rounds.describe_state(start))
             }
         }
+    }
+
+    fn frames(&self, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
+        let members = |_: &[Step], state: &State| {
+            let (State::Unsettled(state) | State::Settled(state, _)) = state;
+            self.rounds.cores(state).iter().map(replica::of).collect()
+        };
+        let mut frames = path.to_frames(members, &[], None);
+        let State::Settled(start, fairness) = path.end() else { return frames };
+        let mut run = FairRun::new(self.rounds.cores(start), *fairness, self.mistake);
+        let mut number = 0;
+        let record = Record::of(|| {
+            let timeout = run.next_timeout();
+            number += 1;
+            frames.all.push(Frame {
+                step: format!("timeout {number}: {}", goals::describe(&timeout)),
+                members: run.cores().iter().map(replica::of).collect(),
+                messages: Vec::new(),
+            });
+            timeout
+        });
+        if violated.is_some() {
+            frames.blamed = record.blamed();
+        }
+        frames
     }
 }

@@ -53,7 +53,7 @@ impl fmt::Display for Action {
 
 impl Action {
     /// The server at which the action takes place.
-    fn server(&self) -> ServerId {
+    pub(super) fn server(&self) -> ServerId {
         match self {
             Action::Timeout(id) | Action::Persist(id) | Action::Crash(id) => *id,
             Action::Deliver(message) => message.to,

@@ -9,6 +9,7 @@
 //! The space is finite: elections happen in a few terms only, and the number of crashes is limited.
 
 mod describe_steps;
+mod frames;
 #[cfg(test)]
 mod proof_tie_tests;
 mod properties;
@@ -23,6 +24,7 @@ use std::net::SocketAddr;
 use stateright::{Model, Property};
 
 use super::search;
+use crate::frames::Frames;
 use crate::report::{Replay, Report};
 use crate::run_options::{Request, RunOptions};
 use crate::size_parameter::Parameter;
@@ -36,6 +38,12 @@ pub(crate) fn run(request: &Request, options: &RunOptions) -> Report {
 /// Takes the steps of a counterexample again.
 pub(crate) fn replay(request: &Request, steps: &[String]) -> Replay {
     search::replay(&Election::of(request), steps)
+}
+
+/// The picture of the steps of a counterexample.
+pub(crate) fn frames(request: &Request, steps: &[String], violated: Option<&str>) -> Frames {
+    let model = Election::of(request);
+    frames::of(&model, &search::follow(&model, steps), violated)
 }
 
 /// Serves the Explorer until the process ends.

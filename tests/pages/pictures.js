@@ -53,6 +53,10 @@ async function shop(page) {
  * @param {Page} page
  */
 async function sim(page) {
+  expectFailure(["sim", "power-loss", "--seed", "2", "--mistake", "stale-read", "--out", "sim"]);
+  await load(page, path.join(work, "sim/power-loss+stale-read-2"), 600);
+  await shoot(page, "stale-read.png");
+
   expectFailure(["sim", "crash-loop", "--seed", "1", "--mistake", "forgotten-vote", "--out", "sim"]);
   const failure = path.join(work, "sim/crash-loop+forgotten-vote-1");
   await load(page, failure, 560);

@@ -31,14 +31,15 @@ class Picture {
       this.logs.back += by;
       this.draw();
     };
-    const network = make("div", "network", this.network.drawing, this.network.faults, make("h2", "", "In flight"), this.network.messages);
+    this.inFlight = make("section", "", make("h2", "", "In flight"), this.network.messages);
+    const network = make("div", "network", this.network.drawing, this.network.faults, this.inFlight);
     const cluster = make("div", "cluster", network, make("div", "", this.logs.element, Logs.key(), this.below));
     root.replaceChildren(this.operations, this.player.element, this.now, cluster);
     new ResizeObserver(() => requestAnimationFrame(() => this.draw())).observe(root);
   }
 
   /**
-   * Opens on a frame: by default that of the violation, or else that of the first commit.
+   * Opens on a frame: by default that of the violation, or else a run's first commit, or a model's last step.
    * @param {PictureData} data
    * @param {(frames: Frames) => number} [choose]
    */
@@ -46,12 +47,14 @@ class Picture {
     const frames = new Frames(data);
     const operations = data.violation?.operations ?? [];
     this.operations.replaceChildren(...operations.map((operation) => this.describe(operation, frames)));
+    this.inFlight.hidden = !data.messages.length;
     this.way.hidden = !data.cause.length;
     this.cause.replaceChildren(...data.cause.map(([frame, text]) => {
       const when = data.is_timed ? frames.seconds(frame) : String(frame);
       return make("li", "", this.link(frame, make("time", "", when), make("span", "", text)));
     }));
-    this.player.load(frames, choose?.(frames) ?? data.violation?.frame ?? frames.marks.commit[0] ?? 0);
+    const usual = data.is_timed ? frames.marks.commit[0] ?? 0 : frames.last;
+    this.player.load(frames, choose?.(frames) ?? data.violation?.frame ?? usual);
     // The first drawing has made the row by which the second measures the room for entries.
     this.draw();
   }

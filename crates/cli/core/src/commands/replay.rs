@@ -28,7 +28,8 @@ pub struct RunArgs {
     /// The seed of the scenario, decimal or 0x…
     #[arg(long, value_name = "S", value_parser = parse_seed)]
     pub seed: Option<Seed>,
-    /// Write the run's trace, repro file, and history or report into this folder
+    /// Write the run's trace, repro file, and history or report into this folder; of a
+    /// model's counterexample, its page
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
 }

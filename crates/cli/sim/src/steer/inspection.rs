@@ -12,7 +12,7 @@ use quorate_sim::cluster::rewind_steered;
 use quorate_sim::schedule::Steered;
 use serde_json::json;
 
-use super::server::{Answer, in_html, in_json};
+use super::answer::{Answer, in_html, in_json};
 use super::session::{Run, Session};
 
 pub(super) fn answer(path: &str, query: &str, session: &Session) -> Answer {

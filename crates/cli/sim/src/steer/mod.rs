@@ -3,6 +3,7 @@
 //! No past state is stored. An intervention becomes an entry of the schedule, which then runs again
 //! from its start.
 
+mod answer;
 mod effects;
 mod inspection;
 mod server;

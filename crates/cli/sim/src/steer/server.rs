@@ -1,24 +1,21 @@
 //! The HTTP server of `quorate steer`.
 
-use std::io::{self, Read as _};
+use std::io::Read as _;
 use std::net::{IpAddr, SocketAddr};
 
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
 use quorate_page::picture;
-use serde::Serialize;
 use serde_json::json;
 use tiny_http::{Header, Method, Request, Response, Server};
 
+use super::answer::{Answer, in_html, in_json};
 use super::inspection;
 use super::session::Session;
 
 /// An edit has a few hundred bytes.
 const MAX_BODY_BYTES: u64 = 64 << 10;
-
-/// A content type and a body, or the text of an error.
-pub(super) type Answer = Result<(&'static str, Vec<u8>), String>;
 
 pub(super) fn serve(
     mut session: Session,
@@ -89,14 +86,4 @@ fn answer(request: &mut Request, session: &mut Session) -> Answer {
         (_, "/picture") => in_json(&session.shown()),
         _ => inspection::answer(path, query, session),
     }
-}
-
-pub(super) fn in_json(value: &impl Serialize) -> Answer {
-    Ok(("application/json", serde_json::to_vec(value).map_err(|error| error.to_string())?))
-}
-
-pub(super) fn in_html(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> Answer {
-    let mut page = Vec::new();
-    write(&mut page).map_err(|error| error.to_string())?;
-    Ok(("text/html; charset=utf-8", page))
 }

@@ -99,6 +99,10 @@ pub fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
                 FileKind::LogEnd if last.has_zeros && last.seal_is_damaged => Vec::new(),
                 FileKind::LogEnd => end(disk, newest, &last.frames),
                 _ if last.has_zeros && last.is_damaged => Vec::new(),
+                // Only this seal tells a write that has gone astray from the start of a torn batch.
+                _ if last.follows_unreadable && has_blank_sector(disk, newest, &last.frames) => {
+                    Vec::new()
+                }
                 _ => vec![Exposed { file: newest.file.clone(), bytes: last.seal }],
             }
         }
@@ -139,19 +143,28 @@ pub fn followed_batches(disk: &MemDisk) -> Vec<Exposed> {
 /// The parts of a segment's last sealed batch that may rot, sector by sector. Faults leave
 /// sectors alone that a few flips would make zero, as if they had never been written.
 fn end(disk: &MemDisk, segment: &Segment, batch: &Range<u64>) -> Vec<Exposed> {
+    let may_rot = |(_, bits): &(_, u32)| *bits == 0 || *bits > MAX_ROTTEN_BITS_AT_LOG_END;
+    let parts = sectors(disk, segment, batch).into_iter().filter(may_rot);
+    parts.map(|(bytes, _)| Exposed { file: segment.file.clone(), bytes }).collect()
+}
+
+fn has_blank_sector(disk: &MemDisk, segment: &Segment, bytes: &Range<u64>) -> bool {
+    sectors(disk, segment, bytes).iter().any(|(_, bits)| *bits == 0)
+}
+
+/// Splits a range at the ends of sectors, and counts the set bits of each part. Empty if it cannot
+/// be read.
+fn sectors(disk: &MemDisk, segment: &Segment, range: &Range<u64>) -> Vec<(Range<u64>, u32)> {
     let mut parts = Vec::new();
-    let mut begin = batch.start;
-    while begin < batch.end {
-        let bytes = begin..(begin + 1).next_multiple_of(SECTOR_BYTES).min(batch.end);
+    let mut begin = range.start;
+    while begin < range.end {
+        let bytes = begin..(begin + 1).next_multiple_of(SECTOR_BYTES).min(range.end);
         begin = bytes.end;
         let Ok(held) = disk.read(&segment.file, bytes.start, (bytes.end - bytes.start) as usize)
         else {
             return Vec::new();
         };
-        let bits: u32 = held.iter().map(|byte| byte.count_ones()).sum();
-        if bits == 0 || bits > MAX_ROTTEN_BITS_AT_LOG_END {
-            parts.push(Exposed { file: segment.file.clone(), bytes });
-        }
+        parts.push((bytes, held.iter().map(|byte| byte.count_ones()).sum()));
     }
     parts
 }
@@ -164,12 +177,16 @@ struct LastBatch {
     has_zeros: bool,
     is_damaged: bool,
     seal_is_damaged: bool,
+    /// Whether `frames` has unreadable bytes, which may be whole batches with their seals.
+    follows_unreadable: bool,
 }
 
 impl LastBatch {
     fn of(disk: &MemDisk, segment: &Segment) -> LastBatch {
         let (mut begin, mut last) = (Some(0), LastBatch::default());
+        let mut has_unreadable = false;
         let shown = inspect::segment(disk, segment, None, |found| {
+            has_unreadable |= matches!(found.what, ItemKind::Unreadable { .. });
             if found.what == ItemKind::FlippedBit {
                 last.seal_is_damaged = true;
                 return;
@@ -185,6 +202,7 @@ impl LastBatch {
                     has_zeros: seal.zero_sectors > 0,
                     is_damaged: matches!(found.what, ItemKind::SealOfDamaged(_)),
                     seal_is_damaged: false,
+                    follows_unreadable: std::mem::take(&mut has_unreadable),
                 };
                 begin = None;
             }

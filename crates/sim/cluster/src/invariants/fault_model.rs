@@ -13,7 +13,7 @@
 //!
 //! No run leaves a log with the bytes of a crash before an acknowledged write, which no reader could
 //! notice. So damage spares the last batch as far as it would look torn, and a write to the log is
-//! misdirected only if another one follows.
+//! misdirected only if another one follows, whose seal then stays intact.
 //!
 //! A replaced machine gets its old id, where a server would draw a new one. So the simulator drops
 //! a peer's answer that the machine has run before, and delivers messages of an id that was added

@@ -34,33 +34,22 @@ async function press(page, name) {
 }
 
 /**
- * Steps forward until the page tells of a step like this.
- * @param {Page} page
- * @param {RegExp} step
- */
-async function stepTo(page, step) {
-  for (let steps = 0; !step.test(await page.textContent(".now")); steps++) {
-    assert.ok(steps < 500, `no step is like ${step}`);
-    await page.keyboard.press("ArrowRight");
-  }
-}
-
-/**
  * Writes a key, isolates a follower, writes the key again, and reads it from that follower.
  * @param {Page} page
  */
 async function provokeStaleRead(page) {
   const choose = (/** @type {string} */ row) => page.locator(`.member[data-member]:has(${row}) .name`).first().click();
-  await choose(".role.leader");
-  await press(page, "put");
-  await stepTo(page, /client \d+ gets “ok/);
-  await stepTo(page, /gets “heartbeat reply”/);
+  const put = async () => {
+    await choose(".role.leader");
+    await press(page, "put");
+    await page.locator(".done button:has-text('ok ')").first().click();
+  };
+  await put();
+  // The followers hear of the commit.
+  for (let changes = 0; changes < 6; changes++) await page.keyboard.press("ArrowDown");
   await choose(".role:text-is('follower')");
   await press(page, "isolate");
-  await choose(".role.leader");
-  await press(page, "put");
-  await page.keyboard.press("ArrowRight");
-  await stepTo(page, /client \d+ gets “ok/);
+  await put();
   assert.equal(await page.textContent("#headline"), "no violation");
   await choose(".role:text-is('follower')");
   await press(page, "get");
@@ -95,6 +84,10 @@ async function steer(program, folder, open) {
     await saved.keyboard.press("x");
     assert.equal(await saved.textContent(".now"), wrong, "it plays backwards, and finds the violation again");
 
+    await page.keyboard.press(" ");
+    assert.ok(await page.isVisible(".player >> text=pause"), "Space plays, and presses no button");
+    await page.keyboard.press(" ");
+    await page.keyboard.press("x");
     await press(page, "undo");
     assert.equal(await page.textContent("#headline"), "no violation");
     await page.click("text=Inside the member");
@@ -105,6 +98,7 @@ async function steer(program, folder, open) {
     const page = await open(url);
     await isReady(page);
     await press(page, "drop");
+    await page.getByLabel("Member", { exact: true }).selectOption("n0");
     await page.getByLabel("Other member").selectOption("n3");
     await press(page, "replace by other");
     await page.locator(".now").click();

@@ -1,5 +1,5 @@
 //! The server of `quorate steer`. `tests/pages` tries its page in a browser.
-#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "it asks a program")]
+#![expect(clippy::disallowed_methods, reason = "it asks a program")]
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
@@ -22,35 +22,36 @@ impl Server {
         command.args(words.split(' ')).current_dir(folder).stdout(Stdio::piped());
         let mut child = command.spawn().expect("it is built");
         let mut line = String::new();
-        BufReader::new(child.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+        let stdout = child.stdout.as_mut().expect("it is piped");
+        BufReader::new(stdout).read_line(&mut line).expect("it prints text");
         let (_, address) = line.trim().split_once("http://").expect(&line);
         Server { address: address.to_owned(), child }
     }
 
     /// The status and the body of the answer.
     fn ask(&self, request: &str, headers: &str, body: &str) -> (u16, String) {
-        let mut stream = TcpStream::connect(&self.address).unwrap();
+        let mut stream = TcpStream::connect(&self.address).expect("it listens");
         let length = body.len();
         write!(stream, "{request} HTTP/1.0\r\n{headers}Content-Length: {length}\r\n\r\n{body}")
-            .unwrap();
+            .expect("it reads");
         let mut answer = String::new();
-        stream.read_to_string(&mut answer).unwrap();
+        stream.read_to_string(&mut answer).expect("it answers");
         let (head, body) = answer.split_once("\r\n\r\n").expect(&answer);
-        (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
+        let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
+        (status.expect(head), body.to_owned())
     }
 
     #[track_caller]
     fn json(&self, request: &str, body: &Value) -> Value {
         let (status, answer) = self.ask(request, "", &body.to_string());
         assert_eq!(status, 200, "{answer}");
-        serde_json::from_str(&answer).unwrap()
+        serde_json::from_str(&answer).expect(&answer)
     }
 }
 
 impl Drop for Server {
     fn drop(&mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
+        self.child.kill().and_then(|()| self.child.wait()).expect("it is our child");
     }
 }
 
@@ -61,12 +62,12 @@ fn a_steered_stale_read_is_saved_replayed_and_shrunk_and_can_be_undone() {
     let isolation = json!({
         "at_ns": 1_000_000_000, "kind": "partition", "groups": [[2], [0, 1]], "for_ns": 1_000_000_000,
     });
-    let write = json!([{ "fault": isolation }, { "request": "1100000us n0 put k0 v1" }]);
+    let write = json!([{ "fault": isolation }, { "request": "1400000us n0 put k0 v1" }]);
     assert_eq!(server.json("POST /edit", &json!({ "add": write }))["caption"]["is_sound"], true);
-    let read = json!({ "add": [{ "request": "1500000us n2 get k0" }] });
+    let read = json!({ "add": [{ "request": "1900000us n2 get k0" }] });
     let shown = server.json("POST /edit", &read);
     assert_eq!(shown["picture"]["violation"]["members"], json!([2]));
-    assert_eq!(shown["interventions"][2]["text"], "ask n2: get k0 → no key at revision 1");
+    assert_eq!(shown["interventions"][2]["effect"]["text"], "no key at revision 1");
 
     let saved = server.json("POST /save", &json!({}));
     let run = |command: &str| {

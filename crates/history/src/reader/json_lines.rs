@@ -20,6 +20,7 @@ pub(super) struct JsonLines<R> {
 struct Scanner {
     /// The number of objects that are open.
     depth: usize,
+    is_in_array: bool,
     is_in_string: bool,
     is_escaped: bool,
     /// The line breaks within the present object, which come after it.
@@ -50,7 +51,8 @@ impl Scanner {
                 return out.push(b' ');
             }
             b'\n' if std::mem::take(&mut self.has_ended_line) => return,
-            b'[' | b']' | b',' if self.depth == 0 => return,
+            b'[' | b']' if self.depth == 0 => return self.is_in_array = byte == b'[',
+            b',' if self.depth == 0 => return,
             _ if self.is_escaped => self.is_escaped = false,
             b'\\' if self.is_in_string => self.is_escaped = true,
             b'"' => self.is_in_string = !self.is_in_string,
@@ -59,7 +61,7 @@ impl Scanner {
             b'}' if self.depth == 1 => {
                 out.push(byte);
                 out.extend(std::iter::repeat_n(b'\n', self.held_breaks + 1));
-                *self = Scanner { has_ended_line: true, ..Scanner::default() };
+                (self.depth, self.held_breaks, self.has_ended_line) = (0, 0, true);
                 return;
             }
             b'}' => self.depth = self.depth.saturating_sub(1),
@@ -82,7 +84,10 @@ impl<R: BufRead> BufRead for JsonLines<R> {
             self.consumed = 0;
             let read = self.input.fill_buf()?;
             let length = read.len();
-            if length == 0 {
+            if length == 0 && self.scanner.is_in_array {
+                let what = "the array of events has no end, so the file may be truncated";
+                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, what));
+            } else if length == 0 {
                 break;
             }
             read.iter().for_each(|byte| self.scanner.rewrite(*byte, &mut self.rewritten));
@@ -151,9 +156,11 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_ends_within_an_object_is_refused() {
+    fn a_file_that_ends_within_an_object_or_the_array_is_refused() {
         for text in layouts(&objects("ok")) {
             assert!(History::read(&text.as_bytes()[..text.len() - 12]).is_err(), "{text}");
         }
+        let [_, array, _] = layouts(&objects("ok"));
+        assert!(History::read(array.trim_end_matches([']', '\n']).as_bytes()).is_err());
     }
 }

@@ -28,7 +28,7 @@ impl<M: Shown> TiedModel for M {
         self.happenings(before, step).iter().try_for_each(|Happening { after, sent, is_crash }| {
             let member = shipped(after);
             if *is_crash {
-                tie.restart(&member.observation(), &member)?;
+                tie.restart(&member.observation(), &member, false)?;
             }
             let sent = Vec::from_iter(sent.iter().filter_map(promise));
             tie.follow(&member.observation(), &member, &sent)

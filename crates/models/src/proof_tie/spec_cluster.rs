@@ -69,7 +69,7 @@ impl SpecCluster {
     ) -> Result<(), Refusal> {
         change(&mut self.servers[server]);
         let log = SpecLog { server: self.servers[server], groups: &self.groups };
-        self.tie.restart(&Observation { is_loyal: true, ..log.observation(server) }, &log)
+        self.tie.restart(&Observation { is_loyal: true, ..log.observation(server) }, &log, false)
     }
 }
 

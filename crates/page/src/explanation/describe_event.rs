@@ -446,7 +446,7 @@ impl Writer<'_> {
             match groups.iter_mut().find(|(other, _)| other.text == text) {
                 Some((message, receivers)) => {
                     message.about.extend(receiver);
-                    receivers.push(to + lost);
+                    receivers.extend(Some(to + lost).filter(|to| !receivers.contains(to)));
                 }
                 None => groups
                     .push((Clause::new(text, entities_of(sent)).and(receiver), vec![to + lost])),

@@ -52,6 +52,7 @@ class Logs {
       const element = row(this.describe(frames, frame, member, states), (index) => this.entry(frames, state, index));
       element.dataset.member = String(member);
       element.classList.toggle("down", state.is_down);
+      element.classList.toggle("spare", !state.group.voters.length && !state.terms.length);
       element.classList.toggle("acts", frames.data.frames.node[frame] === member);
       element.classList.toggle("blamed", Boolean(violation?.members.includes(member)));
       return element;
@@ -104,7 +105,8 @@ class Logs {
     const isPaused = Frames.during(frames.data.faults, frame).some((fault) => fault.pauses === member);
     const isLearner = group.learners.includes(member) && !group.outgoing.includes(member);
     const isOutside = !isLearner && ![...group.voters, ...group.outgoing].includes(member);
-    const standing = role !== "follower" ? ROLES[role] : isLearner ? "learner" : isOutside ? "no member" : ROLES[role];
+    const outside = group.voters.length ? "no member" : "spare";
+    const standing = role !== "follower" ? ROLES[role] : isLearner ? "learner" : isOutside ? outside : ROLES[role];
     const facts = [`term ${term}`];
     if (term > 0) facts.push(vote === null ? "no vote" : `voted for ${frames.list([vote])}`);
     const first = [make("b", "name", frames.list([member])), make("span", `role ${isDown ? "" : role}`, isDown ? "✕ down" : standing)];
@@ -117,8 +119,8 @@ class Logs {
     if (group.voters.length) more.push(` · commit ${commit}`);
     if (unapplied) more.push(" ", make("span", "flag", `applied ${commit - unapplied}`));
     const clock = frames.clock(member, frame) / 1e3;
-    if (frames.data.is_timed && !isDown) facts.push(`clock ${clock < 0 ? "−" : "+"}${Math.abs(clock).toFixed(0)} ms`);
-    return make("div", "who", make("p", "", ...first, facts.join(" · ")), make("p", "group", ...more));
+    const reading = make(Math.abs(clock) < 1 ? "span" : "b", "", ` · clock ${clock < 0 ? "−" : "+"}${Math.abs(clock).toFixed(0)} ms`);
+    return make("div", "who", make("p", "", ...first, facts.join(" · "), frames.data.is_timed && !isDown ? reading : ""), make("p", "group", ...more));
   }
 
   /**
@@ -152,8 +154,8 @@ class Logs {
       return make("span", "", cell, meaning);
     };
     return make("p", "logs-key",
-      sample("committed", "2", "applied, of term 2"), sample("committed unapplied", "2", "committed, not applied"),
+      sample("committed", "2", "applied; the number is its term"), sample("committed unapplied", "2", "committed, not applied"),
       sample("", "2", "on disk, not committed"), sample("unsynced", "2", "not on disk"),
-      sample("compacted", "", "in the snapshot"), sample("doubted", "?", "may be lost"), sample("", "◆", "made the group"));
+      sample("compacted", "", "in the snapshot"), sample("doubted", "?", "may be lost"), sample("", "◆", "its configuration"));
   }
 }

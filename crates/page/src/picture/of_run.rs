@@ -182,10 +182,10 @@ fn violation(finding: &Finding, links: &CausalLinks<'_>, members: u32) -> Violat
             _ => {}
         }
     }
-    if answered.is_some() {
-        violation.members.extend(links.events[frame].node);
-    }
     violation.members.retain(|node| *node < members);
+    if answered.is_some() || violation.members.is_empty() {
+        violation.members.extend(links.events[frame].node.filter(|node| *node < members));
+    }
     violation
 }
 

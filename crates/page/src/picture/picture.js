@@ -22,7 +22,7 @@ class Picture {
     this.operations = make("ol", "operations");
     this.now = make("p", "now");
     this.cause = make("ol", "way");
-    this.way = make("section", "", make("h2", "", "The way there"), this.cause);
+    this.way = make("section", "", make("h2", "", "The way there, from the last step back"), this.cause);
     /** For what a page adds below the cluster. */
     this.below = make("div", "below", this.way);
     /** @type {() => void} */
@@ -49,7 +49,7 @@ class Picture {
     this.operations.replaceChildren(...operations.map((operation) => this.describe(operation, frames)));
     this.inFlight.hidden = !data.messages.length;
     this.way.hidden = !data.cause.length;
-    this.cause.replaceChildren(...data.cause.map(([frame, text]) => {
+    this.cause.replaceChildren(...data.cause.toReversed().map(([frame, text]) => {
       const when = data.is_timed ? frames.seconds(frame) : String(frame);
       return make("li", "", this.link(frame, make("time", "", when), make("span", "", text)));
     }));

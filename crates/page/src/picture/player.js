@@ -5,7 +5,7 @@
 // The controls that move through the frames, and their keys.
 
 /** Simulated time per real time. A message takes about a millisecond, and an election some hundred. */
-const SPEEDS = { "1/1000": 0.001, "1/100": 0.01, "1/10": 0.1, "real time": 1 };
+const SPEEDS = { "speed 1/1000": 0.001, "speed 1/100": 0.01, "speed 1/10": 0.1, "real time": 1 };
 /** Without time, a frame stays for this long. */
 const MILLIS_PER_FRAME = 900;
 
@@ -23,7 +23,7 @@ class Player {
     this.request = 0;
     this.slider = Object.assign(document.createElement("input"), { type: "range", ariaLabel: "Step" });
     this.slider.oninput = () => this.go(Number(this.slider.value));
-    this.speed = Player.choice("Speed", Object.keys(SPEEDS), "1/10");
+    this.speed = Player.choice("Speed", Object.keys(SPEEDS), "speed 1/10");
     this.mark = Player.choice("What to jump to", ["change", "election", "commit", "fault"], "change");
     /** @type {Record<string, () => void>} */
     this.keys = {};
@@ -37,6 +37,8 @@ class Player {
       this.toViolation);
     Object.assign(this.keys, { Home: () => this.go(0), End: () => this.go(Infinity) });
     addEventListener("keydown", (event) => this.handleKey(event));
+    // Firefox would press the focused button even so.
+    addEventListener("keyup", (event) => event.key === " " && this.takes(event) && event.preventDefault());
   }
 
   /**
@@ -125,11 +127,17 @@ class Player {
 
   /** @param {KeyboardEvent} event */
   handleKey(event) {
-    const { target, key } = event;
-    const isTaken = target instanceof HTMLSelectElement || (target instanceof HTMLInputElement && target !== this.slider)
-      || (key === " " && target instanceof HTMLElement && target.matches("button, summary") && !this.element.contains(target));
-    if (document.body.dataset.view !== "cluster" || isTaken || event.ctrlKey || event.metaKey || event.altKey || !this.keys[key]) return;
+    if (!this.takes(event)) return;
     event.preventDefault();
-    this.keys[key]();
+    this.keys[event.key]();
+  }
+
+  /**
+   * Whether a key is for the player. Enter presses a button, and a list of choices keeps the keys up and down.
+   * @param {KeyboardEvent} event
+   */
+  takes({ target, key, ctrlKey, metaKey, altKey }) {
+    const isChoosing = target instanceof HTMLSelectElement && (key === "ArrowUp" || key === "ArrowDown");
+    return document.body.dataset.view === "cluster" && key in this.keys && !isChoosing && !ctrlKey && !metaKey && !altKey;
   }
 }

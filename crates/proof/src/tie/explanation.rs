@@ -14,11 +14,14 @@ pub(super) struct Explanation<'a> {
     server: usize,
     /// The observed term, as the proof counts.
     term: Element,
+    /// The term in which this event has taken a read index.
+    has_asked_in: Option<Element>,
 }
 
 impl<'a> Explanation<'a> {
     pub(super) fn new(tie: &'a mut Tie, seen: &'a Observation, log: &'a dyn Log) -> Self {
-        let mut explanation = Explanation { tie, seen, log, server: seen.server, term: 0 };
+        let mut explanation =
+            Explanation { tie, seen, log, server: seen.server, term: 0, has_asked_in: None };
         explanation.term = explanation.term_of(seen.ballot.term);
         explanation.tie.execution.values.include_term(explanation.term);
         explanation
@@ -56,7 +59,7 @@ impl<'a> Explanation<'a> {
     }
 
     /// A write that was under way may have survived. Any other log on the disk is damage.
-    pub(super) fn restart(&mut self) -> Followed {
+    pub(super) fn restart(&mut self, may_have_damaged: bool) -> Followed {
         let log = self.observed_log()?;
         // A sole voter stands as it starts, so its term in memory may be a later one.
         let saved = self.term_of(self.seen.saved.term);
@@ -66,6 +69,9 @@ impl<'a> Explanation<'a> {
         self.save_ballot()?;
         self.crash(log)?;
         if self.get("log") != log {
+            if !may_have_damaged {
+                return Err(self.differs("log", Sort::Log, log));
+            }
             let no_doubt = End { term: self.seen.saved.term, index: 0 };
             let doubt = self.seen.doubt.unwrap_or(no_doubt);
             let length = self.length_of(doubt.index);
@@ -166,6 +172,7 @@ impl<'a> Explanation<'a> {
         let own_term = self.tie.founding.term + term as u64;
         if sent.contains(&Promise::ReadIndex(own_term)) {
             self.take("ask", &[])?;
+            self.has_asked_in = Some(term);
         }
         if sent.contains(&Promise::Handover(own_term)) {
             self.take("urge", &[])?;
@@ -246,8 +253,10 @@ impl<'a> Explanation<'a> {
                 }
                 self.acknowledge(term, log)
             }
-            // `lead` has taken its step.
-            Promise::ReadIndex(_) => Ok(()),
+            Promise::ReadIndex(term) => match self.has_asked_in == Some(self.term_of(term)) {
+                true => Ok(()),
+                false => Err(self.refuse("ask", "gives out a read index, and does not lead")),
+            },
             Promise::Handover(term) => match self.tie.execution.get("urged", &[self.term_of(term)])
             {
                 1 => Ok(()),

@@ -84,12 +84,18 @@ impl Tie {
         Explanation::new(self, seen, log).event(sent)
     }
 
-    /// Follows a server that has started again from its disk.
+    /// Follows a server that has started again from its disk. Only if a fault `may_have_damaged`
+    /// that, may it have another log than it has written.
     ///
     /// # Errors
     /// Like [`Tie::follow`].
-    pub fn restart(&mut self, seen: &Observation, log: &dyn Log) -> Result<(), Refusal> {
-        Explanation::new(self, seen, log).restart()
+    pub fn restart(
+        &mut self,
+        seen: &Observation,
+        log: &dyn Log,
+        may_have_damaged: bool,
+    ) -> Result<(), Refusal> {
+        Explanation::new(self, seen, log).restart(may_have_damaged)
     }
 
     /// Follows a leader that takes its commit index for a read index.
@@ -136,5 +142,43 @@ impl Tie {
         self.execution
             .take(step, arguments)
             .map_err(|guard| self.refuse_step(step, arguments, guard))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// No run proposes the steps of a lease, so this shows that they can be taken.
+    #[test]
+    fn a_lease_keeps_its_followers_loyal_until_it_ends_and_the_facts_hold_meanwhile() {
+        let mut tie = Tie::new(3, Group { voters: 0b111, outgoing: 0 }, End::default());
+        tie.execution.values.include_term(2);
+        let quorum = tie.execution.values.set(0b011);
+        let empty = values::EMPTY;
+        for (step, arguments) in [
+            ("stand", &[0, 1, 0][..]),
+            ("persist", &[0, 1, empty]),
+            ("send_vote", &[0, 1, 0]),
+            ("enter", &[1, 1]),
+            ("vote", &[1, 0, empty, 0]),
+            ("persist", &[1, 1, empty]),
+            ("send_vote", &[1, 1, 0]),
+            ("win", &[0, quorum]),
+            ("begin_round", &[0]),
+            ("hear_round", &[1]),
+            ("take_lease", &[0, quorum]),
+        ] {
+            assert_eq!(tie.take(step, arguments), Ok(()));
+        }
+        assert_eq!(tie.execution.get("leased", &[]), 1);
+        assert_eq!(tie.check_facts(), Ok(()));
+        assert!(tie.take("time_out", &[1]).is_err() && tie.take("stand", &[1, 2, 1]).is_err());
+
+        for (step, arguments) in [("end_lease", &[][..]), ("time_out", &[1]), ("stand", &[1, 2, 1])]
+        {
+            assert_eq!(tie.take(step, arguments), Ok(()));
+        }
+        assert_eq!(tie.check_facts(), Ok(()));
     }
 }

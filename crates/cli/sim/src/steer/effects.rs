@@ -3,13 +3,24 @@
 use quorate_engine::campaign::Outcome;
 use quorate_history::{ClientId, EventKind, Step};
 use quorate_page::Wording;
+use quorate_page::trace::Kind;
 use quorate_sim::schedule::{Intervention, Steered};
+use serde::Serialize;
 
-/// The answer to a request, or why the intervention of this index has changed nothing.
-pub(super) fn of(schedule: &Steered, index: usize, outcome: &Outcome) -> Option<String> {
+#[derive(Serialize)]
+pub(super) struct Effect {
+    /// When it has shown, in nanoseconds.
+    at: u64,
+    text: String,
+}
+
+/// The answer to a request, the end of a change, or that the intervention has changed nothing.
+pub(super) fn of(schedule: &Steered, index: usize, outcome: &Outcome) -> Option<Effect> {
     let Steered { interventions, plan } = schedule;
     let own = &interventions[index];
-    let events = outcome.history.as_ref()?.events().iter();
+    let since = own.at().as_nanos();
+    let events = outcome.history.as_ref()?.events().iter().filter(|it| it.time.0 >= since);
+    let no_effect = || Effect { at: since, text: "no effect".to_owned() };
     match own {
         Intervention::Fault(_) => {
             // The run injects them in the order of time, after the planned ones.
@@ -18,7 +29,14 @@ pub(super) fn of(schedule: &Steered, index: usize, outcome: &Outcome) -> Option<
             };
             let earlier = interventions.iter().enumerate().filter(is_earlier).count();
             let took_effect = outcome.took_effect.get(plan.faults.len() + earlier)?;
-            (!took_effect).then(|| "no effect".to_owned())
+            (!took_effect).then(no_effect)
+        }
+        Intervention::Drop { from, to, number, .. } => {
+            let is_dropped = outcome.trace.iter().any(|event| {
+                matches!(event.kind, Kind::Dropped { from: sender, to: receiver, number: its, .. }
+                    if (sender, receiver, its) == (from.0, to.0, *number))
+            });
+            (!is_dropped).then(no_effect)
         }
         Intervention::Request(_) => {
             // Their clients come after the planned ones, and after a prober for each member.
@@ -27,24 +45,31 @@ pub(super) fn of(schedule: &Steered, index: usize, outcome: &Outcome) -> Option<
             let own = plan.clients.len() + plan.cluster.member_nodes() as usize + earlier;
             events.rev().find_map(|event| match &event.kind {
                 EventKind::Operation { client, step, .. } if *client == ClientId(own as u64) => {
-                    Some(match step {
-                        Step::Ok(answer) => Wording::Plain.answer(answer),
-                        Step::Fail(error) | Step::Info(error) => error.to_string(),
-                        Step::Invoke(_) | Step::Watch(_) => "no answer".to_owned(),
-                    })
+                    Some(Effect { at: event.time.0, text: answer(step) })
                 }
                 _ => None,
             })
         }
         Intervention::Change(change) => {
-            let later = events.filter(|event| event.time.0 >= own.at().as_nanos());
-            let mut ends = later.filter_map(|event| match &event.kind {
-                EventKind::Fault(fault) if fault["outcome"] != "begins" => Some(fault),
+            let action = change.action.in_words();
+            let mut ends = events.filter_map(|event| match &event.kind {
+                EventKind::Fault(it) if it["action"] == action && it["outcome"] != "begins" => {
+                    Some((event.time.0, it["reason"].as_str()))
+                }
                 _ => None,
             });
-            let end = ends.find(|fault| fault["action"] == change.action.to_string())?;
-            Some(end["reason"].as_str().map_or("done".to_owned(), |why| format!("skipped: {why}")))
+            let (at, reason) =
+                ends.nth(interventions[..index].iter().filter(|it| *it == own).count())?;
+            Some(Effect { at, text: reason.map_or("done".into(), |why| format!("skipped: {why}")) })
         }
         _ => None,
+    }
+}
+
+fn answer(last: &Step) -> String {
+    match last {
+        Step::Ok(answer) => Wording::Plain.answer(answer),
+        Step::Fail(error) | Step::Info(error) => error.to_string(),
+        Step::Invoke(_) | Step::Watch(_) => "no answer".to_owned(),
     }
 }

@@ -18,6 +18,7 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::parse_seed;
 use quorate_cli_core::output::Output;
 use quorate_engine::Seed;
+use quorate_engine::campaign::repro;
 use quorate_history::Error;
 use quorate_sim::repro::load_steered;
 use quorate_sim::scenario::Scenario;
@@ -80,6 +81,10 @@ impl SteerArgs {
             return Ok(Schedule::quiet(&self.mistake.plant_in("quiet")).into());
         };
         let scenario = Scenario::find(&self.mistake.plant_in(&what.to_string_lossy()));
+        if self.seed.is_some() && repro::Head::read(&repro_file(what)).is_some() {
+            let what = format!("{} is a saved run, and has its seed", what.display());
+            return Err(Error::with_remedy(what, "leave out --seed"));
+        }
         if let Some(seed) = self.seed {
             return Ok(quorate_sim::generate(&scenario?, seed).into());
         }
@@ -89,7 +94,9 @@ impl SteerArgs {
                 "choose one with --seed, such as --seed 1",
             ));
         }
-        let (schedule, _) = load_steered(&repro_file(what))?;
+        let is_of_run = what.extension().is_some_and(|it| it == "jsonl" || it == "html");
+        let named = what.parent().filter(|_| is_of_run).unwrap_or(what);
+        let (schedule, _) = load_steered(&repro_file(named))?;
         self.mistake.refuse()?;
         Ok(schedule)
     }

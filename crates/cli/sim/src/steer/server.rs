@@ -74,6 +74,12 @@ fn answer(request: &mut Request, session: &mut Session) -> Answer {
             session.edit(edit.map_err(|error| format!("this is no edit: {error}"))?)?;
             in_json(&session.shown())
         }
+        // `view --serve` may listen at an address that others reach.
+        (Method::Post, "/save")
+            if !request.remote_addr().is_some_and(|it| it.ip().is_loopback()) =>
+        {
+            Err("only a browser on this machine may save a run".to_owned())
+        }
         (Method::Post, "/save") => {
             let saved = session.save().map_err(|error| format!("cannot save the run: {error}"));
             let (repro, command) = saved?;

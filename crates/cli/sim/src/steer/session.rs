@@ -81,7 +81,8 @@ impl Session {
                 return Ok(());
             }
         }
-        let run = Run::of(Arc::new(schedule)).map_err(|error| error.to_string())?;
+        // The remedy is about a file.
+        let run = Run::of(Arc::new(schedule)).map_err(|error| error.what)?;
         self.earlier.push(std::mem::replace(&mut self.run, run).schedule);
         Ok(())
     }
@@ -96,10 +97,9 @@ impl Session {
             sentences: sentences.unwrap_or_else(|| vec!["no violation".to_owned()]),
         };
         let intervention = |(index, it): (usize, &Intervention)| {
-            let mut text = it.describe(&|node| schedule.node_name(node));
+            let text = it.describe(&|node| schedule.node_name(node));
             let effect = effects::of(schedule, index, &self.run.outcome);
-            text.extend(effect.map(|effect| format!(" → {effect}")));
-            json!({ "at": it.at().as_nanos(), "text": text })
+            json!({ "at": it.at().as_nanos(), "text": text, "effect": effect })
         };
         Shown {
             caption,

@@ -4,7 +4,7 @@
 // The controls that steer a run. session.rs describes what the server takes and answers.
 
 /**
- * @typedef {{at: number, text: string, planned?: string}} Entry
+ * @typedef {{at: number, text: string, planned?: string, effect?: {at: number, text: string} | null}} Entry
  * @typedef {{caption: {title: string, sentences: string[], is_sound: boolean}, picture: PictureData, heal_at: number,
  *   interventions: Entry[], faults: Entry[], can_undo: boolean}} Shown
  */
@@ -60,20 +60,22 @@ class Steering {
     this.actions = document.createElement("fieldset");
     this.status = make("output", "");
     this.undo = button("undo", () => this.edit("undo"));
-    this.done = make("ol", "way");
+    this.done = make("ol", "way done");
     this.planned = make("ol", "");
     this.whatIf = make("details", "", make("summary", "", "Planned faults"), this.planned);
     this.inside = make("div", "");
     this.details = Object.assign(document.createElement("details"), { ontoggle: () => this.inspect() });
     this.details.append(make("summary", "", "Inside the member"), this.inside);
     this.inspection = 0;
+    /** @type {HTMLButtonElement[]} */
+    this.needOther = [];
     this.addActions();
     const link = Object.assign(make("a", "", "all events and the timeline"), { href: "page", target: "_blank" });
     const tools = make("p", "choices", this.undo, button("save", () => this.save()), link, this.status);
     this.picture.below.prepend(make("section", "steering", this.actions, tools, this.done, this.whatIf, this.details));
     this.picture.network.onDrop = ({ from, to, number }) => this.add((at) => [{ drop: { at_ns: at, from, to, number } }]);
     this.picture.onDraw = () => this.follow();
-    this.member.onchange = () => this.follow();
+    for (const select of [this.member, this.other]) select.onchange = () => this.follow();
     byId("cluster").addEventListener("click", ({ target }) => {
       const member = target instanceof Element ? target.closest("[data-member]")?.getAttribute("data-member") : null;
       if (member) this.member.selectedIndex = Number(member);
@@ -89,6 +91,7 @@ class Steering {
       button(text, () => this.add((at) => faults().map((fields) => ({ fault: { at_ns: at, ...fields } }))));
     const line = (/** @type {string} */ text, /** @type {string} */ kind, /** @type {() => string} */ words) =>
       button(text, () => this.add((at) => [{ [kind]: `${at / 1e3}us ${words()}` }]));
+    const ofTwo = (/** @type {HTMLButtonElement} */ control) => (this.needOther.push(control), control);
     const crash = () => ({ kind: "crash", node: node(), down_for_ns: nanos() });
     const partition = (/** @type {number[]} */ others) => [{ kind: "partition", groups: [[node()], others], for_ns: nanos() }];
     const jump = (/** @type {number} */ sign) => [{ kind: "clock_jump", node: node(), by_ns: sign * nanos() }];
@@ -100,7 +103,7 @@ class Steering {
         fault("power off", () => [{ kind: "power_loss", nodes: [node()], down_for_ns: nanos() }]),
         fault("pause", () => [{ kind: "pause", node: node(), for_ns: nanos() }]),
         fault("isolate", () => partition(this.shown.picture.members.map((_, member) => member).filter((member) => member !== node()))),
-        fault("cut link to other", () => partition([this.other.selectedIndex])),
+        ofTwo(fault("cut link to other", () => partition([this.other.selectedIndex]))),
         fault("clock ahead", () => jump(1)),
         fault("clock back", () => jump(-1)),
         // A member finds the damage when it starts.
@@ -108,14 +111,14 @@ class Steering {
       ]],
       ["Requests", [
         this.key,
-        line("put", "request", () => `${this.member.value} put ${this.key.value} v${this.shown.interventions.length + 1}`),
+        line("put", "request", () => `${this.member.value} put ${this.key.value} v${this.shown.interventions.filter(({ text }) => text.includes(": put ")).length + 1}`),
         line("get", "request", () => `${this.member.value} get ${this.key.value}`),
       ]],
       ["Membership", [
         line("make voter", "change", () => `add-voter ${this.member.value}`),
         line("make learner", "change", () => `add-learner ${this.member.value}`),
         line("remove", "change", () => `remove ${this.member.value}`),
-        line("replace by other", "change", () => `change +${this.other.value} -${this.member.value}`),
+        ofTwo(line("replace by other", "change", () => `change +${this.other.value} -${this.member.value}`)),
         line("make leader", "change", () => `transfer ${this.member.value}`),
       ]],
     ];
@@ -177,8 +180,10 @@ class Steering {
     this.whatIf.hidden = !shown.faults.length;
     this.picture.show(shown.picture, time === undefined ? undefined : (frames) => frames.atTime(time));
     const frames = /** @type {Frames} */ (this.picture.player.frames);
-    this.done.replaceChildren(...shown.interventions.map(({ at, text }) =>
-      make("li", "", this.picture.link(frames.atTime(at), make("time", "", `${(at / 1e9).toFixed(6)} s`), make("span", "", text)))));
+    const link = (/** @type {{at: number, text: string}} */ { at, text }) =>
+      this.picture.link(frames.atTime(at), make("time", "", `${(at / 1e9).toFixed(6)} s`), make("span", "", text));
+    this.done.replaceChildren(...shown.interventions.toReversed().map(({ effect, ...own }) =>
+      make("li", "", link(own), ...(effect ? ["→", link(effect)] : []))));
     this.planned.replaceChildren(...shown.faults.map(({ planned }, number) => make("li", "",
       button("remove", () => this.edit({ remove_fault: number })),
       button("move here", () => this.edit({ move_fault: [number, this.now()] }, this.now())), planned ?? "")));
@@ -190,6 +195,8 @@ class Steering {
     this.actions.disabled = this.now() >= this.shown.heal_at;
     if (this.actions.disabled) this.say(false, `From ${this.shown.heal_at / 1e9} s on, the cluster has to recover. Go back to steer it.`);
     else if (wasOver) this.say(false);
+    for (const control of this.needOther) control.disabled = this.member.value === this.other.value;
+    for (const drop of this.picture.network.messages.querySelectorAll("button")) drop.disabled = this.actions.disabled;
     for (const row of document.querySelectorAll(".member[data-member]")) {
       row.classList.toggle("chosen", row.getAttribute("data-member") === String(this.member.selectedIndex));
     }

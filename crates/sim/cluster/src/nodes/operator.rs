@@ -332,6 +332,9 @@ impl OperatorNode {
             }
             let next = match present.changed_by(&change) {
                 Ok(next) => next,
+                Err(ChangeError::NamedTwice(id)) => {
+                    return NextStep::Skip(format!("{} is named twice", to_node(id)));
+                }
                 Err(error) => return NextStep::Skip(error.to_string()),
             };
             if !(run.may_change_to)(&next) {

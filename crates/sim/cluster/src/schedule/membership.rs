@@ -110,7 +110,8 @@ impl OperatorAction {
     }
 
     /// The action for a reader, to whom the numbers that it was drawn from say nothing.
-    pub(crate) fn in_words(&self) -> String {
+    #[doc(hidden)]
+    pub fn in_words(&self) -> String {
         match self {
             Self::TransferAny(_) => "transfer to another voter".to_owned(),
             Self::Administer(number) => admin_requests::in_words(*number).to_owned(),

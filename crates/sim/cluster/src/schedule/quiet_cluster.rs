@@ -16,6 +16,8 @@ impl Schedule {
         let mut all = (1..).map(|seed| with_seed(scenario, Seed(seed)));
         let mut schedule = all.find(draws_no_trouble).expect("one seed in a few hundred is such");
         schedule.phases.heal_at = TIME_TO_STEER;
+        // Every share of the runs has this seed, so the tie to the proof follows this one too.
+        schedule.noise_seed = Seed(0);
         schedule
     }
 }

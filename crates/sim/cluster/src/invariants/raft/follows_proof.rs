@@ -62,7 +62,7 @@ impl FollowsProof {
         let before = observations[seen.server].replace(seen);
         let sent = promises(&step.node.activity, seen.server);
         if step.change.booted && before.is_some() {
-            tie.restart(&seen, &member)?;
+            tie.restart(&seen, &member, run.shadow.members[seen.server].was_damaged)?;
         }
         if before != Some(seen) || !sent.is_empty() {
             let may_time_out = step.change.booted

@@ -1,7 +1,9 @@
 //! Terms, votes and candidates.
 
 use super::*;
-use crate::invariants::raft::{candidate_term_not_in_log, message_term_is_durable};
+use crate::invariants::raft::{
+    candidate_term_not_in_log, leader_has_quorum, message_term_is_durable,
+};
 
 #[test]
 fn message_term_reports_a_message_or_answer_whose_term_is_not_durable() {

@@ -23,6 +23,7 @@ const VOCABULARY: &[(&str, &[&str], &str)] = &[
     ("mistake", &["NAME"], "a bug to plant"),
     ("model", &["MODEL"], "the workload of a history"),
     ("out", &["DIR", "FILE"], "where the result goes"),
+    ("page", &["FILE"], "where a page about the failure goes"),
     ("prefix", &["P"], "the prefix of the clients' keys"),
     ("resume", &["DIR"], "the campaign that goes on"),
     ("runs", &["N"], "the number of runs in all"),

@@ -20,7 +20,7 @@ const BUILD_AND_REAL_TIME: &Filters = &[
     (r"(operations?), \d[^)]*s\)", "$1, [TIME])"),
     (r"simulated in .* of processor time", "simulated in [TIME] ([TIME] of processor time"),
     (r"(?m)(variants? of the schedule), in .*$", "$1, in [TIME]"),
-    (r"(?m)(steps deep|walks? of up to \S+), in .*$", "$1, in [TIME]"),
+    (r"(?m)(steps? deep|walks? of up to \S+), in .*$", "$1, in [TIME]"),
 ];
 
 /// On a slow or busy machine, a command says how far it has got.

@@ -14,6 +14,7 @@ const COMMANDS: &[&str] = &[
     "run",
     "maelstrom",
     "sim",
+    "steer",
     "replay",
     "shrink",
     "pack",

@@ -122,7 +122,7 @@ mod tests {
         let text = "}, \"{[ \\";
         vec![
             json!({ "format": "quorate-history", "version": 1, "model": "register", "source": {} }),
-            json!({ "time": 1, "client": 0, "id": 1, "type": "invoke", "op": { "f": "write", "value": text } }),
+            json!({ "time": 1, "client": 0, "id": 1, "type": "invoke", "op": { "f": "write", "key": "k", "value": text } }),
             json!({ "time": 2, "client": 0, "id": 1, "type": last_type, "result": {} }),
         ]
     }
@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn an_error_names_the_line_on_which_its_object_begins() {
-        for (text, expected) in layouts(&objects("okay")).into_iter().zip([17, 18, 3]) {
+        for (text, expected) in layouts(&objects("okay")).into_iter().zip([18, 19, 3]) {
             let error = History::read(text.as_bytes()).expect_err(&text);
             assert!(matches!(error, ReadError::Line { line, .. } if line == expected), "{error}");
         }

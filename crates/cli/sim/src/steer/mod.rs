@@ -35,7 +35,7 @@ Examples:
   quorate steer out/swarm-42               a failure
   quorate steer membership-churn --seed 7  one run of a scenario";
 
-/// See the store's simulated cluster in a browser, and inject faults and requests by hand
+/// See the store's simulated cluster in a browser, and steer it with faults and requests
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct SteerArgs {

@@ -180,11 +180,12 @@ fn a_member_notices_a_write_of_its_log_that_went_elsewhere() {
 fn a_cluster_that_has_lost_entries_in_all_logs_elects_nobody() {
     let nodes = Vec::from_iter((0..3).map(NodeId));
     let rot = |node: &NodeId| at(950, Fault::BitRot { node: *node, files: FileKind::Log, bits: 8 });
-    let mut faults = Vec::from_iter(nodes.iter().map(rot));
+    // Rot may hit the witness instead, so each log gets several tries.
+    let mut faults = Vec::from_iter(nodes.repeat(4).iter().map(rot));
     faults.insert(0, at(900, Fault::PowerLoss { nodes, down_for: Nanos::from_millis(100) }));
     let outcomes = lived_by_seeds(&Schedule { faults, ..quiet() });
     let (spared, lost): (Vec<_>, Vec<_>) =
-        outcomes.iter().partition(|outcome| outcome.counters.get(Count::BitRot) < 3);
+        outcomes.iter().partition(|outcome| outcome.marks.get("log-damage-met") < Some(&3));
     assert!(!spared.is_empty() && !lost.is_empty());
     let is_beyond_repair = |it: &&Outcome| it.marks.contains_key("exception:BeyondRepair");
     assert!(!spared.iter().any(is_beyond_repair));

@@ -61,7 +61,7 @@ fn an_operator_grows_shrinks_and_exchanges_a_cluster_in_its_order() {
             "change-explicit +n0 -n1: 1 4 5 6 | 2 4 5 6 + 3",
             "transfer n0: 1 4 5 6 | 2 4 5 6 + 3",
             "leave: 1 4 5 6 + 3",
-            "transfer-any 7: 1 4 5 6 + 3",
+            "transfer to another voter: 1 4 5 6 + 3",
         ]
     );
     let marks =

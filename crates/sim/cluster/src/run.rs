@@ -11,6 +11,7 @@ mod deadline;
 mod deadline_extensions;
 mod engine_adapter;
 mod history_annotations;
+mod interventions;
 mod liveness;
 mod member_progress;
 mod outsiders;
@@ -147,7 +148,7 @@ pub fn simulate_steered(
 fn run_phases(world: &mut World<Cluster>) -> Option<ClassifiedFailure> {
     let schedule = &Arc::clone(&world.system().schedule);
     judge_phases(world, schedule, |world| {
-        steering::run(world)?;
+        interventions::run(world)?;
         let healed = WorldTime::ZERO + schedule.phases.heal_at;
         world.run_until(healed)?;
         if let Some(missing) = liveness::run(world, schedule)? {

@@ -24,7 +24,9 @@ use quorate_oracle::consensus::Slot;
 use quorate_oracle::consensus::quorum::{Group, Members};
 use quorate_raft::{Configuration, LogIndex, Role};
 
-use super::shadow_logs::{FOUNDING_INDEX, GroupInForce, ShadowCluster, ShadowMember, last_of};
+use super::shadow_logs::{
+    FOUNDING_INDEX, GroupInForce, QuorumDamage, ShadowCluster, ShadowMember, last_of,
+};
 use crate::check_exceptions::Exception;
 use crate::schedule::{Phases, PlannedChange, Schedule};
 
@@ -38,15 +40,6 @@ pub(crate) fn unnoticed_jumps(schedule: &Schedule) -> Nanos {
         _ => None,
     });
     Nanos::from_nanos(jumps.filter(|by| (0..MIN_NOTICED_JUMP_NS).contains(by)).sum::<i64>() as u64)
-}
-
-/// What a run does about damage that leaves no quorum of sound disks.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum QuorumDamage {
-    #[default]
-    LeftOut,
-    Allowed,
-    Done,
 }
 
 impl ShadowCluster {

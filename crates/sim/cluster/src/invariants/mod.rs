@@ -183,7 +183,7 @@ impl Invariants {
         let all = RefCell::new(all(&schedule, members));
         let shadow = ShadowCluster::new(members);
         if !schedule.spares_a_quorum() {
-            shadow.quorum_damage.set(fault_model::QuorumDamage::Allowed);
+            shadow.quorum_damage.set(shadow_logs::QuorumDamage::Allowed);
         }
         Invariants { shadow, all, drills, schedule }
     }

@@ -9,6 +9,7 @@ use quorate_raft::{Configuration, NodeId as RaftId};
 
 use crate::nodes::member_settings::peer_url;
 use crate::nodes::to_node;
+use crate::schedule::ADMINISTER_KINDS;
 
 /// An id that no member ever has.
 pub(super) const UNKNOWN_MEMBER: RaftId = RaftId(2_000_000);
@@ -16,25 +17,10 @@ pub(super) const UNKNOWN_MEMBER: RaftId = RaftId(2_000_000);
 pub(super) const BAD_URLS: [&str; 5] =
     ["", "n1:2380", "http://n1", "http://n1:2380/members", "ftp://n1:2380"];
 
-/// The kinds of requests that a number selects from.
-const KINDS: u32 = 12;
-
-/// What the request of this number does.
-pub(crate) fn in_words(number: u32) -> &'static str {
-    match number % KINDS {
-        0 => "list the members",
-        1 => "list the alarms",
-        2 => "disarm an alarm that nobody has raised",
-        3 => "ask about an unknown member",
-        4 => "list the leases",
-        5..=7 => "hash the store",
-        _ => "change a member's URLs",
-    }
-}
-
-/// The request that `number` selects, given the current configuration.
+/// The request that `number` selects, given the current configuration. `OperatorAction::in_words`
+/// has the same kinds.
 pub(super) fn request(number: u32, present: &Configuration) -> Request {
-    let (kind, number) = (number % KINDS, (number / KINDS) as usize);
+    let (kind, number) = (number % ADMINISTER_KINDS, (number / ADMINISTER_KINDS) as usize);
     let alarms = [AlarmKind::NoSpace, AlarmKind::Corrupt];
     match kind {
         0 => Request::Members(MembersRequest::List),

@@ -21,7 +21,7 @@ pub(crate) mod state_features;
 pub(crate) mod step_descriptions;
 mod watch_streams;
 
-pub(crate) mod admin_requests;
+mod admin_requests;
 mod client;
 mod knowledge;
 mod locker;

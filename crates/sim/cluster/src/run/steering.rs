@@ -1,17 +1,15 @@
-//! Carries out the [interventions](Intervention) in a run.
+//! The nodes and faults that [interventions](Intervention) add to a run.
 
 use std::sync::Arc;
 
-use quorate_engine::{NodeId, World};
+use quorate_engine::NodeId;
 
-use super::Stopped;
-use super::engine_adapter::Cluster;
 use crate::nodes::NodeKind;
 use crate::schedule::{Intervention, PlannedChange, PlannedOperation, Schedule};
 
 /// A run's interventions in the order of time, each with the node that it adds to the run.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Steering(Vec<(Intervention, Option<NodeId>)>);
+pub(crate) struct Steering(pub(super) Vec<(Intervention, Option<NodeId>)>);
 
 impl Steering {
     /// Appends the nodes that the interventions need to `nodes`, so that the others keep their ids.
@@ -60,22 +58,4 @@ impl Steering {
             _ => None,
         })
     }
-}
-
-/// Runs up to the last intervention.
-pub(super) fn run(world: &mut World<Cluster>) -> Result<(), Stopped> {
-    for (intervention, added) in world.system().steering.clone().0 {
-        world.run_until(intervention.at())?;
-        match intervention {
-            Intervention::Fault(fault) => world.inject(fault).expect("it has been checked"),
-            Intervention::Drop { from, to, number, .. } => world.drop_message(from, to, number),
-            Intervention::Request(_) => world.let_go(added.as_slice()),
-            // The operator knows the times of its changes, but may not have started yet.
-            Intervention::Change(_) => {
-                let operator = world.system().find(NodeKind::Operator);
-                world.let_go(operator.as_slice());
-            }
-        }
-    }
-    Ok(())
 }

@@ -11,8 +11,10 @@ use quorate_engine::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::nodes::admin_requests;
 use crate::schedule::syntax::{Word, action_syntax, number, serde_as_string};
+
+/// The kinds of requests among which the number of [`OperatorAction::Administer`] selects.
+pub(crate) const ADMINISTER_KINDS: u32 = 12;
 
 /// The operator's actions, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,11 +114,20 @@ impl OperatorAction {
     /// The action for a reader, to whom the numbers that it was drawn from say nothing.
     #[doc(hidden)]
     pub fn in_words(&self) -> String {
-        match self {
-            Self::TransferAny(_) => "transfer to another voter".to_owned(),
-            Self::Administer(number) => admin_requests::in_words(*number).to_owned(),
-            _ => self.to_string(),
-        }
+        let words = match self {
+            Self::TransferAny(_) => "transfer to another voter",
+            Self::Administer(number) => match number % ADMINISTER_KINDS {
+                0 => "list the members",
+                1 => "list the alarms",
+                2 => "disarm an alarm that nobody has raised",
+                3 => "ask about an unknown member",
+                4 => "list the leases",
+                5..=7 => "hash the store",
+                _ => "change a member's URLs",
+            },
+            _ => return self.to_string(),
+        };
+        words.to_owned()
     }
 
     /// The members that the action names.

@@ -44,6 +44,7 @@ pub use key::Key;
 pub use kv::{Action, ClientPlan, Keeps, OperationError, PlannedOperation, Value};
 pub use leases::{Lease, LeaseAction};
 pub use locks::{Ending, LockerPlan, Turn, Wants};
+pub(crate) use membership::ADMINISTER_KINDS;
 pub use membership::{ChangeTextError, MemberChange, OperatorAction, OperatorPlan, PlannedChange};
 #[doc(hidden)]
 pub use message_kind::MessageKind;

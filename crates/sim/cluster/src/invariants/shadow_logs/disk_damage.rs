@@ -34,6 +34,15 @@ pub(crate) struct Damage {
     fetched: u64,
 }
 
+/// What a run does about damage that leaves no quorum of sound disks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum QuorumDamage {
+    #[default]
+    LeftOut,
+    Allowed,
+    Done,
+}
+
 impl Damage {
     /// The damage after a restart, which resets the member's count of scrubs.
     pub(crate) fn after_start(self) -> Damage {

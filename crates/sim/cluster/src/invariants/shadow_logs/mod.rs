@@ -11,7 +11,7 @@ pub(super) mod update_checks;
 use std::cell::Cell;
 use std::hash::{Hash as _, Hasher as _};
 
-pub(crate) use disk_damage::Damage;
+pub(crate) use disk_damage::{Damage, QuorumDamage};
 use quorate_engine::{Cause, DigestHasher, NodeId, Step};
 use quorate_member::{ClusterState, EntryKind, Member};
 use quorate_mvcc::{Revision, Store};
@@ -25,7 +25,6 @@ use quorate_raft::{
 use quorate_vfs::MemDisk;
 
 use crate::check_exceptions::Exceptions;
-use crate::invariants::fault_model::QuorumDamage;
 use crate::invariants::{Breach, Checked};
 use crate::nodes::{Activity, MemberNode, to_node};
 

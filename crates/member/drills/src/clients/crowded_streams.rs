@@ -13,6 +13,7 @@ use quorate_member::{
 };
 use quorate_mvcc::{EventKind, LeaseId, PutRequest, Revision, StreamId, WatchNews, WatchRequest};
 use quorate_oracle::etcd_model::ROOT;
+use quorate_raft::LogIndex;
 
 use crate::harness::{
     Cluster, MILLISECOND, SECOND, auth_setup, await_agreement, grant, id_of, node_of, put, revoke,
@@ -55,6 +56,8 @@ struct Run {
     unsent: VecDeque<LeaseId>,
     unanswered: VecDeque<Sent>,
     revision: Revision,
+    /// The most that a member had applied when it restarted.
+    applied_at_restart: LogIndex,
     /// The client's writes, with the lease that each grants or revokes.
     writes: BTreeMap<RequestToken, Option<LeaseId>>,
     watches_created: usize,
@@ -135,6 +138,7 @@ impl Run {
             unsent: VecDeque::new(),
             unanswered: VecDeque::new(),
             revision: Revision::INITIAL,
+            applied_at_restart: LogIndex::ZERO,
             writes: BTreeMap::new(),
             watches_created: 0,
             deleted_keys: Vec::new(),
@@ -225,6 +229,8 @@ impl Run {
             }
             (4, Trouble::Faults) => {
                 self.cluster.note(drill, || format!("n{node} restarts"));
+                let applied = self.cluster.member(node).applied();
+                self.applied_at_restart = self.applied_at_restart.max(applied);
                 self.cluster.restart(node);
                 if node == self.node {
                     self.reconnect();
@@ -387,12 +393,14 @@ impl Run {
     fn check_leases(&self) -> Checked {
         let members = (0..MEMBERS).map(|node| self.cluster.member(node));
         let newest = members.max_by_key(|member| member.applied()).expect("there are members");
+        // Once all have restarted, only a leader can tell them that their last grants are committed.
+        let has_all_grants = newest.applied() >= self.applied_at_restart;
         for (id, lease) in self.leases.iter().filter(|(_, lease)| lease.state == State::Held) {
             if self.cluster.now >= lease.promised_until {
                 require(self.trouble == Trouble::Faults, "renewed-lease-lost", || {
                     format!("a lease that is renewed in time does not survive\n{}", name_of(*id))
                 })?;
-            } else {
+            } else if has_all_grants {
                 require(newest.store().leases().get(*id).is_some(), "early-expiry", || {
                     format!("a lease ends within the TTL of a confirmed renewal\n{}", name_of(*id))
                 })?;

@@ -152,6 +152,17 @@ fn mistakes() -> Vec<Description> {
     ]
 }
 
+/// Linux looks at a slash behind a name before it sees that one name lies within the other.
+fn nested_renames() -> Vec<Description> {
+    let inner = || ["d/f", "d/f/", "d/e", "d/e/"];
+    let outer = || ["d", "d/"];
+    let replacement = [0, RENAME_EXCHANGE];
+    vec![
+        call!(renameat2: TOP, inner(), TOP, outer(), replacement),
+        call!(renameat2: TOP, outer(), TOP, inner(), replacement),
+    ]
+}
+
 fn times() -> Vec<Description> {
     let seconds = || Choice::from([0, 1_000_000_000, -5, 2_000_000_000]);
     let pair =
@@ -243,6 +254,14 @@ pub(super) fn area() -> Area {
         call!(creat: "f", 0o644).and(call!(creat: ["g", "d/f"], 0o644)),
         call!(symlink: ["d", "f", "g"], "l"),
     ];
-    let then = [names(), attributes(true), mistakes(), times(), extended_attributes(), users()];
+    let then = [
+        names(),
+        nested_renames(),
+        attributes(true),
+        mistakes(),
+        times(),
+        extended_attributes(),
+        users(),
+    ];
     Area { first, then: then.concat() }
 }

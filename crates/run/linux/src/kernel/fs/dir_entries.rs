@@ -276,6 +276,9 @@ impl Storage {
         check(new.directory.is_none_or(|it| !self.tree[it].is_removed()), Errno::ENOENT)?;
         check(may_replace || new.node.is_none(), Errno::EEXIST)?;
         let at_new = if is_exchange { new.inode()? } else { inode };
+        for (entry, inode) in [(old, inode), (new, at_new)] {
+            check(entry.ending == Ending::Name || self.tree[inode].is_directory(), Errno::ENOTDIR)?;
+        }
         let holds = |outer: &Entry, inner: &Entry| {
             inner
                 .directory
@@ -284,9 +287,6 @@ impl Storage {
         };
         check(!holds(old, new), Errno::EINVAL)?;
         check(!holds(new, old), if is_exchange { Errno::EINVAL } else { Errno::ENOTEMPTY })?;
-        for (entry, inode) in [(old, inode), (new, at_new)] {
-            check(entry.ending == Ending::Name || self.tree[inode].is_directory(), Errno::ENOTDIR)?;
-        }
         Ok(inode)
     }
 

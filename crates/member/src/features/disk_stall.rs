@@ -17,6 +17,7 @@ use quorate_raft::{Event, LogIndex, NodeId, ProtocolView};
 use crate::action_queue::{Action, Actions};
 use crate::api::inputs_and_outputs::DiskQueue;
 use crate::core::Core;
+use crate::features::snapshots::Snapshots;
 
 /// The election timeouts after which a batch counts as stalled, at least and at most.
 const MIN_TIMEOUTS: u64 = 2;
@@ -39,6 +40,8 @@ pub(crate) struct DiskStall {
     is_stalled: bool,
     /// Since when the member is blocked, without any progress of the disk.
     blocked_since: Option<u64>,
+    /// Only the store's queue can end the block, so reads are no progress.
+    needs_store: bool,
     leads_since: Option<u64>,
     /// As a leader: its appends that are not durable here, in order.
     appends: VecDeque<Append>,
@@ -67,7 +70,8 @@ impl DiskStall {
 
     pub(crate) fn batch_completed(&mut self, queue: DiskQueue) {
         if queue == DiskQueue::Store {
-            return self.note_progress();
+            self.blocked_since = None;
+            return;
         }
         let took = self.submitted_at.take().map_or(0, |since| self.now - since);
         if took >= self.slowest_recently() {
@@ -78,9 +82,11 @@ impl DiskStall {
         }
     }
 
-    /// Notes that the disk has done something that may have blocked the member.
+    /// Notes that the disk has done a read that may have blocked the member.
     pub(crate) fn note_progress(&mut self) {
-        self.blocked_since = None;
+        if !self.needs_store {
+            self.blocked_since = None;
+        }
     }
 
     fn slowest_recently(&self) -> u64 {
@@ -94,14 +100,15 @@ impl DiskStall {
     }
 
     /// Follows the disk and the followers after a step.
-    pub(crate) fn update(&mut self, core: &Core) {
+    pub(crate) fn update(&mut self, core: &Core, snapshots: &Snapshots) {
+        self.needs_store = snapshots.is_replacement_blocked(core);
+        let is_blocked = self.needs_store || core.is_blocked_by_disk();
         let timeout = core.config.election_timeout_ns;
         let limit = (2 * self.slowest_recently())
             .clamp(timeout.saturating_mul(MIN_TIMEOUTS), timeout.saturating_mul(MAX_TIMEOUTS));
         self.is_stalled = core.consensus.journal.is_writing_log()
             && self.now - *self.submitted_at.get_or_insert(self.now) >= limit;
-        self.blocked_since =
-            core.is_blocked_by_disk().then(|| self.blocked_since.unwrap_or(self.now));
+        self.blocked_since = is_blocked.then(|| self.blocked_since.unwrap_or(self.now));
         self.is_stalled |= self.is_overdue(self.blocked_since, core);
         self.leads_since = core.consensus.leads().then(|| self.leads_since.unwrap_or(self.now));
         if !core.consensus.leads() {

@@ -504,7 +504,7 @@ impl Member {
             self.housekeeping = true;
             self.outputs.push_back(Output::SetTimer(Timer::Housekeeping));
         }
-        self.disk_stall.update(&self.core);
+        self.disk_stall.update(&self.core, &self.snapshots);
         self.admission.update(&self.core);
     }
 

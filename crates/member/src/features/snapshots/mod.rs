@@ -57,6 +57,8 @@ pub(crate) struct Snapshots {
     /// A new snapshot is due at once: a member needs a newer one, or the last ones keep dead or
     /// damaged files.
     needs_new: bool,
+    /// A peer has found a snapshot damaged, and no new one is begun yet.
+    is_refused: bool,
     offer_requests: OfferRequests,
     /// How often a peer's snapshot replaced a store that could not be repaired.
     pub(crate) fetched: u64,
@@ -113,6 +115,7 @@ impl Snapshots {
     /// Takes a snapshot of the applied state.
     pub(crate) fn take(&mut self, core: &mut Core) {
         self.needs_new = false;
+        self.is_refused = false;
         let (raft, index) = (&core.consensus.raft, core.state.applied);
         let term = raft.log().term(index).expect("the log has the last applied entry");
         let (_, configuration) = raft.membership().at(index);

@@ -65,6 +65,11 @@ impl Snapshots {
         data
     }
 
+    /// Whether a peer waits for a new snapshot, which waits for the store's queue.
+    pub(crate) fn is_replacement_blocked(&self, core: &Core) -> bool {
+        self.is_refused && core.consensus.journal.is_writing_store()
+    }
+
     /// Registers a snapshot that this member offers.
     pub(super) fn send_offered(&mut self, state: StoredSnapshot, to: NodeId, now: Time) {
         let index = state.snapshot.index;
@@ -114,6 +119,7 @@ impl Snapshots {
             // The store repairs only the segments that it uses, and this one may have been merged
             // away. A new snapshot names the current segments.
             self.needs_new = true;
+            self.is_refused = true;
             self.outgoing.retain(|outgoing| outgoing.to != to);
             actions.push(Action::Step(Event::SnapshotReport { to, delivered: false }));
             return;

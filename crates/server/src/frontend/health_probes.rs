@@ -125,7 +125,10 @@ async fn health(api: &Api, query: &str) -> Result<(), String> {
     }
     let check = match values(query, "serializable").next() {
         Some("true") => Check::SerializableRead,
-        _ if status.leader.is_none() => return Err("RAFT NO LEADER".to_owned()),
+        // A stalled member has no leader while it hands over, but the cause to name is its disk.
+        _ if status.leader.is_none() && !status.is_disk_stalled => {
+            return Err("RAFT NO LEADER".to_owned());
+        }
         _ => Check::LinearizableRead,
     };
     check.run(api).await.map_err(|why| format!("RANGE ERROR:{why}"))

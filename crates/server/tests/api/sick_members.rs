@@ -16,6 +16,9 @@ use crate::membership::{add, members_of, options};
 use crate::metrics::until_metric;
 use crate::support::{Running, TEST_TIMEOUT, alone, free_urls, put, refusal, until_ok};
 
+/// What a status names as the leader during an election.
+const NO_LEADER: u64 = 0;
+
 async fn start_all(options: &[Options]) -> Vec<Running> {
     let mut members = Vec::new();
     for options in options {
@@ -73,7 +76,7 @@ async fn a_leader_whose_disk_hangs_hands_over_fails_its_checks_and_sends_its_cli
     assert_eq!(renewal.await.expect("there is an answer").ttl, 60);
     // Neither the write nor the renewal needs the leader's disk, so both may precede the handover.
     let handover = async {
-        while leader_at(healthy).await == sick.member_id {
+        while [sick.member_id, NO_LEADER].contains(&leader_at(healthy).await) {
             sleep(Duration::from_millis(20)).await;
         }
     };
@@ -81,8 +84,15 @@ async fn a_leader_whose_disk_hangs_hands_over_fails_its_checks_and_sends_its_cli
     until_metric(sick, "quorate_disk_stalled", 1.0).await;
     for path in ["/health", "/health?serializable=true", "/livez", "/readyz"] {
         let answer = get(&sick.client_url, path).await;
-        assert!(answer.code == 503 && answer.body.contains("the disk does not answer"), "{path}");
-        assert_eq!(get(&healthy.client_url, path).await.code, 200, "{path}");
+        assert!(answer.body.contains("the disk does not answer"), "{path}: {}", answer.body);
+        assert_eq!(answer.code, 503, "{path}");
+        // A new leader serves reads only once it has committed an entry.
+        let is_healthy = async {
+            while get(&healthy.client_url, path).await.code != 200 {
+                sleep(Duration::from_millis(20)).await;
+            }
+        };
+        timeout(TEST_TIMEOUT, is_healthy).await.expect(path);
     }
     let mut read = Request::new(crate::support::get("key"));
     read.metadata_mut().insert("hasleader", "true".parse().expect("a header"));

@@ -54,13 +54,14 @@ fn run_recovery(drill: &mut Drill) -> Checked {
 }
 
 fn run_repair(drill: &mut Drill) -> Checked {
-    let episodes: [(u64, Episode); 6] = [
+    let episodes: [(u64, Episode); 7] = [
         (4, rot::of_records),
         (1, rot::of_replaceable_file),
         (1, rot::of_whole_segment),
         (1, rot::misread),
         (5, transfer::to_lagging_follower),
         (5, transfer::to_blocked_member),
+        (1, transfer::from_blocked_leader),
     ];
     let count = drill.pick(&[1, 1, 2]);
     run(drill, 3, count, &episodes)

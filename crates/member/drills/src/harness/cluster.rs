@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use quorate_drill_kit::Drill;
 use quorate_member::{
-    Attributes, BatchId, Config, Error, HaltReason, Input, Member, Output, PeerMessage, Recovery,
-    RecoveryError, Request, RequestToken, Response, Time, Timer, Version,
+    Attributes, BatchId, Config, DiskQueue, Error, HaltReason, Input, Member, Output, PeerMessage,
+    Recovery, RecoveryError, Request, RequestToken, Response, Time, Timer, Version,
 };
 use quorate_raft::{NodeId, Role};
 use quorate_vfs::{DiskOp, MemDisk};
@@ -53,6 +53,8 @@ pub(crate) struct Node {
     pub(crate) held_timers: Vec<Timer>,
     /// Whether its batches complete only by [`Cluster::complete_batch`].
     pub(crate) is_disk_held: bool,
+    /// See [`Cluster::hang_store`].
+    is_store_hung: bool,
     /// Whether [`Cluster::step`] drops all messages from and to it.
     pub(crate) is_isolated: bool,
     pub(crate) halted: Option<HaltReason>,
@@ -146,6 +148,7 @@ impl Cluster {
             timers: BTreeMap::new(),
             held_timers: Vec::new(),
             is_disk_held: false,
+            is_store_hung: false,
             is_isolated: false,
             halted: None,
         });
@@ -181,7 +184,14 @@ impl Cluster {
         let node = &mut self.nodes[node];
         node.member = None;
         node.batch = None;
+        node.is_store_hung = false;
         node.timers.clear();
+    }
+
+    /// From now on until it is killed, a member's disk completes only the batches of its log.
+    pub(crate) fn hang_store(&mut self, node: usize) {
+        self.nodes[node].is_store_hung = true;
+        self.with_member(node, |member, _| member.separate_disk_queues());
     }
 
     /// Kills a member, and its disk loses all that is not synced.
@@ -403,6 +413,9 @@ impl Cluster {
                     let due = self.now + self.duration_of(node, timer);
                     self.nodes[node].timers.insert(timer, due);
                 }
+                Output::Disk { batch, .. }
+                    if self.nodes[node].is_store_hung
+                        && self.member(node).queue_of(batch) == DiskQueue::Store => {}
                 Output::Disk { batch, operations } => {
                     let earlier = self.nodes[node].batch.replace((batch, operations));
                     assert!(earlier.is_none(), "a member has one batch under way at a time");

@@ -11,12 +11,14 @@ use crate::damage::files::{self, Record};
 use crate::damage::messages::{held, snapshot_in, store_message};
 use crate::damage::monitored_cluster::{MAX_STEPS, MonitoredCluster};
 use crate::damage::{disturbances, rest, transfer_cost};
-use crate::harness::{Delivery, Judged};
+use crate::harness::{Delivery, Judged, id_of};
 
 /// Far more entries than lie between two snapshots and stay before one.
 const MAX_LAG: u64 = 100;
 /// The retry intervals within which a blocked member asks for a snapshot: by default half a minute.
 const MAX_RETRIES: u64 = 64;
+/// Twice the election timeouts after which a blocked leader hands over.
+const HANDOVER_TIMEOUTS: u32 = 16;
 
 pub(crate) fn to_lagging_follower(run: &mut MonitoredCluster<'_>) -> Checked {
     let node = (run.leader() + run.drill.pick(&[1, 1, 2])) % run.cluster.nodes.len();
@@ -44,6 +46,33 @@ pub(crate) fn to_lagging_follower(run: &mut MonitoredCluster<'_>) -> Checked {
         run.drill.mark("repair-drill:snapshot-sent-again");
     }
     Ok(())
+}
+
+/// The leader's snapshot is of no use, and its store hangs, so it can write no other. Only another
+/// leader can help the follower.
+pub(crate) fn from_blocked_leader(run: &mut MonitoredCluster<'_>) -> Checked {
+    let leader = run.leader();
+    let node = (leader + run.drill.pick(&[1, 2])) % run.cluster.nodes.len();
+    fall_behind(run, node)?;
+    run.drill.note(|| format!("the store of n{leader} hangs, and none of its chunks arrives"));
+    run.cluster.hang_store(leader);
+    run.cluster.network = Box::new(move |message| match store_message(message) {
+        Some(StoreMessage::Chunk { .. }) if message.from() == id_of(leader) => Delivery::Drop,
+        _ => Delivery::Deliver,
+    });
+    let missing = run.member(leader).applied();
+    let has_caught_up = |run: &MonitoredCluster<'_>| run.member(node).applied() >= missing;
+    // The first refusal begins a new snapshot, and the second has to wait for it.
+    run.wait(run.eventually(), "third-snapshot", &|run| {
+        has_caught_up(run) || run.sent.iter().filter_map(snapshot_in).count() > 2
+    })?;
+    for _ in 0..HANDOVER_TIMEOUTS {
+        run.cluster.now += run.config(leader).election_timeout_ns;
+        run.pass(1)?;
+    }
+    run.wait(run.eventually(), "snapshot-of-another-leader", &has_caught_up)?;
+    run.restart(leader)?;
+    rest::reach_and_verify(run, node)
 }
 
 fn fall_behind(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {

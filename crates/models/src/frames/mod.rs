@@ -26,6 +26,8 @@ pub struct Frame {
     pub members: Vec<Replica>,
     /// The sender, the receiver and the text of each message in flight.
     pub messages: Vec<(u32, u32, String)>,
+    /// The sender and the receiver of each link that carries nothing.
+    pub cuts: Vec<(u32, u32)>,
 }
 
 /// A path that has been taken. Step `i` leads from state `i` to state `i + 1`.
@@ -80,6 +82,7 @@ impl<Step, State> Path<Step, State> {
                 messages: messages
                     .map(|it| (it.from.into(), it.to.into(), it.text.clone()))
                     .collect(),
+                cuts: Vec::new(),
             }
         };
         let all = Vec::from_iter(self.states.iter().enumerate().map(frame));

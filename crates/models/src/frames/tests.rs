@@ -87,3 +87,13 @@ fn a_server_that_sends_its_vote_to_a_stale_log_is_blamed() {
     let end = |member: &u32| last.members[*member as usize].terms.last();
     assert!(end(candidate) < end(voter), "{last:?}");
 }
+
+#[test]
+fn a_fair_run_shows_the_links_that_its_network_cuts() {
+    let Frames { all, .. } =
+        counterexample("core-liveness", "skips-check-quorum", "EntryIsCommitted");
+    let begins = all.iter().position(|it| it.step.contains("n0 sends but receives nothing"));
+    let (before, after) = all.split_at(begins.expect("a step names the network"));
+    assert!(before.iter().all(|frame| frame.cuts.is_empty()));
+    assert!(after.iter().all(|frame| frame.cuts == [(1, 0), (2, 0)]), "{after:?}");
+}

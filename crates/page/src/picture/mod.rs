@@ -170,6 +170,13 @@ impl Picture {
         self.cause.push((frame, step.to_owned()));
     }
 
+    /// Says that the links from these senders to these receivers carry nothing in the last frame.
+    pub fn cut(&mut self, links: &[(u32, u32)]) {
+        let ends = self.frames.time.len();
+        let cut = During { begins: ends.saturating_sub(1), ends };
+        self.cuts.extend(links.iter().map(|&(from, to)| Cut { from, to, cut }));
+    }
+
     /// Says that the last frame violates a property, and which members show that.
     pub fn end_with_violation(&mut self, members: Vec<u32>) {
         let frame = self.frames.time.len().saturating_sub(1);

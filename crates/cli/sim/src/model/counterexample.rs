@@ -111,6 +111,7 @@ impl CounterexampleFile {
         let mut picture = picture_file::picture_of(frames.all[0].members.len());
         for frame in frames.all {
             picture.push(&frame.step, frame.members, &frame.messages);
+            picture.cut(&frame.cuts);
         }
         if violated.is_some() {
             picture.end_with_violation(frames.blamed);

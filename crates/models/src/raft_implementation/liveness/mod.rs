@@ -175,6 +175,9 @@ impl Model for Liveness {
         let mut frames = path.to_frames(members, &[], None);
         let State::Settled(start, fairness) = path.end() else { return frames };
         let mut run = FairRun::new(self.rounds.cores(start), *fairness, self.mistake);
+        let servers = run.cores().len() as u8;
+        let settled = frames.all.last_mut().expect("a path begins in a state");
+        settled.cuts = fairness.network.cuts(servers, 0);
         let mut number = 0;
         let record = Record::of(|| {
             let timeout = run.next_timeout();
@@ -183,6 +186,7 @@ impl Model for Liveness {
                 step: format!("timeout {number}: {}", goals::describe(&timeout)),
                 members: run.cores().iter().map(replica::of).collect(),
                 messages: Vec::new(),
+                cuts: fairness.network.cuts(servers, number - 1),
             });
             timeout
         });

@@ -50,6 +50,13 @@ impl Network {
         }
     }
 
+    /// The senders and receivers for which it [delivers](Network::delivers) nothing.
+    pub(super) fn cuts(self, servers: u8, timeouts: u32) -> Vec<(u32, u32)> {
+        let links = (0..servers).flat_map(|from| (0..servers).map(move |to| (from, to)));
+        let cut = links.filter(|&(from, to)| from != to && !self.delivers(from, to, timeouts));
+        cut.map(|(from, to)| (from.into(), to.into())).collect()
+    }
+
     /// Whether all messages between two servers arrive, in both directions and at all times.
     pub(super) fn links(self, one: u8, other: u8) -> bool {
         // A flapping server begins cut off.

@@ -5,11 +5,11 @@ use quorate_raft::{AppendOutcome, Body, Message, Raft};
 
 use super::requests;
 use super::search::{TiedModel, budget, follow_path, search, search_afresh};
-use crate::raft_implementation::happenings::{Happening, Shown};
+use crate::raft_implementation::member_events::{MemberEvent, ReportsEvents};
 use crate::raft_implementation::per_message_model::Core;
 use crate::raft_implementation::per_round_model::Rounds;
 
-impl<M: Shown> TiedModel for M {
+impl<M: ReportsEvents> TiedModel for M {
     type Follower = Box<Tie>;
 
     fn follower(&self) -> Box<Tie> {
@@ -25,14 +25,16 @@ impl<M: Shown> TiedModel for M {
         step: M::Step,
         _: &M::State,
     ) -> Result<(), Refusal> {
-        self.happenings(before, step).iter().try_for_each(|Happening { after, sent, is_crash }| {
-            let member = shipped(after);
-            if *is_crash {
-                tie.restart(&member.observation(), &member, false)?;
-            }
-            let sent = Vec::from_iter(sent.iter().filter_map(promise));
-            tie.follow(&member.observation(), &member, &sent)
-        })
+        self.member_events(before, step).iter().try_for_each(
+            |MemberEvent { after, sent, is_crash }| {
+                let member = shipped(after);
+                if *is_crash {
+                    tie.restart(&member.observation(), &member, false)?;
+                }
+                let sent = Vec::from_iter(sent.iter().filter_map(promise));
+                tie.follow(&member.observation(), &member, &sent)
+            },
+        )
     }
 }
 

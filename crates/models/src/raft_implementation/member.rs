@@ -11,7 +11,7 @@ use quorate_raft::{
 use quorate_spec::atomic::{Group, Servers};
 
 #[cfg(test)]
-use super::happenings::Happening;
+use super::member_events::MemberEvent;
 use super::packed_log::{CHANGE_BYTES, Entries};
 use crate::raft_configurations::{Groups, Roster};
 
@@ -212,9 +212,9 @@ impl Member {
 
     /// The event that it has just handled, in which it has sent these messages.
     #[cfg(test)]
-    pub(crate) fn happening(&self, sent: &[Envelope], is_crash: bool) -> Happening {
+    pub(crate) fn event(&self, sent: &[Envelope], is_crash: bool) -> MemberEvent {
         let sent = sent.iter().map(|envelope| envelope.message.clone()).collect();
-        Happening { after: self.raft.clone(), sent, is_crash }
+        MemberEvent { after: self.raft.clone(), sent, is_crash }
     }
 
     /// The group in force at this member.

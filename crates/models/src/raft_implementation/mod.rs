@@ -6,11 +6,11 @@
 //! exchange between a leader and one follower. [`liveness`] goes on from each state of that model.
 
 mod describe_messages;
-#[cfg(test)]
-pub(crate) mod happenings;
 mod intern_tables;
 pub(crate) mod liveness;
 mod member;
+#[cfg(test)]
+pub(crate) mod member_events;
 mod packed_log;
 pub(crate) mod per_message_model;
 pub(crate) mod per_round_model;

@@ -12,10 +12,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use quorate_raft::Options;
 
-#[cfg(test)]
-use super::happenings::{Happening, Shown};
 use super::intern_tables::{Address, Event, Tables};
 use super::member::LocalEvent;
+#[cfg(test)]
+use super::member_events::{MemberEvent, ReportsEvents};
 use super::properties::{self, Facts, History};
 use super::{MAX_MEMBERS, Scenario, describe, replica};
 use crate::frames::{Flight, Frames, Path};
@@ -269,18 +269,18 @@ impl Model for Core {
 }
 
 #[cfg(test)]
-impl Shown for Core {
+impl ReportsEvents for Core {
     fn members(&self) -> Vec<quorate_raft::Raft> {
         self.scenario.founders().0.into_iter().map(|member| member.raft).collect()
     }
 
-    fn happenings(&self, before: &State, step: Step) -> Vec<Happening> {
+    fn member_events(&self, before: &State, step: Step) -> Vec<MemberEvent> {
         let tables = &mut *self.tables();
         let member = before.members[usize::from(step.member)];
         let (after, sent) = tables.after(member, step.event, &self.scenario.environment);
         let sent = tables.networks.get(sent).iter();
         let sent = Vec::from_iter(sent.map(|envelope| tables.envelopes.get(*envelope).clone()));
         let is_crash = step.event == Event::Local(LocalEvent::Crash);
-        vec![tables.members.get(after).happening(&sent, is_crash)]
+        vec![tables.members.get(after).event(&sent, is_crash)]
     }
 }

@@ -17,9 +17,9 @@ use quorate_raft::{
 };
 use quorate_spec::atomic::Servers;
 
-#[cfg(test)]
-use super::happenings::{Happening, Shown};
 use super::member::{Envelope, Environment, LocalEvent, Member};
+#[cfg(test)]
+use super::member_events::{MemberEvent, ReportsEvents};
 use super::packed_log::Entries;
 use super::properties::member_index;
 use super::properties::{self, Facts, History};
@@ -159,7 +159,7 @@ struct Exchange<'a> {
     members: [Option<Member>; MAX_MEMBERS],
     in_flight: VecDeque<Envelope>,
     #[cfg(test)]
-    happenings: Vec<Happening>,
+    member_events: Vec<MemberEvent>,
 }
 
 impl Exchange<'_> {
@@ -170,7 +170,7 @@ impl Exchange<'_> {
             members,
             in_flight: VecDeque::new(),
             #[cfg(test)]
-            happenings: Vec::new(),
+            member_events: Vec::new(),
         }
     }
 
@@ -222,7 +222,7 @@ impl Exchange<'_> {
         let mut sent = Vec::new();
         member.handle(event, self.environment, &mut sent);
         #[cfg(test)]
-        self.happenings.push(member.happening(&sent, event == LocalEvent::Crash));
+        self.member_events.push(member.event(&sent, event == LocalEvent::Crash));
         self.in_flight.extend(sent);
     }
 
@@ -247,7 +247,7 @@ impl Exchange<'_> {
                         &mut sent,
                     );
                     #[cfg(test)]
-                    self.happenings.push(member.happening(&sent, false));
+                    self.member_events.push(member.event(&sent, false));
                     self.in_flight.extend(sent);
                     if ends(&envelope) {
                         break;
@@ -604,12 +604,12 @@ impl Model for Rounds {
 }
 
 #[cfg(test)]
-impl Shown for Rounds {
+impl ReportsEvents for Rounds {
     fn members(&self) -> Vec<quorate_raft::Raft> {
         self.scenario.founders().0.into_iter().map(|member| member.raft).collect()
     }
 
-    fn happenings(&self, before: &State, step: Step) -> Vec<Happening> {
+    fn member_events(&self, before: &State, step: Step) -> Vec<MemberEvent> {
         let tables = self.tables();
         let member = |at: usize| {
             let takes_part = step.participants() >> at & 1 == 1;
@@ -617,6 +617,6 @@ impl Shown for Rounds {
         };
         let mut exchange = Exchange::of(std::array::from_fn(member), self);
         exchange.carry_out(step);
-        exchange.happenings
+        exchange.member_events
     }
 }

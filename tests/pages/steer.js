@@ -64,7 +64,10 @@ async function steer(program, folder, open) {
   await withServer(program, folder, ["--mistake", "stale-read"], async (url) => {
     const page = await open(url);
     await isReady(page);
+    const placeOfControls = () => page.locator(".steering fieldset").boundingBox();
+    const before = await placeOfControls();
     await provokeStaleRead(page);
+    assert.deepEqual(await placeOfControls(), before, "a new verdict moves no control");
     assert.match(await page.textContent("#headline"), /^a read of k0 /);
     assert.match(await page.textContent(".operations .wrong"), /get k0 → k0 = v1 /, "it has read the first value");
     assert.equal(await page.locator(".network .cut").count(), 4, "the follower's links are drawn as cut");

@@ -42,7 +42,7 @@ pub(super) enum Edit {
 
 /// What the page shows.
 #[derive(Serialize)]
-struct Shown {
+struct PageState {
     caption: Caption,
     picture: Option<Picture>,
     /// From this time on, nobody can intervene.
@@ -101,7 +101,7 @@ impl Session {
             let effect = effects::of(schedule, index, &self.run.outcome);
             json!({ "at": it.at().as_nanos(), "text": text, "effect": effect })
         };
-        Shown {
+        PageState {
             caption,
             picture: traced.picture(),
             heal_at: schedule.plan.phases.heal_at.as_nanos(),

@@ -6,7 +6,7 @@
 /**
  * @typedef {{at: number, text: string, planned?: string, effect?: {at: number, text: string} | null}} Entry
  * @typedef {{caption: {title: string, sentences: string[], is_sound: boolean}, picture: PictureData, heal_at: number,
- *   interventions: Entry[], faults: Entry[], can_undo: boolean}} Shown
+ *   interventions: Entry[], faults: Entry[], can_undo: boolean}} PageState
  */
 
 /** In milliseconds. An election takes some hundred. */
@@ -46,11 +46,11 @@ function button(text, onclick) {
 }
 
 class Steering {
-  /** @param {Shown} shown */
-  constructor(shown) {
-    this.shown = shown;
+  /** @param {PageState} pageState */
+  constructor(pageState) {
+    this.pageState = pageState;
     this.picture = new Picture(byId("cluster"));
-    const names = shown.picture.names.slice(0, shown.picture.members.length);
+    const names = pageState.picture.names.slice(0, pageState.picture.members.length);
     this.member = choice("Member", names);
     this.other = choice("Other member", names);
     this.other.selectedIndex = Math.min(1, names.length - 1);
@@ -81,7 +81,7 @@ class Steering {
       if (member) this.member.selectedIndex = Number(member);
       if (member) this.follow();
     });
-    this.show(shown);
+    this.show(pageState);
   }
 
   addActions() {
@@ -102,7 +102,7 @@ class Steering {
         fault("crash", () => [crash()]),
         fault("power off", () => [{ kind: "power_loss", nodes: [node()], down_for_ns: nanos() }]),
         fault("pause", () => [{ kind: "pause", node: node(), for_ns: nanos() }]),
-        fault("isolate", () => partition(this.shown.picture.members.map((_, member) => member).filter((member) => member !== node()))),
+        fault("isolate", () => partition(this.pageState.picture.members.map((_, member) => member).filter((member) => member !== node()))),
         ofTwo(fault("cut link to other", () => partition([this.other.selectedIndex]))),
         fault("clock ahead", () => jump(1)),
         fault("clock back", () => jump(-1)),
@@ -111,7 +111,7 @@ class Steering {
       ]],
       ["Requests", [
         this.key,
-        line("put", "request", () => `${this.member.value} put ${this.key.value} v${this.shown.interventions.filter(({ text }) => text.includes(": put ")).length + 1}`),
+        line("put", "request", () => `${this.member.value} put ${this.key.value} v${this.pageState.interventions.filter(({ text }) => text.includes(": put ")).length + 1}`),
         line("get", "request", () => `${this.member.value} get ${this.key.value}`),
       ]],
       ["Membership", [
@@ -169,22 +169,22 @@ class Steering {
   }
 
   /**
-   * @param {Shown} shown
+   * @param {PageState} pageState
    * @param {number} [time]
    */
-  show(shown, time) {
-    this.shown = shown;
-    showCaption(shown.caption);
+  show(pageState, time) {
+    this.pageState = pageState;
+    showCaption(pageState.caption);
     this.say(false);
-    this.undo.disabled = !shown.can_undo;
-    this.whatIf.hidden = !shown.faults.length;
-    this.picture.show(shown.picture, time === undefined ? undefined : (frames) => frames.atTime(time));
+    this.undo.disabled = !pageState.can_undo;
+    this.whatIf.hidden = !pageState.faults.length;
+    this.picture.show(pageState.picture, time === undefined ? undefined : (frames) => frames.atTime(time));
     const frames = /** @type {Frames} */ (this.picture.player.frames);
     const link = (/** @type {{at: number, text: string}} */ { at, text }) =>
       this.picture.link(frames.atTime(at), make("time", "", `${(at / 1e9).toFixed(6)} s`), make("span", "", text));
-    this.done.replaceChildren(...shown.interventions.toReversed().map(({ effect, ...own }) =>
+    this.done.replaceChildren(...pageState.interventions.toReversed().map(({ effect, ...own }) =>
       make("li", "", link(own), ...(effect ? ["→", link(effect)] : []))));
-    this.planned.replaceChildren(...shown.faults.map(({ planned }, number) => make("li", "",
+    this.planned.replaceChildren(...pageState.faults.map(({ planned }, number) => make("li", "",
       button("remove", () => this.edit({ remove_fault: number })),
       button("move here", () => this.edit({ move_fault: [number, this.now()] }, this.now())), planned ?? "")));
   }
@@ -192,8 +192,8 @@ class Steering {
   /** Follows the picture to another frame, or the reader to another member. */
   follow() {
     const wasOver = this.actions.disabled;
-    this.actions.disabled = this.now() >= this.shown.heal_at;
-    if (this.actions.disabled) this.say(false, `From ${this.shown.heal_at / 1e9} s on, the cluster has to recover. Go back to steer it.`);
+    this.actions.disabled = this.now() >= this.pageState.heal_at;
+    if (this.actions.disabled) this.say(false, `From ${this.pageState.heal_at / 1e9} s on, the cluster has to recover. Go back to steer it.`);
     else if (wasOver) this.say(false);
     for (const control of this.needOther) control.disabled = this.member.value === this.other.value;
     for (const drop of this.picture.network.messages.querySelectorAll("button")) drop.disabled = this.actions.disabled;
@@ -236,7 +236,7 @@ function describe({ name, running, files }) {
   ];
 }
 
-ask("picture").then((shown) => {
-  new Steering(shown);
+ask("picture").then((pageState) => {
+  new Steering(pageState);
   document.documentElement.dataset.ready = "";
 }, (error) => showCaption({ title: "", sentences: [error.message], is_sound: false }));

@@ -146,7 +146,10 @@ impl Failure {
     #[must_use]
     pub fn heading_of_run(&self, scenario: &str, run: RunName) -> String {
         let Failure { at, step, .. } = self;
-        let place = format!("in scenario {scenario}, {run}, at {at}, step {step}");
+        // A history is judged when its run has ended, which may be long after the wrong answer.
+        let is_of_history = matches!(self.kind, FailureKind::History | FailureKind::Undecided);
+        let when = if is_of_history { "judged at" } else { "at" };
+        let place = format!("in scenario {scenario}, {run}, {when} {at}, step {step}");
         let lines = [self.headline(), self.expectation(), place];
         Vec::from_iter(lines.into_iter().chain(self.details())).join("\n  ")
     }

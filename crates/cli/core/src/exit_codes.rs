@@ -4,7 +4,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::process::ExitCode;
 
 use quorate_engine::campaign::FailureKind;
-use quorate_engine::campaign::{Ended, Report, Shortcoming};
+use quorate_engine::campaign::{Ended, Grounds, Report, Shortcoming, Standing};
 
 use crate::output::Output;
 use quorate_history::Error;
@@ -43,6 +43,11 @@ impl Exit {
         let unfinished = matches!(report.ended, Ended::Stopped | Ended::InPart);
         let open = unfinished || !shortcomings(report).is_empty();
         failed.and(if open { Exit::Undecided } else { Exit::Success })
+    }
+
+    /// The best outcome that a campaign with these grounds can have.
+    pub fn of_grounds(grounds: &Grounds) -> Self {
+        if grounds.standing() == Standing::Missing { Exit::Undecided } else { Exit::Success }
     }
 }
 

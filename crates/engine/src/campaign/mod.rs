@@ -72,6 +72,8 @@ pub use quorate_coverage::{BranchPoint, Coverage, Feature, FeatureKind, MAX_VALU
 pub use quorate_coverage::{
     FileCoverage, LineHits, PointClass, PointName, SourceCoverage, SourceFile,
 };
+#[doc(hidden)]
+pub use report::grounds::{Condition, Ground, Grounds, Standing};
 pub use report::merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use report::resume_file::{Plan, Record, RecordError};
 #[doc(hidden)]

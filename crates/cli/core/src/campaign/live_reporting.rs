@@ -10,8 +10,8 @@ use std::{io, mem};
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Store as _, Subject};
 use quorate_engine::campaign::{
-    CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Searches, ShrinkLimits,
-    investigate_failure, write_schedule,
+    CampaignOptions, Ended, Failed, Finding, Found, Grounds, Plan, Record, Report, Searches,
+    ShrinkLimits, investigate_failure, write_schedule,
 };
 use quorate_engine::stopwatch::{Stopwatch, process_time};
 use quorate_history::Error;
@@ -73,6 +73,7 @@ pub(crate) struct Observer<'a, S: Subject> {
     interrupt: &'a Interrupt,
     reporter: Option<&'a dyn Reporter<S>>,
     findings: Option<&'a dyn Collector>,
+    grounds: &'a dyn Fn(&Report) -> Grounds,
     output: &'a Output,
     progress: Progress,
     pooling: Option<Pooling>,
@@ -97,6 +98,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         interrupt: &'a Interrupt,
         reporter: Option<&'a dyn Reporter<S>>,
         findings: Option<&'a dyn Collector>,
+        grounds: &'a dyn Fn(&Report) -> Grounds,
         output: &'a Output,
     ) -> Observer<'a, S> {
         Observer {
@@ -104,6 +106,7 @@ impl<'a, S: Subject> Observer<'a, S> {
             interrupt,
             reporter,
             findings,
+            grounds,
             output,
             progress: Progress::new(campaign.options.planned()),
             pooling: campaign.sharing.as_ref().map(|it| {
@@ -387,6 +390,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         record.runs = self.campaign.runs;
         record.searches = self.campaign.searches.read(Clone::clone);
         record.findings = self.findings.map(Collector::to_stored).unwrap_or_default();
+        record.grounds = (self.grounds)(report);
         let diagnosis = |it: &Finding| Some((it.signature.clone(), self.reporter?.diagnosis(it)?));
         record.diagnoses = report.failures.iter().filter_map(diagnosis).collect();
         if let Some(today) = self.reporter.and_then(|it| it.today()) {

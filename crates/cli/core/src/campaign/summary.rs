@@ -5,16 +5,18 @@ use std::fmt::Write;
 
 use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{
-    Counter, Ended, Finding, MarkKind, NO_CHECK, Report, Shard, Shortcoming, Tally,
+    Counter, Ended, Finding, Grounds, MarkKind, NO_CHECK, Report, Shard, Shortcoming, Standing,
+    Tally,
 };
 use quorate_engine::trace::excerpt;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path};
 use quorate_judge::text::wrapped;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::counted_runs::SummaryList;
 use super::coverage::Covered;
+use super::grounds::{ground_rows, qualified_pass};
 use super::reporter::Reporter;
 use super::searches::{self, ByScenario};
 use super::tables::{self, Pairs};
@@ -43,6 +45,7 @@ pub(crate) struct Detail<'a> {
     pub(crate) cluster: Option<ClusterDetail<'a>>,
     /// The command, such as `run`, if it was given `--merge`.
     pub(crate) merged_by: Option<&'a str>,
+    pub(crate) grounds: &'a dyn Fn(&Report) -> Grounds,
 }
 
 /// What only `quorate run` needs.
@@ -97,6 +100,10 @@ pub(crate) fn show<S: Subject>(
         if let Some(counts) = UpgradeCounts::of(&report.total()) {
             line["upgrades"] = counts.to_json();
         }
+        let grounds = (detail.grounds)(report);
+        if !grounds.is_empty() {
+            line["grounds"] = json!(grounds);
+        }
         let total = report.total();
         counted_runs::add_to_json(&total, &lists(&total, detail.cluster), &mut line);
         if let Some(Value::Object(fields)) = reporter.map(|it| it.summary_fields(report)) {
@@ -123,11 +130,18 @@ fn format(
     report: &Report,
     searches: &ByScenario,
     resume: Option<&str>,
-    Detail { is_verbose, pairs, cluster, merged_by }: Detail<'_>,
+    Detail { is_verbose, pairs, cluster, merged_by, grounds }: Detail<'_>,
     paint: Paint,
 ) -> String {
-    let mut summary =
-        Summary { report, total: report.total(), is_verbose, cluster, paint, lines: Vec::new() };
+    let mut summary = Summary {
+        report,
+        total: report.total(),
+        grounds: grounds(report),
+        is_verbose,
+        cluster,
+        paint,
+        lines: Vec::new(),
+    };
     summary.add_runs();
     summary.add_upgrades();
     summary.add_faults();
@@ -135,6 +149,7 @@ fn format(
     summary.add_search(searches, pairs);
     summary.add_missing();
     summary.add_counted_runs();
+    summary.add_grounds();
     summary.add_failures(searches);
     summary.add_next_steps(resume, merged_by);
     summary.add_verdict();
@@ -144,6 +159,7 @@ fn format(
 struct Summary<'a> {
     report: &'a Report,
     total: Tally,
+    grounds: Grounds,
     is_verbose: bool,
     cluster: Option<ClusterDetail<'a>>,
     paint: Paint,
@@ -309,6 +325,12 @@ impl Summary<'_> {
         self.add("set aside", Paint::yellow, lines.collect());
     }
 
+    fn add_grounds(&mut self) {
+        for (label, line) in ground_rows(&self.grounds, WIDTH - LABEL_WIDTH, self.paint) {
+            self.add(label, Paint::bold, vec![line]);
+        }
+    }
+
     fn abridged(&self, text: &str, max_lines: usize) -> Vec<String> {
         const MORE: &str = " … (--verbose has all)";
         let mut lines = wrapped(text, WIDTH - LABEL_WIDTH);
@@ -347,6 +369,9 @@ impl Summary<'_> {
             let rest = merged_by
                 .map(|it| format!("for more runs: {} {it} --resume DIR --for 10m", quorate()));
             let step = match self.report.ended {
+                Ended::Complete if self.grounds.standing() == Standing::Missing => {
+                    "mend what is marked as undecided above"
+                }
                 Ended::Complete if shortcomings(self.report).is_empty() => {
                     "run longer, for example with --for 1h"
                 }
@@ -412,11 +437,14 @@ impl Summary<'_> {
                 return self.lines.push(text);
             }
             0 if total.seeds == 0 => return self.lines.push(format!("nothing was run{ended}")),
-            0 => ("no violation", paint.bold_green("no violation")),
-            _ => (&failed[..], paint.bold_red(&failed)),
+            0 => {
+                let pass = |paint| qualified_pass("no violation", &self.grounds, paint);
+                (pass(Paint::new(false)), pass(*paint))
+            }
+            _ => (failed.clone(), paint.bold_red(&failed)),
         };
         let text = wrapped(&format!("{result} {range}"), WIDTH).join("\n");
-        self.lines.push(text.replacen(result, &painted, 1));
+        self.lines.push(text.replacen(&result, &painted, 1));
     }
 }
 

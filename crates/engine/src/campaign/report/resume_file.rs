@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::campaign::repro::{default_subject, is_default_subject};
-use crate::campaign::{Program, Report, Search};
+use crate::campaign::{Grounds, Program, Report, Search};
 use crate::files;
 
 /// The value of the field `format`.
@@ -47,6 +47,10 @@ pub struct Record {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub findings: BTreeMap<String, serde_json::Value>,
+    /// What these findings show for a pass. Pages need it, and know no front end.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Grounds::is_empty")]
+    pub grounds: Grounds,
 }
 
 /// The plan of a campaign, besides the settings that its report holds.
@@ -152,6 +156,7 @@ impl Record {
             searches: BTreeMap::new(),
             diagnoses: BTreeMap::new(),
             findings: BTreeMap::new(),
+            grounds: Grounds::default(),
         }
     }
 

@@ -3,6 +3,7 @@
 mod calls_section;
 mod campaign_page;
 mod coverage_section;
+mod grounds_section;
 pub(super) mod html;
 mod line_chart;
 pub(super) mod sweep_page;

@@ -25,6 +25,8 @@ pub enum Quirk {
     NoTerminals,
     /// Up to 0.5.0 files had no extended attributes.
     NoExtendedAttributes,
+    /// Up to 0.6.0 a write-back that nobody waits for was complete for the next commit of the journal.
+    InstantWriteBack,
     /// Up to 0.5.0 the host decided addresses, the frames of signals, and the answers of calls about
     /// memory. It still does in the new plans of a host that lacks the means to hide it.
     VisibleHost,

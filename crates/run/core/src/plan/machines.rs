@@ -19,6 +19,7 @@ machines! {
     NoTerminals unless has_terminals,
     NoExtendedAttributes unless has_extended_attributes,
     VisibleHost unless hides_host,
+    InstantWriteBack unless write_back_takes_time,
 }
 
 macro_rules! machines {

@@ -4,19 +4,23 @@ use std::fs;
 use std::sync::Arc;
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::repro;
-use quorate_engine::campaign::subject::{RunFor, Schedule as _};
+use quorate_engine::Seed;
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
+use quorate_engine::campaign::{Program, repro};
 use quorate_linux::quirks::Quirk;
 use quorate_run::Plan;
 use quorate_run_core::plan::Machines;
 use quorate_testing::{need, need_programs, require};
 
+use crate::ext4_reruns::{REPLACES_WITHOUT_SYNC, losing_power_after};
+
 const STORED_RUN: &str = include_str!("repro.toml");
 
 pub(crate) fn tests() -> Vec<Trial> {
     let test_of = |&(quirk, field)| {
-        crate::test(&format!("a_stored_run_without_{field}_keeps_its_quirk"), move || {
-            check(quirk, field)
+        crate::test(&format!("a_stored_run_without_{field}_keeps_its_quirk"), move || match quirk {
+            Quirk::InstantWriteBack => check_write_back(field),
+            _ => check(quirk, field),
         })
     };
     Machines::QUIRKS.iter().map(test_of).collect()
@@ -45,6 +49,7 @@ fn case_of(quirk: Quirk) -> (&'static str, &'static str) {
             "python3 -c 'import ctypes as c, mmap\npage = c.c_char.from_buffer(mmap.mmap(-1, 4096)); state = c.c_byte(9)\nc.CDLL(None).mincore(c.byref(page), 1, c.byref(state)); print(\"resident:\", state.value)'",
             "resident: 0",
         ),
+        Quirk::InstantWriteBack => unreachable!("only a loss of power shows it"),
     }
 }
 
@@ -56,6 +61,20 @@ fn check(quirk: Quirk, field: &str) {
     assert!(old.contains(sign), "{old}");
     let new = observe(STORED_RUN, script);
     assert!(!new.contains(sign), "{new}");
+}
+
+/// On ext4, a file that has replaced another without a sync can be lost only without the quirk.
+fn check_write_back(field: &str) {
+    let cluster = losing_power_after(REPLACES_WITHOUT_SYNC);
+    let expected = repro::Expected::new(None, Default::default(), &Program::default());
+    let fails = |seed, removed: &str| {
+        let text = cluster.schedule(Seed(seed)).to_text(&expected).replace(removed, "");
+        let text = text.replace("file_system = \"posix\"", "file_system = \"ext4\"");
+        let (plan, _) = repro::decode::<Plan>("repro.toml", &text).unwrap();
+        Arc::new(plan).run(RunFor::Verdict).unwrap().failure.is_some()
+    };
+    let seed = (0..50).find(|seed| fails(*seed, "")).expect("a seed loses the data");
+    assert!(!fails(seed, &format!("\n{field} = true")));
 }
 
 /// The failure of a stored run, its output, and the scripts whose lines it has measured.

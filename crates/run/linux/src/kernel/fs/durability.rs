@@ -77,6 +77,7 @@ impl Storage {
             return;
         }
         self.find_stores(id, bytes);
+        self.wait_for_write_back(id, bytes);
         let unplaced = self.tree.file(id).and_then(|file| file.stored.unplaced_pages(bytes).pop());
         // ext4 records a length as it places pages. A range of old pages leaves that as it is.
         let end = match self.tree.journal(id).is_ext4() && *bytes != WHOLE_FILE {
@@ -114,6 +115,7 @@ impl Storage {
             self.disks[sharer].has_lost_data = true;
         }
         self.find_stores(id, bytes);
+        self.wait_for_write_back(id, bytes);
         self.tree.commit_for(id, SyncKind::Data);
         let is_ext4 = self.tree.journal(id).is_ext4();
         let (Some(file), chance) = (self.tree.file(id), &mut self.disks[self.node].chance) else {

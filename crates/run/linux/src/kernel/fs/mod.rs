@@ -10,6 +10,7 @@ mod digests;
 mod dir_entries;
 mod disk;
 mod durability;
+mod early_write_back;
 mod export;
 mod extended_attributes;
 mod file_events;

@@ -208,7 +208,9 @@ impl Storage {
         if failure.is_none() {
             let blocks = self.missing_blocks(id, &reserved);
             if is_xfs && how.zeroes {
-                self.start_write_back(id, &bytes);
+                self.write_and_wait(id, &bytes);
+            } else if how.zeroes {
+                self.wait_for_write_back(id, &bytes);
             }
             if len > old_len {
                 self.prepare_length(id, len);

@@ -29,12 +29,23 @@ pub(super) struct Stored {
     placed: Ranges,
     /// The pages for which `fallocate` has allocated a block, which reads as zeros until then.
     pub(super) reserved: Ranges,
+    /// The pages whose block is durable and marked as unwritten, so that it reads as zeros.
+    unwritten: Ranges,
+    /// What a write-back has sent to the device, until that has answered.
+    pub(super) in_flight: WriteBack,
     /// The pages of which a truncation has zeroed a part.
     pub(super) partly_zeroed: BTreeSet<u64>,
     /// Whether a truncation has asked for a write-back at the next `close`.
     pub(super) is_written_at_close: bool,
     /// The tick of Linux's coarse clock at the last write.
     pub(super) last_tick: Option<u64>,
+}
+
+/// Pages on their way to the device, and the length that the file has with them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct WriteBack {
+    pub(super) pages: BTreeMap<u64, Page>,
+    pub(super) len: u64,
 }
 
 /// A page as a write has left it.
@@ -56,6 +67,8 @@ pub(super) enum FileChange {
     Append(u64),
     /// Whole pages become a hole.
     Zero(Range<u64>),
+    /// Pages get unwritten blocks, and the file grows up to a length.
+    Allocate(Vec<u64>, u64),
     /// Pages get their place, with these contents, and the file grows up to a length.
     Place(Vec<(u64, Page)>, u64),
 }
@@ -73,9 +86,10 @@ impl FileChange {
     fn len_after(&self, old: u64) -> u64 {
         match *self {
             FileChange::SetLen(len) => len,
-            FileChange::Grow(len) | FileChange::Append(len) | FileChange::Place(_, len) => {
-                old.max(len)
-            }
+            FileChange::Grow(len)
+            | FileChange::Append(len)
+            | FileChange::Allocate(_, len)
+            | FileChange::Place(_, len) => old.max(len),
             FileChange::Zero(_) => old,
         }
     }
@@ -84,7 +98,10 @@ impl FileChange {
         match self {
             FileChange::SetLen(len) => *len..WHOLE_FILE.end,
             FileChange::Zero(bytes) => bytes.clone(),
-            FileChange::Grow(_) | FileChange::Append(_) | FileChange::Place(..) => 0..0,
+            FileChange::Grow(_)
+            | FileChange::Append(_)
+            | FileChange::Allocate(..)
+            | FileChange::Place(..) => 0..0,
         }
     }
 }
@@ -162,8 +179,11 @@ impl Stored {
             self.partly_zeroed.insert(zeroed.start / PAGE_BYTES);
         }
         self.recorded_len = change.len_after(self.recorded_len);
-        if let FileChange::Place(pages, _) = change {
-            pages.iter().for_each(|(number, _)| self.placed.insert(*number..number + 1));
+        let mut place = |number: &u64| self.placed.insert(*number..number + 1);
+        match change {
+            FileChange::Allocate(numbers, _) => numbers.iter().for_each(place),
+            FileChange::Place(pages, _) => pages.iter().for_each(|(number, _)| place(number)),
+            _ => {}
         }
     }
 
@@ -171,6 +191,7 @@ impl Stored {
     pub(super) fn commit(&mut self, own: u64, change: FileChange) {
         let zeroed = change.zeroed_bytes();
         self.pages.zero(&zeroed);
+        self.unwritten.remove(covered_pages(&zeroed));
         for number in self.dirty_pages(&zeroed) {
             self.revise(number, own, |version| {
                 if let FileChange::SetLen(len) = change {
@@ -180,9 +201,15 @@ impl Stored {
             });
         }
         self.len = change.len_after(self.len);
-        if let FileChange::Place(pages, _) = change {
-            pages.iter().for_each(|(number, _)| self.revise(*number, own, |_| false));
-            self.pages.extend(pages);
+        match change {
+            FileChange::Allocate(numbers, _) => {
+                numbers.iter().for_each(|number| self.unwritten.insert(*number..number + 1));
+            }
+            FileChange::Place(pages, _) => {
+                pages.iter().for_each(|(number, _)| self.revise(*number, own, |_| false));
+                self.pages.extend(pages);
+            }
+            _ => {}
         }
     }
 
@@ -234,7 +261,7 @@ impl Stored {
                 |change: &FileChange| covered_pages(&change.zeroed_bytes()).contains(&number);
             let mut lost = journal.iter().flat_map(|lost| lost.changes);
             // A write to a new block is seen only if the block's allocation is committed.
-            let visible = match is_in_place {
+            let visible = match is_in_place || self.unwritten.contains(number) {
                 true => lost.find(|(_, it)| frees_it(it)).map_or(u64::MAX, |(change, _)| *change),
                 false => committed,
             };

@@ -145,46 +145,18 @@ impl Storage {
         fits
     }
 
-    /// Begins to write some bytes of a file. Nothing is durable by that, but the next commit of the
-    /// journal includes the pages that get their place now.
-    pub(crate) fn start_write_back(&mut self, id: InodeId, bytes: &Range<u64>) {
-        if !self.tree.journal(id).is_ordered() || !self.tree[id].is_on_disk {
-            return;
-        }
-        let is_xfs = self.tree.journal(id).is_xfs();
-        self.find_stores(id, bytes);
-        let Some(file) = self.tree.file(id) else { return };
-        let zeroed = Vec::from_iter(file.stored.partly_zeroed.range(touched_pages(bytes)).copied());
-        file.stored.partly_zeroed.retain(|number| !zeroed.contains(number));
-        let zeroed = Vec::from_iter(zeroed.into_iter().filter(|it| file.cache.contains_key(it)));
-        // XFS records the length of an append only now, also within the old last page.
-        let lengthens =
-            |page: u64| file.len().min((page + 1) * PAGE_BYTES) > file.stored.recorded_len;
-        let delayed = file.stored.dirty_pages(bytes).into_iter();
-        let delayed =
-            delayed.filter(|it| !file.stored.is_placed(*it) || (is_xfs && lengthens(*it)));
-        let pages =
-            Vec::from_iter(delayed.filter_map(|it| Some((it, file.cache.get(&it)?.clone()))));
-        if let Some(len) = pages.last().map(|(last, _)| file.len().min((last + 1) * PAGE_BYTES)) {
-            // The length must not pass an old last page that an append has filled.
-            let old_last = file.stored.dirty_pages(&(bytes.start..len)).into_iter().rev();
-            let old_last = old_last.filter(|it| file.stored.is_placed(*it)).take(1);
-            let old_last = old_last.filter_map(|it| Some((it, file.cache.get(&it)?.clone())));
-            let pages = old_last.chain(pages).collect();
-            self.tree.change_file(id, FileChange::Place(pages, len));
-        }
-        self.mark_dirty(id, zeroed);
-    }
-
     /// Before XFS changes a file's length, it writes the appends that lie below the new one. A
     /// truncation makes the next `close` write the file, as one to nothing does on ext4.
     pub(super) fn prepare_length(&mut self, id: InodeId, len: u64) {
         let is_xfs = self.tree.journal(id).is_xfs();
+        if len < self.tree[id].len() {
+            self.wait_for_write_back(id, &(len..WHOLE_FILE.end));
+        }
         let Some(file) = self.tree.file(id) else { return };
         let (recorded, old) = (file.stored.recorded_len, file.len());
         file.stored.is_written_at_close |= if is_xfs { len <= old && old > 0 } else { len == 0 };
         if is_xfs && recorded < len.min(old) {
-            self.start_write_back(id, &(recorded..len));
+            self.write_and_wait(id, &(recorded..len));
         }
     }
 
@@ -232,6 +204,9 @@ impl Storage {
 
     /// Ages the changes by a second, and returns the files that are due to be written back.
     pub(super) fn age_changes(&mut self) -> Vec<InodeId> {
+        for id in self.dirty.ids(|_| true) {
+            self.wait_for_write_back(id, &WHOLE_FILE);
+        }
         let is_ext4 = self.tree[SuperblockId::DATA].journal.is_ext4();
         let period = if is_ext4 { EXT4_COMMIT_SECONDS } else { XFS_COMMIT_SECONDS };
         for disk in (0..self.tree.superblocks.len()).map(SuperblockId) {

@@ -147,7 +147,7 @@ pub(super) fn write_as(
         opened(call, id, Errno::EINVAL)?.offset = bytes.end;
     }
     if flags.contains(OFlag::O_DIRECT) {
-        call.storage().0.start_write_back(inode, &bytes);
+        call.storage().0.write_and_wait(inode, &bytes);
     }
     if flags.contains(OFlag::O_DSYNC) {
         let kind = if flags.contains(OFlag::O_SYNC) { SyncKind::Full } else { SyncKind::Data };

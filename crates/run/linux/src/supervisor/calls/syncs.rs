@@ -151,9 +151,16 @@ pub(super) fn sync_file_range(
     require(flags & !known == 0 && offset >= 0 && len >= 0, Errno::EINVAL)?;
     let end = offset.checked_add(len).ok_or(Errno::EINVAL)?;
     let inode = inode.filter(|inode| is_stored(call, *inode)).ok_or(Errno::ESPIPE)?;
+    let bytes = offset as u64..if len == 0 { WHOLE_FILE.end } else { end as u64 };
+    let (storage, _) = call.storage();
+    if flags & libc::SYNC_FILE_RANGE_WAIT_BEFORE != 0 {
+        storage.wait_for_write_back(inode, &bytes);
+    }
     if flags & libc::SYNC_FILE_RANGE_WRITE != 0 {
-        let end = if len == 0 { WHOLE_FILE.end } else { end as u64 };
-        call.storage().0.start_write_back(inode, &(offset as u64..end));
+        storage.start_write_back(inode, &bytes);
+    }
+    if flags & libc::SYNC_FILE_RANGE_WAIT_AFTER != 0 {
+        storage.wait_for_write_back(inode, &bytes);
     }
     Ok(0)
 }

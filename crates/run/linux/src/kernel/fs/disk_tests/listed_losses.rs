@@ -32,7 +32,7 @@ fn listed(file_system: FileSystem, steps: &[(&str, Step)], bound: usize) -> Vec<
 }
 
 #[test]
-fn a_replacement_without_a_sync_is_empty_in_the_first_state_except_on_ext4() {
+fn a_replacement_without_a_sync_has_no_data_in_the_first_state() {
     let steps = [("b", Append(9, b'n')), ("b", RenameTo("a"))];
     for file_system in [Xfs, Posix] {
         assert_eq!(
@@ -41,12 +41,11 @@ fn a_replacement_without_a_sync_is_empty_in_the_first_state_except_on_ext4() {
         );
     }
     assert_eq!(
-        listed(Ext4, &steps, 9),
+        listed(Ext4, &steps, 3),
         [
-            "9n: all that was written had reached the disk",
+            "9_: the rename of b to a was kept, but the data of a was lost",
             "8192o: the creation of b and 1 later change were lost",
-            "8192o: the creation of b was kept, but the rename of b to a was lost",
-            "8192o: the creation of b was kept, but the rename of b to a was lost, and so was the data of b",
+            "9n: all that was written had reached the disk",
         ]
     );
 }
@@ -82,8 +81,8 @@ fn a_header_can_overtake_all_that_was_written_before_it() {
 #[test]
 fn the_list_says_whether_its_bound_has_cut_it() {
     let machine = Machine::with_old_file(Ext4, &[("a", Rewrite(9, b'n'))]);
-    let lists = [2, 3, 4].map(|bound| machine.losses(bound));
-    assert_eq!(lists.map(|it| (it.states.len(), it.is_cut)), [(2, true), (3, false), (3, false)]);
+    let lists = [3, 4, 5].map(|bound| machine.losses(bound));
+    assert_eq!(lists.map(|it| (it.states.len(), it.is_cut)), [(3, true), (4, false), (4, false)]);
 }
 
 #[test]

@@ -127,6 +127,11 @@ impl Machine {
     /// A short write gives `EAGAIN`.
     pub(super) fn take(&mut self, name: &str, step: &Step) -> Result<(), Errno> {
         self.world.now = self.world.now + Nanos::from_millis(STEP_MILLIS);
+        self.take_at_once(name, step)
+    }
+
+    /// Within the tick of the step before.
+    pub(super) fn take_at_once(&mut self, name: &str, step: &Step) -> Result<(), Errno> {
         let (id, entry) = (self.inode(name), self.entry(name));
         let (len, directory) = (self.storage.tree[id].len(), self.inode("."));
         let synced = |has_succeeded| if has_succeeded { Ok(()) } else { Err(Errno::EIO) };

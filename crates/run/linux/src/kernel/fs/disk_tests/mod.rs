@@ -77,13 +77,39 @@ fn a_page_may_come_back_in_a_version_between() {
 }
 
 #[test]
-fn ext4_writes_a_file_before_it_replaces_another() {
+fn ext4_only_begins_to_write_a_file_that_replaces_another() {
     let steps = [("b", Append(9, b'n')), ("b", RenameTo("a"))];
-    assert_eq!(outcomes(&machine(Ext4, &steps)), ["8192o", "9n"]);
+    assert_eq!(outcomes(&machine(Ext4, &steps)), ["8192o", "9_", "9n"]);
     assert!(may_hold(&machine(Posix, &steps), ""));
     let steps = [("a", Rewrite(9, b'n')), ("a", SyncDirectory)];
-    assert_eq!(outcomes(&machine(Ext4, &steps)), ["9n"]);
-    assert_eq!(outcomes(&machine(Ext4, &steps[..1])), ["", "8192o", "9n"]);
+    assert_eq!(outcomes(&machine(Ext4, &steps)), ["9_", "9n"]);
+    assert_eq!(outcomes(&machine(Ext4, &steps[..1])), ["", "8192o", "9_", "9n"]);
+}
+
+#[test]
+fn a_replacement_on_ext4_has_its_data_with_the_first_commit_after_its_write_back() {
+    let steps = [("b", Append(9, b'n')), ("b", RenameTo("a")), ("a", SyncDirectory)];
+    let after = |seconds, steps_then: &[(&str, Step)]| {
+        let mut machine = machine(Ext4, &steps);
+        (0..seconds).for_each(|_| machine.storage.pass_second());
+        machine.take_all(steps_then);
+        outcomes(&machine)
+    };
+    assert_eq!(after(4, &[]), ["9_", "9n"]);
+    assert_eq!(after(7, &[]), ["9n"]);
+    assert_eq!(after(1, &[("a", SyncDirectory)]), ["9n"]);
+    assert_eq!(after(0, &[("a", Sync(Data))]), ["9n"]);
+}
+
+#[test]
+fn a_page_that_changes_during_its_write_back_stays_dirty() {
+    let steps = [("b", Append(9, b'n')), ("b", RenameTo("a")), ("a", Write(0..9, b'm'))];
+    let mut machine = machine(Ext4, &steps);
+    machine.storage.pass_second();
+    machine.take_all(&[("a", SyncDirectory)]);
+    assert_eq!(outcomes(&machine), ["9m", "9n"]);
+    machine.take_all(&[("a", Sync(Data))]);
+    assert_eq!(outcomes(&machine), ["9m"]);
 }
 
 #[test]
@@ -138,9 +164,12 @@ fn xfs_may_leave_a_replacement_empty_but_no_append_as_zeros() {
 }
 
 #[test]
-fn xfs_writes_a_file_that_was_truncated_and_a_range_before_it_becomes_a_hole() {
-    let steps = [("a", Rewrite(9, b'n')), ("b", Sync(Full))];
-    assert_eq!(outcomes(&machine(Xfs, &steps)), ["9n"]);
+fn xfs_begins_to_write_a_file_that_was_truncated_and_writes_a_range_before_it_becomes_a_hole() {
+    let mut rewritten = machine(Xfs, &[("a", Rewrite(9, b'n')), ("b", Sync(Full))]);
+    assert_eq!(outcomes(&rewritten), ["", "9n"]);
+    rewritten.storage.pass_second();
+    rewritten.take_all(&[("c", Sync(Full))]);
+    assert_eq!(outcomes(&rewritten), ["9n"]);
     let hole = Allocation { reserves: false, zeroes: true, extends: false };
     let steps = [("a", Append(9, b'n')), ("a", Allocate(8192..12_288, hole)), ("b", Sync(Full))];
     assert_eq!(outcomes(&machine(Xfs, &steps)), ["8192o 9_"]);

@@ -24,6 +24,9 @@ const SEQUENCES: u64 = 50;
 const STEPS: u8 = 14;
 /// How many losses of power the model gets to give a state.
 pub(super) const MAX_LOSSES: u64 = 30_000;
+/// How often a race between a write-back and a commit is tried. The commit wins about every second.
+const MIN_RACES: u32 = 5;
+const MAX_RACES: u32 = 40;
 /// No sequence has so many states.
 const NO_BOUND: usize = 100_000;
 
@@ -58,6 +61,11 @@ impl Mounted {
 
     fn take(&self, name: &str, step: &Step) -> std::io::Result<()> {
         std::thread::sleep(Duration::from_millis(STEP_MILLIS));
+        self.take_at_once(name, step)
+    }
+
+    /// The write-backs of earlier steps may still be under way.
+    fn take_at_once(&self, name: &str, step: &Step) -> std::io::Result<()> {
         let flags = match step {
             Step::WriteAndSync(..) => libc::O_DSYNC,
             Step::Fill(..) => libc::O_TRUNC,
@@ -146,6 +154,35 @@ fn check_sequence(folder: &Path, kind: FileSystem, seed: u64) -> Result<u64, Str
     Ok(unlisted)
 }
 
+/// Takes a few steps at a time without any pause, and commits the journal right after them. The model
+/// has to be able to give each state.
+fn check_bursts(folder: &Path, kind: FileSystem, seed: u64) -> Result<(), String> {
+    let image = folder.join("used");
+    let real = Mounted::copy_of(&folder.join("empty"), &image, kind);
+    // The real clock may tick between any two steps, and the sync that follows then commits early.
+    let mut model = Machine::on_host(kind, DATA_DIRECTORY.as_ref());
+    let mut chance = Stream::new(NoiseSeed(seed), "bursts", 0, 0);
+    let mut steps = String::new();
+    for letters in Vec::from_iter(b'a'..b'a' + STEPS).chunks(3) {
+        let drawn = letters.iter().map(|letter| draw_step(&mut chance, *letter));
+        let burst = Vec::from_iter(drawn.chain([("a", Step::SyncDirectory)]));
+        burst.iter().for_each(|(name, step)| real.take_at_once(name, step).unwrap());
+        burst.iter().for_each(|(name, step)| model.take_at_once(name, step).unwrap());
+        steps += &format!("  {burst:?}\n");
+        let state = settled_state(folder, kind);
+        if !(0..MAX_LOSSES).any(|loss| model.after_loss_of_power(loss) == state) {
+            return Err(format!("seed {seed}, without pauses:\n{steps}leaves {}", shown(&state)));
+        }
+    }
+    Ok(())
+}
+
+/// The state of the image in use, once the device has nothing left to do.
+fn settled_state(folder: &Path, kind: FileSystem) -> State {
+    std::thread::sleep(Duration::from_millis(STEP_MILLIS));
+    Mounted::copy_of(&folder.join("used"), &folder.join("copy"), kind).state()
+}
+
 fn shown(state: &State) -> String {
     format!("{:?}", Vec::from_iter(state.iter().map(|(name, bytes)| (name, describe(bytes)))))
 }
@@ -166,17 +203,31 @@ fn usual_saves() -> Vec<Vec<(&'static str, Step)>> {
 
 fn check_save(folder: &Path, kind: FileSystem, steps: &[(&str, Step)]) -> std::io::Result<()> {
     let old = [("a", Step::Append(4096, b'o')), ("a", Step::Sync(SyncKind::Full))];
-    let steps = [&old, steps].concat();
+    let steps = [&old[..], steps].concat();
     let mut model = Machine::on_host(kind, DATA_DIRECTORY.as_ref());
     model.take_all(&steps);
     let mut forced = BTreeSet::new();
     for written in (0..1 << steps.len()).step_by(1 << old.len()) {
         forced.extend(forced_states(folder, kind, &steps, written)?);
     }
-    let [listed, forced] =
-        [model.listed_states(NO_BOUND), forced].map(|all| Vec::from_iter(all.iter().map(shown)));
+    let mut listed = model.listed_states(NO_BOUND);
+    listed.retain(|state| !needs_reordering(&steps, state));
+    for race in 0..MAX_RACES {
+        if race < MIN_RACES || !listed.is_subset(&forced) {
+            forced.extend(raced_states(folder, kind, &old, &steps[old.len()..])?);
+        }
+    }
+    let [listed, forced] = [listed, forced].map(|all| Vec::from_iter(all.iter().map(shown)));
     assert_eq!(listed, forced, "{steps:?}");
     Ok(())
+}
+
+/// Whether the write-back of `b` has overtaken the earlier one of `a`. A disk may do that, but a loop
+/// device does not.
+fn needs_reordering(steps: &[(&str, Step)], state: &State) -> bool {
+    let has_data = |name| state.get(name).is_some_and(|bytes| bytes.iter().any(|it| *it != 0));
+    let is_rewritten = steps.iter().any(|step| matches!(step, ("a", Step::Rewrite(..))));
+    is_rewritten && has_data("b") && !has_data("a")
 }
 
 /// Does what Linux may do at any time: it commits the journal after each step, and writes the file
@@ -204,6 +255,29 @@ fn forced_states(
             real.take(name, &Step::Sync(SyncKind::Data))?;
         }
         states.push(committed_state(&real, folder, kind)?);
+    }
+    Ok(states)
+}
+
+/// Commits the journal right after each step, while a write-back that it has begun is under way.
+fn raced_states(
+    folder: &Path,
+    kind: FileSystem,
+    old: &[(&str, Step)],
+    steps: &[(&str, Step)],
+) -> std::io::Result<Vec<State>> {
+    let mut prefixes = Vec::from_iter((1..=steps.len()).map(|count| steps[..count].to_vec()));
+    // A commit may also fall into a rename, which first begins the write-back.
+    if let [(name, _), (_, Step::RenameTo("a"))] = steps {
+        prefixes.push(vec![steps[0].clone(), (name, Step::StartWriteBack)]);
+    }
+    let mut states = Vec::new();
+    for prefix in prefixes {
+        let real = Mounted::copy_of(&folder.join("empty"), &folder.join("used"), kind);
+        old.iter().try_for_each(|(name, step)| real.take(name, step))?;
+        prefix.iter().try_for_each(|(name, step)| real.take_at_once(name, step))?;
+        File::open(&real.0)?.sync_all()?;
+        states.push(settled_state(folder, kind));
     }
     Ok(states)
 }
@@ -243,7 +317,10 @@ fn check_sequences(kind: FileSystem, (mkfs, options): (&str, &str), image_bytes:
     let results = Vec::from_iter(
         (first..first + count).map(|seed| check_sequence(folder.path(), kind, seed)),
     );
-    let unknown = Vec::from_iter(results.iter().filter_map(|it| it.clone().err()));
+    let of_bursts =
+        (first..first + count).map(|seed| check_bursts(folder.path(), kind, seed).err());
+    let unknown = results.iter().map(|it| it.clone().err()).chain(of_bursts);
+    let unknown = Vec::from_iter(unknown.flatten());
     assert!(unknown.is_empty(), "the model cannot give these states:\n{}", unknown.join("\n"));
     // The list leaves out the states in which several writes are out of order.
     let unlisted: u64 = results.iter().flatten().sum();

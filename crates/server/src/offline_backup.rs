@@ -12,7 +12,7 @@ use quorate_member::{
     BackupStart, Config, Input, Member, Output, PeerMessage, RecoveryError, Time,
 };
 use quorate_mvcc::HistoryPart;
-use quorate_raft::{Body, List, Message, Term};
+use quorate_raft::{Body, List, LogIndex, Message, Term};
 use quorate_vfs::{Disk, DiskOp, ReadDisk};
 
 /// The number of bytes that are read at once.
@@ -31,6 +31,9 @@ pub enum OfflineError {
     /// The member could not start from it either.
     #[error(transparent)]
     Recovery(#[from] RecoveryError),
+    /// The member would have to get everything from its peers.
+    #[error("the member has lost its whole log, so nothing here can be restored")]
+    LogLost,
     /// A damaged record of the store could only be repaired by another member.
     #[error("a record of the store is damaged")]
     Damaged,
@@ -52,6 +55,9 @@ pub enum OfflineError {
 pub fn backup_of(data_dir: &Path) -> Result<Backup, OfflineError> {
     let mut disk = Overlay::over(ReadOnlyDisk::open(data_dir)?);
     let mut member = trial_start(&mut disk)?.ok_or(OfflineError::Nobody)?;
+    if member.view().abstains && member.view().log.last_index() == LogIndex::ZERO {
+        return Err(OfflineError::LogLost);
+    }
     complete_disk_writes(&mut member, &mut disk);
     commit_everything(&mut member, &mut disk);
     let BackupStart { mut history, leases, auth, applied, voters } = member.backup();

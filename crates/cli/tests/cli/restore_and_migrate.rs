@@ -1,18 +1,21 @@
 //! Tests the options and refusals of `quorate restore` and `quorate migrate`.
 #![expect(clippy::disallowed_methods, reason = "a backup is a file")]
 
-use std::fs;
 use std::os::unix::fs::symlink;
 use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::{fs, io};
 
 use insta::assert_snapshot;
 use quorate_backup::Checksum;
 use quorate_proto::etcdserverpb::{PutRequest, RangeRequest};
+use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::common::{Workdir, quorate};
 use crate::serve::{Serving, kv_client, serve};
 use crate::transcript::{refusals, transcript};
+use crate::wal::segments;
 
 /// A data directory that etcd wrote.
 fn of_etcd(name: &str) -> String {
@@ -150,6 +153,20 @@ async fn under_the_name_etcd_a_member_starts_from_the_default_directory_of_etcdu
         let mut client = kv_client(ready["client_urls"][0].as_str().expect("a URL"));
         let found = client.range(RangeRequest { key: "a".into(), ..RangeRequest::default() }).await;
         assert_eq!(found.expect("it answers").into_inner().count, 1);
+    }
+}
+
+#[test]
+fn a_member_that_has_lost_its_log_is_not_restored_as_an_empty_store() {
+    let losses: [fn(&Path) -> io::Result<()>; 2] =
+        [|file| fs::remove_file(file), |file| fs::write(file, [])];
+    for lose in losses {
+        let folder = Workdir::new();
+        Serving::start(&mut serve(&folder.join("old"))).stop(Signal::TERM);
+        segments(&folder.join("old")).iter().try_for_each(|it| lose(it)).expect("they are files");
+        let refused = folder.run("restore old --data-dir new").expect_code(2);
+        assert!(refused.stderr.contains("has lost its whole log"), "{refused}");
+        assert!(!folder.join("new").exists());
     }
 }
 

@@ -139,6 +139,10 @@ fn backup_of_member(dir: &Path, founding: &FoundingArgs) -> Result<Backup, Error
             OfflineError::Damaged => {
                 Error::with_remedy(what, "use the data directory of another member")
             }
+            OfflineError::LogLost => Error::with_remedy(
+                what,
+                "put the log's files back, or use another member's data directory, or a backup",
+            ),
             _ => Error::new(what),
         }
     })

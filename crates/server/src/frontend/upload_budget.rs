@@ -6,8 +6,8 @@
 //! Nobody waits for memory: the unread bytes of a waiting upload would pile up in h2, and stalled
 //! uploads would starve those that move. Instead a full pool drops the uploads that have been silent
 //! for the longest time. The pool owns their bytes, so the memory is free at once, and their clients
-//! are refused when they go on. Small uploads have a pool of their own, from which no flood of large
-//! ones displaces them. So have the requests that wait in a stream, which
+//! are refused when they go on. Uploads of which little has arrived have a pool of their own, so that
+//! a few large ones cannot displace them. So have the requests that wait in a stream, which
 //! [`read_ahead`](super::read_ahead) takes out of h2.
 
 use std::collections::{BTreeMap, VecDeque};

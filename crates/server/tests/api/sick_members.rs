@@ -50,6 +50,16 @@ async fn move_leader(members: &[Running], to: u64) {
     timeout(TEST_TIMEOUT, moved).await.expect("it leads in time");
 }
 
+/// A probe fails during an election, and until the new leader has committed an entry.
+async fn until_healthy(member: &Running, path: &str) {
+    let passed = async {
+        while get(&member.client_url, path).await.code != 200 {
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    timeout(TEST_TIMEOUT, passed).await.expect(path);
+}
+
 async fn write_at(member: &Running) {
     until_ok(|| {
         let mut client = member.client();
@@ -86,13 +96,7 @@ async fn a_leader_whose_disk_hangs_hands_over_fails_its_checks_and_sends_its_cli
         let answer = get(&sick.client_url, path).await;
         assert!(answer.body.contains("the disk does not answer"), "{path}: {}", answer.body);
         assert_eq!(answer.code, 503, "{path}");
-        // A new leader serves reads only once it has committed an entry.
-        let is_healthy = async {
-            while get(&healthy.client_url, path).await.code != 200 {
-                sleep(Duration::from_millis(20)).await;
-            }
-        };
-        timeout(TEST_TIMEOUT, is_healthy).await.expect(path);
+        until_healthy(healthy, path).await;
     }
     let mut read = Request::new(crate::support::get("key"));
     read.metadata_mut().insert("hasleader", "true".parse().expect("a header"));
@@ -155,7 +159,8 @@ async fn a_member_follows_a_leader_that_joined_while_it_was_down_and_confirms_it
     members.remove(2).stop().await;
     let id = add(&members[0], &urls[3], true).await;
     members.extend(start_all(&[options(&folder, 3, &urls, InitialState::Existing)]).await);
-    assert_eq!(get(&members[2].client_url, "/health").await.code, 200, "a learner is healthy");
+    // A learner is healthy too.
+    until_healthy(&members[2], "/health").await;
     until_ok(|| {
         let mut client = members_of(&members[0]);
         async move { client.member_promote(MemberPromoteRequest { id }).await }

@@ -120,3 +120,17 @@ fn the_routes_of_view_stay_and_call_no_client_a_member() {
     assert_eq!(get("/outcome?off=0&at=1:5")["text"], "no violation");
     assert_eq!(get("/state?step=0&to=election")["members"].as_array().unwrap().len(), 3);
 }
+
+#[test]
+fn a_repeated_change_has_its_own_outcome_and_no_step_is_too_large_to_ask_for() {
+    let folder = TempDir::new().unwrap();
+    let server = Server::start(folder.path(), "steer");
+    let changes =
+        ["1000000us", "1000500us"].map(|at| json!({ "change": format!("{at} add-voter n3") }));
+    let shown = server.json("POST /edit", &json!({ "add": changes }));
+    let effects = [0, 1].map(|index| &shown["interventions"][index]["effect"]["text"]);
+    assert_eq!(effects, ["done", "skipped: nothing would change"]);
+
+    let (_, answer) = server.ask(&format!("GET /state?step={}", i64::MAX), "", "");
+    assert!(answer.contains("there is no such step"), "{answer}");
+}

@@ -4,7 +4,7 @@ use quorate_engine::campaign::Outcome;
 use quorate_history::{ClientId, EventKind, Step};
 use quorate_page::Wording;
 use quorate_page::trace::Kind;
-use quorate_sim::schedule::{Intervention, Steered};
+use quorate_sim::schedule::{Intervention, PlannedChange, Steered};
 use serde::Serialize;
 
 #[derive(Serialize)]
@@ -19,7 +19,7 @@ pub(super) fn of(schedule: &Steered, index: usize, outcome: &Outcome) -> Option<
     let Steered { interventions, plan } = schedule;
     let own = &interventions[index];
     let since = own.at().as_nanos();
-    let events = outcome.history.as_ref()?.events().iter().filter(|it| it.time.0 >= since);
+    let events = outcome.history.as_ref()?.events().iter();
     let no_effect = || Effect { at: since, text: "no effect".to_owned() };
     match own {
         Intervention::Fault(_) => {
@@ -58,12 +58,22 @@ pub(super) fn of(schedule: &Steered, index: usize, outcome: &Outcome) -> Option<
                 }
                 _ => None,
             });
-            let (at, reason) =
-                ends.nth(interventions[..index].iter().filter(|it| *it == own).count())?;
+            let (at, reason) = ends.nth(earlier_repeats(schedule, index, change))?;
             Some(Effect { at, text: reason.map_or("done".into(), |why| format!("skipped: {why}")) })
         }
         _ => None,
     }
+}
+
+/// How often the operator makes the same change before the intervention with this index.
+fn earlier_repeats(schedule: &Steered, index: usize, own: &PlannedChange) -> usize {
+    let planned = schedule.plan.operator.operations.iter();
+    let planned = planned.filter(|it| it.not_before <= own.not_before);
+    let steered = schedule.interventions.iter().enumerate().filter_map(|(at, it)| match it {
+        Intervention::Change(it) if (it.not_before, at) < (own.not_before, index) => Some(it),
+        _ => None,
+    });
+    planned.chain(steered).filter(|it| it.action == own.action).count()
 }
 
 fn answer(last: &Step) -> String {

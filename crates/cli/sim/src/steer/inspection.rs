@@ -89,7 +89,7 @@ fn step(
     let (from, by) = (number("step").ok_or("which step?")?, number("by").unwrap_or(1));
     let to = parameters.get("to").copied().unwrap_or("step");
     if to == "step" {
-        let step = u64::try_from(from + by).ok().filter(|step| *step <= last);
+        let step = u64::try_from(from.saturating_add(by)).ok().filter(|step| *step <= last);
         return Ok((step.ok_or("there is no such step")?, None));
     }
     let mut found = steps_of_kind(to, trace);

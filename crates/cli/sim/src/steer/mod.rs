@@ -20,12 +20,15 @@ use quorate_cli_core::output::Output;
 use quorate_engine::Seed;
 use quorate_engine::campaign::repro;
 use quorate_history::Error;
+use quorate_history::program_name::quorate;
+use quorate_history::user_text::shell_path;
 use quorate_sim::repro::load_steered;
 use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::{Schedule, Steered};
 
 use self::session::Session;
 use crate::mistake_arg::MistakeArg;
+use crate::model::counterexample::CounterexampleFile;
 
 const DEFAULT_OUT: &str = "out";
 const EXAMPLES: &str = "\
@@ -93,6 +96,11 @@ impl SteerArgs {
                 format!("{} is a scenario, and stands for many schedules", what.display()),
                 "choose one with --seed, such as --seed 1",
             ));
+        }
+        if CounterexampleFile::read(what)?.is_some() {
+            let remedy = format!("to see it: {} replay {} --out DIR", quorate(), shell_path(what));
+            let what = format!("{} is a model's counterexample, and no run", what.display());
+            return Err(Error::with_remedy(what, remedy));
         }
         let is_of_run = what.extension().is_some_and(|it| it == "jsonl" || it == "html");
         let named = what.parent().filter(|_| is_of_run).unwrap_or(what);

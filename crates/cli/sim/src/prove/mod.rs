@@ -70,7 +70,11 @@ pub(crate) fn run(args: &ProveArgs, output: &Output) -> Result<Exit, Error> {
     if let Some(dir) = &args.out {
         write_queries(&obligations, dir)?;
         let written = plural(obligations.len() as u64, "file");
-        output.message(format_args!("wrote {written}; a solver has to answer 'unsat' to each"));
+        let expected = match args.mistake {
+            Some(_) => "the mistake breaks those to which a solver does not answer 'unsat'",
+            None => "a solver has to answer 'unsat' to each",
+        };
+        output.message(format_args!("wrote {written}; {expected}"));
         return Ok(Exit::Success);
     }
     let solver = Solver::find(args.solver)?;

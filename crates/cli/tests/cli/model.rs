@@ -143,9 +143,9 @@ fn a_mistake_keeps_the_size_that_is_asked_for_and_the_default_is_large_enough_fo
 #[test]
 fn a_violation_of_liveness_is_shown_with_its_fair_run_and_replays() {
     let workdir = Workdir::new();
-    let args = "model core-liveness --mistake skips-pre-vote --out flapping.toml";
+    let args = "model core-liveness --mistake skips-pre-vote --out no-leader.toml";
     let found = workdir.run(args).expect_code(1);
-    let again = workdir.run("replay flapping.toml").expect_code(1);
+    let again = workdir.run("replay no-leader.toml").expect_code(1);
     assert_snapshot!(transcript([found, again]));
 }
 

@@ -1,4 +1,4 @@
-//! Every damaged place in the files of a small cluster, and every pair of them: in the log, the
+//! Five damaged places in each file of a small cluster, and every pair of them: in the log, the
 //! witness, the snapshots and the store, at one member or at two. All members then restart, and have
 //! to become whole by themselves.
 

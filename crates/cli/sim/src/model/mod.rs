@@ -52,7 +52,7 @@ Examples:
   quorate model
   quorate model election --servers 5 --for 10m --jobs 2
   quorate model election --serve localhost:3000
-  quorate model core-liveness --mistake skips-pre-vote --page flapping.html
+  quorate model core-liveness --mistake skips-pre-vote --page no-leader.html
   quorate model core-rivals --elections 2 --out counterexample.toml";
 
 #[derive(Debug, Args)]

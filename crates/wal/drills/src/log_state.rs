@@ -67,6 +67,15 @@ impl LogState {
         self.term(self.last_index()).unwrap_or(0)
     }
 
+    /// Whether a start from an earlier log has derived this term from a snapshot. The witness then has
+    /// it ahead of the records, so losing those leaves the bytes of a crash right after that start.
+    pub(super) fn has_vote_from_a_snapshot_of(&self, earlier: &LogState) -> bool {
+        earlier.snapshots.iter().any(|snapshot| {
+            let HardState { term, vote, .. } = raised(earlier.hard_state, snapshot);
+            (term, vote) == (self.hard_state.term, self.hard_state.vote)
+        })
+    }
+
     /// The entries after a snapshot, if they continue it.
     pub(super) fn entries_after(&self, snapshot: &Snapshot) -> Option<&[Entry]> {
         let continues = self.term(snapshot.index) == Some(snapshot.term);

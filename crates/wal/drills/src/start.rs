@@ -162,7 +162,11 @@ impl<'a> Start<'a> {
         same("metadata", [&recovered.metadata, recovered.wal.metadata()], [self.metadata; 2])?;
         let opened = Opened::of(&recovered);
         let log = self.written.state();
-        let has_vote = !self.promise.keeps_vote || opened.has_vote_of(log);
+        let has_vote = !self.promise.keeps_vote
+            || opened.has_vote_of(log)
+            || self.written.was_since(self.promise.durable, |earlier| {
+                opened.has_vote_of(earlier) && log.has_vote_from_a_snapshot_of(earlier)
+            });
         opened.require(has_vote, "vote-lost", "a start forgets what the witness knows", log)?;
         let doubtful_term = recovered.wal.doubtful_term();
         let is_bound = match self.promise.keeps_vote {

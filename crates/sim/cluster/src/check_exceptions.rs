@@ -102,8 +102,8 @@ exceptions! {
     // The store could do better, at a price. `docs/limits/server.md` has each as a limit.
 
     /// Liveness: damage has hit a quorum, and each member's log falls short of what the others have
-    /// lost, or its store lacks a record that nobody has. Often the data is gone. But the logs may
-    /// also have different holes, which a repair entry by entry could fill.
+    /// lost, or its store lacks a record that its group lacks too. Often the data is gone. But the logs
+    /// may also have different holes, which a repair entry by entry could fill.
     BeyondRepair,
     /// Liveness: a half-connected leader keeps its quorum, and the members that it does not reach
     /// serve nobody. They would have to pass their messages through the others.

@@ -13,8 +13,9 @@ use super::member_progress::running;
 
 /// Whether damage explains why the cluster has not recovered.
 pub(super) fn explains(world: &World<Cluster>) -> bool {
-    let may_lead =
-        |(node, member)| is_electable(world, node, member) && !has_lost_a_record(world, member);
+    let may_lead = |(node, member)| {
+        is_electable(world, node, member) && !has_lost_a_record(world, node, member)
+    };
     let system = world.system();
     // A member may be down only because it was told to, or because StartsAgain accepts its refusal.
     let is_accounted_for = |node: NodeId| {
@@ -39,10 +40,12 @@ fn is_electable(world: &World<Cluster>, node: NodeId, candidate: &Member) -> boo
     trusts(candidate) && group.electorate().contains(node.index()) && group.has_quorum(votes)
 }
 
-/// Whether a member knows of a damaged record of which no member has a copy.
-fn has_lost_a_record(world: &World<Cluster>, member: &Member) -> bool {
+/// Whether a member knows of a damaged record of which nobody in its group has a copy. A removed
+/// member may still run here, but a server refuses it, and it stops.
+fn has_lost_a_record(world: &World<Cluster>, node: NodeId, member: &Member) -> bool {
+    let group = world.system().shadow().group(node.index());
     let has_copy = |change| {
-        running(world).any(|(node, peer)| {
+        running(world).filter(|(peer, _)| group.contains(peer.index())).any(|(node, peer)| {
             let disk = world.view().disk(node).expect("a member has a disk");
             matches!(peer.store().reader(disk).record_at(change), Ok(Some(_)))
         })

@@ -25,10 +25,14 @@ esac"#;
 
 /// The images have no command, so quorate ends when it has built them.
 fn build(folder: &Workdir, arguments: &str, compose: &str) -> Run {
+    run_with(ENGINE, folder, arguments, compose)
+}
+
+fn run_with(engine: &str, folder: &Workdir, arguments: &str, compose: &str) -> Run {
     // If this process wrote it, the child of another test could still have it open.
     let mut write = Command::new("sh");
     write.args(["-c", "cat >engine; chmod +x engine"]).current_dir(folder.path());
-    finish(&mut write, ENGINE).expect_code(0);
+    finish(&mut write, engine).expect_code(0);
     let mut command = folder.command(&format!("run {arguments}"));
     command
         .env("QUORATE_ENGINE", folder.join("engine"))
@@ -84,5 +88,65 @@ fn compose_builds_the_same_project_unless_it_refuses_that() {
             "docker-compose",
         );
         assert!(folder.read("log").contains(expected), "{}{run}", folder.read("log"));
+    }
+}
+
+/// A tag is a file of `tags`, which has the image's command. A build takes that from the source.
+const ENGINE_WITH_TAGS: &str = r#"#!/bin/bash
+case $1 in
+version) ;;
+build) cp "${!#}/source" "tags/$5" ;;
+image) id=$(sha256sum <"tags/$5") && cp "tags/$5" "sha256:${id:0:64}" && echo "${id:0:64}" ;;
+save)
+    echo "{\"rootfs\": {}, \"config\": {\"Cmd\": [\"$(cat "$2")\"]}}" >config.json
+    echo '[{"Config": "config.json"}]' >manifest.json
+    tar -c config.json manifest.json ;;
+*) exit 1 ;;
+esac"#;
+
+/// The images lack their commands, so a campaign ends with the name of the old version's.
+fn upgrade(present: Option<&str>, next_image: &str) -> (Run, Workdir) {
+    let service = |image: &str, color: &str| {
+        format!("services: {{app: {{image: '{image}', build: ., environment: [COLOR={color}]}}}}")
+    };
+    let folder = Workdir::with("compose.yaml", &service("notes:7", "red"));
+    folder.write("next.yaml", &service(next_image, "green"));
+    folder.write("source", "/todays-code");
+    std::fs::create_dir(folder.join("tags")).expect("it is ours");
+    if let Some(command) = present {
+        folder.write("tags/notes:7", command);
+    }
+    let run = run_with(ENGINE_WITH_TAGS, &folder, "compose.yaml --upgrade-to next.yaml", "");
+    (run, folder)
+}
+
+#[test]
+fn an_upgrade_starts_from_the_present_image_and_moves_no_tag() {
+    require!(need_ptrace());
+    require!(need_programs(&["bash", "tar", "sha256sum"]));
+    for next_image in ["notes:7", "notes:8"] {
+        let (run, folder) = upgrade(Some("/released-code"), next_image);
+        assert!(run.to_string().contains("/released-code"), "{run}");
+        assert!(!run.stderr.contains("against itself"), "{run}");
+        assert_eq!(folder.read("tags/notes:7"), "/released-code");
+        assert!(!folder.join("tags/notes:8").exists());
+    }
+}
+
+#[test]
+fn an_upgrade_says_if_both_versions_have_the_same_code() {
+    require!(need_ptrace());
+    require!(need_programs(&["bash", "tar", "sha256sum"]));
+    for (present, next_image, expected) in [
+        (
+            None,
+            "notes:8",
+            "notes:7 is not present, and building it gives the same image as notes:8",
+        ),
+        (None, "notes:7", "app is tested against itself: the old version is built from the source"),
+        (Some("/todays-code"), "notes:7", "app is tested against itself: the old and the new"),
+    ] {
+        let (run, _) = upgrade(present, next_image);
+        assert!(run.stderr.contains(expected), "{run}");
     }
 }

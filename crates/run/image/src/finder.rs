@@ -14,6 +14,7 @@ use crate::catalog::{Candidate, OCI_INDEX};
 use crate::digest::Digest;
 use crate::engine::{Build, Engine};
 use crate::image::Image;
+use crate::private_builds::PrivateBuilds;
 use crate::reference::{Name, Reference, archive_stem};
 use crate::source::{REMEDY_FOR_FLAW, Source, listed};
 
@@ -24,7 +25,7 @@ pub struct Request {
     pub reference: String,
     /// How to build it, if no listed path has that name.
     pub build: Option<Build>,
-    /// It applies only without `build`.
+    /// With `build`, it applies only under [`TagPolicy::Reuse`].
     pub pull: PullPolicy,
 }
 
@@ -38,6 +39,18 @@ pub enum PullPolicy {
     Always,
     /// A registry's image of that name may be somebody else's.
     Never,
+}
+
+/// What may become of the images that an engine has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TagPolicy {
+    /// Builds and pulls move their tags, as those of `docker compose` do.
+    #[default]
+    Replace,
+    /// No tag moves. Builds get private ones, and only a missing image is pulled.
+    Keep,
+    /// The same, and only an image that can be neither found nor pulled is built.
+    Reuse,
 }
 
 /// An image, and where it came from.
@@ -86,6 +99,8 @@ pub struct Finder<'a> {
     base: PathBuf,
     settings: Settings,
     progress: &'a dyn Fn(&str),
+    tags: TagPolicy,
+    private_builds: RefCell<PrivateBuilds>,
     cache: OnceCell<Result<Cache, Error>>,
     engines: OnceCell<Vec<Result<Engine, String>>>,
     sources: RefCell<BTreeMap<PathBuf, Rc<Source>>>,
@@ -112,11 +127,24 @@ impl<'a> Finder<'a> {
             base,
             settings,
             progress,
+            tags: TagPolicy::default(),
+            private_builds: RefCell::default(),
             cache: OnceCell::new(),
             engines: OnceCell::new(),
             sources: RefCell::default(),
             answers: RefCell::default(),
         }
+    }
+
+    /// The same finder with another policy.
+    #[must_use]
+    pub fn with_tag_policy(self, tags: TagPolicy) -> Self {
+        Finder { tags, ..self }
+    }
+
+    /// Whether the image of this name is one that it has built under a private tag.
+    pub fn has_built_privately(&self, reference: &str) -> bool {
+        self.private_builds.borrow().tag_of(reference).is_some()
     }
 
     /// The image that a request means now.
@@ -230,32 +258,51 @@ impl<'a> Finder<'a> {
     ) -> Result<Option<(&Engine, Digest)>, Error> {
         let engines = self.engines(tried);
         let Some(&first) = engines.first() else { return Ok(None) };
-        if let Some(build) = build {
-            (self.progress)(&format!("building {reference} with {}", first.program));
-            let id = first.build(reference, build, &self.base).map_err(|why| {
-                Error::with_remedy(
-                    format!("cannot build the image {reference}: {why}"),
-                    "fix the build, or name an archive of the image with --images",
-                )
-            })?;
-            return Ok(Some((first, id)));
+        if let Some(build) = build.as_ref().filter(|_| self.tags != TagPolicy::Reuse) {
+            return Ok(Some((first, self.build(first, reference, build)?)));
+        } else if let Some(tag) = self.private_builds.borrow().tag_of(reference) {
+            return Ok(first.id_of(tag).map(|id| (first, id)));
         }
         let present = engines.iter().find_map(|it| Some((*it, it.id_of(reference)?)));
-        if present.is_some() && *pull != PullPolicy::Always {
+        if present.is_some() && (*pull != PullPolicy::Always || self.tags != TagPolicy::Replace) {
+            if build.is_some() || *pull == PullPolicy::Always {
+                (self.progress)(&format!("using the present {reference}"));
+            }
             return Ok(present);
         } else if *pull == PullPolicy::Never {
             tried.push("no engine has it, and its `pull_policy` forbids a pull".to_owned());
-            return Ok(None);
-        }
-        (self.progress)(&format!("pulling {reference} with {}", first.program));
-        match first.pull(name) {
-            Ok(id) => return Ok(Some((first, id))),
-            Err(why) if present.is_some() => {
-                (self.progress)(&format!("keeping the present {reference}: {why}"))
+        } else {
+            (self.progress)(&format!("pulling {reference} with {}", first.program));
+            match first.pull(name) {
+                Ok(id) => return Ok(Some((first, id))),
+                Err(why) if present.is_some() => {
+                    (self.progress)(&format!("keeping the present {reference}: {why}"))
+                }
+                Err(why) => tried.push(why),
             }
-            Err(why) => tried.push(why),
         }
-        Ok(present)
+        match build {
+            Some(build) => Ok(Some((first, self.build(first, reference, build)?))),
+            None => Ok(present),
+        }
+    }
+
+    fn build(&self, engine: &Engine, reference: &str, build: &Build) -> Result<Digest, Error> {
+        let program = &engine.program;
+        let built = if self.tags == TagPolicy::Replace {
+            (self.progress)(&format!("building {reference} with {program}"));
+            engine.build(reference, build, &self.base)
+        } else {
+            let (tag, build) = self.private_builds.borrow_mut().add(reference, build, &self.base);
+            (self.progress)(&format!("building {reference} as {tag} with {program}"));
+            engine.build(&tag, &build, &self.base)
+        };
+        built.map_err(|why| {
+            Error::with_remedy(
+                format!("cannot build the image {reference}: {why}"),
+                "fix the build, or name an archive of the image with --images",
+            )
+        })
     }
 
     /// The engines that work. `tried` gets what is wrong with the others.

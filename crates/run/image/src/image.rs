@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
+use std::fs::File;
+use std::io::{BufRead as _, BufReader};
 use std::ops::Bound;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Component, Path, PathBuf};
 use std::{fmt, io};
 
@@ -84,6 +87,22 @@ impl Image {
         std::fs::read(self.real(&self.resolve(path).ok_or(io::ErrorKind::NotFound)?))
     }
 
+    /// Whether it differs from another at most in its labels and its times, as two builds of one
+    /// source do.
+    pub fn has_same_contents(&self, other: &Image) -> bool {
+        let mut files = self.entries.iter().filter(|(_, it)| matches!(it.kind, EntryKind::File(_)));
+        self.digest == other.digest
+            || self.config == other.config
+                && self.attributes().eq(other.attributes())
+                && files.all(|(path, _)| {
+                    are_equal(&self.real(path), &other.real(path)).unwrap_or(false)
+                })
+    }
+
+    fn attributes(&self) -> impl Iterator<Item = (&PathBuf, &EntryKind, [u32; 3])> {
+        self.entries.iter().map(|(path, it)| (path, &it.kind, [it.mode, it.user, it.group]))
+    }
+
     /// What lies in the folder to which a path leads, in the order of the names.
     pub fn children(&self, path: &Path) -> Vec<(&OsStr, &Entry)> {
         let mut children = Vec::new();
@@ -99,6 +118,23 @@ impl Image {
             after.as_mut_os_string().push("\0");
         }
         children
+    }
+}
+
+/// Whether two files of the cache have the same bytes. Those of a shared layer are one file.
+fn are_equal(one: &Path, other: &Path) -> io::Result<bool> {
+    if one.metadata()?.ino() == other.metadata()?.ino() {
+        return Ok(true);
+    }
+    let mut one = BufReader::new(File::open(one)?);
+    let mut other = BufReader::new(File::open(other)?);
+    loop {
+        let len = one.fill_buf()?.len().min(other.fill_buf()?.len());
+        if len == 0 || one.buffer()[..len] != other.buffer()[..len] {
+            return Ok(one.buffer().is_empty() && other.buffer().is_empty());
+        }
+        one.consume(len);
+        other.consume(len);
     }
 }
 

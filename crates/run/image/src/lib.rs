@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `finder`, `reference` | look for the image that a name or a path means |
 //! | `engine` | asks the user's Docker or Podman |
+//! | `private_builds` | builds that leave the user's tags as they are |
 //! | `source`, `catalog`, `store` | an archive or a layout: its images, and its files |
 //! | `layer`, `compression` | read a layer into numbered files and a list of changes |
 //! | `tree` | applies those changes, in memory |
@@ -27,6 +28,7 @@ mod image;
 mod index;
 mod layer;
 mod limits;
+mod private_builds;
 mod reference;
 mod source;
 mod store;
@@ -39,7 +41,7 @@ mod user;
 pub use self::cache::VERSION as CACHE_FOLDER;
 pub use self::config::{Config, HealthCheck};
 pub use self::engine::{Build, ComposeService};
-pub use self::finder::{Finder, LocatedImage, PullPolicy, Request, Settings};
+pub use self::finder::{Finder, LocatedImage, PullPolicy, Request, Settings, TagPolicy};
 pub use self::image::{Entry, EntryKind, Image};
 pub use self::index::Index;
 pub use self::user::{User, resolve_user};

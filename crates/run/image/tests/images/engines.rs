@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use quorate_image::{Build, PullPolicy, Request};
+use quorate_image::{Build, Finder, PullPolicy, Request, TagPolicy};
 
 use crate::project::{Project, assert_refused, text};
 
@@ -81,6 +81,71 @@ fn each_start_builds_once() {
     let call = "build --platform linux/amd64 --tag app --file - --target t --build-arg A=b -- web";
     assert_eq!(calls(&project, "build"), [call; 2]);
     assert_eq!(std::fs::read(project.path("input")).unwrap(), b"FROM scratch");
+}
+
+/// It has an image for each file whose name ends in `.tag`, and its registry has `published`.
+const WITH_TAGS: &str = r#"case $1 in
+    image) test -e "${5##*/}.tag" && printf '%064d\n' 7;;
+    pull) test "${4##*/}" = published:latest && touch published:latest.tag;;
+    build) touch "$5.tag";;
+    save) cat saved;;
+esac"#;
+
+fn built(reference: &str, dockerfile: &str, options: &[&str]) -> Request {
+    let build = Build {
+        context: ".".into(),
+        dockerfile_inline: Some(dockerfile.into()),
+        options: options.iter().map(|it| (*it).to_owned()).collect(),
+        ..Build::default()
+    };
+    Request { reference: reference.into(), build: Some(build), ..Request::default() }
+}
+
+/// Returns which of the images were built.
+fn find_all(project: &Project, tags: TagPolicy, requests: &[Request]) -> Vec<bool> {
+    let finder = Finder::with_settings(project.path(""), project.settings.clone(), &|_| {});
+    let finder = finder.with_tag_policy(tags);
+    let find = |request: &Request| {
+        finder.find(request).unwrap();
+        finder.has_built_privately(&request.reference)
+    };
+    requests.iter().map(find).collect()
+}
+
+#[test]
+fn an_image_is_reused_if_it_is_present_or_can_be_pulled() {
+    let project = with_engines(&[WITH_TAGS]);
+    std::fs::write(project.path("app:1.tag"), "").unwrap();
+    let requests = ["app:1", "published", "app:0"].map(|name| built(name, "FROM scratch", &[]));
+    assert_eq!(find_all(&project, TagPolicy::Reuse, &requests), [false, false, true]);
+    assert_eq!(calls(&project, "build").len(), 1);
+    assert!(!project.path("app:0.tag").exists());
+}
+
+#[test]
+fn private_builds_move_no_tag_and_start_from_each_other() {
+    let project = with_engines(&[WITH_TAGS]);
+    for name in ["base:2", "published"] {
+        std::fs::write(project.path(&format!("{name}.tag")), "").unwrap();
+    }
+    let requests = [
+        built("base:2", "FROM scratch", &["--tag=stable", "--pull"]),
+        built("by-from", "ARG V=2\nFROM base:$V", &[]),
+        built("by-context", "FROM below", &["--build-context=below=docker-image://stable"]),
+        Request { reference: "by-from".into(), ..Request::default() },
+        Request { reference: "published".into(), build: None, pull: PullPolicy::Always },
+    ];
+    for _ in 0..2 {
+        assert_eq!(find_all(&project, TagPolicy::Keep, &requests), [true, true, true, true, false]);
+    }
+    assert_eq!(calls(&project, "pull"), [""; 0]);
+    let builds = calls(&project, "build");
+    assert_eq!(builds[..3], builds[3..]);
+    let tags = Vec::from_iter(builds.iter().flat_map(|call| call.split(' ').nth(4)));
+    assert!(tags.iter().all(|tag| tag.starts_with("quorate-upgrade:")), "{tags:?}");
+    let options = builds[..3].iter().map(|call| call.split_once("--file - ").unwrap().1);
+    let on_base = |name| format!("--build-context={name}=docker-image://{} -- .", tags[0]);
+    assert_eq!(Vec::from_iter(options), ["-- .", &on_base("base:2"), &on_base("below")]);
 }
 
 #[test]

@@ -214,3 +214,23 @@ fn a_stored_index_that_is_no_tree_is_refused() {
         assert_refused(result.map_err(|it| it.to_string()), "is not possible");
     }
 }
+
+#[test]
+fn images_have_the_same_contents_whatever_their_labels() {
+    let unpack = |text: &str, mode, config: &str| {
+        let project = Project::new();
+        let image = project.unpack(TestImage::new().file("/app", mode, text).config(config));
+        (image.unwrap(), project)
+    };
+    let (first, _folder) = unpack("one", 0o755, "{}");
+    for (text, mode, config, is_same) in [
+        ("one", 0o755, r#"{"Labels": {"built-by": "compose"}}"#, true),
+        ("two", 0o755, "{}", false),
+        ("one", 0o644, "{}", false),
+        ("one", 0o755, r#"{"Env": ["MODE=new"]}"#, false),
+    ] {
+        let (other, _folder) = unpack(text, mode, config);
+        assert_ne!(first.digest, other.digest);
+        assert_eq!(first.has_same_contents(&other), is_same, "{text} {mode:o} {config}");
+    }
+}

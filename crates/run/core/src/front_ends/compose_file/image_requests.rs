@@ -55,6 +55,8 @@ fn pull_policy(project: &Project, service: &Service) -> PullPolicy {
     let mut built = project.services.iter().filter(|it| it.build.is_some());
     match service.pull_policy.as_deref() {
         Some("never" | "build") => PullPolicy::Never,
+        // Compose has made that name up.
+        _ if service.image.is_none() => PullPolicy::Never,
         // A pull would replace what has just been built.
         Some("always") if built.all(|it| Some(image_name(project, it)) != service.image) => {
             PullPolicy::Always

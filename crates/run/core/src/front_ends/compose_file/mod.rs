@@ -11,6 +11,7 @@ mod schema_tests;
 mod services;
 mod settings;
 mod upgrade;
+mod upgraded_images;
 mod workload;
 
 use std::path::{Path, PathBuf};
@@ -18,6 +19,7 @@ use std::path::{Path, PathBuf};
 use quorate_compose::{Options, Place, Problem, Project};
 use quorate_engine::campaign::Shrinker;
 use quorate_engine::document::{DocumentError, Location};
+use quorate_image::TagPolicy;
 
 use self::networks::Networks;
 use self::services::Services;
@@ -152,7 +154,9 @@ fn cluster_of(
     services::check(project)?;
     let next = next.map(NextVersion::read).transpose()?;
 
-    let finder = images.finder(&directory, &file.images).map_err(locate)?;
+    // The old version is what is deployed, and today's source is that of the new one.
+    let tags = if next.is_some() { TagPolicy::Reuse } else { TagPolicy::Replace };
+    let finder = images.finder(&directory, &file.images).map_err(locate)?.with_tag_policy(tags);
     let services = Services::find(project, &finder, &directory)?;
     description.find_images(&finder, &directory).map_err(locate)?;
     add_containers(&mut description, &services)?;
@@ -160,8 +164,11 @@ fn cluster_of(
     let mut text = settings.text.clone();
     if let Some(next) = &next {
         let finder = images.finder(&directory, &next.image_paths(&file)).map_err(locate)?;
-        next.add_to(&mut description, &finder, &directory)?;
-        warnings.extend(next.warnings(project, &description));
+        let finder = finder.with_tag_policy(TagPolicy::Keep);
+        let mut new = Services::find(next.project, &finder, &directory)?;
+        warnings.extend(upgraded_images::compare(&services, &mut new)?);
+        next.add_to(&mut description, &new)?;
+        warnings.extend(next.warnings(project));
         text += &next.source(&description);
     }
     apply_defaults(&mut description, &file);

@@ -1,6 +1,6 @@
 //! Makes the containers of each service.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use quorate_compose::{Condition, Hook, Problem, Project, Service};
@@ -23,6 +23,8 @@ const HOST_NAME_MAX: usize = 64;
 pub(super) struct Services<'a> {
     pub(super) project: &'a Project,
     pub(super) specs: BTreeMap<&'a str, ContainerSpec<'a>>,
+    /// Those whose images have just been built for an upgrade.
+    pub(super) built: BTreeSet<&'a str>,
 }
 
 /// Refuses what needs no image to be seen, since building those may take minutes.
@@ -113,15 +115,19 @@ impl<'a> Services<'a> {
         directory: &'a Path,
     ) -> Result<Services<'a>, Problem> {
         let mut specs = BTreeMap::new();
+        let mut built = BTreeSet::new();
         for service in build_order(project)? {
             let found = request(project, service).map(|it| ImageRef::find(finder, &it));
             let image = found.transpose().map_err(|error| {
                 let key = if service.build.is_some() { "build" } else { "image" };
                 problem_at(service, key, error)
             })?;
+            if image.as_ref().is_some_and(|(it, _)| finder.has_built_privately(&it.name)) {
+                built.insert(service.name.as_str());
+            }
             specs.insert(service.name.as_str(), ContainerSpec { service, image, directory });
         }
-        Ok(Services { project, specs })
+        Ok(Services { project, specs, built })
     }
 
     /// The containers of all services, by the names of those. Their ids differ between versions.

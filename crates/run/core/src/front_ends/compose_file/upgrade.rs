@@ -1,10 +1,9 @@
 //! Compares the services of the next version with those that run, as `docker compose up` does.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use quorate_compose::{MountSource, Place, Problem, Project, Service};
-use quorate_image::Finder;
 use quorate_linux::container::Attachment;
 
 use super::networks::Networks;
@@ -16,7 +15,7 @@ use crate::plan::Version;
 
 /// The project to which the runs upgrade.
 pub(super) struct NextVersion<'a> {
-    project: &'a Project,
+    pub(super) project: &'a Project,
     settings: Settings,
     file: ClusterFile,
 }
@@ -38,13 +37,11 @@ impl<'a> NextVersion<'a> {
     pub(super) fn add_to(
         &self,
         description: &mut Description,
-        finder: &Finder<'_>,
-        directory: &Path,
+        services: &Services<'_>,
     ) -> Result<(), Problem> {
-        let services = Services::find(self.project, finder, directory)?;
         // A new container has a new id, which must not make it look changed.
-        let mut compared = self.containers(&services, description, Version::Old)?;
-        let mut created = self.containers(&services, description, Version::New)?;
+        let mut compared = self.containers(services, description, Version::Old)?;
+        let mut created = self.containers(services, description, Version::New)?;
         for (name, _) in created.iter().filter(|(_, containers)| !containers.is_empty()) {
             self.add_group_unless_present(description, name)?;
         }
@@ -65,7 +62,8 @@ impl<'a> NextVersion<'a> {
         if changed.is_empty() {
             return Err(Place::whole(&self.project.files[0]).problem(
                 "nothing would be upgraded: each service has the same image and settings as before",
-                "name the Compose file of the next version, and check that its images differ",
+                "name the Compose file of the next version, and check that the images of the old \
+                 one are those of the old release",
             ));
         }
         Ok(())
@@ -134,7 +132,7 @@ impl<'a> NextVersion<'a> {
         format!("\n# upgrade {absent:?}\n{}", self.settings.text)
     }
 
-    pub(super) fn warnings(&self, old: &Project, description: &Description) -> Vec<Problem> {
+    pub(super) fn warnings(&self, old: &Project) -> Vec<Problem> {
         let mut all = self.project.warnings.clone();
         all.extend(self.project.services.iter().flat_map(services::warnings));
         let mut known = old.warnings.clone();
@@ -150,12 +148,6 @@ impl<'a> NextVersion<'a> {
                 continue;
             };
             all.extend(moved_bind(service, new, [old, self.project]));
-            if new.build != service.build && keeps_image(description, &new.name) {
-                all.push(new.place_of("build").problem(
-                    format!("{} has another `build`, but has got the same image", new.name),
-                    "if the images are saved ones, give each version its own name with `image`",
-                ));
-            }
         }
         all
     }
@@ -231,13 +223,6 @@ fn keep_addresses(
         format!("an upgrade cannot take {} away from its address {} on {}", service.name, main.address, main.network),
         "keep that network and that address in both versions; the service may join further networks",
     ))
-}
-
-fn keeps_image(description: &Description, name: &str) -> bool {
-    let containers =
-        group_named(description, name).into_iter().flat_map(Group::containers_of_all_versions);
-    let digests = Vec::from_iter(containers.flat_map(|it| &it.image).map(|image| &image.digest));
-    !digests.is_empty() && digests.iter().all(|digest| *digest == digests[0])
 }
 
 /// `./data` is another folder in a file that lies elsewhere. That is meant for a program, but not

@@ -1,0 +1,72 @@
+//! Finds the services whose two versions are really one, since an upgrade between those proves nothing.
+
+use quorate_compose::{Problem, Service};
+
+use super::services::Services;
+use crate::front_ends::containers::ContainerSpec;
+use crate::plan::images::ImageRef;
+
+const HOW_TO_GET_OLD_IMAGE: &str = "build or pull the old release under the name that the old file \
+    has, or name an archive of it with --images";
+
+/// Gives each service whose new image has the contents of the old one that very image, so that it
+/// does not look changed. Returns the warnings.
+///
+/// # Errors
+/// If the files name two releases, and both have been built from one source.
+pub(super) fn compare(old: &Services<'_>, new: &mut Services<'_>) -> Result<Vec<Problem>, Problem> {
+    let mut rebuilt = Vec::from_iter(old.project.services.iter());
+    rebuilt.retain(|service| is_built_from_new_source(service, old, new));
+    let mut unchanged = Vec::new();
+    for (name, spec) in &mut new.specs {
+        let Some(before) = old.specs.get(name) else { continue };
+        let Some(((old_name, old_image), (new_name, new_image))) =
+            before.image.as_ref().zip(spec.image.as_ref())
+        else {
+            continue;
+        };
+        if !old_image.has_same_contents(new_image) {
+            continue;
+        }
+        let is_renamed = old_name.name != new_name.name;
+        let is_rebuilt = rebuilt.iter().any(|it| it.name == *name);
+        if is_rebuilt && is_renamed {
+            let what = format!(
+                "{} is not present, and building it gives the same image as {}",
+                old_name.name, new_name.name
+            );
+            return Err(before.service.place_of("image").problem(what, HOW_TO_GET_OLD_IMAGE));
+        } else if !is_rebuilt
+            && (is_renamed || new.built.contains(name) || may_differ(before, spec))
+        {
+            unchanged.push(spec.service);
+        }
+        let reference = ImageRef { name: new_name.name.clone(), ..old_name.clone() };
+        spec.image = Some((reference, old_image.clone()));
+    }
+    let warnings = [
+        warning(&rebuilt, "the old version is built from the source of the new one"),
+        warning(&unchanged, "the old and the new version have the same image"),
+    ];
+    Ok(warnings.into_iter().flatten().collect())
+}
+
+fn is_built_from_new_source(service: &Service, old: &Services<'_>, new: &Services<'_>) -> bool {
+    let Some(build) = &service.build else { return false };
+    let mut builds = new.project.services.iter().flat_map(|it| &it.build);
+    old.built.contains(service.name.as_str()) && builds.any(|it| it.context == build.context)
+}
+
+/// Whether Docker might get another image under the same name.
+fn may_differ(old: &ContainerSpec<'_>, new: &ContainerSpec<'_>) -> bool {
+    old.service.build != new.service.build || new.service.pull_policy.as_deref() == Some("always")
+}
+
+fn warning(services: &[&Service], what: &str) -> Option<Problem> {
+    let first = services.first()?;
+    let names = Vec::from_iter(services.iter().map(|it| it.name.as_str())).join(", ");
+    Some(first.place_of(if first.build.is_some() { "build" } else { "image" }).problem(
+        format!("the code of {names} is tested against itself: {what}"),
+        format!("if it has changed, {HOW_TO_GET_OLD_IMAGE}"),
+    ))
+}

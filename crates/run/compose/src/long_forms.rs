@@ -44,6 +44,7 @@ const RULES: &[(&str, Rule)] = &[
     ("services.*.build.no_cache_filter", wrap_in_list),
     ("services.*.build.secrets.*", |node, _| wrap_in_mapping(node, "source")),
     ("services.*.environment", environment),
+    ("services.*.sysctls", assignments),
     ("services.*.post_start|pre_stop.*.environment", environment),
     ("services.*.env_file|tmpfs", wrap_in_list),
     ("services.*.env_file.*", |node, _| wrap_in_mapping(node, "path")),

@@ -98,6 +98,8 @@ pub struct Service {
     /// The container's side of `ports`.
     pub ports: Vec<Port>,
     pub expose: Vec<Port>,
+    /// Nobody has checked their names or their values.
+    pub sysctls: BTreeMap<String, String>,
 
     /// The value of its `x-quorate`.
     pub extension: Option<Node>,
@@ -109,6 +111,12 @@ pub struct Service {
 }
 
 impl Service {
+    /// Where an entry of its `sysctls` is. The dots in its name are no steps of a path.
+    pub fn place_of_sysctl(&self, name: &str) -> Place {
+        let entry = self.definition.get("sysctls").and_then(|all| all.entry(name));
+        entry.map_or(&self.place, |entry| &entry.place).clone()
+    }
+
     /// Where a key such as `user` or `healthcheck.test` is, or else the nearest key above it.
     pub fn place_of(&self, path: &str) -> Place {
         self.definition.place_of(path).unwrap_or(&self.place).clone()

@@ -8,6 +8,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::sysctls::Sysctl;
+
 /// What Docker calls the resources of `setrlimit`, in the order of their numbers.
 pub const RESOURCE_NAMES: [&str; 16] = [
     "cpu",
@@ -40,13 +42,21 @@ pub struct Container {
     /// What `gethostname` says, if not the machine's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hostname: Option<String>,
+    /// It completes the host name in its own `/etc/hosts`. No other machine knows it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub domainname: Option<String>,
     /// The first has the machine's main address. Without any, it has only the usual network, on
     /// which all machines are that are no containers.
     #[serde(rename = "network", skip_serializing_if = "Vec::is_empty")]
     pub networks: Vec<Attachment>,
+    /// Whether it has only the loopback interface, and no name server. Only reports use its address.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_isolated: bool,
     /// Further names in its `/etc/hosts`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub extra_hosts: BTreeMap<String, Ipv4Addr>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub sysctls: BTreeMap<Sysctl, u32>,
 
     /// Capabilities by names such as `NET_ADMIN` or `ALL`, beside and among Docker's usual ones.
     #[serde(skip_serializing_if = "Vec::is_empty")]

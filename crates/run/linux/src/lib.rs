@@ -24,7 +24,7 @@
 //! | `written_bytes` | keeps what a traced run writes to its files |
 //! | `host_check` | tries what runs need of the host, and names what it lacks |
 //! | `conditions`, `listing_order`, `observations` | what differs between real machines, and which of it a run has looked at |
-//! | `container` | what makes a machine a container |
+//! | `container`, `sysctls` | what makes a machine a container, and the kernel's settings that it can have |
 //! | `fault_points`, `path_shapes` | the operations on files at which faults can strike |
 //! | `request_points` | the requests between machines, and their faults |
 //! | `host_files`, `changed_files`, `loss_states` | the host's files as a run sees them, how it has changed them, and what a loss of power leaves |
@@ -64,6 +64,7 @@ pub mod processor_features;
 pub mod quirks;
 pub mod request_points;
 pub mod strace_line;
+pub mod sysctls;
 
 cfg_if::cfg_if! {
     if #[cfg(all(target_os = "linux", target_arch = "x86_64"))] {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::ops::RangeInclusive;
 
-use super::reader::Reader;
+use super::reader::{Reader, variables_at};
 use crate::model::{
     Cidr, Link, Network, NetworkMode, Port, Protocol, Service, ServiceNetwork, Subnet,
 };
@@ -96,6 +96,7 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node, service: &mut Service) 
     service.extra_hosts = extra_hosts(reader, node.items_at("extra_hosts")?)?;
     service.ports = ports(reader, node.items_at("ports")?)?;
     service.expose = ports(reader, node.items_at("expose")?)?;
+    service.sysctls = variables_at(node, "sysctls")?;
     Ok(())
 }
 

@@ -177,7 +177,7 @@ impl Comparison {
             ours["environment"][name] = Value::Null;
         }
         let keys = "image platform environment user group_add working_dir init stdin_open tty \
-            privileged stop_signal read_only container_name hostname domainname";
+            privileged stop_signal read_only container_name hostname domainname sysctls";
         self.fields(&keys.split(' ').map(|key| (key, ours[key].clone())).collect(), theirs);
         for key in ["entrypoint", "command"] {
             self.same(key, &ours[key], &theirs[key]);

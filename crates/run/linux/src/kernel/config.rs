@@ -12,6 +12,7 @@ use crate::host_files::{HostFiles, HostView};
 use crate::machine_settings::{ComputingThreads, FileSystem, Scheduling, User};
 use crate::processor_features::ProcessorFeatures;
 use crate::quirks::Quirk;
+use crate::sysctls::Sysctl;
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -70,6 +71,25 @@ pub struct MachineConfig {
 impl MachineConfig {
     pub(crate) fn hostname(&self) -> &str {
         self.container.as_ref().and_then(|it| it.hostname.as_deref()).unwrap_or(&self.name)
+    }
+
+    /// What `uname` says.
+    pub(crate) fn domainname(&self) -> &str {
+        self.container.as_ref().and_then(|it| it.domainname.as_deref()).unwrap_or("(none)")
+    }
+
+    pub(crate) fn is_isolated(&self) -> bool {
+        self.container.as_ref().is_some_and(|it| it.is_isolated)
+    }
+
+    /// `None` if it has Linux's default. A repro file may have been edited, and have any number.
+    pub(crate) fn own_sysctl(&self, sysctl: Sysctl) -> Option<u32> {
+        let value = self.container.as_ref()?.sysctls.get(&sysctl);
+        value.copied().filter(|value| sysctl.values().contains(value))
+    }
+
+    pub(crate) fn sysctl(&self, sysctl: Sysctl) -> u32 {
+        self.own_sysctl(sysctl).unwrap_or(sysctl.usual())
     }
 
     /// A machine without any reaches all others, and all reach it.

@@ -13,6 +13,7 @@ mod processes;
 mod replays;
 mod restart_loops;
 mod roots;
+mod sysctls;
 mod upgrades;
 mod volumes;
 mod workloads;
@@ -43,6 +44,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     all.extend(replays::tests());
     all.extend(restart_loops::tests());
     all.extend(roots::tests());
+    all.extend(sysctls::tests());
     all.extend(upgrades::tests());
     all.extend(volumes::tests());
     all.extend(workloads::tests());

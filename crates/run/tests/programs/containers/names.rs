@@ -12,6 +12,8 @@ pub(super) fn tests() -> Vec<Trial> {
     crate::tests![
         an_alias_is_found_only_on_a_shared_network,
         a_container_has_the_network_files_of_docker,
+        a_domain_name_is_known_only_in_its_container,
+        a_container_without_a_network_has_only_the_loopback_interface,
         a_name_resolves_only_while_its_container_runs,
         only_the_waits_of_compose_hide_a_name,
         a_start_that_misses_a_name_is_repeated,
@@ -64,6 +66,34 @@ networks: {back: {}, front: {}}",
         "eth0 eth1 lo",
     ];
     assert_eq!(output, expected);
+}
+
+fn a_domain_name_is_known_only_in_its_container() {
+    let output = output_of(
+        "services:
+  store:
+    command: sh -c 'uname -n; cat /proc/sys/kernel/domainname; tail -n 1 /etc/hosts; exec sleep 999'
+    hostname: first
+    domainname: shop.test
+  peer: {command: getent hosts first first.shop.test, depends_on: [store], entrypoint: [sh, -c, '! $$0 $$@']}",
+    );
+    let output = Vec::from_iter(output.iter().map(|line| line.replace("      ", " ")));
+    assert_eq!(
+        output,
+        ["first", "shop.test", "172.18.0.3\tfirst.shop.test first", "172.18.0.3 first"]
+    );
+}
+
+fn a_container_without_a_network_has_only_the_loopback_interface() {
+    let output = output_of(
+        "services:
+  alone:
+    command: sh -c 'ls /sys/class/net; getent hosts alone store $$HOSTNAME; echo $$?; exec sleep 999'
+    network_mode: none
+  store: {command: sleep 999}
+x-quorate: {length: 100ms, faults: {}, check: getent hosts alone || echo unknown}",
+    );
+    assert_eq!(output, ["lo", "2", "unknown"]);
 }
 
 fn a_name_resolves_only_while_its_container_runs() {

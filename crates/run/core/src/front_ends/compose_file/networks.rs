@@ -70,6 +70,7 @@ impl<'a> Networks<'a> {
                 service.networks.iter().map(|it| (name(it), it)).collect()
             }
             Some(NetworkMode::Bridge) => vec![("bridge".to_owned(), &plain)],
+            // Each machine needs an address, even if none of its interfaces has it.
             Some(NetworkMode::None) => vec![(format!("none-{}", own_names[0]), &plain)],
             Some(NetworkMode::Host | NetworkMode::Service(_)) => {
                 return Err(service.place_of("network_mode").problem(

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use quorate_compose::{Condition, Hook, Problem, Project, Service};
+use quorate_compose::{Condition, Hook, NetworkMode, Problem, Project, Service};
 use quorate_image::Finder;
 use quorate_linux::container::{RESOURCE_NAMES, Volume, VolumeSource};
 
@@ -11,7 +11,7 @@ use super::image_requests::{build_order, is_foreign, request};
 use super::networks::Networks;
 use super::settings::is_declared_job;
 use crate::cluster::{MAX_MACHINES, NodeContainer};
-use crate::front_ends::containers::{ContainerSpec, problem_at};
+use crate::front_ends::containers::{ContainerSpec, ignored_sysctls, problem_at, sysctls_of};
 use crate::plan::Version;
 use crate::plan::containers::{self, ServicePlan, is_service_name};
 use crate::plan::images::ImageRef;
@@ -41,6 +41,7 @@ pub(super) fn check(project: &Project) -> Result<(), Problem> {
         }
         check_names(service)?;
         check_ulimits(service)?;
+        sysctls_of(service)?;
         networks.attach(service, std::slice::from_ref(&service.name))?;
         let spec = ContainerSpec { service, image: None, directory: &project.directory };
         spec.volumes(&service.name, Vec::new())?;
@@ -72,7 +73,8 @@ pub(super) fn warnings(service: &Service) -> Vec<Problem> {
         (is_privileged(&service.pre_stop), "pre_stop", of_hook),
     ];
     let found = all.into_iter().filter(|(applies, ..)| *applies);
-    found.map(|(_, key, [what, remedy])| service.place_of(key).problem(what, remedy)).collect()
+    let found = found.map(|(_, key, [what, remedy])| service.place_of(key).problem(what, remedy));
+    found.chain(ignored_sysctls(service)).collect()
 }
 
 fn check_names(service: &Service) -> Result<(), Problem> {
@@ -80,9 +82,11 @@ fn check_names(service: &Service) -> Result<(), Problem> {
         let what = format!("'{}' cannot be the name of a service", service.name);
         return Err(service.place.problem(what, "use letters, digits, ., - and _"));
     }
-    if service.hostname.as_ref().is_some_and(|name| name.len() > HOST_NAME_MAX) {
-        let remedy = format!("give at most {HOST_NAME_MAX} bytes");
-        return Err(service.place_of("hostname").problem("the `hostname` is too long", remedy));
+    for (key, name) in [("hostname", &service.hostname), ("domainname", &service.domainname)] {
+        if name.as_ref().is_some_and(|name| name.len() > HOST_NAME_MAX) {
+            let remedy = format!("give at most {HOST_NAME_MAX} bytes");
+            return Err(service.place_of(key).problem(format!("the `{key}` is too long"), remedy));
+        }
     }
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     for (key, names) in [("cap_add", &service.cap_add), ("cap_drop", &service.cap_drop)] {
@@ -198,11 +202,11 @@ impl<'a> Services<'a> {
             .container_name
             .clone()
             .unwrap_or_else(|| format!("{}-{numbered}", self.project.name));
-        let mut names = vec![container_name, hostname.clone()];
-        names.extend(service.domainname.iter().map(|domain| format!("{hostname}.{domain}")));
+        let names = [container_name, hostname.clone()];
 
         let mut container = spec.container(Some(hostname), self.volumes(spec, &numbered)?)?;
         container.machine.networks = networks.attach(service, &names)?;
+        container.machine.is_isolated = service.network_mode == Some(NetworkMode::None);
         let mut awaited =
             self.project.services.iter().filter_map(|it| it.depends_on.get(&service.name));
         let is_job = is_declared_job(service)?

@@ -4,6 +4,7 @@
 mod files;
 mod lifecycle;
 mod process;
+mod sysctls;
 mod volumes;
 
 use std::path::Path;
@@ -17,6 +18,7 @@ use quorate_linux::SHELL;
 use quorate_linux::container::{Container, Volume, VolumeSource};
 
 pub(crate) use self::files::ContainerFiles;
+pub(crate) use self::sysctls::{ignored_sysctls, sysctls_of};
 use crate::plan::containers::{ContainerPlan, PROJECT_FOLDER};
 use crate::plan::images::ImageRef;
 
@@ -67,8 +69,11 @@ impl ContainerSpec<'_> {
             is_read_only: service.read_only,
             volumes,
             hostname,
+            domainname: service.domainname.clone(),
             networks: Vec::new(),
+            is_isolated: false,
             extra_hosts: service.extra_hosts.clone(),
+            sysctls: sysctls_of(service)?,
             cap_add: if service.privileged {
                 vec!["ALL".to_owned()]
             } else {

@@ -9,9 +9,7 @@ use super::queue::Ucred;
 use super::socket::{ConnectStage, Protocol, Socket, State};
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
-
-/// Linux's `somaxconn`.
-const MAX_BACKLOG: u32 = 4096;
+use crate::sysctls::Sysctl;
 
 impl Network {
     /// The caller has made the file of a path.
@@ -55,7 +53,9 @@ impl Network {
             self.ports[socket.node.index()].receivers.insert((socket.endpoint().port(), id));
         }
         let socket = &mut self[id];
-        (socket.state, socket.max_backlog) = (State::Listening, backlog.min(MAX_BACKLOG) as usize);
+        let limit = world.config.machines[socket.node.index()].sysctl(Sysctl::Somaxconn);
+        socket.state = State::Listening;
+        socket.max_backlog = backlog.min(limit) as usize;
         Ok(())
     }
 

@@ -125,7 +125,8 @@ pub(super) fn ethernets(world: &World, node: NodeId) -> impl Iterator<Item = Int
     let machine = &world.config.machines[node.index()];
     let only = machine.attachments().is_empty().then(|| Interface::unattached(machine.address));
     let numbered = machine.attachments().iter().zip(FIRST_ETHERNET_INDEX..);
-    numbered.map(|(attachment, index)| Interface::attached(attachment, index)).chain(only)
+    let attached = numbered.map(|(attachment, index)| Interface::attached(attachment, index));
+    attached.chain(only).filter(|_| !machine.is_isolated())
 }
 
 /// The machine that has an address, if it is in the reach of another.

@@ -95,7 +95,9 @@ impl Network {
         protocol: Protocol,
     ) -> FileId {
         let id = FileId(world.new_id());
-        self.sockets.insert(id, Socket::new(node, family, protocol));
+        let mut socket = Socket::new(node, family, protocol);
+        socket.apply_sysctls(&world.config.machines[node.index()]);
+        self.sockets.insert(id, socket);
         if protocol.is_unix() {
             self.ports[node.index()].unix.insert(id);
         }

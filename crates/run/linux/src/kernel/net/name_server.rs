@@ -28,13 +28,17 @@ const MAX_DATAGRAM_BYTES: usize = 512;
 /// Where a header counts the records that follow the questions.
 const RECORD_COUNTS: std::ops::Range<usize> = 6..12;
 
-pub(super) fn is_name_server(world: &World, address: SocketAddr) -> bool {
-    address == ENDPOINT && world.config.like_containers()
+pub(super) fn is_name_server(world: &World, asker: NodeId, address: SocketAddr) -> bool {
+    address == ENDPOINT
+        && world.config.like_containers()
+        && !world.config.machines[asker.index()].is_isolated()
 }
 
 impl Socket {
     pub(super) fn asks_name_server(&self, world: &World) -> bool {
-        self.remote().and_then(Address::internet).is_some_and(|it| is_name_server(world, it))
+        self.remote()
+            .and_then(Address::internet)
+            .is_some_and(|it| is_name_server(world, self.node, it))
     }
 }
 

@@ -39,10 +39,12 @@ fn hosts_file(config: &Config, machine: &MachineConfig) -> String {
     if let Some(container) = &machine.container {
         lines.push(CONTAINER_HOSTS.to_owned());
         lines.extend(container.extra_hosts.iter().map(|(name, ip)| format!("{ip}\t{name}\n")));
-        let name = machine.hostname();
+        let domain = container.domainname.as_ref().map(|it| format!(".{it}")).unwrap_or_default();
+        let name = format!("{}{domain}", machine.hostname());
         let short = name.split_once('.').map(|(first, _)| format!(" {first}")).unwrap_or_default();
         let others = container.networks.iter().skip(1).map(|it| it.address);
-        let addresses = [machine.address].into_iter().chain(others);
+        let addresses =
+            [machine.address].into_iter().chain(others).filter(|_| !container.is_isolated);
         lines.extend(addresses.map(|ip| format!("{ip}\t{name}{short}\n")));
     } else {
         lines.push(MACHINE_HOSTS.to_owned());
@@ -54,7 +56,7 @@ fn hosts_file(config: &Config, machine: &MachineConfig) -> String {
 }
 
 fn resolver_file(config: &Config, machine: &MachineConfig) -> String {
-    if config.has(Quirk::BareMachines) {
+    if config.has(Quirk::BareMachines) || machine.is_isolated() {
         return "nameserver 127.0.0.1\n".to_owned();
     }
     // Resolvers would otherwise try each unknown name again in the domain of the machine's own.
@@ -99,7 +101,7 @@ fn status_for(world: &World, asker: NodeId, node: NodeId) -> NameStatus {
 
 /// The address for which a machine has a name, on this network or else on any.
 fn address_on(network: Option<&str>, machine: &MachineConfig, name: &str) -> Option<Ipv4Addr> {
-    let attachments = machine.attachments().iter();
+    let attachments = machine.attachments().iter().filter(|_| !machine.is_isolated());
     let mut visible = attachments.filter(|it| network.is_none_or(|own| own == it.network));
     visible.find(|it| is_called_at(machine, it, name)).map(|it| it.address)
 }

@@ -8,15 +8,33 @@ use super::address::Family;
 use super::option_table::Kind;
 use super::socket::{Protocol, Socket, State};
 use crate::kernel::clocks::SECOND;
+use crate::kernel::config::MachineConfig;
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
+use crate::sysctls::Sysctl;
 
 /// Linux's default and largest size of a buffer, and the size to which those of TCP have grown.
 const BUFFER_BYTES: i32 = 212_992;
 const TCP_BUFFER_BYTES: i32 = 256 << 10;
 const TCP_INFO_BYTES: usize = 232;
+/// The options of TCP whose defaults a machine can change.
+const OPTIONS_OF_SYSCTLS: [(Sysctl, i32); 4] = [
+    (Sysctl::TcpKeepaliveTime, libc::TCP_KEEPIDLE),
+    (Sysctl::TcpKeepaliveIntvl, libc::TCP_KEEPINTVL),
+    (Sysctl::TcpKeepaliveProbes, libc::TCP_KEEPCNT),
+    (Sysctl::TcpSynRetries, libc::TCP_SYNCNT),
+];
 
 impl Socket {
+    /// A new socket can take them as its own options, since no program can change a sysctl.
+    pub(super) fn apply_sysctls(&mut self, machine: &MachineConfig) {
+        for (sysctl, name) in OPTIONS_OF_SYSCTLS {
+            if let (Protocol::Tcp, Some(value)) = (self.protocol, machine.own_sysctl(sysctl)) {
+                self.options.insert((IPPROTO_TCP, name), value.to_le_bytes().to_vec());
+            }
+        }
+    }
+
     fn set_option(&mut self, level: i32, name: i32, value: &[u8]) -> Result<(), Errno> {
         let number = match value {
             [] if level == IPPROTO_IP => Ok(0),

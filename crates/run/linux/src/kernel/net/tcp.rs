@@ -19,6 +19,7 @@ use crate::capture::Capture;
 use crate::kernel::ids::FileId;
 use crate::kernel::world::{Event, NetworkEvent, World};
 use crate::observations::Observation;
+use crate::sysctls::Sysctl;
 
 const MAX_SEGMENT_BYTES: usize = 64 << 10;
 /// A reader that waits has time for a few dozen system calls in it.
@@ -50,16 +51,27 @@ impl Socket {
     }
 
     /// How long the socket retransmits a segment before it gives up.
-    fn retransmit_timeout(&self, payload: &Payload) -> Nanos {
+    fn retransmit_timeout(&self, world: &World, payload: &Payload) -> Nanos {
+        let machine = &world.config.machines[self.node.index()];
         let option = |name| self.number(libc::IPPROTO_TCP, name) as u64;
         let probes = option(libc::TCP_KEEPINTVL) * option(libc::TCP_KEEPCNT);
         let own = Some(option(libc::TCP_USER_TIMEOUT)).filter(|it| *it > 0);
         own.map(Nanos::from_millis).unwrap_or(match payload {
-            Payload::Open => OPEN_TIMEOUT,
+            Payload::Open => machine
+                .own_sysctl(Sysctl::TcpSynRetries)
+                .map_or(OPEN_TIMEOUT, |retries| time_of_retries(FIRST_RETRY_OF_OPEN, retries)),
             Payload::Probe => Nanos::from_secs(probes),
-            _ => DATA_TIMEOUT,
+            _ => machine
+                .own_sysctl(Sysctl::TcpRetries2)
+                .map_or(DATA_TIMEOUT, |retries| time_of_retries(FIRST_RETRY, retries)),
         })
     }
+}
+
+/// Linux turns a number of retries into a time, which includes the wait after the last one.
+fn time_of_retries(first: Nanos, retries: u32) -> Nanos {
+    let waits = std::iter::successors(Some(first), |last| Some((*last * 2).min(MAX_RETRY)));
+    waits.take(retries as usize + 1).fold(Nanos::ZERO, Nanos::saturating_add)
 }
 
 impl Network {
@@ -177,7 +189,7 @@ impl Network {
         let first = if *payload == Payload::Open { FIRST_RETRY_OF_OPEN } else { FIRST_RETRY };
         let doubled = |(since, last): (WorldTime, Nanos)| (since, (last * 2).min(MAX_RETRY));
         let (since, wait) = socket.flow.stuck.map_or((now, first), doubled);
-        let gives_up = since + socket.retransmit_timeout(payload);
+        let gives_up = since + socket.retransmit_timeout(world, payload);
         if now >= gives_up || socket.flow.is_abandoned {
             self.break_connection(world, id, Errno::ETIMEDOUT);
             return self.repeat_unanswered_opens(world);

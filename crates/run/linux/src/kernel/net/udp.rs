@@ -90,7 +90,7 @@ impl Network {
         socket.take_error()?;
         if socket.is_write_shut {
             return Err(Errno::EPIPE);
-        } else if is_name_server(world, to) {
+        } else if is_name_server(world, socket.node, to) {
             self.answer_datagram(world, id, from, &message.bytes);
             return Ok(());
         }

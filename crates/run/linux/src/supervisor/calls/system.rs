@@ -36,8 +36,9 @@ pub(super) struct SystemInfo {
 }
 
 pub(super) fn uname(call: &mut Call<'_>, to: Ptr<u8>) -> Answer {
-    let name = call.kernel.world.config.machines[call.node.index()].hostname();
-    let fields = ["Linux", name, KERNEL_RELEASE, KERNEL_VERSION, "x86_64", "(none)"];
+    let machine = &call.kernel.world.config.machines[call.node.index()];
+    let name = machine.hostname();
+    let fields = ["Linux", name, KERNEL_RELEASE, KERNEL_VERSION, "x86_64", machine.domainname()];
     let padded = |field: &str| {
         let text = field.bytes().take(UNAME_FIELD_BYTES - 1);
         Vec::from_iter(text.chain(std::iter::repeat(0)).take(UNAME_FIELD_BYTES))

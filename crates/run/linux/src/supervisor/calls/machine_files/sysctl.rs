@@ -3,9 +3,10 @@
 
 use super::node::Node::{Drawn, Made, Number, Text};
 use super::node::Table;
-use crate::kernel::capabilities;
+use crate::kernel::{MachineConfig, capabilities};
 use crate::supervisor::call::Call;
 use crate::supervisor::calls::system::{KERNEL_RELEASE, KERNEL_VERSION};
+use crate::sysctls::Sysctl;
 
 pub(super) const FS: Table = &[
     ("aio-max-nr", Number(65_536)),
@@ -32,11 +33,8 @@ pub(super) const KERNEL: Table = &[
     ("core_pattern", Text("core")),
     ("core_uses_pid", Number(0)),
     ("dmesg_restrict", Number(1)),
-    ("domainname", Text("(none)")),
-    (
-        "hostname",
-        Made(|call| call.kernel.world.config.machines[call.node.index()].hostname().to_owned()),
-    ),
+    ("domainname", Made(|call| machine(call).domainname().to_owned())),
+    ("hostname", Made(|call| machine(call).hostname().to_owned())),
     ("kptr_restrict", Number(1)),
     ("ngroups_max", Number(65_536)),
     ("osrelease", Text(KERNEL_RELEASE)),
@@ -66,7 +64,7 @@ pub(super) const NET: Table = &[
     ("core/optmem_max", Number(20_480)),
     ("core/rmem_default", Number(212_992)),
     ("core/rmem_max", Number(212_992)),
-    ("core/somaxconn", Number(4096)),
+    ("core/somaxconn", Made(|call| value(call, Sysctl::Somaxconn))),
     ("core/wmem_default", Number(212_992)),
     ("core/wmem_max", Number(212_992)),
     ("ipv4/ip_default_ttl", Number(64)),
@@ -78,13 +76,13 @@ pub(super) const NET: Table = &[
     ("ipv4/tcp_congestion_control", Text("cubic")),
     ("ipv4/tcp_fastopen", Number(0)),
     ("ipv4/tcp_fin_timeout", Number(60)),
-    ("ipv4/tcp_keepalive_intvl", Number(75)),
-    ("ipv4/tcp_keepalive_probes", Number(9)),
-    ("ipv4/tcp_keepalive_time", Number(7200)),
+    ("ipv4/tcp_keepalive_intvl", Made(|call| value(call, Sysctl::TcpKeepaliveIntvl))),
+    ("ipv4/tcp_keepalive_probes", Made(|call| value(call, Sysctl::TcpKeepaliveProbes))),
+    ("ipv4/tcp_keepalive_time", Made(|call| value(call, Sysctl::TcpKeepaliveTime))),
     ("ipv4/tcp_max_syn_backlog", Number(4096)),
-    ("ipv4/tcp_retries2", Number(15)),
+    ("ipv4/tcp_retries2", Made(|call| value(call, Sysctl::TcpRetries2))),
     ("ipv4/tcp_rmem", Text("4096\t262144\t6291456")),
-    ("ipv4/tcp_syn_retries", Number(6)),
+    ("ipv4/tcp_syn_retries", Made(|call| value(call, Sysctl::TcpSynRetries))),
     ("ipv4/tcp_syncookies", Number(1)),
     ("ipv4/tcp_tw_reuse", Number(2)),
     ("ipv4/tcp_wmem", Text("4096\t262144\t4194304")),
@@ -114,6 +112,14 @@ pub(super) const VM: Table = &[
     ("vfs_cache_pressure", Number(100)),
     ("zone_reclaim_mode", Number(0)),
 ];
+
+fn machine<'a>(call: &'a Call<'_>) -> &'a MachineConfig {
+    &call.kernel.world.config.machines[call.node.index()]
+}
+
+fn value(call: &Call<'_>, sysctl: Sysctl) -> String {
+    machine(call).sysctl(sysctl).to_string()
+}
 
 fn open_files(call: &Call<'_>) -> String {
     let processes = call.kernel.processes.on(call.node);

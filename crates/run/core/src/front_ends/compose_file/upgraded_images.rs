@@ -3,11 +3,7 @@
 use quorate_compose::{Problem, Service};
 
 use super::services::Services;
-use crate::front_ends::containers::ContainerSpec;
 use crate::plan::images::ImageRef;
-
-const HOW_TO_GET_OLD_IMAGE: &str = "build or pull the old release under the name that the old file \
-    has, or name an archive of it with --images";
 
 /// Gives each service whose new image has the contents of the old one that very image, so that it
 /// does not look changed. Returns the warnings.
@@ -35,9 +31,11 @@ pub(super) fn compare(old: &Services<'_>, new: &mut Services<'_>) -> Result<Vec<
                 "{} is not present, and building it gives the same image as {}",
                 old_name.name, new_name.name
             );
-            return Err(before.service.place_of("image").problem(what, HOW_TO_GET_OLD_IMAGE));
+            let remedy = "build or pull the old release under that name, or name an archive of it \
+                          with --images";
+            return Err(before.service.place_of("image").problem(what, remedy));
         } else if !is_rebuilt
-            && (is_renamed || new.built.contains(name) || may_differ(before, spec))
+            && (is_renamed || new.built.contains(name) || may_differ(before.service, spec.service))
         {
             unchanged.push(spec.service);
         }
@@ -57,9 +55,9 @@ fn is_built_from_new_source(service: &Service, old: &Services<'_>, new: &Service
     old.built.contains(service.name.as_str()) && builds.any(|it| it.context == build.context)
 }
 
-/// Whether Docker might get another image under the same name.
-fn may_differ(old: &ContainerSpec<'_>, new: &ContainerSpec<'_>) -> bool {
-    old.service.build != new.service.build || new.service.pull_policy.as_deref() == Some("always")
+/// Whether the user may expect another image under the same name.
+fn may_differ(old: &Service, new: &Service) -> bool {
+    old.build.is_some() || new.build.is_some() || new.pull_policy.as_deref() == Some("always")
 }
 
 fn warning(services: &[&Service], what: &str) -> Option<Problem> {
@@ -67,6 +65,7 @@ fn warning(services: &[&Service], what: &str) -> Option<Problem> {
     let names = Vec::from_iter(services.iter().map(|it| it.name.as_str())).join(", ");
     Some(first.place_of(if first.build.is_some() { "build" } else { "image" }).problem(
         format!("the code of {names} is tested against itself: {what}"),
-        format!("if it has changed, {HOW_TO_GET_OLD_IMAGE}"),
+        "if it has changed, give each version its own `image`, and build, pull or save the old \
+         release under its name",
     ))
 }

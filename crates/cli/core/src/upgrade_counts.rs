@@ -6,10 +6,14 @@ use serde_json::{Value, json};
 
 use crate::flag_value_parsers::{count, plural};
 
+/// The counter of the runs with that strategy. Those of 0.6.0 lack it, and were all rolling.
+const UPGRADE_BY_RECREATE: &str = "upgrade_by_recreate";
+
 /// Each is a number of runs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct UpgradeCounts {
     planned: u64,
+    by_recreate: u64,
     completed: u64,
     interrupted: u64,
     rolled_back: u64,
@@ -21,13 +25,14 @@ impl UpgradeCounts {
         let runs_with = |counter: ProgramCount| runs.runs_with.get(counter.name()).copied();
         Some(UpgradeCounts {
             planned: runs_with(ProgramCount::UpgradePlanned)?,
+            by_recreate: runs.runs_with.get(UPGRADE_BY_RECREATE).copied().unwrap_or(0),
             completed: runs_with(ProgramCount::UpgradeDone).unwrap_or(0),
             interrupted: runs_with(ProgramCount::UpgradeInterrupted).unwrap_or(0),
             rolled_back: runs_with(ProgramCount::RollbackDone).unwrap_or(0),
         })
     }
 
-    pub(crate) fn line(self) -> String {
+    pub(crate) fn lines(self) -> Vec<String> {
         let mut line =
             format!("completed in {} of {}", count(self.completed), plural(self.planned, "run"));
         if self.interrupted > 0 {
@@ -36,11 +41,22 @@ impl UpgradeCounts {
         if self.rolled_back > 0 {
             line += &format!(", rolled back in {}", count(self.rolled_back));
         }
-        line
+        let (strategy, meaning) = self.strategy();
+        vec![line, format!("strategy {strategy}: {meaning}")]
+    }
+
+    /// Its name, and what that means.
+    fn strategy(self) -> (&'static str, &'static str) {
+        match self.by_recreate {
+            0 => ("rolling", "one node at a time"),
+            runs if runs == self.planned => ("recreate", "as `docker compose up` does it"),
+            _ => ("mixed", "recreate in some clusters, and rolling in others"),
+        }
     }
 
     pub(crate) fn to_json(self) -> Value {
         json!({
+            "strategy": self.strategy().0,
             "planned": self.planned,
             "completed": self.completed,
             "interrupted": self.interrupted,

@@ -42,8 +42,8 @@ pub(crate) struct ClusterArgs {
     /// several times
     #[arg(long, value_name = "FILE", help_heading = heading::PROGRAMS)]
     env_file: Vec<PathBuf>,
-    /// Upgrade the services to those of this Compose file, one by one under the workload; may be
-    /// given several times, for files that are merged
+    /// Upgrade the services to those of this Compose file, under the workload; may be given
+    /// several times, for files that are merged
     #[arg(long, value_name = "FILE", help_heading = heading::PROGRAMS)]
     upgrade_to: Vec<PathBuf>,
     /// In some runs go back to the old version, after the upgrade or from half way

@@ -37,7 +37,8 @@ fn a_failed_rollback_names_the_versions_and_is_shrunk_replayed_and_packed() {
     require!(need_ptrace());
     let folder = folder_upgrading_to("FORMAT: 2");
     let passed = folder.run(&format!("{RUN} --seeds 3 --out forward")).expect_code(0);
-    assert!(passed.stdout.contains("upgrade      completed in 3 of 3 runs\n"), "{passed}");
+    let lines = "upgrade      completed in 3 of 3 runs\n             strategy rolling: one node";
+    assert!(passed.stdout.contains(lines), "{passed}");
 
     let failed = folder.run(&format!("{RUN} --rollback --max-failures 1")).expect_code(1);
     for part in ["unknown format", "app-1: the old version, from ", ": roll back, once the upgrade"]
@@ -62,6 +63,29 @@ fn the_first_runs_try_each_rollback_without_faults_and_a_resumed_campaign_keeps_
     let resume = "run --resume out --upgrade-to next.yaml --rollback --format json";
     let summary = folder.run(resume).expect_code(0).json_lines().pop().unwrap();
     assert_eq!(summary["upgrades"]["completed"], 2);
+}
+
+#[test]
+fn the_summary_and_the_report_name_the_strategy_and_a_stored_failure_keeps_it() {
+    require!(need_ptrace());
+    let folder = folder_upgrading_to("FORMAT: 2");
+    folder.write("compose.yaml", &OLD.replace("replicas: 2", "replicas: 1"));
+    let json = folder.run(&format!("{RUN} --seeds 2 --out forward --format json")).expect_code(0);
+    assert_eq!(json.json_lines().pop().unwrap()["upgrades"]["strategy"], "recreate");
+
+    let failed = folder.run(&format!("{RUN} --rollback --max-failures 1")).expect_code(1);
+    for part in
+        ["The upgrade's strategy is recreate", "upgrade app (recreate)", "strategy recreate:"]
+    {
+        assert!(failed.stdout.contains(part), "{failed}");
+    }
+    let replayed = folder.run("replay out/compose-1").expect_code(1);
+    assert!(replayed.stdout.contains("strategy is recreate"), "{replayed}");
+    // The files of 0.6.0 name none.
+    let repro = folder.read("out/compose-1/repro.toml");
+    folder.write("older.toml", &repro.replace("strategy = \"recreate\"\n", ""));
+    let replayed = folder.run("replay older.toml");
+    assert!(replayed.stdout.contains("strategy is rolling"), "{replayed}");
 }
 
 #[test]

@@ -48,6 +48,9 @@ pub struct Service {
     pub pull_policy: Option<String>,
     /// It may be 0.
     pub replicas: u32,
+    /// Whether it has `deploy.update_config`, which only an orchestrator heeds.
+    #[serde(skip)]
+    pub has_update_config: bool,
 
     /// `None` leaves the image's, and an empty list clears it.
     pub entrypoint: Option<Vec<String>>,
@@ -148,6 +151,9 @@ pub struct Dependency {
     pub condition: Condition,
     /// If not, the service also starts when the condition fails.
     pub required: bool,
+    /// Whether Compose restarts the service when it replaces this one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub restart: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -215,8 +215,8 @@ impl Summary<'_> {
     }
 
     fn add_upgrades(&mut self) {
-        let line = UpgradeCounts::of(&self.total).map(UpgradeCounts::line);
-        self.add("upgrade", Paint::bold, Vec::from_iter(line));
+        let lines = UpgradeCounts::of(&self.total).map(UpgradeCounts::lines);
+        self.add("upgrade", Paint::bold, lines.unwrap_or_default());
     }
 
     /// Says what a pass has withstood. After a failure, the screen is needed for other lines.

@@ -109,14 +109,7 @@ pub(super) const SECTIONS: &[Section] = &[
         ],
     },
     Section { paths: &["services.*.env_file"], rows: &[("path format required", Read)] },
-    Section {
-        paths: &["services.*.depends_on.*"],
-        rows: &[
-            ("condition required", Read),
-            // It concerns the command `docker compose restart`, not restarts by a policy.
-            ("restart", NoEffect),
-        ],
-    },
+    Section { paths: &["services.*.depends_on.*"], rows: &[("condition required restart", Read)] },
     Section {
         paths: &["services.*.healthcheck"],
         rows: &[("test disable interval timeout retries start_period start_interval", Read)],
@@ -129,7 +122,7 @@ pub(super) const SECTIONS: &[Section] = &[
         paths: &["services.*.deploy"],
         rows: &[
             ("replicas restart_policy resources", Read),
-            // Only Swarm heeds these.
+            // Only Swarm heeds these. That a file has `update_config` chooses how it is upgraded.
             ("mode endpoint_mode labels placement rollback_config update_config", NoEffect),
         ],
     },

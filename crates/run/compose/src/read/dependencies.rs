@@ -19,9 +19,10 @@ pub(super) fn read(
     disabled: &[String],
 ) -> Result<BTreeMap<String, Dependency>> {
     let mut named = BTreeMap::new();
-    let started = Dependency { condition: Condition::Started, required: true };
+    let started = Dependency { condition: Condition::Started, required: true, restart: false };
+    let restarting = Dependency { restart: true, ..started };
     for link in &service.links {
-        named.insert(link.service.clone(), (started, service.place_of("links")));
+        named.insert(link.service.clone(), (restarting, service.place_of("links")));
     }
     for source in &service.volumes_from {
         named.insert(source.service.clone(), (started, service.place_of("volumes_from")));
@@ -29,13 +30,15 @@ pub(super) fn read(
     for key in ["network_mode", "ipc", "uts"] {
         let namespace = service.definition.text_at(key)?.unwrap_or_default();
         if let Some(other) = namespace.strip_prefix("service:") {
-            named.insert(other.to_owned(), (started, service.place_of(key)));
+            named.insert(other.to_owned(), (restarting, service.place_of(key)));
         }
     }
     for entry in service.definition.entries_at("depends_on")? {
         let condition = entry.node.required("condition")?.one_of(&CONDITIONS)?;
         let required = entry.node.optional("required", Node::flag)?.unwrap_or(true);
-        named.insert(entry.key.clone(), (Dependency { condition, required }, entry.place.clone()));
+        let restart = entry.node.flag_at("restart")?;
+        let dependency = Dependency { condition, required, restart };
+        named.insert(entry.key.clone(), (dependency, entry.place.clone()));
     }
     let mut dependencies = BTreeMap::new();
     for (name, (dependency, place)) in named {

@@ -204,6 +204,9 @@ impl Comparison {
                 let condition = text(&dependency["condition"]).replace("service_", "");
                 dependencies[name] =
                     json!({"condition": condition, "required": dependency["required"]});
+                if dependency["restart"] == true {
+                    dependencies[name]["restart"] = true.into();
+                }
             }
         }
         self.same("depends_on", &json!(service.depends_on), &dependencies);

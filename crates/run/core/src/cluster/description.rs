@@ -14,6 +14,7 @@ use super::disruptions::ActionSpec;
 use super::fault_tables::FaultTables;
 use super::node_specs::{Group, NodeOverride};
 use super::triggered_faults::TriggeredSpec;
+use crate::plan::Strategy;
 
 /// A front end begins with the default, and sets what its user has said. It has to add at least one
 /// group. A mistake in it is named by the path that the field has in a cluster file.
@@ -44,6 +45,7 @@ pub struct Description {
     /// Placeholders, and the values from which each run draws one.
     pub vary: BTreeMap<String, Vec<String>>,
     pub actions: BTreeMap<String, ActionSpec>,
+    pub upgrade_strategy: Strategy,
     /// Whether some runs go back to the old version, after an upgrade or amid it.
     pub has_rollback: bool,
     /// Without these two, the cluster gets the default mixture of faults.
@@ -109,6 +111,7 @@ impl Default for Description {
             clients: ClientsSpec::default(),
             vary: BTreeMap::new(),
             actions: BTreeMap::new(),
+            upgrade_strategy: Strategy::Rolling,
             has_rollback: false,
             faults: None,
             triggered: Vec::new(),

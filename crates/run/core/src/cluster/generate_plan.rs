@@ -20,7 +20,8 @@ use super::groups::spare;
 use crate::plan::test_control::TestControl;
 use crate::plan::{
     ActionStep, ClientsPlan, Criteria, FaultTrigger, FrontEnd, KERNEL_REVISION, Kill, Machines,
-    Operation, Origin, Plan, ScheduledAction, Settling, Threads, WorkloadPlan, trigger_name,
+    Operation, Origin, Plan, ScheduledAction, Settling, Strategy, Threads, WorkloadPlan,
+    trigger_name,
 };
 
 /// Many systems look after their members at fixed intervals, mostly of up to ten seconds.
@@ -283,6 +284,7 @@ fn actions(
                 group: spec.group.clone(),
                 is_procedure: !spec.steps.is_empty(),
                 interrupts: false,
+                strategy: Strategy::default(),
                 steps: spec
                     .all_steps()
                     .into_iter()

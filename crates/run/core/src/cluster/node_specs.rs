@@ -1,6 +1,6 @@
 //! The nodes of a description: groups of one kind, and what differs for single nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
@@ -145,12 +145,13 @@ pub struct NodeOverride {
 }
 
 impl NodeContainer {
-    /// Whether Compose would leave it running in the place of another. It compares neither the names
-    /// of images nor how services depend on each other.
+    /// Whether an upgrade leaves it running in the place of another. Neither the names of images
+    /// count, nor how services depend on each other.
     pub(crate) fn is_like(&self, other: &NodeContainer) -> bool {
         let [own, others] = [self, other].map(|it| {
             let service = it.service.clone().map(|service| ServicePlan {
                 depends_on: BTreeMap::new(),
+                restarts_with: BTreeSet::new(),
                 is_job: false,
                 is_spared_at_start: false,
                 ..service
@@ -183,6 +184,12 @@ impl Group {
     /// Whether its own `leave_out` has this kind.
     pub(super) fn leaves_out(&self, kind: &str) -> bool {
         self.leave_out.iter().any(|it| it == kind)
+    }
+
+    /// Whether it is a service of a Compose file. Its `x-quorate` may have further groups, which an
+    /// upgrade leaves alone.
+    pub(crate) fn is_service(&self) -> bool {
+        self.containers.iter().filter(|it| it.name.is_some()).count() == self.count() as usize
     }
 
     pub(crate) fn is_job(&self) -> bool {

@@ -12,8 +12,8 @@ use quorate_engine::{
 use quorate_history::Error;
 use quorate_linux::container::VolumeSource;
 
-use super::Cluster;
-use crate::plan::{ActionStep, NodePlan, Plan, Replacement, ScheduledAction, Version};
+use super::{Cluster, Group};
+use crate::plan::{ActionStep, NodePlan, Plan, Replacement, ScheduledAction, Strategy, Version};
 
 /// After the first runs, one in this many unguided forks has no faults. It tries other moments and
 /// another order.
@@ -64,17 +64,24 @@ impl Cluster {
             let is_soak = plan.branches.last().is_some_and(|branch| branch.steps.is_some());
             let lead = if is_soak { Nanos::ZERO } else { self.draw_time(LEAD_TENTHS, chance) };
             let at = branch_point.max(WorldTime::ZERO + lead);
-            let upgrade = self.rollout(Version::New, at, &draw_order(&plan, chance), chance);
+            let order = self.draw_order(&plan, chance);
+            let upgrade = self.rollout(&plan, Version::New, at, &order, chance);
             insert(&mut plan, upgrade.clone());
             upgrade
         });
         if rollback != Rollback::Never && plan.rollout_to(Version::Old).is_none() {
-            let order = Vec::from_iter(upgrade.replacements().rev().map(|it| it.node));
+            let mut undone = Vec::from_iter(upgrade.replacements());
+            // An orchestrator goes back without running a job, whereas Compose only knows `up`.
+            if upgrade.strategy == Strategy::Rolling {
+                undone.retain(|it| plan.has_two_versions_of(it.node));
+                undone.reverse();
+            }
+            let order = Vec::from_iter(undone.iter().map(|it| it.node));
             // The last step cannot begin before the pauses of all others have passed.
-            let pauses = upgrade.replacements().rev().skip(1).map(|it| it.pause);
+            let pauses = undone.iter().skip(1).map(|it| it.pause);
             let before_last_step = pauses.fold(Nanos::ZERO, Nanos::saturating_add);
             let at = branch_point.max(upgrade.at + chance.between(Nanos::ZERO, before_last_step));
-            let mut action = self.rollout(Version::Old, at, &order, chance);
+            let mut action = self.rollout(&plan, Version::Old, at, &order, chance);
             action.interrupts = rollback == Rollback::Halfway;
             insert(&mut plan, action);
         }
@@ -90,9 +97,10 @@ impl Cluster {
 
     /// Whether a run has no faults, and its rollback. The first runs try each kind of rollback once.
     fn draw_kind_of_run(&self, fork: Option<&Fork>, chance: &mut Stream) -> (bool, Rollback) {
-        let kinds: &[Rollback] = match self.description.has_rollback {
-            true => &[Rollback::AfterUpgrade, Rollback::Never, Rollback::Halfway],
-            false => &[Rollback::Never],
+        let kinds: &[Rollback] = match self.description.upgrade_strategy {
+            _ if !self.description.has_rollback => &[Rollback::Never],
+            Strategy::Rolling => &[Rollback::AfterUpgrade, Rollback::Never, Rollback::Halfway],
+            Strategy::Recreate => &[Rollback::AfterUpgrade, Rollback::Never],
         };
         let Some(fork) = fork else { return (true, kinds[0]) };
         let is_unguided = fork.kind == FeatureKind::Start;
@@ -123,13 +131,19 @@ impl Cluster {
 
     fn rollout(
         &self,
+        plan: &Plan,
         version: Version,
         at: WorldTime,
         order: &[NodeId],
         chance: &mut Stream,
     ) -> ScheduledAction {
+        let strategy = self.description.upgrade_strategy;
         let steps = order.iter().map(|&node| {
-            let pause = self.draw_time(PAUSE_TENTHS, chance);
+            let has_pause = match strategy {
+                Strategy::Rolling => plan.has_two_versions_of(node),
+                Strategy::Recreate => order.last() == Some(&node),
+            };
+            let pause = if has_pause { self.draw_time(PAUSE_TENTHS, chance) } else { Nanos::ZERO };
             ActionStep::Replace(Replacement { node, version, pause })
         });
         ScheduledAction {
@@ -139,8 +153,31 @@ impl Cluster {
             group: None,
             is_procedure: true,
             interrupts: false,
+            strategy,
             steps: steps.collect(),
         }
+    }
+
+    /// The nodes that change, each after those on which its new version depends. All services of a
+    /// Compose file are among them, since only a run shows which are jobs.
+    fn draw_order(&self, plan: &Plan, chance: &mut Stream) -> Vec<NodeId> {
+        let new = |id: &NodeId| plan.nodes[id.index()].in_version(Version::New);
+        let (removed, remaining) = plan.node_ids().partition(|id| new(id).is_absent);
+        let mut order = dependencies_first(plan, remaining, chance);
+        order.retain(|id| {
+            plan.has_two_versions_of(*id)
+                || self.description.group_of(*id).is_some_and(Group::is_service)
+        });
+        // The old versions of the others may need a service to their end, so it is removed last. But
+        // one that has only got another name must not run twice on its files.
+        for id in dependencies_first(plan, removed, chance).into_iter().rev() {
+            let own = &plan.nodes[id.index()];
+            let successor = order.iter().position(|other| {
+                plan.nodes[other.index()].is_absent && share_files(own, new(other))
+            });
+            order.insert(successor.unwrap_or(order.len()), id);
+        }
+        order
     }
 
     fn draw_time(&self, [least, most]: [u64; 2], chance: &mut Stream) -> Nanos {
@@ -156,43 +193,17 @@ fn insert(plan: &mut Plan, rollout: ScheduledAction) {
     plan.actions.insert(plan.actions.partition_point(|it| it.at <= rollout.at), rollout);
 }
 
-/// The nodes that change, each after those on which its new version depends.
-fn draw_order(plan: &Plan, chance: &mut Stream) -> Vec<NodeId> {
-    let new = |id: &NodeId| plan.nodes[id.index()].in_version(Version::New);
-    let (removed, remaining) = plan.node_ids().partition(|id| new(id).is_absent);
-    let mut order = dependencies_first(plan, remaining, chance);
-    order.retain(|id| plan.nodes[id.index()].upgraded.is_some());
-    // The old versions of the others may need a service to their end, so it is removed last. But one
-    // that has only got another name must not run twice on its files.
-    for id in dependencies_first(plan, removed, chance).into_iter().rev() {
-        let successor = order.iter().position(|other| {
-            plan.nodes[other.index()].is_absent && share_files(&plan.nodes[id.index()], new(other))
-        });
-        order.insert(successor.unwrap_or(order.len()), id);
-    }
-    order
-}
-
+/// The nodes have their dependencies from one Compose file, which has no cycles.
 fn dependencies_first(plan: &Plan, mut left: Vec<NodeId>, chance: &mut Stream) -> Vec<NodeId> {
     let mut order = Vec::new();
     while !left.is_empty() {
         let mut free = left.clone();
-        free.retain(|id| !left.iter().any(|other| depends_on(plan, *id, *other)));
-        // A node that stays has the dependencies of the old file, which may contradict the new one's.
-        if free.is_empty() {
-            free.extend(left.iter().min_by_key(|id| plan.nodes[id.index()].upgraded.is_some()));
-        }
+        free.retain(|id| !left.iter().any(|other| plan.depends_on(*id, *other, Version::New)));
         let next = *chance.pick(&free);
         left.retain(|id| *id != next);
         order.push(next);
     }
     order
-}
-
-fn depends_on(plan: &Plan, id: NodeId, other: NodeId) -> bool {
-    let service = plan.nodes[id.index()].in_version(Version::New).service.as_ref();
-    let group = plan.nodes[other.index()].group.as_ref();
-    service.zip(group).is_some_and(|(service, group)| service.depends_on.contains_key(group))
 }
 
 fn share_files(one: &NodePlan, other: &NodePlan) -> bool {

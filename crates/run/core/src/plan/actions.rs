@@ -5,7 +5,7 @@ use std::fmt;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use serde::{Deserialize, Serialize};
 
-use super::{MAIN_PROGRAM, Replacement};
+use super::{MAIN_PROGRAM, Replacement, Strategy};
 
 /// The kinds of faults that are carried out as actions.
 pub(crate) const RESET: &str = "reset";
@@ -30,6 +30,9 @@ pub struct ScheduledAction {
     /// Whether an upgrade that is under way ends with its present step, to let this rollback begin.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) interrupts: bool,
+    /// How it carries out its replacements. Up to 0.6.0 all were rolling.
+    #[serde(default, skip_serializing_if = "Strategy::is_rolling")]
+    pub(crate) strategy: Strategy,
     #[serde(rename = "step")]
     pub(crate) steps: Vec<ActionStep>,
 }

@@ -1,12 +1,14 @@
 //! The parts of a plan that describe containers and the lives of their services.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
 use quorate_engine::Nanos;
 use quorate_history::user_text::shell_word;
 use quorate_linux::container::{Container, Identity, VolumeSource};
 use serde::{Deserialize, Serialize};
+
+use super::Version;
 
 /// Where clients and the groups of a cluster file see that file's folder, if they are containers.
 pub(crate) const PROJECT_FOLDER: &str = "/quorate/project";
@@ -90,12 +92,47 @@ pub(crate) struct ServicePlan {
     /// What its first start waits for, by the names of groups.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) depends_on: BTreeMap<String, Condition>,
+    /// Those of them around whose replacement Compose stops and starts it.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) restarts_with: BTreeSet<String>,
+    /// If an upgrade keeps its container, and changes only these two.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) next_dependencies: Option<Dependencies>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) health_check: Option<HealthCheck>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) post_start: Vec<ProcessPlan>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) pre_stop: Vec<ProcessPlan>,
+}
+
+/// Its fields are those of a [`ServicePlan`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Dependencies {
+    pub(crate) depends_on: BTreeMap<String, Condition>,
+    pub(crate) restarts_with: BTreeSet<String>,
+}
+
+impl ServicePlan {
+    pub(crate) fn depends_on_in(&self, version: Version) -> &BTreeMap<String, Condition> {
+        self.own_dependencies_in(version).map_or(&self.depends_on, |it| &it.depends_on)
+    }
+
+    pub(crate) fn restarts_with_in(&self, version: Version) -> &BTreeSet<String> {
+        self.own_dependencies_in(version).map_or(&self.restarts_with, |it| &it.restarts_with)
+    }
+
+    fn own_dependencies_in(&self, version: Version) -> Option<&Dependencies> {
+        self.next_dependencies.as_ref().filter(|_| version == Version::New)
+    }
+
+    /// Notes what the next version, which keeps the container, lets it depend on.
+    pub(crate) fn set_next_dependencies(&mut self, next: ServicePlan) {
+        let ServicePlan { depends_on, restarts_with, .. } = next;
+        let differs = depends_on != self.depends_on || restarts_with != self.restarts_with;
+        self.next_dependencies = differs.then_some(Dependencies { depends_on, restarts_with });
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -54,6 +54,7 @@ use self::start_fault::{InterruptStart, StartFault};
 use self::test_control::TestControl;
 pub use self::triggers::FaultTrigger;
 pub(crate) use self::triggers::trigger_name;
+pub use self::upgrades::Strategy;
 pub(crate) use self::upgrades::{Replacement, Version};
 use crate::workloads::maelstrom::{ClientWorkload, Workload};
 

@@ -9,6 +9,7 @@ use std::fmt;
 use quorate_engine::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 
+use super::containers::ServicePlan;
 use super::{ActionStep, NodePlan, Plan, ScheduledAction};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,7 +19,20 @@ pub(crate) enum Version {
     New,
 }
 
-/// A node stops, starts in a version, and gets ready.
+/// How the nodes get their other version.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum Strategy {
+    /// One node at a time, so that the two versions run side by side.
+    #[default]
+    Rolling,
+    /// All changed nodes stop before a new one starts, as with `docker compose up`.
+    Recreate,
+}
+
+/// A node stops, starts in a version, and gets ready. One that has only one version is left alone,
+/// unless it is a job that is done or has to restart with another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Replacement {
@@ -27,6 +41,21 @@ pub(crate) struct Replacement {
     /// How long the clients then work with this mixture of versions.
     #[serde(rename = "pause_ns")]
     pub(crate) pause: Nanos,
+}
+
+impl Strategy {
+    pub(super) fn is_rolling(&self) -> bool {
+        *self == Strategy::Rolling
+    }
+}
+
+impl fmt::Display for Strategy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Strategy::Rolling => "rolling",
+            Strategy::Recreate => "recreate",
+        })
+    }
 }
 
 impl Version {
@@ -101,12 +130,58 @@ impl Plan {
         self.actions.iter().find(|action| action.rolls_out() == Some(version))
     }
 
+    /// That of its upgrade, and of its rollback.
+    pub(crate) fn strategy(&self) -> Option<Strategy> {
+        self.actions.iter().find(|it| it.rolls_out().is_some()).map(|it| it.strategy)
+    }
+
+    pub(crate) fn has_two_versions_of(&self, node: NodeId) -> bool {
+        self.nodes[node.index()].upgraded.is_some()
+    }
+
+    /// Whether a node depends on another in a version.
+    pub(crate) fn depends_on(&self, node: NodeId, other: NodeId, version: Version) -> bool {
+        let found = self.service_and_group(node, other, version);
+        found.is_some_and(|(service, group)| service.depends_on_in(version).contains_key(group))
+    }
+
+    /// Whether Compose stops a node before it replaces another one by this version.
+    pub(crate) fn restarts_with(&self, node: NodeId, other: NodeId, version: Version) -> bool {
+        let is_replaced = self.has_two_versions_of(other)
+            && self.nodes[other.index()].versions().all(|it| !it.is_absent);
+        let found = self.service_and_group(node, other, version).filter(|_| is_replaced);
+        found.is_some_and(|(service, group)| service.restarts_with_in(version).contains(group))
+    }
+
+    /// Whether the strategy `recreate` restarts a node on the way to a version.
+    pub(crate) fn restarts_with_any(&self, node: NodeId, version: Version) -> bool {
+        self.node_ids().any(|other| self.restarts_with(node, other, version))
+    }
+
+    /// Whether its upgrade or its rollback does so.
+    pub(crate) fn may_restart_with_others(&self, node: NodeId) -> bool {
+        self.strategy() == Some(Strategy::Recreate)
+            && [Version::Old, Version::New].into_iter().any(|it| self.restarts_with_any(node, it))
+    }
+
+    fn service_and_group(
+        &self,
+        node: NodeId,
+        other: NodeId,
+        version: Version,
+    ) -> Option<(&ServicePlan, &String)> {
+        let service = self.nodes[node.index()].in_version(version).service.as_ref();
+        service.zip(self.nodes[other.index()].group.as_ref())
+    }
+
     pub(crate) fn describe_action(&self, action: &ScheduledAction) -> String {
         match action.rolls_out() {
             None => action.describe(&self.name_of(action.node)),
             Some(Version::New) => {
-                let names = Vec::from_iter(action.replacements().map(|it| self.name_of(it.node)));
-                format!("upgrade {}", names.join(", then "))
+                let changed = action.replacements().filter(|it| self.has_two_versions_of(it.node));
+                let names = Vec::from_iter(changed.map(|it| self.name_of(it.node)));
+                let between = if action.strategy.is_rolling() { ", then " } else { ", " };
+                format!("upgrade {} ({})", names.join(between), action.strategy)
             }
             Some(Version::Old) if action.interrupts => {
                 "roll back, without waiting for the rest of the upgrade".to_owned()

@@ -75,7 +75,9 @@ pub enum ActionEvent {
     /// A step tries again to begin at a node, or to run its command there.
     Step(StepId, NodeId),
     Command(StepId, NodeId),
-    /// A step looks whether the node that it has replaced is ready.
+    /// One of the nodes that are being recreated has stopped.
+    Stopped,
+    /// A step looks whether the nodes that it has replaced are ready.
     AwaitReady(StepId),
     /// The pause after that is over.
     EndPause(StepId),

@@ -3,7 +3,7 @@
 use quorate_engine::{NodeId, WorldTime};
 use quorate_history::user_text::printable;
 
-use crate::plan::{Plan, Version};
+use crate::plan::{Plan, Strategy, Version};
 
 /// The replacements so far, in their order.
 #[derive(Clone, Debug, Default)]
@@ -13,7 +13,8 @@ pub(super) struct Versions(Vec<Change>);
 struct Change {
     node: NodeId,
     version: Version,
-    at: WorldTime,
+    /// `None` if the node has gone on running.
+    at: Option<WorldTime>,
 }
 
 impl Versions {
@@ -22,7 +23,19 @@ impl Versions {
     }
 
     pub(super) fn set(&mut self, node: NodeId, version: Version, at: WorldTime) {
-        self.0.push(Change { node, version, at });
+        self.0.push(Change { node, version, at: Some(at) });
+    }
+
+    /// A node that keeps running has the dependencies of this version from now on.
+    pub(super) fn keep(&mut self, node: NodeId, version: Version) {
+        self.0.push(Change { node, version, at: None });
+    }
+
+    /// The versions in which a node has started anew, with the times in whole milliseconds.
+    fn starts_of(&self, node: NodeId) -> impl Iterator<Item = (Version, WorldTime)> {
+        self.0.iter().filter(move |it| it.node == node).filter_map(|it| {
+            Some((it.version, WorldTime::from_millis(it.at?.since(WorldTime::ZERO).as_millis())))
+        })
     }
 
     /// Further lines for the message of a failure.
@@ -32,15 +45,23 @@ impl Versions {
         } else if self.0.is_empty() {
             return "\n  Nothing had been upgraded: only the old version has run.".to_owned();
         }
-        let mut text = "\n  The versions that have run:".to_owned();
+        let strategy = plan.strategy().unwrap_or_default();
+        let meaning = match strategy {
+            Strategy::Rolling => "one node at a time",
+            Strategy::Recreate => "as `docker compose up` does it",
+        };
+        let mut text = format!("\n  The upgrade's strategy is {strategy}: {meaning}.");
+        text += "\n  The versions that have run:";
         let mut unchanged = Vec::new();
         for id in plan.node_ids() {
             let name = plan.name_of(id);
-            match plan.nodes[id.index()].upgraded {
-                Some(_) => {
-                    text += &format!("\n    {name}: {}", printable(&self.history_of(plan, id)))
-                }
-                None => unchanged.push(name),
+            if plan.has_two_versions_of(id) {
+                text += &format!("\n    {name}: {}", printable(&self.history_of(plan, id)));
+            } else if let Some((_, at)) = self.starts_of(id).last() {
+                text +=
+                    &format!("\n    {name}: the same in both versions, started again from {at} on");
+            } else {
+                unchanged.push(name);
             }
         }
         if !unchanged.is_empty() {
@@ -56,9 +77,8 @@ impl Versions {
             false => node.describe_version(version),
         };
         let mut text = describe(Version::Old);
-        for change in self.0.iter().filter(|it| it.node == id) {
-            let at = WorldTime::from_millis(change.at.since(WorldTime::ZERO).as_millis());
-            text += &format!(", from {at} on {}", describe(change.version));
+        for (version, at) in self.starts_of(id) {
+            text += &format!(", from {at} on {}", describe(version));
         }
         text
     }

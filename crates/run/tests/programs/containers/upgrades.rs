@@ -21,13 +21,19 @@ pub(super) fn tests() -> Vec<Trial> {
     crate::tests![
         an_upgrade_keeps_only_the_volumes_and_goes_into_an_archive,
         an_upgrade_follows_dependencies_and_health_and_a_rollback_reverses_it,
+        the_files_choose_whether_an_old_service_meets_the_new_migration,
+        an_unchanged_job_runs_again_in_its_container_and_after_its_new_dependencies,
+        recreating_stops_and_starts_in_the_order_of_compose,
+        recreating_bears_faults_at_any_moment,
         an_upgrade_stops_a_renamed_service_before_its_successor_starts,
         clients_work_all_through_an_upgrade_and_meet_both_versions,
         an_upgrade_fails_if_its_job_does_or_a_service_stays_unhealthy,
         faults_interrupt_the_migration_of_an_upgrade,
         the_name_of_an_added_service_resolves_only_after_its_upgrade,
+        a_saved_image_that_both_versions_use_instead_of_their_builds_is_named,
         what_cannot_be_upgraded_is_refused,
         a_cluster_file_upgrades_its_image_node_by_node,
+        a_cluster_file_can_ask_to_be_recreated,
     ]
 }
 
@@ -35,6 +41,8 @@ pub(super) fn tests() -> Vec<Trial> {
 const SERVE: &str = r#"trap 'echo "$1 stops"; exit' TERM
 echo "$1 starts"; sleep 3; echo "$1 is up"; : >/tmp/up
 sleep infinity & wait"#;
+
+const AFTER_JOB: &str = "{condition: service_completed_successfully}";
 
 fn service(label: &str, further: &str) -> String {
     format!(
@@ -127,12 +135,107 @@ fn an_upgrade_follows_dependencies_and_health_and_a_rollback_reverses_it() {
     let mut cluster = upgrade_in(folder.path(), &old, &new).unwrap();
     cluster.add_rollback().unwrap();
     let output = output_of(&cluster);
+    // This job depends on nothing, so it runs again at any point of the upgrade.
+    assert_eq!(output.matches("once, ").count(), 2, "{output}");
+    let output = output.replace("once, ", "");
     let (start, rest) = output.split_once("added starts, ").unwrap();
     assert!(!start.contains("stops") && start.matches("is up").count() == 4, "{output}");
     let forth = "api1 stops, api2 starts, api2 is up, ".repeat(2);
     let back = "api2 stops, api1 starts, api1 is up, ".repeat(2);
     let turn = "dropped stops, dropped starts, dropped is up";
     assert_eq!(rest, format!("added is up, job2, {forth}{turn}, {back}added stops"));
+}
+
+fn the_files_choose_whether_an_old_service_meets_the_new_migration() {
+    let recreated = "api1 stops, job2, api2 starts";
+    let rolled = "job2, api1 stops, api2 starts";
+    for (deploy, setting, expected) in [
+        ("{}", "", recreated),
+        ("{update_config: {parallelism: 1}}", "", rolled),
+        ("{replicas: 2}", "", rolled),
+        ("{}", "upgrade_strategy: rolling", rolled),
+        ("{replicas: 2}", "upgrade_strategy: recreate", recreated),
+    ] {
+        let keys = format!("deploy: {deploy}, depends_on: {{job: {AFTER_JOB}}}");
+        let [old, new] = [1, 2].map(|version| {
+            let api = service(&format!("api{version}"), &keys);
+            format!("{{api: {api}, job: {{command: echo job{version}}}}}")
+        });
+        let new = format!("{new}\nx-quorate: {{{setting}}}");
+        let folder = folder();
+        let output = output_of(&upgrade_in(folder.path(), &old, &new).unwrap());
+        assert!(output.contains(expected), "{deploy} {setting}: {output}");
+    }
+}
+
+fn an_unchanged_job_runs_again_in_its_container_and_after_its_new_dependencies() {
+    let job = "command: [sh, -c, 'echo x >>/tmp/runs; echo seed $$(wc -l </tmp/runs)']";
+    let old = format!("{{seed: {{{job}}}}}");
+    for strategy in ["recreate", "rolling"] {
+        let new = format!(
+            "{{seed: {{{job}, depends_on: {{schema: {AFTER_JOB}}}}},
+              schema: {{command: [sh, -c, 'sleep 2; echo schema']}}}}
+x-quorate: {{upgrade_strategy: {strategy}}}"
+        );
+        let folder = folder();
+        let output = output_of(&upgrade_in(folder.path(), &old, &new).unwrap());
+        assert_eq!(output, "seed 1, schema, seed 2", "{strategy}");
+    }
+    let old = "{once: {command: mkdir /tmp/keys}, app: {command: sleep 1}}";
+    let message = failure_of(old, &old.replace("sleep 1", "sleep 2")).unwrap();
+    for part in ["File exists", "once: the same in both versions, started again from "] {
+        assert!(message.contains(part), "{message}");
+    }
+}
+
+/// `web` reaches the job only through a service that keeps running.
+fn recreating_stops_and_starts_in_the_order_of_compose() {
+    let [old, new] = [1, 2].map(|version| {
+        let follows = "depends_on: {db: {condition: service_healthy, restart: true}}";
+        format!(
+            "{{db: {}, pool: {}, api: {}, cache: {}, web: {},
+              job: {{command: [sh, -c, 'sleep 9; echo job'], depends_on: [api]}}}}",
+            service(&format!("db{version}"), ""),
+            service("pool", follows),
+            service(&format!("api{version}"), "depends_on: [db, pool]"),
+            service("cache", &format!("depends_on: {{job: {AFTER_JOB}}}")),
+            service(&format!("web{version}"), "depends_on: [cache]"),
+        )
+    });
+    let folder = folder();
+    let mut cluster = upgrade_in(folder.path(), &old, &new).unwrap();
+    cluster.add_rollback().unwrap();
+    let output = output_of(&cluster);
+    let mut lines = Vec::from_iter(output.split(", ").skip_while(|it| !it.ends_with("stops")));
+    lines.retain(|it| !it.ends_with("is up") && !["web1 stops", "web2 stops"].contains(it));
+    let step = |from, to| {
+        format!(
+            "pool stops, db{from} stops, api{from} stops, \
+             db{to} starts, pool starts, api{to} starts, job, web{to} starts"
+        )
+    };
+    assert_eq!(lines.join(", "), format!("{}, {}", step(1, 2), step(2, 1)));
+}
+
+fn recreating_bears_faults_at_any_moment() {
+    let [old, new] = [1, 2].map(|version| {
+        let slow = |keys| format!("{{command: sleep infinity {version}, stop_grace_period: 1s, {keys}}}");
+        format!(
+            "{{db: {}, api: {}, job: {{command: sleep 1, depends_on: [db]}},
+              pool: {{command: sleep infinity, init: true, links: [db], pre_stop: [{{command: sleep 1}}]}}}}",
+            slow("volumes: ['data:/data']".to_owned()),
+            slow(format!("depends_on: {{db: {{condition: service_started}}, job: {AFTER_JOB}}}")),
+        )
+    });
+    let old = format!("{old}\nx-quorate: {{length: 10s, settle: 1s, leave_out: [stall]}}");
+    let folder = folder();
+    let mut cluster = upgrade_in(folder.path(), &old, &new).unwrap();
+    cluster.add_rollback().unwrap();
+    let (found, report, _) = search(&cluster, 30, 1);
+    assert!(found.is_none(), "{:?}", report.failures);
+    let total = report.total();
+    assert_eq!(total.runs_with["upgrade_done"], total.seeds);
+    assert!(total.runs_with["crash"] > 0 && total.runs_with["rollback_done"] > 0);
 }
 
 fn an_upgrade_stops_a_renamed_service_before_its_successor_starts() {
@@ -203,6 +306,18 @@ fn the_name_of_an_added_service_resolves_only_after_its_upgrade() {
     assert_eq!(failure_of(old, &new), None);
 }
 
+fn a_saved_image_that_both_versions_use_instead_of_their_builds_is_named() {
+    let folder = folder();
+    write_images(folder.path());
+    let [old, new] = ["red", "green"].map(|color| {
+        format!("{{app: {{image: 'v1:v1', build: ., environment: [COLOR={color}]}}}}")
+    });
+    let old = format!("{old}\nx-quorate: {{images: ./v1}}");
+    let cluster = upgrade_in(folder.path(), &old, &new).unwrap();
+    let warning = &cluster.warnings()[0].what;
+    assert!(warning.starts_with("the code of app is tested against itself"), "{warning}");
+}
+
 fn what_cannot_be_upgraded_is_refused() {
     let folder = folder();
     let old = "{app: {command: sleep 1}}";
@@ -237,5 +352,21 @@ fn a_cluster_file_upgrades_its_image_node_by_node() {
             output_of(&Cluster::from_text(&folder.path().join("cluster.toml"), &text).unwrap());
         let step = ", /layer/v2, /quorate/data/v1 /quorate/data/v2, up";
         assert!(output.ends_with(&step.repeat(2)), "{output}");
+    }
+}
+
+fn a_cluster_file_can_ask_to_be_recreated() {
+    let folder = folder();
+    for (setting, expected) in [
+        ("", "old stops, new starts, new is up, old stops"),
+        ("upgrade_strategy = 'recreate'", "old stops, old stops, new starts, new starts"),
+    ] {
+        let text = format!(
+            "{setting}\n[nodes]\ncount = 2\nready = 'is up'\ncommand = 'exec sh serve old'
+            upgrade.command = 'exec sh serve new'"
+        );
+        let output =
+            output_of(&Cluster::from_text(&folder.path().join("cluster.toml"), &text).unwrap());
+        assert!(output.contains(expected), "{output}");
     }
 }

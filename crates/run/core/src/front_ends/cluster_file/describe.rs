@@ -73,6 +73,7 @@ impl ClusterFile {
             )?,
             vary: values_as_text(self.vary)?,
             actions: self.actions,
+            upgrade_strategy: self.upgrade_strategy.unwrap_or(usual.upgrade_strategy),
             has_rollback: false,
             faults: self.faults,
             triggered: self.triggered,

@@ -18,7 +18,7 @@ use serde::{Deserialize, Deserializer};
 
 use crate::cluster::{ActionSpec, FaultTables, Group, NodeOverride, TriggeredSpec, UpgradeSpec};
 use crate::front_ends::maelstrom::MaelstromSpec;
-use crate::plan::{NodeProgram, Protocol};
+use crate::plan::{NodeProgram, Protocol, Strategy};
 use crate::workloads::maelstrom::ClientWorkload;
 
 #[derive(Clone, Debug, Deserialize)]
@@ -137,6 +137,11 @@ pub(crate) struct ClusterFile {
     /// Default: `false`.
     #[serde(default)]
     pub(super) error_answers: bool,
+    /// How an [upgrade](../guides/deployments.md#strategies) replaces the nodes. Set it to what your
+    /// deployment does.
+    ///
+    /// Default: `"rolling"`.
+    pub(crate) upgrade_strategy: Option<Strategy>,
     /// The servers under test, each on a simulated machine of its own. They are named `n0`, `n1`
     /// and so on.
     ///

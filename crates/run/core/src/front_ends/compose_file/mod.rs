@@ -168,6 +168,7 @@ fn cluster_of(
         let mut new = Services::find(next.project, &finder, &directory)?;
         warnings.extend(upgraded_images::compare(&services, &mut new)?);
         next.add_to(&mut description, &new)?;
+        description.upgrade_strategy = next.strategy(project, &file);
         warnings.extend(next.warnings(project));
         text += &next.source(&description);
     }

@@ -13,7 +13,7 @@ use crate::front_ends::cluster_file::schema_tests::schema_at;
 const TOP_LEVEL: &str = "#/properties/x-quorate";
 
 const JOB_DESCRIPTION: &str = "Whether the service is a job, such as a migration: it is ready once \
-    it has exited with 0, and never runs again. Set it if quorate does not \
+    it has exited with 0, and runs again only in an upgrade. Set it if quorate does not \
     [recognize the job](../guides/compose.md) by itself.";
 const FAULTS_DESCRIPTION: &str = "The faults to inject, with [one entry for each \
     kind](cluster-file.md#faults). They replace the default mixture, so `{}` means none. Set it to \
@@ -22,7 +22,7 @@ const CLOCKS_DESCRIPTION: &str = "How wrong the containers' clocks are between f
     your services run on different hosts in production.";
 
 /// The fields whose default differs from that in a cluster file.
-fn own_defaults() -> [(&'static str, String); 5] {
+fn own_defaults() -> [(&'static str, String); 6] {
     let start = defaults::start_timeout(&[]);
     let recovery = defaults::recovery_timeout(&[]);
     [
@@ -35,6 +35,11 @@ fn own_defaults() -> [(&'static str, String); 5] {
             ),
         ),
         ("faults", format!("a mixture of all kinds except `{}`", HARSH_FAULTS.join("`, `"))),
+        (
+            "upgrade_strategy",
+            "`rolling` if a service has `update_config` or several replicas, and otherwise `recreate`"
+                .to_owned(),
+        ),
         ("clocks", "the defaults of [its fields](cluster-file.md#clocks)".to_owned()),
     ]
 }

@@ -11,7 +11,7 @@ use super::services::{self, Services};
 use super::settings::Settings;
 use crate::cluster::{ContainerChange, Description, Group, NodeContainer, UpgradeSpec};
 use crate::front_ends::cluster_file::ClusterFile;
-use crate::plan::Version;
+use crate::plan::{Strategy, Version};
 
 /// The project to which the runs upgrade.
 pub(super) struct NextVersion<'a> {
@@ -33,6 +33,16 @@ impl<'a> NextVersion<'a> {
         own.chain(old.images.iter().cloned()).collect()
     }
 
+    /// The setting of either file, or else what the files show of how they are deployed.
+    pub(super) fn strategy(&self, old: &Project, old_file: &ClusterFile) -> Strategy {
+        let mut services = old.services.iter().chain(&self.project.services);
+        let usual = match services.any(|it| it.has_update_config || it.replicas > 1) {
+            true => Strategy::Rolling,
+            false => Strategy::Recreate,
+        };
+        self.file.upgrade_strategy.or(old_file.upgrade_strategy).unwrap_or(usual)
+    }
+
     /// Gives an upgrade to each group that changes, and adds the groups of new services.
     pub(super) fn add_to(
         &self,
@@ -45,7 +55,7 @@ impl<'a> NextVersion<'a> {
         for (name, _) in created.iter().filter(|(_, containers)| !containers.is_empty()) {
             self.add_group_unless_present(description, name)?;
         }
-        for group in description.groups.iter_mut().filter(|group| is_service(group)) {
+        for group in description.groups.iter_mut().filter(|group| group.is_service()) {
             let name = group.name.clone().unwrap_or_default();
             let compared = compared.remove(&*name).unwrap_or_default();
             let created = created.remove(&*name).unwrap_or_default();
@@ -100,7 +110,7 @@ impl<'a> NextVersion<'a> {
         name: &str,
     ) -> Result<(), Problem> {
         match group_named(description, name).zip(self.project.service(name)) {
-            Some((group, _)) if is_service(group) => {}
+            Some((group, _)) if group.is_service() => {}
             Some((_, service)) => {
                 let what = format!("{name} is a group of `x-quorate` in the old version");
                 return Err(service.place.problem(what, "give the service another name"));
@@ -129,7 +139,7 @@ impl<'a> NextVersion<'a> {
         let nodes = description.node_plans();
         let versions = nodes.iter().flat_map(|node| node.versions());
         let absent = Vec::from_iter(versions.map(|node| node.is_absent));
-        format!("\n# upgrade {absent:?}\n{}", self.settings.text)
+        format!("\n# upgrade {} {absent:?}\n{}", description.upgrade_strategy, self.settings.text)
     }
 
     pub(super) fn warnings(&self, old: &Project) -> Vec<Problem> {
@@ -154,8 +164,8 @@ impl<'a> NextVersion<'a> {
 
     fn ignored_settings(&self, old: &Project) -> Option<Problem> {
         let own = self.project.extension.as_ref()?;
-        let mut fields =
-            ClusterFile::fields()[0].1.iter().filter(|it| !["images", "group"].contains(it));
+        let heeded = ["images", "group", "upgrade_strategy"];
+        let mut fields = ClusterFile::fields()[0].1.iter().filter(|it| !heeded.contains(it));
         fields.find_map(|field| {
             let value = own.get(field)?;
             let before = old.extension.as_ref().and_then(|it| it.get(field));
@@ -172,11 +182,6 @@ fn group_named<'a>(description: &'a Description, name: &str) -> Option<&'a Group
     description.groups.iter().find(|group| group.name.as_deref() == Some(name))
 }
 
-/// `x-quorate` may have further groups, which an upgrade leaves alone.
-fn is_service(group: &Group) -> bool {
-    group.containers.iter().filter(|it| it.name.is_some()).count() == group.count() as usize
-}
-
 /// Gives a group the containers that only the next version has. Returns what happens to each.
 fn change_containers(
     group: &mut Group,
@@ -185,8 +190,13 @@ fn change_containers(
 ) -> Vec<ContainerChange> {
     let mut changes = Vec::new();
     for (position, new) in created.into_iter().enumerate() {
-        changes.push(match group.containers.get(position) {
-            Some(old) if old.is_like(&compared[position]) => ContainerChange::Keep,
+        changes.push(match group.containers.get_mut(position) {
+            Some(old) if old.is_like(&compared[position]) => {
+                if let Some((service, next)) = old.service.as_mut().zip(new.service) {
+                    service.set_next_dependencies(next);
+                }
+                ContainerChange::Keep
+            }
             Some(_) => ContainerChange::Replace(Box::new(new)),
             None => {
                 group.containers.push(new);

@@ -61,6 +61,7 @@ impl ContainerSpec<'_> {
             Written::CompletedSuccessfully => Condition::Completed,
         };
         let dependencies = service.depends_on.iter();
+        let restarting = dependencies.clone().filter(|(_, it)| it.restart);
         Ok(ServicePlan {
             is_job,
             is_daemon: !service.ports.is_empty()
@@ -82,6 +83,8 @@ impl ContainerSpec<'_> {
             depends_on: dependencies
                 .map(|(name, it)| (name.clone(), condition(it.condition)))
                 .collect(),
+            restarts_with: restarting.map(|(name, _)| name.clone()).collect(),
+            next_dependencies: None,
             health_check: self.health_check(),
             post_start: self.hooks(container, "post_start", &service.post_start)?,
             pre_stop: self.hooks(container, "pre_stop", &service.pre_stop)?,

@@ -335,8 +335,9 @@ fn machines_for(cx: &Context<'_>, path: &str) -> Vec<NodeId> {
     let Some(nodes) = cx.plan.clients.template_nodes.get(path) else { return machines(cx.plan) };
     let may_be_held_down = |id: &NodeId| {
         let node = &cx.plan.nodes[id.index()];
+        let is_upgraded = node.upgraded.is_some() || cx.plan.may_restart_with_others(*id);
         cx.phase() == Phase::Faults
-            && (node.service.as_ref().is_none_or(|it| !it.is_spared) || node.upgraded.is_some())
+            && (node.service.as_ref().is_none_or(|it| !it.is_spared) || is_upgraded)
             && cx.jobs.with_role(*id, Role::Program(0)).is_none()
     };
     nodes.iter().copied().filter(|id| !may_be_held_down(id)).collect()

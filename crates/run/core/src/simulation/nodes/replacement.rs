@@ -8,8 +8,9 @@ use crate::plan::Version;
 use crate::simulation::context::{Context, RunResult};
 
 impl Nodes {
-    /// A job that has done its work only runs again in its new version. A rollback leaves the data as
-    /// they are, and an old migration may rightly refuse a schema that it does not know.
+    /// Whether a rolling step has work to do. A job that is done runs again in the upgrade, changed or
+    /// not. A rollback leaves the data as they are, and an old migration may rightly refuse a schema
+    /// that it does not know.
     pub(in crate::simulation) fn needs_replacement(
         &self,
         cx: &Context<'_>,
@@ -19,10 +20,12 @@ impl Nodes {
         let is_finished_job = self[id].has_finished() && !cx.node(id).is_absent;
         let has_new_work =
             version == Version::New && !cx.plan.nodes[id.index()].in_version(version).is_absent;
-        cx.versions.of(id) != version && (!is_finished_job || has_new_work)
+        cx.versions.of(id) != version
+            && if is_finished_job { has_new_work } else { cx.plan.has_two_versions_of(id) }
     }
 
-    /// The node has stopped. Whatever keeps it down also holds for its successor.
+    /// The node has stopped. Whatever keeps it down also holds for its successor. One that has
+    /// only one version keeps its container, with the files in it.
     pub(in crate::simulation) fn replace(
         &mut self,
         cx: &mut Context<'_>,
@@ -32,7 +35,8 @@ impl Nodes {
         let old_plan = cx.node(id);
         cx.versions.set(id, version, cx.kernel.now());
         let plan = cx.node(id);
-        if let Some(container) = &plan.container {
+        if let Some(container) = plan.container.as_ref().filter(|_| cx.plan.has_two_versions_of(id))
+        {
             let directory = &cx.plan.project.directory;
             let image = plan.image.as_ref().map(|image| image.open(directory));
             let image = image.transpose().map_err(EarlyExit::CannotRun)?;

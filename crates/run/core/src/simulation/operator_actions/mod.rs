@@ -1,5 +1,6 @@
 //! Operator actions: stopping nodes, running commands on their machines, and restarting them.
 
+mod recreation;
 mod rollouts;
 
 use std::collections::BTreeMap;
@@ -8,6 +9,7 @@ use nix::sys::signal::Signal;
 use quorate_engine::{Nanos, NodeId, ProgramCount};
 use quorate_linux::kernel::ExitStatus;
 
+use self::recreation::Recreation;
 use self::rollouts::Rollouts;
 use super::agenda::{ActionEvent, StepId};
 use super::context::{Context, RunResult};
@@ -33,6 +35,8 @@ pub(super) struct Actions {
     /// A node takes part in one step at a time.
     steps: BTreeMap<NodeId, StepId>,
     rollouts: Rollouts,
+    /// Until all its nodes have stopped.
+    recreation: Option<Recreation>,
 }
 
 impl Actions {
@@ -55,6 +59,7 @@ impl Actions {
                 kill_child(cx, nodes, action, attempt);
                 Ok(())
             }
+            ActionEvent::Stopped => self.advance_recreation(cx, nodes),
             ActionEvent::AwaitReady(id) => {
                 self.await_readiness(cx, nodes, id);
                 Ok(())
@@ -153,8 +158,17 @@ impl Actions {
 
     /// Asks a node's programs to end, and keeps it down until its step is finished.
     fn stop(&mut self, cx: &mut Context<'_>, nodes: &mut Nodes, at: NodeId) -> RunResult {
-        let jobs = nodes[at].jobs();
         nodes.begin_stop(at);
+        self.send_stop_signals(cx, nodes, at)
+    }
+
+    fn send_stop_signals(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        at: NodeId,
+    ) -> RunResult {
+        let jobs = nodes[at].jobs();
         if jobs.is_empty() {
             return self.handle_stop(cx, nodes, at);
         } else if cx.node(at).service.is_some() {
@@ -231,7 +245,11 @@ impl Actions {
         self.steps.remove(&at);
         let step = match step(cx.plan, id) {
             ActionStep::Replace(replacement) => {
-                return self.replace_stopped(cx, nodes, id, *replacement);
+                let Some(recreation) = &mut self.recreation else {
+                    return self.replace_stopped(cx, nodes, id, vec![*replacement]);
+                };
+                recreation.note_stop(cx, at);
+                return Ok(());
             }
             ActionStep::Operate(operation) => operation,
         };

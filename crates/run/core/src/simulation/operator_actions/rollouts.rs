@@ -1,11 +1,12 @@
-//! Upgrades and rollbacks. Each step stops a node, replaces it, waits until it is ready, and pauses.
+//! Upgrades and rollbacks. Each step stops nodes, replaces them, waits until they are ready, and
+//! pauses. A rolling step has one node, and `recreation` makes one step of all.
 
 use std::collections::VecDeque;
 
 use quorate_engine::{Nanos, ProgramCount, WorldTime};
 
-use super::{Actions, RETRY_DELAY};
-use crate::plan::{Plan, Replacement, ScheduledAction, Version};
+use super::{Actions, RETRY_DELAY, step};
+use crate::plan::{ActionStep, Plan, Replacement, ScheduledAction, Strategy, Version};
 use crate::simulation::agenda::{ActionEvent, Phase, ServiceEvent, StepId};
 use crate::simulation::context::{Context, RunResult};
 use crate::simulation::nodes::Nodes;
@@ -18,8 +19,8 @@ const OVERTIME_DIVISOR: u64 = 4;
 pub(super) struct Rollouts {
     /// The numbers of those that wait for another procedure. Unlike other actions, none is dropped.
     queued: VecDeque<usize>,
-    /// The replacement whose node is not ready yet.
-    awaited: Option<Replacement>,
+    /// The replacements whose nodes are not ready yet, each after those that it depends on.
+    awaited: Vec<Replacement>,
     /// When one has last got further. During a pause, it is the end of that.
     last_progress: Option<WorldTime>,
 }
@@ -39,7 +40,7 @@ impl Actions {
     }
 
     pub(in crate::simulation) fn awaited_replacement(&self) -> Option<Replacement> {
-        self.rollouts.awaited
+        self.rollouts.awaited.first().copied()
     }
 
     pub(super) fn queue_rollout(
@@ -62,7 +63,11 @@ impl Actions {
             return Ok(());
         }
         let Some(action) = self.rollouts.queued.pop_front() else { return Ok(()) };
-        self.begin_step(cx, nodes, StepId { action, step: 0 })
+        let step = match cx.plan.actions[action].strategy {
+            Strategy::Rolling => 0,
+            Strategy::Recreate => cx.plan.actions[action].steps.len() - 1,
+        };
+        self.begin_step(cx, nodes, StepId { action, step })
     }
 
     /// Whether an action is an upgrade that has to make way for a rollback.
@@ -80,7 +85,9 @@ impl Actions {
         replacement: Replacement,
     ) -> RunResult {
         let Replacement { node, version, .. } = replacement;
-        if !nodes.needs_replacement(cx, node, version) {
+        if cx.plan.actions[id.action].strategy == Strategy::Recreate {
+            return self.begin_recreation(cx, nodes, id, replacement);
+        } else if !nodes.needs_replacement(cx, node, version) {
             return self.count_node_as_done(cx, nodes, id);
         } else if self.steps.contains_key(&node) || cx.is_quiet() && cx.phase() == Phase::Faults {
             cx.after(RETRY_DELAY, ActionEvent::Step(id, node));
@@ -96,31 +103,48 @@ impl Actions {
         cx: &mut Context<'_>,
         nodes: &mut Nodes,
         id: StepId,
-        replacement: Replacement,
+        replacements: Vec<Replacement>,
     ) -> RunResult {
-        nodes.replace(cx, replacement.node, replacement.version)?;
-        nodes.end_stop(cx, replacement.node, Nanos::ZERO);
-        self.rollouts.awaited = Some(replacement);
+        for Replacement { node, version, .. } in &replacements {
+            nodes.replace(cx, *node, *version)?;
+            nodes.end_stop(cx, *node, Nanos::ZERO);
+        }
+        self.rollouts.awaited = replacements;
         self.note_progress(cx, Nanos::ZERO);
         cx.after(RETRY_DELAY, ActionEvent::AwaitReady(id));
         Ok(())
     }
 
     pub(super) fn await_readiness(&mut self, cx: &mut Context<'_>, nodes: &mut Nodes, id: StepId) {
-        let Some(replacement) = self.rollouts.awaited.take_if(|it| !nodes.is_late(it.node)) else {
-            return cx.after(RETRY_DELAY, ActionEvent::AwaitReady(id));
-        };
-        nodes.end_replacement(cx, replacement.node);
-        record(cx, replacement, false);
-        self.note_progress(cx, replacement.pause);
-        cx.after(replacement.pause, ActionEvent::EndPause(id));
+        let (late, ready): (Vec<_>, Vec<_>) =
+            self.rollouts.awaited.iter().partition(|it| nodes.is_late(it.node));
+        self.rollouts.awaited = late;
+        for replacement in &ready {
+            nodes.end_replacement(cx, replacement.node);
+            record(cx, *replacement, false);
+        }
+        if self.rollouts.awaited.is_empty() {
+            let pause = pause_after(cx.plan, id);
+            self.note_progress(cx, pause);
+            return cx.after(pause, ActionEvent::EndPause(id));
+        } else if !ready.is_empty() {
+            self.note_progress(cx, Nanos::ZERO);
+        }
+        cx.after(RETRY_DELAY, ActionEvent::AwaitReady(id));
     }
 
-    fn note_progress(&mut self, cx: &mut Context<'_>, pause: Nanos) {
+    pub(super) fn note_progress(&mut self, cx: &mut Context<'_>, pause: Nanos) {
         let time = Some(cx.now().saturating_add(pause));
         self.rollouts.last_progress = self.rollouts.last_progress.max(time);
         // Without an event, the run would not notice that it has waited long enough.
         cx.after(pause.saturating_add(max_wait(cx.plan)), ServiceEvent::Look);
+    }
+}
+
+fn pause_after(plan: &Plan, id: StepId) -> Nanos {
+    match step(plan, id) {
+        ActionStep::Replace(replacement) => replacement.pause,
+        ActionStep::Operate(_) => Nanos::ZERO,
     }
 }
 
@@ -138,9 +162,15 @@ pub(super) fn note_end(cx: &mut Context<'_>, version: Version, is_complete: bool
     cx.note(|| text.to_owned());
 }
 
-fn record(cx: &mut Context<'_>, Replacement { node, version, .. }: Replacement, begins: bool) {
+pub(super) fn record(
+    cx: &mut Context<'_>,
+    Replacement { node, version, .. }: Replacement,
+    begins: bool,
+) {
     let plan = &cx.plan.nodes[node.index()];
-    let what = if plan.in_version(version).is_absent {
+    let what = if plan.upgraded.is_none() {
+        "it is unchanged, and starts again".to_owned()
+    } else if plan.in_version(version).is_absent {
         "it is stopped and removed".to_owned()
     } else if plan.versions().any(|it| it.is_absent) {
         format!("it is added in {}", plan.describe_version(version))

@@ -10,6 +10,7 @@ use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::Service::Public;
 
 use super::{STABLE_TIME, STARTUP_TIME, Service, Work, plan_of, within_timeouts};
+use crate::plan::Strategy;
 use crate::plan::containers::Condition;
 use crate::plan::start_fault::InterruptStart;
 use crate::simulation::agenda::Phase;
@@ -143,6 +144,28 @@ impl Nodes {
         self.dependencies(cx, id)
             .find(|(other, service, condition)| !self.meets(cx, *other, service, *condition))
             .map(|(other, ..)| other)
+            .or_else(|| self.awaited_through_others(cx, id))
+    }
+
+    /// Compose goes through all services in their order, also through those that keep running. So a
+    /// new container waits for the new ones that such a service depends on.
+    fn awaited_through_others(&self, cx: &Context<'_>, id: NodeId) -> Option<NodeId> {
+        let own = self[id].service.as_ref()?;
+        let is_new = own.started.is_none() && own.introduction.is_some();
+        if !is_new || cx.plan.strategy() != Some(Strategy::Recreate) {
+            return None;
+        }
+        let mut seen = BTreeSet::new();
+        let mut waiting = vec![id];
+        while let Some(id) = waiting.pop() {
+            for (other, service, condition) in self.all_dependencies(cx, id) {
+                if service.introduction.is_some() && !self.meets(cx, other, service, condition) {
+                    return Some(other);
+                }
+                waiting.extend(seen.insert(other).then_some(other));
+            }
+        }
+        None
     }
 
     /// Whether the first start of a node still waits for a health check or a job, also through others.
@@ -172,10 +195,18 @@ impl Nodes {
         id: NodeId,
     ) -> impl Iterator<Item = (NodeId, &Service, Condition)> {
         let is_new = self[id].service.as_ref().is_some_and(|service| service.started.is_none());
+        is_new.then(|| self.all_dependencies(cx, id)).into_iter().flatten()
+    }
+
+    fn all_dependencies(
+        &self,
+        cx: &Context<'_>,
+        id: NodeId,
+    ) -> impl Iterator<Item = (NodeId, &Service, Condition)> {
+        let depends_on = plan_of(cx, id).depends_on_in(cx.versions.of(id));
         let present = cx.plan.node_ids().filter(|other| !cx.node(*other).is_absent);
-        present.take_while(move |_| is_new).filter_map(move |other| {
-            let group = cx.node(other).group.as_ref()?;
-            let condition = plan_of(cx, id).depends_on.get(group)?;
+        present.filter_map(move |other| {
+            let condition = depends_on.get(cx.node(other).group.as_ref()?)?;
             Some((other, self[other].service.as_ref()?, *condition))
         })
     }

@@ -26,6 +26,7 @@ jobs:
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }
           - { cache: canaries, steps: canaries mutants models debug-equals-release }
           - { cache: canaries, steps: guests }
+          - { cache: canaries, steps: docker }
           - { cache: canaries, steps: fixed-examples etcd-meets-delays }
           - { cache: canaries, steps: programs antithesis postgres pages }
           - { cache: peers, steps: peers }

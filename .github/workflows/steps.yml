@@ -25,10 +25,11 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     # The scripts install the packages of Debian 12. But the step `test` runs on the runner itself: it makes mount
-    # namespaces, and compares what works with and without Docker's seccomp profile.
+    # namespaces, and compares what works with and without Docker's seccomp profile. The step `docker` starts an
+    # engine of its own.
     container:
       image: ${{ inputs.steps != 'test' && 'rust:1.95-bookworm' || '' }}
-      options: --init
+      options: --init ${{ inputs.steps == 'docker' && '--privileged' || '' }}
     env:
       QUORATE_BASE: ${{ github.ref == 'refs/heads/main' && github.event.before || '' }}
       QUORATE_PORCUPINE_DATA: target/porcupine/test_data
@@ -59,7 +60,7 @@ jobs:
         with:
           node-version: 20
       - uses: mamba-org/setup-micromamba@v2
-        if: contains(inputs.steps, 'book') || contains(inputs.steps, 'scripts') || contains(inputs.steps, 'test')
+        if: contains(inputs.steps, 'book') || contains(inputs.steps, 'scripts') || contains(inputs.steps, 'test') || inputs.steps == 'docker'
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

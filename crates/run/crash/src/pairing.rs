@@ -267,5 +267,7 @@ fn power_loss_after(last: &FileOperation) -> FaultTrigger {
         fault: PointFault::PowerLoss,
         lasts: None,
         loss: None,
+        onset: None,
+        may_repeat_kill: false,
     }
 }

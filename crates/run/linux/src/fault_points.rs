@@ -7,6 +7,7 @@ use std::sync::Arc;
 use quorate_world::{NodeId, WorldTime};
 use serde::{Deserialize, Serialize};
 
+use crate::PAGE_BYTES;
 use crate::path_shapes::{matches, shape_of};
 use crate::request_points::RequestFault;
 
@@ -36,7 +37,9 @@ pub struct FileOperation {
     /// What a write or an allocation is asked to cover. A truncation has the new length at both ends.
     pub bytes: Range<u64>,
     pub result: OperationResult,
-    /// Whether a trigger has struck just before it.
+    /// How many bytes all programs of the run had printed before it.
+    pub printed_bytes: usize,
+    /// Whether a trigger has struck just before it, or halfway through it.
     pub is_struck: bool,
     /// Whether a power loss has undone it, or a part of it.
     pub is_lost: bool,
@@ -103,7 +106,28 @@ pub enum PointFault {
     AtRequest(RequestFault),
 }
 
+/// How a trigger's fault meets its operation. A fault with an onset draws nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Onset {
+    /// A full disk gives no further block. A failed sync writes no page, and the cache keeps all.
+    AtOnce,
+    /// The same, or a kill, after a write has got to its [middle](FileOperation::middle).
+    Halfway,
+}
+
 impl FileOperation {
+    /// Where a write of more than a page can stop. Linux gets blocks, and looks for `SIGKILL`,
+    /// between its pages.
+    pub fn middle(&self) -> Option<u64> {
+        let Range { start, end } = self.bytes;
+        if self.kind != OperationKind::Write || end - start <= PAGE_BYTES {
+            return None;
+        }
+        let page = (start.midpoint(end) / PAGE_BYTES).max(start / PAGE_BYTES + 1);
+        Some(page * PAGE_BYTES)
+    }
+
     pub fn point(&self) -> FaultPoint {
         FaultPoint { node: self.node, kind: self.kind, shape: shape_of(&self.path) }
     }

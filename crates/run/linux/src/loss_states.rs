@@ -93,8 +93,7 @@ pub struct LossSummary {
 
 impl LossSummary {
     /// Whether the files have the names and bytes that a kill would leave.
-    #[cfg(all(test, target_os = "linux", target_arch = "x86_64"))]
-    pub(crate) fn loses_nothing(&self) -> bool {
+    pub fn loses_nothing(&self) -> bool {
         self.lost_changes == 0 && self.incomplete_files == 0 && self.lost_mode.is_none()
     }
 

@@ -151,5 +151,7 @@ fn trigger_at(
         fault,
         lasts,
         loss: None,
+        onset: None,
+        may_repeat_kill: false,
     }
 }

@@ -141,6 +141,8 @@ impl Cluster {
             fault,
             lasts: lasts.map(|range| range.draw_magnitude(chance)),
             loss: None,
+            onset: None,
+            may_repeat_kill: false,
         };
         let mut plan = parent.clone();
         plan.end_after(Nanos::ZERO);

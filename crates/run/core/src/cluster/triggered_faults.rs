@@ -208,6 +208,8 @@ impl TriggeredSpec {
             fault,
             lasts: (fault != PointFault::IoError).then_some(lasts),
             loss: None,
+            onset: None,
+            may_repeat_kill: false,
         })
     }
 }

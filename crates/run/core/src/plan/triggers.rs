@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use quorate_engine::{Fault, Nanos, NodeId, ScheduledFault, WorldTime};
-use quorate_linux::fault_points::{FileOperation, OperationFilter, OperationKind, PointFault};
+use quorate_linux::fault_points::{
+    FileOperation, Onset, OperationFilter, OperationKind, PointFault,
+};
 use quorate_linux::loss_states::LossState;
 use quorate_linux::request_points::{RequestFault, RequestFilter};
 use serde::{Deserialize, Serialize};
@@ -35,9 +37,16 @@ pub struct FaultTrigger {
     /// and the front end has to heal the kernel.
     #[serde(rename = "for_ns", skip_serializing_if = "Option::is_none")]
     pub lasts: Option<Nanos>,
-    /// What a loss of power leaves. By default that is drawn.
+    /// What a loss of power leaves. By default that is drawn. After an I/O error, a sweep cuts the
+    /// power when its command has ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub loss: Option<LossState>,
+    /// Without it, how much a full disk or a failed sync still writes is drawn.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub onset: Option<Onset>,
+    /// Whether its sweep has a kill at each point, whose result it shares if it leaves the same files.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_repeat_kill: bool,
 }
 
 impl FaultTrigger {
@@ -60,6 +69,8 @@ impl FaultTrigger {
             fault,
             lasts: None,
             loss: None,
+            onset: None,
+            may_repeat_kill: false,
         };
         // The calls of several threads can be handled at one time.
         let filter = trigger.filter();
@@ -86,6 +97,8 @@ impl FaultTrigger {
             fault: PointFault::AtRequest(fault),
             lasts: (!fault.is_reset()).then_some(lasts),
             loss: None,
+            onset: None,
+            may_repeat_kill: false,
         }
     }
 
@@ -166,11 +179,12 @@ impl FaultTrigger {
     /// What it does to a node that is about to do something to a path.
     pub(crate) fn describe_at(&self, node: &str, action: &str, path: &str) -> String {
         let lasts = self.lasts.map(|time| format!(" for {time}")).unwrap_or_default();
+        let when = if self.onset == Some(Onset::Halfway) { "while" } else { "just before" };
         let fault = match self.fault {
-            PointFault::Kill => format!("crash {node}{lasts} just before"),
+            PointFault::Kill => format!("crash {node}{lasts} {when}"),
             PointFault::Interrupt => format!("interrupt {node} just before"),
             PointFault::PowerLoss => format!("cut the power of {node}{lasts} just before"),
-            PointFault::DiskFull => format!("fill the disk of {node}{lasts} just before"),
+            PointFault::DiskFull => format!("fill the disk of {node}{lasts} {when}"),
             PointFault::IoError => format!("give {node} an I/O error when"),
             PointFault::AtRequest(fault) => format!("give {node} {} when", fault.name()),
         };

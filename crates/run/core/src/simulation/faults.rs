@@ -114,6 +114,7 @@ impl Faults {
             filter: trigger.filter(),
             left,
             fails: trigger.fault == PointFault::IoError,
+            onset: trigger.onset,
         };
         cx.kernel.world.file_operations.triggers.insert(number, armed);
     }

@@ -41,6 +41,9 @@ pub(super) fn log_line(
     cx.trace_step(node, Kind::Run, |step| step.output.push(output(line.to_owned())));
     cx.jobs.output.push(node, line, cx.kernel.now());
     if cx.rules.keeps_output {
+        if stream == OutputStream::Error {
+            cx.jobs.lines_on_stderr.insert(cx.jobs.kept_output.len());
+        }
         cx.jobs.kept_output.push(line.to_owned());
         cx.jobs.ends_on_stderr = stream == OutputStream::Error;
     }

@@ -98,12 +98,16 @@ impl Descriptors {
         })
     }
 
-    /// Completes the lines that a job has begun.
-    pub(super) fn flush_outputs(&mut self, job: JobId) -> impl Iterator<Item = Notice> {
-        self.files.values_mut().filter_map(move |file| match &mut file.kind {
-            FileKind::Output(output) if output.job == job => output.flush(),
+    pub(super) fn outputs_mut(&mut self) -> impl Iterator<Item = &mut Output> {
+        self.files.values_mut().filter_map(|file| match &mut file.kind {
+            FileKind::Output(output) => Some(output),
             _ => None,
         })
+    }
+
+    /// Completes the lines that a job has begun.
+    pub(super) fn flush_outputs(&mut self, job: JobId) -> impl Iterator<Item = Notice> {
+        self.outputs_mut().filter(move |output| output.job == job).filter_map(Output::flush)
     }
 
     /// Adds an open file with one reference.

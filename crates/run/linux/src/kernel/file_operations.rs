@@ -3,7 +3,8 @@
 //! A handler announces an operation when it has passed its checks, and has changed nothing yet. If a
 //! trigger is due, the handler ends with `HELD`, and its thread stays in the call. The simulation
 //! injects the fault, and the handler runs again if the thread is still alive. Until then, neither
-//! the log nor a trigger changes the run.
+//! the log nor a trigger changes the run. A write at which a trigger is due halfway is not held but
+//! cut short, and the fault follows before its thread's next step.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use quorate_world::NodeId;
 
 use super::ids::{ProcessId, ThreadId};
 use super::lost_operations::Losses;
-use crate::fault_points::{FileOperation, OperationFilter, OperationResult};
+use crate::fault_points::{FileOperation, Onset, OperationFilter, OperationResult};
 
 /// No program ever sees this error. Linux has it for calls that begin again too.
 pub(crate) const HELD: Errno = Errno::ERESTART;
@@ -30,6 +31,8 @@ pub struct FileOperations {
     pub spared: Vec<NodeId>,
     /// The call whose handler runs, if operations are watched.
     pub(super) caller: Option<Caller>,
+    /// Whether a trigger with an onset has been due, so that errors of the disk draw nothing.
+    pub(super) has_onset: bool,
 }
 
 /// A trigger that waits for its operation.
@@ -42,6 +45,7 @@ pub struct ArmedTrigger {
     pub left: u32,
     /// Whether that operation fails with `EIO`.
     pub fails: bool,
+    pub onset: Option<Onset>,
 }
 
 #[derive(Clone, Debug)]
@@ -59,6 +63,8 @@ pub(crate) struct OpenOperation {
     number: Option<usize>,
     is_held: bool,
     fails: bool,
+    /// The offset at which a trigger ends this write.
+    cut: Option<u64>,
 }
 
 impl OpenOperation {
@@ -124,6 +130,7 @@ impl FileOperations {
     pub(super) fn begin(&mut self, operation: &mut FileOperation) -> Vec<usize> {
         let mut due = Vec::new();
         let mut fails = false;
+        let mut onset = None;
         self.triggers.retain(|number, trigger| {
             let counts = trigger.nodes.contains(&operation.node)
                 && !self.spared.contains(&operation.node)
@@ -132,16 +139,20 @@ impl FileOperations {
             if trigger.left == 0 {
                 due.push(*number);
                 fails |= trigger.fails;
+                onset = onset.or(trigger.onset);
             }
             trigger.left > 0
         });
         operation.is_struck = !due.is_empty();
+        self.has_onset |= onset.is_some();
         if self.is_logging {
             self.push(operation.clone());
         }
         if let Some(caller) = &mut self.caller {
             let number = self.is_logging.then_some(operation.number);
-            caller.operation = Some(OpenOperation { number, is_held: operation.is_struck, fails });
+            let cut = operation.middle().filter(|_| onset == Some(Onset::Halfway));
+            let is_held = operation.is_struck && cut.is_none();
+            caller.operation = Some(OpenOperation { number, is_held, fails, cut });
         }
         due
     }
@@ -156,6 +167,11 @@ impl FileOperations {
     /// Whether a trigger makes the call's operation fail.
     pub(super) fn must_fail(&mut self) -> bool {
         self.open().is_some_and(|open| open.fails)
+    }
+
+    /// The offset at which a trigger ends the call's write.
+    pub(crate) fn cut(&mut self) -> Option<u64> {
+        self.open()?.cut
     }
 
     /// Ends the call's operation, if it has one.

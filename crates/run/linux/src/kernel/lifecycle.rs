@@ -72,6 +72,14 @@ impl Kernel {
         }
     }
 
+    /// Lets the standard output of a job that has not run yet pass for a terminal. Most runtimes
+    /// then write each line at once.
+    pub fn print_to_terminal(&mut self, job: JobId) {
+        for output in self.descriptors.outputs_mut().filter(|it| it.job == job) {
+            output.is_terminal = output.stream == OutputStream::Output;
+        }
+    }
+
     /// What the running jobs have printed since their last newlines.
     pub fn unfinished_lines(&self) -> impl Iterator<Item = UnfinishedLine> {
         self.descriptors.outputs().filter_map(Output::unfinished_line)

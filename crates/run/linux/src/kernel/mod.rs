@@ -176,6 +176,11 @@ impl Kernel {
         self.storage[node.index()].tree.changed_files(&self.mounts[node])
     }
 
+    /// The files on a machine's disk that programs have mapped for writing.
+    pub fn files_mapped_for_writing(&self, node: NodeId) -> BTreeSet<PathBuf> {
+        self.storage[node.index()].files_mapped_for_writing().collect()
+    }
+
     /// Up to `bound` of the states that a loss of power can leave now, on a machine that is no
     /// container. Each takes time for all files that the run has written, so the list is also cut as
     /// soon as it `is_enough`.

@@ -19,7 +19,7 @@ const MAX_LINES: usize = 2_000_000;
 /// How much the programs of a run have printed.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Printed {
-    bytes: usize,
+    pub(super) bytes: usize,
     lines: usize,
 }
 
@@ -40,7 +40,9 @@ impl Printed {
 #[derive(Clone, Debug)]
 pub(crate) struct Output {
     pub(super) job: JobId,
-    stream: OutputStream,
+    pub(super) stream: OutputStream,
+    /// Whether it answers `isatty` as a terminal does. Otherwise it looks like a pipe.
+    pub(crate) is_terminal: bool,
     /// The line that is not complete yet.
     line: Vec<u8>,
     /// When that has last grown.
@@ -67,6 +69,7 @@ impl Output {
         Output {
             job,
             stream,
+            is_terminal: false,
             line: Vec::new(),
             written: WorldTime::ZERO,
             writer: None,

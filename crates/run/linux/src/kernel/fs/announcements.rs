@@ -103,6 +103,7 @@ impl Storage {
             old_len: 0,
             bytes: 0..0,
             result: OperationResult::Unfinished,
+            printed_bytes: world.printed.bytes,
             is_struck: false,
             is_lost: false,
         };
@@ -116,6 +117,7 @@ impl Storage {
             let operation = Box::new(operation.clone());
             world.notices.push_back(Notice::Triggered { trigger, operation });
         }
-        if operation.is_struck { Err(HELD) } else { Ok(()) }
+        let is_held = operation.is_struck && world.file_operations.cut().is_none();
+        if is_held { Err(HELD) } else { Ok(()) }
     }
 }

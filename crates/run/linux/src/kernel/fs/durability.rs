@@ -53,14 +53,14 @@ impl Storage {
             SyncScope::Disks(disks) if !fails => self.sync_disks(disks),
             SyncScope::Disks(disks) => {
                 for id in self.dirty_files(disks) {
-                    self.fail_sync(id, &WHOLE_FILE);
+                    self.fail_sync(world, id, &WHOLE_FILE);
                     self.unreported_inodes.insert(id);
                 }
             }
             SyncScope::Files(files) => {
                 for FileSync { inode, file, bytes, kind } in files {
                     match fails {
-                        true => self.fail_sync(*inode, bytes),
+                        true => self.fail_sync(world, *inode, bytes),
                         false => self.sync(*inode, bytes, *kind),
                     }
                     is_reported |= self.unreported_files.remove(file);
@@ -106,7 +106,7 @@ impl Storage {
     }
 
     /// Linux marks the pages as clean, and tells each open file of the inode once.
-    fn fail_sync(&mut self, id: InodeId, bytes: &Range<u64>) {
+    fn fail_sync(&mut self, world: &World, id: InodeId, bytes: &Range<u64>) {
         self.unreported_files.extend(self.open.ids(|open| open.inode == id));
         if self.tree.file(id).is_none() {
             return;
@@ -121,8 +121,10 @@ impl Storage {
         let (Some(file), chance) = (self.tree.file(id), &mut self.disks[self.node].chance) else {
             return;
         };
-        let (pages, keeps_cache) = (file.stored.dirty_pages(bytes), chance.chance(500_000));
-        let manner = Manner::draw(chance, &pages);
+        let pages = file.stored.dirty_pages(bytes);
+        let is_drawn = !world.file_operations.has_onset;
+        let keeps_cache = !is_drawn || chance.chance(500_000);
+        let manner = if is_drawn { Manner::draw(chance, &pages) } else { Manner::KeepsNothing };
         // ext4 has recorded the length before the writes fail.
         if let Some(last) = pages.last().filter(|_| is_ext4) {
             file.stored.len = file.stored.len.max(file.len().min((last + 1) * PAGE_BYTES));

@@ -4,11 +4,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use super::Storage;
 use super::inode::{Inode, InodeKind, SuperblockId};
 use super::mounts::Mounts;
 use super::tree::Tree;
 use crate::changed_files::{ChangedFiles, FileBytes, FileKind, FileVersion};
 use crate::host_files::HostFiles;
+
+impl Storage {
+    /// The files on the disk into which programs could have stored without a system call.
+    pub(in crate::kernel) fn files_mapped_for_writing(&self) -> impl Iterator<Item = PathBuf> {
+        let mapped = self.tree.inodes().iter().filter(|(_, inode)| {
+            inode.is_on_disk
+                && matches!(&inode.kind, InodeKind::File(file) if file.is_mapped_for_writing)
+        });
+        mapped.map(|(id, _)| self.logged_path(*id))
+    }
+}
 
 impl Tree {
     pub(in crate::kernel) fn changed_files(&self, mounts: &Mounts) -> ChangedFiles {

@@ -142,7 +142,13 @@ impl Storage {
         if end == bytes.start && !bytes.is_empty() {
             return Err(Errno::ENOSPC);
         }
-        if let Some(errno) = self.failure_of(world, id, bytes) {
+        let failure = self.failure_of(world, id, bytes);
+        if failure == Some(Errno::ENOSPC) && world.file_operations.has_onset {
+            end = self.end_of_blocks(id, &(bytes.start..end));
+            if end == bytes.start {
+                return Err(Errno::ENOSPC);
+            }
+        } else if let Some(errno) = failure {
             // Linux reports a write that fails half way by a short count, and by an error at the
             // next one. It gets its pages and blocks one by one, so it never gives up within a
             // sector.

@@ -78,6 +78,15 @@ impl Storage {
         end
     }
 
+    /// The end of the first part of these bytes that needs no new block.
+    pub(super) fn end_of_blocks(&mut self, id: InodeId, bytes: &Range<u64>) -> u64 {
+        let mut end = bytes.start;
+        while end < bytes.end && self.missing_blocks(id, &(end..end + 1)) == 0 {
+            end = (end + 1).next_multiple_of(PAGE_BYTES);
+        }
+        end.min(bytes.end)
+    }
+
     /// Notes that a file has got new blocks, and that pages of it were written.
     pub(super) fn charge(&mut self, id: InodeId, blocks: u64, pages: u64) {
         let superblock = self.tree[id].superblock;

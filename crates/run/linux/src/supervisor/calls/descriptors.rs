@@ -130,6 +130,9 @@ pub(super) fn ioctl(call: &mut Call<'_>, fd: Fd, request: u32, argument: Variant
             request,
             argument,
         ),
+        (_, FileKind::Output(output)) if output.is_terminal => {
+            terminal_requests::ioctl_of_output(call, request, argument)
+        }
         (_, FileKind::Socket) => socket_options::ioctl(call, id, request, argument),
         _ => fail(Errno::ENOTTY),
     }

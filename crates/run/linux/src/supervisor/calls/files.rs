@@ -129,8 +129,9 @@ pub(super) fn write_as(
     let len = (call.limit(limits::FSIZE) - at).min(from.len() as u64) as usize;
     let (storage, world) = call.storage();
     storage.announce(world, OperationKind::Write, inode, at..at + len as u64)?;
-    let written = in_parts(len, |moved| {
-        let bytes = from.read_mapped(moved, PART_BYTES.min(len - moved))?;
+    let allowed = world.file_operations.cut().map_or(len, |cut| (cut - at) as usize);
+    let written = in_parts(allowed, |moved| {
+        let bytes = from.read_mapped(moved, PART_BYTES.min(allowed - moved))?;
         let (storage, world) = call.storage();
         let count = storage.write(world, inode, at + moved as u64, &bytes)?;
         syncs::check_shortage(call).map(|()| count)

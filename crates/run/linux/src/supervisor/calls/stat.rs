@@ -102,6 +102,7 @@ fn status_of(call: &mut Call<'_>, at: At, target: Target) -> Answer<(Stat, Times
                 FileKind::Socket if !call.kernel.network()[file].protocol.is_pipe() => {
                     libc::S_IFSOCK
                 }
+                FileKind::Output(output) if output.is_terminal => libc::S_IFCHR,
                 FileKind::Socket | FileKind::Output(_) => libc::S_IFIFO,
                 _ => 0,
             };

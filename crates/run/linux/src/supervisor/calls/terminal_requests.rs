@@ -12,6 +12,22 @@ use crate::supervisor::call::Call;
 
 /// The number of the usual line discipline.
 const N_TTY: u32 = 0;
+/// The `winsize` of a VT100.
+const PLAIN_WINDOW: [u16; 4] = [24, 80, 0, 0];
+
+/// For a job's output that passes for a terminal. The C libraries ask one of these in `isatty`.
+pub(super) fn ioctl_of_output(call: &mut Call<'_>, request: u64, argument: Variant) -> Answer {
+    let termios = Termios::default();
+    let termios = bytemuck::bytes_of(&termios);
+    match request {
+        libc::TCGETS => {
+            call.store_all(argument.get(), &termios[..Termios::BYTES_WITHOUT_SPEEDS]).and(Ok(0))
+        }
+        libc::TCGETS2 => call.store_all(argument.get(), termios).and(Ok(0)),
+        libc::TIOCGWINSZ => call.store(argument.get::<Ptr<[u16; 4]>>(), PLAIN_WINDOW),
+        _ => fail(Errno::ENOTTY),
+    }
+}
 
 pub(super) fn ioctl(
     call: &mut Call<'_>,

@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_engine::{Nanos, Seed};
@@ -13,9 +14,10 @@ use quorate_linux::kernel::ExitStatus;
 use quorate_run_core::plan::Plan;
 use quorate_run_core::simulation::{Context, Job, Lifecycle, Parts, Phase, RunResult, probe};
 
-use super::check::{Check, Ending, Experiment, Observation, Reference, Step, UndisturbedRun};
+use super::check::{self, Experiment, Observation, Reading, Reference, UndisturbedRun};
 use super::crash_plan::CrashPlan;
-use super::running_command::{Cost, Progress, RunningCommand, schedule_poll};
+use super::running_command::{Cost, MACHINE, Progress, RunningCommand, schedule_poll};
+use super::sampling::sample;
 use super::usage_errors::{self, UnmetNeeds};
 
 /// That of the campaign, and that of a report which notes the host's files.
@@ -28,8 +30,13 @@ pub(super) struct Baseline {
     /// What all plans of its sweep have in common.
     start: Plan,
     pub(super) run: UndisturbedRun,
+    /// The numbers of the operations that the sampling keeps.
+    pub(super) points: Vec<usize>,
     pub(super) reference: Arc<Reference>,
-    /// Of the command and the user's check together.
+    /// What the user's reader shows, if there is one.
+    pub(super) reading: Option<Arc<Reading>>,
+    pub(super) reads_input: bool,
+    /// Of the command and the user's check or reader together.
     pub(super) cost: Cost,
 }
 
@@ -43,24 +50,33 @@ impl Baseline {
     /// Makes the run anew, since the host's files may have changed.
     pub(super) fn measure(crash: &CrashPlan, plan: &Plan) -> Result<Arc<Baseline>, Error> {
         let plan = Plan { triggers: Vec::new(), ..plan.clone() };
-        let mut lifecycle = PlainRun::new(&crash.command, crash.timeout);
-        lifecycle.check = plan.criteria.check.as_ref().map(|line| Check::of_user(line, None));
+        let mut lifecycle = PlainRun::of(crash);
+        lifecycle.check.clone_from(&plan.criteria.check);
+        let reader = crash.read.as_deref().filter(|_| lifecycle.check.is_none());
+        lifecycle.later.extend(reader.map(check::shell_command));
         let ended = probe(&plan, lifecycle, Vec::new(), |cx| Cost::so_far(cx))?;
+        let cost = ended.at_end;
         let run = ended.lifecycle.run.expect("the run ends only after its command");
         let needs = &ended.lifecycle.unmet_needs;
         if !has_done_work(&plan, &run.end, &needs[0]) {
             return Err(usage_errors::of_command(&crash.command, &run.end.ending, &needs[0]));
         }
-        if let Some(ending) = &ended.lifecycle.failed_check {
-            return Err(usage_errors::of_check(ending, &needs[1]));
+        if let Some(ending) = run.later.first().filter(|it| !it.is_success()) {
+            let judge = if reader.is_some() { "the reader" } else { "the check" };
+            return Err(usage_errors::of_judge(judge, ending, &needs[1]));
         }
         let start = plan.start();
         let folder = plan.shown_directory();
-        let timeout = crash.timeout;
-        let runner = Box::new(move |it: &Experiment| run_experiment(&plan, it, timeout));
+        let existed = |path: &Path| run.end.files.original(path).is_some();
+        let samples = sample(&run.operations, &folder, &existed, crash.samples);
+        let points = samples.iter().map(|it| it.operation.number).collect();
+        let settings = crash.clone();
+        let runner = Box::new(move |it: &Experiment| run_experiment(&settings, &plan, it, cost));
         let reference =
             Arc::new(Reference::new(crash.command.clone(), folder, run.clone(), runner));
-        Ok(Arc::new(Baseline { start, run, reference, cost: ended.at_end }).keep())
+        let reading = reader.map(|line| Arc::new(Reading::new(line, &reference, &run.later[0])));
+        let reads_input = needs[0].has_input();
+        Ok(Arc::new(Baseline { start, run, points, reference, reading, reads_input, cost }).keep())
     }
 
     /// An archive needs the files that the baseline reads too, so each recording has its own.
@@ -81,11 +97,23 @@ fn kept() -> MutexGuard<'static, VecDeque<Arc<Baseline>>> {
     KEPT.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn run_experiment(plan: &Plan, experiment: &Experiment, timeout: Nanos) -> Option<UndisturbedRun> {
+/// `cost` is that of the baseline.
+fn run_experiment(
+    crash: &CrashPlan,
+    plan: &Plan,
+    experiment: &Experiment,
+    cost: Cost,
+) -> Option<UndisturbedRun> {
     let mut plan = plan.clone();
     plan.machines.start_date += experiment.delay.as_millis() / 1000;
     plan.world.noise_seed = Seed(plan.world.noise_seed.0.wrapping_add(experiment.delay.as_nanos()));
-    let lifecycle = PlainRun::new(&experiment.command, timeout);
+    let lifecycle = PlainRun {
+        words: experiment.command.clone(),
+        has_terminal: crash.has_terminal || experiment.has_terminal,
+        later: experiment.later.iter().cloned().collect(),
+        limit_of_later: cost.limit_of_recovery(crash.timeout),
+        ..PlainRun::of(crash)
+    };
     probe(&plan, lifecycle, Vec::new(), |_| ()).ok()?.lifecycle.run
 }
 
@@ -103,28 +131,33 @@ fn has_done_work(plan: &Plan, end: &Observation, needs: &UnmetNeeds) -> bool {
     }
 }
 
-/// The lifecycle of a command without a fault, and then of its check, if it has one.
+/// The lifecycle of a command without a fault, and then of further ones until the first fails.
 #[derive(Clone)]
 pub(super) struct PlainRun {
     words: Vec<String>,
     timeout: Nanos,
-    check: Option<Check>,
+    has_terminal: bool,
+    /// It becomes a later command once it can be told how the first has ended.
+    check: Option<String>,
+    later: VecDeque<Vec<String>>,
+    limit_of_later: Cost,
     command: Option<RunningCommand>,
     run: Option<UndisturbedRun>,
-    failed_check: Option<Ending>,
-    /// Of the command, and then of its check.
+    /// Of each command.
     unmet_needs: Vec<UnmetNeeds>,
 }
 
 impl PlainRun {
-    pub(super) fn new(words: &[String], timeout: Nanos) -> PlainRun {
+    pub(super) fn of(crash: &CrashPlan) -> PlainRun {
         PlainRun {
-            words: words.to_vec(),
-            timeout,
+            words: crash.command.clone(),
+            timeout: crash.timeout,
+            has_terminal: crash.has_terminal,
             check: None,
+            later: VecDeque::new(),
+            limit_of_later: Cost::up_to(crash.timeout),
             command: None,
             run: None,
-            failed_check: None,
             unmet_needs: Vec::new(),
         }
     }
@@ -136,26 +169,36 @@ impl PlainRun {
     fn advance(&mut self, cx: &mut Context<'_>) -> RunResult {
         let end = self.command().observe(cx);
         self.unmet_needs.push(UnmetNeeds::take(cx));
-        self.run.get_or_insert_with(|| UndisturbedRun {
-            end: end.clone(),
-            operations: cx.kernel.world.file_operations.iter().cloned().collect(),
-        });
-        match self.check.as_mut().map(|check| check.advance(end)) {
-            Some(Step::Run(words)) => {
-                self.command = Some(RunningCommand::start(cx, &words, Cost::up_to(self.timeout))?);
-                return Ok(());
+        if let Some(run) = &mut self.run {
+            if !end.ending.is_success() {
+                self.later.clear();
             }
-            Some(Step::Failed(finding)) => self.failed_check = finding.ending,
-            Some(Step::Passed(_)) | None => {}
+            run.later.push(end.ending);
+        } else {
+            let check = self.check.as_deref();
+            self.later.extend(check.map(|line| check::command_after(line, None, &end.ending)));
+            self.run = Some(UndisturbedRun {
+                end,
+                operations: cx.kernel.world.file_operations.iter().cloned().collect(),
+                mapped_files: cx.kernel.files_mapped_for_writing(MACHINE),
+                killed_programs: self.command().killed_programs.clone(),
+                later: Vec::new(),
+            });
         }
-        *cx.phase = Phase::Over;
+        match self.later.pop_front() {
+            Some(words) => {
+                self.command = Some(RunningCommand::start(cx, &words, self.limit_of_later)?)
+            }
+            None => *cx.phase = Phase::Over,
+        }
         Ok(())
     }
 }
 
 impl Lifecycle for PlainRun {
     fn start(&mut self, cx: &mut Context<'_>, _: &mut Parts) -> RunResult {
-        self.command = Some(RunningCommand::first(cx, &self.words, self.timeout)?);
+        self.command =
+            Some(RunningCommand::first(cx, &self.words, self.timeout, self.has_terminal)?);
         Ok(())
     }
 

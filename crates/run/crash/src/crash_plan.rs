@@ -2,6 +2,7 @@
 //! as its own. Nothing of the user's files is stored.
 
 use quorate_engine::Nanos;
+use quorate_run_core::plan::Plan;
 use quorate_run_core::plan::inherited_variables::InheritedVariables;
 use serde::{Deserialize, Serialize};
 
@@ -12,6 +13,12 @@ const LISTED_PER_TRIED_STATE: usize = 4;
 #[serde(deny_unknown_fields)]
 pub(crate) struct CrashPlan {
     pub(super) command: Vec<String>,
+    /// A line for the shell that prints the data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) read: Option<String>,
+    /// Whether the command's standard output passes for a terminal.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_terminal: bool,
     /// A command hangs if it has not ended after this time.
     #[serde(rename = "timeout_ns")]
     pub(super) timeout: Nanos,
@@ -22,6 +29,11 @@ pub(crate) struct CrashPlan {
 }
 
 impl CrashPlan {
+    /// Whether the user has given a check or a reader.
+    pub(super) fn has_own_judge(&self, plan: &Plan) -> bool {
+        plan.criteria.check.is_some() || self.read.is_some()
+    }
+
     /// How many states of a power loss its sweep lists at a point.
     pub(super) fn listed_states(&self) -> usize {
         self.max_states.saturating_mul(LISTED_PER_TRIED_STATE)

@@ -29,7 +29,8 @@ impl FailureReport {
             return self;
         }
         let crash = plan.front_end.downcast::<CrashPlan>();
-        let state = plan.triggers.first().and_then(|trigger| trigger.loss);
+        let state =
+            plan.triggers.first().filter(|it| it.fault.is_power_loss()).and_then(|it| it.loss);
         let Some((crash, state)) = crash.zip(state) else { return self };
         let failure = Failure { crash, plan, name: self.known_failure() };
         let all = [FileSystem::Ext4, FileSystem::Xfs, FileSystem::Posix];
@@ -92,5 +93,6 @@ impl Failure<'_> {
 fn with_state(plan: &Plan, state: LossState) -> Plan {
     let mut plan = plan.clone();
     plan.triggers[0].loss = Some(state);
+    plan.triggers[0].may_repeat_kill = false;
     plan
 }

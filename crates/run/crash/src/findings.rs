@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// What the runs of a sweep have found. A seed stands for its pair of point and fault.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct SweepFindings {
     /// The runs that have had a known failure.
     pub(crate) known: BTreeSet<Seed>,
@@ -16,6 +17,20 @@ pub struct SweepFindings {
     /// Those that the simulator could not finish, each with the reason.
     pub(crate) refused: BTreeSet<(Seed, String)>,
     pub(crate) failed: BTreeSet<FailedRun>,
+    /// Those in which the command has ended as it does without a fault.
+    pub(crate) without_effect: BTreeSet<Seed>,
+    /// Those that have left the same files as the kill at this point, and so share its result.
+    pub(crate) repeats: BTreeMap<Seed, usize>,
+    /// Those that have passed for lack of evidence.
+    pub(crate) unjudged: BTreeSet<Seed>,
+    /// Those whose check or reader has passed although this file had lost all of its data.
+    pub emptied: BTreeMap<Seed, String>,
+    /// In how many the command has worked when it ran again.
+    pub working_second_runs: u64,
+    /// In how many it has failed, on files that may be sound.
+    pub refusing_second_runs: u64,
+    /// Locks that had to be removed before the command or the reader worked again.
+    pub stale_locks: RunCounts,
     /// Files that a fault has damaged, and that a second run of the command has put right.
     pub repaired_files: RunCounts,
     /// Files of which only a check of the user's could tell whether a fault has harmed them.
@@ -50,6 +65,15 @@ impl Findings for SweepFindings {
         self.missed.extend(other.missed);
         self.refused.extend(other.refused);
         self.failed.extend(other.failed);
+        self.without_effect.extend(other.without_effect);
+        self.repeats.extend(other.repeats);
+        self.unjudged.extend(other.unjudged);
+        self.emptied.extend(other.emptied);
+        self.working_second_runs =
+            self.working_second_runs.saturating_add(other.working_second_runs);
+        self.refusing_second_runs =
+            self.refusing_second_runs.saturating_add(other.refusing_second_runs);
+        self.stale_locks.merge(other.stale_locks);
         self.repaired_files.merge(other.repaired_files);
         self.unjudged_files.merge(other.unjudged_files);
     }

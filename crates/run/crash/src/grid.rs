@@ -5,8 +5,9 @@ use std::fmt;
 use std::path::Path;
 
 use quorate_engine::Seed;
-use quorate_linux::fault_points::{FileOperation, PointFault};
+use quorate_linux::fault_points::{FileOperation, Onset, PointFault};
 use quorate_run_core::plan::{FaultTrigger, Plan};
+use serde::{Deserialize, Serialize};
 
 use super::paths::shown_path;
 
@@ -60,6 +61,35 @@ pub struct Pair {
     pub(super) triggers: Vec<FaultTrigger>,
 }
 
+/// What sets a run apart from the plain fault at its point.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Variant {
+    /// A large write gets through half of its pages.
+    Halfway,
+    /// After a failed sync and the command's end, a power loss takes what only the cache has had.
+    ThenPowerLoss,
+}
+
+impl Variant {
+    /// As in JSON.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Variant::Halfway => "halfway",
+            Variant::ThenPowerLoss => "then-power-loss",
+        }
+    }
+
+    pub(super) fn of(trigger: &FaultTrigger) -> Option<Variant> {
+        if trigger.onset == Some(Onset::Halfway) {
+            return Some(Variant::Halfway);
+        }
+        let loses_power = trigger.fault == PointFault::IoError && trigger.loss.is_some();
+        loses_power.then_some(Variant::ThenPowerLoss)
+    }
+}
+
 impl Point {
     pub(super) const END: Point = Point {
         operation: "end",
@@ -90,6 +120,12 @@ impl fmt::Display for Point {
 }
 
 impl Pair {
+    /// `None` for the plain fault.
+    #[must_use]
+    pub fn variant(&self) -> Option<Variant> {
+        Variant::of(&self.triggers[0])
+    }
+
     pub(super) fn applied_to(&self, plan: &Plan) -> Plan {
         Plan { triggers: self.triggers.clone(), ..plan.clone() }
     }

@@ -8,7 +8,9 @@
 //! | `pairing`, `sampling` | choose the points, and the faults of each |
 //! | `lifecycle` | runs the command, lets the fault strike, and drives the check |
 //! | `baseline` | the undisturbed run, to which all others are compared |
+//! | `examination`, `survey` | what that run shows of the command, and a control of the user's check |
 //! | `usage_errors` | says why that run has failed |
+//! | `repeated_states` | finds the kill that leaves the same files as another fault |
 //! | `running_command` | watches one command until it ends or hangs |
 //! | `report` | names the mistake, and shows the operations around the fault |
 //! | `findings` | what a run tells its sweep |
@@ -28,6 +30,8 @@ mod baseline;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod check;
 mod crash_plan;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod examination;
 mod file_systems;
 mod findings;
 mod front_end;
@@ -38,11 +42,14 @@ mod lifecycle;
 mod pairing;
 mod paths;
 mod planner;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod repeated_states;
 mod report;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod running_command;
 mod sampling;
 mod settings;
+mod survey;
 mod sweep;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod usage_errors;
@@ -54,8 +61,11 @@ pub use quorate_run_core::plan::result_files::{REPORT_FILE, RESULTS_SUBFOLDER, i
 
 pub use self::findings::SweepFindings;
 pub use self::front_end::{is_crash, struck_program};
-pub use self::grid::{Pair, Point};
+pub use self::grid::{Pair, Point, Variant};
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+use self::pairing as examination;
 pub use self::planner::cluster_of;
 pub use self::report::FailureReport;
 pub use self::settings::Settings;
+pub use self::survey::{Demands, Noticed, Survey};
 pub use self::sweep::{PairResult, Sweep};

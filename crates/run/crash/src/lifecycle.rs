@@ -6,30 +6,30 @@ use std::path::Path;
 use std::sync::Arc;
 
 use quorate_engine::campaign::Outcome;
-use quorate_engine::{Fault, Nanos, ScheduledFault};
+use quorate_engine::{Fault, Nanos, ScheduledFault, Seed};
 use quorate_history::Error;
 use quorate_linux::fault_points::{FileOperation, PointFault};
 use quorate_linux::kernel::ExitStatus;
 use quorate_run_core::failures::early_exit::EarlyExit;
 use quorate_run_core::plan::{FaultTrigger, Plan};
-use quorate_run_core::simulation::{Context, Job, Jobs, Lifecycle, Parts, Phase, RunResult};
+use quorate_run_core::simulation::{
+    Context, Job, Jobs, Lifecycle, Parts, Phase, RunResult, ScheduledEvent,
+};
 use serde_json::json;
 
 use super::baseline::Baseline;
-use super::check::{Check, Finding, FindingKind, Observation, Pass, Step};
+use super::check::{Check, Finding, FindingKind, Observation, Pass, SecondRun, Step};
 use super::crash_plan::CrashPlan;
 use super::findings::SweepFindings;
+use super::grid::Variant;
 use super::paths::shown_path;
-use super::report::{Evidence, FailureReport};
+use super::repeated_states::{is_own_point, point_of_same_kill};
+use super::report::{Evidence, FailureReport, has_met_fault};
 use super::running_command::{Cost, MACHINE, Progress, RunningCommand, schedule_poll};
 
 /// After its fault a command may take what the whole baseline took, and this for retries and for
 /// cleaning up. A loop that retries for ever costs each pair that much.
 const AFTER_FAULT: Cost = Cost { time: Nanos::from_secs(60), steps: 20_000 };
-/// A recovery may have to rebuild a cache or wait for a stale lock, and to cut it short would be a
-/// false alarm. So it gets this multiple of the baseline's steps, these further ones, and all its time.
-const RECOVERY_FACTOR: u64 = 10;
-const RECOVERY_STEPS: u64 = 100_000;
 /// A summary names only a few files.
 const MAX_NOTED_FILES: usize = 8;
 
@@ -40,6 +40,8 @@ pub(super) struct DisturbedRun {
     /// The fault that has struck this command.
     fault: Option<PointFault>,
     is_disk_full: bool,
+    /// The time for which the check has asked to wait.
+    pause: Option<Nanos>,
     recovery: Option<Recovery>,
     report: Option<FailureReport>,
     findings: SweepFindings,
@@ -60,7 +62,8 @@ struct Recovery {
 
 impl Lifecycle for DisturbedRun {
     fn start(&mut self, cx: &mut Context<'_>, _: &mut Parts) -> RunResult {
-        self.command = Some(RunningCommand::first(cx, &self.crash.command, self.crash.timeout)?);
+        let CrashPlan { command, timeout, has_terminal, .. } = &self.crash;
+        self.command = Some(RunningCommand::first(cx, command, *timeout, *has_terminal)?);
         Ok(())
     }
 
@@ -108,13 +111,17 @@ impl Lifecycle for DisturbedRun {
     }
 
     fn handle_timeout(&mut self, cx: &mut Context<'_>) -> RunResult {
-        schedule_poll(cx);
-        match self.command().poll(cx) {
+        let result = match self.command().poll(cx) {
             Progress::Running => Ok(()),
             Progress::Overdue => self.handle_hang(cx),
             Progress::Gone if self.recovery.is_none() => self.begin_recovery(cx),
             Progress::Gone => self.continue_recovery(cx),
+        };
+        match self.pause.take() {
+            Some(pause) => cx.after(pause, ScheduledEvent::Timeout),
+            None => schedule_poll(cx),
         }
+        result
     }
 
     /// Errors that a command prints after a fault are to be expected.
@@ -134,6 +141,7 @@ impl DisturbedRun {
             command: None,
             fault: None,
             is_disk_full: false,
+            pause: None,
             recovery: None,
             report: None,
             findings: SweepFindings::default(),
@@ -178,7 +186,9 @@ impl DisturbedRun {
     fn begin_recovery(&mut self, cx: &mut Context<'_>) -> RunResult {
         // Even a run without a fault needs it, or a program that no longer works would pass.
         let baseline = self.baseline(cx)?;
-        let Some(fault) = self.fault.take().or_else(|| cut_power_after_end(cx)) else {
+        let struck = self.fault.take();
+        let after_end = cut_power_after_end(cx, struck);
+        let Some(fault) = struck.or(after_end) else {
             cx.note(|| "the command has ended, and no fault has struck".to_owned());
             self.findings.missed.insert(cx.plan.origin.seed);
             *cx.phase = Phase::Over;
@@ -187,9 +197,22 @@ impl DisturbedRun {
         self.heal(cx);
         let found = self.command().observe(cx);
         let log = &cx.kernel.world.file_operations;
-        let check = match &cx.plan.criteria.check {
-            Some(line) => Check::of_user(line, Some(fault)),
-            None => Check::by_default(Arc::clone(&baseline.reference), fault, log.iter()),
+        if !log.iter().any(has_met_fault)
+            && log.len() == baseline.run.operations.len()
+            && found.is_like(&baseline.run.end)
+        {
+            self.findings.without_effect.insert(cx.plan.origin.seed);
+        }
+        let reference = Arc::clone(&baseline.reference);
+        let check = match (&cx.plan.criteria.check, &baseline.reading) {
+            (Some(line), _) => Check::of_user(line, reference, fault),
+            (None, Some(reading)) => {
+                Check::of_reader(Arc::clone(reading), reference, fault, log.iter())
+            }
+            (None, None) => {
+                let same_kill = same_kill(cx, fault, &baseline);
+                Check::by_default(reference, fault, log.iter(), same_kill)
+            }
         };
         let first_operation = log.len();
         self.recovery = Some(Recovery {
@@ -222,9 +245,22 @@ impl DisturbedRun {
         let recovery = self.recovery.as_mut().expect("the recovery has begun");
         match recovery.check.advance(observed.clone()) {
             Step::Run(words) => return self.start_in_recovery(cx, &words),
-            Step::Passed(pass) => note_files(&mut self.findings, &pass, &cx.plan.shown_directory()),
+            Step::Wait(pause) => {
+                cx.note(|| format!("{pause} pass, so that locks can expire"));
+                self.pause = Some(pause);
+                return Ok(());
+            }
+            Step::Passed(pass) => {
+                note_pass(
+                    &mut self.findings,
+                    &pass,
+                    cx.plan.origin.seed,
+                    &cx.plan.shown_directory(),
+                );
+            }
             Step::Failed(finding) => {
-                let report = self.report.insert(recovery.report(cx, &finding, &baseline));
+                let report =
+                    self.report.insert(recovery.report(cx, &finding, &observed, &baseline));
                 cx.fail_unless_known(report.to_exit())?;
                 self.findings.known.insert(cx.plan.origin.seed);
                 // A file that is set aside must not hide another that the same fault has harmed.
@@ -238,9 +274,8 @@ impl DisturbedRun {
     }
 
     fn start_in_recovery(&mut self, cx: &mut Context<'_>, words: &[String]) -> RunResult {
-        let steps = self.baseline(cx)?.cost.steps * RECOVERY_FACTOR + RECOVERY_STEPS;
-        let limit = Cost { time: self.crash.timeout, steps };
-        cx.kernel.world.observations.paths = cx.plan.criteria.check.is_some().then(BTreeSet::new);
+        let limit = self.baseline(cx)?.cost.limit_of_recovery(self.crash.timeout);
+        cx.kernel.world.observations.paths = Some(BTreeSet::new());
         self.command = Some(RunningCommand::start(cx, words, limit)?);
         Ok(())
     }
@@ -249,28 +284,41 @@ impl DisturbedRun {
 impl Recovery {
     fn report(
         &self,
-        cx: &mut Context<'_>,
+        cx: &Context<'_>,
         finding: &Finding,
+        last_command: &Observation,
         baseline: &Baseline,
     ) -> FailureReport {
-        let world = &mut cx.kernel.world;
-        let operations = world.file_operations.iter().take(self.disturbed_operations);
+        let operations = cx.kernel.world.file_operations.iter().take(self.disturbed_operations);
         let evidence = Evidence {
             folder: &cx.plan.shown_directory(),
             fault: self.fault,
+            variant: cx.plan.triggers.first().and_then(Variant::of),
             operations: &Vec::from_iter(operations.cloned()),
             recovery_start: self.first_operation,
             found: &self.found,
             undisturbed: &baseline.run,
-            checked_paths: &world.observations.paths.take().unwrap_or_default(),
+            checked_paths: &last_command.looked_up,
         };
         FailureReport::new(finding, &evidence)
     }
 }
 
-/// The last point is a power loss that waits for any operation, when none is left to come.
-fn cut_power_after_end(cx: &mut Context<'_>) -> Option<PointFault> {
-    let trigger = cx.plan.triggers.first().filter(|it| it.operation.is_none())?;
+/// The point of another run's kill that leaves the same files as this run's fault.
+fn same_kill(cx: &Context<'_>, fault: PointFault, baseline: &Baseline) -> Option<usize> {
+    cx.plan.triggers.first().filter(|trigger| trigger.may_repeat_kill)?;
+    let log = Vec::from_iter(cx.kernel.world.file_operations.iter());
+    let point = point_of_same_kill(&log, baseline)?;
+    (fault != PointFault::Kill || !is_own_point(point, &log, baseline)).then_some(point)
+}
+
+/// The last point is a power loss that waits for any operation, when none is left to come. One can
+/// also follow the fault that has `struck`.
+fn cut_power_after_end(cx: &mut Context<'_>, struck: Option<PointFault>) -> Option<PointFault> {
+    let trigger = cx.plan.triggers.first().filter(|it| match struck {
+        Some(_) => Variant::of(it) == Some(Variant::ThenPowerLoss),
+        None => it.operation.is_none(),
+    })?;
     cx.kernel.choose_loss(MACHINE, trigger.loss?);
     cx.kernel.world.file_operations.triggers.clear();
     let fault = Fault::PowerLoss { nodes: vec![MACHINE], down_for: Nanos::ZERO };
@@ -280,7 +328,20 @@ fn cut_power_after_end(cx: &mut Context<'_>) -> Option<PointFault> {
     Some(PointFault::PowerLoss)
 }
 
-fn note_files(findings: &mut SweepFindings, pass: &Pass, folder: &Path) {
+fn note_pass(findings: &mut SweepFindings, pass: &Pass, seed: Seed, folder: &Path) {
+    match pass.second_run {
+        SecondRun::None => {}
+        SecondRun::Shared(point) => _ = findings.repeats.insert(seed, point),
+        SecondRun::Works => findings.working_second_runs += 1,
+        SecondRun::Refuses => findings.refusing_second_runs += 1,
+    }
+    if pass.second_run == SecondRun::Refuses || !pass.undecided.is_empty() {
+        findings.unjudged.insert(seed);
+    }
+    findings.emptied.extend(pass.emptied.iter().map(|path| (seed, shown_path(path, folder))));
+    for path in pass.stale_locks.iter().take(MAX_NOTED_FILES) {
+        findings.stale_locks.note(shown_path(path, folder));
+    }
     for path in pass.repaired.iter().take(MAX_NOTED_FILES) {
         findings.repaired_files.note(shown_path(path, folder));
     }

@@ -1,10 +1,11 @@
-//! Pairs each sampled point with the faults that can matter there.
+//! Pairs each sampled point with the faults that can matter there. Each way in which a fault can turn
+//! out has a pair of its own, so that no verdict depends on a draw.
 
 use std::collections::BTreeSet;
 
 use quorate_engine::{Nanos, Seed, WorldTime};
 use quorate_history::Error;
-use quorate_linux::fault_points::{FileOperation, OperationKind, PointFault};
+use quorate_linux::fault_points::{FileOperation, Onset, OperationKind, PointFault};
 use quorate_linux::loss_states::{LossState, LossStates, PossibleLoss};
 use quorate_run_core::plan::{FaultTrigger, Plan};
 use quorate_run_core::simulation::{Context, Probed, probe};
@@ -50,7 +51,7 @@ pub(super) fn states_at_fault(
     let before_end = plan.triggers.first().filter(|trigger| trigger.operation.is_some());
     let times = Vec::from_iter(before_end.map(|trigger| trigger.at));
     let undisturbed = Plan { triggers: Vec::new(), ..plan.clone() };
-    let lifecycle = PlainRun::new(&crash.command, crash.timeout);
+    let lifecycle = PlainRun::of(crash);
     let mut probed = probe(&undisturbed, lifecycle, times, move |cx| {
         cx.kernel.loss_states(MACHINE, bound, |_| false)
     })?;
@@ -85,7 +86,7 @@ struct Pairing<'a> {
 /// The states that a power loss tries at one point.
 #[derive(Default)]
 struct NewStates {
-    states: Vec<LossState>,
+    states: Vec<PossibleLoss>,
     is_cut: bool,
 }
 
@@ -112,14 +113,14 @@ impl StateChooser {
         let is_cut = listed.is_cut || listed.states.len() > max_states;
         listed.states.truncate(max_states);
         self.tried.extend(listed.states.iter().map(|it| it.digest));
-        NewStates { states: listed.states.iter().map(|it| it.state).collect(), is_cut }
+        NewStates { states: listed.states, is_cut }
     }
 
     /// What was harmless before may not be so after the command has reported its success. And a
     /// user's check may ask for more once the command has said more.
     fn advance(&mut self, cx: &Context<'_>) {
         let printed = printed_so_far(cx);
-        if self.points_left == 0 || printed != self.printed && cx.plan.criteria.check.is_some() {
+        if self.points_left == 0 || printed != self.printed && self.crash.has_own_judge(cx.plan) {
             self.tried.clear();
         }
         self.printed = printed;
@@ -132,29 +133,50 @@ impl Pairing<'_> {
         let log = &self.baseline.run.operations;
         let exit_code = self.baseline.run.end.ending.status.and_then(|it| it.code()).unwrap_or(0);
         let mut grid = Grid { operations: log.len(), exit_code, ..Grid::default() };
-        let Some(last) = log.last() else { return Ok(grid) };
+        // A store into a mapped file is no operation, but a power loss can tear it.
+        if log.is_empty() && self.baseline.run.end.files.paths().next().is_none() {
+            return Ok(grid);
+        }
         let samples = self.sample(log);
         grid.sampled_operations = samples.len();
-        let mut losses = self.new_states(&samples)?.into_iter();
+        let mut all_losses = self.new_states(&samples)?.into_iter();
         for sample in &samples {
-            let faults = self.scope.faults.iter().copied();
-            let faults = faults.filter(|it| is_tried_at(*it, sample.operation.kind));
-            let number = sample.operation.number;
-            let triggers = faults.map(|it| FaultTrigger::before(log, number, WorldTime::ZERO, it));
-            add_point(
-                &mut grid,
-                self.point_of(sample),
-                triggers,
-                &losses.next().unwrap_or_default(),
-            );
+            let losses = all_losses.next().unwrap_or_default();
+            let triggers = self.triggers_at(sample.operation, &losses);
+            add_point(&mut grid, self.point_of(sample), triggers, &losses);
         }
-        add_point(
-            &mut grid,
-            Point::END,
-            [power_loss_after(last)],
-            &losses.next().unwrap_or_default(),
-        );
+        let losses = all_losses.next().unwrap_or_default();
+        let triggers = losses.states.iter().map(|it| power_loss_after(log.last(), it.state));
+        add_point(&mut grid, Point::END, triggers.collect(), &losses);
         Ok(grid)
+    }
+
+    fn triggers_at(&self, operation: &FileOperation, losses: &NewStates) -> Vec<FaultTrigger> {
+        let log = &self.baseline.run.operations;
+        // A user's judge also sees the fault and the output, so only the default one can share runs.
+        let may_repeat_kill =
+            self.scope.faults.contains(&PointFault::Kill) && !self.crash.has_own_judge(self.plan);
+        let mut triggers = Vec::new();
+        for &fault in self.scope.faults.iter().filter(|it| is_tried_at(**it, operation.kind)) {
+            let is_error = matches!(fault, PointFault::DiskFull | PointFault::IoError);
+            let plain = FaultTrigger {
+                onset: is_error.then_some(Onset::AtOnce),
+                ..FaultTrigger::before(log, operation.number, WorldTime::ZERO, fault)
+            };
+            if fault == PointFault::PowerLoss {
+                // A second power loss needs a recovery that it can interrupt.
+                let may_repeat_kill = may_repeat_kill && !self.scope.interrupts_recovery;
+                triggers.extend(losses.states.iter().map(|loss| FaultTrigger {
+                    loss: Some(loss.state),
+                    may_repeat_kill: may_repeat_kill && loss.summary.loses_nothing(),
+                    ..plain.clone()
+                }));
+            } else {
+                triggers.push(FaultTrigger { may_repeat_kill, ..plain.clone() });
+                triggers.extend(variant_of(plain, operation, log));
+            }
+        }
+        triggers
     }
 
     fn sample<'a>(&self, operations: &'a [FileOperation]) -> Vec<Sample<'a>> {
@@ -180,7 +202,7 @@ impl Pairing<'_> {
             printed: (0, 0),
         };
         let times = samples.iter().map(|it| it.operation.time).collect();
-        let lifecycle = PlainRun::new(&self.crash.command, self.crash.timeout);
+        let lifecycle = PlainRun::of(self.crash);
         let probed = probe(self.plan, lifecycle, times, move |cx| chooser.choose(cx))?;
         Ok(probed.at_times.into_iter().chain([probed.at_end]).collect())
     }
@@ -229,36 +251,49 @@ fn printed_so_far(cx: &Context<'_>) -> (usize, usize) {
     (cx.jobs.kept_output.len(), bytes)
 }
 
-/// A power loss gives a pair for each state. A point without any pair is left out.
-fn add_point(
-    grid: &mut Grid,
-    point: Point,
-    triggers: impl IntoIterator<Item = FaultTrigger>,
-    losses: &NewStates,
-) {
-    let earlier = grid.pairs.len();
-    for trigger in triggers {
-        let states = match trigger.fault {
-            PointFault::PowerLoss => losses.states.iter().copied().map(Some).collect(),
-            _ => vec![None],
-        };
-        grid.pairs.extend(states.into_iter().map(|loss| Pair {
-            seed: FIRST_SEED,
-            point: grid.points.len(),
-            fault: trigger.fault,
-            in_recovery: None,
-            triggers: vec![FaultTrigger { loss, ..trigger.clone() }],
-        }));
+/// The other way in which a fault can turn out at an operation, if there is one.
+fn variant_of(
+    plain: FaultTrigger,
+    operation: &FileOperation,
+    log: &[FileOperation],
+) -> Option<FaultTrigger> {
+    let stops_halfway = match plain.fault {
+        PointFault::Kill => operation.middle().is_some(),
+        // The second half has to need a block.
+        PointFault::DiskFull => {
+            operation.middle().is_some_and(|middle| middle >= operation.old_len)
+                && !log
+                    .iter()
+                    .any(|it| it.kind == OperationKind::Allocate && it.inode == operation.inode)
+        }
+        // All else survives, so that only the failed sync can be to blame.
+        PointFault::IoError if operation.kind == OperationKind::Sync => {
+            return Some(FaultTrigger { loss: Some(LossState::ALL_KEPT), ..plain });
+        }
+        _ => false,
+    };
+    stops_halfway.then_some(FaultTrigger { onset: Some(Onset::Halfway), ..plain })
+}
+
+/// A point without any pair is left out.
+fn add_point(grid: &mut Grid, point: Point, triggers: Vec<FaultTrigger>, losses: &NewStates) {
+    if triggers.is_empty() {
+        return;
     }
-    if grid.pairs.len() > earlier {
-        grid.points.push(Point { has_untried_states: losses.is_cut, ..point });
-    }
+    grid.pairs.extend(triggers.into_iter().map(|trigger| Pair {
+        seed: FIRST_SEED,
+        point: grid.points.len(),
+        fault: trigger.fault,
+        in_recovery: None,
+        triggers: vec![trigger],
+    }));
+    grid.points.push(Point { has_untried_states: losses.is_cut, ..point });
 }
 
 /// It waits for any further operation, so the lifecycle lets it strike after the end.
-fn power_loss_after(last: &FileOperation) -> FaultTrigger {
+fn power_loss_after(last: Option<&FileOperation>, state: LossState) -> FaultTrigger {
     FaultTrigger {
-        at: last.time + Nanos::from_nanos(1),
+        at: last.map_or(WorldTime::ZERO, |it| it.time) + Nanos::from_nanos(1),
         node: Some(MACHINE),
         operation: None,
         path: None,
@@ -266,7 +301,7 @@ fn power_loss_after(last: &FileOperation) -> FaultTrigger {
         times: 1,
         fault: PointFault::PowerLoss,
         lasts: None,
-        loss: None,
+        loss: Some(state),
         onset: None,
         may_repeat_kill: false,
     }

@@ -79,6 +79,8 @@ impl CrashPlanner {
     fn new(settings: &Settings) -> CrashPlanner {
         let crash = CrashPlan {
             command: settings.command.clone(),
+            read: settings.read.clone(),
+            has_terminal: false,
             timeout: settings.timeout,
             samples: settings.samples,
             max_states: settings.max_states,

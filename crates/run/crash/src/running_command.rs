@@ -3,6 +3,8 @@
 //! A lifecycle looks at its command at fixed intervals of simulated time. That lets it limit steps as
 //! well as time, and at each look the kernel has delivered all that the command has printed.
 
+use std::collections::BTreeSet;
+
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{ExitStatus, JobId};
 use quorate_run_core::front_ends::caller::shell_line;
@@ -21,6 +23,10 @@ const POLL_INTERVAL: Nanos = Nanos::from_millis(10);
 const GRACE: Cost = Cost { time: Nanos::from_secs(2), steps: 100_000 };
 /// These take many minutes of real time, so a sweep of a longer command would take days.
 const MAX_STEPS: u64 = 20_000_000;
+/// A recovery may have to rebuild a cache or wait for a stale lock, and to cut it short would be a
+/// false alarm. So it gets this multiple of the baseline's steps, these further ones, and all its time.
+const RECOVERY_FACTOR: u64 = 10;
+const RECOVERY_STEPS: u64 = 100_000;
 
 pub(super) fn set_up(plan: &Plan, lifecycle: impl Lifecycle + 'static) -> RunSetup {
     let usual = RunSetup::new(plan, lifecycle);
@@ -57,6 +63,11 @@ impl Cost {
         Cost { time, steps: MAX_STEPS }
     }
 
+    /// The limit of what runs on damaged files, if this is the cost of the baseline.
+    pub(super) fn limit_of_recovery(self, time: Nanos) -> Cost {
+        Cost { time, steps: self.steps * RECOVERY_FACTOR + RECOVERY_STEPS }
+    }
+
     pub(super) fn so_far(cx: &Context<'_>) -> Cost {
         Cost { time: cx.now().since(WorldTime::ZERO), steps: cx.kernel.world.steps }
     }
@@ -80,6 +91,8 @@ pub(super) struct RunningCommand {
     /// That of its first process.
     status: Option<ExitStatus>,
     is_gone: bool,
+    /// The names of the processes that have outlived it for too long.
+    pub(super) killed_programs: BTreeSet<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,11 +110,16 @@ impl RunningCommand {
         cx: &mut Context<'_>,
         words: &[String],
         timeout: Nanos,
+        has_terminal: bool,
     ) -> RunResult<RunningCommand> {
         cx.kernel.world.file_operations.begin_log();
         cx.checks.has_checked = true;
         schedule_poll(cx);
-        RunningCommand::start(cx, words, Cost::up_to(timeout))
+        let command = RunningCommand::start(cx, words, Cost::up_to(timeout))?;
+        if has_terminal {
+            cx.kernel.print_to_terminal(command.job);
+        }
+        Ok(command)
     }
 
     pub(super) fn start(
@@ -118,6 +136,7 @@ impl RunningCommand {
             deadline: Cost::so_far(cx).plus(limit),
             status: None,
             is_gone: false,
+            killed_programs: BTreeSet::new(),
         })
     }
 
@@ -153,6 +172,8 @@ impl RunningCommand {
                 return Progress::Overdue;
             }
             cx.note(|| "the processes that the command has left behind are killed".to_owned());
+            let left = cx.kernel.children_of(self.job).into_iter();
+            self.killed_programs.extend(left.map(|id| cx.kernel.processes[id].name.clone()));
             self.kill(cx);
         }
         Progress::Running
@@ -160,8 +181,11 @@ impl RunningCommand {
 
     pub(super) fn observe(&self, cx: &mut Context<'_>) -> Observation {
         let output = cx.jobs.kept_output[self.first_line..].to_vec();
+        let on_stderr = cx.jobs.lines_on_stderr.range(self.first_line..);
+        let lines_on_stderr = on_stderr.map(|position| position - self.first_line).collect();
         Observation {
-            ending: Ending { status: self.status, output },
+            ending: Ending { status: self.status, output, lines_on_stderr },
+            looked_up: cx.kernel.world.observations.paths.clone().unwrap_or_default(),
             files: cx.kernel.changed_files(MACHINE),
         }
     }

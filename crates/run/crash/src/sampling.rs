@@ -65,8 +65,10 @@ pub(super) fn sample<'a>(
     for operation in operations {
         // The write after a truncation finds another file than the write after a write.
         let previous = last_kinds.insert(operation.inode, operation.kind);
+        // Only a large write can stop halfway, so small ones do not stand for it.
+        let is_large = operation.middle().is_some();
         by_shape
-            .entry((&files[&operation.inode], previous, operation.kind))
+            .entry((&files[&operation.inode], previous, operation.kind, is_large))
             .or_default()
             .push(operation);
     }

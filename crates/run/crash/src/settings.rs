@@ -15,6 +15,8 @@ pub struct Settings {
     pub command: Vec<String>,
     /// A line for the shell that replaces the default check.
     pub check: Option<String>,
+    /// A line for the shell that prints the data, by which they are then judged. A check overrides it.
+    pub read: Option<String>,
     /// The faults to try at each point.
     pub faults: BTreeSet<PointFault>,
     /// It decides what a power loss can take.
@@ -46,6 +48,7 @@ impl Settings {
         Settings {
             command,
             check: None,
+            read: None,
             faults: PointFault::AT_FILES.iter().copied().collect(),
             file_system: FileSystem::Ext4,
             samples: 4,

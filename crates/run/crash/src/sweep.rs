@@ -6,12 +6,14 @@ use std::sync::Arc;
 use quorate_engine::Seed;
 use quorate_engine::campaign::Report;
 use quorate_history::Error;
+use quorate_linux::fault_points::PointFault;
 use quorate_run_core::cluster::Cluster;
 
 use super::findings::SweepFindings;
 use super::grid::{FIRST_SEED, Grid, Pair, Point};
-use super::pairing;
 use super::planner::CrashPlanner;
+use super::survey::{Noticed, Survey};
+use super::{examination, pairing};
 
 /// The pairs of point and fault of one command. A campaign of its cluster tries them, with one seed
 /// for each from [`Sweep::FIRST_SEED`] on.
@@ -19,6 +21,7 @@ use super::planner::CrashPlanner;
 pub struct Sweep {
     cluster: Cluster,
     grid: Arc<Grid>,
+    survey: Survey,
 }
 
 /// What has become of a pair.
@@ -30,6 +33,10 @@ pub enum PairResult {
     NotRun,
     /// The check has found no harm.
     Passed,
+    /// The same, but the command has ended as it does without a fault.
+    NoEffect,
+    /// The check has found no harm, and might have missed it.
+    Unjudged,
     /// It has a failure that the user has set aside.
     Known,
     /// It has the failure at this position among those of the report.
@@ -45,16 +52,30 @@ impl Sweep {
     /// # Errors
     /// If the command or its check fails or hangs without any fault.
     pub fn of(mut cluster: Cluster) -> Result<Sweep, Error> {
-        let planner = CrashPlanner::of(&cluster).expect("the cluster is that of a sweep").clone();
-        let plan = planner.undisturbed_plan(&cluster);
-        let grid = Arc::new(pairing::grid_of(&planner.crash, &plan, &planner.scope)?);
+        let mut planner =
+            CrashPlanner::of(&cluster).expect("the cluster is that of a sweep").clone();
+        let mut plan = planner.undisturbed_plan(&cluster);
+        let mut grid = pairing::grid_of(&planner.crash, &plan, &planner.scope)?;
+        if examination::needs_terminal(&planner.crash, &plan)? {
+            planner.crash.has_terminal = true;
+            plan = planner.undisturbed_plan(&cluster);
+            grid = pairing::grid_of(&planner.crash, &plan, &planner.scope)?;
+        }
+        let grid = Arc::new(grid);
+        let survey = examination::survey_of(&planner.crash, &plan, &planner.scope)?;
         // A campaign can be resumed only while its seeds mean the same pairs.
         for pair in &grid.pairs {
             cluster.text +=
                 &format!("\n{} {}", pair.fault.name(), grid.points[pair.point].operation);
         }
         cluster.planner = Arc::new(CrashPlanner { grid: Arc::clone(&grid), ..planner });
-        Ok(Sweep { cluster, grid })
+        Ok(Sweep { cluster, grid, survey })
+    }
+
+    /// What the runs without a fault have shown.
+    #[must_use]
+    pub fn survey(&self) -> &Survey {
+        &self.survey
     }
 
     /// The subject of its campaign.
@@ -63,7 +84,7 @@ impl Sweep {
         &self.cluster
     }
 
-    /// The number of file operations in the undisturbed run. Without any there are no points.
+    /// The number of file operations in the undisturbed run.
     #[must_use]
     pub fn operations(&self) -> usize {
         self.grid.operations
@@ -104,17 +125,41 @@ impl Sweep {
         let of_shard =
             seeds.skip(report.shard.number() as usize - 1).step_by(report.shard.count() as usize);
         for seed in of_shard.take(runs as usize).filter(|seed| !untried.contains(seed)) {
-            let is_known = findings.known.contains(&seed);
-            results.insert(seed, if is_known { PairResult::Known } else { PairResult::Passed });
+            results.insert(seed, self.result_without_failure(seed, findings));
         }
         for (position, failure) in report.failures.iter().enumerate() {
             let seeds = failure.others.iter().map(|(_, seed)| *seed).chain([failure.seed]);
             results.extend(seeds.map(|seed| (seed, PairResult::Failed(position))));
         }
-        self.pairs()
-            .iter()
-            .map(|it| results.remove(&it.seed).unwrap_or(PairResult::NotRun))
-            .collect()
+        let kills = self.pairs().iter().filter(|it| {
+            it.fault == PointFault::Kill && it.variant().is_none() && it.in_recovery.is_none()
+        });
+        let kills = BTreeMap::from_iter(kills.map(|it| (it.point, it.seed)));
+        Vec::from_iter(self.pairs().iter().map(|pair| {
+            let has_effect = !findings.without_effect.contains(&pair.seed);
+            let point = findings.repeats.get(&pair.seed).filter(|_| has_effect);
+            let same_kill = point.and_then(|point| kills.get(point));
+            results.get(same_kill.unwrap_or(&pair.seed)).copied().unwrap_or(PairResult::NotRun)
+        }))
+    }
+
+    fn result_without_failure(&self, seed: Seed, findings: &SweepFindings) -> PairResult {
+        let is_beyond_judge = match self.survey.control {
+            None | Some(Noticed::EmptyFiles) => false,
+            Some(Noticed::GarbledFiles | Noticed::WrongNames) => {
+                findings.emptied.contains_key(&seed)
+            }
+            Some(Noticed::Nothing) => true,
+        };
+        if findings.known.contains(&seed) {
+            PairResult::Known
+        } else if findings.without_effect.contains(&seed) {
+            PairResult::NoEffect
+        } else if is_beyond_judge || findings.unjudged.contains(&seed) {
+            PairResult::Unjudged
+        } else {
+            PairResult::Passed
+        }
     }
 
     /// The pairs whose runs the simulator could not finish, each with the reason.

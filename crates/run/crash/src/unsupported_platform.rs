@@ -1,4 +1,4 @@
-//! Stands in for `pairing` on systems that cannot simulate.
+//! Stands in for `pairing` and `examination` on systems that cannot simulate.
 
 use quorate_history::Error;
 use quorate_linux::fault_points::FileOperation;
@@ -8,6 +8,15 @@ use quorate_run_core::plan::Plan;
 
 use super::crash_plan::CrashPlan;
 use super::grid::{Grid, Scope};
+use super::survey::Survey;
+
+pub(super) fn needs_terminal(_: &CrashPlan, _: &Plan) -> Result<bool, Error> {
+    Err(unsupported())
+}
+
+pub(super) fn survey_of(_: &CrashPlan, _: &Plan, _: &Scope) -> Result<Survey, Error> {
+    Err(unsupported())
+}
 
 pub(super) fn grid_of(_: &CrashPlan, _: &Plan, _: &Scope) -> Result<Grid, Error> {
     Err(unsupported())

@@ -28,6 +28,10 @@ impl UnmetNeeds {
         }
     }
 
+    pub(super) fn has_input(&self) -> bool {
+        self.input
+    }
+
     /// Most programs have a fallback for a system call, but none for these.
     pub(super) fn has_input_or_network(&self) -> bool {
         self.input || self.last(RequestKind::Host).is_some()
@@ -70,10 +74,11 @@ pub(super) fn of_command(words: &[String], ending: &Ending, needs: &UnmetNeeds) 
     Error::with_remedy(describe("the command", ending, needs), remedy)
 }
 
-pub(super) fn of_check(ending: &Ending, needs: &UnmetNeeds) -> Error {
+/// `judge` names the check or the reader.
+pub(super) fn of_judge(judge: &str, ending: &Ending, needs: &UnmetNeeds) -> Error {
     let remedy =
         remedy(ending, needs).unwrap_or("make it pass on the files that the command leaves");
-    Error::with_remedy(describe("the check", ending, needs), remedy)
+    Error::with_remedy(describe(judge, ending, needs), remedy)
 }
 
 fn describe(subject: &str, ending: &Ending, needs: &UnmetNeeds) -> String {

@@ -31,6 +31,8 @@ pub struct Row {
 pub struct Run {
     pub seed: Seed,
     pub fault: String,
+    /// What sets it apart from the plain fault, such as `halfway`.
+    pub variant: Option<String>,
     /// The point at which a second fault interrupts the recovery.
     pub in_recovery: Option<String>,
     #[serde(flatten)]
@@ -42,6 +44,10 @@ pub struct Run {
 pub enum RunResult {
     NotRun,
     Passed,
+    /// The command has not noticed its fault.
+    NoEffect,
+    /// No harm was found, but nothing could have told.
+    Unjudged,
     Known,
     /// With the number that the failure has in the report, from 1.
     Failed(usize),

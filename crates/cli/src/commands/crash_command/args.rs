@@ -30,10 +30,12 @@ Examples:
   quorate crash -- python3 save.py
   quorate crash --faults kill,disk-full -- npm pkg set version=2.0.0
   quorate crash --check 'git fsck' -- git commit -am update
+  quorate crash --read 'todo list' -- todo add milk
   quorate crash -- sh -c 'echo new > settings'
 
 Exit codes: 0 if the command survives each fault at each point, 1 if it does not, 2 if it or its
-check fails without a fault, 3 if it changes no file or the sweep was cut short.";
+check fails without a fault, 3 if it changes no file, the check cannot fail, or the sweep was cut
+short.";
 
 #[derive(Debug, Args)]
 #[command(
@@ -53,9 +55,15 @@ pub(crate) struct CrashArgs {
     /// A shell command that runs after each fault, and fails if harm was done
     ///
     /// It replaces the default check: each file that existed is as before the command or as after
-    /// it, or running the command again puts it right.
+    /// it, or running the command again puts it right, and the command still works.
     #[arg(long, value_name = "COMMAND", value_parser = parse_check)]
     check: Option<String>,
+    /// A shell command that prints the data, by which each fault is then judged
+    ///
+    /// The lines that it shows both before and after the command have to stay. So do the changes
+    /// that the command has acknowledged by printing their keys.
+    #[arg(long, value_name = "COMMAND", value_parser = parse_reader, conflicts_with = "check")]
+    read: Option<String>,
     /// The file system, which decides what a power loss can take [default: ext4]
     #[arg(long, value_name = "NAME", value_parser = file_system_parser())]
     file_system: Option<FileSystem>,
@@ -111,6 +119,7 @@ impl CrashArgs {
             settings.faults = self.faults.iter().copied().collect();
         }
         settings.check.clone_from(&self.check);
+        settings.read.clone_from(&self.read);
         settings.file_system = self.file_system.unwrap_or(settings.file_system);
         settings.samples = self.samples;
         settings.max_states = self.disk_states;
@@ -167,6 +176,7 @@ impl CrashArgs {
         let mut text = self.known_failures.repeated();
         text.extend(self.faults.iter().map(|it| format!(" --faults {}", it.name())));
         text.extend(self.check.iter().map(|it| format!(" --check={}", shell_word(it))));
+        text.extend(self.read.iter().map(|it| format!(" --read={}", shell_word(it))));
         text.extend(self.file_system.map(|it| format!(" --file-system {}", it.name())));
         if self.samples != defaults().samples {
             text += &format!(" --samples {}", self.samples);
@@ -205,6 +215,11 @@ fn parse_check(text: &str) -> Result<String, &'static str> {
         "" => Err("an empty check would always pass; give a command, or leave out the flag"),
         _ => Ok(text.to_owned()),
     }
+}
+
+fn parse_reader(text: &str) -> Result<String, &'static str> {
+    parse_check(text)
+        .or(Err("an empty reader shows no data; give a command, or leave out the flag"))
 }
 
 /// The other spellings are mostly those of cluster files.

@@ -1,23 +1,26 @@
 //! The verdict on a whole sweep, and what a pass covers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_cli_core::campaign::grid::{Grid, Row, Run, RunResult};
+use quorate_cli_core::campaign::qualified_pass;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{count, plural};
-use quorate_engine::campaign::{Ended, Report};
+use quorate_cli_core::output::Paint;
+use quorate_engine::campaign::{Ended, Grounds, Report, Standing};
 use quorate_history::user_text::{printable, shell_path};
 use quorate_run_crash::{Pair, PairResult, PointFault, Settings, Sweep, SweepFindings};
 use serde_json::{Value, json};
 
 use super::args::command_line;
+use super::grounds;
 
 /// JSON has the others.
 const MAX_NAMED_FILES: usize = 3;
 
 pub(super) struct Conclusion<'a> {
-    sweep: &'a Sweep,
-    settings: &'a Settings,
+    pub(super) sweep: &'a Sweep,
+    pub(super) settings: &'a Settings,
     report: &'a Report,
     pub(super) findings: SweepFindings,
     runs: Vec<(&'a Pair, RunResult)>,
@@ -32,6 +35,8 @@ impl<'a> Conclusion<'a> {
     ) -> Self {
         let results = sweep.results(report, &findings).into_iter().map(|result| match result {
             PairResult::Passed => RunResult::Passed,
+            PairResult::NoEffect => RunResult::NoEffect,
+            PairResult::Unjudged => RunResult::Unjudged,
             PairResult::Known => RunResult::Known,
             PairResult::Failed(index) => RunResult::Failed(index + 1),
             _ => RunResult::NotRun,
@@ -54,7 +59,7 @@ impl<'a> Conclusion<'a> {
         }
     }
 
-    pub(super) fn verdict(&self) -> &'static str {
+    fn verdict(&self) -> &'static str {
         match self.exit() {
             Exit::Success => "passed",
             Exit::Violation => "failed",
@@ -62,8 +67,18 @@ impl<'a> Conclusion<'a> {
         }
     }
 
+    /// The last line of the summary.
+    pub(super) fn verdict_line(&self, paint: Paint) -> String {
+        let verdict = match self.exit() {
+            Exit::Success => qualified_pass(self.verdict(), &self.shown_grounds(), paint),
+            Exit::Violation => paint.bold_red(self.verdict()),
+            _ => paint.yellow(self.verdict()),
+        };
+        format!("{verdict}: {}", self.result())
+    }
+
     /// What follows the verdict in its line.
-    pub(super) fn result(&self) -> String {
+    fn result(&self) -> String {
         let all = plural(self.sweep.points().len() as u64, "point");
         let tried = format!("{} of {all} tried", count(self.tried_points()));
         match self.report.failures.len() as u64 {
@@ -74,13 +89,31 @@ impl<'a> Conclusion<'a> {
         }
     }
 
+    /// A failure needs no grounds, and a sweep without runs has none.
+    pub(super) fn shown_grounds(&self) -> Grounds {
+        let may_pass = self.report.failures.is_empty() && self.report.total().seeds > 0;
+        if may_pass { grounds::of(self) } else { Grounds::default() }
+    }
+
     /// Why the sweep cannot pass, even without a failure.
-    pub(super) fn gap(&self) -> Option<String> {
-        if self.sweep.operations() == 0 {
+    fn gap(&self) -> Option<String> {
+        let grounds = self.shown_grounds();
+        let missing = grounds.with(Standing::Missing).next();
+        self.missing_work().or_else(|| missing.map(|it| it.text.clone()))
+    }
+
+    /// The gap, if no grounds state it.
+    pub(super) fn warning(&self) -> Option<String> {
+        self.missing_work().filter(|_| self.shown_grounds().is_empty())
+    }
+
+    /// Why the sweep has not tried all that it should.
+    pub(super) fn missing_work(&self) -> Option<String> {
+        if self.sweep.operations() == 0 && self.sweep.survey().changed_paths == 0 {
             return Some("the command changes no file: give it work, and any input by sh -c 'COMMAND < FILE'".to_owned());
         }
         if self.runs.is_empty() {
-            return Some("these faults can strike at no point: add others to --faults".to_owned());
+            return Some("these faults apply to no point: add others to --faults".to_owned());
         }
         let total = self.report.total();
         let left = (self.runs.len() as u64).saturating_sub(total.seeds);
@@ -121,16 +154,6 @@ impl<'a> Conclusion<'a> {
         Some(printable(&format!("{runs} got no verdict, first {first}: {reason}")).into_owned())
     }
 
-    /// What a pass has shown. If files are unjudged, they may be all that the command changes.
-    pub(super) fn checked(&self) -> Option<String> {
-        let is_clean = self.exit() == Exit::Success && self.points_with(RunResult::Known) == 0;
-        let text = match self.settings.check {
-            Some(_) => "your check passed after each fault",
-            None => "the default check saw no loss of old data; a --check can ask for more",
-        };
-        (is_clean && self.unjudged().is_none()).then(|| text.to_owned())
-    }
-
     /// What even a complete sweep leaves out.
     pub(super) fn bounds(&self) -> Vec<String> {
         let Settings { faults, samples, max_states, file_system, .. } = self.settings;
@@ -164,14 +187,14 @@ impl<'a> Conclusion<'a> {
         self.sweep.points().iter().filter(|it| it.has_untried_states).count() as u64
     }
 
-    /// The files that the default check has let pass for lack of evidence.
-    pub(super) fn unjudged(&self) -> Option<String> {
-        let files = first_of(&Vec::from_iter(self.findings.unjudged_files.keys()))?;
-        Some(format!("only a --check can tell whether a fault harms {files}"))
-    }
-
+    /// A file that has fared worse after another fault is named only for that.
     pub(super) fn repaired(&self) -> Option<String> {
-        let files = first_of(&Vec::from_iter(self.findings.repaired_files.keys()))?;
+        let failures = self.report.failures.iter();
+        let harmed =
+            BTreeSet::from_iter(failures.flat_map(|it| self.findings.harmed_files(&it.signature)));
+        let files = first_of(self.findings.repaired_files.keys().filter(|file| {
+            !harmed.contains(file.as_str()) && !self.findings.unjudged_files.contains_key(*file)
+        }))?;
         Some(format!("after a fault, it takes a second run of the command to restore {files}"))
     }
 
@@ -188,9 +211,19 @@ impl<'a> Conclusion<'a> {
         self.pairs_with(result).map(|pair| pair.fault).collect()
     }
 
+    /// The runs in which a fault has had an effect.
     pub(super) fn runs_of(&self, fault: PointFault) -> u64 {
-        let done = self.runs.iter().filter(|(_, result)| *result != RunResult::NotRun);
+        let done = self
+            .runs
+            .iter()
+            .filter(|(_, result)| !matches!(result, RunResult::NotRun | RunResult::NoEffect));
         done.filter(|(pair, _)| pair.fault == fault).count() as u64
+    }
+
+    /// The faults that have had an effect, each with the number of such runs.
+    pub(super) fn injected(&self) -> impl Iterator<Item = (PointFault, u64)> {
+        let all = self.settings.faults.iter().map(|fault| (*fault, self.runs_of(*fault)));
+        all.filter(|(_, runs)| *runs > 0)
     }
 
     pub(super) fn pairs_with(&self, result: RunResult) -> impl Iterator<Item = &Pair> {
@@ -207,20 +240,15 @@ impl<'a> Conclusion<'a> {
             rows[pair.point].runs.push(Run {
                 seed: pair.seed,
                 fault: pair.fault.name().to_owned(),
+                variant: pair.variant().map(|it| it.name().to_owned()),
                 in_recovery: pair.in_recovery.as_ref().map(ToString::to_string),
                 result: *result,
             });
         }
         Grid {
             command: command_line(&self.settings.command),
-            verdict: format!("{}: {}", self.verdict(), self.result()),
-            notes: self
-                .gap()
-                .into_iter()
-                .chain(self.bounds())
-                .chain(self.repaired())
-                .chain(self.unjudged())
-                .collect(),
+            verdict: self.verdict_line(Paint::new(false)),
+            notes: self.warning().into_iter().chain(self.bounds()).chain(self.repaired()).collect(),
             faults: self.settings.faults.iter().map(|it| it.name().to_owned()).collect(),
             rows,
         }
@@ -238,6 +266,9 @@ impl<'a> Conclusion<'a> {
             "points_with_untried_states": self.points_with_untried_states(),
             "repaired_files": Vec::from_iter(self.findings.repaired_files.keys()),
             "unjudged_files": Vec::from_iter(self.findings.unjudged_files.keys()),
+            "unjudged_runs": self.pairs_with(RunResult::Unjudged).count(),
+            "stale_locks": Vec::from_iter(self.findings.stale_locks.keys()),
+            "injected": BTreeMap::from_iter(self.injected().map(|(fault, runs)| (fault.name(), runs))),
             "samples": self.settings.samples,
             "disk_states": self.settings.max_states,
             "file_system": self.settings.file_system,
@@ -246,8 +277,13 @@ impl<'a> Conclusion<'a> {
     }
 }
 
-fn first_of(files: &[&String]) -> Option<String> {
+/// `None` if there are none.
+pub(super) fn first_of<'a>(files: impl IntoIterator<Item = &'a String>) -> Option<String> {
+    let files = Vec::from_iter(files);
     let named = Vec::from_iter(files.iter().take(MAX_NAMED_FILES).map(shell_path));
-    let rest = if files.len() > named.len() { " and others" } else { "" };
-    (!files.is_empty()).then(|| named.join(", ") + rest)
+    let rest = match files.len() - named.len() {
+        0 => String::new(),
+        others => format!(" and {}", plural(others as u64, "other")),
+    };
+    (!files.is_empty()).then(|| named.join(", ") + &rest)
 }

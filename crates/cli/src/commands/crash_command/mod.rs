@@ -3,6 +3,7 @@
 mod args;
 mod conclusion;
 pub(super) mod failure;
+mod grounds;
 mod output_folder;
 mod reporter;
 
@@ -88,13 +89,15 @@ fn run_campaign(
     let conclude = |report: &Report| {
         let conclusion = reporter.conclusion(report);
         own_exit.set(conclusion.exit());
-        write_page(&page, &sweep_page(&conclusion.grid(), &report.failures, &options.out))
+        let grounds = conclusion.shown_grounds();
+        write_page(&page, &sweep_page(&conclusion.grid(), &grounds, &report.failures, &options.out))
     };
     let repeated = args.repeated();
     let extras = Extras {
         repeated: &repeated,
         show: &conclude,
         findings: Some(findings),
+        grounds: &|report| reporter.conclusion(report).shown_grounds(),
         ..Default::default()
     };
     let names = vec![sweep.cluster().name().to_owned()];

@@ -7,10 +7,9 @@ use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::grid::{Grid, RunResult};
 use quorate_cli_core::campaign::junit::{self, Element, Problem, Suite};
 use quorate_cli_core::campaign::{
-    CampaignFindings, Reporter, known_failure_lines, mark_warnings, unmet_requests,
+    CampaignFindings, Reporter, ground_rows, known_failure_lines, mark_warnings, unmet_requests,
 };
-use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
+use quorate_cli_core::flag_value_parsers::{RoundedNanos, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::Seed;
 use quorate_engine::campaign::{Finding, Investigation, Report};
@@ -23,6 +22,8 @@ use super::conclusion::Conclusion;
 use super::failure;
 
 const MAX_HARMED_FILES_LISTED: usize = 3;
+const LABEL_WIDTH: usize = 9;
+const WIDTH: usize = 100;
 
 pub(super) struct CrashReporter<'a> {
     pub(super) sweep: &'a Sweep,
@@ -87,7 +88,7 @@ impl Reporter<Cluster> for CrashReporter<'_> {
         for fault in &self.settings.faults {
             cases.insert(fault.name().to_owned(), problem_of(*fault, &conclusion, report));
         }
-        let gap = conclusion.gap().map(|text| Problem { element: Element::Error, text });
+        let gap = conclusion.missing_work().map(|text| Problem { element: Element::Error, text });
         cases.insert("the sweep is complete".to_owned(), gap);
         vec![Suite::new(&report.scenarios[0], cases)]
     }
@@ -97,11 +98,14 @@ impl Reporter<Cluster> for CrashReporter<'_> {
         let total = report.total();
         let mut text = String::new();
         if total.seeds > 0 {
-            text += &self.rows("ran", self.work(&conclusion, report));
+            text += &self.rows("ran", [effort(report)]);
             text += &self.rows("bounds", conclusion.bounds());
             text += &self.rows("repaired", conclusion.repaired());
-            text += &self.rows("unjudged", conclusion.unjudged());
-            text += &self.rows("checked", conclusion.checked());
+            for (label, line) in
+                ground_rows(&conclusion.shown_grounds(), WIDTH - LABEL_WIDTH, self.paint)
+            {
+                text += &self.rows(label, [line]);
+            }
             text += &self.rows("found", failure_lines(&conclusion, report));
             text += &self.rows("known", known_failure_lines(&total));
             for list in unmet_requests(&total) {
@@ -109,14 +113,10 @@ impl Reporter<Cluster> for CrashReporter<'_> {
             }
             text += &self.rows("page", [shell_path(self.page)]);
         }
-        text += &self.rows("warning", mark_warnings(&total).into_iter().chain(conclusion.gap()));
+        text +=
+            &self.rows("warning", mark_warnings(&total).into_iter().chain(conclusion.warning()));
         text += &self.rows("next", resume.map(|command| format!("to continue: {command}")));
-        let verdict = match conclusion.exit() {
-            Exit::Success => self.paint.bold_green(conclusion.verdict()),
-            Exit::Violation => self.paint.bold_red(conclusion.verdict()),
-            _ => self.paint.yellow(conclusion.verdict()),
-        };
-        format!("{text}{verdict}: {}", conclusion.result())
+        text + &conclusion.verdict_line(self.paint)
     }
 }
 
@@ -135,19 +135,16 @@ impl CrashReporter<'_> {
     /// Lines of the summary, with a label beside the first.
     fn rows(&self, label: &str, lines: impl IntoIterator<Item = String>) -> String {
         let rows = [label].into_iter().chain(std::iter::repeat("")).zip(lines);
-        rows.map(|(label, line)| self.paint.bold(format!("{label:<9}")) + &line + "\n").collect()
+        rows.map(|(label, line)| self.paint.bold(format!("{label:<LABEL_WIDTH$}")) + &line + "\n")
+            .collect()
     }
+}
 
-    fn work(&self, conclusion: &Conclusion<'_>, report: &Report) -> [String; 2] {
-        let total = report.total();
-        let faults = self.settings.faults.iter();
-        let runs = faults.map(|it| format!("{} {}", it.name(), count(conclusion.runs_of(*it))));
-        let processor_time = RoundedNanos(total.cpu_ns);
-        [
-            format!("{}: {}", plural(total.seeds, "run"), Vec::from_iter(runs).join(", ")),
-            format!("in {} ({processor_time} of processor time)", RoundedNanos(report.wall_ns)),
-        ]
-    }
+fn effort(report: &Report) -> String {
+    let total = report.total();
+    let runs = plural(total.seeds, "run");
+    let processor_time = RoundedNanos(total.cpu_ns);
+    format!("{runs} in {} ({processor_time} of processor time)", RoundedNanos(report.wall_ns))
 }
 
 fn failure_lines(conclusion: &Conclusion<'_>, report: &Report) -> Vec<String> {
@@ -202,8 +199,10 @@ fn problem_of(fault: PointFault, conclusion: &Conclusion<'_>, report: &Report) -
         "it was not tried at all of its points"
     } else if has(RunResult::Known) {
         "it has known failures"
+    } else if has(RunResult::Unjudged) {
+        "some of its runs could not be judged"
     } else if conclusion.runs_of(fault) == 0 {
-        "it had no run"
+        if has(RunResult::NoEffect) { "it had no effect" } else { "it had no run" }
     } else {
         return None;
     };

@@ -38,6 +38,21 @@ pub(super) struct Results {
     pub(super) summary: Value,
 }
 
+impl Results {
+    /// The text of the grounds that have this condition and this standing.
+    pub(super) fn grounds(&self, condition: &str, standing: &str) -> String {
+        let all = self.summary["grounds"].as_array().into_iter().flatten();
+        let meant = all.filter(|it| it["condition"] == condition && it["standing"] == standing);
+        Vec::from_iter(meant.filter_map(|it| it["text"].as_str())).join("\n")
+    }
+
+    /// All runs of the grid.
+    pub(super) fn runs(&self) -> impl Iterator<Item = &Value> {
+        let rows = self.summary["grid"].as_array().into_iter().flatten();
+        rows.filter_map(|row| row["runs"].as_array()).flatten()
+    }
+}
+
 /// Like [`crash`], which has to end with this exit code.
 #[track_caller]
 pub(super) fn results(folder: &Workdir, flags: &[&str], exit_code: i32) -> Results {

@@ -73,7 +73,11 @@ fn the_command_sees_its_empty_folder_out() {
     let folder = require!(project(r#"[ "$(echo out/*)" = "out/*" ] && echo new > out/new"#));
     std::fs::create_dir(folder.join("out")).unwrap();
     for _ in 0..2 {
-        results(&folder, &FLAGS, 0);
+        results(
+            &folder,
+            &["--faults", "kill", "--check", "test ! -s out/new || grep -q new out/new"],
+            0,
+        );
     }
 }
 

@@ -59,7 +59,7 @@ fn many_siblings_are_sampled_and_the_file_beside_them_is_not() {
             folder.write(&format!("src/app/mod{letter}.py"), SECRET);
             folder.write(&format!("src/zone{letter}/main.py"), SECRET);
         }
-        let sweep = run_sweep(&folder, "--faults kill", Some("true"), 0);
+        let sweep = run_sweep(&folder, "--faults kill", Some("test -s pyproject.toml"), 0);
         let last = format!("src/zone{last}/main.py");
         for path in ["src/app/moda.py", "pyproject.toml", "src/data.txt", &last] {
             assert!(sweep.points().contains(&&*format!("write {path}")), "{:?}", sweep.points());
@@ -73,7 +73,7 @@ fn many_siblings_are_sampled_and_the_file_beside_them_is_not() {
 fn a_file_that_existed_is_not_lost_among_new_ones() {
     let folder =
         require!(project("for f in a b c d e f data g h i j k l m; do echo new >>$f; done"));
-    let sweep = run_sweep(&folder, "--faults kill --samples 2", Some("true"), 0);
+    let sweep = run_sweep(&folder, "--faults kill --samples 2", Some("test -s data"), 0);
     assert_eq!(sweep.points(), ["create a", "write a", "write data", "create m", "write m"]);
 }
 

@@ -76,6 +76,7 @@ fn what_fails_without_a_fault_is_a_usage_error() {
         crash_command(&folder, &[], &["sh", "-c", "echo 'Overwrite?'; read answer"]),
         crash_command(&folder, &["--timeout", "1s"], &["sleep", "5"]),
         crash(&folder, &["--check", "grep -q never data"]),
+        crash(&folder, &["--read", "grep never data"]),
     ];
     assert_snapshot!(transcript(runs.map(Run::expect_refusal)));
     assert!(!folder.join("out").exists());
@@ -97,6 +98,8 @@ fn bad_flags_are_refused() {
         "crash --file-system zfs -- true",
         "crash --disk-states 0 -- true",
         "crash --check= -- true",
+        "crash --read= -- true",
+        "crash --read ls --check ls -- true",
         "crash --resume -- true",
     ];
     assert_snapshot!(refusals(&Workdir::new(), &commands));
@@ -108,7 +111,7 @@ fn each_fault_is_a_case_for_junit_however_it_is_spelt() {
     let flags = ["--faults", "crash,ctrl-c,disk_full", "--check", "test -s data", "--junit=r.xml"];
     crash(&folder, &flags).expect_code(1);
     let xml = folder.read("r.xml");
-    for part in ["failures=\"2\" errors=\"0\"", "\"kill\">", "\"disk-full\">", "\"ctrl-c\"/>"] {
+    for part in ["failures=\"2\" errors=\"0\"", "\"kill\">", "\"disk-full\">", "it had no effect"] {
         assert!(xml.contains(part), "{part}\n{xml}");
     }
 }
@@ -121,7 +124,6 @@ fn a_known_failure_is_counted_and_rules_nothing_out() {
     let known = ["--known-failure", found.failures[0]["violation"].as_str().unwrap()];
     let run = crash(&folder, &[&flags[..], &known].concat()).expect_code(0);
     assert!(run.stdout.contains("passed: only known failures"), "{run}");
-    assert!(!run.stdout.contains("\nchecked "), "{run}");
 }
 
 #[test]
@@ -173,13 +175,4 @@ fn a_refusal_after_a_fault_prevents_a_pass_and_hides_no_failure() {
     }
     let replay = folder.run(&format!("replay {}", faulty.failures[0]["repro"].as_str().unwrap()));
     assert!(replay.stdout.contains("does not prove a fix"), "{replay}");
-}
-
-#[test]
-fn a_pass_claims_nothing_if_a_file_is_unjudged() {
-    for (script, is_judged) in [(ATOMIC, true), ("echo a >> data; echo b >> data", false)] {
-        let run = crash(&require!(project(script)), &["--faults", "kill"]).expect_code(0);
-        assert_eq!(run.stdout.contains("\nchecked "), is_judged, "{run}");
-        assert_eq!(run.stdout.contains("\nunjudged "), !is_judged, "{run}");
-    }
 }

@@ -7,7 +7,7 @@ use super::comparison::{Comparison, Versions};
 use super::contents::Contents;
 use super::conventions::is_named_after;
 
-/// A number or a word of this length may stand in a log by chance.
+/// A number or a word of this length may stand in any file by chance.
 const MAX_CHANCE_MATCH_BYTES: usize = 8;
 
 pub(super) struct Backups<'a> {
@@ -52,8 +52,13 @@ impl<'a> Backups<'a> {
     }
 }
 
+/// Whether a user could get the file's data back from another.
+pub(super) fn has_backup(files: Comparison<'_>, path: &Path) -> bool {
+    Backups::new(files).has_copy_of(path) || has_likely_backup(files, path)
+}
+
 /// Whether a file that is no exact copy may still have the data.
-pub(super) fn has_likely_backup(files: Comparison<'_>, path: &Path) -> bool {
+fn has_likely_backup(files: Comparison<'_>, path: &Path) -> bool {
     let history = &files.reference.once.history;
     let mut relatives = history.paths().filter(|other| {
         history.of(path).new_names.contains(*other)
@@ -75,10 +80,9 @@ fn may_back_up(files: Comparison<'_>, backup: &Path, path: &Path) -> bool {
 /// As in an archive or a journal, or in a file that was moved away and has grown since.
 fn is_within_new_file(files: Comparison<'_>, path: &Path) -> bool {
     let old = files.reference.before(path).head();
-    let new_files = files.found.files.paths().filter(|it| !files.reference.before(it).exists());
-    let mut holders = new_files
-        .filter(|it| old.len() > MAX_CHANCE_MATCH_BYTES || !files.reference.is_incidental(it));
-    holders.any(|it| memchr::memmem::find(&files.found.at(it).head(), &old).is_some())
+    let mut new_files = files.found.files.paths().filter(|it| !files.reference.before(it).exists());
+    old.len() > MAX_CHANCE_MATCH_BYTES
+        && new_files.any(|it| memchr::memmem::find(&files.found.at(it).head(), &old).is_some())
 }
 
 fn checksum(contents: &Contents) -> u32 {

@@ -1,5 +1,6 @@
 //! The files that a fault has left, beside those before and after an undisturbed run.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::contents::{Contents, Words};
@@ -40,6 +41,17 @@ impl<'a> Comparison<'a> {
         }
     }
 
+    /// The paths that the fault or an undisturbed run has left changed.
+    pub(super) fn paths(self) -> BTreeSet<&'a Path> {
+        self.found.files.paths().chain(self.reference.once.end.files.paths()).collect()
+    }
+
+    /// Whether all files together are as before the command, or as after it.
+    pub(super) fn is_before_or_after(self) -> bool {
+        self.found.files.paths().next().is_none()
+            || self.found.has_files(&self.reference.once.end.files)
+    }
+
     /// Whether a file has none, or only a part, of what the command puts into it.
     pub(super) fn is_unfinished(self, path: &Path) -> bool {
         let Versions { before, after, found } = self.versions(path);
@@ -52,6 +64,11 @@ impl<'a> Comparison<'a> {
             self.found.files.get(path).is_some()
                 && self.reference.once.end.files.get(path).is_none()
         })
+    }
+
+    /// The leftovers that did not exist before the command.
+    pub(super) fn new_leftovers(self) -> impl Iterator<Item = &'a Path> {
+        self.leftovers().filter(move |path| self.found.files.original(path).is_none())
     }
 
     /// The files that have got new contents, apart from logs and the like.

@@ -5,7 +5,10 @@
 
 use std::path::Path;
 
-use super::backups::has_likely_backup;
+use quorate_history::user_text::shell_word;
+use quorate_linux::changed_files::FileKind;
+
+use super::backups::has_backup;
 use super::comparison::{Comparison, Versions};
 use super::finding::Verdict;
 use super::reference::{Observation, Reference};
@@ -15,6 +18,10 @@ pub(super) const NOISE_BYTES: u64 = 32;
 /// An edit keeps at least this share of a file's words. A log that starts anew keeps less, even if it
 /// has the same keys with new values.
 const EDIT_KEEPS_PERCENT: usize = 75;
+/// A file that is rebuilt has at least this share of its usual length.
+const REBUILT_PERCENT: u64 = 90;
+/// A program marks its start with one file or two, and may leave any number of temporary ones.
+const MAX_MARKS: usize = 8;
 
 #[derive(Clone, Copy)]
 pub(super) enum Damage {
@@ -44,23 +51,71 @@ impl Damage {
         path: &Path,
         second_run: &Observation,
     ) -> Option<Verdict> {
-        if has_likely_backup(files, path) || files.reference.is_expendable(path) {
+        let reference = files.reference;
+        // A backup helps only if the command stops and spares it, so that its user can put it back.
+        // One that goes on without the data tells nobody to look for them.
+        let can_be_put_back = !reference.has_worked(second_run)
+            && has_backup(Comparison { reference, found: second_run }, path);
+        if can_be_put_back || reference.is_expendable(path) {
             return Some(Verdict::Undecided);
         }
-        match self {
+        let verdict = match self {
             Damage::Fragment => judge_fragment(files, path, second_run),
             Damage::Torn => judge_torn(files, path, second_run),
             Damage::UnfinishedAppend => judge_append(files, path, second_run),
             Damage::Replaced => judge_text(files, path, second_run),
-        }
+        }?;
+        let is_rebuilt = verdict == Verdict::Lost && is_rebuilt(files, path, second_run);
+        Some(if is_rebuilt { Verdict::Repaired } else { verdict })
     }
+}
+
+/// Whether the command makes the file anew after any unclean end, even if it is intact. Stores do so
+/// with headers and indexes, which have no data then, however they look.
+pub(super) fn is_rebuilt(files: Comparison<'_>, path: &Path, second_run: &Observation) -> bool {
+    let reference = files.reference;
+    let versions = files.versions(path);
+    let full_bytes = versions.after.len() * REBUILT_PERCENT / 100;
+    let left = second_run.at(path);
+    let marks = marks_of_unclean_end(files, path);
+    if marks.is_empty() || left.is_blank() || left.len() < full_bytes {
+        return false;
+    }
+    let runs = reference.run_after(&marks.join("; ")).zip(reference.varied());
+    runs.is_some_and(|(unclean, varied)| {
+        let rebuilt = unclean.end.at(path);
+        reference.has_worked(&unclean.end)
+            && rebuilt.len() >= full_bytes
+            && !versions.kept_words().also_in(&varied.end.at(path)).not_in(&rebuilt).is_empty()
+    })
+}
+
+/// Lines for the shell that give undisturbed files the signs of this interruption: its leftovers,
+/// and the lack of a small file that a clean end puts back.
+fn marks_of_unclean_end(files: Comparison<'_>, damaged: &Path) -> Vec<String> {
+    let added = files.new_leftovers().map(|path| match files.found.files.get(path) {
+        Some(version) if version.kind == FileKind::Folder => {
+            format!("command -p mkdir {}", shell_word(path))
+        }
+        _ => format!("true >{}", shell_word(path)),
+    });
+    let removed = files.found.files.paths().filter(|path| {
+        let Versions { before, after, found } = files.versions(path);
+        *path != damaged
+            && before.exists()
+            && after.exists()
+            && !found.exists()
+            && after.len() < NOISE_BYTES
+    });
+    let removed = removed.map(|path| format!("command -p rm -f {}", shell_word(path)));
+    removed.chain(added).take(MAX_MARKS).collect()
 }
 
 fn judge_fragment(files: Comparison<'_>, path: &Path, second_run: &Observation) -> Option<Verdict> {
     let reference = files.reference;
     let Versions { before, after, found } = files.versions(path);
     let without = reference.without(path)?;
-    if may_have_moved_data(files, path, &without.end) {
+    if may_have_moved_data(files, path, &without.end, second_run) {
         return Some(Verdict::Undecided);
     }
     let from_scratch = without.end.at(path);
@@ -91,7 +146,12 @@ fn judge_fragment(files: Comparison<'_>, path: &Path, second_run: &Observation) 
 }
 
 /// A store empties its log when the records are in another file, and then fills it with new ones.
-fn may_have_moved_data(files: Comparison<'_>, path: &Path, without: &Observation) -> bool {
+fn may_have_moved_data(
+    files: Comparison<'_>,
+    path: &Path,
+    without: &Observation,
+    second_run: &Observation,
+) -> bool {
     let old = files.reference.before(path).words();
     let old_count = old.distinct();
     let kept_count = old.also_in(&files.reference.after(path)).distinct();
@@ -106,8 +166,31 @@ fn may_have_moved_data(files: Comparison<'_>, path: &Path, without: &Observation
         let is_data = !files.reference.is_incidental(other);
         // Records with many fields can look like an edit, so that only raises the bar.
         let is_likely = if is_edited { is_synced && is_data } else { is_synced || is_data };
-        is_likely && may_depend && found != before && !found.is_blank()
+        is_likely
+            && may_depend
+            && found != before
+            && !found.is_blank()
+            && !is_mere_backup(files, other, path, second_run)
     })
+}
+
+/// Whether `other` is a plain copy of a file, or is made from it anew by each run. The second run has
+/// had its chance to use that.
+fn is_mere_backup(
+    files: Comparison<'_>,
+    other: &Path,
+    path: &Path,
+    second_run: &Observation,
+) -> bool {
+    let reference = files.reference;
+    let copy = files.found.at(other);
+    copy == reference.before(path)
+        || copy == reference.after(path)
+        || reference.after(other).exists()
+            && second_run.at(other) != copy
+            && reference
+                .with_empty(path)
+                .is_some_and(|run| run.end.at(other) == second_run.at(other))
 }
 
 /// Stores overwrite pages in an order that is safe, so a mixture alone proves nothing.
@@ -121,7 +204,11 @@ fn judge_torn(files: Comparison<'_>, path: &Path, second_run: &Observation) -> O
 }
 
 /// Plain text has no free pages or spare copies, so each word of its data has to come back.
-fn judge_text(files: Comparison<'_>, path: &Path, second_run: &Observation) -> Option<Verdict> {
+pub(super) fn judge_text(
+    files: Comparison<'_>,
+    path: &Path,
+    second_run: &Observation,
+) -> Option<Verdict> {
     let reference = files.reference;
     let versions = files.versions(path);
     let left = second_run.at(path);
@@ -134,7 +221,8 @@ fn judge_text(files: Comparison<'_>, path: &Path, second_run: &Observation) -> O
         .also_in(&reference.varied()?.end.at(path))
         .also_in(&reference.twice()?.end.at(path))
         .not_in(&without.end.at(path));
-    let is_lost = !data.not_in(&left).is_empty() && !may_have_moved_data(files, path, &without.end);
+    let is_lost = !data.not_in(&left).is_empty()
+        && !may_have_moved_data(files, path, &without.end, second_run);
     Some(if is_lost { Verdict::Lost } else { Verdict::Undecided })
 }
 

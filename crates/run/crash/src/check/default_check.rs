@@ -1,20 +1,23 @@
 //! The user's data must not be lost: a file that existed is as before or as after, or a second run puts
-//! it right. And a command that exits with 0 has done its work.
+//! it right. A command that exits with 0 has done its work. And after any fault it works again.
 
 use std::cell::LazyCell;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::iter;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+use quorate_linux::fault_points::{FileOperation, PointFault};
 
 use super::backups::Backups;
 use super::comparison::{Comparison, Versions};
 use super::damaged_file::{self, Damage};
 use super::error_handling::ErrorHandling;
-use super::finding::{Finding, FindingKind, Pass, Step, Verdict};
+use super::finding::{Finding, FindingKind, Pass, SecondRun, Step, Verdict};
 use super::reference::{Observation, Reference};
 use super::removed_file::{self, Removal};
-use super::{undone_metadata, undone_work};
+use super::retries::Retries;
+use super::{is_error, second_run, undone_metadata, undone_work};
 
 /// Each takes a run of the command. A mistake that damages many files shows in the first few.
 const MAX_EXAMINED_FILES: usize = 3;
@@ -22,17 +25,28 @@ const MAX_EXAMINED_FILES: usize = 3;
 #[derive(Clone)]
 pub(crate) struct DefaultCheck {
     reference: Arc<Reference>,
+    fault: PointFault,
     /// `None` if the fault is no error of a call.
     error: Option<ErrorHandling>,
+    /// The point at which another run's kill leaves the same files.
+    same_kill: Option<usize>,
     /// What the fault has left, while the second run goes on.
     pending: Option<(Observation, Suspects)>,
 }
 
 #[derive(Clone)]
 struct Suspects {
+    fault: PointFault,
     damaged: VecDeque<(PathBuf, Damage)>,
     examined_files: usize,
+    /// The damaged files about which the last attempt has decided nothing.
+    still_damaged: VecDeque<(PathBuf, Damage)>,
+    /// The files whose bytes tell nothing.
+    unknown: Vec<PathBuf>,
     removal: Option<Removal>,
+    retries: Retries,
+    /// After a loss that the user has set aside, it is no news that the second run fails.
+    has_found_loss: bool,
     /// The result if they are all cleared.
     pass: Pass,
 }
@@ -54,8 +68,14 @@ enum FileState {
 }
 
 impl DefaultCheck {
-    pub(super) fn new(reference: Arc<Reference>, error: Option<ErrorHandling>) -> DefaultCheck {
-        DefaultCheck { reference, error, pending: None }
+    pub(super) fn new<'a>(
+        reference: Arc<Reference>,
+        fault: PointFault,
+        log: impl Iterator<Item = &'a FileOperation>,
+        same_kill: Option<usize>,
+    ) -> DefaultCheck {
+        let error = is_error(fault).then(|| ErrorHandling::new(&reference, &Vec::from_iter(log)));
+        DefaultCheck { reference, fault, error, same_kill, pending: None }
     }
 
     pub(super) fn advance(&mut self, observed: Observation) -> Step {
@@ -72,17 +92,24 @@ impl DefaultCheck {
         {
             return Step::Failed(finding);
         }
-        let suspects = Suspects::among(files, pass);
-        if suspects.damaged.is_empty() && suspects.removal.is_none() {
+        let mut suspects = Suspects::among(files, self.fault, pass);
+        let step = if !suspects.damaged.is_empty() || suspects.removal.is_some() {
+            // Stored failures rely on nothing coming before this run.
+            Step::Run(reference.command.clone())
+        } else if files.is_before_or_after() {
             return Step::Passed(suspects.pass);
-        }
+        } else if let Some(point) = self.same_kill.filter(|_| !observed.ending.is_success()) {
+            return Step::Passed(Pass { second_run: SecondRun::Shared(point), ..Pass::default() });
+        } else {
+            suspects.retries.begin()
+        };
         self.pending = Some((observed, suspects));
-        Step::Run(reference.command.clone())
+        step
     }
 }
 
 impl Suspects {
-    fn among(files: Comparison<'_>, mut pass: Pass) -> Suspects {
+    fn among(files: Comparison<'_>, fault: PointFault, mut pass: Pass) -> Suspects {
         let reference = files.reference;
         let backups = LazyCell::new(|| Backups::new(files));
         let others = OtherFiles {
@@ -90,30 +117,54 @@ impl Suspects {
             has_new_data: files.with_new_data().nth(1).is_some(),
         };
         let mut damaged = Vec::new();
+        let mut unknown = Vec::new();
         let mut removed = Vec::new();
-        let paths = files.found.files.paths().chain(reference.once.end.files.paths());
-        for path in BTreeSet::from_iter(paths) {
+        for path in files.paths() {
             match state_of(files, path, others) {
                 FileState::Sound => {}
-                FileState::Unknown => _ = pass.undecided.insert(path.to_owned()),
+                FileState::Unknown => unknown.push(path.to_owned()),
                 FileState::Removed if backups.has_copy_of(path) => {}
-                // Nothing is lost, but the user may have to find the copy and put it back by hand.
-                FileState::Damaged(_) if backups.has_copy_of(path) => {
-                    pass.undecided.insert(path.to_owned());
-                }
                 FileState::Removed => removed.push(path),
                 FileState::Damaged(damage) => damaged.push((path.to_owned(), damage)),
             }
         }
-        damaged
-            .sort_by_key(|(path, _)| (!reference.is_wanted(path), reference.is_incidental(path)));
+        damaged.sort_by_cached_key(|(path, _)| {
+            (backups.has_copy_of(path), !reference.is_wanted(path), reference.is_incidental(path))
+        });
         let removal = removed_file::find(files, removed, &mut pass);
-        Suspects { damaged: damaged.into(), examined_files: 0, removal, pass }
+        Suspects {
+            fault,
+            damaged: damaged.into(),
+            examined_files: 0,
+            still_damaged: VecDeque::new(),
+            unknown,
+            removal,
+            retries: Retries::new(&reference.command, files),
+            has_found_loss: false,
+            pass,
+        }
     }
 
     /// Stops at the first file that is lost. A further call goes on with the others.
     fn judge(&mut self, files: Comparison<'_>, second_run: &Observation) -> Step {
-        let pass = &mut self.pass;
+        if let Some(attempt) = self.retries.after_preparation() {
+            return attempt;
+        }
+        if let Some(finding) = self.find_loss(files, second_run) {
+            self.has_found_loss = true;
+            return Step::Failed(finding);
+        }
+        let step = if self.has_found_loss {
+            None
+        } else if files.reference.has_worked(second_run) {
+            self.judge_success(files, second_run).map(Step::Failed)
+        } else {
+            self.judge_failure(files, second_run)
+        };
+        step.unwrap_or_else(|| Step::Passed(self.conclude(files.reference, second_run)))
+    }
+
+    fn find_loss(&mut self, files: Comparison<'_>, second_run: &Observation) -> Option<Finding> {
         while let Some((path, damage)) = self.damaged.pop_front() {
             let verdict = if damaged_file::is_restored(files.reference, &path, second_run) {
                 Some(Verdict::Repaired)
@@ -124,21 +175,74 @@ impl Suspects {
                 None
             };
             match verdict.unwrap_or(Verdict::Undecided) {
-                Verdict::Lost => return data_lost(files, &path, &[], second_run),
-                Verdict::Repaired => pass.repaired.insert(path),
-                Verdict::Undecided => pass.undecided.insert(path),
-            };
-        }
-        if let Some(removal) = self.removal.take() {
-            match removal.judge(files.reference, second_run) {
-                Verdict::Lost => {
-                    return data_lost(files, &removal.path, &removal.copies, second_run);
-                }
-                Verdict::Repaired => pass.repaired.extend(removal.copies),
-                Verdict::Undecided => pass.undecided.extend(removal.copies),
+                Verdict::Lost => return Some(data_lost(files, &path, &[], second_run)),
+                Verdict::Repaired => _ = self.pass.repaired.insert(path),
+                Verdict::Undecided => self.still_damaged.push_back((path, damage)),
             }
         }
-        Step::Passed(std::mem::take(pass))
+        let removal = self.removal.take()?;
+        match removal.judge(files.reference, second_run) {
+            Verdict::Lost => {
+                return Some(data_lost(files, &removal.path, &removal.copies, second_run));
+            }
+            Verdict::Repaired => self.pass.repaired.extend(removal.copies),
+            Verdict::Undecided => self.pass.undecided.extend(removal.copies),
+        }
+        None
+    }
+
+    fn judge_success(
+        &mut self,
+        files: Comparison<'_>,
+        second_run: &Observation,
+    ) -> Option<Finding> {
+        self.pass.second_run = SecondRun::Works;
+        self.pass.stale_locks = self.retries.removed_locks();
+        if let Some(path) = second_run::destroyed_file(files, second_run) {
+            let harmed = Comparison { found: second_run, ..files }.harmed(path);
+            return Some(Finding::new(FindingKind::LostInSecondRun, vec![harmed], None));
+        }
+        // Hardly any installer or compiler syncs what it can make again, and nobody expects it to.
+        if self.fault == PointFault::PowerLoss {
+            return None;
+        }
+        let mut unknown = self.unknown.iter();
+        let path = unknown.find(|path| second_run::trusts_fragment(files, path, second_run))?;
+        self.has_found_loss = true;
+        Some(data_lost(files, path, &[], second_run))
+    }
+
+    fn judge_failure(&mut self, files: Comparison<'_>, second_run: &Observation) -> Option<Step> {
+        let ending = &second_run.ending;
+        let is_usual =
+            files.reference.twice().is_none_or(|run| run.end.ending.status == ending.status);
+        if (!is_usual || self.retries.has_locks())
+            && let Some(preparation) = self.retries.prepare_next()
+        {
+            self.damaged = std::mem::take(&mut self.still_damaged);
+            self.examined_files = 0;
+            return Some(preparation);
+        }
+        if is_usual {
+            return None;
+        }
+        if second_run::may_refuse(files) {
+            self.pass.second_run = SecondRun::Refuses;
+            return None;
+        }
+        Some(Step::Failed(Finding::new(FindingKind::NoLongerWorks, Vec::new(), Some(ending))))
+    }
+
+    fn conclude(&mut self, reference: &Reference, second_run: &Observation) -> Pass {
+        let mut pass = std::mem::take(&mut self.pass);
+        pass.undecided.extend(self.still_damaged.drain(..).map(|(path, _)| path));
+        for path in self.unknown.drain(..) {
+            match damaged_file::is_restored(reference, &path, second_run) {
+                true => pass.repaired.insert(path),
+                false => pass.undecided.insert(path),
+            };
+        }
+        pass
     }
 }
 
@@ -202,11 +306,8 @@ fn data_lost(
     path: &Path,
     copies: &[PathBuf],
     second_run: &Observation,
-) -> Step {
+) -> Finding {
     let paths = iter::once(path).chain(copies.iter().map(PathBuf::as_path));
-    Step::Failed(Finding {
-        kind: FindingKind::DataLost,
-        files: paths.map(|path| files.harmed(path)).collect(),
-        ending: Some(second_run.ending.clone()),
-    })
+    let harmed = paths.map(|path| files.harmed(path)).collect();
+    Finding::new(FindingKind::DataLost, harmed, Some(&second_run.ending))
 }

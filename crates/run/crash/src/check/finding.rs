@@ -3,17 +3,23 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use quorate_engine::Nanos;
 use quorate_linux::changed_files::FileBytes;
 use quorate_linux::kernel::ExitStatus;
+
+use crate::report::WrongLine;
 
 pub(crate) enum Step {
     Passed(Pass),
     /// The check goes on when this program has run in the caller's folder and environment.
     Run(Vec<String>),
+    /// The check goes on after this time.
+    Wait(Nanos),
     Failed(Finding),
 }
 
 /// What the default check makes of one suspect file.
+#[derive(PartialEq, Eq)]
 pub(super) enum Verdict {
     Repaired,
     Undecided,
@@ -27,11 +33,20 @@ pub(crate) struct Ending {
     pub(crate) status: Option<ExitStatus>,
     /// The lines of both streams.
     pub(crate) output: Vec<String>,
+    /// The positions of those on standard error.
+    pub(crate) lines_on_stderr: BTreeSet<usize>,
 }
 
 impl Ending {
     pub(crate) fn is_success(&self) -> bool {
         self.status.is_some_and(ExitStatus::is_success)
+    }
+
+    /// The lines on standard output that are not blank.
+    pub(crate) fn data_lines(&self) -> impl Iterator<Item = &str> {
+        let lines = self.output.iter().enumerate();
+        let on_stdout = lines.filter(|(position, _)| !self.lines_on_stderr.contains(position));
+        on_stdout.map(|(_, line)| line.as_str()).filter(|line| !line.trim().is_empty())
     }
 }
 
@@ -40,18 +55,48 @@ impl Ending {
 pub(crate) struct Pass {
     /// The files that were damaged until the command ran again.
     pub(crate) repaired: BTreeSet<PathBuf>,
-    /// The files of which only `--check` could tell whether they are sound.
+    /// The files of which the check cannot tell whether they are sound.
     pub(crate) undecided: BTreeSet<PathBuf>,
+    /// A file that has lost all of its data, to which the user's check or reader has not objected.
+    pub(crate) emptied: Option<PathBuf>,
+    /// The locks that had to be removed.
+    pub(crate) stale_locks: Vec<PathBuf>,
+    pub(crate) second_run: SecondRun,
+}
+
+/// What has come of running the command again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum SecondRun {
+    /// It was not needed, or has failed as it does without any fault.
+    #[default]
+    None,
+    /// The kill at this point leaves the same files, and its run makes it.
+    Shared(usize),
+    Works,
+    /// It fails, on files that may be sound.
+    Refuses,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Finding {
     pub(crate) kind: FindingKind,
     /// The first is the one that the finding is about. Any others should have taken over its data.
-    /// A finding of `--check` has none.
+    /// A finding that only has a command's word has none.
     pub(crate) files: Vec<HarmedFile>,
-    /// Of the user's check, or of the command's second run if there was one.
+    /// Of the user's check or reader, or of the command's second run if there was one.
     pub(crate) ending: Option<Ending>,
+    /// What is wrong with the reader's output.
+    pub(crate) lines: Vec<WrongLine>,
+}
+
+impl Finding {
+    pub(super) fn new(
+        kind: FindingKind,
+        files: Vec<HarmedFile>,
+        ending: Option<&Ending>,
+    ) -> Finding {
+        Finding { kind, files, ending: ending.cloned(), lines: Vec::new() }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +105,13 @@ pub(crate) enum FindingKind {
     DataLost,
     /// The command has met an error, and exited with 0 without its work.
     WorkNotDone(Undone),
+    /// The fault has left a file's data whole, and the second run has destroyed them.
+    LostInSecondRun,
+    /// The second run fails, as the command never does without a fault.
+    NoLongerWorks,
+    ReaderFails,
+    /// The reader lacks old or acknowledged data.
+    ReaderLacksData,
     CheckFailed,
     CheckHangs,
 }

@@ -1,10 +1,11 @@
 //! What the command does when nothing disturbs it: its first run, and experiments on demand.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_engine::Nanos;
+use quorate_history::user_text::shell_word;
 use quorate_linux::SHELL;
 use quorate_linux::changed_files::ChangedFiles;
 use quorate_linux::fault_points::FileOperation;
@@ -23,9 +24,21 @@ const OTHER_TIME: Nanos = Nanos::from_secs(400 * 86_400 + 3_661);
 pub(crate) struct Observation {
     pub(crate) ending: Ending,
     pub(crate) files: ChangedFiles,
+    /// The paths that it has looked up, if it has run after a fault.
+    pub(crate) looked_up: BTreeSet<PathBuf>,
 }
 
 impl Observation {
+    /// Whether both have ended in the same way, and with the same files.
+    pub(crate) fn is_like(&self, other: &Observation) -> bool {
+        self.ending.status == other.ending.status && self.has_files(&other.files)
+    }
+
+    pub(super) fn has_files(&self, files: &ChangedFiles) -> bool {
+        self.files.paths().eq(files.paths())
+            && files.paths().all(|path| self.files.get(path) == files.get(path))
+    }
+
     pub(super) fn at(&self, path: &Path) -> Contents {
         Contents(self.files.get(path).and_then(|version| version.bytes().cloned()))
     }
@@ -35,6 +48,11 @@ impl Observation {
 pub(crate) struct UndisturbedRun {
     pub(crate) end: Observation,
     pub(crate) operations: Vec<FileOperation>,
+    pub(crate) mapped_files: BTreeSet<PathBuf>,
+    /// The names of the processes that have outlived the command for too long.
+    pub(crate) killed_programs: BTreeSet<String>,
+    /// Of the commands that have followed it.
+    pub(crate) later: Vec<Ending>,
 }
 
 /// A further run without a fault, from the host's files.
@@ -44,6 +62,20 @@ pub(crate) struct Experiment {
     pub(crate) command: Vec<String>,
     /// How much later it starts. Unless that is zero, it gets other random bytes too.
     pub(crate) delay: Nanos,
+    /// Whether it gets a terminal even if the sweep has none.
+    pub(crate) has_terminal: bool,
+    /// These commands follow it, until one fails.
+    pub(crate) later: Vec<Vec<String>>,
+}
+
+impl Experiment {
+    pub(crate) fn of(command: Vec<String>) -> Experiment {
+        Experiment { command, delay: Nanos::ZERO, has_terminal: false, later: Vec::new() }
+    }
+}
+
+pub(crate) fn shell_command(line: &str) -> Vec<String> {
+    [SHELL, "-c", line].map(str::to_owned).into()
 }
 
 /// It is called in the middle of another run, and gives `None` if it cannot finish its own.
@@ -64,7 +96,7 @@ impl From<UndisturbedRun> for ReferenceRun {
 pub(crate) struct Reference {
     pub(super) command: Vec<String>,
     pub(super) arguments: Arguments,
-    folder: PathBuf,
+    pub(super) folder: PathBuf,
     pub(super) once: ReferenceRun,
     runner: Runner,
     results: Mutex<BTreeMap<Experiment, Arc<ReferenceRun>>>,
@@ -104,7 +136,17 @@ impl Reference {
         })
     }
 
-    pub(super) fn is_incidental(&self, path: &Path) -> bool {
+    /// All that the command changes, be it only for a while.
+    pub(crate) fn touched_paths(&self) -> BTreeSet<&Path> {
+        self.once.history.paths().chain(self.once.end.files.paths()).collect()
+    }
+
+    /// Whether a file has data both before and after the command.
+    pub(crate) fn keeps_data_in(&self, path: &Path) -> bool {
+        !self.is_incidental(path) && !self.before(path).is_blank() && !self.after(path).is_blank()
+    }
+
+    pub(crate) fn is_incidental(&self, path: &Path) -> bool {
         conventions::is_incidental(path, &self.folder)
             && self.arguments.mention_of(path) < Mention::Operand
     }
@@ -128,43 +170,53 @@ impl Reference {
 
     /// Shows what a second run does to sound files.
     pub(super) fn twice(&self) -> Option<Arc<ReferenceRun>> {
-        self.run(r#"(exec "$@"); exec "$@""#, SHELL, Nanos::ZERO)
+        self.run(self.within(r#"(exec "$@"); exec "$@""#))
     }
 
-    /// Shows what depends on the time, on random bytes or on process ids. Each subshell uses up an id,
-    /// and the sleep changes the fractions of a second.
+    /// Shows what depends on the time, on random bytes or on process ids.
     pub(super) fn varied(&self) -> Option<Arc<ReferenceRun>> {
-        self.run(r#"(:); (:); command -p sleep 0.111; (exec "$@"); exit"#, SHELL, OTHER_TIME)
+        self.run(self.variation())
+    }
+
+    /// Each subshell uses up an id, and the sleep changes the fractions of a second.
+    pub(super) fn variation(&self) -> Experiment {
+        let script = r#"(:); (:); command -p sleep 0.111; (exec "$@"); exit"#;
+        Experiment { delay: OTHER_TIME, ..self.within(script) }
     }
 
     /// Shows what the command can make without a file.
     pub(super) fn without(&self, path: &Path) -> Option<Arc<ReferenceRun>> {
-        self.run_after(r#"command -p rm -f "$file""#, path)
+        self.run_after(&format!("command -p rm -f {}", shell_word(path)))
     }
 
     /// Shows what depends on a file's contents, rather than on its existence.
     pub(super) fn with_empty(&self, path: &Path) -> Option<Arc<ReferenceRun>> {
-        self.run_after(r#"command -p chmod u+w "$file"; true >"$file""#, path)
+        let file = shell_word(path);
+        self.run_after(&format!("command -p chmod u+w {file}; true >{file}"))
     }
 
-    /// `preparation` gets the path as `$file`. Our commands are text and a path need not be, so it is
-    /// passed in octal. The slash keeps the shell from dropping newlines at its end.
-    fn run_after(&self, preparation: &str, path: &Path) -> Option<Arc<ReferenceRun>> {
-        let bytes = path.as_os_str().as_encoded_bytes();
-        let octal = Vec::from_iter(bytes.iter().map(|byte| format!("\\{byte:03o}"))).concat();
-        let script =
-            format!(r#"(file=$(printf "$0/"); file=${{file%/}}; {preparation}); exec "$@""#);
-        self.run(&script, &octal, Nanos::ZERO)
+    /// `preparation` is a line for the shell.
+    pub(super) fn run_after(&self, preparation: &str) -> Option<Arc<ReferenceRun>> {
+        self.run(self.within(&format!(r#"({preparation}); exec "$@""#)))
     }
 
-    /// The script gets `subject` as `$0`, and the command as `$@`.
-    fn run(&self, script: &str, subject: &str, delay: Nanos) -> Option<Arc<ReferenceRun>> {
-        let shell = [SHELL, "-c", script, subject].map(str::to_owned);
-        let experiment = Experiment { command: [&shell[..], &self.command].concat(), delay };
+    /// The script gets the command as `$@`.
+    fn within(&self, script: &str) -> Experiment {
+        Experiment::of(
+            [shell_command(script), vec![SHELL.to_owned()], self.command.clone()].concat(),
+        )
+    }
+
+    /// For an experiment whose result is needed only once.
+    pub(crate) fn try_once(&self, experiment: &Experiment) -> Option<UndisturbedRun> {
+        (self.runner)(experiment)
+    }
+
+    fn run(&self, experiment: Experiment) -> Option<Arc<ReferenceRun>> {
         let mut results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
         if !results.contains_key(&experiment) {
             // A run that was cancelled must not decide for later ones, so `None` is not kept.
-            let run = (self.runner)(&experiment)?;
+            let run = self.try_once(&experiment)?;
             results.insert(experiment.clone(), Arc::new(run.into()));
         }
         results.get(&experiment).cloned()

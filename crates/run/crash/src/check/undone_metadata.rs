@@ -27,7 +27,7 @@ pub(super) fn find(
         let is_named = reference.arguments.mention_of(path) >= Mention::Path;
         if is_named && !has_fallback && !(undone == Undone::Creation && has_contents()) {
             let kind = FindingKind::WorkNotDone(undone);
-            return Some(Finding { kind, files: vec![files.harmed(path)], ending: None });
+            return Some(Finding::new(kind, vec![files.harmed(path)], None));
         }
         pass.undecided.insert(path.to_owned());
     }

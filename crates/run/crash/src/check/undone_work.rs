@@ -38,7 +38,7 @@ pub(super) fn find(
     }
     let undone = if is_lacking(files, path) { Undone::Contents } else { Undone::Sync };
     let kind = FindingKind::WorkNotDone(undone);
-    Some(Finding { kind, files: vec![files.harmed(path)], ending: None })
+    Some(Finding::new(kind, vec![files.harmed(path)], None))
 }
 
 fn is_undone(files: Comparison<'_>, error: &ErrorHandling, path: &Path) -> bool {

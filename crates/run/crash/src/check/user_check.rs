@@ -1,12 +1,18 @@
 //! The command of `--check`, and what it is told.
 
+use std::sync::Arc;
+
 use quorate_history::user_text::shell_word;
 use quorate_linux::SHELL;
 use quorate_linux::fault_points::PointFault;
 use quorate_linux::kernel::ExitStatus;
 
-use super::finding::{Ending, Finding, FindingKind, Pass, Step};
+use super::blind_spots;
+use super::comparison::Comparison;
+use super::finding::{Ending, Finding, FindingKind, Step};
+use super::reference::{Observation, Reference};
 
+const OUTPUT_VARIABLE: &str = "QUORATE_OUTPUT";
 /// Linux takes 128 KiB in one argument, and the output is quoted on its way there.
 const MAX_OUTPUT_BYTES: usize = 16 << 10;
 /// A shell adds this to the number of the signal that has ended a command.
@@ -15,40 +21,63 @@ const SIGNAL_STATUS_BASE: i32 = 128;
 #[derive(Clone)]
 pub(crate) struct UserCheck {
     line: String,
-    fault: Option<PointFault>,
-    has_started: bool,
+    reference: Arc<Reference>,
+    fault: PointFault,
+    /// What the fault has left, while the check runs.
+    found: Option<Observation>,
 }
 
 impl UserCheck {
-    pub(super) fn new(line: &str, fault: Option<PointFault>) -> UserCheck {
-        UserCheck { line: line.to_owned(), fault, has_started: false }
+    pub(super) fn new(line: &str, reference: Arc<Reference>, fault: PointFault) -> UserCheck {
+        UserCheck { line: line.to_owned(), reference, fault, found: None }
     }
 
-    pub(super) fn advance(&mut self, ending: Ending) -> Step {
-        if !self.has_started {
-            self.has_started = true;
-            return Step::Run(self.command_after(&ending));
-        }
-        let kind = match ending.status {
-            Some(status) if status.is_success() => return Step::Passed(Pass::default()),
+    pub(super) fn advance(&mut self, observed: Observation) -> Step {
+        let Some(found) = &self.found else {
+            let command = command_after(&self.line, Some(self.fault), &observed.ending);
+            self.found = Some(observed);
+            return Step::Run(command);
+        };
+        let files = Comparison { reference: &self.reference, found };
+        let kind = match observed.ending.status {
+            Some(status) if status.is_success() => {
+                return Step::Passed(blind_spots::find(files, &observed));
+            }
             Some(_) => FindingKind::CheckFailed,
             None => FindingKind::CheckHangs,
         };
-        Step::Failed(Finding { kind, files: Vec::new(), ending: Some(ending) })
+        Step::Failed(Finding::new(kind, Vec::new(), Some(&observed.ending)))
     }
+}
 
-    fn command_after(&self, ending: &Ending) -> Vec<String> {
-        let status = ending.status.and_then(shell_status);
-        vec![
-            SHELL.to_owned(),
-            "-c".to_owned(),
-            format!(r#"export "$@"; exec {SHELL} -c {}"#, shell_word(&self.line)),
-            "check".to_owned(),
-            format!("QUORATE_FAULT={}", self.fault.map_or("none", PointFault::name)),
-            format!("QUORATE_STATUS={}", status.map_or("none".to_owned(), |it| it.to_string())),
-            format!("QUORATE_OUTPUT={}", last_output(&ending.output)),
-        ]
-    }
+/// `fault` is `None` after the undisturbed run.
+pub(crate) fn command_after(line: &str, fault: Option<PointFault>, ending: &Ending) -> Vec<String> {
+    command(line, fault, ending.status.and_then(shell_status), &ending.output)
+}
+
+pub(super) fn command(
+    line: &str,
+    fault: Option<PointFault>,
+    status: Option<i32>,
+    output: &[String],
+) -> Vec<String> {
+    vec![
+        SHELL.to_owned(),
+        "-c".to_owned(),
+        format!(r#"export "$@"; exec {SHELL} -c {}"#, shell_word(line)),
+        "check".to_owned(),
+        format!("QUORATE_FAULT={}", fault.map_or("none", PointFault::name)),
+        format!("QUORATE_STATUS={}", status.map_or("none".to_owned(), |it| it.to_string())),
+        format!("{OUTPUT_VARIABLE}={}", last_output(output)),
+    ]
+}
+
+/// Whether the check, or a script that it names, mentions the variable with the command's output.
+pub(crate) fn reads_output(line: &str, reference: &Reference) -> bool {
+    let mut scripts =
+        line.split_whitespace().map(|word| reference.before(&reference.folder.join(word)));
+    line.contains(OUTPUT_VARIABLE)
+        || scripts.any(|it| memchr::memmem::find(&it.head(), OUTPUT_VARIABLE.as_bytes()).is_some())
 }
 
 fn shell_status(status: ExitStatus) -> Option<i32> {

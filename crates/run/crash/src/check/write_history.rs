@@ -9,6 +9,7 @@ static UNTOUCHED: PathHistory = PathHistory {
     changes: 0,
     last_change: 0,
     is_rewritten: false,
+    is_written: false,
     is_synced: false,
     saved_lens: Vec::new(),
     new_names: BTreeSet::new(),
@@ -24,6 +25,8 @@ pub(super) struct PathHistory {
     pub(super) last_change: usize,
     /// Whether it was written from scratch, and not only updated in place or appended to.
     pub(super) is_rewritten: bool,
+    /// Whether it has got data, by a write or from another name.
+    pub(super) is_written: bool,
     pub(super) is_synced: bool,
     /// The length of each file that was renamed to it.
     saved_lens: Vec<u64>,
@@ -63,10 +66,12 @@ impl WriteHistory {
             OperationKind::Truncate => path.is_rewritten |= operation.bytes.end == 0,
             OperationKind::Rename | OperationKind::Link => {
                 path.is_rewritten = true;
+                path.is_written = true;
                 path.is_synced = is_source_synced;
                 path.saved_lens.push(operation.old_len);
             }
-            OperationKind::Write | OperationKind::Remove => {}
+            OperationKind::Write => path.is_written = true,
+            OperationKind::Remove => {}
             kind => {
                 path.is_synced |= kind == OperationKind::Sync;
                 return;

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::contents::Contents;
 use super::mistake::Mistake;
 use super::power_loss::PowerLossFacts;
+use crate::grid::Variant;
 
 /// The report of one failure. Paths within the command's folder are relative to it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -14,6 +15,8 @@ pub struct FailureReport {
     pub(super) known_failure: String,
     pub(super) headline: String,
     pub(super) fault: PointFault,
+    /// As in the grid of its sweep.
+    pub(super) variant: Option<Variant>,
     pub(super) mistake: Option<Mistake>,
     /// The one that has made the mistake.
     pub(super) program: Option<String>,
@@ -30,6 +33,10 @@ pub struct FailureReport {
     #[serde(default)]
     pub(super) rejects_old_state: bool,
     pub(super) second_run: Option<LaterCommand>,
+    pub(super) reader: Option<LaterCommand>,
+    /// The first few of those that are wrong in the reader's output.
+    #[serde(default)]
+    pub(super) wrong_lines: Vec<WrongLine>,
     /// It takes further runs, so only a report that is shown has it.
     pub(super) power_loss: Option<PowerLossFacts>,
 }
@@ -81,6 +88,22 @@ pub(super) struct FileStates {
     pub(super) before: Option<Contents>,
     pub(super) expected: Option<Contents>,
     pub(super) found: Option<Contents>,
+}
+
+/// A line that the reader should show and does not, or the other way round.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct WrongLine {
+    pub(crate) line: String,
+    /// Whether the command has removed it.
+    pub(crate) is_back: bool,
+    /// The line by which the command has promised the change.
+    pub(crate) acknowledged_by: Option<String>,
+}
+
+impl WrongLine {
+    pub(crate) fn missing(line: &str) -> WrongLine {
+        WrongLine { line: line.to_owned(), is_back: false, acknowledged_by: None }
+    }
 }
 
 /// A command that has run after the fault.

@@ -23,9 +23,10 @@ use quorate_run_core::simulation::source_lines_of_calls;
 use serde_json::{Value, json};
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-pub(super) use self::analysis::Evidence;
+pub(super) use self::analysis::{Evidence, has_met_fault};
 pub use self::facts::FailureReport;
 use self::facts::Source;
+pub(super) use self::facts::WrongLine;
 pub(super) use self::power_loss::{FileSystemResult, PowerLossFacts};
 use super::paths::shown_path;
 

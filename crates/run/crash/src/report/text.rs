@@ -6,8 +6,9 @@ use quorate_engine::judge::text::plural;
 use quorate_history::user_text::printable;
 use quorate_linux::fault_points::{OperationKind, PointFault};
 
-use super::facts::{Effect, FailureReport, FileStates, LaterCommand, WindowEntry};
+use super::facts::{Effect, FailureReport, FileStates, LaterCommand, WindowEntry, WrongLine};
 use super::power_loss::PowerLossFacts;
+use crate::grid::Variant;
 
 /// A rename has two paths in its line.
 const MAX_PATH_CHARS: usize = 44;
@@ -25,6 +26,10 @@ impl fmt::Display for FailureReport {
             self.files.iter().filter(|it| it.found != it.expected || it.found != it.before);
         paragraphs.extend(differing.map(file_lines));
         paragraphs.extend(self.check.iter().map(|it| command_lines("The check", it)));
+        paragraphs.extend(self.reader.iter().map(|it| command_lines("The reader", it)));
+        if !self.wrong_lines.is_empty() {
+            paragraphs.push(self.wrong_lines.iter().flat_map(wrong_line).collect());
+        }
         let second_run = "A second run does not repair it, and";
         paragraphs.extend(self.second_run.iter().map(|it| command_lines(second_run, it)));
         paragraphs.push(self.mistake_lines());
@@ -40,12 +45,18 @@ impl FailureReport {
         let mut of_recovery = Vec::new();
         for (entry, row) in self.window.iter().zip(rows) {
             let part = if entry.in_recovery { &mut of_recovery } else { &mut lines };
-            part.extend(entry.at_fault.then(|| self.fault_line(entry.in_recovery)));
-            part.push(row);
+            let fault = entry.at_fault.then(|| self.fault_line(entry.in_recovery));
+            match self.variant == Some(Variant::Halfway) && !entry.in_recovery {
+                true => part.extend([row].into_iter().chain(fault)),
+                false => part.extend(fault.into_iter().chain([row])),
+            }
         }
         lines.extend(self.exit_code.map(|code| format!("        the command exits with {code}")));
         if !self.window.iter().any(|entry| entry.at_fault && !entry.in_recovery) {
             lines.push(self.fault_line(false));
+        }
+        if self.variant == Some(Variant::ThenPowerLoss) {
+            lines.push("        ---- the power fails ----".to_owned());
         }
         if !of_recovery.is_empty() {
             lines.push("        the recovery begins".to_owned());
@@ -58,6 +69,9 @@ impl FailureReport {
         let event = match self.fault {
             PointFault::Kill if !in_recovery => "the command is killed",
             PointFault::Kill if self.check.is_some() => "the check is killed",
+            PointFault::Kill if self.reader.is_some() || !self.wrong_lines.is_empty() => {
+                "the reader is killed"
+            }
             PointFault::Kill => "the second run is killed",
             PointFault::Interrupt => "Ctrl-C",
             PointFault::PowerLoss => "the power fails",
@@ -76,7 +90,7 @@ impl FailureReport {
             if self.suspects.is_empty() {
                 return vec!["The operations show none of the usual mistakes.".to_owned()];
             }
-            let title = "Several files are lost or half done, and any may have failed the check:";
+            let title = "Several files are lost or half done, and any may be to blame:";
             let paths = self.suspects.iter().map(|path| format!("  {}", short_path(path)));
             return [title.to_owned()].into_iter().chain(paths).collect();
         };
@@ -155,6 +169,15 @@ fn command_lines(subject: &str, command: &LaterCommand) -> Vec<String> {
     let stop = if command.output.is_empty() { '.' } else { ':' };
     let output = command.output.iter().map(|line| format!("  | {line}"));
     [format!("{subject} {end}{stop}")].into_iter().chain(output).collect()
+}
+
+fn wrong_line(wrong: &WrongLine) -> Vec<String> {
+    let verb = if wrong.is_back { "still shows" } else { "lacks" };
+    let mut lines = vec![format!("The reader {verb}:  {}", wrong.line)];
+    lines.extend(
+        wrong.acknowledged_by.iter().map(|it| format!("  although the command had printed:  {it}")),
+    );
+    lines
 }
 
 /// A column that is empty in all rows takes no room.

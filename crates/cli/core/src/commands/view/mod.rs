@@ -129,7 +129,9 @@ pub(crate) fn run(
         let from = out.parent().unwrap_or(Path::new(""));
         let text = match (args.kind, Grid::of_record(&record)) {
             (OutputKind::Lcov, _) => lcov_of(&record, &file)?,
-            (_, Some(grid)) => sweep_page::page(&grid, &record.report.failures, from),
+            (_, Some(grid)) => {
+                sweep_page::page(&grid, &record.grounds, &record.report.failures, from)
+            }
             (_, None) => campaign_page::page(&record, from),
         };
         write(&file, out, text.as_bytes(), output)?;

@@ -3,9 +3,10 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate_engine::campaign::Finding;
+use quorate_engine::campaign::{Finding, Grounds};
 use quorate_history::user_text::{printable, shell_path};
 
+use super::grounds_section;
 use super::html::{beginning, escaped, link_to_failure};
 use crate::campaign::grid::{Grid, Run, RunResult};
 
@@ -14,18 +15,20 @@ const STYLE: &str = "h1{font-size:1.4rem}article,li{overflow-wrap:anywhere}artic
     tr{border-bottom:1px solid #8884}thead th{white-space:nowrap}tbody th{font-weight:400;min-width:12rem}\
     tbody tr:hover{background:#8882}small{opacity:.75}\
     .run{display:inline-block;min-width:1.5em;margin:1px;border-radius:4px;text-align:center}\
-    .passed{background:#009e7333}.known{background:#e69f0066}.not-run{background:#8884}\
+    .passed{background:#009e7333}.known,.unjudged{background:#e69f0066}.not-run,.no-effect{background:#8884}\
     .failed{background:#b93a0a;color:#fff;font-weight:600}";
 
 const LEGEND: &str = "<p>Each fault strikes just before its operation, and each square is a run: \
     <span class=\"run passed\">✓</span>&nbsp;passed, \
     <span class=\"run failed\">1</span>&nbsp;the number of its failure, \
     <span class=\"run known\">k</span>&nbsp;a known failure, \
+    <span class=\"run unjudged\">!</span>&nbsp;not judged, \
+    <span class=\"run no-effect\">–</span>&nbsp;the fault had no effect, \
     <span class=\"run not-run\">?</span>&nbsp;not tried. \
     A cell is empty if its fault has nothing new to try there.</p>";
 
 /// Renders the page. Links to failures are relative to `from`, the page's directory.
-pub fn page(grid: &Grid, failures: &[Finding], from: &Path) -> String {
+pub fn page(grid: &Grid, grounds: &Grounds, failures: &[Finding], from: &Path) -> String {
     let mut html = beginning("a sweep", STYLE);
     let _ = write!(html, "<h1><code>{}</code></h1>", text(&grid.command));
     let _ = write!(html, "<p><b>{}</b></p>", text(&grid.verdict));
@@ -35,6 +38,7 @@ pub fn page(grid: &Grid, failures: &[Finding], from: &Path) -> String {
     for (index, finding) in failures.iter().enumerate() {
         write_failure(&mut html, index + 1, finding, links[index].as_deref());
     }
+    grounds_section::write(&mut html, grounds);
     html += "<h2>Points and faults</h2>";
     html += LEGEND;
     write_table(&mut html, grid, &links);
@@ -68,10 +72,13 @@ fn write_table(html: &mut String, grid: &Grid, links: &[Option<String>]) {
 
 fn square(run: &Run, links: &[Option<String>]) -> String {
     let mut title = format!("seed {}", run.seed);
+    title.extend(run.variant.iter().map(|it| format!(", {it}")));
     title.extend(run.in_recovery.iter().map(|it| format!(", and again in the recovery: {it}")));
     let (class, sign, link) = match run.result {
         RunResult::NotRun => ("not-run", "?".to_owned(), None),
         RunResult::Passed => ("passed", "✓".to_owned(), None),
+        RunResult::NoEffect => ("no-effect", "–".to_owned(), None),
+        RunResult::Unjudged => ("unjudged", "!".to_owned(), None),
         RunResult::Known => ("known", "k".to_owned(), None),
         RunResult::Failed(number) => {
             let link = number.checked_sub(1).and_then(|index| links.get(index)?.as_deref());

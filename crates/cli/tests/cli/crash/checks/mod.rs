@@ -68,36 +68,52 @@ fn each_case_gets_its_verdict_under_all_faults() {
 
 #[test]
 #[ignore = "takes many seconds; .ci/crash-checks runs it"]
-fn the_empty_objects_of_git_need_a_check() {
+fn git_works_after_a_power_loss_only_if_it_syncs() {
     require!(need_programs(&["git"]));
-    let git =
-        "GIT_CONFIG_GLOBAL=/dev/null git -c user.name=a -c user.email=a@b.test -c core.fsync=none";
+    let git = "GIT_CONFIG_GLOBAL=/dev/null git -c user.name=a -c user.email=a@b.test";
     let prepare = format!("{git} init; {git} add data; {git} commit -m1; echo new > data");
-    let folder = require!(prepared(&prepare, &format!("{git} commit -am2")));
-    let summary = results(&folder, &["--faults", "power-loss"], 0).summary;
-    assert!(summary["unjudged_files"].to_string().contains(".git/objects/"), "{summary}");
-    results(&folder, &["--faults", "power-loss", "--check", "git fsck"], 1);
+    for (synced, exit_code) in [("none", 1), ("all", 0)] {
+        let folder =
+            require!(prepared(&prepare, &format!("{git} -c core.fsync={synced} commit -am2")));
+        results(&folder, &["--faults", "power-loss"], exit_code);
+    }
 }
 
 #[test]
 fn the_summary_names_what_a_second_run_has_repaired_and_what_is_not_judged() {
-    let folder = require!(project("echo new > data; echo key > fresh"));
+    let folder = require!(project("echo new > data; date +%N > fresh"));
     let summary = results(&folder, &["--faults", "kill"], 0).summary;
     assert_eq!(summary["repaired_files"], json!(["data"]));
     assert_eq!(summary["unjudged_files"], json!(["fresh"]));
 }
 
 #[test]
-fn the_summary_names_a_damaged_file_whose_data_may_be_safe() {
-    for script in [
-        "sed s/o/O/ data > tmp; cat tmp > data; rm tmp",
-        "x=$(cat data); : > tmp; mv tmp data; echo $x more >> data",
-        "x=$(cat data); echo x 1<> data; echo $x 1<> data; mv data moved",
-    ] {
-        let folder = require!(project(script));
-        let summary = results(&folder, &["--faults", "kill"], 0).summary;
-        assert_eq!(summary["unjudged_files"], json!(["data"]), "{script}");
+fn a_lock_that_expires_is_no_news_and_one_that_stays_is_named() {
+    let expires = "test $(($(date +%s) - $(stat -c %Y busy))) -gt 30";
+    for (if_held, locks) in [(expires, json!([])), ("false", json!(["busy"]))] {
+        let script = format!("mkdir busy || {if_held}; echo new | save data; rmdir busy");
+        let found = results(&require!(prepared("", &script)), &["--faults", "kill"], 0);
+        assert_eq!(found.summary["stale_locks"], locks, "{found:?}");
     }
+}
+
+#[test]
+fn faults_that_leave_the_same_files_share_one_second_run_and_its_result() {
+    let folder = require!(project(ATOMIC));
+    let [alone, together] = ["kill", "kill,ctrl-c,io-error"].map(|faults| {
+        let text = results(&folder, &["--faults", faults], 0).grounds("judged", "shown");
+        text.split_once("worked again").map(|(_, states)| states.to_owned())
+    });
+    // The temporary file is empty or whole. The power loss after its failed sync empties it too.
+    assert_eq!(alone.as_deref(), Some(" on 2 half-done states"));
+    assert_eq!(together.as_deref(), Some(" on 3 half-done states"));
+
+    folder.write(
+        "save.sh",
+        "set -e; test -d store || { mkdir store; mkdir store/keys; }; ls store/keys",
+    );
+    let found = results(&folder, &["--faults", "kill,io-error"], 1);
+    assert_eq!(found.summary["extents"][0]["faults"], json!(["kill", "io-error"]));
 }
 
 #[test]
@@ -139,8 +155,11 @@ fn a_call_that_cannot_report_an_error_gets_none() {
 
 #[test]
 fn a_check_replaces_the_default() {
-    let folder = require!(project("read -r old < data; echo $old more > data"));
-    results(&folder, &["--faults", "kill", "--check", "test -e data"], 0);
+    let folder = require!(project("read -r old < spare; echo $old more > spare; echo new >> data"));
+    folder.write("spare", "old\n");
+    results(&folder, &["--faults", "kill"], 1);
+    let found = results(&folder, &["--faults", "kill", "--check", "test -s data"], 0);
+    assert_eq!(found.summary["unjudged_files"], json!(["spare"]));
 }
 
 #[test]
@@ -158,8 +177,8 @@ fn a_check_is_told_the_fault_the_status_and_the_output() {
 
 #[test]
 fn a_check_gets_the_last_whole_lines_of_a_long_output() {
-    let folder = require!(project(r#"seq -f "'''%g" 10000 30000; echo new > data"#));
-    let check = r#"case $QUORATE_OUTPUT in "'''2"*30000) ;; *) false ;; esac"#;
+    let folder = require!(project(r#"seq -f "'''%g" 10000 30000; echo new >> data"#));
+    let check = r#"case $QUORATE_OUTPUT in "'''2"*30000) test -s data ;; *) false ;; esac"#;
     results(&folder, &["--faults", "kill", "--check", check], 0);
 }
 

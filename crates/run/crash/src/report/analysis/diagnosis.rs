@@ -238,7 +238,7 @@ pub(super) fn is_damaged(file: &HarmedFile) -> bool {
     file.found != file.before && file.found != file.expected
 }
 
-pub(super) fn has_met_fault(operation: &FileOperation) -> bool {
+pub(crate) fn has_met_fault(operation: &FileOperation) -> bool {
     match operation.result {
         OperationResult::Failed(errno) => {
             matches!(Errno::from_raw(errno), Errno::EIO | Errno::ENOSPC)

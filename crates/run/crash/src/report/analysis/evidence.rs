@@ -6,11 +6,13 @@ use std::path::{Path, PathBuf};
 use quorate_linux::fault_points::{FileOperation, OperationKind, OperationResult, PointFault};
 
 use crate::check::{Observation, UndisturbedRun};
+use crate::grid::Variant;
 use crate::paths::shown_path;
 
 pub(crate) struct Evidence<'a> {
     pub(crate) folder: &'a Path,
     pub(crate) fault: PointFault,
+    pub(crate) variant: Option<Variant>,
     /// The log until the last command that a fault has struck was over.
     pub(crate) operations: &'a [FileOperation],
     /// The operations from this number on are those of an interrupted recovery.
@@ -18,7 +20,7 @@ pub(crate) struct Evidence<'a> {
     /// How the user's command has ended, and the files after the last fault.
     pub(crate) found: &'a Observation,
     pub(crate) undisturbed: &'a UndisturbedRun,
-    /// The paths that the check has looked up.
+    /// The paths that the check, the reader or the second run has looked up.
     pub(crate) checked_paths: &'a BTreeSet<PathBuf>,
 }
 

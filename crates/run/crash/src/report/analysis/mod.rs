@@ -13,15 +13,17 @@ use quorate_linux::fault_points::PointFault;
 use quorate_run_core::failures::early_exit::{EarlyExit, Symptom};
 use quorate_run_core::plan::result_files::REPORT_FILE;
 
-use self::diagnosis::{Diagnosis, has_met_fault};
+use self::diagnosis::Diagnosis;
+pub(crate) use self::diagnosis::has_met_fault;
 pub(crate) use self::evidence::Evidence;
 use self::suspects::Suspect;
 use super::contents::Contents;
-use super::facts::{FailureReport, FileStates, LaterCommand};
+use super::facts::{FailureReport, FileStates, LaterCommand, WrongLine};
 use super::mistake::Mistake;
 use super::text::{in_one_line, short_path};
 use crate::check::{Ending, Finding, FindingKind, HarmedFile, Undone};
 use crate::findings::{FailedRun, SweepFindings};
+use crate::grid::Variant;
 
 /// With these a report fits one screen.
 const MAX_FILES: usize = 2;
@@ -46,10 +48,15 @@ impl FailureReport {
         let later = finding.ending.as_ref().map(later_command);
         let is_of_check =
             matches!(finding.kind, FindingKind::CheckFailed | FindingKind::CheckHangs);
+        let is_of_reader =
+            matches!(finding.kind, FindingKind::ReaderFails | FindingKind::ReaderLacksData);
+        let wrong_lines =
+            finding.lines.iter().filter(|_| finding.kind == FindingKind::ReaderLacksData);
         FailureReport {
             known_failure: name_of(culprit),
             headline: headline(finding.kind, files, evidence),
             fault: evidence.fault,
+            variant: evidence.variant,
             mistake: diagnosis.map(|it| it.mistake),
             program: diagnosis.and_then(Diagnosis::program).map(in_one_line),
             safe_sequence: steps.map(|step| (*step).to_owned()).collect(),
@@ -62,7 +69,9 @@ impl FailureReport {
                 && !evidence.found.ending.is_success()
                 && evidence.found.files.paths().next().is_none(),
             power_loss: None,
-            second_run: later.filter(|_| !is_of_check),
+            reader: later.clone().filter(|_| finding.kind == FindingKind::ReaderFails),
+            wrong_lines: wrong_lines.take(MAX_OUTPUT_LINES).map(shortened).collect(),
+            second_run: later.filter(|_| !is_of_check && !is_of_reader),
         }
     }
 
@@ -99,7 +108,11 @@ impl FailureReport {
 fn suspects_of<'a>(finding: &Finding, evidence: &Evidence<'a>) -> Vec<Suspect<'a>> {
     let mut diagnosis = Diagnosis::of(&finding.files, evidence);
     match finding.kind {
-        FindingKind::CheckFailed | FindingKind::CheckHangs => {
+        FindingKind::CheckFailed
+        | FindingKind::CheckHangs
+        | FindingKind::NoLongerWorks
+        | FindingKind::ReaderFails
+        | FindingKind::ReaderLacksData => {
             return suspects::find(evidence, finding.ending.as_ref().map_or(&[], |it| &it.output));
         }
         // The call that has failed may be on another file than the one that lacks the work.
@@ -110,7 +123,7 @@ fn suspects_of<'a>(finding: &Finding, evidence: &Evidence<'a>) -> Vec<Suspect<'a
             diagnosis =
                 error.map(|operation| Diagnosis { mistake: Mistake::IgnoredError, operation });
         }
-        FindingKind::WorkNotDone(_) | FindingKind::DataLost => {}
+        FindingKind::WorkNotDone(_) | FindingKind::DataLost | FindingKind::LostInSecondRun => {}
     }
     vec![Suspect { files: finding.files.clone(), diagnosis }]
 }
@@ -137,12 +150,18 @@ fn headline(kind: FindingKind, files: &[HarmedFile], evidence: &Evidence<'_>) ->
         PointFault::Interrupt => "Ctrl-C",
         PointFault::PowerLoss => "a power loss",
         PointFault::DiskFull => "a full disk",
+        PointFault::IoError if evidence.variant == Some(Variant::ThenPowerLoss) => {
+            "a power loss after a failed sync"
+        }
         PointFault::IoError => "an I/O error",
         PointFault::AtRequest(fault) => fault.name(),
     };
     let when = if evidence.of_recovery().is_empty() { "" } else { " in the recovery" };
     let consequence = match kind {
-        FindingKind::DataLost => None,
+        FindingKind::DataLost | FindingKind::LostInSecondRun => None,
+        FindingKind::NoLongerWorks => Some("the command no longer works"),
+        FindingKind::ReaderFails => Some("the reader fails"),
+        FindingKind::ReaderLacksData => Some("the reader misses data"),
         FindingKind::WorkNotDone(_) => Some("the command exits with 0"),
         FindingKind::CheckFailed => Some("the check fails"),
         FindingKind::CheckHangs => Some("the check hangs"),
@@ -154,6 +173,9 @@ fn headline(kind: FindingKind, files: &[HarmedFile], evidence: &Evidence<'_>) ->
         // The first is meant to be gone or empty, so its condition is not the harm.
         _ => format!("the data in neither {}", paths.join(" nor ")),
     };
+    if kind == FindingKind::LostInSecondRun {
+        return format!("after {fault}{when}, a second run leaves {harm}");
+    }
     let consequence = consequence.map(|it| format!(", and {it}")).unwrap_or_default();
     format!("{fault}{when} leaves {harm}{consequence}")
 }
@@ -193,6 +215,14 @@ fn states_of(file: &HarmedFile, evidence: &Evidence<'_>) -> FileStates {
 
 fn with_size_of(whole: Option<&FileBytes>, head: Option<Contents>) -> Option<Contents> {
     Some(head?.with_size(whole?.len() as usize))
+}
+
+fn shortened(wrong: &WrongLine) -> WrongLine {
+    WrongLine {
+        line: excerpt(&wrong.line, MAX_OUTPUT_CHARS),
+        is_back: wrong.is_back,
+        acknowledged_by: wrong.acknowledged_by.as_ref().map(|it| excerpt(it, MAX_OUTPUT_CHARS)),
+    }
 }
 
 fn later_command(ending: &Ending) -> LaterCommand {

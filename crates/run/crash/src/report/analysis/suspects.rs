@@ -1,4 +1,4 @@
-//! Finds the files that may have failed a user's check, which itself only says that something is wrong.
+//! Finds the files that may have failed a check, a reader or a second run, which itself only says that something is wrong.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,0 +1,166 @@
+//! What a sweep without failures can show for its pass.
+
+use std::os::unix::fs::FileTypeExt as _;
+use std::path::Path;
+
+use quorate_cli_core::campaign::grid::RunResult;
+use quorate_cli_core::flag_value_parsers::{count, plural};
+use quorate_engine::campaign::Condition::{Control, Judged, Work};
+use quorate_engine::campaign::Grounds;
+use quorate_engine::campaign::Standing::{Caveat, Missing, Shown};
+use quorate_run_crash::{Demands, Noticed};
+
+use super::conclusion::{Conclusion, first_of};
+
+pub(super) fn of(conclusion: &Conclusion<'_>) -> Grounds {
+    let mut grounds = Grounds::default();
+    add_work(&mut grounds, conclusion);
+    add_judged_runs(&mut grounds, conclusion);
+    add_unseen(&mut grounds, conclusion);
+    add_control(&mut grounds, conclusion);
+    grounds
+}
+
+fn add_work(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
+    let injected =
+        conclusion.injected().map(|(fault, runs)| format!("{} {}", fault.name(), count(runs)));
+    let injected = Vec::from_iter(injected).join(", ");
+    if !injected.is_empty() {
+        grounds.add(Work, Shown, format!("faults that had an effect: {injected}"));
+    }
+    if let Some(reason) = conclusion.missing_work() {
+        grounds.add(Work, Missing, reason);
+    } else if injected.is_empty() {
+        grounds.add(
+            Work,
+            Missing,
+            "no fault had any effect on the command: add others to --faults",
+        );
+    }
+    let survey = conclusion.sweep.survey();
+    if survey.changed_paths == 0 {
+        grounds.add(
+            Work,
+            Caveat,
+            "in the end the command leaves all files as they were: has it any work to do?",
+        );
+    } else if survey.changes_only_incidental_files && survey.control.is_none() {
+        let text = "the command changes only files that are named like logs, caches or locks; \
+                    if they hold data, give --read or --check";
+        grounds.add(Work, Caveat, text);
+    }
+}
+
+fn add_judged_runs(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
+    let findings = &conclusion.findings;
+    let survey = conclusion.sweep.survey();
+    if let passed @ 1.. = conclusion.pairs_with(RunResult::Passed).count() as u64 {
+        let runs = plural(passed, "run");
+        let text = match (survey.control, survey.demands, findings.working_second_runs) {
+            (_, Some(Demands { kept_lines, acknowledgements }), _) => format!(
+                "the reader kept {} and up to {} in {runs}",
+                plural(kept_lines as u64, "old line"),
+                plural(acknowledgements as u64, "acknowledgement")
+            ),
+            (Some(_), None, _) => format!("your check passed in {runs}"),
+            (None, None, 0) => format!("no old data was lost in {runs}"),
+            (None, None, states) => format!(
+                "no old data was lost in {runs}, and the command worked again on {}",
+                plural(states, "half-done state")
+            ),
+        };
+        grounds.add(Judged, Shown, text);
+    }
+    let runs = plural(conclusion.pairs_with(RunResult::Unjudged).count() as u64, "run");
+    if let Some(files) = first_of(findings.unjudged_files.keys()) {
+        let text = match survey.control {
+            None => format!(
+                "{runs} unjudged: only --read or --check can tell whether a fault harms {files}"
+            ),
+            Some(_) => format!(
+                "{runs} unjudged: {} cannot tell whether a fault harms {files}",
+                judge(conclusion)
+            ),
+        };
+        grounds.add(Judged, Caveat, text);
+    }
+    if let states @ 1.. = findings.refusing_second_runs {
+        let text = format!(
+            "the command refuses to run again on {}, though no file looks broken; give --read or --check",
+            plural(states, "half-done state")
+        );
+        grounds.add(Judged, Caveat, text);
+    }
+    if let Some(locks) = first_of(findings.stale_locks.keys()) {
+        grounds.add(
+            Judged,
+            Caveat,
+            format!("after a fault, a stale lock has to be removed by hand: {locks}"),
+        );
+    }
+}
+
+/// What the command does, or would do outside of quorate, that no run can judge.
+fn add_unseen(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
+    let survey = conclusion.sweep.survey();
+    if survey.reads_input && has_piped_input() {
+        let text = "the command reads its standard input, and yours was dropped: use sh -c 'COMMAND < FILE'";
+        grounds.add(Judged, Caveat, text);
+    }
+    if let Some(programs) = first_of(&survey.killed_programs) {
+        let text = format!(
+            "what outlives the command is killed, and what it would write later is not tested: {programs}"
+        );
+        grounds.add(Judged, Caveat, text);
+    }
+    if let Some(files) = first_of(&survey.mapped_files) {
+        let text = format!("no fault is injected between the writes through a mapping to {files}");
+        grounds.add(Judged, Caveat, text);
+    }
+    if survey.holds_back_output {
+        let text = "the command prints nothing until its last file operation, so only its end is \
+                    acknowledged; if lines wait in a buffer, flush each one";
+        grounds.add(Judged, Caveat, text);
+    }
+}
+
+fn add_control(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
+    let survey = conclusion.sweep.survey();
+    let Some(noticed) = survey.control else { return };
+    let judge = judge(conclusion);
+    let destruction = match noticed {
+        Noticed::EmptyFiles => "emptied",
+        Noticed::GarbledFiles => "garbled",
+        Noticed::WrongNames => "missing or left over",
+        Noticed::Nothing => {
+            let remedy = match survey.demands {
+                Some(_) => "have it print their data",
+                None => "have it read them, and exit with a code other than 0 if they are wrong",
+            };
+            let text = format!(
+                "{judge} has noticed nothing when the command's files were emptied, garbled or removed: {remedy}"
+            );
+            return grounds.add(Control, Missing, text);
+        }
+    };
+    let notices = format!("{judge} notices when the command's files are {destruction}");
+    if noticed == Noticed::EmptyFiles || !survey.changes_old_data {
+        grounds.add(Control, Shown, notices);
+    } else if let Some(file) = first_of(conclusion.findings.emptied.values().next()) {
+        let text = format!(
+            "a fault leaves {file} empty, and {judge} notices nothing even when all files are: have it look for the data"
+        );
+        grounds.add(Control, Missing, text);
+    } else {
+        grounds.add(Control, Caveat, format!("{notices}, but not when they are empty"));
+    }
+}
+
+fn judge(conclusion: &Conclusion<'_>) -> &'static str {
+    if conclusion.settings.check.is_some() { "your check" } else { "the reader" }
+}
+
+/// A terminal or `/dev/null` has nothing that the command could have missed.
+fn has_piped_input() -> bool {
+    Path::new("/dev/stdin").metadata().is_ok_and(|input| !input.file_type().is_char_device())
+}

@@ -1,0 +1,57 @@
+//! Tests that a sweep lists the ways in which a fault can turn out, and draws none.
+
+use quorate_testing::require;
+use serde_json::json;
+
+use super::fixture::{crash, project, results};
+
+/// One write of five pages into a new file.
+const LARGE_WRITE: &str = "dd if=source of=copy bs=20480 status=none";
+
+#[test]
+fn a_full_disk_has_no_block_or_some_and_then_none() {
+    let folder = require!(project(LARGE_WRITE));
+    folder.write("source", &"x".repeat(20_480));
+    // Only the undisturbed command may store it all.
+    let check = "test $QUORATE_FAULT = none || test ! -e copy";
+    let lines = crash(&folder, &["--faults", "disk-full", "--check", check, "--format", "json"]);
+    assert_eq!(lines.expect_code(1).json_lines()[0]["report"]["files"][0]["found"]["bytes"], 0);
+    let check = "test $QUORATE_FAULT = none || test ! -s copy";
+    let found = results(&folder, &["--faults", "disk-full", "--check", check], 1);
+    assert_eq!(found.failures[0]["report"]["files"][0]["found"]["bytes"], 8192);
+    let runs = Vec::from_iter(found.runs().map(|run| json!([run["variant"], run["result"]])));
+    assert_eq!(json!(runs), json!([[null, "passed"], [null, "passed"], ["halfway", "failed"]]));
+}
+
+#[test]
+fn a_full_disk_still_fills_the_last_block_of_a_file() {
+    let folder = require!(project("dd if=source bs=20480 status=none >> data"));
+    folder.write("source", &"x".repeat(20_480));
+    let check = "test $QUORATE_FAULT = none || test $(wc -c < data) = 4";
+    let found = results(&folder, &["--faults", "disk-full", "--check", check], 1);
+    assert_eq!(found.failures[0]["report"]["files"][0]["found"]["bytes"], 4096);
+}
+
+#[test]
+fn a_kill_can_stop_a_large_write_halfway() {
+    let folder = require!(project(LARGE_WRITE));
+    folder.write("source", &"x".repeat(20_480));
+    let flags = ["--faults", "kill", "--check", "test ! -s copy || cmp source copy"];
+    let run = crash(&folder, &flags).expect_code(1);
+    let part = "write 20,480 bytes to copy  cut short\n        ---- the command is killed ----";
+    assert!(run.stdout.contains(part) && run.stdout.contains("8,192 bytes"), "{run}");
+    let replay = folder.run("replay out/sh-3");
+    assert!(replay.stdout.contains("trace    the same"), "{replay}");
+}
+
+#[test]
+fn a_power_loss_shows_that_a_repeated_sync_has_written_nothing() {
+    let flags =
+        ["--faults", "io-error", "--check", "test $QUORATE_STATUS != 0 || grep -q new data"];
+    let folder = require!(project("echo new 1<> data || exit; sync data || sync data"));
+    let found = results(&folder, &flags, 1);
+    assert_eq!(found.failures[0]["report"]["variant"], "then-power-loss");
+    assert_eq!(found.failures[0]["report"]["mistake"], "ignored-error");
+    folder.write("save.sh", "put() { echo new 1<> data && sync data; }; put || put");
+    results(&folder, &flags, 0);
+}

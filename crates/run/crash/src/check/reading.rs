@@ -1,0 +1,239 @@
+//! What the command of `--read` has to show after a fault, as learnt from runs without one.
+//!
+//! It knows no format. A line is a record, and a word that only one line has is that record's key.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::finding::Ending;
+use super::reference::{Experiment, Reference, shell_command};
+use crate::report::WrongLine;
+use crate::survey::Demands;
+
+/// How often each line occurs. The order of a store's records may depend on its history.
+type Lines = BTreeMap<String, usize>;
+
+pub(crate) struct Reading {
+    pub(super) words: Vec<String>,
+    /// It may fail for as long as the command has not created its files.
+    pub(super) works_before: bool,
+    before: Lines,
+    /// Without the lines that depend on the time or on random bytes.
+    after: Lines,
+    /// How many lines there are after the command, with those.
+    lines_after: usize,
+    /// The words of changed lines that stay. A reader may print all of its data in one line.
+    kept_words: BTreeMap<String, String>,
+    acknowledgements: Vec<Acknowledgement>,
+}
+
+/// A change that counts once the command has printed a line.
+struct Acknowledgement {
+    printed: String,
+    /// How often it has to be printed.
+    times: usize,
+    /// The reader's line that it is about.
+    line: String,
+    change: Change,
+}
+
+enum Change {
+    /// This word is new. The rest of its line may change again.
+    Added(String),
+    Overwritten,
+    Removed,
+}
+
+impl Reading {
+    /// `after` is how the reader has ended after the undisturbed command.
+    pub(crate) fn new(line: &str, reference: &Reference, after: &Ending) -> Reading {
+        let words = shell_command(line);
+        let before = reference.try_once(&Experiment::of(words.clone())).map(|run| run.end.ending);
+        let variation = Experiment { later: vec![words.clone()], ..reference.variation() };
+        let varied = reference.try_once(&variation).and_then(|mut run| run.later.pop());
+        let varied = varied.filter(Ending::is_success);
+        let before = before.filter(Ending::is_success);
+        let printed = &reference.once.end.ending;
+        Reading::of_runs(words, before.as_ref(), after, varied.as_ref().unwrap_or(after), printed)
+    }
+
+    fn of_runs(
+        words: Vec<String>,
+        before: Option<&Ending>,
+        after: &Ending,
+        varied: &Ending,
+        printed: &Ending,
+    ) -> Reading {
+        let old = before.map(lines_of).unwrap_or_default();
+        let new = lines_of(after);
+        let varied = lines_of(varied);
+        let new_words = word_counts(&new);
+        let varied_words = word_counts(&varied);
+        let mut kept_words = BTreeMap::new();
+        for line in
+            old.keys().filter(|line| !new.contains_key(*line) || !varied.contains_key(*line))
+        {
+            // Equal numbers are mostly a coincidence.
+            let kept = words_of(line).filter(|word| {
+                has_letter(word) && new_words.contains_key(word) && varied_words.contains_key(word)
+            });
+            kept_words.extend(kept.map(|word| (word.to_owned(), line.clone())));
+        }
+        Reading {
+            words,
+            works_before: before.is_some(),
+            after: common(&new, &varied),
+            lines_after: total(&new).min(total(&varied)),
+            kept_words,
+            acknowledgements: acknowledgements(&old, &new, &varied, printed),
+            before: old,
+        }
+    }
+
+    pub(crate) fn demands(&self) -> Demands {
+        let lines = BTreeSet::from_iter(self.acknowledgements.iter().map(|it| &it.printed));
+        Demands {
+            kept_lines: total(&common(&self.before, &self.after)),
+            acknowledgements: lines.len(),
+        }
+    }
+
+    /// What is wrong with a `reader`'s output after a disturbed `command`. If that `is_complete`, all
+    /// of its changes count.
+    pub(super) fn wrong_lines(
+        &self,
+        reader: &Ending,
+        command: &Ending,
+        is_complete: bool,
+    ) -> Vec<WrongLine> {
+        let shown = if reader.is_success() { lines_of(reader) } else { Lines::new() };
+        let shown_words = word_counts(&shown);
+        let kept = common(&self.before, &self.after);
+        let due = if is_complete { &self.after } else { &kept };
+        let mut lacking = BTreeSet::from_iter(missing(due, &shown));
+        let lost_words =
+            self.kept_words.iter().filter(|(word, _)| !shown_words.contains_key(word.as_str()));
+        lacking.extend(lost_words.map(|(_, line)| line));
+        // A record that changes has to be there in one form or the other.
+        if lacking.is_empty() && total(&shown) < total(&self.before).min(self.lines_after) {
+            lacking.extend(missing(&self.before, &shown));
+        }
+        let printed = lines_of(command);
+        let broken = self.acknowledgements.iter().filter(|it| {
+            printed.get(&it.printed) >= Some(&it.times)
+                && match &it.change {
+                    Change::Added(word) => !shown_words.contains_key(word.as_str()),
+                    Change::Overwritten => !shown.contains_key(&it.line),
+                    Change::Removed => shown.contains_key(&it.line),
+                }
+        });
+        let mut wrong = Vec::from_iter(lacking.iter().map(|line| WrongLine::missing(line)));
+        wrong.extend(broken.filter(|it| !lacking.contains(&it.line)).map(|it| WrongLine {
+            line: it.line.clone(),
+            is_back: matches!(it.change, Change::Removed),
+            acknowledged_by: Some(it.printed.clone()),
+        }));
+        wrong.dedup_by(|next, previous| next.line == previous.line);
+        wrong
+    }
+
+    /// Whether each line that a reader shows is one of those before or after the command. Any other
+    /// may be a step on the way, or a default that stands in for lost data.
+    pub(super) fn is_familiar(&self, reader: &Ending) -> bool {
+        let others = reader
+            .data_lines()
+            .filter(|line| !self.before.contains_key(*line) && !self.after.contains_key(*line));
+        others.count() <= self.lines_after - total(&self.after)
+    }
+}
+
+/// The last line in which the command prints a key acknowledges the change of its record. An earlier
+/// one may only announce it.
+fn acknowledgements(
+    old: &Lines,
+    new: &Lines,
+    varied: &Lines,
+    command: &Ending,
+) -> Vec<Acknowledgement> {
+    let mut printed = Lines::new();
+    let mut last_mentions = BTreeMap::new();
+    for line in command.data_lines() {
+        let times = printed.entry(line.to_owned()).or_default();
+        *times += 1;
+        last_mentions.extend(words_of(line).map(|word| (word, (line, *times))));
+    }
+    let changes = keyed_changes(old, new, varied).into_iter();
+    Vec::from_iter(changes.filter_map(|(key, line, change)| {
+        let (printed, times) = *last_mentions.get(key)?;
+        Some(Acknowledgement { printed: printed.to_owned(), times, line: line.to_owned(), change })
+    }))
+}
+
+/// Each change with its key and its line.
+fn keyed_changes<'a>(
+    old: &'a Lines,
+    new: &'a Lines,
+    varied: &Lines,
+) -> Vec<(&'a str, &'a str, Change)> {
+    let old_words = word_counts(old);
+    let new_words = word_counts(new);
+    let mut changes = Vec::new();
+    for line in new.keys().filter(|line| !old.contains_key(*line)) {
+        for (position, word) in words_of(line).enumerate().filter(|(_, word)| new_words[word] == 1)
+        {
+            match old_words.get(word) {
+                // A number further back is a value, and the command may print it as a count.
+                None if position == 0 || has_letter(word) => {
+                    changes.push((word, line.as_str(), Change::Added(word.to_owned())));
+                }
+                Some(1) if position == 0 && new.len() > 1 && varied.contains_key(line) => {
+                    changes.push((word, line.as_str(), Change::Overwritten));
+                }
+                _ => {}
+            }
+        }
+    }
+    for line in old.keys() {
+        let key =
+            words_of(line).next().filter(|key| old_words[key] == 1 && !new_words.contains_key(key));
+        changes.extend(key.map(|key| (key, line.as_str(), Change::Removed)));
+    }
+    changes
+}
+
+fn lines_of(ending: &Ending) -> Lines {
+    let mut lines = Lines::new();
+    ending.data_lines().for_each(|line| *lines.entry(line.to_owned()).or_default() += 1);
+    lines
+}
+
+fn total(lines: &Lines) -> usize {
+    lines.values().sum()
+}
+
+fn common(one: &Lines, other: &Lines) -> Lines {
+    one.iter()
+        .filter_map(|(line, count)| Some((line.clone(), *count.min(other.get(line)?))))
+        .collect()
+}
+
+fn missing<'a>(due: &'a Lines, shown: &'a Lines) -> impl Iterator<Item = &'a String> {
+    due.iter().filter(|(line, count)| shown.get(*line) < Some(count)).map(|(line, _)| line)
+}
+
+fn words_of(line: &str) -> impl Iterator<Item = &str> {
+    let words = line.split(|it: char| !it.is_alphanumeric() && !"_-".contains(it));
+    words.filter(|word| word.contains(char::is_alphanumeric))
+}
+
+/// In how many different lines each word occurs.
+fn word_counts(lines: &Lines) -> BTreeMap<&str, usize> {
+    let mut counts = BTreeMap::new();
+    for word in lines.keys().flat_map(|line| BTreeSet::from_iter(words_of(line))) {
+        *counts.entry(word).or_default() += 1;
+    }
+    counts
+}
+
+fn has_letter(word: &str) -> bool {
+    word.contains(char::is_alphabetic)
+}

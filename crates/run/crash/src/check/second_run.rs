@@ -1,0 +1,87 @@
+//! What a second run of the command shows of files whose bytes prove nothing.
+
+use std::path::Path;
+
+use super::comparison::{Comparison, Versions};
+use super::damaged_file::{is_rebuilt, is_restored, judge_text};
+use super::finding::Verdict;
+use super::reference::Observation;
+
+/// Each takes a run of the command.
+const MAX_EXAMINED_FILES: usize = 3;
+
+/// A file that the fault has spared, and that has lost data in the second run. A recovery does that
+/// if it takes an unfinished leftover for a whole one.
+pub(super) fn destroyed_file<'a>(
+    files: Comparison<'a>,
+    second_run: &'a Observation,
+) -> Option<&'a Path> {
+    let reference = files.reference;
+    let later = Comparison { reference, found: second_run };
+    let suspects = second_run.files.paths().filter(|path| {
+        reference.keeps_data_in(path)
+            && !is_restored(reference, path, second_run)
+            && later.versions(path).lacks_kept_text()
+            && !files.versions(path).lacks_kept_text()
+    });
+    suspects.take(MAX_EXAMINED_FILES).find(|path| {
+        judge_text(later, path, second_run) == Some(Verdict::Lost)
+            && !is_rebuilt(files, path, second_run)
+    })
+}
+
+/// Whether the second run has taken the beginning of a new file for the finished one.
+pub(super) fn trusts_fragment(
+    files: Comparison<'_>,
+    path: &Path,
+    second_run: &Observation,
+) -> bool {
+    let reference = files.reference;
+    let Versions { before, after, found } = files.versions(path);
+    let is_kept_fragment = !before.exists()
+        && found.exists()
+        && found.is_fragment_of(&after)
+        && second_run.at(path) == found;
+    // A store may leave the fragment behind, and begin a file with the next number.
+    let has_no_other_output = || {
+        let mut added =
+            second_run.files.paths().filter(|it| second_run.at(it) != files.found.at(it));
+        added.all(|it| !second_run.at(it).exists() || reference.after(it).exists())
+    };
+    is_kept_fragment
+        && reference.is_wanted(path)
+        && second_run.looked_up.contains(path)
+        && has_no_other_output()
+        && reference.varied().is_some_and(|run| run.end.at(path) == after)
+        && reference.twice().is_some_and(|run| run.end.at(path) == after)
+}
+
+/// Whether the command may be right to refuse these files, which have nothing broken.
+pub(super) fn may_refuse(files: Comparison<'_>) -> bool {
+    let reference = files.reference;
+    let mut has_changed_old_file = false;
+    let mut half_done = Vec::new();
+    for path in files.paths() {
+        let Versions { before, after, found } = files.versions(path);
+        has_changed_old_file |= before.exists() && found.exists() && found != before;
+        if found != before && found != after && (before.exists() || after.exists()) {
+            half_done.push(path);
+        }
+    }
+    // One that never does its work twice, as a compressor, will not overwrite its output either.
+    let refuses_own_output = reference.twice().is_none_or(|run| !reference.has_worked(&run.end));
+    refuses_own_output && !has_changed_old_file
+        || !half_done.is_empty() && half_done.iter().all(|path| is_between_steps(files, path))
+}
+
+/// A store may be between two transactions, and a file may have moved to where it belongs.
+fn is_between_steps(files: Comparison<'_>, path: &Path) -> bool {
+    let Versions { before, found, .. } = files.versions(path);
+    let history = files.reference.once.history.of(path);
+    if !found.exists() {
+        let mut names = history.new_names.iter();
+        return names
+            .any(|name| files.found.at(name) == before && files.reference.after(name) == before);
+    }
+    history.is_synced && !history.is_rewritten && !before.is_text() && !found.starts_with(&before)
+}

@@ -13,8 +13,8 @@ use super::baseline::Baseline;
 /// if there is one.
 pub(super) fn point_of_same_kill(log: &[&FileOperation], baseline: &Baseline) -> Option<usize> {
     let struck = log.iter().position(|it| it.is_struck)?;
-    // A store into a mapped file is in no log.
-    if !baseline.run.mapped_files.is_empty() {
+    // A store into a mapped file is in no log. One that the command removes again is shared memory.
+    if baseline.run.mapped_files.iter().any(|path| baseline.run.end.files.get(path).is_some()) {
         return None;
     }
     let changes = Vec::from_iter(log[struck..].iter().filter(|it| {

@@ -40,8 +40,8 @@ pub enum Noticed {
 /// What a reader has to show after a fault.
 #[derive(Clone, Copy, Debug)]
 pub struct Demands {
-    /// The lines that it shows both before and after the command.
-    pub kept_lines: usize,
+    /// How many of the lines before the command have to stay, in one form or another.
+    pub old_lines: usize,
     /// The changes that count once the command has printed them.
     pub acknowledgements: usize,
 }

@@ -57,9 +57,9 @@ fn add_judged_runs(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
     if let passed @ 1.. = conclusion.pairs_with(RunResult::Passed).count() as u64 {
         let runs = plural(passed, "run");
         let text = match (survey.control, survey.demands, findings.working_second_runs) {
-            (_, Some(Demands { kept_lines, acknowledgements }), _) => format!(
+            (_, Some(Demands { old_lines, acknowledgements }), _) => format!(
                 "the reader kept {} and up to {} in {runs}",
-                plural(kept_lines as u64, "old line"),
+                plural(old_lines as u64, "old line"),
                 plural(acknowledgements as u64, "acknowledgement")
             ),
             (Some(_), None, _) => format!("your check passed in {runs}"),
@@ -70,6 +70,10 @@ fn add_judged_runs(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
             ),
         };
         grounds.add(Judged, Shown, text);
+    }
+    if let Some(Demands { old_lines: 0, acknowledgements: 0 }) = survey.demands {
+        let text = "the reader shows no old data, and the command prints no key of the new ones, so losing all would pass";
+        grounds.add(Judged, Caveat, text);
     }
     let runs = plural(conclusion.pairs_with(RunResult::Unjudged).count() as u64, "run");
     if let Some(files) = first_of(findings.unjudged_files.keys()) {

@@ -69,7 +69,8 @@ fn an_error_message_acknowledges_nothing_and_exit_code_0_everything() {
 #[test]
 fn a_reader_may_fail_only_until_its_files_exist() {
     let flags = ["--faults", "kill", "--read", "grep . fresh"];
-    results(&require!(project("echo key > t && mv t fresh")), &flags, 0);
+    let found = results(&require!(project("echo key > t && mv t fresh")), &flags, 0);
+    assert!(found.grounds("judged", "caveat").contains("shows no old data"), "{found:?}");
     results(&require!(project("test -e fresh || echo key > fresh")), &flags, 1);
     let found =
         results(&require!(project(IN_PLACE)), &["--faults", "kill", "--read", "grep . data"], 1);

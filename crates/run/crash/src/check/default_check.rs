@@ -214,6 +214,7 @@ impl Suspects {
 
     fn judge_failure(&mut self, files: Comparison<'_>, second_run: &Observation) -> Option<Step> {
         let ending = &second_run.ending;
+        self.retries.note_failure(Comparison { found: second_run, ..files });
         let is_usual =
             files.reference.twice().is_none_or(|run| run.end.ending.status == ending.status);
         if (!is_usual || self.retries.has_locks())

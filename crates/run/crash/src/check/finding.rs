@@ -60,7 +60,7 @@ pub(crate) struct Pass {
     /// A file that has lost all of its data, to which the user's check or reader has not objected.
     pub(crate) emptied: Option<PathBuf>,
     /// The locks that had to be removed.
-    pub(crate) stale_locks: Vec<PathBuf>,
+    pub(crate) stale_locks: BTreeSet<PathBuf>,
     pub(crate) second_run: SecondRun,
 }
 

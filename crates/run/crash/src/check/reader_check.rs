@@ -58,6 +58,9 @@ impl ReaderCheck {
         }
         let shown = &observed.ending;
         let has_worked = shown.is_success();
+        if !has_worked {
+            retries.note_failure(Comparison { reference, found: &observed });
+        }
         if !has_worked
             && (self.reading.works_before || retries.has_locks())
             && let Some(preparation) = retries.prepare_next()

@@ -92,7 +92,7 @@ impl Reading {
     pub(crate) fn demands(&self) -> Demands {
         let lines = BTreeSet::from_iter(self.acknowledgements.iter().map(|it| &it.printed));
         Demands {
-            kept_lines: total(&common(&self.before, &self.after)),
+            old_lines: total(&self.before).min(self.lines_after),
             acknowledgements: lines.len(),
         }
     }

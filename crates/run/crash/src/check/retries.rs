@@ -1,5 +1,6 @@
 //! What a user tries if a program fails after a crash: waiting a while, and removing its locks.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use quorate_engine::Nanos;
@@ -14,30 +15,28 @@ use super::reference::shell_command;
 const LOCK_EXPIRY: Nanos = Nanos::from_secs(60);
 /// They have to fit into one command.
 const MAX_LOCKS: usize = 64;
+/// A second fault in the recovery can leave a lock again.
+const MAX_REMOVALS: usize = 2;
 
 /// The attempts at one program on the files that a fault has left.
 #[derive(Clone)]
 pub(super) struct Retries {
     words: Vec<String>,
+    /// Those that are there now.
     locks: Vec<PathBuf>,
-    tried: Remedy,
+    has_waited: bool,
+    /// The locks of each removal so far.
+    removals: Vec<Vec<PathBuf>>,
     is_preparing: bool,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Remedy {
-    None,
-    Waiting,
-    RemovingLocks,
 }
 
 impl Retries {
     pub(super) fn new(words: &[String], files: Comparison<'_>) -> Retries {
-        let locks = files.new_leftovers().filter(|path| is_lock(files, path));
         Retries {
             words: words.to_vec(),
-            locks: locks.take(MAX_LOCKS).map(Path::to_owned).collect(),
-            tried: Remedy::None,
+            locks: locks_among(files),
+            has_waited: false,
+            removals: Vec::new(),
             is_preparing: false,
         }
     }
@@ -48,19 +47,22 @@ impl Retries {
         wait.unwrap_or_else(|| Step::Run(self.words.clone()))
     }
 
+    /// Takes the files that a failed attempt has left.
+    pub(super) fn note_failure(&mut self, files: Comparison<'_>) {
+        self.locks = locks_among(files);
+    }
+
     /// What precedes a further attempt. `None` if all has been tried.
     pub(super) fn prepare_next(&mut self) -> Option<Step> {
-        let step = match self.tried {
-            Remedy::None => {
-                self.tried = Remedy::Waiting;
-                Step::Wait(LOCK_EXPIRY)
-            }
-            Remedy::Waiting if self.has_locks() => {
-                self.tried = Remedy::RemovingLocks;
-                let locks = Vec::from_iter(self.locks.iter().map(shell_word)).join(" ");
-                Step::Run(shell_command(&format!("command -p rm -rf {locks}")))
-            }
-            Remedy::Waiting | Remedy::RemovingLocks => return None,
+        let step = if !self.has_waited {
+            self.has_waited = true;
+            Step::Wait(LOCK_EXPIRY)
+        } else if self.has_locks() {
+            let words = Vec::from_iter(self.locks.iter().map(shell_word)).join(" ");
+            self.removals.push(std::mem::take(&mut self.locks));
+            Step::Run(shell_command(&format!("command -p rm -rf {words}")))
+        } else {
+            return None;
         };
         self.is_preparing = true;
         Some(step)
@@ -71,21 +73,31 @@ impl Retries {
         std::mem::take(&mut self.is_preparing).then(|| Step::Run(self.words.clone()))
     }
 
+    /// Whether there are any that may still be removed.
     pub(super) fn has_locks(&self) -> bool {
-        !self.locks.is_empty() && self.tried != Remedy::RemovingLocks
+        !self.locks.is_empty() && self.removals.len() < MAX_REMOVALS
     }
 
-    pub(super) fn removed_locks(&self) -> Vec<PathBuf> {
-        if self.tried == Remedy::RemovingLocks { self.locks.clone() } else { Vec::new() }
+    pub(super) fn removed_locks(&self) -> BTreeSet<PathBuf> {
+        self.removals.iter().flatten().cloned().collect()
     }
 }
 
-/// Without the name, only a leftover that never gets any data is one. Removing a journal would make
-/// a program work again too, but at the price of what is in it.
+fn locks_among(files: Comparison<'_>) -> Vec<PathBuf> {
+    let locks = files.new_leftovers().filter(|path| is_lock(files, path));
+    locks.take(MAX_LOCKS).map(Path::to_owned).collect()
+}
+
+/// Without the name, a leftover is one only if it never gets more than a process id. Removing a
+/// journal would make a program work again too, but at the price of what is in it.
 fn is_lock(files: Comparison<'_>, path: &Path) -> bool {
     let history = &files.reference.once.history;
     let mut within = history.paths().filter(|other| other.starts_with(path));
+    let is_number = files.found.at(path).head().iter().all(|it| b"0123456789\n\0".contains(it));
     is_named_like_lock(path)
+        || history.of(path).may_hold_process_id
+            && history.of(path).new_names.is_empty()
+            && is_number
         || files.found.at(path).is_blank()
             && within.all(|other| !history.of(other).is_written || is_named_like_lock(other))
 }

@@ -10,6 +10,7 @@ static UNTOUCHED: PathHistory = PathHistory {
     last_change: 0,
     is_rewritten: false,
     is_written: false,
+    may_hold_process_id: false,
     is_synced: false,
     saved_lens: Vec::new(),
     new_names: BTreeSet::new(),
@@ -27,6 +28,8 @@ pub(super) struct PathHistory {
     pub(super) is_rewritten: bool,
     /// Whether it has got data, by a write or from another name.
     pub(super) is_written: bool,
+    /// Whether its last write was at its start, and as long as the id of the writer.
+    pub(super) may_hold_process_id: bool,
     pub(super) is_synced: bool,
     /// The length of each file that was renamed to it.
     saved_lens: Vec<u64>,
@@ -70,7 +73,11 @@ impl WriteHistory {
                 path.is_synced = is_source_synced;
                 path.saved_lens.push(operation.old_len);
             }
-            OperationKind::Write => path.is_written = true,
+            OperationKind::Write => {
+                let digits = operation.process.to_string().len() as u64;
+                path.is_written = true;
+                path.may_hold_process_id = [0..digits, 0..digits + 1].contains(&operation.bytes);
+            }
             OperationKind::Remove => {}
             kind => {
                 path.is_synced |= kind == OperationKind::Sync;

@@ -98,6 +98,15 @@ fn a_lock_that_expires_is_no_news_and_one_that_stays_is_named() {
 }
 
 #[test]
+fn a_process_id_is_a_lock_under_any_name_and_a_journal_is_none() {
+    for (contents, exit_code) in [("$$", 0), ("put a long record", 1)] {
+        let script = format!("test ! -e busy; echo {contents} > busy; echo more >> data; rm busy");
+        let flags = ["--faults", "kill", "--interrupt-recovery", "--max-failures", "1"];
+        results(&require!(prepared("", &script)), &flags, exit_code);
+    }
+}
+
+#[test]
 fn faults_that_leave_the_same_files_share_one_second_run_and_its_result() {
     let folder = require!(project(ATOMIC));
     let [alone, together] = ["kill", "kill,ctrl-c,io-error"].map(|faults| {

@@ -53,6 +53,7 @@ mod survey;
 mod sweep;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod usage_errors;
+mod wrong_line;
 
 pub use quorate_linux::fault_points::PointFault;
 pub use quorate_linux::machine_settings::FileSystem;

@@ -3,7 +3,6 @@
 mod args;
 mod conclusion;
 pub(super) mod failure;
-mod grounds;
 mod output_folder;
 mod reporter;
 

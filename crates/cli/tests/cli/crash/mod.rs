@@ -3,8 +3,8 @@
 mod checks;
 mod disk;
 mod fixture;
-mod grounds;
 mod output_folder;
+mod passes;
 mod reader;
 mod reports;
 mod sweep;

@@ -7,7 +7,7 @@ use quorate_engine::Nanos;
 use quorate_linux::changed_files::FileBytes;
 use quorate_linux::kernel::ExitStatus;
 
-use crate::report::WrongLine;
+use crate::wrong_line::WrongLine;
 
 pub(crate) enum Step {
     Passed(Pass),

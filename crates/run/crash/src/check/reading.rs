@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::finding::Ending;
 use super::reference::{Experiment, Reference, shell_command};
-use crate::report::WrongLine;
 use crate::survey::Demands;
+use crate::wrong_line::WrongLine;
 
 /// How often each line occurs. The order of a store's records may depend on its history.
 type Lines = BTreeMap<String, usize>;

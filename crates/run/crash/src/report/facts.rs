@@ -7,6 +7,7 @@ use super::contents::Contents;
 use super::mistake::Mistake;
 use super::power_loss::PowerLossFacts;
 use crate::grid::Variant;
+use crate::wrong_line::WrongLine;
 
 /// The report of one failure. Paths within the command's folder are relative to it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -88,22 +89,6 @@ pub(super) struct FileStates {
     pub(super) before: Option<Contents>,
     pub(super) expected: Option<Contents>,
     pub(super) found: Option<Contents>,
-}
-
-/// A line that the reader should show and does not, or the other way round.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct WrongLine {
-    pub(crate) line: String,
-    /// Whether the command has removed it.
-    pub(crate) is_back: bool,
-    /// The line by which the command has promised the change.
-    pub(crate) acknowledged_by: Option<String>,
-}
-
-impl WrongLine {
-    pub(crate) fn missing(line: &str) -> WrongLine {
-        WrongLine { line: line.to_owned(), is_back: false, acknowledged_by: None }
-    }
 }
 
 /// A command that has run after the fault.

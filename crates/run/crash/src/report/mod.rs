@@ -26,7 +26,6 @@ use serde_json::{Value, json};
 pub(super) use self::analysis::{Evidence, has_met_fault};
 pub use self::facts::FailureReport;
 use self::facts::Source;
-pub(super) use self::facts::WrongLine;
 pub(super) use self::power_loss::{FileSystemResult, PowerLossFacts};
 use super::paths::shown_path;
 

@@ -6,9 +6,10 @@ use quorate_engine::judge::text::plural;
 use quorate_history::user_text::printable;
 use quorate_linux::fault_points::{OperationKind, PointFault};
 
-use super::facts::{Effect, FailureReport, FileStates, LaterCommand, WindowEntry, WrongLine};
+use super::facts::{Effect, FailureReport, FileStates, LaterCommand, WindowEntry};
 use super::power_loss::PowerLossFacts;
 use crate::grid::Variant;
+use crate::wrong_line::WrongLine;
 
 /// A rename has two paths in its line.
 const MAX_PATH_CHARS: usize = 44;

@@ -18,12 +18,13 @@ pub(crate) use self::diagnosis::has_met_fault;
 pub(crate) use self::evidence::Evidence;
 use self::suspects::Suspect;
 use super::contents::Contents;
-use super::facts::{FailureReport, FileStates, LaterCommand, WrongLine};
+use super::facts::{FailureReport, FileStates, LaterCommand};
 use super::mistake::Mistake;
 use super::text::{in_one_line, short_path};
 use crate::check::{Ending, Finding, FindingKind, HarmedFile, Undone};
 use crate::findings::{FailedRun, SweepFindings};
 use crate::grid::Variant;
+use crate::wrong_line::WrongLine;
 
 /// With these a report fits one screen.
 const MAX_FILES: usize = 2;

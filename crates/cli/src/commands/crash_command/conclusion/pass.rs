@@ -10,9 +10,9 @@ use quorate_engine::campaign::Grounds;
 use quorate_engine::campaign::Standing::{Caveat, Missing, Shown};
 use quorate_run_crash::{Demands, Noticed};
 
-use super::conclusion::{Conclusion, first_of};
+use super::{Conclusion, first_of};
 
-pub(super) fn of(conclusion: &Conclusion<'_>) -> Grounds {
+pub(super) fn grounds_of(conclusion: &Conclusion<'_>) -> Grounds {
     let mut grounds = Grounds::default();
     add_work(&mut grounds, conclusion);
     add_judged_runs(&mut grounds, conclusion);

@@ -1,5 +1,7 @@
 //! The verdict on a whole sweep, and what a pass covers.
 
+mod pass;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_cli_core::campaign::grid::{Grid, Row, Run, RunResult};
@@ -13,14 +15,13 @@ use quorate_run_crash::{Pair, PairResult, PointFault, Settings, Sweep, SweepFind
 use serde_json::{Value, json};
 
 use super::args::command_line;
-use super::grounds;
 
 /// JSON has the others.
 const MAX_NAMED_FILES: usize = 3;
 
 pub(super) struct Conclusion<'a> {
-    pub(super) sweep: &'a Sweep,
-    pub(super) settings: &'a Settings,
+    sweep: &'a Sweep,
+    settings: &'a Settings,
     report: &'a Report,
     pub(super) findings: SweepFindings,
     runs: Vec<(&'a Pair, RunResult)>,
@@ -92,7 +93,7 @@ impl<'a> Conclusion<'a> {
     /// A failure needs no grounds, and a sweep without runs has none.
     pub(super) fn shown_grounds(&self) -> Grounds {
         let may_pass = self.report.failures.is_empty() && self.report.total().seeds > 0;
-        if may_pass { grounds::of(self) } else { Grounds::default() }
+        if may_pass { pass::grounds_of(self) } else { Grounds::default() }
     }
 
     /// Why the sweep cannot pass, even without a failure.
@@ -221,7 +222,7 @@ impl<'a> Conclusion<'a> {
     }
 
     /// The faults that have had an effect, each with the number of such runs.
-    pub(super) fn injected(&self) -> impl Iterator<Item = (PointFault, u64)> {
+    fn injected(&self) -> impl Iterator<Item = (PointFault, u64)> {
         let all = self.settings.faults.iter().map(|fault| (*fault, self.runs_of(*fault)));
         all.filter(|(_, runs)| *runs > 0)
     }
@@ -278,7 +279,7 @@ impl<'a> Conclusion<'a> {
 }
 
 /// `None` if there are none.
-pub(super) fn first_of<'a>(files: impl IntoIterator<Item = &'a String>) -> Option<String> {
+fn first_of<'a>(files: impl IntoIterator<Item = &'a String>) -> Option<String> {
     let files = Vec::from_iter(files);
     let named = Vec::from_iter(files.iter().take(MAX_NAMED_FILES).map(shell_path));
     let rest = match files.len() - named.len() {

@@ -9,12 +9,16 @@ use crate::campaign::{Happening, Investigation};
 
 /// A report keeps so many steps even if its heading is long.
 const MIN_STEPS: usize = 6;
-/// The checker's explanation gives way if it leaves room for fewer steps than this.
-const MIN_STEPS_WITH_VERDICT: usize = 10;
+/// The steps give way to the reason for the verdict, down to so many.
+const MIN_STEPS_WITH_VERDICT: usize = 3;
 /// A report shows a step of the twin for so many of the failing run.
 const STEPS_PER_STEP_OF_TWIN: usize = 6;
-/// So many lines hold a cycle of three transactions.
-const MAX_VERDICT_LINES: usize = 13;
+/// The checker's explanation begins with a title, its first anomaly, the transactions of that, and
+/// why each has to come before the next.
+const PARAGRAPHS_OF_REASON: usize = 4;
+const PARAGRAPH_OF_TRANSACTIONS: usize = 2;
+/// So many lines hold a cycle of five transactions.
+const MAX_VERDICT_LINES: usize = 22;
 const PARTING: &str = "── the passing run diverges here; + marks what differs from it ──";
 
 /// All that a report can say of what happened.
@@ -33,7 +37,8 @@ pub(super) struct ReportSteps {
 }
 
 impl ReportSteps {
-    /// Gives the report as many of the most telling steps as fit, up to `limit`.
+    /// Gives the report as many of the most telling steps as fit, up to `limit`. A verdict that is
+    /// needed stays even if the report then exceeds a screen.
     pub(super) fn fill<S: Schedule>(mut self, report: &mut Investigation<S>, limit: Option<usize>) {
         let lines = |text: &str| text.lines().count();
         let around = lines(&report.to_string()) - lines(&report.steps_to_text());
@@ -42,8 +47,8 @@ impl ReportSteps {
         let most = limit.unwrap_or(MAX_REPORT_LINES);
         let whole = self.verdict.take();
         let short = whole.clone().filter(|_| self.is_verdict_needed).map(shortened);
-        for (verdict, fewest) in [(whole, most), (short, MIN_STEPS_WITH_VERDICT), (None, MIN_STEPS)]
-        {
+        let fewest = if short.is_some() { MIN_STEPS_WITH_VERDICT } else { MIN_STEPS };
+        for (verdict, fewest) in [(whole, most), (short, fewest)] {
             self.verdict = verdict;
             for count in (fewest.min(most)..=most).rev() {
                 report.happened = self.happened(count);
@@ -88,7 +93,14 @@ fn happening(step: &ExplainedStep) -> Happening {
 }
 
 fn shortened(verdict: Happening) -> Happening {
-    let mut lines = Vec::from_iter(verdict.text.lines().filter(|line| !line.is_empty()));
+    let mut paragraphs = Vec::from_iter(verdict.text.split("\n\n").take(PARAGRAPHS_OF_REASON));
+    // The reasons quote the operations that matter, so a long cycle does without its transactions.
+    if paragraphs.len() == PARAGRAPHS_OF_REASON
+        && paragraphs.iter().flat_map(|it| it.lines()).count() > MAX_VERDICT_LINES
+    {
+        paragraphs.remove(PARAGRAPH_OF_TRANSACTIONS);
+    }
+    let mut lines = Vec::from_iter(paragraphs.into_iter().flat_map(str::lines));
     if lines.len() > MAX_VERDICT_LINES {
         lines.truncate(MAX_VERDICT_LINES - 1);
         lines.push("  … the page has the rest");

@@ -6,7 +6,7 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `live` | finds and refuses requests while a connection runs |
+//! | `live` | finds and refuses requests while a connection runs, and tells successes from errors |
 //! | `exchanges` | says what became of a request, given how its connection ended |
 //! | `http` | HTTP/1, HTTP/2, gRPC and WebSocket |
 //! | `sql` | PostgreSQL and MySQL |
@@ -44,6 +44,7 @@ use crate::http::{http1, http2};
 pub use crate::live::boundaries::{Boundary, Refusal, Relayed, Request, Stage};
 pub use crate::live::connection::LiveConnection;
 pub use crate::live::shapes::Shapes;
+pub use crate::live::statuses::{Reply, Status};
 pub use crate::secrets::hide_in as hide_secrets_in;
 use crate::sql::{mysql, postgres};
 

@@ -72,10 +72,14 @@ fn status(answered: &HalfStream<'_>) -> Reply {
         // A proxy has answered in the server's place.
         return answered.headers.response(&answered.body(), steps);
     };
-    let name = STATUSES.get(code).map_or(format!("status {code}"), |name| (*name).to_owned());
+    let name = status_name(code);
     let reason = answered.headers.text("grpc-message");
     let text = format!("{name} {}", percent_decode_str(&reason).decode_utf8_lossy());
     Reply::new(steps.message(text), code != 0)
+}
+
+pub(crate) fn status_name(code: usize) -> String {
+    STATUSES.get(code).map_or(format!("status {code}"), |name| (*name).to_owned())
 }
 
 /// A frame may hold several messages, or a part of one.

@@ -29,7 +29,7 @@ pub(crate) struct Headers(pub(crate) Vec<(Vec<u8>, Vec<u8>)>);
 
 impl Headers {
     /// The last value counts, since a final status follows an interim one.
-    pub(super) fn get(&self, name: &str) -> Option<&[u8]> {
+    pub(crate) fn get(&self, name: &str) -> Option<&[u8]> {
         let found = self.0.iter().rfind(|(it, _)| it.eq_ignore_ascii_case(name.as_bytes()));
         found.map(|(_, value)| value.as_slice())
     }
@@ -46,7 +46,7 @@ impl Headers {
         self.contains("content-type", "application/grpc")
     }
 
-    pub(super) fn status(&self) -> usize {
+    pub(crate) fn status(&self) -> usize {
         self.get(":status").and_then(decimal).unwrap_or_default()
     }
 

@@ -1,7 +1,7 @@
 //! HTTP in both versions, and the protocols on top of it.
 
 pub(crate) mod frames;
-mod grpc;
+pub(crate) mod grpc;
 pub(crate) mod headers;
 pub(crate) mod hpack;
 pub(crate) mod http1;

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use super::statuses::Reply;
+
 /// A request that a client has begun. Logins, pings and preparations of statements are none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
@@ -50,6 +52,10 @@ pub struct Relayed {
     pub bytes: Vec<u8>,
     /// Sorted by their offsets. A refused request has none.
     pub boundaries: Vec<Boundary>,
+    /// The answers whose status has become known. A refused request has none.
+    pub replies: Vec<Reply>,
+    /// Whether no decoder understands the connection, so that no status will be known.
+    pub is_opaque: bool,
     /// After a write of the client: what it gets back as if the server had written it now. This is
     /// not to be fed. A refusal that has to wait for its turn is in the `bytes` of a server's write.
     pub to_client: Vec<u8>,

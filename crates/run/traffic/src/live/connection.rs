@@ -81,6 +81,7 @@ impl LiveConnection {
             }
         }
         self.request_count = output.request_count;
+        output.relayed.is_opaque = matches!(self.state, Some(State::Turns(_)));
         // One message may both begin and end several answers.
         output.relayed.boundaries.sort_by_key(|boundary| boundary.offset);
         output.relayed

@@ -2,12 +2,12 @@
 
 use std::collections::VecDeque;
 
-use httparse::Status;
 use quorate_trace::capture::Side;
 
 use super::boundaries::{Refusal, Request};
 use super::protocol::{Answer, Output, Protocol, enqueue};
 use super::shapes;
+use super::statuses::Status;
 use super::units::Unit;
 use crate::http::headers::Headers;
 use crate::http::http1::{
@@ -122,11 +122,14 @@ impl Http1 {
         let Awaited { answer, method } = self.awaited.front_mut()?.as_mut().ok()?;
         output.start_message();
         output.begin_answer(answer);
-        if leaves_http1(method, &headers) {
-            if headers.contains("upgrade", "h2c") {
-                self.upgraded = Some(answer.clone());
-                return Some(());
-            }
+        let is_last = leaves_http1(method, &headers);
+        if is_last && headers.contains("upgrade", "h2c") {
+            self.upgraded = Some(answer.clone());
+            return Some(());
+        }
+        // gRPC-Web has its status in the body.
+        output.note_status(answer, Status::of_http(&headers).unwrap_or(Status::Success));
+        if is_last {
             output.end_answer(answer.clone());
             return None;
         }
@@ -174,9 +177,11 @@ impl Position {
             Position::Chunk(_) => Position::ChunkSize,
             Position::BodyUntilClose => self,
             Position::ChunkSize => match httparse::parse_chunk_size(unit).ok()? {
-                Status::Complete((_, 0)) => Position::Trailers,
-                Status::Complete((_, len)) => Position::Chunk((len as usize).checked_add(2)?),
-                Status::Partial => return None,
+                httparse::Status::Complete((_, 0)) => Position::Trailers,
+                httparse::Status::Complete((_, len)) => {
+                    Position::Chunk((len as usize).checked_add(2)?)
+                }
+                httparse::Status::Partial => return None,
             },
         })
     }

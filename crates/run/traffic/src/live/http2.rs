@@ -9,11 +9,13 @@ use super::boundaries::Request;
 use super::http2_refusals::Refusals;
 use super::protocol::{Answer, MAX_ENTRIES, Output, Protocol};
 use super::shapes;
-use super::units::Unit;
+use super::statuses::Status;
+use super::units::{MAX_KEPT_BYTES, Unit};
 use crate::http::frames::{
     CONTINUATION, DATA, END_HEADERS, FRAME_HEADER_BYTES, FrameHeader, HEADERS, PUSH_PROMISE,
     RST_STREAM, SETTINGS, frame_header, frame_with_headers,
 };
+use crate::http::headers::Headers;
 use crate::http::hpack::{HeaderTable, MAX_HEADER_BYTES};
 use crate::http::http2::{PREFACE, begins};
 use crate::reader::Reader;
@@ -21,16 +23,27 @@ use crate::reader::Reader;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Http2 {
     has_preface: bool,
-    /// That of the client's headers. Those of the server need not be read.
+    /// That of the client's headers.
     table: HeaderTable,
     /// The client's frames of a header block that has not ended.
     header_frames: Vec<u8>,
     /// The first frame of such a block of the server.
     server_headers: Option<FrameHeader>,
+    server_blocks: ServerBlocks,
     last_stream: u64,
     unfinished: BTreeMap<u64, Request>,
     awaited: BTreeMap<u64, Answer>,
     refusals: Refusals,
+}
+
+/// Decodes the server's headers. Only statuses depend on them, so the connection is still followed
+/// if that fails.
+#[derive(Clone, Debug, Default)]
+struct ServerBlocks {
+    table: HeaderTable,
+    /// Those of a block that has not ended.
+    frames: Vec<u8>,
+    has_failed: bool,
 }
 
 impl Protocol for Http2 {
@@ -42,7 +55,7 @@ impl Protocol for Http2 {
             header_bytes: FRAME_HEADER_BYTES,
             len: |header| Some(FRAME_HEADER_BYTES + frame_header(&mut Reader::new(header))?.len),
             // A withheld frame has to be passed on whole. The format allows 16 MiB.
-            max_kept_bytes: if from == Side::Client { usize::MAX } else { FRAME_HEADER_BYTES },
+            max_kept_bytes: if from == Side::Client { usize::MAX } else { MAX_KEPT_BYTES },
         }
     }
 
@@ -73,6 +86,17 @@ impl Protocol for Http2 {
         }
         let first = self.server_headers.take().unwrap_or(header);
         let has_headers = matches!(header.kind, HEADERS | PUSH_PROMISE | CONTINUATION);
+        let status = if has_headers {
+            let headers = self.server_blocks.add(header, frame).filter(|_| first.kind == HEADERS);
+            headers.as_ref().and_then(Status::of_http)
+        } else {
+            // A stream of gRPC may never get to its status, so its first message stands for that.
+            let is_message = header.kind == DATA && header.len > 0;
+            (is_message && !self.server_blocks.has_failed).then_some(Status::Success)
+        };
+        if let Some((answer, status)) = self.awaited.get_mut(&first.stream).zip(status) {
+            output.note_status(answer, status);
+        }
         if has_headers && header.flags & END_HEADERS == 0 {
             self.server_headers = Some(first);
         } else if first.ends_stream() || first.kind == RST_STREAM {
@@ -84,6 +108,24 @@ impl Protocol for Http2 {
 
     fn withholds(&self) -> bool {
         self.refusals.has_any()
+    }
+}
+
+impl ServerBlocks {
+    /// Returns the headers of the block that this frame ends.
+    fn add(&mut self, header: FrameHeader, frame: &[u8]) -> Option<Headers> {
+        self.has_failed |= self.frames.len() > MAX_HEADER_BYTES;
+        if self.has_failed {
+            return None;
+        }
+        self.frames.extend_from_slice(frame);
+        if header.flags & END_HEADERS == 0 {
+            return None;
+        }
+        let frames = take(&mut self.frames);
+        let decoded = frame_with_headers(&mut Reader::new(&frames), &mut self.table);
+        self.has_failed = decoded.is_none();
+        decoded.map(|(_, headers)| headers)
     }
 }
 

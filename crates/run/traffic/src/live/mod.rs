@@ -15,5 +15,6 @@ mod protocol;
 mod redis;
 pub(crate) mod shapes;
 mod sql_shapes;
+pub(crate) mod statuses;
 mod turns;
 mod units;

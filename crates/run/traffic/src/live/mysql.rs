@@ -8,6 +8,7 @@ use quorate_trace::capture::Side;
 
 use super::protocol::{Answer, MAX_ENTRIES, Output, Protocol, enqueue};
 use super::sql_shapes::shape_of;
+use super::statuses::Status;
 use super::units::{MAX_KEPT_BYTES, Unit};
 use crate::reader::Reader;
 use crate::sql::mysql::{
@@ -94,8 +95,21 @@ impl Protocol for MySql {
         let Some((mut answer, expected)) = self.awaited.pop_front() else { return Some(()) };
         output.start_message();
         output.begin_answer(&mut answer);
+        match (&expected, payload) {
+            // A statement that cannot be prepared is never executed.
+            (Expected::Prepared(shape), [ERR, error @ ..]) => {
+                output.add_reply(shape.clone(), Status::of_mysql_error(error));
+            }
+            (_, [ERR, error @ ..]) => {
+                output.note_status(&mut answer, Status::of_mysql_error(error))
+            }
+            _ => {}
+        }
         match self.after(expected, payload)? {
-            Expected::Packets(0) => output.end_answer(answer),
+            Expected::Packets(0) => {
+                output.note_status(&mut answer, Status::Success);
+                output.end_answer(answer);
+            }
             next => self.awaited.push_front((answer, next)),
         }
         Some(())

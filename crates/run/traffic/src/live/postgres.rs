@@ -8,6 +8,7 @@ use quorate_trace::capture::Side;
 use super::boundaries::Request;
 use super::protocol::{Answer, MAX_ENTRIES, Output, Protocol, enqueue};
 use super::sql_shapes::shape_of;
+use super::statuses::Status;
 use super::units::{MAX_KEPT_BYTES, Unit};
 use crate::reader::Reader;
 use crate::sql::postgres::{CLIENT_TYPES, GSS_REQUEST, SSL_REQUEST, startup};
@@ -15,6 +16,8 @@ use crate::sql::postgres_results::{SERVER_TYPES, message_header};
 use crate::sql::statements::Dialect;
 
 const HEADER_BYTES: usize = 5;
+/// An error has its code after its severity, which comes in two languages.
+const ERROR_HEAD_BYTES: usize = 64;
 /// The server ignores the rest of a name.
 const MAX_NAME_BYTES: usize = 63;
 
@@ -27,6 +30,8 @@ pub(super) struct Postgres {
     last_kind: u8,
     /// An `Execute`, to which a following `Sync` still belongs, since that commits it.
     unfinished: Option<Request>,
+    /// The shape of a statement that is being prepared, without an `Execute` so far.
+    preparing: Option<Arc<str>>,
     awaited: VecDeque<Awaited>,
 }
 
@@ -38,6 +43,8 @@ struct Awaited {
     answer: Answer,
     /// Whether it lasts until `ReadyForQuery`, and not just until its result.
     ends_batch: bool,
+    /// Whether it has had a result. A later statement or the commit may still fail.
+    has_result: bool,
 }
 
 impl Protocol for Postgres {
@@ -57,7 +64,7 @@ impl Protocol for Postgres {
             (Side::Server, true) => Unit::Message {
                 header_bytes: HEADER_BYTES,
                 len: |header| message_len(header, SERVER_TYPES),
-                max_kept_bytes: HEADER_BYTES,
+                max_kept_bytes: ERROR_HEAD_BYTES,
             },
         }
     }
@@ -80,7 +87,11 @@ impl Protocol for Postgres {
         match kind {
             b'Q' => self.await_ready(output.whole_request(statement_shape(body)))?,
             b'F' => self.await_ready(output.whole_request(Some("function call".into())))?,
-            b'P' => self.statements.set(name(body)?, statement_shape(body)),
+            b'P' => {
+                let name = name(body)?;
+                self.preparing = statement_shape(body);
+                self.statements.set(name, self.preparing.clone());
+            }
             b'B' => self.portals.set(name(body)?, self.statements.get(name(body)?)),
             b'C' if body.byte()? == b'S' => self.statements.set(name(body)?, None),
             b'C' => self.portals.set(name(body)?, None),
@@ -98,6 +109,7 @@ impl Protocol for Postgres {
             // Any other answer begins the encryption, or is an error.
             return (kind == b'N').then_some(());
         }
+        self.note_status(message, output);
         let Some(first) = self.awaited.front_mut() else { return Some(()) };
         output.start_message();
         match kind {
@@ -114,10 +126,29 @@ impl Protocol for Postgres {
 }
 
 impl Postgres {
+    fn note_status(&mut self, message: &[u8], output: &mut Output<'_>) {
+        let error = || Status::of_postgres_error(message.get(HEADER_BYTES..).unwrap_or_default());
+        let first = self.awaited.front_mut().filter(|it| it.answer.request.is_some());
+        match (message.first(), first) {
+            (Some(b'E'), Some(first)) => output.note_status(&mut first.answer, error()),
+            // A statement that cannot be prepared is never executed.
+            (Some(b'E'), None) => output.add_reply(self.preparing.take(), error()),
+            (Some(b'1'), None) => self.preparing = None,
+            (Some(b'C' | b'I' | b's'), Some(first)) if first.ends_batch => first.has_result = true,
+            (Some(kind @ (b'C' | b'I' | b's' | b'Z')), Some(first))
+                if *kind != b'Z' || first.has_result =>
+            {
+                output.note_status(&mut first.answer, Status::Success);
+            }
+            _ => {}
+        }
+    }
+
     fn execute(&mut self, portal: &[u8], output: &mut Output<'_>) -> Option<()> {
+        self.preparing = None;
         self.unfinished = self.portals.get(portal).and_then(|shape| output.begin_request(shape));
         let answer = Answer::to(self.unfinished.clone());
-        enqueue(&mut self.awaited, Awaited { answer, ends_batch: false })
+        enqueue(&mut self.awaited, Awaited { answer, ends_batch: false, has_result: false })
     }
 
     fn sync(&mut self) -> Option<()> {
@@ -131,12 +162,12 @@ impl Postgres {
     }
 
     fn await_ready(&mut self, answer: Answer) -> Option<()> {
-        enqueue(&mut self.awaited, Awaited { answer, ends_batch: true })
+        enqueue(&mut self.awaited, Awaited { answer, ends_batch: true, has_result: false })
     }
 
     /// After an error the server has skipped the rest of the batch.
     fn end_batch(&mut self, output: &mut Output<'_>) {
-        while let Some(Awaited { answer, ends_batch }) = self.awaited.pop_front() {
+        while let Some(Awaited { answer, ends_batch, .. }) = self.awaited.pop_front() {
             output.end_answer(answer);
             if ends_batch {
                 break;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use quorate_trace::capture::Side;
 
 use super::boundaries::{Boundary, Refusal, Relayed, Request, Stage};
+use super::statuses::{Reply, Status};
 use super::units::Unit;
 
 /// The most unanswered requests, and prepared statements, that are kept of one connection. Redis'
@@ -46,6 +47,7 @@ pub(super) struct Output<'a> {
 pub(super) struct Answer {
     pub(super) request: Option<Request>,
     has_begun: bool,
+    has_status: bool,
 }
 
 impl Output<'_> {
@@ -101,6 +103,17 @@ impl Output<'_> {
         self.add(self.relayed.bytes.len(), Stage::AnswerEnds, answer.request);
     }
 
+    /// Only the first status of an answer counts.
+    pub(super) fn note_status(&mut self, answer: &mut Answer, status: Status) {
+        if !std::mem::replace(&mut answer.has_status, true) {
+            self.add_reply(answer.request.as_ref().map(|it| Arc::clone(&it.shape)), status);
+        }
+    }
+
+    pub(super) fn add_reply(&mut self, shape: Option<Arc<str>>, status: Status) {
+        self.relayed.replies.extend(shape.map(|shape| Reply { shape, status }));
+    }
+
     pub(super) fn send_to_client(&mut self, bytes: &[u8]) {
         match self.from {
             Side::Client => self.relayed.to_client.extend_from_slice(bytes),
@@ -115,7 +128,7 @@ impl Output<'_> {
 
 impl Answer {
     pub(super) fn to(request: Option<Request>) -> Answer {
-        Answer { request, has_begun: false }
+        Answer { request, ..Answer::default() }
     }
 }
 

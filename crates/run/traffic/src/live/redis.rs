@@ -7,6 +7,7 @@ use quorate_trace::capture::Side;
 
 use super::protocol::{Answer, Output, Protocol, enqueue};
 use super::shapes;
+use super::statuses::Status;
 use super::units::Unit;
 use crate::reader::{Reader, decimal};
 use crate::redis::{ReplyMode, is, is_routine};
@@ -139,7 +140,12 @@ impl Redis {
         } else if is_push || may_be_pushed && first_word.ends_with(b"message") {
             return;
         }
-        if let Some(first) = self.awaited.pop_front() {
+        if let Some(mut first) = self.awaited.pop_front() {
+            let status = match reply.kind {
+                b'-' | b'!' => Status::of_redis_error(first_word),
+                _ => Status::Success,
+            };
+            output.note_status(&mut first.answer, status);
             output.end_answer(first.answer);
         }
     }

@@ -5,6 +5,7 @@ mod endings;
 mod live;
 mod recorded;
 mod refusals;
+mod statuses;
 mod unusual_peers;
 
 use std::sync::Arc;

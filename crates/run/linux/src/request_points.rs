@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use quorate_traffic::Reply;
 use quorate_world::{NodeId, ProgramCount, WorldTime};
 use serde::{Deserialize, Serialize};
 
@@ -83,6 +84,27 @@ pub struct FiredTrigger {
     pub point: RequestPoint,
     /// The two machines of the connection.
     pub machines: Route,
+}
+
+/// A step of a call, from which the simulation learns whether calls succeed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CallEvent {
+    pub time: WorldTime,
+    pub machines: Route,
+    pub kind: CallEventKind,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CallEventKind {
+    /// The caller asks for a connection.
+    Connect,
+    Established,
+    Request,
+    Reply(Reply),
+    /// The caller sends what no decoder reads: TLS, an unknown protocol, a datagram, or anything to
+    /// its own machine.
+    OpaqueRequest,
+    OpaqueReply,
 }
 
 impl From<[NodeId; 2]> for Route {

@@ -46,15 +46,19 @@ impl Kernel {
                 for file in self.timers.note_jump(*node) {
                     self.notify(file, nix::libc::EPOLLIN);
                 }
-                true
+                self.has_processes(*node)
             }
-            Fault::Pause { .. } | Fault::ClockDrift { .. } => true,
+            Fault::Pause { node, .. } | Fault::ClockDrift { node, .. } => self.has_processes(*node),
             _ => false,
         };
         if has_effect {
             self.world.faults.note_effect(|active| active == fault);
         }
         self.follow_faults(fault);
+    }
+
+    fn has_processes(&self, node: NodeId) -> bool {
+        self.processes.on(node).any(|(_, process)| process.is_alive())
     }
 
     pub fn end_fault(&mut self, number: usize) {
@@ -72,6 +76,24 @@ impl Kernel {
         self.storage.heal();
         self.with_network(|net, world| net.end_request_faults(world));
         self.with_network(|net, world| net.retransmit_now(world));
+    }
+
+    /// Kills all jobs on these machines, and takes all that they have written to their disks and their
+    /// containers. A volume that another machine has too keeps its files.
+    pub fn destroy_data(&mut self, nodes: &[NodeId]) {
+        let (containers, others): (Vec<NodeId>, Vec<NodeId>) =
+            nodes.iter().partition(|node| self.is_container(**node));
+        for node in others {
+            self.kill_jobs_on(node);
+            self.ipc[node.index()] = Ipc::default();
+            self.storage.empty_data_directory(node);
+        }
+        self.storage.discard_volumes(&containers);
+        for node in containers {
+            let machine = self.world.config.machines[node.index()].clone();
+            let container = machine.container.expect("the machine is a container");
+            self.replace_container(node, container, machine.image);
+        }
     }
 
     /// Brings pauses and clocks up to date after a fault has begun or ended.

@@ -63,6 +63,7 @@ pub use self::capabilities::is_capability;
 pub use self::config::{Config, MachineConfig, SdkFiles};
 use self::descriptors::Descriptors;
 use self::file_operations::Caller;
+pub use self::fs::DiskVersions;
 use self::fs::{MountTables, Storage, Storages};
 use self::futexes::Futexes;
 pub use self::ids::JobId;

@@ -10,7 +10,8 @@ use quorate_traffic::Shapes;
 use quorate_world::{Nanos, NodeId, WorldTime};
 
 use crate::request_points::{
-    FiredTrigger, RequestFault, RequestFilter, RequestPoint, RequestStep, Route,
+    CallEvent, CallEventKind, FiredTrigger, RequestFault, RequestFilter, RequestPoint, RequestStep,
+    Route,
 };
 
 #[derive(Clone, Debug, Default)]
@@ -22,6 +23,8 @@ pub struct Requests {
     /// Whether no request counts for now.
     pub are_spared: bool,
     pub fired: Vec<FiredTrigger>,
+    /// Those that the simulation has not taken yet, if it wants any.
+    pub events: Option<Vec<CallEvent>>,
     outages: Vec<Outage>,
     /// By the callee's service.
     shapes: BTreeMap<NodeId, Shapes>,
@@ -48,6 +51,12 @@ struct Outage {
 impl Requests {
     pub(super) fn are_watched(&self) -> bool {
         !self.services.is_empty()
+    }
+
+    pub(super) fn note(&mut self, time: WorldTime, machines: Route, kind: CallEventKind) {
+        if let Some(events) = &mut self.events {
+            events.push(CallEvent { time, machines, kind });
+        }
     }
 
     pub(super) fn point(

@@ -20,7 +20,7 @@ pub(super) struct Journal {
     changes: BTreeMap<u64, Change>,
     /// The numbers of the changes of each name in a directory. A file's own have no name.
     index: BTreeSet<(InodeId, OsString, u64)>,
-    last_number: u64,
+    pub(super) last_number: u64,
     /// The numbers of the changes that give a directory another parent.
     directory_moves: BTreeSet<u64>,
     /// What inodes had before the changes with these numbers.

@@ -9,6 +9,7 @@ use quorate_world::NodeId;
 use super::Storage;
 use super::disk::Disk;
 use super::mounts::MountTables;
+use super::tree::Tree;
 use super::volumes::Volumes;
 use crate::PAGE_BYTES;
 use crate::kernel::config::Config;
@@ -51,6 +52,10 @@ impl Storages {
     ) {
         let tree = &mut self.all[self.places[node.index()].0].tree;
         mounts.insert(node, self.volumes.create_container(tree, config, node));
+    }
+
+    pub(super) fn tree_and_volumes(&mut self, container: NodeId) -> (&Tree, &mut Volumes) {
+        (&self.all[self.places[container.index()].0].tree, &mut self.volumes)
     }
 
     pub fn disk(&self, machine: NodeId) -> &Disk {

@@ -145,7 +145,7 @@ impl Tree {
         LINKS.iter().for_each(|(_, target)| _ = self.make_directories(root, Path::new(target)));
     }
 
-    fn empty(&mut self, directory: InodeId) {
+    pub(super) fn empty(&mut self, directory: InodeId) {
         if let InodeKind::Directory(entries) = &mut self[directory].kind {
             for (name, entry) in std::mem::take(entries) {
                 self.drop_link(directory, &name, entry);

@@ -58,6 +58,13 @@ impl Volumes {
         Volumes { bound: bound.collect(), ..Volumes::default() }
     }
 
+    /// Whoever mounts a disk with such a root from now on gets a new one.
+    pub(super) fn forget(&mut self, is_meant: impl Fn(InodeId) -> bool) {
+        self.disks.retain(|_, root| !is_meant(*root));
+        self.data_directories.retain(|_, root| !is_meant(*root));
+        self.bound_disks.retain(|_, root| !is_meant(*root));
+    }
+
     /// Adds the files of a machine's container to a tree, in the place of any earlier one.
     pub(super) fn create_container(
         &mut self,

@@ -18,7 +18,9 @@ use crate::kernel::notices::{Connection, Notice};
 use crate::kernel::requests::RequestTrigger;
 use crate::kernel::start_log::StartStep;
 use crate::kernel::world::World;
-use crate::request_points::{FiredTrigger, RequestFault, RequestPoint, RequestStep, Route};
+use crate::request_points::{
+    CallEventKind, FiredTrigger, RequestFault, RequestPoint, RequestStep, Route,
+};
 
 /// One write to a watched connection.
 #[derive(Clone, Copy)]
@@ -33,10 +35,26 @@ struct Write {
 impl Network {
     /// Any later run may go on from a checkpoint of this one, so each connection is decoded from its
     /// first byte, whether or not a trigger waits.
-    pub(super) fn watch_requests(&mut self, world: &World, client: FileId, port: u16) {
+    pub(super) fn watch_requests(&mut self, world: &mut World, client: FileId, port: u16) {
+        self.note_call(world, client, CallEventKind::Connect);
         let socket = &mut self[client];
         let is_watched = world.requests.are_watched() && socket.node != socket.flow.to;
         socket.flow.decoder = is_watched.then(|| Box::new(LiveConnection::new(port)));
+    }
+
+    pub(super) fn note_established(&self, world: &mut World, client: FileId) {
+        let is_watched = self[client].flow.decoder.is_some();
+        let kind =
+            if is_watched { CallEventKind::Established } else { CallEventKind::OpaqueRequest };
+        self.note_call(world, client, kind);
+    }
+
+    fn note_call(&self, world: &mut World, client: FileId, kind: CallEventKind) {
+        let socket = &self[client];
+        if !socket.asks_name_server(world) {
+            let machines = Route { caller: socket.node, callee: socket.flow.to };
+            world.requests.note(world.now, machines, kind);
+        }
     }
 
     pub(super) fn write_tcp(&mut self, world: &mut World, id: FileId, bytes: &[u8]) {
@@ -45,6 +63,7 @@ impl Network {
         }
         let Some(write) = self.watched_write(id) else { return self.send_data(world, id, bytes) };
         let relayed = self.decode(world, write, bytes);
+        write.note_calls(world, &relayed);
         // Such a request fails anyway, so a fault would be spent on it and test nothing.
         let is_callee_gone = self.peer(write.client).is_none_or(|it| !self[it].is_open);
         if is_callee_gone {
@@ -156,6 +175,21 @@ impl Network {
 }
 
 impl Write {
+    fn note_calls(self, world: &mut World, relayed: &Relayed) {
+        for boundary in &relayed.boundaries {
+            let kind = match (boundary.stage, relayed.is_opaque) {
+                (Stage::RequestBegins, false) => CallEventKind::Request,
+                (Stage::RequestBegins, true) => CallEventKind::OpaqueRequest,
+                (Stage::AnswerBegins, true) => CallEventKind::OpaqueReply,
+                _ => continue,
+            };
+            world.requests.note(world.now, self.machines, kind);
+        }
+        for reply in &relayed.replies {
+            world.requests.note(world.now, self.machines, CallEventKind::Reply(reply.clone()));
+        }
+    }
+
     fn refusal_of(self, world: &mut World, request: &Request) -> Option<Refusal> {
         let point = world.requests.point(self.machines, &request.shape, RequestStep::Admission);
         let fault = world.requests.outage_at(&point, world.now).or_else(|| {

@@ -279,6 +279,7 @@ impl Network {
 
     pub(super) fn establish(&mut self, world: &mut World, id: FileId) {
         self[id].state = State::Connected;
+        self.note_established(world, id);
         self[id].capture(world, |capture, end| capture.connection(end).is_established = true);
         self.notify(id, libc::EPOLLOUT);
         self.start_keep_alive(world, id);

@@ -16,6 +16,7 @@ use super::queue::{IpHeader, MESSAGE_OVERHEAD_BYTES, Message};
 use super::socket::{Protocol, State};
 use crate::kernel::ids::FileId;
 use crate::kernel::world::{Event, NetworkEvent, World};
+use crate::request_points::{CallEventKind, Route};
 
 const MAX_IPV4_BYTES: usize = 65_507;
 const MAX_IPV6_BYTES: usize = 65_527;
@@ -103,6 +104,8 @@ impl Network {
         };
         let text = || format!("UDP to port {}, {}", to.port(), describe(&message.bytes));
         let number = self.links.note_sent(world, (socket.node, node), text);
+        let machines = Route { caller: socket.node, callee: node };
+        world.requests.note(world.now, machines, CallEventKind::OpaqueRequest);
         let outcome = self.links.outcome(world, socket.node, node);
         let datagram = Datagram { from: (socket.node, from), to: (node, to), number, message };
         let step = step_of_packet(world, socket.node, node);

@@ -3,10 +3,12 @@
 //! A file describes a [`Cluster`], a seed draws a [`Plan`] from it, and the plan runs. The two are a
 //! subject and a schedule of `quorate-engine`, whose campaigns run, shrink and report them. A plan can
 //! also be read from the repro file of any failure of `quorate run`, `quorate test` or `quorate crash`.
+//!
+//! That no run has failed is no pass yet. [`run_campaign`] also says what the campaign can show for one.
 
 pub use quorate_run_core::{
     Choice, Cluster, ComposeFiles, FiguresLog, ImageSources, Plan, RunFigures, archive,
-    try_check_machine, try_debug, way_between,
+    run_campaign, try_check_machine, try_debug, way_between,
 };
 #[expect(deprecated, reason = "the released names stay")]
 pub use quorate_run_core::{check_machine, debug};

@@ -12,9 +12,10 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Report;
+use quorate_engine::campaign::subject::Subject as _;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
-use quorate_run_core::{Cluster, ClusterFindings};
+use quorate_run_core::{Cluster, ClusterFindings, grounds_of};
 
 use super::cluster_args::{ClusterArgs, ImageArgs, cluster_names};
 use super::coverage_args::CoverageArgs;
@@ -85,17 +86,18 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     if !clusters.is_empty() {
         args.cluster.check_placeholders(&clusters, &names.join(", "))?;
     }
-    let scopes = RefCell::new(Vec::new());
+    let found = RefCell::new(Vec::new());
     let find = |file: &str, out: &Path| {
         // Reading a file again would build its images again.
         let known = names.iter().position(|name| name == file);
         let mut cluster = known.map_or_else(|| read(file), |it| Ok(clusters[it].clone()))?;
-        scopes.borrow_mut().extend(cluster.scope().map(str::to_owned));
         args.cluster.apply(&mut cluster, campaign.resume.as_deref())?;
         for file in campaign.junit.iter().chain(lcov) {
             cluster = cluster.without_listing_file(file);
         }
-        Ok(cluster.without_listing(out))
+        let cluster = cluster.without_listing(out);
+        found.borrow_mut().push(cluster.clone());
+        Ok(cluster)
     };
     let repeated = args.images.to_words() + &args.cluster.to_words();
     // With a pool, the first run depends on more than its seed.
@@ -109,14 +111,14 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         has_failed_start: |runs| runs.faults.contains_key(quorate_run_core::START_FAILED),
     });
     let show = &|_: &Report| {
-        scopes.borrow().iter().for_each(|scope| output.message(scope));
-        if findings.total().runs_without_server > 0 {
-            output.warning(
-                "the node's command ends without serving, so it met no faults, and only its exit code \
-                 was judged; a test gets a better search from: quorate test -- COMMAND",
-            );
-        }
+        found.borrow().iter().filter_map(Cluster::scope).for_each(|scope| output.message(scope));
         Ok(())
+    };
+    let complete = &|report: &Report| {
+        for cluster in found.borrow().iter() {
+            let name = cluster.name();
+            findings.add(name, cluster.make_control(report.from, &findings.of(name)));
+        }
     };
     let extras = campaign::Extras {
         repeated: &repeated,
@@ -125,6 +127,8 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         lcov_file: lcov.as_deref(),
         cluster,
         findings: Some(&findings),
+        complete,
+        grounds: &|report| grounds_of(report, &|name| findings.of(name), campaign.verbose),
         ..Default::default()
     };
     campaign::run(names.clone(), DEFAULT_SEEDS, &find, campaign, extras, output)

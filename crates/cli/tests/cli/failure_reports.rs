@@ -161,3 +161,31 @@ fn the_summary_fits_a_screen_whatever_happened_and_verbose_leaves_nothing_out() 
         assert!(long.contains(part), "{part:?} in\n{long}");
     }
 }
+
+/// Each client reads only what it has appended itself.
+const LONERS: &str = r#"
+use JSON::PP; $| = 1;
+while (<STDIN>) {
+  my @responses = map {
+    $_->{f} eq "append" ? do { $lists{$_->{key}} .= $_->{value}; +{} } : +{ value => $lists{$_->{key}} // "" }
+  } @{decode_json($_)->{ops}};
+  print encode_json({ type => "ok", result => { responses => \@responses } }), "\n";
+}"#;
+
+#[test]
+fn a_report_without_room_keeps_the_reason_of_its_verdict() {
+    require!(quorate_testing::need_programs(&["perl"]));
+    // Its faults and its errors take the lines of the report.
+    let folder = require!(folder_with(
+        "length = '1s'\nsettle = '0s'\n[faults.clock_jump]\ncount = 7\n\
+         [nodes]\nready = 'up'\ncommand = 'cat errors; echo up; exec sleep 999'\n\
+         [clients]\ncount = 2\nworkload = 'list-append'\nconsistency = 'serializable'\n\
+         command = 'perl loners.pl'"
+    ));
+    folder.write("errors", "Error: no cache\nError: no proxy\nError: no logo\nError: no motto\n");
+    folder.write("loners.pl", LONERS);
+    let report = folder.run("run cluster.toml --seed 1 --no-shrink").expect_code(1).stdout;
+    let (report, _) = report.split_once("\nran  ").expect("there is a summary");
+    let (_, reason) = report.split_once("history.jsonl is invalid:\n").expect(report);
+    assert!(reason.contains(" read ") && reason.contains("[:append "), "{report}");
+}

@@ -40,6 +40,7 @@ mod remedies;
 mod replay_flags;
 mod restore_and_migrate;
 mod run_folders;
+mod run_grounds;
 mod run_programs;
 mod run_user_files;
 mod serve;

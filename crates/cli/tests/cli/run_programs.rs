@@ -205,9 +205,10 @@ fn a_pass_that_says_little_is_no_plain_pass() {
                  [TIME] simulated in [TIME] ([TIME] of processor time)
     warning      tested too little: cluster: 1 of 1 run tested too little (minimums not met: nothing was
                  checked in 1); at most 2 % may
+    judged       no exception and no error answer was left unjudged
     next         add assertions, clients, `check` or `fails_on`; --verbose prints statistics
                  for the programs' output: quorate replay cluster.toml --seed 1 --out first-run
-    no violation in 1 run, starting at seed 1
+    undecided in 1 run, starting at seed 1
     --- exit code 3
     ");
 

@@ -46,6 +46,7 @@ const COURSE_OF_A_RUN: &Filters = &[
     (r"(?m)^( +)\d.* simulated in", "$1[TIME] simulated in"),
     (r"\b\d[\d.]*\.\.\d[\d.]*", "[RANGE]"),
     (r"(?m)^faults {7}took effect: .*\n( {13}.*\n)*", ""),
+    (r"(?m)^(work {9})[\d,]+ of (the workload's )?[\d,]+ ", "$1[N] of $2[N] "),
     // `quorate test` has these lines only if the program has debug information.
     (r"(?m)^covered  \S.*\n( {9}.*\n)*", ""),
     (r"(?m)^covered .*(\n {13}.*)*", "covered      [COVERAGE]"),

@@ -1,4 +1,5 @@
-//! What the runs of a cluster file or a Compose file tell the summary of `quorate run`.
+//! What the runs of a cluster file or a Compose file tell the summary of `quorate run`, and the
+//! grounds of its pass.
 
 use std::collections::BTreeMap;
 
@@ -8,23 +9,141 @@ use serde::{Deserialize, Serialize};
 const RESTARTED: &str = "restarted-service:";
 const UNCHECKED: &str = "unchecked-service:";
 const WITHOUT_SERVER: &str = "node-was-a-test";
+/// Programs may make up names, and each record stores them all.
+const MAX_NAMES: usize = 1_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ClusterFindings {
     /// Those whose restart policy has taken effect, each with how it had ended.
     pub restarted_services: RunCounts,
     /// Those that have no sign of their health, each with what it does.
     pub unchecked_services: RunCounts,
     /// The runs in which all commands have succeeded without ever serving, as a test does.
-    pub runs_without_server: u64,
+    pub(crate) runs_without_server: u64,
+    /// Whether a run has gathered the rest. Those of 0.6.0 have not.
+    pub(crate) has_judged_errors: bool,
+    pub(crate) has_planned_faults: bool,
+    pub(crate) has_injected_faults: bool,
+    pub(crate) workload: WorkloadCalls,
+    /// By the shape of the request, with its caller and its callee.
+    pub(crate) replies: BTreeMap<String, ReplyCounts>,
+    /// The exceptions and the excused panics, each with its number of runs.
+    pub(crate) uncaught_errors: BTreeMap<String, u64>,
+    /// Whether the user has given something that could notice a loss of data.
+    pub(crate) has_check: bool,
+    /// Whether the nodes have changed their disks after their start.
+    pub(crate) has_data: bool,
+    /// No run has one: the campaign adds it at its end.
+    pub(crate) control: Option<Control>,
+}
+
+/// What the workload has asked of other machines while it was at work.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct WorkloadCalls {
+    /// Whether there is a workload, and a server that it could call.
+    pub(crate) is_expected: bool,
+    /// With the lookups of names that no machine has.
+    pub(crate) connection_attempts: u64,
+    pub(crate) connections: u64,
+    pub(crate) requests: u64,
+    pub(crate) successes: u64,
+    /// Those that no decoder reads, and that may have succeeded.
+    pub(crate) opaque_requests: u64,
+}
+
+/// The answers to the requests of one shape. Errors are counted by their codes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ReplyCounts {
+    pub(crate) successes: u64,
+    /// Those after a fault, or while a node was not ready.
+    pub(crate) errors_under_faults: BTreeMap<String, u64>,
+    pub(crate) other_errors: BTreeMap<String, u64>,
+    /// Whether the server has called one of the others its own failure.
+    pub(crate) has_server_error: bool,
+}
+
+/// The run with the nodes' data destroyed.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Control {
+    pub(crate) result: ControlResult,
+    /// Whether the campaign is undecided unless the check has noticed the loss.
+    pub(crate) is_required: bool,
+}
+
+/// All shards that have data make the same run, so they differ only in the first two. Of several,
+/// the last in this list counts.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ControlResult {
+    NoData,
+    Interrupted,
+    /// Has the reason why the check did not get to judge the loss.
+    Inconclusive(String),
+    /// Has the violation.
+    Noticed(String),
+    Missed,
+}
+
+impl WorkloadCalls {
+    fn merge(&mut self, other: &WorkloadCalls) {
+        self.is_expected |= other.is_expected;
+        for (sum, number) in [
+            (&mut self.connection_attempts, other.connection_attempts),
+            (&mut self.connections, other.connections),
+            (&mut self.requests, other.requests),
+            (&mut self.successes, other.successes),
+            (&mut self.opaque_requests, other.opaque_requests),
+        ] {
+            add(sum, number);
+        }
+    }
+}
+
+impl ReplyCounts {
+    fn merge(&mut self, other: ReplyCounts) {
+        add(&mut self.successes, other.successes);
+        merge_by_name(&mut self.errors_under_faults, other.errors_under_faults, add);
+        merge_by_name(&mut self.other_errors, other.other_errors, add);
+        self.has_server_error |= other.has_server_error;
+    }
+}
+
+/// The sum saturates, since the numbers may come from a file.
+fn add(sum: &mut u64, number: u64) {
+    *sum = sum.saturating_add(number);
+}
+
+/// Keeps the alphabetically first names, which do not depend on the order of the merges.
+fn merge_by_name<T: Default>(
+    sums: &mut BTreeMap<String, T>,
+    others: BTreeMap<String, T>,
+    merge: fn(&mut T, T),
+) {
+    for (name, other) in others {
+        merge(sums.entry(name).or_default(), other);
+    }
+    while sums.len() > MAX_NAMES {
+        sums.pop_last();
+    }
 }
 
 impl Findings for ClusterFindings {
     fn merge(&mut self, other: Self) {
         self.restarted_services.merge(other.restarted_services);
         self.unchecked_services.merge(other.unchecked_services);
-        self.runs_without_server =
-            self.runs_without_server.saturating_add(other.runs_without_server);
+        add(&mut self.runs_without_server, other.runs_without_server);
+        self.has_judged_errors |= other.has_judged_errors;
+        self.has_planned_faults |= other.has_planned_faults;
+        self.has_injected_faults |= other.has_injected_faults;
+        self.workload.merge(&other.workload);
+        merge_by_name(&mut self.replies, other.replies, ReplyCounts::merge);
+        merge_by_name(&mut self.uncaught_errors, other.uncaught_errors, add);
+        self.has_check |= other.has_check;
+        self.has_data |= other.has_data;
+        self.control = self.control.take().max(other.control);
     }
 
     fn to_marks(&self) -> BTreeMap<String, u64> {
@@ -43,6 +162,7 @@ impl Findings for ClusterFindings {
             restarted_services: names(RESTARTED),
             unchecked_services: names(UNCHECKED),
             runs_without_server: marks.get(WITHOUT_SERVER).copied().unwrap_or(0),
+            ..ClusterFindings::default()
         })
     }
 }

@@ -1,8 +1,12 @@
 //! A campaign seldom settles, raises no false alarm by that, and counts only its own work.
 
+use std::num::NonZeroUsize;
+
 use libtest_mimic::Trial;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
-use quorate_engine::campaign::{ANSWERED, Counter, FailureKind, RunName};
+use quorate_engine::campaign::{
+    ANSWERED, Batch, CampaignOptions, Counter, FailureKind, RunName, Shard, Standing,
+};
 use quorate_engine::{Nanos, Seed};
 use quorate_run::Cluster;
 
@@ -17,6 +21,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         the_first_run_settles_and_so_do_some_others,
         a_run_with_a_wrong_answer_does_not_settle,
         a_fork_does_not_count_the_start_that_it_inherits,
+        the_library_gives_the_grounds_of_a_pass,
     ]
 }
 
@@ -99,4 +104,27 @@ fn a_fork_does_not_count_the_start_that_it_inherits() {
     assert_eq!(total.runs_with[Counter::NewFaultNs.key()] / 1_000_000, 4_000);
     assert!((54..70).contains(&(total.virtual_ns / 1_000_000_000)), "{total:?}");
     assert!(total.reached[ANSWERED] > 0);
+}
+
+fn the_library_gives_the_grounds_of_a_pass() {
+    let standing = |check: &str| {
+        let cluster = cluster(&format!(
+            "length = '100ms'\nsettle = '1s'\nsetup = 'echo 7 >{{data}}/count'\ncheck = '{check}'\n\
+             [faults]\n[nodes]\nready = 'up'\ncommand = 'echo up; exec sleep 999'"
+        ));
+        let options = CampaignOptions {
+            batches: vec![Batch { scenario: cluster.into(), seeds: 2 }],
+            from: Seed(1),
+            shard: Shard::WHOLE,
+            jobs: NonZeroUsize::MIN,
+            time_limit: None,
+            max_failures: NonZeroUsize::MIN,
+        };
+        let (report, grounds) =
+            quorate_run::run_campaign(&options, &false.into(), &mut |_, _| {}).unwrap();
+        assert_eq!((report.total().seeds, report.failed()), (2, 0));
+        grounds.standing()
+    };
+    assert_eq!(standing("test -s {data}/count"), Standing::Shown);
+    assert_eq!(standing("test -d {data}"), Standing::Caveat);
 }

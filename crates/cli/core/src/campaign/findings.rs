@@ -29,7 +29,7 @@ impl<F: Findings> CampaignFindings<F> {
         total
     }
 
-    fn add(&self, scenario: &str, findings: F) {
+    pub fn add(&self, scenario: &str, findings: F) {
         self.0.borrow_mut().entry(scenario.to_owned()).or_default().merge(findings);
     }
 }

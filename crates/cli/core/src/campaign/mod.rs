@@ -204,6 +204,9 @@ pub struct Extras<'a> {
     pub lcov_file: Option<&'a Path>,
     pub cluster: Option<ClusterDetail<'a>>,
     pub findings: Option<&'a dyn Collector>,
+    /// Makes the further runs that a pass needs, and adds to the findings. It is called once the
+    /// campaign's own runs have passed, and before those are saved for the last time.
+    pub complete: &'a dyn Fn(&Report),
     /// What the runs so far can show for a pass.
     pub grounds: &'a dyn Fn(&Report) -> Grounds,
 }
@@ -218,6 +221,7 @@ impl Default for Extras<'_> {
             lcov_file: None,
             cluster: None,
             findings: None,
+            complete: &|_| {},
             grounds: &|_| Grounds::default(),
         }
     }
@@ -247,7 +251,7 @@ pub fn run_with<S: Subject + 'static>(
     reporter: Option<&dyn Reporter<S>>,
     output: &Output,
 ) -> Result<Exit, Error> {
-    let Extras { repeated, show, pool, pairs, lcov_file, cluster, findings, grounds } = extras;
+    let Extras { repeated, show, pool, pairs, lcov_file, cluster, findings, grounds, .. } = extras;
     // A failure needs no grounds, and its report needs the screen.
     let grounds = &|report: &Report| {
         let may_pass = report.failures.is_empty() && report.total().seeds > 0;
@@ -351,6 +355,9 @@ pub fn run_with<S: Subject + 'static>(
             campaign::save_aborted_run(error, &report, searches, options, out, &program)
         })
     });
+    if ran.is_ok() && report.failures.is_empty() && report.ended != Ended::Stopped {
+        interrupt.cancelling(|| (extras.complete)(&report));
+    }
     let repeated = report_flags(args.junit.as_deref(), lcov_file) + repeated;
     let (written, resume) = observer.finish(&mut report, ran.as_ref().err(), &repeated);
     // The summary's last lines say the same, but Ctrl-C may have ended the reader of a pipe.

@@ -437,6 +437,10 @@ impl Summary<'_> {
                 return self.lines.push(text);
             }
             0 if total.seeds == 0 => return self.lines.push(format!("nothing was run{ended}")),
+            // A command that states the grounds of its passes claims none after testing too little.
+            0 if !self.grounds.is_empty() && !shortcomings(report).is_empty() => {
+                ("undecided".to_owned(), paint.yellow("undecided"))
+            }
             0 => {
                 let pass = |paint| qualified_pass("no violation", &self.grounds, paint);
                 (pass(Paint::new(false)), pass(*paint))

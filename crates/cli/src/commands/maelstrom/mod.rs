@@ -7,13 +7,13 @@ use std::cell::RefCell;
 use std::path::Path;
 
 use clap::{Args, Subcommand};
-use quorate_cli_core::campaign::{self, CampaignArgs, junit};
+use quorate_cli_core::campaign::{self, CampaignArgs, CampaignFindings, junit};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Report;
 use quorate_engine::files;
 use quorate_history::Error;
-use quorate_run_core::Cluster;
+use quorate_run_core::{Cluster, ClusterFindings, grounds_of};
 
 use self::flags::Flags;
 use self::report::Logs;
@@ -113,7 +113,14 @@ fn test(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
         }
         None => Ok(()),
     };
-    let extras = campaign::Extras { show: &show, repeated: &repeated, ..Default::default() };
+    let findings = CampaignFindings::<ClusterFindings>::default();
+    let extras = campaign::Extras {
+        show: &show,
+        repeated: &repeated,
+        findings: Some(&findings),
+        grounds: &|report| grounds_of(report, &|name| findings.of(name), args.campaign.verbose),
+        ..Default::default()
+    };
     let exit = campaign::run(names, 1, &find, &args.campaign, extras, output)?;
     // Maelstrom has one code for all failures.
     Ok(if exit == Exit::Liveness { Exit::Violation } else { exit })

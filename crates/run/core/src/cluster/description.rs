@@ -8,6 +8,7 @@ use quorate_engine::nemesis::{
 };
 use quorate_engine::quantity::{Choices, Within};
 use quorate_linux::machine_settings::{FileSystem, User, default_disk_bytes, default_memory_bytes};
+use serde::Deserialize;
 
 use super::clients::ClientsSpec;
 use super::disruptions::ActionSpec;
@@ -34,6 +35,7 @@ pub struct Description {
     pub setup: Option<String>,
     pub check: Option<String>,
     pub fails_on: Option<String>,
+    pub control: ControlSetting,
     /// The names of the failures that are only counted.
     pub known_failures: Vec<String>,
     pub machines: MachinesSpec,
@@ -64,6 +66,20 @@ pub struct Description {
     pub network: Option<NetworkSpec>,
     pub disk: Option<DiskSpec>,
     pub clocks: Option<ClocksSpec>,
+}
+
+/// What follows if a run passes with the nodes' data destroyed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum ControlSetting {
+    /// The summary has a warning, and the exit code stays.
+    #[default]
+    Warn,
+    /// The campaign is undecided, and exits with 3.
+    Error,
+    /// There is no such run.
+    Skip,
 }
 
 /// What all machines have in common.
@@ -104,6 +120,7 @@ impl Default for Description {
             setup: None,
             check: None,
             fails_on: None,
+            control: ControlSetting::default(),
             known_failures: Vec::new(),
             machines: MachinesSpec::default(),
             groups: Vec::new(),

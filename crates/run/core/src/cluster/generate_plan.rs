@@ -106,6 +106,7 @@ impl Cluster {
             criteria: Criteria {
                 check: description.check.clone(),
                 fails_on: description.fails_on.clone(),
+                judges_errors: false,
                 required_triggers,
                 allowed_request_faults: Vec::new(),
                 known_failures: description.known_failures.iter().cloned().collect(),

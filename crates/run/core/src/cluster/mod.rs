@@ -38,7 +38,7 @@ use quorate_engine::document::DocumentError;
 use quorate_history::Error;
 
 pub(crate) use self::clients::{ClientKind, ClientsSpec, HistorySpec};
-pub use self::description::{Description, MachinesSpec};
+pub use self::description::{ControlSetting, Description, MachinesSpec};
 pub(crate) use self::disruptions::ActionSpec;
 pub(crate) use self::fault_tables::FaultTables;
 pub use self::fork_plan::GOLDEN_RATIO;

@@ -29,6 +29,9 @@ pub enum EarlyExit {
     /// A server has ended and is not back yet. With more time, a loop around it may start it again.
     ServerMissing(Symptom),
     ServiceEnded(Symptom),
+    /// A program in Rust has panicked, and its end has not failed the run.
+    Panicked(Symptom),
+    UpgradeBreaksRequest(Symptom),
     NotReady(Symptom),
     NoRecovery(Symptom),
     CheckFailed(Symptom),
@@ -108,7 +111,10 @@ impl EarlyExit {
     }
 
     pub(crate) fn is_crash(&self) -> bool {
-        matches!(self, EarlyExit::NodeEnded(_) | EarlyExit::ServiceEnded(_))
+        matches!(
+            self,
+            EarlyExit::NodeEnded(_) | EarlyExit::ServiceEnded(_) | EarlyExit::Panicked(_)
+        )
     }
 
     /// The error is why the plan cannot be run.
@@ -124,6 +130,15 @@ impl EarlyExit {
                 FailureKind::Panic,
                 NODE_ENDED,
                 "a service keeps running, and a job succeeds",
+                symptom,
+            ),
+            EarlyExit::Panicked(symptom) => {
+                (FailureKind::Panic, "Panicked", "no thread and no task panics", symptom)
+            }
+            EarlyExit::UpgradeBreaksRequest(symptom) => (
+                FailureKind::Invariant,
+                "UpgradeBreaksRequest",
+                "without faults, a ready node fails no request that worked before the upgrade",
                 symptom,
             ),
             EarlyExit::NotReady(symptom) => {

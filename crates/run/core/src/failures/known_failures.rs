@@ -156,7 +156,7 @@ pub(crate) fn names_of_command(path: &str) -> impl Iterator<Item = &str> {
 }
 
 /// In the pattern, `*` stands for any text, `#` for [`NUMBERS`] or itself, and `\*` for a star.
-fn matches_whole(pattern: &str, text: &str) -> bool {
+pub(crate) fn matches_whole(pattern: &str, text: &str) -> bool {
     let translate = |part: &str| {
         let pieces = part.split('*').map(|piece| {
             let literals = Vec::from_iter(piece.split('#').map(regex_lite::escape));
@@ -169,7 +169,7 @@ fn matches_whole(pattern: &str, text: &str) -> bool {
 }
 
 /// A pattern for a line with any numbers, and with any text where it was shortened.
-fn pattern_for(line: &str) -> String {
+pub(crate) fn pattern_for(line: &str) -> String {
     static VALUE: LazyLock<Regex> = LazyLock::new(|| Regex::new(NUMBERS).expect("it is valid"));
     let pattern_for_word = |word: &str| match word.contains('…') {
         true => "*".to_owned(),

@@ -41,6 +41,8 @@ pub struct PrintedErrors {
     /// Whether the program has printed something else since the last of the fatal ones.
     has_gone_on: bool,
     awaits: Awaited,
+    /// How many fatal ones there have been.
+    count: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -153,6 +155,7 @@ impl PrintedErrors {
             self.fatal.remove(self.fatal.iter().position(|it| !it.has_stack()).unwrap_or(0));
         }
         self.fatal.push(error);
+        self.count += 1;
         self.cause = None;
         self.has_gone_on = false;
     }
@@ -186,6 +189,13 @@ impl PrintedErrors {
 
     pub(crate) fn last_fatal(&self) -> Option<&PrintedError> {
         self.fatal.last()
+    }
+
+    /// The last fatal error with its number, once its stack trace shows that it is an exception.
+    pub(crate) fn last_exception(&self) -> Option<(u64, &PrintedError)> {
+        let error = self.fatal.last().filter(|it| it.has_stack())?;
+        let is_named = ["Error", "Exception"].iter().any(|word| error.summary.contains(word));
+        (error.is_of_python() || is_named).then_some((self.count, error))
     }
 
     /// Whether other output has followed the last fatal error, which the program may have handled.

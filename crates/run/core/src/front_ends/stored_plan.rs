@@ -51,6 +51,8 @@ struct StoredPlan {
     check: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     fails_on: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    judges_errors: bool,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     known_failures: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -116,6 +118,7 @@ impl StoredPlan {
             setup: plan.workload.setup,
             check: plan.criteria.check,
             fails_on: plan.criteria.fails_on,
+            judges_errors: plan.criteria.judges_errors,
             required_triggers: plan.criteria.required_triggers,
             allowed_request_faults: plan.criteria.allowed_request_faults,
             known_failures: plan.criteria.known_failures,
@@ -213,6 +216,7 @@ impl<'de> Deserialize<'de> for Plan {
             criteria: Criteria {
                 check: stored.check,
                 fails_on: stored.fails_on,
+                judges_errors: stored.judges_errors,
                 required_triggers: stored.required_triggers,
                 allowed_request_faults: stored.allowed_request_faults,
                 known_failures: stored.known_failures,

@@ -159,6 +159,9 @@ pub struct Criteria {
     pub check: Option<String>,
     /// A regular expression for the lines of output that fail the run.
     pub(crate) fails_on: Option<String>,
+    /// Whether panics and error answers are looked at. `test` and `crash` go by their commands' results,
+    /// and the runs that 0.6.0 has stored have to end as they did.
+    pub(crate) judges_errors: bool,
     /// The names of the triggers that the file asks for. Each is a coverage point, so a campaign
     /// tells if one has never fired.
     pub(crate) required_triggers: BTreeSet<String>,

@@ -52,6 +52,8 @@ pub enum ScheduledEvent {
     Abandoned(JobId),
     /// A line that lacks its newline may have made a job ready.
     UnfinishedLine(JobId),
+    /// A program has had the time to end of its panic.
+    PanicOutlived,
     /// A time that the front end has set is over.
     Timeout,
     Action(ActionEvent),

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use quorate_engine::campaign::MarkKind;
 use quorate_engine::trace::{Entity, Kind, TraceEvent};
 use quorate_engine::{Count, EventQueue, Nanos, NodeId, WorldTime};
-use quorate_linux::kernel::{JobId, Kernel};
+use quorate_linux::kernel::{DiskVersions, JobId, Kernel};
+use quorate_linux::request_points::Route;
 use quorate_linux::supervisor::Supervisor;
 use regex_lite::Regex;
 use serde_json::Value;
@@ -14,6 +15,7 @@ use super::agenda::{Phase, ScheduledEvent};
 use super::history::HistoryLines;
 use super::jobs::Jobs;
 use super::rules::Rules;
+use super::uncaught_errors::UncaughtErrors;
 use super::versions::Versions;
 use crate::failures::early_exit::EarlyExit;
 use crate::findings::ClusterFindings;
@@ -49,6 +51,11 @@ pub struct Checks {
     /// How often the run has reached each situation that some run has to reach.
     pub(super) marks: BTreeMap<String, u64>,
     pub(crate) findings: ClusterFindings,
+    pub(super) uncaught: UncaughtErrors,
+    /// The nodes that only put load on the others, and the disks of those others. Both are known once
+    /// all are ready.
+    pub(super) loads: Vec<NodeId>,
+    pub(super) disks_at_start: Option<DiskVersions>,
     /// After one, a start that fails is a bug of the system, and no mistake in its description.
     pub(super) interruption: Option<Interruption>,
 }
@@ -71,6 +78,9 @@ impl Checks {
             fails_on: plan.criteria.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
             interruption: None,
             findings: ClusterFindings::default(),
+            uncaught: UncaughtErrors::default(),
+            loads: Vec::new(),
+            disks_at_start: None,
             has_checked: plan.criteria.fails_on.is_some(),
             marks: known.chain(required).map(|key| (key, 0)).collect(),
         }
@@ -89,6 +99,16 @@ impl<'a> Context<'a> {
             Machine::Node(_) => self.node(machine).container.as_ref(),
             Machine::Client(_) => self.plan.clients.container.as_ref(),
         }
+    }
+
+    /// The first machine of a group or of the clients, which stands for them all.
+    pub(super) fn service_of(&self, machine: NodeId) -> NodeId {
+        self.kernel.world.requests.services[machine.index()]
+    }
+
+    /// The route between the services of two machines.
+    pub(super) fn route_of(&self, Route { caller, callee }: Route) -> Route {
+        Route { caller: self.service_of(caller), callee: self.service_of(callee) }
     }
 
     pub fn now(&self) -> WorldTime {

@@ -13,14 +13,16 @@ use super::agenda::{Phase, ScheduledEvent};
 use super::assertions::Request;
 use super::command_execution::is_exec_failure;
 use super::context::{Context, RunResult};
-use super::faults::Faults;
+use super::faults::{Faults, has_injected_faults};
 use super::jobs::{Job, Role};
 use super::line_extent::Extent;
 use super::nodes::{Nodes, ProgramEnd};
 use super::parts::Parts;
 use super::phases::Phases;
 use super::timeline::Planned;
-use super::{assertions, features, first_start, output_lines, quiet_periods};
+use super::{
+    assertions, control, features, first_start, output_lines, quiet_periods, uncaught_errors,
+};
 use crate::failures::early_exit::{EarlyExit, Symptom};
 
 pub(super) struct Dispatcher<'a> {
@@ -41,6 +43,7 @@ impl Dispatcher<'_> {
     }
 
     pub(super) fn handle_notice(&mut self, notice: Notice) -> RunResult {
+        self.take_replies()?;
         let Dispatcher { cx, parts, phases } = self;
         match notice {
             Notice::Output { job, stream, line, writer } => {
@@ -122,6 +125,7 @@ impl Dispatcher<'_> {
     }
 
     pub(super) fn handle_planned(&mut self, entry: Planned) -> RunResult {
+        self.take_replies()?;
         let Dispatcher { cx, parts, phases } = self;
         let plan = cx.plan;
         match entry {
@@ -142,6 +146,7 @@ impl Dispatcher<'_> {
                 }
                 // A fault that still waits for its moment would strike in every future.
                 parts.faults.drop_waiting(cx);
+                parts.replies.forget_counts();
                 parts.clients.begin_branch(cx, &plan.branches[number]);
             }
             Planned::Fault(number) => {
@@ -158,6 +163,7 @@ impl Dispatcher<'_> {
     }
 
     pub(super) fn handle_scheduled(&mut self, event: ScheduledEvent) -> RunResult {
+        self.take_replies()?;
         let Dispatcher { cx, parts, phases } = self;
         match event {
             ScheduledEvent::EndOf(phase) => phases.handle_end_of(cx, parts, phase),
@@ -187,6 +193,7 @@ impl Dispatcher<'_> {
                     false => Ok(()),
                 }
             }
+            ScheduledEvent::PanicOutlived => uncaught_errors::judge_outlived(cx),
             ScheduledEvent::Timeout => phases.lifecycle.handle_timeout(cx),
             ScheduledEvent::Service(event) => {
                 parts.nodes.handle_service_event(cx, event)?;
@@ -210,6 +217,27 @@ impl Dispatcher<'_> {
         let plan_time = phases.timeline.plan_time(cx.now());
         features::note_work_and_age(cx, plan_time);
         Ok(())
+    }
+
+    /// Judges the errors that are left when a run has `ended`, and notes what the run can show for a pass.
+    pub(super) fn finish_run(&mut self, ended: RunResult) -> RunResult {
+        if !self.cx.plan.criteria.judges_errors {
+            return ended;
+        }
+        let ended = ended.and_then(|()| uncaught_errors::judge_all(&mut self.cx));
+        let Dispatcher { cx, parts, .. } = self;
+        parts.replies.add_to_findings(cx, &parts.nodes);
+        control::add_to_findings(cx);
+        cx.checks.findings.has_judged_errors = true;
+        cx.checks.findings.has_planned_faults = !cx.plan.world.faults.is_empty();
+        cx.checks.findings.has_injected_faults = has_injected_faults(cx);
+        ended
+    }
+
+    /// Precedes each event, which may change what an answer means.
+    fn take_replies(&mut self) -> RunResult {
+        let Parts { replies, nodes, actions, .. } = &mut *self.parts;
+        replies.update(&mut self.cx, nodes, actions)
     }
 
     fn handle_output(

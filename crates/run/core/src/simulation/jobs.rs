@@ -33,6 +33,8 @@ pub struct Job {
     pub role: Role,
     pub(super) last_lines: LastLines,
     pub(super) last_line_at: WorldTime,
+    /// The number among its errors of the last one that was taken for an exception.
+    pub(super) last_exception: u64,
     /// Whether a look at its unfinished lines is scheduled.
     pub(super) is_watched: bool,
     /// Whether its last line on standard output was the greeting of an SDK.
@@ -96,6 +98,7 @@ impl Jobs {
             role,
             last_lines,
             last_line_at: WorldTime::ZERO,
+            last_exception: 0,
             is_watched: false,
             has_just_greeted: false,
         };

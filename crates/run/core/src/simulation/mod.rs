@@ -10,6 +10,7 @@
 //! | `source_lines` | repeats a run for the lines that have made some of its calls |
 //! | `strace` | streams the system calls of a run |
 //! | `probe` | lets a front end look into a run of its own |
+//! | `control` | makes the run in which the nodes lose their data |
 //! | `launch`, `threads`, `checkpoints` | begin a run at its start or at a checkpoint |
 //! | this one, `outcome` | advance the run from event to event, and conclude it |
 //! | `hangs` | says who waits for whom at the end of a failed run |
@@ -17,6 +18,8 @@
 //! | `phases`, `timeline` | lead from the start through the faults to the last check |
 //! | `lifecycle`, `rules` | what the front end decides on that way, and before it |
 //! | `output_lines` | logs what the jobs print, with or without a newline |
+//! | `uncaught_errors` | fails a run for a panic, and counts the exceptions of other languages |
+//! | `replies`, `upgrade_errors` | count the answers to requests, and fail a run whose upgrade breaks one |
 //! | `first_start`, `start_points` | interrupt the first start, and find the points for that |
 //! | `faults` | the faults that wait for a moment, and those that last |
 //! | `quiet_periods` | stops the faults for a time, when a program asks for that |
@@ -34,6 +37,7 @@ mod checkpoints;
 mod clients;
 mod command_execution;
 mod context;
+mod control;
 mod dispatch;
 mod faults;
 mod features;
@@ -54,6 +58,7 @@ mod parts;
 mod phases;
 mod probe;
 mod quiet_periods;
+mod replies;
 mod rules;
 mod set_aside;
 mod source_lines;
@@ -61,7 +66,9 @@ mod start_points;
 mod strace;
 mod threads;
 mod timeline;
+mod uncaught_errors;
 mod unmet_requests;
+mod upgrade_errors;
 mod versions;
 
 use std::collections::BTreeSet;
@@ -83,6 +90,7 @@ pub(crate) use self::clients::{Clients, Report};
 pub use self::command_execution::is_exec_failure;
 use self::context::Checks;
 pub use self::context::{Context, RunResult};
+pub(crate) use self::control::run_control;
 use self::dispatch::Dispatcher;
 use self::history::HistoryLines;
 pub(crate) use self::job_process::{end_job_process, run_in_job_process};
@@ -149,6 +157,7 @@ impl<'a> Simulation<'a> {
         kernel.world.trace.has_written_bytes = rules.quotes_writes;
         if rules.tracks_progress {
             kernel.world.requests.services = plan.services();
+            kernel.world.requests.events = plan.criteria.judges_errors.then(Vec::new);
         }
         let state = State {
             rules,
@@ -194,6 +203,7 @@ impl<'a> Simulation<'a> {
         if ended.is_err() || self.state.phase == Phase::Over {
             let Dispatcher { mut cx, parts, .. } = self.dispatcher();
             ended = output_lines::finish_output(&mut cx, parts, ended);
+            ended = self.dispatcher().finish_run(ended);
         }
         outcome::conclude(self, ended, folder)
     }

@@ -16,6 +16,7 @@ use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
 use super::line_extent::Extent;
 use super::parts::Parts;
+use super::uncaught_errors;
 use crate::failures::early_exit::{EarlyExit, Symptom, quote};
 use crate::failures::headline;
 
@@ -50,8 +51,10 @@ pub(super) fn log_line(
     let job = cx.jobs.running_or_ended(id).expect("the job is known");
     job.last_lines.push(line);
     job.last_line_at = cx.kernel.now();
+    uncaught_errors::handle_line(cx, id, stream, line);
     if let Some(line) = cx.checks.fails_on.as_ref().and_then(|it| extent.matching_text(it, line)) {
         let printed = format!("{} has printed", cx.plan.name_of(node));
+        let job = cx.jobs.running_or_ended(id).expect("the job is known");
         let message = headline::ending_in(&printed, &line) + &job.last_lines.brief();
         let line = quote(&line);
         let symptom = Symptom {

@@ -8,6 +8,7 @@ use super::context::{Context, RunResult};
 use super::faults::{Faults, PendingTrigger};
 use super::nodes::Nodes;
 use super::operator_actions::Actions;
+use super::replies::Replies;
 use crate::plan::Plan;
 
 #[derive(Clone)]
@@ -16,6 +17,7 @@ pub struct Parts {
     pub(super) nodes: Nodes,
     pub(super) actions: Actions,
     pub(super) faults: Faults,
+    pub(super) replies: Replies,
 }
 
 impl Parts {
@@ -25,6 +27,7 @@ impl Parts {
             nodes: Nodes::of(plan),
             actions: Actions::default(),
             faults: Faults::default(),
+            replies: Replies::default(),
         }
     }
 

@@ -39,6 +39,7 @@ impl Context<'_> {
         if !count(self.plan, &mut self.checks.marks, &failure) {
             return Err(exit);
         }
+        self.checks.uncaught.set_aside_with(&failure);
         // An assertion may be false a million times.
         if self.known_failures_so_far() > before {
             self.note(|| format!("a known failure is set aside: {}", failure.failure.headline()));

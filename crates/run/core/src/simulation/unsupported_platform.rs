@@ -15,6 +15,7 @@ use quorate_linux::observations::Observations;
 use quorate_linux::places::{LoggedHit, SourceLine};
 use quorate_linux::request_points::FiredTrigger;
 
+use crate::findings::ControlResult;
 use crate::plan::run_mode::{RunMode, Stage};
 use crate::plan::test_control::ObservedTests;
 use crate::plan::{Plan, Simulated};
@@ -61,6 +62,10 @@ pub fn trial(_: Arc<Plan>, _: bool) -> (Option<Run>, Vec<ComputingThreads>) {
 
 pub fn source_lines_of_calls(_: &Arc<Plan>, _: Vec<(WorldTime, u32)>) -> Vec<Option<SourceLine>> {
     Vec::new()
+}
+
+pub(crate) fn run_control(_: Plan) -> ControlResult {
+    ControlResult::Inconclusive(unsupported().what)
 }
 
 pub fn drop_checkpoints() {}

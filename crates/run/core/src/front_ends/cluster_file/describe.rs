@@ -51,6 +51,7 @@ impl ClusterFile {
             setup: self.setup,
             check: self.check,
             fails_on: self.fails_on,
+            control: self.control,
             known_failures: self.known_failures,
             machines: MachinesSpec {
                 processors: nodes.processors.unwrap_or(usual.machines.processors),

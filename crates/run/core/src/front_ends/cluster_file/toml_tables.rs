@@ -16,7 +16,9 @@ use quorate_history::{Consistency, Error, Model, closest};
 use quorate_linux::machine_settings::{FileSystem, User};
 use serde::{Deserialize, Deserializer};
 
-use crate::cluster::{ActionSpec, FaultTables, Group, NodeOverride, TriggeredSpec, UpgradeSpec};
+use crate::cluster::{
+    ActionSpec, ControlSetting, FaultTables, Group, NodeOverride, TriggeredSpec, UpgradeSpec,
+};
 use crate::front_ends::maelstrom::MaelstromSpec;
 use crate::plan::{NodeProgram, Protocol, Strategy};
 use crate::workloads::maelstrom::ClientWorkload;
@@ -101,12 +103,20 @@ pub(crate) struct ClusterFile {
     /// Its last line of output becomes the failure's headline, so let it say what is wrong.
     pub(super) check: Option<String>,
     /// A regular expression that fails the run if a line of output matches it. Use it for errors
-    /// that a program logs but survives, such as `"panic:|FATAL"`.
+    /// that a program logs but survives, such as `"panic:|FATAL"`. A panic of Rust
+    /// [needs none](node-exits.md#panics-and-exceptions).
     ///
     /// A line is matched both as printed and as a terminal would show it: without colors, and
     /// starting over after a carriage return. The last line needs no newline, but `$` matches there
     /// only after the program has exited, or has printed nothing more for 10 s.
     pub(super) fails_on: Option<String>,
+    /// What follows if your checks [do not notice a loss of all data](../guides/campaigns.md#what-a-pass-shows).
+    /// Once in a campaign, quorate tries that in an extra run. Set `"error"` if the checks are
+    /// about durability, and `"skip"` if they are about something else.
+    ///
+    /// Default: `"warn"`.
+    #[serde(default)]
+    pub(super) control: ControlSetting,
     /// The names of [known failures](../guides/known-failures.md), which are counted but do not
     /// fail the campaign. Use it so that a frequent bug does not hide the others.
     #[serde(default)]

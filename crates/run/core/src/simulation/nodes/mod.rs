@@ -3,6 +3,7 @@
 mod failed_processes;
 mod killed_children;
 mod known_ends;
+mod loss_of_data;
 mod names;
 mod readiness;
 mod replacement;
@@ -174,6 +175,11 @@ impl Nodes {
         self.lost_count() > 0
     }
 
+    /// Whether a node has ever listened.
+    pub(super) fn has_server(&self) -> bool {
+        self.all.iter().any(|node| !node.servers.is_empty())
+    }
+
     /// Starts those of a node's programs that are down, and that nothing keeps down.
     pub(super) fn start(
         &mut self,
@@ -314,13 +320,16 @@ impl Nodes {
         if node.is_stopping {
             return Ok(if is_last { ProgramEnd::NodeStopped } else { ProgramEnd::Expected });
         } else if is_excused {
+            cx.checks.uncaught.excuse_end(id, now);
             cx.count(Count::Halt.name(), 1);
             self.hold_program(cx, id, number, RESTART_DELAY);
             return Ok(ProgramEnd::Expected);
         } else if let Some(down) = node.downtime_with_child(number, status) {
+            cx.checks.uncaught.excuse_end(id, now);
             self.hold_program(cx, id, number, down);
             return Ok(ProgramEnd::Expected);
         } else if may_stay_down(cx, id) {
+            cx.checks.uncaught.excuse_end(id, now);
             cx.count(Count::StartRefused.name(), 1);
             node.holds += 1;
             node.is_lost = true;

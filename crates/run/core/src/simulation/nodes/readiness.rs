@@ -123,6 +123,12 @@ impl Nodes {
         }
     }
 
+    /// Whether a node stops, is down or is not ready yet, so that nobody can count on its answers.
+    pub(in crate::simulation) fn is_out_of_service(&self, id: NodeId) -> bool {
+        let node = &self[id];
+        !node.has_finished() && (node.is_stopping || !node.is_running() || self.is_late(id))
+    }
+
     pub(in crate::simulation) fn late_one(&self) -> Option<NodeId> {
         // A service that has not started only waits for another one.
         let is_waiting = |node: &Node| node.service.is_some() && node.programs[0].starts == 0;

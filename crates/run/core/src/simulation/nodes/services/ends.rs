@@ -1,14 +1,14 @@
 //! What follows when a service ends by itself: it is done, it starts again, or the run fails.
 
 use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS};
-use quorate_engine::{Count, Nanos, NetworkConfig, NodeId, ProgramCount};
+use quorate_engine::{Nanos, NodeId};
 use quorate_linux::kernel::ExitStatus;
-use quorate_linux::machine_settings::Stall;
 
 use super::{STABLE_TIME, Service, Work, plan_of};
 use crate::plan::containers::RestartPolicy;
 use crate::simulation::agenda::Phase;
 use crate::simulation::context::Context;
+use crate::simulation::faults::has_met_faults;
 use crate::simulation::jobs::Job;
 
 /// Docker's delay before a restart doubles from the first of these to the second.
@@ -121,20 +121,4 @@ impl Service {
         cx.checks.findings.restarted_services.note(entry);
         self.backoff
     }
-}
-
-/// Whether anything but the upgrade has disturbed the run so far.
-fn has_met_faults(cx: &Context<'_>) -> bool {
-    let world = &cx.kernel.world;
-    let kinds = Count::ALL.iter().filter(|it| it.is_kind_of_fault()).map(|it| it.name());
-    let actions = [ProgramCount::Stop, ProgramCount::Kill, ProgramCount::ConnectionReset];
-    let others = [Count::FaultTriggered.name(), Stall::KIND];
-    let mut counters = kinds.chain(actions.map(ProgramCount::name)).chain(others);
-    counters.any(|name| world.faults.counts().contains_key(name))
-        || is_worse_than_usual(&world.config.network)
-}
-
-fn is_worse_than_usual(network: &NetworkConfig) -> bool {
-    let usual = NetworkConfig::default();
-    network.base > usual.base || network.tail > usual.tail || network.loss_ppm > usual.loss_ppm
 }

@@ -1,0 +1,54 @@
+//! Makes the run with destroyed data, and says whether the user's check has noticed that.
+
+use quorate_engine::Seed;
+use quorate_engine::campaign::Standing;
+
+use super::Statement;
+use crate::cluster::{Cluster, ControlSetting};
+use crate::findings::{ClusterFindings, Control, ControlResult};
+use crate::simulation::run_control;
+
+impl Cluster {
+    /// Returns what to add to the findings of a campaign without failures that began at a seed. It
+    /// makes a run only if those still lack one. The result depends on nothing else, so each shard
+    /// has it without waiting for another.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn make_control(&self, from: Seed, findings: &ClusterFindings) -> ClusterFindings {
+        let setting = self.description.control;
+        let is_made =
+            findings.control.as_ref().is_some_and(|it| it.result > ControlResult::Interrupted);
+        if setting == ControlSetting::Skip || !findings.has_check || is_made {
+            return ClusterFindings::default();
+        }
+        let result = match findings.has_data {
+            true => run_control(self.plan(from)),
+            false => ControlResult::NoData,
+        };
+        let control = Control { result, is_required: setting == ControlSetting::Error };
+        ClusterFindings { control: Some(control), ..ClusterFindings::default() }
+    }
+}
+
+pub(super) fn statement(Control { result, is_required }: &Control) -> Statement {
+    let doubt = if *is_required { Standing::Missing } else { Standing::Caveat };
+    match result {
+        ControlResult::NoData => (
+            Standing::Shown,
+            "not needed: once started, the nodes wrote nothing to disks of their own".to_owned(),
+        ),
+        ControlResult::Noticed(violation) => {
+            (Standing::Shown, format!("with the nodes' data destroyed, a run fails ({violation})"))
+        }
+        ControlResult::Interrupted => (doubt, "it was interrupted; --resume makes it".to_owned()),
+        ControlResult::Inconclusive(reason) => {
+            (doubt, format!("the check is untried on destroyed data: {reason}"))
+        }
+        ControlResult::Missed => (
+            doubt,
+            "the check noticed nothing: a run passes with the nodes' data destroyed. Have it read \
+             back what was written, or set `control` to \"skip\""
+                .to_owned(),
+        ),
+    }
+}

@@ -1,0 +1,87 @@
+//! The error answers and the exceptions that have failed no run.
+//!
+//! A workload has to tolerate errors, since faults cause them. So its exit code says nothing about
+//! the errors that no fault has caused.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::campaign::Standing;
+use quorate_engine::judge::text::{count, plural};
+
+use super::{Statement, listed};
+use crate::findings::{ClusterFindings, ReplyCounts};
+
+/// A request that is made only after a fault, such as a retry, may fail a few times by chance.
+const MIN_ERRORS_UNDER_FAULTS: u64 = 5;
+
+/// What the errors of a shape say about the campaign.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Errors {
+    OnlyErrors,
+    Unexplained,
+    Expected,
+}
+
+pub(super) fn statements(findings: &ClusterFindings, is_verbose: bool) -> Vec<Statement> {
+    let mut statements = Vec::new();
+    if !findings.uncaught_errors.is_empty() {
+        let entry = |(error, runs): (&String, &u64)| {
+            (*runs, format!("{error} in {}", plural(*runs, "run")))
+        };
+        let errors = listed(findings.uncaught_errors.iter().map(entry).collect(), is_verbose);
+        let text = format!("printed, but not judged (`fails_on` would): {errors}");
+        statements.push((Standing::Caveat, text));
+    }
+    let mut shapes = BTreeMap::<Errors, Vec<(u64, String)>>::new();
+    for (shape, counts) in &findings.replies {
+        if let Some(kind) = Errors::of(counts) {
+            shapes.entry(kind).or_default().push(entry(shape, counts, kind));
+        }
+    }
+    for (kind, entries) in shapes {
+        let (standing, heading) = match kind {
+            Errors::OnlyErrors => (Standing::Caveat, "never succeeded"),
+            Errors::Unexplained => (Standing::Caveat, "errors without any fault"),
+            Errors::Expected => (Standing::Shown, "expected errors"),
+        };
+        statements.push((standing, format!("{heading}: {}", listed(entries, is_verbose))));
+    }
+    if statements.is_empty() && findings.has_judged_errors {
+        let text = "no exception and no error answer was left unjudged";
+        statements.push((Standing::Shown, text.to_owned()));
+    }
+    statements
+}
+
+impl Errors {
+    fn of(counts: &ReplyCounts) -> Option<Errors> {
+        let under_faults = sum(&counts.errors_under_faults);
+        let others = sum(&counts.other_errors);
+        if under_faults == 0 && others == 0 {
+            None
+        } else if counts.successes == 0 && (others > 0 || under_faults >= MIN_ERRORS_UNDER_FAULTS) {
+            Some(Errors::OnlyErrors)
+        } else if counts.has_server_error || others > counts.successes {
+            Some(Errors::Unexplained)
+        } else {
+            // A sound server also says that a key is missing, or that a write has lost a race.
+            Some(Errors::Expected)
+        }
+    }
+}
+
+fn entry(shape: &str, counts: &ReplyCounts, kind: Errors) -> (u64, String) {
+    let mut errors = counts.other_errors.clone();
+    if kind != Errors::Unexplained {
+        for (code, times) in &counts.errors_under_faults {
+            let all = errors.entry(code.clone()).or_default();
+            *all = all.saturating_add(*times);
+        }
+    }
+    let codes = errors.iter().map(|(code, times)| format!("{code} ×{}", count(*times)));
+    (sum(&errors), format!("{shape} got {}", Vec::from_iter(codes).join(", ")))
+}
+
+fn sum(errors: &BTreeMap<String, u64>) -> u64 {
+    errors.values().copied().fold(0, u64::saturating_add)
+}

@@ -1,0 +1,95 @@
+//! What a campaign of clusters can show for its pass.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `work` | whether the workload has reached the system, and the faults have struck it |
+//! | `judged` | the error answers and the exceptions that have failed no run |
+//! | `control` | makes the run with destroyed data, and says whether the check has noticed that |
+
+mod control;
+mod judged;
+mod work;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
+
+use quorate_engine::campaign::{
+    CampaignOptions, Condition, Ended, Findings as _, Grounds, Observer, Report, Searches, Standing,
+};
+use quorate_history::Error;
+use serde::Deserialize as _;
+
+use crate::{Cluster, ClusterFindings, Plan};
+
+/// A summary names so many entries of a list, so that it fits on a screen.
+const MAX_NAMED: usize = 2;
+
+type Statement = (Standing, String);
+
+/// Runs a campaign like [`CampaignOptions::run`], and then each cluster's control, as `quorate run`
+/// does. A report without failures and [shortcomings](Report::shortcomings) is a pass only as far as
+/// the [standing](Grounds::standing) of these grounds says. After a failure there are none.
+///
+/// # Errors
+/// Like [`CampaignOptions::run`].
+pub fn run_campaign(
+    options: &CampaignOptions<Cluster>,
+    stop: &AtomicBool,
+    observer: Observer<'_, Plan>,
+) -> Result<(Report, Grounds), Error> {
+    let all = RefCell::new(BTreeMap::<String, ClusterFindings>::new());
+    let add = |name: &str, json: &serde_json::Value| {
+        let findings = ClusterFindings::deserialize(json).expect("the run is one of a cluster");
+        all.borrow_mut().entry(name.to_owned()).or_default().merge(findings);
+    };
+    let mut report = Report::empty(options);
+    options.resume_with_findings(&mut report, &Searches::default(), stop, observer, &add)?;
+    if !report.failures.is_empty() {
+        return Ok((report, Grounds::default()));
+    }
+    let mut all = all.into_inner();
+    for batch in options.batches.iter().filter(|_| report.ended != Ended::Stopped) {
+        let findings = all.entry(batch.scenario.name.clone()).or_default();
+        findings.merge(batch.scenario.make_control(report.from, findings));
+    }
+    let grounds = grounds_of(&report, &|name| all.get(name).cloned().unwrap_or_default(), true);
+    Ok((report, grounds))
+}
+
+/// The grounds of all clusters that have had a run. Without `is_verbose` the lists are cut short.
+pub fn grounds_of(
+    report: &Report,
+    findings_of: &dyn Fn(&str) -> ClusterFindings,
+    is_verbose: bool,
+) -> Grounds {
+    let mut grounds = Grounds::default();
+    for scenario in report.scenarios.iter().filter(|it| it.runs.seeds > 0) {
+        let findings = findings_of(&scenario.name);
+        let prefix = match report.scenarios.len() {
+            1 => String::new(),
+            _ => format!("{}: ", scenario.name),
+        };
+        for (condition, statements) in [
+            (Condition::Work, work::statements(&findings, &scenario.runs)),
+            (Condition::Judged, judged::statements(&findings, is_verbose)),
+            (Condition::Control, Vec::from_iter(findings.control.as_ref().map(control::statement))),
+        ] {
+            for (standing, text) in statements {
+                grounds.add(condition, standing, format!("{prefix}{text}"));
+            }
+        }
+    }
+    grounds
+}
+
+/// The entries with the largest counts first.
+fn listed(mut entries: Vec<(u64, String)>, is_verbose: bool) -> String {
+    entries.sort_by_key(|(count, _)| std::cmp::Reverse(*count));
+    let mut texts = Vec::from_iter(entries.into_iter().map(|(_, text)| text));
+    if texts.len() > MAX_NAMED && !is_verbose {
+        let more = texts.split_off(MAX_NAMED).len();
+        texts.push(format!("and {more} more (--verbose has all)"));
+    }
+    texts.join("; ")
+}

@@ -1,0 +1,62 @@
+//! Whether the workload has reached the system, and the faults have struck it.
+
+use quorate_engine::campaign::{ANSWERED, Standing, Tally};
+use quorate_engine::judge::text::{count, plural};
+
+use super::Statement;
+use crate::findings::{ClusterFindings, WorkloadCalls};
+
+const WITHOUT_SERVER: &str = "the node's command ends without serving, so it met no faults, and \
+    only its exit code was judged; a test gets a better search from: quorate test -- COMMAND";
+const WITHOUT_FAULTS: &str = "none of the faults took effect; choose faults for what the system \
+    uses, and keep its data in {data} or a volume";
+const WITHOUT_REQUESTS: &str =
+    "the workload sent the nodes no request; see what it prints, and which host it calls";
+
+pub(super) fn statements(findings: &ClusterFindings, runs: &Tally) -> Vec<Statement> {
+    let mut statements = Vec::from_iter(of_workload(&findings.workload, runs));
+    if findings.runs_without_server > 0 {
+        statements.push((Standing::Caveat, WITHOUT_SERVER.to_owned()));
+    } else if findings.has_planned_faults && !findings.has_injected_faults {
+        statements.push((Standing::Caveat, WITHOUT_FAULTS.to_owned()));
+    }
+    statements
+}
+
+/// The calls come before the history, since a client may report any answer as a success.
+fn of_workload(calls: &WorkloadCalls, runs: &Tally) -> Option<Statement> {
+    let WorkloadCalls { connection_attempts, connections, requests, successes, .. } = *calls;
+    if successes == 0 && calls.opaque_requests == 0 {
+        if requests > 0 {
+            let all = plural(requests, "request");
+            let text = format!("the workload made {all}, and none succeeded; correct what it asks");
+            return Some((Standing::Missing, text));
+        } else if connection_attempts > 0 && connections == 0 {
+            let all = plural(connection_attempts, "attempt");
+            let text = format!(
+                "the workload made {all} to connect, and none succeeded; correct its host and port"
+            );
+            return Some((Standing::Missing, text));
+        } else if calls.is_expected {
+            return Some((Standing::Caveat, WITHOUT_REQUESTS.to_owned()));
+        }
+    }
+    let text = match runs.reached.get(ANSWERED) {
+        Some(answered) => {
+            // A fork counts one answer even if it has only inherited it.
+            let answered = count(runs.operations.min(*answered));
+            format!("{answered} of {} succeeded", plural(runs.operations, "operation"))
+        }
+        None if successes > 0 => {
+            // A fork may get the answer to a request of its parent.
+            let all = plural(requests.max(successes), "request");
+            format!("{} of the workload's {all} succeeded", count(successes))
+        }
+        None if calls.opaque_requests > 0 => format!(
+            "the workload made {}, whose answers quorate cannot read",
+            plural(calls.opaque_requests, "call")
+        ),
+        None => return None,
+    };
+    Some((Standing::Shown, text))
+}

@@ -187,5 +187,8 @@ fn a_report_without_room_keeps_the_reason_of_its_verdict() {
     let report = folder.run("run cluster.toml --seed 1 --no-shrink").expect_code(1).stdout;
     let (report, _) = report.split_once("\nran  ").expect("there is a summary");
     let (_, reason) = report.split_once("history.jsonl is invalid:\n").expect(report);
-    assert!(reason.contains(" read ") && reason.contains("[:append "), "{report}");
+    assert!(reason.contains("[:append "), "{report}");
+    // It ends with the details of its anomaly, and not with the heading of another.
+    let (reason, _) = reason.split_once("\n\n").expect(report);
+    assert!(reason.lines().last().is_some_and(|line| line.starts_with("    ")), "{report}");
 }

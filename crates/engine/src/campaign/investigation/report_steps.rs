@@ -13,10 +13,10 @@ const MIN_STEPS: usize = 6;
 const MIN_STEPS_WITH_VERDICT: usize = 3;
 /// A report shows a step of the twin for so many of the failing run.
 const STEPS_PER_STEP_OF_TWIN: usize = 6;
-/// The checker's explanation begins with a title, its first anomaly, the transactions of that, and
-/// why each has to come before the next.
-const PARAGRAPHS_OF_REASON: usize = 4;
+/// The checker's explanation begins with a title and its first anomaly. Indented paragraphs follow:
+/// the transactions of that, and why each has to come before the next.
 const PARAGRAPH_OF_TRANSACTIONS: usize = 2;
+const INDENT_OF_DETAILS: &str = "    ";
 /// So many lines hold a cycle of five transactions.
 const MAX_VERDICT_LINES: usize = 22;
 const PARTING: &str = "── the passing run diverges here; + marks what differs from it ──";
@@ -93,9 +93,11 @@ fn happening(step: &ExplainedStep) -> Happening {
 }
 
 fn shortened(verdict: Happening) -> Happening {
-    let mut paragraphs = Vec::from_iter(verdict.text.split("\n\n").take(PARAGRAPHS_OF_REASON));
+    let mut rest = verdict.text.split("\n\n");
+    let mut paragraphs = Vec::from_iter(rest.by_ref().take(PARAGRAPH_OF_TRANSACTIONS));
+    paragraphs.extend(rest.take_while(|it| it.starts_with(INDENT_OF_DETAILS)));
     // The reasons quote the operations that matter, so a long cycle does without its transactions.
-    if paragraphs.len() == PARAGRAPHS_OF_REASON
+    if paragraphs.len() > PARAGRAPH_OF_TRANSACTIONS + 1
         && paragraphs.iter().flat_map(|it| it.lines()).count() > MAX_VERDICT_LINES
     {
         paragraphs.remove(PARAGRAPH_OF_TRANSACTIONS);

@@ -370,7 +370,7 @@ impl Summary<'_> {
                 .map(|it| format!("for more runs: {} {it} --resume DIR --for 10m", quorate()));
             let step = match self.report.ended {
                 Ended::Complete if self.grounds.standing() == Standing::Missing => {
-                    "mend what is marked as undecided above"
+                    "fix what is marked as undecided above"
                 }
                 Ended::Complete if shortcomings(self.report).is_empty() => {
                     "run longer, for example with --for 1h"

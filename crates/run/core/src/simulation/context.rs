@@ -14,8 +14,8 @@ use serde_json::Value;
 use super::agenda::{Phase, ScheduledEvent};
 use super::history::HistoryLines;
 use super::jobs::Jobs;
+use super::pending_errors::PendingErrors;
 use super::rules::Rules;
-use super::uncaught_errors::UncaughtErrors;
 use super::versions::Versions;
 use crate::failures::early_exit::EarlyExit;
 use crate::findings::ClusterFindings;
@@ -51,7 +51,7 @@ pub struct Checks {
     /// How often the run has reached each situation that some run has to reach.
     pub(super) marks: BTreeMap<String, u64>,
     pub(crate) findings: ClusterFindings,
-    pub(super) uncaught: UncaughtErrors,
+    pub(super) uncaught: PendingErrors,
     /// The nodes that only put load on the others, and the disks of those others. Both are known once
     /// all are ready.
     pub(super) loads: Vec<NodeId>,
@@ -78,7 +78,7 @@ impl Checks {
             fails_on: plan.criteria.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
             interruption: None,
             findings: ClusterFindings::default(),
-            uncaught: UncaughtErrors::default(),
+            uncaught: PendingErrors::default(),
             loads: Vec::new(),
             disks_at_start: None,
             has_checked: plan.criteria.fails_on.is_some(),

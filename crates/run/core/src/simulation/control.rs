@@ -6,16 +6,16 @@
 //! and the check would never be asked.
 
 use quorate_engine::campaign::{FailureKind, Mark, MarkKind, Outcome};
-use quorate_engine::{Nanos, NodeId};
+use quorate_engine::{Cancellation, Nanos};
 use quorate_history::Error;
 
 use super::Simulation;
 use super::agenda::Phase;
-use super::context::{Context, RunResult};
+use super::context::RunResult;
 use super::dispatch::Dispatcher;
 use super::launch::{NEVER, SharedTurns, attempts, begin, cannot_begin};
-use super::nodes::Nodes;
 use super::threads::on_own_thread;
+use super::written_data::{has_data, targets};
 use crate::findings::ControlResult;
 use crate::plan::run_mode::Stage;
 use crate::plan::{Plan, Protocol};
@@ -34,33 +34,6 @@ enum LossTime {
     BeforeFinish,
     /// The last reads or a last command follow.
     AfterRecovery,
-}
-
-/// The nodes are ready, and all that they write from now on is for the setup or the workload.
-pub(super) fn note_start(cx: &mut Context<'_>, nodes: &Nodes) {
-    if cx.plan.criteria.judges_errors {
-        cx.checks.loads = nodes.loads(cx);
-        cx.checks.disks_at_start = Some(cx.kernel.storage.versions(&targets(cx)));
-    }
-}
-
-/// Tells the campaign whether a control would have anything to try.
-pub(super) fn add_to_findings(cx: &mut Context<'_>) {
-    let Plan { criteria, clients, .. } = cx.plan;
-    cx.checks.findings.has_check |= criteria.check.is_some() || clients.has_commands();
-    // Maelstrom's workloads are checked by quorate alone.
-    cx.checks.findings.has_check &= cx.plan.front_end.simulated_clients().is_none();
-    cx.checks.findings.has_data = has_data(cx);
-}
-
-/// A load keeps its data, since those may be its record of what was acknowledged.
-fn targets(cx: &Context<'_>) -> Vec<NodeId> {
-    cx.plan.node_ids().filter(|id| !cx.checks.loads.contains(id)).collect()
-}
-
-fn has_data(cx: &Context<'_>) -> bool {
-    let at_start = cx.checks.disks_at_start.as_ref();
-    at_start.is_some_and(|earlier| cx.kernel.storage.versions(&targets(cx)).is_after(earlier))
 }
 
 /// Makes the control of a plan that starts the cluster.
@@ -87,7 +60,7 @@ pub(crate) fn run_control(mut plan: Plan) -> ControlResult {
         attempts(&turns, |_| run_with_loss(begin(&plan, false, &turns)?, time, length))
     });
     result.map_err(cannot_begin).and_then(|result| result).unwrap_or_else(|error| {
-        match quorate_engine::Cancellation::current().is_due() {
+        match Cancellation::current().is_due() {
             true => ControlResult::Interrupted,
             false => inconclusive(error.what.lines().next().unwrap_or_default()),
         }
@@ -144,7 +117,7 @@ fn go_to(run: &mut Simulation<'_>, time: LossTime, length: Nanos) -> RunResult {
 
 fn destroy_data(Dispatcher { mut cx, parts, phases }: Dispatcher<'_>) -> RunResult {
     // Only what is set aside from here on can hide the check's verdict.
-    cx.checks.marks.iter_mut().for_each(|(_, count)| *count = 0);
+    cx.checks.marks.values_mut().for_each(|count| *count = 0);
     // Unlike a client with a history, a command would not wait for the nodes.
     if cx.phase() == Phase::Settling && !parts.clients.are_recorded() {
         *cx.phase = Phase::Recovery;

@@ -13,7 +13,8 @@ use super::agenda::{Phase, ScheduledEvent};
 use super::assertions::Request;
 use super::command_execution::is_exec_failure;
 use super::context::{Context, RunResult};
-use super::faults::{Faults, has_injected_faults};
+use super::disturbances::has_injected_faults;
+use super::faults::Faults;
 use super::jobs::{Job, Role};
 use super::line_extent::Extent;
 use super::nodes::{Nodes, ProgramEnd};
@@ -21,7 +22,7 @@ use super::parts::Parts;
 use super::phases::Phases;
 use super::timeline::Planned;
 use super::{
-    assertions, control, features, first_start, output_lines, quiet_periods, uncaught_errors,
+    assertions, features, first_start, output_lines, quiet_periods, uncaught_errors, written_data,
 };
 use crate::failures::early_exit::{EarlyExit, Symptom};
 
@@ -227,7 +228,7 @@ impl Dispatcher<'_> {
         let ended = ended.and_then(|()| uncaught_errors::judge_all(&mut self.cx));
         let Dispatcher { cx, parts, .. } = self;
         parts.replies.add_to_findings(cx, &parts.nodes);
-        control::add_to_findings(cx);
+        written_data::add_to_findings(cx);
         cx.checks.findings.has_judged_errors = true;
         cx.checks.findings.has_planned_faults = !cx.plan.world.faults.is_empty();
         cx.checks.findings.has_injected_faults = has_injected_faults(cx);

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use quorate_engine::trace::Kind;
-use quorate_engine::{Count, Fault, NetworkConfig, NodeId, ProgramCount, ScheduledFault};
+use quorate_engine::{Count, Fault, NodeId, ScheduledFault};
 use quorate_linux::fault_points::{FileOperation, PointFault};
 use quorate_linux::kernel::Connection;
 use quorate_linux::kernel::file_operations::ArmedTrigger;
 use quorate_linux::kernel::requests::RequestTrigger;
-use quorate_linux::machine_settings::{Moment, Stall};
+use quorate_linux::machine_settings::Moment;
 use quorate_linux::path_shapes::matches;
 use quorate_linux::request_points::{FiredTrigger, Route};
 use regex_lite::Regex;
@@ -353,28 +353,6 @@ impl Faults {
         self.announce_targets(cx);
         Ok(())
     }
-}
-
-/// Whether a fault has taken effect so far.
-pub(super) fn has_injected_faults(cx: &Context<'_>) -> bool {
-    let kinds = Count::ALL.iter().filter(|it| it.is_kind_of_fault()).map(|it| it.name());
-    let actions = [ProgramCount::Stop, ProgramCount::Kill, ProgramCount::ConnectionReset];
-    let mut counters =
-        kinds.chain(actions.map(ProgramCount::name)).chain([Count::FaultTriggered.name()]);
-    counters.any(|name| cx.kernel.world.faults.counts().contains_key(name))
-}
-
-/// Whether anything but the upgrade has disturbed the run so far.
-pub(super) fn has_met_faults(cx: &Context<'_>) -> bool {
-    let world = &cx.kernel.world;
-    has_injected_faults(cx)
-        || world.faults.counts().contains_key(Stall::KIND)
-        || is_worse_than_usual(&world.config.network)
-}
-
-fn is_worse_than_usual(network: &NetworkConfig) -> bool {
-    let usual = NetworkConfig::default();
-    network.base > usual.base || network.tail > usual.tail || network.loss_ppm > usual.loss_ppm
 }
 
 /// The node that a trigger names, or else all that are not spared its kind of fault.

@@ -18,10 +18,12 @@
 //! | `phases`, `timeline` | lead from the start through the faults to the last check |
 //! | `lifecycle`, `rules` | what the front end decides on that way, and before it |
 //! | `output_lines` | logs what the jobs print, with or without a newline |
-//! | `uncaught_errors` | fails a run for a panic, and counts the exceptions of other languages |
+//! | `written_data` | says whether a control would have data to destroy |
+//! | `uncaught_errors`, `pending_errors` | fail a run for a panic, and count the exceptions of other languages |
 //! | `replies`, `upgrade_errors` | count the answers to requests, and fail a run whose upgrade breaks one |
 //! | `first_start`, `start_points` | interrupt the first start, and find the points for that |
 //! | `faults` | the faults that wait for a moment, and those that last |
+//! | `disturbances` | says whether the run has met any so far |
 //! | `quiet_periods` | stops the faults for a time, when a program asks for that |
 //! | `set_aside` | counts the known failures, and lets the run go on after them |
 //! | `operator_actions` | the actions, procedures and upgrades that are under way |
@@ -39,6 +41,7 @@ mod command_execution;
 mod context;
 mod control;
 mod dispatch;
+mod disturbances;
 mod faults;
 mod features;
 mod first_start;
@@ -55,6 +58,7 @@ mod operator_actions;
 mod outcome;
 mod output_lines;
 mod parts;
+mod pending_errors;
 mod phases;
 mod probe;
 mod quiet_periods;
@@ -70,6 +74,7 @@ mod uncaught_errors;
 mod unmet_requests;
 mod upgrade_errors;
 mod versions;
+mod written_data;
 
 use std::collections::BTreeSet;
 use std::io;

@@ -11,7 +11,7 @@ use super::jobs::Role;
 use super::lifecycle::{Lifecycle, deadlock};
 use super::parts::Parts;
 use super::timeline::Timeline;
-use super::{control, first_start};
+use super::{first_start, written_data};
 use crate::failures::early_exit::{EarlyExit, Symptom, Timeout};
 use crate::plan::Replacement;
 
@@ -156,7 +156,7 @@ impl Phases {
             return Ok(());
         }
         first_start::end(cx, parts)?;
-        control::note_start(cx, &parts.nodes);
+        written_data::note_start(cx, &parts.nodes);
         match &cx.plan.workload.setup {
             Some(command) => {
                 cx.start_job(cx.plan.machine_of_checks(), Role::Setup, command, 0).map(drop)

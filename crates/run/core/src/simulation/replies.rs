@@ -14,7 +14,7 @@ use quorate_traffic::{Reply, Shapes, Status};
 
 use super::agenda::Phase;
 use super::context::{Context, RunResult};
-use super::faults::has_met_faults;
+use super::disturbances::has_met_faults;
 use super::nodes::Nodes;
 use super::operator_actions::Actions;
 use super::upgrade_errors::UpgradeErrors;

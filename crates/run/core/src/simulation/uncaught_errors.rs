@@ -3,15 +3,11 @@
 //! A thread or a task that panics takes its work with it, while its process goes on and a cluster hides
 //! the loss. Rust panics only for a bug, so that fails the run. Other languages print the same stack
 //! trace for an error that they handle, so theirs are only counted.
-//!
-//! A program that ends of its error is judged by that end, which has more to say and may have an
-//! excuse. So each error waits a moment for it.
 
 use std::sync::LazyLock;
 
-use quorate_engine::campaign::{Case, ClassifiedFailure, MarkKind, Source};
+use quorate_engine::campaign::{Case, MarkKind, Source};
 use quorate_engine::trace::{Entity, Kind};
-use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_frames::python;
 use quorate_linux::kernel::{JobId, OutputStream};
 use regex_lite::Regex;
@@ -19,12 +15,11 @@ use regex_lite::Regex;
 use super::agenda::ScheduledEvent;
 use super::context::{Context, RunResult};
 use super::jobs::Role;
+use super::pending_errors::{TIME_TO_END, Uncaught};
 use crate::failures::early_exit::{EarlyExit, Symptom, paragraph, quote};
 use crate::failures::headline;
 use crate::failures::known_failures::{matches_whole, pattern_for};
 
-/// A little more than a command gets to end with one of its processes.
-const TIME_TO_END: Nanos = Nanos::from_millis(2_500);
 /// A program that panics in a loop would otherwise fill the memory.
 const MAX_PENDING: usize = 100;
 
@@ -41,43 +36,6 @@ static EXCEPTION: LazyLock<Regex> = LazyLock::new(|| {
 });
 /// The patterns are slow, and each of their matches has one of these words.
 const WORDS: [&str; 4] = ["panic", "terminate", "uncaught", "unhandled"];
-
-/// The errors that still wait for the end of their program, the oldest first.
-#[derive(Clone, Debug, Default)]
-pub(super) struct UncaughtErrors(Vec<Uncaught>);
-
-#[derive(Clone, Debug)]
-struct Uncaught {
-    job: JobId,
-    node: NodeId,
-    at: WorldTime,
-    /// As they were printed. A panic has its message in a second one.
-    lines: Vec<String>,
-    /// The error in one line. That of a panic lacks the name of its thread, which varies.
-    text: String,
-    /// The stream on which the message of a panic is about to come.
-    awaits_message: Option<OutputStream>,
-    fails_run: bool,
-    follows_disk_error: bool,
-}
-
-impl UncaughtErrors {
-    /// A node has ended with an excuse, which is also one for the error that it has ended of.
-    pub(super) fn excuse_end(&mut self, node: NodeId, now: WorldTime) {
-        let is_last_words =
-            |it: &Uncaught| it.follows_disk_error || now.since(it.at) <= TIME_TO_END;
-        self.0.retain(|it| it.node != node || !is_last_words(it));
-    }
-
-    /// A failure is set aside, and with it the errors that it quotes.
-    pub(super) fn set_aside_with(&mut self, failure: &ClassifiedFailure) {
-        let quotes = |line: &String| {
-            let is_quote = |it: &Entity| matches!(it, Entity::Text(text) if text.contains(line));
-            failure.about.iter().any(is_quote) || failure.failure.message.contains(line)
-        };
-        self.0.retain(|error| !error.lines.iter().all(quotes));
-    }
-}
 
 /// Takes a line that a job has printed, and that is among its last lines already.
 pub(super) fn handle_line(cx: &mut Context<'_>, id: JobId, stream: OutputStream, line: &str) {
@@ -203,12 +161,4 @@ fn count(cx: &mut Context<'_>, error: &Uncaught) {
     let cause = if error.follows_disk_error { ", after a disk error" } else { "" };
     let entry = format!("“{}” ({service}{cause})", pattern_for(&text));
     cx.checks.findings.uncaught_errors.insert(entry, 1);
-}
-
-impl Uncaught {
-    fn add_message(&mut self, line: &str) {
-        self.awaits_message = None;
-        self.lines.push(quote(line));
-        self.text.extend([" ", &quote(line)]);
-    }
 }

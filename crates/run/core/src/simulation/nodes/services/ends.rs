@@ -8,7 +8,7 @@ use super::{STABLE_TIME, Service, Work, plan_of};
 use crate::plan::containers::RestartPolicy;
 use crate::simulation::agenda::Phase;
 use crate::simulation::context::Context;
-use crate::simulation::faults::has_met_faults;
+use crate::simulation::disturbances::has_met_faults;
 use crate::simulation::jobs::Job;
 
 /// Docker's delay before a restart doubles from the first of these to the second.

@@ -38,6 +38,14 @@ impl PendingErrors {
         self.0.retain(|it| it.node != node || !is_last_words(it));
     }
 
+    /// A service has given up its start, and is started again. Programs in Rust do that by a panic if
+    /// a service that they need is not there yet.
+    pub(super) fn excuse_failed_start(&mut self, node: NodeId, now: WorldTime) {
+        for error in self.0.iter_mut().filter(|it| it.node == node) {
+            error.fails_run &= now.since(error.at) > TIME_TO_END;
+        }
+    }
+
     /// A failure is set aside, and with it the errors that it quotes.
     pub(super) fn set_aside_with(&mut self, failure: &ClassifiedFailure) {
         let quotes = |line: &String| {

@@ -300,6 +300,7 @@ impl Nodes {
         let id = job.node;
         let node = &mut self.all[id.index()];
         node.programs[number].job = None;
+        let has_started = node.is_serving || node.service.as_ref().is_some_and(|it| it.is_ready);
         if let Some(service) = &mut node.service {
             service.handle_stop(cx, id);
         }
@@ -342,6 +343,9 @@ impl Nodes {
         match node.service.as_mut().map(|it| it.judge_end(cx, job, status, is_serving)) {
             Some(ServiceEnd::Finished) => Ok(ProgramEnd::OfService),
             Some(ServiceEnd::RestartsAfter(delay)) => {
+                if !has_started {
+                    cx.checks.uncaught.excuse_failed_start(id, now);
+                }
                 self.hold_program(cx, id, number, delay);
                 Ok(ProgramEnd::OfService)
             }

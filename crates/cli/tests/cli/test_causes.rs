@@ -125,6 +125,48 @@ fn a_longer_sleep_is_no_fix_but_waiting_with_a_timeout_is() {
     folder.run(&verify).expect_refusal();
 }
 
+fn verified(folder: &Workdir, failure: &Value, command: &str, code: i32) -> Value {
+    let args =
+        format!("test --format json --no-shrink --seeds 25 --verify {}", text(failure, "out"));
+    folder.run(&format!("{args} {command}")).expect_code(code).json_lines().remove(0)
+}
+
+#[test]
+fn a_wider_margin_is_better_and_the_same_one_is_not() {
+    let folder = require!(built());
+    let failure = first_failure(&folder, "--leave-out speed -- ./t sleep");
+    assert_eq!(verified(&folder, &failure, "", 1)["better"], false);
+
+    compile(&folder, &SOURCE.replace("usleep(50000);", "usleep(300000);"));
+    let wider = verified(&folder, &failure, "", 1);
+    let millis = |field: &str| wider[field].as_u64().expect("a number") / 1_000_000;
+    assert!(wider["answer"] == "still-there" && wider["better"] == true, "{wider}");
+    assert!((49..60).contains(&millis("margin_before_ns")), "{wider}");
+    assert!((299..340).contains(&millis("margin_after_ns")), "{wider}");
+}
+
+#[test]
+fn a_renamed_test_is_followed_but_no_other_one_passes_in_its_place() {
+    require!(need_ptrace());
+    let coin = |name: &str| {
+        format!("[ $(od -An -N1 -tu1 /dev/urandom) -lt 128 ] && echo 'not ok 2 - {name}' && exit 1")
+    };
+    let script = |rest: &str| format!("echo 'ok 1 - steady'\n{rest}");
+    let folder = Workdir::with("test.sh", &script(&(coin("old") + "\necho 'ok 2 - old'")));
+    let failure = first_failure(&folder, "--no-shrink -- sh test.sh");
+    for (rest, answer, name, code) in [
+        (&*(coin("new") + "\necho 'ok 2 - new'"), "still-there", Some("new"), 1),
+        ("echo 'ok 2 - new'", "gone", Some("new"), 0),
+        ("", "not-run", None, 3),
+        ("echo 'ok 2 - old # SKIP'; echo 'ok 3 - new'", "not-run", None, 3),
+        ("echo 'ok 2 - new'; echo 'ok 3 - newer'", "not-run", None, 3),
+    ] {
+        folder.write("test.sh", &script(rest));
+        let line = verified(&folder, &failure, "", code);
+        assert!(line["answer"] == answer && line["renamed_to"].as_str() == name, "{rest}: {line}");
+    }
+}
+
 #[test]
 fn a_scripts_progress_is_not_its_headline() {
     require!(need_ptrace());

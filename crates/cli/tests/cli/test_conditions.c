@@ -50,6 +50,27 @@ static bool same_millisecond(void) {
     return is_sound ? after >= before : after == before;
 }
 
+// One pair among a thousand readings has to show the same millisecond.
+static bool amid_a_log(void) {
+    for (int line = 0; line < 700; line++) milliseconds(CLOCK_REALTIME);
+    bool passes = same_millisecond();
+    for (int line = 0; line < 300; line++) milliseconds(CLOCK_REALTIME);
+    return passes;
+}
+
+// Nothing but two readings lies in the time that it measures.
+static bool fresh(void) {
+    long before = milliseconds(CLOCK_MONOTONIC);
+    return milliseconds(CLOCK_MONOTONIC) - before < (is_sound ? 1000 : 300);
+}
+
+// All late readings and stalls of a run together have to stay within the margin.
+static bool within_margin(void) {
+    long before = milliseconds(CLOCK_MONOTONIC);
+    for (int line = 0; line < 3000; line++) milliseconds(CLOCK_REALTIME);
+    return milliseconds(CLOCK_MONOTONIC) - before < 1000;
+}
+
 static bool same_day(void) {
     time_t before = time(NULL) / DAY;
     return time(NULL) / DAY - before <= is_sound;
@@ -118,6 +139,9 @@ int main(int count, char **arguments) {
     RUN(length_of_day);
     RUN(workers);
     RUN(computation);
+    RUN(amid_a_log);
+    RUN(fresh);
+    RUN(within_margin);
     // A certificate would keep the twins from most dates.
     if (is_sound) return 0;
     RUN(valid_for_a_day);

@@ -40,7 +40,12 @@ fn assert_passes(folder: &Workdir, args: &str) {
 /// that measure its rate.
 #[track_caller]
 fn assert_cause(folder: &Workdir, test: &str, choice: &str, words: &str) {
-    let args = format!("--format json --no-shrink --seeds 300 -- ./tests {test}");
+    assert_cause_of(folder, &format!("--seeds 300 -- ./tests {test}"), choice, words);
+}
+
+#[track_caller]
+fn assert_cause_of(folder: &Workdir, args: &str, choice: &str, words: &str) {
+    let args = format!("--format json --no-shrink {args}");
     let failure = finish(&mut campaign(folder, &args), "").expect_code(1).json_lines().remove(0);
     let repro = text(&failure, "repro");
     let shrunk = folder.run(&format!("shrink {repro}"));
@@ -97,6 +102,25 @@ fn a_millisecond_a_second_and_a_day_begin_between_two_readings_in_a_row() {
 }
 
 #[test]
+fn one_late_reading_among_a_thousand_is_found_in_a_few_runs() {
+    let folder = require!(program());
+    let args = "--seeds 24 -- ./tests amid_a_log";
+    assert_cause_of(&folder, args, "second-phase", "fails when a new millisecond begins");
+}
+
+#[test]
+fn a_lone_thread_stalls_between_two_readings() {
+    let folder = require!(program());
+    assert_cause_of(&folder, "--seeds 24 -- ./tests fresh", "stalls", "over 3");
+    assert_passes(&folder, "--margin 300ms -- ./tests fresh");
+
+    require!(need_programs(&["/usr/bin/python3"]));
+    folder.write("a.py", "from time import time\nassert -time() + time() < 0.3");
+    finish(&mut campaign(&folder, "--no-shrink --seeds 60 -- /usr/bin/python3 -I -S a.py"), "")
+        .expect_code(1);
+}
+
+#[test]
 fn a_generator_that_is_seeded_with_the_clock_varies() {
     assert_cause(&require!(program()), "seeded", "", "exact reading of the clock");
 }
@@ -122,7 +146,9 @@ fn one_processor_is_named_and_the_users_number_stays() {
 
 #[test]
 fn computation_takes_time_on_a_slow_machine() {
-    assert_cause(&require!(program()), "computation", "speed", "an ordinary");
+    // A stall between its two readings would break it too.
+    let args = "--seeds 300 --leave-out stalls -- ./tests computation";
+    assert_cause_of(&require!(program()), args, "speed", "an ordinary");
 }
 
 #[test]

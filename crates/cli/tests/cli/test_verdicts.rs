@@ -3,8 +3,9 @@
 use quorate_testing::{need_programs, require};
 use serde_json::Value;
 
-use crate::common::finish;
-use crate::test_command::{script, summary};
+use crate::common::{Workdir, finish};
+use crate::test_causes::assert_answer;
+use crate::test_command::{first_failure, script, summary, text};
 
 const TWO_TESTS: &str = "echo 'TAP version 13'; echo 'ok 1 - a'; echo 'ok 2 - b'";
 /// Only a simulated machine has this folder.
@@ -14,7 +15,7 @@ const IS_SIMULATED: &str = "[ -d /quorate/data ]";
 fn a_pass_says_how_many_tests_ran_and_which_rate_it_rules_out() {
     let folder = require!(script(TWO_TESTS));
     let run = folder.run("test --from 1 --seeds 10 -- sh test.sh").expect_code(0);
-    assert!(run.stdout.contains("tests    2 ran\n"), "{run}");
+    assert!(run.stdout.contains("work     2 tests ran\n"), "{run}");
     assert!(run.stdout.contains("excludes a failure in 25.9 % or more"), "{run}");
     let summary = summary(&folder, "--from 1 --seeds 10 -- sh test.sh", 0);
     assert_eq!(summary["verdict"], "passed");
@@ -22,6 +23,74 @@ fn a_pass_says_how_many_tests_ran_and_which_rate_it_rules_out() {
     assert!(summary["varied"].as_array().unwrap().contains(&"random".into()), "{summary}");
     let chance_of_passing = (1.0 - summary["excluded_rate"].as_f64().unwrap()).powi(10);
     assert!((chance_of_passing - 0.05).abs() < 1e-9, "{summary}");
+}
+
+#[test]
+fn only_what_has_had_an_effect_is_listed_as_varied() {
+    let folder = require!(script(TWO_TESTS));
+    let varied = || summary(&folder, "--from 1 --seeds 30 -- sh test.sh", 0)["varied"].clone();
+    let idle = varied();
+    folder.write("test.sh", "nproc; sleep 0.01");
+    let busy = varied();
+    for choice in ["processors", "late-timers", "stalls", "thread-order"] {
+        let lists = |varied: &Value| varied.as_array().unwrap().contains(&choice.into());
+        assert!(lists(&busy) && !lists(&idle), "{choice}: {busy} {idle}");
+    }
+}
+
+#[test]
+fn a_test_that_a_script_runs_again_has_failed() {
+    let attempt = "[ $(od -An -N1 -tu1 /dev/urandom) -lt 128 ]";
+    let retrying = format!("until {attempt}; do echo 'not ok 1 - coin'; done; echo 'ok 1 - coin'");
+    let folder = require!(script(&retrying));
+    let failure = first_failure(&folder, "--no-shrink -- sh test.sh");
+    assert_eq!([text(&failure, "test"), text(&failure, "verdict")], ["coin", "flaky"]);
+    assert!(text(&failure, "message").contains("has succeeded all the same"), "{failure}");
+    assert_answer(&folder, &failure, "still-there", 1);
+
+    folder.write("test.sh", "echo '== 1 passed, 1 rerun in 0.02s =='");
+    let unnamed = first_failure(&folder, "--no-shrink -- sh test.sh");
+    assert!(text(&unnamed, "message").starts_with("sh has retried a test"), "{unnamed}");
+}
+
+/// The command passes with one warning, which has these words.
+#[track_caller]
+pub(crate) fn assert_warns(folder: &Workdir, command: &str, condition: &str, words: &str) {
+    let passed = summary(folder, &format!("--from 1 --seeds 2 -- {command}"), 0);
+    let grounds = passed["grounds"].as_array().expect("a list");
+    let warnings = Vec::from_iter(grounds.iter().filter(|it| it["standing"] != "shown"));
+    let [warning] = warnings[..] else { panic!("{grounds:?}") };
+    assert!(
+        warning["condition"] == condition && text(warning, "text").contains(words),
+        "{warning}"
+    );
+}
+
+#[test]
+fn a_failure_that_is_only_printed_gets_a_warning() {
+    let folder = require!(script("echo 'not ok 1 - inner'; echo 'ok 2 - outer'"));
+    assert_warns(&folder, "sh test.sh", "judged", "its output calls inner failed");
+    let run = folder.run("test --seed 1 --junit all.xml -- sh test.sh").expect_code(0);
+    assert!(run.stdout.ends_with("passed (with 1 warning): no failure in 1 run\n"), "{run}");
+    assert!(folder.read("all.xml").contains("<skipped message=\"in 1 of 1 run, the command"));
+}
+
+#[test]
+fn a_framework_without_its_adapter_gets_a_warning() {
+    let folder = require!(script("echo '  3 passing (4ms)'"));
+    assert_warns(&folder, "sh test.sh", "work", "no adapter has attached to Mocha");
+}
+
+#[test]
+fn an_uncaught_exception_of_a_thread_is_counted_and_named() {
+    require!(need_programs(&["/usr/bin/python3"]));
+    let folder = require!(script(""));
+    let source =
+        "import threading\ndef work():\n    {}['seat']\nthreading.Thread(target=work).start()";
+    folder.write("a.py", source);
+    let words = "in 2 of 2 runs, a panic or an uncaught exception has failed no test: \
+        a.py:3: KeyError: 'seat'";
+    assert_warns(&folder, "/usr/bin/python3 -I a.py", "judged", words);
 }
 
 #[test]

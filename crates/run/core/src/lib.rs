@@ -60,7 +60,7 @@ pub use grounds::{grounds_of, run_campaign};
 pub use plan::project_folder::way_between;
 pub use plan::strace_options::StraceOptions;
 pub use plan::{Choice, Plan};
-pub use quorate_linux::places::{Access, SourceLine, WAKE_UP};
+pub use quorate_linux::places::{Access, CLOCK_READING, SourceLine, WAKE_UP};
 pub use quorate_linux::strace_line::StraceLine;
 pub use reruns::recording::{Change, Recording};
 pub use reruns::variants::{Nearby, search_variants};

@@ -27,6 +27,20 @@ pub enum Observation {
     HashOrderAtStart,
     /// The same from then on.
     HashOrder,
+    /// The number of processors.
+    Processors,
+    /// The real-time clock, if its readings are counted.
+    Date,
+    /// Any clock, by a system call. The vDSO answers most readings unseen.
+    Clock,
+    /// A wait with a deadline, which may end late.
+    Timeout,
+    /// A further thread, which may run before or after the others.
+    Thread,
+    /// The same for a process.
+    Process,
+    /// A thread was held back.
+    Stall,
 }
 
 /// Noting one changes nothing in the run.
@@ -105,6 +119,9 @@ impl Observations {
     }
 
     pub(crate) fn note_date_readings(&mut self, count: u64, now: WorldTime) {
+        if count > 0 {
+            self.note(Observation::Date);
+        }
         self.date_readings += count;
         self.times_of_date_readings
             .resize(self.date_readings.min(MAX_TIMED_READINGS) as usize, now);

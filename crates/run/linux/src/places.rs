@@ -12,6 +12,8 @@ use quorate_world::{DigestHasher, WorldTime};
 /// It stands in for the name of a system call at the place where a thread wakes from a sleep or a
 /// timeout. A stall before the call would not move a deadline that is a time of the clock.
 pub const WAKE_UP: &str = "waking";
+/// The same for a reading of a clock, which the vDSO answers without a system call.
+pub const CLOCK_READING: &str = "reading the clock";
 
 /// A file that has places.
 pub trait CodeFile: fmt::Debug + Send + Sync {
@@ -194,6 +196,8 @@ pub struct LoggedStall {
 pub struct LogRequest {
     /// The log begins at the first stall, and is densest during stalls and just after them.
     pub is_for_stalls: bool,
+    /// Whether it has the first readings of clocks too. Runtimes make more of those than of all calls.
+    pub has_readings: bool,
     /// The numbers of the entries whose stacks are wanted.
     pub unwind: Vec<usize>,
 }

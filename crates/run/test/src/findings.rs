@@ -27,6 +27,33 @@ pub struct TestFindings {
     /// The number of each schedule with a single stall that was tried, and how many there are.
     pub(crate) simple_schedules: BTreeSet<(u32, u32)>,
     pub(crate) margins: BTreeSet<Margin>,
+    /// An adapter also skips the tests that an order leaves out.
+    #[serde(default)]
+    pub(crate) skipped_tests: RunCounts,
+    /// The tests that the output calls failed in a command that has succeeded.
+    #[serde(default)]
+    pub ignored_failures: RunCounts,
+    /// By their places, or else by their words.
+    #[serde(default)]
+    pub uncaught: BTreeMap<String, Uncaught>,
+    /// The runs in which an adapter has reported tests.
+    #[serde(default)]
+    pub adapted_runs: u64,
+    /// The frameworks that have run without their adapters.
+    #[serde(default)]
+    pub unadapted_frameworks: BTreeSet<String>,
+    /// Checksums of the orders that adapters have reported. Two are enough to show that they differ.
+    #[serde(default)]
+    pub(crate) orders: BTreeSet<u32>,
+}
+
+/// An exception or a panic of a thread or a task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Uncaught {
+    /// How many have had it.
+    pub runs: u64,
+    /// The first in the alphabet, so that it does not depend on the order of the runs.
+    pub message: String,
 }
 
 /// Why a run may say nothing about its tests.
@@ -64,6 +91,14 @@ impl TestFindings {
         if assertion.place.is_some() {
             self.failed_assertions.note(assertion.to_string());
         }
+    }
+
+    pub(crate) fn note_uncaught(&mut self, message: String) {
+        let key = match Assertion::of_message("", &message).place {
+            Some((file, line)) => format!("{file}:{line}"),
+            None => message.replace(char::is_numeric, ""),
+        };
+        self.uncaught.entry(key).or_insert(Uncaught { runs: 1, message });
     }
 
     /// An assertion without a place stands for all of its test.
@@ -104,6 +139,17 @@ impl Findings for TestFindings {
         self.obstacles.merge(other.obstacles);
         self.simple_schedules.extend(other.simple_schedules);
         self.margins.extend(other.margins);
+        self.skipped_tests.merge(other.skipped_tests);
+        self.ignored_failures.merge(other.ignored_failures);
+        for (key, Uncaught { runs, message }) in other.uncaught {
+            let new = Uncaught { runs: 0, message: message.clone() };
+            let sum = self.uncaught.entry(key).or_insert(new);
+            sum.runs = sum.runs.saturating_add(runs);
+            sum.message = message.min(std::mem::take(&mut sum.message));
+        }
+        self.adapted_runs = self.adapted_runs.saturating_add(other.adapted_runs);
+        self.unadapted_frameworks.extend(other.unadapted_frameworks);
+        self.orders = self.orders.union(&other.orders).take(2).copied().collect();
     }
 
     fn to_marks(&self) -> BTreeMap<String, u64> {
@@ -144,6 +190,7 @@ impl Findings for TestFindings {
                 .filter_map(|mark| json_after(SIMPLE_SCHEDULE, mark))
                 .collect(),
             margins: marks.keys().filter_map(|mark| json_after(MARGIN, mark)).collect(),
+            ..TestFindings::default()
         })
     }
 }

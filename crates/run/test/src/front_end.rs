@@ -47,6 +47,7 @@ impl FrontEnd for TestPlan {
     fn variants(&self, plan: &Plan) -> Option<Redraw> {
         let mut profile = interleaving::measure(plan);
         let functions = plan.threads.stalls.iter().filter_map(|it| it.function.clone());
+        profile.focus_like(&plan.threads.stalls);
         profile.focus_on(&Vec::from_iter(functions));
         Some(Box::new(move |plan, seed| interleaving::fork(plan, Nanos::ZERO, seed, &profile)))
     }

@@ -2,7 +2,7 @@
 //!
 //! `runners` builds the tests natively, and finds the programs that the command would start. Each
 //! is a [`Target`], and a subject of the campaign. Its `planner` searches the orders of threads
-//! (`interleaving`), and its `lifecycle` judges a run by the exit code.
+//! (`interleaving`), and its `lifecycle` judges a run by the exit code and by each attempt of a test.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -14,6 +14,7 @@
 )]
 
 mod causes;
+mod delay;
 mod diagnosis;
 mod evidence;
 mod experiments;
@@ -22,12 +23,14 @@ mod frameworks;
 mod front_end;
 mod interleaving;
 mod invocation;
+mod late_readings;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod lifecycle;
 mod narrowing;
 mod neighbour;
 mod new_starts;
 mod planner;
+mod renaming;
 mod runners;
 mod survey;
 mod target;
@@ -52,13 +55,15 @@ use quorate_run_core::plan::{Choice, Plan};
 use quorate_run_core::reruns::recording::Recording;
 
 pub use self::causes::{Cause, Explanation, explain_failure};
+pub use self::delay::{delay_of_shrunk, least_delay};
 pub use self::diagnosis::{Rate, Verdict, plans_beside, sample, test_of};
 pub use self::evidence::Evidence;
-pub use self::findings::{Margin, TestFindings};
+pub use self::findings::{Margin, TestFindings, Uncaught};
 pub use self::interleaving::{SimpleSchedules, Switch, SwitchSide, Switches, deciding_switches};
 use self::invocation::Invocation;
 use self::planner::TestPlanner;
 pub use self::planner::plans_beside_stored;
+pub use self::renaming::{known_tests, new_name};
 use self::runners::is_saved_binary;
 pub use self::runners::{NativeRun, no_tests, prepare};
 pub use self::survey::survey;

@@ -43,8 +43,10 @@ pub(super) fn search_alone(attempts: &mut Attempts<'_>) {
     if !alone.has_stalls() {
         return take_first(attempts, (1..=RUNS_WITHOUT_STALLS).map(|by| reseeded(&alone, by)));
     }
-    let mut profile = interleaving::measure_once(&alone);
-    profile.focus_on(&Vec::from_iter(attempts.stalls().into_iter().filter_map(|it| it.function)));
+    let stalls = attempts.stalls();
+    let mut profile = interleaving::measure_once(&alone, interleaving::are_at_readings(&stalls));
+    profile.focus_like(&stalls);
+    profile.focus_on(&Vec::from_iter(stalls.into_iter().filter_map(|it| it.function)));
     let forks = (1..=RUNS_WITH_STALLS).map(|seed| {
         let mut fork = interleaving::fork(&alone, Nanos::ZERO, Seed(seed), &profile);
         fork.origin.clone_from(&alone.origin);

@@ -123,6 +123,7 @@ impl TestPlanner {
             plan.tests = frameworks::first_guess(
                 plan.nodes[0].command.as_deref().unwrap_or_default(),
                 self.harness,
+                self.test.has_launcher,
             );
             let profile = Arc::new(interleaving::measure(&plan));
             // One that was cut short serves only a run that is cancelled too.

@@ -53,6 +53,10 @@ pub(super) fn today_of(plan: &Plan) -> Option<Today> {
     plan.front_end.downcast::<TestPlan>()?.today
 }
 
+pub(super) fn has_launcher(plan: &Plan) -> bool {
+    plan.front_end.downcast::<TestPlan>().is_some_and(|it| it.has_launcher)
+}
+
 pub(super) fn plain_processors(plan: &Plan) -> u32 {
     let test = plan.front_end.downcast::<TestPlan>();
     test.and_then(|it| it.plain_processors).unwrap_or(plan.machines.processors)

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
-use quorate_engine::campaign::{Failure, NO_CHECK, Outcome, Signature};
+use quorate_engine::campaign::{Failure, Findings as _, NO_CHECK, Outcome, Signature};
 use quorate_engine::{Nanos, Seed};
 use quorate_history::Error;
 use quorate_linux::machine_settings::Stall;
@@ -36,6 +36,8 @@ const REDRAWN_ONE_IN: u64 = 4;
 pub struct Aim {
     /// `None` if the program names no tests.
     pub test: Option<String>,
+    /// Its name in the stored plan, if a fix has changed that.
+    pub old_name: Option<String>,
     /// There are none if they are unknown.
     pub causes: Vec<Choice>,
     /// The line that was late.
@@ -75,6 +77,8 @@ pub struct Verification {
     /// The stalls that are still to be tried, each in a run of its own.
     stalls: VecDeque<Stall>,
     next_seed: u64,
+    /// Those of the runs in which the test has passed.
+    findings: TestFindings,
 }
 
 impl Verification {
@@ -82,6 +86,9 @@ impl Verification {
     #[must_use]
     pub fn new(stored: &Plan, aim: Aim, programs: &[Cluster], from: Seed) -> Option<Verification> {
         let mut base = with_new_build(stored, programs)?;
+        if let Some((old, new)) = aim.old_name.as_ref().zip(aim.test.as_ref()) {
+            rename(&mut base.tests, old, new);
+        }
         let mut profile = interleaving::measure(&base);
         base.tests.clone_from(&profile.test_control);
         base.threads.computing.clone_from(&profile.computing_threads);
@@ -97,8 +104,24 @@ impl Verification {
         }
         let functions = stored.threads.stalls.iter().map(|it| &it.function);
         let functions = functions.chain(aim.step.iter().map(|it| &it.function));
+        profile.focus_like(&stored.threads.stalls);
         profile.focus_on(&Vec::from_iter(functions.flatten().cloned()));
-        Some(Verification { base, aim, profile, duration: None, stalls, next_seed: from.0 })
+        let findings = TestFindings::default();
+        Some(Verification {
+            base,
+            aim,
+            profile,
+            duration: None,
+            stalls,
+            next_seed: from.0,
+            findings,
+        })
+    }
+
+    /// What the runs have found in which the test has passed.
+    #[must_use]
+    pub fn findings(&self) -> &TestFindings {
+        &self.findings
     }
 
     /// Whether the stored choices have had their run, and the stored step all of its stalls.
@@ -134,7 +157,11 @@ impl Verification {
         if let Some(stall) = stall {
             self.outlast_sleeps(stall, usual, duration);
         }
-        Ok(if self.has_passed(&outcome) { Observed::Passed } else { Observed::NotRun })
+        if !self.has_passed(&outcome) {
+            return Ok(Observed::NotRun);
+        }
+        self.findings.merge(outcome.findings());
+        Ok(Observed::Passed)
     }
 
     /// A test that waits for a step takes longer if the step stalls. One that only sleeps does not, and
@@ -216,6 +243,13 @@ impl Drop for Verification {
     }
 }
 
+fn rename(tests: &mut TestControl, old: &str, new: &str) {
+    let old = tests.unit_of(old);
+    let new = tests.unit_of(new);
+    let selected = tests.order.only.iter_mut().chain(&mut tests.plain_order.only).flatten();
+    selected.filter(|name| *name == old).for_each(|name| new.clone_into(name));
+}
+
 /// A failure in an import has the name of the file, whose tests have longer names.
 fn is_within(test: &str, failed: &str) -> bool {
     test.strip_prefix(failed).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
@@ -231,7 +265,7 @@ fn is_subtest(test: &str, parent: &str) -> bool {
     !test.contains(' ') && test.strip_prefix(parent).is_some_and(|rest| rest.starts_with('/'))
 }
 
-fn with_new_build(stored: &Plan, programs: &[Cluster]) -> Option<Plan> {
+pub(super) fn with_new_build(stored: &Plan, programs: &[Cluster]) -> Option<Plan> {
     let program = match programs {
         [only] => only,
         all => all.iter().find(|it| it.name == stored.origin.scenario)?,
@@ -251,7 +285,7 @@ fn with_new_build(stored: &Plan, programs: &[Cluster]) -> Option<Plan> {
     plan.tests = TestControl {
         order: stored.tests.order.clone(),
         plain_order: stored.tests.plain_order.clone(),
-        ..frameworks::first_guess(&command, planner.harness)
+        ..frameworks::first_guess(&command, planner.harness, planner.test.has_launcher)
     };
     plan.nodes[0].command = Some(command);
     // The stored names may have the numbers of lines that have moved.

@@ -11,7 +11,7 @@ use quorate_run_test::{Cause, Explanation, explain_failure};
 
 /// A busy Linux lets a thread wait for a time slice of a few milliseconds at any moment. A failure
 /// that needs more depends on some timer, and not only on the order of two accesses.
-const LONG_STALL: Nanos = Nanos::from_millis(5);
+pub(super) const LONG_STALL: Nanos = Nanos::from_millis(5);
 
 /// `None` if the failure was not shrunk, or if time has run out. The experiments get as much `time`
 /// as the shrinker had.

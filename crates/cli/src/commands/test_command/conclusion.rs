@@ -2,17 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use quorate_cli_core::campaign::CampaignFindings;
 use quorate_cli_core::campaign::junit::{Element, Problem};
+use quorate_cli_core::campaign::{CampaignFindings, ground_rows, qualified_pass};
 use quorate_cli_core::exit_codes::{Exit, shortcomings};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::{Paint, wrapped};
-use quorate_engine::campaign::{Ended, MarkKind, Report};
+use quorate_engine::campaign::{Condition, Ended, Grounds, MarkKind, Report, Standing};
 use quorate_history::user_text::printable;
 use quorate_run_test::{Evidence, Margin, NativeRun, SimpleSchedules, TestFindings, Today};
 use serde_json::{Value, json};
 
 use super::args::DEFAULT_TIME;
+use super::grounds::add_caveats;
 
 /// Fewer runs than these may well miss a test that fails one time in four.
 const MIN_RUNS_IN_DEFAULT_TIME: u64 = 10;
@@ -23,7 +24,7 @@ const SIGNIFICANCE: f64 = 0.05;
 /// Under a framework with a default timeout, each test has one.
 const MAX_LISTED_MARGINS: usize = 3;
 /// The columns beside the label of a row.
-const ROW_WIDTH: usize = 90;
+pub(super) const ROW_WIDTH: usize = 90;
 
 /// What enters the verdict beside the campaign's runs.
 #[derive(Default)]
@@ -70,11 +71,34 @@ impl<'a> Conclusion<'a> {
         }
     }
 
+    /// There are none after a failure, or without a run. The framework's own assertions are the
+    /// judge, so there is no check of the user's that would need a control.
+    pub(super) fn grounds(&self) -> Grounds {
+        let mut grounds = Grounds::default();
+        let runs = self.report.total().seeds;
+        if runs == 0 || !self.report.failures.is_empty() {
+            return grounds;
+        }
+        let findings = self.findings.total();
+        let is_adapted = findings.adapted_runs > 0;
+        if let Some(text) = self.tests_text() {
+            let adapter = if is_adapted { ", with quorate's adapter" } else { "" };
+            grounds.add(Condition::Work, Standing::Shown, text + adapter);
+        }
+        if let Some(gap) = self.gap() {
+            grounds.add(Condition::Work, Standing::Missing, gap);
+        }
+        let attempts = if is_adapted { "each attempt of a test, and " } else { "" };
+        let judged = format!("{attempts}the exit code and the output of each run");
+        grounds.add(Condition::Judged, Standing::Shown, judged);
+        add_caveats(&mut grounds, &findings, runs);
+        grounds
+    }
+
     /// Its part of the summary, as labels and texts.
-    pub(super) fn rows(&self) -> Vec<(&'static str, String)> {
-        let mut rows = Vec::new();
+    pub(super) fn rows(&self, paint: Paint) -> Vec<(&'static str, String)> {
+        let mut rows = ground_rows(&self.grounds(), ROW_WIDTH, paint);
         if self.report.failures.is_empty() {
-            rows.extend(labelled("tests", Vec::from_iter(self.tests_text())));
             rows.extend(labelled("varied", wrapped(&self.varied().join(", "), ROW_WIDTH)));
             rows.extend(self.simple_schedules_text().map(|text| ("tried", text)));
             rows.extend(labelled("margin", self.margin_lines()));
@@ -90,7 +114,7 @@ impl<'a> Conclusion<'a> {
             rows.extend(self.few_starts_text().map(|text| ("", text)));
         }
         rows.extend(labelled("native", self.native_lines()));
-        rows.extend(self.gap().map(|text| ("warning", text)));
+        rows.extend(self.gap_without_grounds().map(|text| ("warning", text)));
         rows
     }
 
@@ -101,7 +125,12 @@ impl<'a> Conclusion<'a> {
             runs += &format!(" of shard {}", self.report.shard);
         }
         self.report.failures.is_empty().then(|| match self.exit() {
-            Exit::Success => format!("{}: no failure in {runs}", paint.bold_green("passed")),
+            Exit::Success => {
+                format!(
+                    "{}: no failure in {runs}",
+                    qualified_pass("passed", &self.grounds(), paint)
+                )
+            }
             Exit::Violation => {
                 format!("{}: not reproduced in {runs}", paint.bold_red("fails natively"))
             }
@@ -139,8 +168,15 @@ impl<'a> Conclusion<'a> {
             true => {
                 Some(Problem { element: Element::Failure, text: self.native_lines().join("\n") })
             }
-            false => self.gap().map(|text| Problem { element: Element::Error, text }),
+            false => {
+                self.gap_without_grounds().map(|text| Problem { element: Element::Error, text })
+            }
         }
+    }
+
+    /// Where there are grounds, they have it.
+    fn gap_without_grounds(&self) -> Option<String> {
+        self.gap().filter(|_| self.grounds().is_empty())
     }
 
     /// Why the campaign has not tested the whole command.
@@ -195,16 +231,17 @@ impl<'a> Conclusion<'a> {
     fn tests_text(&self) -> Option<String> {
         let tests = self.evidence.iter().filter_map(|it| it.tests).sum();
         let silent = self.evidence.iter().filter(|it| it.tests.is_none()).count() as u64;
-        match (tests, silent) {
-            (0, 0) => None,
-            (_, 0) => Some(format!("{} ran", count(tests))),
-            (0, _) => Some("not counted: the output does not say how many ran".to_owned()),
-            _ => Some(format!(
-                "{} ran, and an unknown number in {}",
-                count(tests),
-                plural(silent, "program")
-            )),
-        }
+        let ran = format!("{} ran", plural(tests, "test"));
+        let text = match (tests, silent) {
+            (0, 0) => return None,
+            (_, 0) => ran,
+            (0, _) => "the command ran to its end; its output does not count its tests".to_owned(),
+            _ => format!("{ran}, and an unknown number in {}", plural(silent, "program")),
+        };
+        Some(match self.evidence.iter().map(|it| it.skipped).sum() {
+            0 => text,
+            skipped => format!("{text} ({} skipped)", count(skipped)),
+        })
     }
 
     fn simple_schedules(&self) -> SimpleSchedules {

@@ -1,5 +1,6 @@
 //! What the folder of a failure keeps of its assertion and its causes, for people and for `--verify`.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use quorate_engine::campaign::{Case, Failure, Investigation, Signature, Source};
@@ -24,6 +25,13 @@ pub(super) struct Diagnosis {
     assertion: Option<Anchor>,
     pub(super) causes: Vec<Cause>,
     step: Option<Step>,
+    /// All tests of its program, by which a new name is told from another test. Only a campaign
+    /// knows them.
+    #[serde(default)]
+    pub(super) known_tests: BTreeSet<String>,
+    /// What the test is called in the build that is verified, if that differs.
+    #[serde(skip)]
+    pub(super) new_name: Option<String>,
 }
 
 /// The line that was late.
@@ -54,6 +62,8 @@ impl Diagnosis {
             assertion: anchor,
             causes: explanation.causes.clone(),
             step: step.map(|it| Step { function: it.function, file: it.path, line: it.line }),
+            known_tests: BTreeSet::new(),
+            new_name: None,
         }
     }
 
@@ -81,7 +91,8 @@ impl Diagnosis {
 
     pub(super) fn aim(&self) -> Aim {
         let mut aim = Aim::default();
-        aim.test.clone_from(&self.test);
+        aim.test = self.new_name.clone().or_else(|| self.test.clone());
+        aim.old_name = self.test.clone().filter(|_| self.new_name.is_some());
         aim.causes = self.causes.iter().map(|it| it.choice).collect();
         aim.step = self.step.as_ref().map(|it| SourceLine {
             function: it.function.clone(),
@@ -100,8 +111,12 @@ impl Diagnosis {
         if let Some(place) = self.present_place(folder) {
             return Assertion::of_signature(signature).and_then(|it| it.place) == Some(place);
         }
+        let stored = match self.test.as_ref().zip(self.new_name.as_ref()) {
+            Some((old, new)) => self.headline.replace(old, new),
+            None => self.headline.clone(),
+        };
         Case::of_foreign_text(headline(failure), Source::Output)
-            == Case::of_foreign_text(&self.headline, Source::Output)
+            == Case::of_foreign_text(&stored, Source::Output)
     }
 
     /// Whether the line of the assertion is no longer in its file.

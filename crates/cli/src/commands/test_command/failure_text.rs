@@ -9,7 +9,7 @@ use quorate_engine::files;
 use quorate_engine::trace::excerpt;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path};
-use quorate_run_core::{Access, Plan, SourceLine, WAKE_UP};
+use quorate_run_core::{Access, CLOCK_READING, Plan, SourceLine, WAKE_UP};
 use quorate_run_test::{Explanation, Rate, Switch, SwitchSide, Switches, Verdict};
 
 use super::causes;
@@ -168,6 +168,7 @@ fn format_switches(switches: &Switches, folder: &Path) -> String {
 fn step(side: &SwitchSide, object: &str, folder: &Path) -> String {
     let action = match (&side.system_call, side.access) {
         (Some(call), _) if call == WAKE_UP => "wakes from its sleep at".to_owned(),
+        (Some(call), _) if call == CLOCK_READING => "reads the clock at".to_owned(),
         (Some(call), _) => format!("calls {call} at"),
         (None, Access::Read) => format!("reads{object} at"),
         (None, Access::Write) => format!("writes{object} at"),

@@ -16,8 +16,8 @@ use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};
 use quorate_run_core::{Cluster, Plan};
 use quorate_run_test::{
-    Assertion, Explanation, Rate, Switch, SwitchSide, TestFindings, Verdict, plans_beside, sample,
-    test_of,
+    Assertion, Explanation, Rate, Switch, SwitchSide, TestFindings, Verdict, known_tests,
+    plans_beside, sample, test_of,
 };
 use serde_json::{Value, json};
 
@@ -179,7 +179,8 @@ impl Reporter<Cluster> for TestReporter {
         };
         let text = failure_text::format(written, Some(rate), explanation.as_ref());
         let explanation = explanation.unwrap_or_default();
-        let diagnosis = Diagnosis::new(written, Assertion::of_finding(finding), &explanation);
+        let mut diagnosis = Diagnosis::new(written, Assertion::of_finding(finding), &explanation);
+        diagnosis.known_tests = known_tests(cluster, &self.findings.of(&finding.scenario));
         let text = text + "\n" + &diagnosis.save(&written.artifacts.directory);
         let examined = Examined { sample, explanation, text: text.clone(), is_restored: false };
         self.examined.borrow_mut().insert(finding.signature.clone(), examined);
@@ -258,7 +259,7 @@ impl Reporter<Cluster> for TestReporter {
             rows.extend(labels.zip(list.lines(false)));
         }
         let conclusion = self.conclusion(report);
-        rows.extend(conclusion.rows());
+        rows.extend(conclusion.rows(self.paint));
         let mut verdicts = report.failures.iter().map(|it| self.rate(report, it).verdict());
         if self.circumstances.native.is_none() && verdicts.any(|it| it == Verdict::FailsAlways) {
             rows.push(("next", "to see whether it fails without quorate too, add --native".into()));

@@ -55,7 +55,7 @@ fn two_assertions_are_two_failures_even_after_their_lines_have_moved() {
         ("b[1] < 64", "false", "another-one", 1),
         ("rand.Read(b)", "rand.Read(b); b = []byte{99, 99}", "gone", 0),
         ("rand.Read(b)", "rand.Read(b); t.Skip()", "not-run", 3),
-        ("TestTwice", "TestTwiceMore", "not-run", 3),
+        ("TestTwice", "TestTwiceMore", "still-there", 1),
     ] {
         folder.write("m_test.go", &moved.replace(old, new));
         assert_answer(&folder, &failure, answer, code);

@@ -4,6 +4,7 @@ mod causes;
 mod clock;
 mod junit;
 mod node;
+mod pytest;
 mod side_by_side;
 mod test_order;
 mod wrappers;
@@ -16,6 +17,7 @@ use quorate_testing::{NotRun, need_programs, require};
 use crate::common::{Workdir, finish};
 use crate::prerequisites::need_ptrace;
 use crate::test_command::{assert_same_run, first_failure, text};
+use crate::test_verdicts::assert_warns;
 
 const TUTORIAL: &str = include_str!("../../../../../docs/tutorials/flaky-test.md");
 const MANIFEST: &str =
@@ -79,6 +81,19 @@ fn an_example_that_should_panic_has_to() {
         folder
             .run("test --seed 1 --no-shrink -- cargo test --doc --target-dir target")
             .expect_code(exit_code);
+    }
+}
+
+#[test]
+fn a_panic_of_a_thread_gets_a_warning_unless_its_test_should_panic() {
+    let tests = r#"
+        #[test] fn forgets() { let _ = std::thread::spawn(|| panic!("no seat")).join(); }
+        #[test] #[should_panic] fn expects() { std::thread::spawn(|| panic!("meant")).join().unwrap() }
+    "#;
+    let folder = require!(project(&["cargo"], &[("Cargo.toml", MANIFEST), ("lib.rs", tests)]));
+    let cargo = "cargo test --lib --target-dir target";
+    for command in [cargo, &format!("{cargo} -- --nocapture --test-threads=1")] {
+        assert_warns(&folder, command, "judged", ": no seat");
     }
 }
 

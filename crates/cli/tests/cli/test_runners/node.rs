@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::project;
 use crate::common::Workdir;
-use crate::test_command::{assert_same_run, first_failure, text};
+use crate::test_command::{assert_same_run, first_failure, summary, text};
 
 const PACKAGE: (&str, &str) = ("package.json", r#"{"jest": {"testEnvironment": "node"}}"#);
 const JEST: &str = "jest";
@@ -89,6 +89,47 @@ fn vitest_shows_a_polluter_and_passes_its_twin() {
 #[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
 fn mocha_shows_a_polluter_and_passes_its_twin() {
     check_order(MOCHA, "");
+}
+
+#[test]
+#[ignore = "its runners are downloads; `.ci/run test-runners` runs it"]
+fn no_framework_hides_a_failed_attempt() {
+    // The comment makes a compiler's lines differ from the source's.
+    let test = "globalThis.RETRY;\n/*\n*/\n\nit('warms up', () => {\n  \
+        if (Math.random() < 0.6) throw new Error('too cold');\n});";
+    let folder = require!(project(&["jest", "vitest", "mocha"], &[PACKAGE]));
+    for (command, retry) in [
+        ("mocha --retries 50", "RETRY"),
+        ("vitest run --globals --retry 50", "RETRY"),
+        ("jest --testRunner jest-circus/runner", "RETRY; jest.retryTimes(50)"),
+    ] {
+        folder.write("a.test.js", &test.replace("RETRY", retry));
+        let failure = first_failure(&folder, &format!("--no-shrink -- {command} a.test.js"));
+        let message = text(&failure, "message");
+        // Mocha 5 tells nobody of the error.
+        let lacks_error = command.starts_with(MOCHA) && message.starts_with("warms up fails\n");
+        assert!(lacks_error || message.contains("warms up fails: a.test.js:6:"), "{failure}");
+        assert!(message.contains("has succeeded all the same"), "{failure}");
+    }
+}
+
+#[test]
+#[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
+fn mocha_is_judged_whatever_its_reporter_prints() {
+    let folder = require!(project(&["mocha"], &[("test.js", "it.skip('waits', () => {});")]));
+    let command = "--seed 1 --no-shrink --format json -- mocha --reporter json";
+    assert_eq!(summary(&folder, &command.replace("--format json", ""), 3)["tests"], 0);
+
+    folder.write("test.js", "it('adds', () => {\n  throw new Error('wrong sum');\n});");
+    let failure = folder.run(&format!("test {command}")).expect_code(1).json_lines().remove(0);
+    assert!(text(&failure, "message").starts_with("adds fails: test.js:2:"), "{failure}");
+
+    // Older versions fail by themselves.
+    let leak =
+        "it('leaks', (done) => { Promise.reject(new Error('lost')); setTimeout(done, 5); });";
+    folder.write("test.js", leak);
+    let run = folder.run("test --seed 1 --no-shrink -- mocha --reporter json");
+    assert!(run.stdout.contains("Error: lost") && !run.stdout.contains("passed:"), "{run}");
 }
 
 #[test]

@@ -44,7 +44,7 @@ built:
 fn assert_unwrapped(folder: &Workdir, command: &str) {
     let run = folder.run(&format!("test --seed 1 --today 2027-01-02 --env MODE=good -- {command}"));
     let run = run.expect_code(0);
-    assert!(run.stdout.contains("tests    1 ran"), "{run}");
+    assert!(run.stdout.contains("work     1 test ran"), "{run}");
     assert!(run.stderr.contains("building") && !run.stderr.contains("simulating all"), "{run}");
     assert!(!folder.join("tested").exists(), "{command}");
 }

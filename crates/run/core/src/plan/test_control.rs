@@ -15,6 +15,9 @@ const ADAPTERS_FOLDER: &str = "/quorate/adapters";
 pub struct TestControl {
     /// Whether the plan's time zero is when an adapter opens the order, even if threads start earlier.
     pub awaits_first_test: bool,
+    /// Whether it is otherwise at the first reading of a clock, unless threads start earlier.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_reading: bool,
     pub order: TestOrder,
     /// What a reset gives it. In a shrunk plan that is no longer the whole suite.
     pub plain_order: TestOrder,

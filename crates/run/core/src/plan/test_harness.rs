@@ -19,6 +19,9 @@ pub struct Harness {
     /// The user's own flags may rule these out.
     pub(crate) can_select: bool,
     pub(crate) can_shuffle: bool,
+    /// Whether libtest is told to print what passing tests have printed, such as a thread's panic.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) shows_output: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +47,12 @@ impl Harness {
     }
 
     fn of_go(arguments: &[String]) -> Option<Harness> {
-        let mut harness = Harness { kind: HarnessKind::Go, can_select: true, can_shuffle: true };
+        let mut harness = Harness {
+            kind: HarnessKind::Go,
+            can_select: true,
+            can_shuffle: true,
+            shows_output: false,
+        };
         let mut words = arguments.iter().map(String::as_str).peekable();
         while let Some(word) = words.next() {
             // Go reads no flag after the first operand.
@@ -69,6 +77,7 @@ impl Harness {
             kind: HarnessKind::Libtest,
             can_select: !has("--exact"),
             can_shuffle: !has("-Z"),
+            shows_output: !has("--show-output"),
         })
     }
 
@@ -94,6 +103,7 @@ impl Harness {
             }
             HarnessKind::Libtest => {
                 flags.push("--format=pretty".to_owned());
+                flags.extend(self.shows_output.then(|| "--show-output".to_owned()));
                 if self.can_shuffle {
                     // All runs have these, so the first shows whether this version takes them.
                     commands.push(ALLOW_UNSTABLE.to_owned());

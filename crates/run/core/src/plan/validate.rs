@@ -102,7 +102,7 @@ impl Plan {
         }
         #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
         for call in self.threads.stalls.iter().flat_map(|stall| &stall.call) {
-            if call != quorate_linux::places::WAKE_UP
+            if ![crate::WAKE_UP, crate::CLOCK_READING].contains(&call.as_str())
                 && !quorate_linux::supervisor::is_system_call(call)
             {
                 return mistake(&format!("a stall names '{call}', which is no system call"));

@@ -6,6 +6,7 @@
 use super::Kernel;
 use super::ids::{ProcessId, ThreadId};
 use super::notices::{Concurrency, Notice};
+use crate::observations::Observation;
 
 impl Kernel {
     /// The thread that takes its step has done something whose timing can vary.
@@ -20,6 +21,11 @@ impl Kernel {
         }
     }
 
+    pub(crate) fn note_clock_reading(&mut self) {
+        self.world.observations.note(Observation::Clock);
+        self.note_concurrency(Concurrency::Reading);
+    }
+
     pub(super) fn note_first_test(&mut self) {
         if self.world.awaited_concurrency.is_some() {
             self.announce_concurrency();
@@ -32,7 +38,9 @@ impl Kernel {
             && *awaited != Concurrency::FirstTest
         {
             // A build tool starts the tests' JVM through a shell.
-            *awaited = Concurrency::Thread;
+            if *awaited == Concurrency::Process {
+                *awaited = Concurrency::Thread;
+            }
             self.jvms.insert(self.processes[process].address_space, None);
         }
     }

@@ -20,6 +20,7 @@ use super::signals::{Recipient, SignalInfo};
 use super::world::Boot;
 use super::{EndedProcess, Kernel};
 use crate::container::ProcessRole;
+use crate::observations::Observation;
 
 impl Kernel {
     /// Starts a job on a machine, which has power from then on. Without `has_input` it reads
@@ -121,6 +122,7 @@ impl Kernel {
     }
 
     pub(crate) fn add_thread(&mut self, process: ProcessId) -> ThreadId {
+        self.world.observations.note(Observation::Thread);
         self.note_concurrency(Concurrency::Thread);
         let thread = self.processes.add_thread(process);
         self.scheduler.add(thread, self.processes[process].node);
@@ -128,6 +130,7 @@ impl Kernel {
     }
 
     pub(crate) fn fork(&mut self, parent: ProcessId, shares_memory: bool) -> ProcessId {
+        self.world.observations.note(Observation::Process);
         self.note_concurrency(Concurrency::Process);
         let new = AddressSpace(self.world.new_id());
         let space = if shares_memory { self.processes[parent].address_space } else { new };

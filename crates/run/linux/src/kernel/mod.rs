@@ -85,6 +85,7 @@ use self::world::{Event, World};
 use crate::changed_files::ChangedFiles;
 use crate::loss_states::{LossState, LossStates, PossibleLoss};
 use crate::machine_settings::{FileSystem, Scheduling, Stall};
+use crate::observations::Observation;
 use crate::quirks::Quirk;
 
 /// One branch in this many measures the lines of the JVMs and interpreters that start in it. That
@@ -324,6 +325,7 @@ impl Kernel {
         }
         self.scheduler.set_busy(thread, &self.processes[self.processes[thread].process].threads);
         self.world.faults.count_name(Stall::KIND, 1);
+        self.world.observations.note(Observation::Stall);
     }
 
     /// From now on threads, disks and programs draw from another seed, and with other settings.
@@ -347,6 +349,7 @@ impl Kernel {
     pub(crate) fn block(&mut self, thread: ThreadId, keys: Vec<WaitKey>, is_busy: bool) {
         let has_timeout = self.scheduler.progress(thread).is_some_and(|it| it.deadline.is_some());
         if has_timeout && !is_busy {
+            self.world.observations.note(Observation::Timeout);
             self.note_concurrency(Concurrency::Thread);
         }
         let siblings = &self.processes[self.processes[thread].process].threads;

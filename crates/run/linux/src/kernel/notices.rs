@@ -65,6 +65,8 @@ pub struct Connection(pub(super) FileId);
 /// Ways in which a program begins to depend on timing. Whoever awaits one, awaits the later ones too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Concurrency {
+    /// It reads a clock, by which even a lone thread can notice that it was held back.
+    Reading,
     /// It starts a process, as the script that launches an interpreter does too.
     Process,
     /// It starts a thread, or waits with a timeout.

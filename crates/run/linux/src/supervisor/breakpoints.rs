@@ -23,7 +23,7 @@ use super::stalls::{Site, Stalls, Verdict};
 use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, ThreadId};
 use crate::machine_settings::Stall;
-use crate::places::{Access, Actor, Address, Hit, Place, SourceLine, WAKE_UP};
+use crate::places::{Access, Actor, Address, CLOCK_READING, Hit, Place, SourceLine, WAKE_UP};
 use crate::tracee::{Stop, Tracee, Tracer};
 
 const MAX_SPACES: usize = 4096;
@@ -293,7 +293,8 @@ impl Breakpoints {
         }
     }
 
-    fn stall_at_site(
+    /// `name` is that of a system call, or stands in for one.
+    pub(super) fn stall_at_site(
         &mut self,
         kernel: &mut Kernel,
         thread: ThreadId,
@@ -307,7 +308,11 @@ impl Breakpoints {
             return None;
         }
         let map = &self.spaces.get(&space_of(kernel, thread))?.map;
-        let (binary, offset, callers) = map.site_of_call(tracee)?;
+        let (binary, offset, callers) = match name {
+            // Only epochs look at the callers, and they have no such places.
+            CLOCK_READING => map.site_of_reading(tracee).map(|(binary, at)| (binary, at, 0))?,
+            _ => map.site_of_call(tracee)?,
+        };
         let hit = Hit {
             place: Place { file: binary.clone(), number: offset, call: Some(name) },
             actor: actor(kernel, thread, tracee, binary),

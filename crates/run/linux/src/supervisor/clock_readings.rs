@@ -5,9 +5,9 @@ use quorate_world::NodeId;
 use syscalls::Sysno;
 
 use super::{date_readings, processor};
-use crate::kernel::Kernel;
 use crate::kernel::clocks::{ClockKind, Deadline};
 use crate::kernel::world::World;
+use crate::kernel::{Concurrency, Kernel};
 use crate::quirks::Quirk;
 use crate::tracee::{MAX_CLOCK_READS, SharedPages, Stop, Tracee};
 
@@ -52,6 +52,8 @@ pub(super) fn set_clocks(
     let step = if world.config.has(Quirk::FreePolling) { 1 } else { READING_NANOS };
     let [monotonic, real_time] =
         [ClockKind::Monotonic, ClockKind::RealTime].map(|kind| world.read_clock(node, kind));
+    let stops_at_reading =
+        stops_at_reading || world.awaited_concurrency == Some(Concurrency::Reading);
     pages.set_clocks(monotonic, real_time, if stops_at_reading { 0 } else { readings }, step);
     date_readings::begin_turn(world, pages);
 }

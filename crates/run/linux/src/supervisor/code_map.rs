@@ -18,6 +18,8 @@ use crate::tracee::{Mapping, SharedPages, Tracee};
 const SITE_ADDRESSES: usize = 4;
 const SITE_WORDS: usize = 64;
 const MAX_FRAMES: usize = 32;
+/// A standard library reads a clock within so many frames of its caller.
+const MAX_FRAMES_OF_READING: usize = 8;
 /// Where Linux maps a program's memory. An argument outside of it is no pointer.
 const POINTERS: Range<u64> = 0x40_0000..1 << 47;
 /// A goroutine's descriptor has its status here, or a word later in Go 1.23 and 1.24, and then its
@@ -184,6 +186,33 @@ impl CodeMap {
         let (code, offset) =
             *own.clone().find(|it| it.0.is_program).or(own.next()).or(site.last())?;
         Some((&code.binary, offset, hash))
+    }
+
+    /// The same for a thread that reads a clock in the vDSO: the project's innermost call, or else the
+    /// one into libc. An interpreter's stale return addresses differ from run to run, and a rule would
+    /// then miss its reading. So this unwinds the stack.
+    pub(super) fn site_of_reading(&self, tracee: &Tracee) -> Option<(&Arc<Binary>, u32)> {
+        let read = |address| tracee.memory().read_words(address).ok().map(|[word]| word);
+        let slot = SharedPages::return_slot(tracee)?;
+        let mut frame = Frame { rip: read(slot)?, rsp: slot + 8, rbp: tracee.registers.rbp };
+        let mut site = None;
+        for _ in 0..MAX_FRAMES_OF_READING {
+            let Some((Code { binary, .. }, offset)) = self.find(frame.rip.wrapping_sub(1)) else {
+                break;
+            };
+            if binary.is_in_project(offset) {
+                return Some((binary, offset));
+            } else if site.is_none_or(|(inner, _): (&Arc<Binary>, u32)| inner.is_runtime()) {
+                site = Some((binary, offset));
+            }
+            // Go reads the clock on another stack than its goroutine's.
+            let has_no_more = binary.is_go() || binary.is_interpreter();
+            match (!has_no_more).then(|| binary.caller(offset, frame, read)).flatten() {
+                Some(caller) => frame = caller,
+                None => break,
+            }
+        }
+        site
     }
 
     /// The innermost line of the project's own code on a thread's stack.

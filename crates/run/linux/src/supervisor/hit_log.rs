@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use quorate_world::WorldTime;
 
 use crate::kernel::ids::{AddressSpace, ThreadId};
-use crate::places::{Hit, LogRequest, LoggedHit, LoggedStall, SourceLine};
+use crate::places::{CLOCK_READING, Hit, LogRequest, LoggedHit, LoggedStall, SourceLine};
 
 /// Until so many hits of breakpoints, a burst has this many. After that it has one, and is the last.
 const BURSTS: [(u32, u32); 2] = [(3_000, 128), (20_000, 2)];
@@ -113,6 +113,12 @@ impl HitLog {
             self.calls.clear();
             self.paused.clear();
         }
+    }
+
+    /// It takes no sample of the later ones, since each would have to stop its thread.
+    pub(super) fn wants_readings(&self) -> bool {
+        self.request.as_ref().is_some_and(|it| it.has_readings)
+            && self.calls.get(CLOCK_READING).is_none_or(|count| *count < FIRST_CALLS)
     }
 
     /// Counts a system call, and says whether the log wants it.

@@ -28,6 +28,7 @@ mod hooks;
 mod line_coverage;
 pub(crate) mod probe;
 mod processor;
+mod reading_watch;
 mod signal_delivery;
 mod signal_frames;
 mod slow_machine;

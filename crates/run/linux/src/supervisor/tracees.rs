@@ -17,6 +17,7 @@ use super::breakpoints::{Breakpoints, Trap};
 use super::futex_words::release_robust_futexes;
 use super::hooks::Hooks;
 use super::processor;
+use super::reading_watch::{ReadingWatch, Watched};
 use crate::kernel::Kernel;
 use crate::kernel::credentials::Credentials;
 use crate::kernel::ids::{AddressSpace, IdMap, ProcessId, ThreadId};
@@ -128,9 +129,19 @@ impl Tracees {
         mut resume: impl FnMut(&mut Kernel, &mut Tracees) -> Stop,
     ) -> (Stop, Option<(Stall, Place)>) {
         self.prepare_breakpoints(kernel, id);
+        // In counted code the further instructions would move the point of the next preemption.
+        let watches = self.breakpoints.stalls.want_readings() && self.tracer.counter.is_none();
+        let mut watch = watches.then(|| ReadingWatch::begin(&self.pages));
         loop {
             let stop = resume(kernel, self);
             let tracee = &mut self.threads[id].tracee;
+            if let Some(watch) = watch.as_mut().filter(|_| stop == Stop::Call) {
+                match watch.handle_call(kernel, &mut self.breakpoints, &self.pages, id, tracee) {
+                    Watched::Call => {}
+                    Watched::Passed => continue,
+                    Watched::Stalls(stall, place) => return (stop, Some((stall, place))),
+                }
+            }
             let trap = match stop {
                 Stop::Call => {
                     match self.hooks.handle_report(kernel, &mut self.breakpoints, id, tracee) {

@@ -25,7 +25,7 @@ use nix::libc;
 use rustix::fs::{MemfdFlags, memfd_create};
 use vm_memory::{FileOffset, MmapRegion, VolatileMemory as _};
 
-use super::{Mapping, Tracee, Tracer, errno_result};
+use super::{Mapping, SYSCALL_BYTES, Tracee, Tracer, errno_result};
 use crate::{PAGE_BYTES, shared_object};
 
 /// The maximum number of readings between two stops.
@@ -137,6 +137,7 @@ const COUNTING_PATCHES: [(u64, &[u8]); 2] = [
         0xe9, 0x26, 0xff, 0xff, 0xff,              // jmp  split
     ]),
 ];
+const READINGS_WORD: usize = 2;
 const COUNTDOWN_WORD: usize = 4;
 
 /// The pages that the tracer shares with all processes of a run.
@@ -185,6 +186,38 @@ impl SharedPages {
         for (index, word) in words.into_iter().enumerate() {
             self.clock_word(index).store(word, Relaxed);
         }
+    }
+
+    /// Sets how often the present thread can still read a clock before it stops, and returns how
+    /// often it could.
+    pub(crate) fn replace_readings(&self, count: u64) -> u64 {
+        self.clock_word(READINGS_WORD).swap(count, Relaxed)
+    }
+
+    /// Whether the thread has stopped in `clock_gettime` because it had no readings left.
+    pub(crate) fn has_refused_reading(&self) -> bool {
+        (self.clock_word(READINGS_WORD).load(Relaxed) as i64) < 0
+    }
+
+    /// Takes such a thread back to the beginning of the function, which still has its arguments.
+    pub(crate) fn repeat_reading(tracee: &mut Tracee) {
+        tracee.answer(0);
+        tracee.registers_mut().rip -= SYSCALL_OFFSET + SYSCALL_BYTES;
+    }
+
+    /// Where on its stack such a thread has the address at which it returns to its program.
+    pub(crate) fn return_slot(tracee: &Tracee) -> Option<u64> {
+        let libc::user_regs_struct { rip, rsp, .. } = tracee.registers;
+        let [caller] = tracee.memory().read_words(rsp).ok()?;
+        let code = rip - SYSCALL_OFFSET - SYSCALL_BYTES;
+        let [_, (_, gettimeofday), (_, time), (_, end)] = FUNCTIONS;
+        // The other two functions call `clock_gettime`, and `time` keeps three words meanwhile.
+        let words = match caller.wrapping_sub(code) {
+            offset if (gettimeofday..time).contains(&offset) => 1,
+            offset if (time..end).contains(&offset) => 4,
+            _ => 0,
+        };
+        Some(rsp + 8 * words)
     }
 
     /// Sets how often the next thread can read the real time before it stops.

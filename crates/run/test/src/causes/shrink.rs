@@ -5,7 +5,7 @@ use quorate_run_core::plan::{Choice, Plan};
 use quorate_run_core::shrinking::attempts::Attempts;
 
 use crate::variations::{Variation, is_among, resettable_in, with_reset};
-use crate::{interleaving, narrowing};
+use crate::{interleaving, late_readings, narrowing};
 
 /// Fewer tests make all further runs cheaper.
 /// The choices come before the stalls, whose lengths are then those of a plain machine.
@@ -16,9 +16,11 @@ pub(crate) fn shrink(attempts: &mut Attempts<'_>) {
         narrowing::search_alone(attempts);
     }
     reset_choices(attempts);
+    late_readings::shorten(&attempts.best().clone(), |plan| attempts.attempt(plan));
     narrowing::reduce_others(attempts);
     if attempts.best().has_stalls() {
         interleaving::shrink(attempts);
+        late_readings::replace_stall(attempts);
         // A run with few stalls is less easily disturbed.
         reset_choices(attempts);
     }

@@ -27,7 +27,11 @@ struct Framework {
 
 /// What the first run of a command gets: the adapters that it names, or else all. That run shows
 /// which of them the later ones need.
-pub(super) fn first_guess(command: &str, harness: Option<Harness>) -> TestControl {
+pub(super) fn first_guess(
+    command: &str,
+    harness: Option<Harness>,
+    has_launcher: bool,
+) -> TestControl {
     if harness.is_some() {
         return TestControl { harness, ..TestControl::default() };
     }
@@ -37,6 +41,8 @@ pub(super) fn first_guess(command: &str, harness: Option<Harness>) -> TestContro
     let offered = FRAMEWORKS.iter().filter(|it| !names_any || is_named(it));
     TestControl {
         awaits_first_test: names_any,
+        // An interpreter reads the clock long before its imports, which runs should share.
+        awaits_reading: !has_launcher && !names_any,
         adapters: offered.map(|it| (it.name.to_owned(), (it.adapter)())).collect(),
         ..TestControl::default()
     }

@@ -4,7 +4,7 @@ use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::machine_settings::Stall;
 use quorate_linux::places::{Place, SourceLine};
 
-use super::profile::Profile;
+use super::profile::{Profile, are_at_readings};
 
 /// A fix may rename a function or move a line, so the likeliest place is not enough.
 const MAX_PLACES: usize = 12;
@@ -16,8 +16,10 @@ impl Profile {
         stored: Option<&Stall>,
         step: Option<&SourceLine>,
     ) -> Vec<Stall> {
-        let mut places =
-            Vec::from_iter(self.by_class.values().flatten().map(|id| &self.places[id].place));
+        let was_at_reading = stored.is_some_and(|it| are_at_readings(std::slice::from_ref(it)));
+        let readings = self.readings.iter().filter(|_| was_at_reading);
+        let ids = readings.chain(self.by_class.values().flatten());
+        let mut places = Vec::from_iter(ids.map(|id| &self.places[id].place));
         places.sort_by_cached_key(|place| distance(place, stored, step));
         let skips = stored.map_or(0, |it| it.skips);
         let likeliest = places.into_iter().take(MAX_PLACES);

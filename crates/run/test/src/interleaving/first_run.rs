@@ -9,11 +9,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use quorate_engine::campaign::Outcome;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_engine::{Cancellation, WorldTime};
+use quorate_linux::observations::Observation;
 use quorate_run_core::plan::Plan;
 use quorate_run_core::simulation::Run;
 use time::{Date, Duration, UtcDateTime};
 
 use crate::findings::TestFindings;
+use crate::test_plan::has_launcher;
 
 /// A bare interpreter starts in fewer steps, and one with a test framework in more.
 const COSTLY_START_STEPS: u64 = 1_500;
@@ -24,7 +26,7 @@ const PROBED_WEEKS: [i64; 4] = [209, 53, 10, 1];
 #[derive(Debug)]
 pub(crate) struct FirstRun {
     pub(crate) plan: Plan,
-    /// The steps before its time zero; `None` if it has ended without one.
+    /// The steps before its time zero; `None` if it has ended without one, or is sequential.
     pub(crate) start_steps: Option<u64>,
     pub(crate) later_steps: u64,
     pub(crate) time_zero: WorldTime,
@@ -38,8 +40,8 @@ impl FirstRun {
     pub(super) fn new(plan: Plan, run: &Run) -> FirstRun {
         let start_steps = run.outcome.inherited.events;
         FirstRun {
+            start_steps: (start_steps > 0 && !is_sequential(&plan, run)).then_some(start_steps),
             plan,
-            start_steps: (start_steps > 0).then_some(start_steps),
             later_steps: run.outcome.events.saturating_sub(start_steps),
             time_zero: run.faults_began,
             date_readings: run.observations.times_of_date_readings().to_vec(),
@@ -84,6 +86,15 @@ impl FirstRun {
         let outcome = Arc::new(plan).run(RunFor::Verdict);
         outcome.is_ok_and(|it| failures_of(&it).is_subset(&self.failures))
     }
+}
+
+/// Whether only a reading of the clock has given a run its time zero. Its forks would have no other
+/// order of threads to offer, while a new start has another date and machine too.
+pub(super) fn is_sequential(plan: &Plan, run: &Run) -> bool {
+    let has = |observation| run.observations.has(observation);
+    let has_children = has(Observation::Process) && !has_launcher(plan);
+    let is_concurrent = has(Observation::Thread) || has(Observation::Timeout) || has_children;
+    plan.tests.awaits_reading && !plan.tests.awaits_first_test && !is_concurrent
 }
 
 /// A failure at the edge of a month would be taken for an expiry.

@@ -52,6 +52,6 @@ fn newly_failed_test(failed: &TestFindings, passed: &TestFindings) -> Option<Str
     failed.failed_tests.keys().find(|test| !passed.failed_tests.contains_key(*test)).cloned()
 }
 
-fn geometric_mean(one: Nanos, other: Nanos) -> Nanos {
+pub(crate) fn geometric_mean(one: Nanos, other: Nanos) -> Nanos {
     Nanos::from_nanos((u128::from(one.as_nanos()) * u128::from(other.as_nanos())).isqrt() as u64)
 }

@@ -27,9 +27,10 @@ mod strategies;
 mod switches;
 
 pub(crate) use self::first_run::FirstRun;
+pub(crate) use self::margins::geometric_mean;
 pub(crate) use self::plans::{draw, fork, measure, measure_once};
-pub(crate) use self::profile::Profile;
-pub(crate) use self::shrink::shrink;
+pub(crate) use self::profile::{Profile, are_at_readings};
+pub(crate) use self::shrink::{scale_down, shrink};
 pub use self::simple_schedules::SimpleSchedules;
 pub(crate) use self::single_stalls::{note_single_stall, single_stall};
 pub(super) use self::strategies::{SHORT_BUDGET, draw_before_creations, long_budget};

@@ -3,16 +3,17 @@
 use std::sync::Arc;
 
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream, WorldTime};
-use quorate_linux::places::LogRequest;
+use quorate_linux::places::{CLOCK_READING, LogRequest};
 use quorate_run_core::plan::test_control::{TestControl, TestOrder};
 use quorate_run_core::plan::{Branch, Plan};
 use quorate_run_core::simulation::{Run, drop_checkpoints};
 
-use super::first_run::FirstRun;
+use super::first_run::{FirstRun, is_sequential};
 use super::profile::Profile;
 use super::strategies::{draw_preemption, draw_scattered, draw_scheduling};
 use super::{computing_threads, simple_schedules};
 use crate::interleaving::reruns::{reseed, run_quickly, run_with_log, with_log};
+use crate::late_readings;
 use crate::test_plan::margin_of;
 
 /// Other orders reach other code, so a profile has several runs, unless their logs have this many
@@ -22,6 +23,8 @@ const ENOUGH_ENTRIES: usize = 6_000;
 /// Of a short test's forks, one in this many keeps its parent's beginning. A whole run costs less
 /// than the checkpoint there.
 const LATE_FORK_ONE_IN: u64 = 4;
+/// What is left for stalls if late readings have taken all of a narrow margin.
+const LEAST_MARGIN: Nanos = Nanos::from_millis(1);
 
 /// The runs have fixed seeds. So the profile depends only on the plan, and not on a campaign's seeds
 /// or jobs, or on whether it was resumed. If the plan cannot be run, the campaign's runs will say why.
@@ -33,20 +36,20 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
     for seed in (0..MAX_PROFILE_RUNS).map(Seed) {
         let mut plan = fork(&start, Nanos::ZERO, seed, &profile);
         plan.branches[0].preemption = Some(draw_scattered(&profile, &mut stream_of(seed)));
+        let has_readings = profile.first_run.as_ref().is_none_or(|it| it.has_failed());
+        let request = LogRequest { has_readings, ..LogRequest::default() };
         let run = if seed == Seed(0) {
-            let found = computing_threads::find(with_log(&plan, LogRequest::default()));
+            let found = computing_threads::find(with_log(&plan, request));
             found.map(|(kinds, run)| {
                 start.threads.computing = kinds;
                 run
             })
         } else {
-            run_with_log(&plan, LogRequest::default())
+            run_with_log(&plan, request)
         };
         if seed == Seed(0) {
             profile.test_control = control_after(&plan, run.as_ref());
-            let TestControl { awaits_first_test, harness, .. } = profile.test_control;
-            if awaits_first_test != start.tests.awaits_first_test || harness != start.tests.harness
-            {
+            if !begins_alike(&profile.test_control, &start.tests) {
                 // Its log is unlike those that later runs will have.
                 return measure(&Plan { tests: profile.test_control, ..start });
             }
@@ -55,15 +58,16 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
         if profile.tests.is_empty() && passes(&run) {
             profile.tests.clone_from(&run.tests.names);
         }
+        let has_one_order = is_sequential(&plan, &run) && passes(&run);
         if profile.first_run.as_ref().is_none_or(|it| it.has_failed() && passes(&run)) {
             plan.threads.computing.clone_from(&start.threads.computing);
             profile.first_run = Some(Arc::new(FirstRun::new(plan, &run)));
         }
         profile.learn(&run.hits);
         profile.observations.add(&run.observations);
-        entries += run.hits.len();
-        // A test that never becomes concurrent has an empty log.
-        if entries >= ENOUGH_ENTRIES || entries == 0 {
+        entries += run.hits.iter().filter(|it| it.hit.place.call != Some(CLOCK_READING)).count();
+        // A test that never depends on timing has an empty log.
+        if entries >= ENOUGH_ENTRIES || entries == 0 || has_one_order {
             break;
         }
         // Runs of an interpreter are costly, and without shared memory the next would show the same.
@@ -85,11 +89,20 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
 /// What the first run leaves of its plan's adapters and flags. They must break no command.
 fn control_after(plan: &Plan, run: Option<&Run>) -> TestControl {
     let Some(run) = run.filter(|run| passes(run) || !is_broken_by_flags(plan)) else {
-        return TestControl::default();
+        return TestControl { awaits_reading: plan.tests.awaits_reading, ..TestControl::default() };
     };
     let mut control = plan.tests.clone();
     control.fit_to(&run.tests);
+    let has_no_time_zero = run.outcome.inherited.events == 0 && !plan.tests.awaits_first_test;
+    control.awaits_reading =
+        (control.awaits_reading || has_no_time_zero) && !control.awaits_first_test;
     control
+}
+
+fn begins_alike(one: &TestControl, other: &TestControl) -> bool {
+    one.awaits_first_test == other.awaits_first_test
+        && one.awaits_reading == other.awaits_reading
+        && one.harness == other.harness
 }
 
 /// A test may parse the arguments of its own program. The flags of a stored order are to fail.
@@ -113,11 +126,11 @@ fn passes(run: &Run) -> bool {
 }
 
 /// The profile of one run without stalls. Unlike [`measure`], it needs no new start.
-pub(crate) fn measure_once(plan: &Plan) -> Profile {
+pub(crate) fn measure_once(plan: &Plan, has_readings: bool) -> Profile {
     let mut plan = plan.clone();
     plan.set_stalls(Vec::new());
     let mut profile = Profile::default();
-    if let Some(run) = run_with_log(&plan, LogRequest::default()) {
+    if let Some(run) = run_with_log(&plan, LogRequest { has_readings, ..LogRequest::default() }) {
         profile.learn(&run.hits);
     }
     profile
@@ -138,7 +151,8 @@ pub(crate) fn draw(mut plan: Plan, profile: &Profile) -> Plan {
 pub(crate) fn fork(parent: &Plan, at: Nanos, seed: Seed, profile: &Profile) -> Plan {
     let chance = &mut stream_of(seed);
     let scheduling = draw_scheduling(chance);
-    let preemption = Some(draw_preemption(profile, margin_of(parent), seed, chance));
+    let margin = margin_of(parent).saturating_sub(late_readings::longest_delay(parent));
+    let preemption = Some(draw_preemption(profile, margin.max(LEAST_MARGIN), seed, chance));
     let is_late = profile.is_long() || chance.below(LATE_FORK_ONE_IN) == 0;
     // The budget of the new stalls does not count the time that a slow machine has lost.
     let is_slow = parent.latest_conditions().slowdown.is_some();

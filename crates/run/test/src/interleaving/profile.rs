@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_engine::Nanos;
-use quorate_linux::machine_settings::ComputingThreads;
+use quorate_linux::machine_settings::{ComputingThreads, Stall};
 use quorate_linux::observations::Observations;
-use quorate_linux::places::{Access, Actor, Address, Hit, LoggedHit, Place, PlaceId, WAKE_UP};
+use quorate_linux::places::{
+    Access, Actor, Address, CLOCK_READING, Hit, LoggedHit, Place, PlaceId, WAKE_UP,
+};
 use quorate_run_core::plan::Plan;
 use quorate_run_core::plan::test_control::TestControl;
 
@@ -34,6 +36,8 @@ pub(super) enum Class {
     WakeUp,
     /// No sharing was seen. The runs may not even have reached it, but only its function.
     Other,
+    /// A clock is read there. These have a strategy of their own, and are in no list of `by_class`.
+    Reading,
 }
 
 #[derive(Clone, Debug)]
@@ -58,6 +62,8 @@ pub(crate) struct Profile {
     pub(super) places: BTreeMap<PlaceId, KnownPlace>,
     /// No class in it is empty.
     pub(super) by_class: BTreeMap<Class, Vec<PlaceId>>,
+    /// The places at which clocks are read, in the order of their first hits.
+    pub(super) readings: Vec<PlaceId>,
     /// Those of the simple schedules, in the order in which they are tried.
     pub(super) simple_places: Vec<PlaceId>,
     /// For each shared address, the places that touch it.
@@ -126,6 +132,13 @@ impl Profile {
         }
     }
 
+    /// Lets the strategies aim only at readings of the clock, if all of these stalls are at such.
+    pub(crate) fn focus_like(&mut self, stalls: &[Stall]) {
+        if are_at_readings(stalls) && !self.readings.is_empty() {
+            self.by_class.clear();
+        }
+    }
+
     /// The places that touch the same memory as this one, and itself.
     pub(super) fn rivals_of(&self, id: PlaceId) -> Vec<PlaceId> {
         let rivals = self.variables.iter().filter(|places| places.contains(&id)).flatten();
@@ -133,6 +146,9 @@ impl Profile {
     }
 
     pub(super) fn learn(&mut self, log: &[LoggedHit]) {
+        let (readings, log): (Vec<_>, Vec<_>) =
+            log.iter().partition(|entry| entry.hit.place.call == Some(CLOCK_READING));
+        self.learn_readings(&readings);
         let hits = || log.iter().map(|entry| &entry.hit);
         let calls = hits().filter(|hit| hit.place.call.is_some()).count();
         self.system_calls = self.system_calls.max(calls as u64);
@@ -171,13 +187,25 @@ impl Profile {
             self.variables.insert(variable.places);
         }
         if log.iter().all(|entry| entry.stall.is_none()) {
-            self.note_waits(log);
+            self.note_waits(&log);
         }
         self.look_up_shared_places();
         self.sort_into_classes();
     }
 
-    fn note_waits(&mut self, log: &[LoggedHit]) {
+    fn learn_readings(&mut self, readings: &[&LoggedHit]) {
+        let mut counts = BTreeMap::<PlaceId, u32>::new();
+        for LoggedHit { hit, .. } in readings {
+            let count = counts.entry(hit.place.id()).or_default();
+            *count += 1;
+            if !self.places.contains_key(&hit.place.id()) {
+                self.readings.push(hit.place.id());
+            }
+            self.note(&hit.place, Class::Reading, *count, 1);
+        }
+    }
+
+    fn note_waits(&mut self, log: &[&LoggedHit]) {
         let mut last_seen = BTreeMap::new();
         for LoggedHit { hit, time, .. } in log {
             let wait =
@@ -226,7 +254,13 @@ impl Profile {
             };
             self.by_class.entry(class).or_default().push(*id);
         }
+        self.by_class.remove(&Class::Reading);
     }
+}
+
+/// Whether there are stalls, and each comes before a reading of the clock.
+pub(crate) fn are_at_readings(stalls: &[Stall]) -> bool {
+    !stalls.is_empty() && stalls.iter().all(|it| it.call.as_deref() == Some(CLOCK_READING))
 }
 
 #[cfg(test)]

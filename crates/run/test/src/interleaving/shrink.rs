@@ -66,7 +66,8 @@ fn longest_of(stalls: &[Stall]) -> Nanos {
     stalls.iter().map(|it| it.lasts).max().unwrap_or_default()
 }
 
-fn scale_down(stalls: &mut [Stall], limit: Nanos) {
+/// Scales the stalls alike, until none is longer than `limit`.
+pub(crate) fn scale_down(stalls: &mut [Stall], limit: Nanos) {
     let longest = longest_of(stalls);
     for stall in stalls.iter_mut().filter(|_| longest > limit) {
         let product = u128::from(stall.lasts.as_nanos()) * u128::from(limit.as_nanos());

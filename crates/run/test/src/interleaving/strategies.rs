@@ -8,6 +8,7 @@ use std::num::NonZeroU32;
 
 use quorate_engine::{Nanos, Seed, Stream};
 use quorate_linux::machine_settings::{Preemption, Scheduling, StallRule};
+use quorate_linux::observations::Observation;
 use quorate_linux::places::PlaceId;
 use quorate_run_core::cluster::GOLDEN_RATIO;
 
@@ -92,7 +93,7 @@ fn weight(class: Class) -> u64 {
         Class::Contended => 12,
         Class::Shared => 4,
         Class::OfLibrary | Class::SystemCall | Class::Other => 2,
-        Class::WakeUp => 1,
+        Class::WakeUp | Class::Reading => 1,
     }
 }
 
@@ -123,7 +124,13 @@ pub(super) fn draw_preemption(
 ) -> Preemption {
     let mut draw = Draw::new(profile, chance).within(margin);
     let classes = classes(profile);
-    if classes.is_empty() {
+    let one_in = reading_one_in(profile);
+    // Even seeds are kept for new starts, and for the reversed order of tests.
+    if !profile.readings.is_empty() && (classes.is_empty() || seed.0 % one_in == 1) {
+        let turn = if classes.is_empty() { seed } else { Seed(seed.0 / one_in) };
+        draw.add_late_reading(Fraction::of(turn));
+        return draw.finish();
+    } else if classes.is_empty() {
         return draw.finish();
     }
     let mut fraction = Fraction::of(seed);
@@ -145,6 +152,19 @@ pub(super) fn draw_preemption(
         draw.apply(strategy, target);
     }
     draw.finish()
+}
+
+/// One run in so many stalls at a reading of the clock. A lone thread can notice a stall by nothing
+/// else. Where threads share memory, races are the likelier bugs.
+fn reading_one_in(profile: &Profile) -> u64 {
+    let has = |observation| profile.observations.has(observation);
+    if profile.has_shared_places() {
+        16
+    } else if has(Observation::Thread) || has(Observation::Timeout) {
+        4
+    } else {
+        2
+    }
 }
 
 /// The first hit of a place stalls until the other threads wait, or until their sleeps have ended.
@@ -342,6 +362,24 @@ impl<'a> Draw<'a> {
         self.add(id, |rule| {
             rule.skips = skips;
             rule.hits = 1;
+        });
+    }
+
+    /// One reading gets the whole budget, which outlasts all that a shorter stall would. The place is
+    /// chosen before the hit, so that a test's own reading is not lost among those of its logger. Late
+    /// places are favoured, since a runtime and a framework have used most of theirs before the test.
+    fn add_late_reading(&mut self, mut fraction: Fraction) {
+        let weights = (1_u64..).map(|rank| rank * rank);
+        let id =
+            fraction.choose(&Vec::from_iter(self.profile.readings.iter().copied().zip(weights)));
+        let hits = 0..self.profile.places[&id].hits;
+        let skips = fraction.choose(&Vec::from_iter(hits.map(|skips| (skips, 1))));
+        let longest = self.budget;
+        self.length = Length::Long;
+        self.add(id, |rule| {
+            rule.skips = skips;
+            rule.hits = 1;
+            rule.longest = longest;
         });
     }
 

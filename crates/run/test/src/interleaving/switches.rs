@@ -174,7 +174,7 @@ pub fn deciding_switches(plan: &Plan) -> Vec<Switch> {
 
 fn switches(plan: &Plan, basis: Basis) -> Option<Switches> {
     let is_for_stalls = basis != Basis::OtherSeeds;
-    let mut request = LogRequest { is_for_stalls, unwind: Vec::new() };
+    let mut request = LogRequest { is_for_stalls, ..LogRequest::default() };
     let run = run_with_log(plan, request.clone())?;
     if run.outcome.failure.is_none() != (basis == Basis::StallsOfPass) {
         return None;

@@ -6,13 +6,16 @@
 //!
 //! It appends lines to `/quorate/tests/events`, each in one write:
 //! `{"event": "start" | "pass" | "fail" | "skip", "test": NAME}`. A test has the same name there as
-//! in `failures/test_output`.
+//! in `test_output`. Each attempt that fails has its event, whose `"error"` is the text and the stack
+//! as the runtime would print them. `{"event": "uncaught", "error": TEXT}` is one that has failed no
+//! test. JUnit's adapter, and those in the plans of 0.6.0, report no errors.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::NodeId;
 use quorate_linux::TEST_ORDER_FILE;
 use quorate_linux::kernel::Kernel;
+use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::plan::test_control::{ObservedTests, TestControl, TestOrder};
 use serde::Deserialize;
 
@@ -24,7 +27,10 @@ const MACHINE: NodeId = NodeId(0);
 #[derive(Deserialize)]
 struct Line {
     event: Event,
+    #[serde(default)]
     test: String,
+    #[serde(default)]
+    error: String,
 }
 
 #[derive(Clone, Copy, PartialEq, Deserialize)]
@@ -34,6 +40,23 @@ enum Event {
     Pass,
     Fail,
     Skip,
+    Uncaught,
+}
+
+/// What the adapters of a run have reported.
+#[derive(Default)]
+pub(super) struct Reported {
+    /// In the order of their first events.
+    tests: Vec<ReportedTest>,
+    may_overlap: bool,
+    pub(super) uncaught: Vec<String>,
+}
+
+struct ReportedTest {
+    name: String,
+    last: Event,
+    /// That of its first attempt that has failed. It is empty if the adapter does not know it.
+    error: Option<String>,
 }
 
 pub(super) fn install(tests: &TestControl, kernel: &mut Kernel) {
@@ -55,55 +78,99 @@ pub(super) fn write_order(tests: &TestControl, kernel: &mut Kernel) {
     }
 }
 
-/// The results in a command's output, completed by the events.
-pub(super) fn results(kernel: &Kernel, output: &[String]) -> TestResults {
-    let mut results = test_output::read(output);
-    let names_failures = !results.failed.is_empty();
-    let failed = results.failed.iter().map(|it| &it.name);
-    let known =
-        BTreeSet::from_iter(failed.chain(&results.passed).chain(&results.unfinished).cloned());
-    for Line { event, test } in last_events(kernel) {
-        match event {
-            _ if known.contains(&test) => {}
-            Event::Start => results.unfinished.push(test),
-            Event::Pass => results.passed.push(test),
-            Event::Fail if !names_failures => {
-                let message = test_output::plain_message(output);
-                results.failed.push(FailedTest { name: test, message });
-            }
-            Event::Fail | Event::Skip => {}
-        }
-    }
-    results
-}
-
 pub(super) fn observe(tests: &TestControl, kernel: &Kernel) -> ObservedTests {
     let has_asked = kernel.was_provided_file_opened(MACHINE, TEST_ORDER_FILE.as_ref());
     let used = tests.adapters.iter().filter(|(name, it)| {
         has_asked && it.files(name).any(|(path, _)| kernel.was_provided_file_opened(MACHINE, &path))
     });
-    let not_skipped = last_events(kernel).into_iter().filter(|it| it.event != Event::Skip);
+    let reported = Reported::read(kernel);
     ObservedTests {
-        names: not_skipped.map(|it| it.test).collect(),
-        may_overlap: events(kernel)
-            .windows(2)
-            .any(|pair| pair.iter().all(|it| it.event == Event::Start)),
+        names: reported.names().map(str::to_owned).collect(),
+        may_overlap: reported.may_overlap,
         used_adapters: used.map(|(name, _)| name.clone()).collect(),
     }
 }
 
-/// The last event of each test, since a framework may retry one, in the order of their first events.
-fn last_events(kernel: &Kernel) -> Vec<Line> {
-    let mut positions = BTreeMap::new();
-    let mut last = BTreeMap::new();
-    for line in events(kernel) {
-        let position = *positions.entry(line.test.clone()).or_insert(last.len());
-        last.insert(position, line);
+impl Reported {
+    pub(super) fn read(kernel: &Kernel) -> Reported {
+        let bytes = kernel.read_provided_file(MACHINE, EVENTS_FILE.as_ref()).unwrap_or_default();
+        let lines = bytes.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice::<Line>);
+        let mut reported = Reported::default();
+        let mut positions = BTreeMap::new();
+        let mut previous = None;
+        for Line { event, test, error } in lines {
+            if event == Event::Uncaught {
+                reported.uncaught.extend(test_output::message_of_error(&error).into_iter().next());
+                continue;
+            }
+            let follows_start = previous.replace(event) == Some(Event::Start);
+            reported.may_overlap |= follows_start && event == Event::Start;
+            let position = *positions.entry(test.clone()).or_insert(reported.tests.len());
+            if position == reported.tests.len() {
+                reported.tests.push(ReportedTest { name: test, last: event, error: None });
+            }
+            let known = &mut reported.tests[position];
+            known.last = event;
+            if event == Event::Fail {
+                known.error.get_or_insert(error);
+            }
+        }
+        reported
     }
-    last.into_values().collect()
+
+    /// Whether an adapter has attached, and has seen a test.
+    pub(super) fn has_tests(&self) -> bool {
+        !self.tests.is_empty()
+    }
+
+    pub(super) fn has_failed(&self, name: &str) -> bool {
+        self.tests.iter().any(|test| test.name == name && test.error.is_some())
+    }
+
+    /// The tests that were not skipped.
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        let run = self.tests.iter().filter(|it| it.last != Event::Skip || it.error.is_some());
+        run.map(|test| test.name.as_str())
+    }
+
+    /// Adds what the `output` has not said to the results that were read from it.
+    pub(super) fn complete(&self, mut results: TestResults, output: &[String]) -> TestResults {
+        let failed = BTreeSet::from_iter(results.failed.iter().map(|it| it.name.clone()));
+        let others = results.passed.iter().chain(&results.unfinished);
+        let known = BTreeSet::from_iter(failed.iter().chain(others).cloned());
+        for ReportedTest { name, last, error } in &self.tests {
+            match (last, error) {
+                // The output has this failure under another name, such as that of a hook.
+                (Event::Fail, _) if !failed.is_empty() && !failed.contains(name) => {}
+                (Event::Fail, Some(error)) if error.is_empty() && failed.is_empty() => {
+                    add_failure(&mut results, name, test_output::plain_message(output));
+                }
+                (_, Some(error)) => {
+                    add_failure(&mut results, name, test_output::message_of_error(error));
+                }
+                _ if known.contains(name) => {}
+                (Event::Start, _) => results.unfinished.push(name.clone()),
+                (Event::Pass, _) => results.passed.push(name.clone()),
+                _ => results.skipped.push(name.clone()),
+            }
+        }
+        results
+    }
 }
 
-fn events(kernel: &Kernel) -> Vec<Line> {
-    let bytes = kernel.read_provided_file(MACHINE, EVENTS_FILE.as_ref()).unwrap_or_default();
-    bytes.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice).collect()
+/// The framework's own message stays if it has a place, since users know that from their CI.
+fn add_failure(results: &mut TestResults, name: &str, message: Vec<String>) {
+    let has_place = |lines: &[String]| {
+        lines.first().is_some_and(|first| Assertion::of_message(name, first).place.is_some())
+    };
+    results.passed.retain(|passed| passed != name);
+    match results.failed.iter_mut().find(|test| test.name == name) {
+        Some(test)
+            if test.message.is_empty() || !has_place(&test.message) && has_place(&message) =>
+        {
+            test.message = message;
+        }
+        Some(_) => {}
+        None => results.failed.push(FailedTest { name: name.to_owned(), message }),
+    }
 }

@@ -7,8 +7,9 @@ use quorate_linux::kernel::Kernel;
 use quorate_linux::supervisor::{NativeStack, Supervisor};
 use quorate_run_core::plan::Plan;
 
-use super::adapter_files;
+use super::adapter_files::Reported;
 use super::verdict::shown;
+use crate::test_output;
 
 const JAVA_DEADLOCK: &str = "Found one Java-level deadlock:";
 /// With these the stacks fit a screen.
@@ -25,7 +26,8 @@ pub(super) fn examine(
     output: &[String],
     hang: &mut ClassifiedFailure,
 ) -> Option<String> {
-    let unfinished = adapter_files::results(kernel, output).unfinished.pop();
+    let unfinished =
+        Reported::read(kernel).complete(test_output::read(output), output).unfinished.pop();
     supervisor.breakpoints().stalls.end();
     let computes = !supervisor.stacks_of_loops(kernel).is_empty();
     let mut stacks = Vec::new();

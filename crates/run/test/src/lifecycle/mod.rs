@@ -2,6 +2,7 @@
 
 mod adapter_files;
 mod hang;
+mod sightings;
 mod verdict;
 
 use std::collections::BTreeSet;
@@ -21,7 +22,7 @@ use quorate_run_core::simulation::{
 };
 
 use super::TestPlan;
-use super::variations::varied_in;
+use super::variations::{has_had_effect, varied_in};
 use crate::findings::{Obstacle, TestFindings};
 use crate::test_output;
 
@@ -67,6 +68,8 @@ impl Lifecycle for TestRun {
         cx.kernel.processes.set_ends_with_first(job, true);
         let awaited = if cx.plan.tests.awaits_first_test {
             Concurrency::FirstTest
+        } else if cx.plan.tests.awaits_reading {
+            Concurrency::Reading
         } else if self.test.has_launcher {
             Concurrency::Thread
         } else {
@@ -82,9 +85,10 @@ impl Lifecycle for TestRun {
 
     /// From here on timing matters, so stalls begin, and other runs branch off.
     fn handle_concurrency(&mut self, cx: &mut Context<'_>, timeline: &mut Timeline) {
-        let event = match cx.plan.tests.awaits_first_test {
-            true => "the first test begins",
-            false => "the test becomes concurrent",
+        let event = match (cx.plan.tests.awaits_first_test, cx.plan.tests.awaits_reading) {
+            (true, _) => "the first test begins",
+            (false, true) => "the test begins to depend on timing",
+            (false, false) => "the test becomes concurrent",
         };
         cx.note(|| format!("{event}: the times of stalls count from here"));
         timeline.begin(cx);
@@ -136,7 +140,9 @@ impl Lifecycle for TestRun {
 
     fn examine(&mut self, run: RecordedRun<'_>) {
         let RecordedRun { plan, supervisor, kernel, jobs, failure } = run;
-        varied_in(plan).for_each(|choice| self.findings.varied.note(choice));
+        for choice in varied_in(plan).filter(|it| has_had_effect(*it, &kernel.world.observations)) {
+            self.findings.varied.note(choice);
+        }
         // By these the diagnosis tells a test that cannot run here from one that always fails.
         for request in &kernel.world.unmet_requests {
             self.findings.obstacles.note(match request.kind {

@@ -10,32 +10,47 @@ use quorate_run_core::plan::Plan;
 use quorate_run_core::plan::test_control::TestOrder;
 use quorate_run_core::simulation::{Context, RunResult};
 
-use super::adapter_files;
+use super::adapter_files::Reported;
+use super::sightings;
 use crate::findings::{Obstacle, TestFindings};
 use crate::test_output::{self, FailedTest, TestResults};
 
 const MAX_OTHER_TESTS_LISTED: usize = 5;
+const HIDDEN_BY_SUCCESS: &str =
+    "\n  The command has succeeded all the same, as it does if it retries a test.";
 /// A test that passes may log an exception, but none of these.
 const FATAL_REPORTS: [&str; 4] =
     ["WARNING: DATA RACE", "Sanitizer: ", "Fatal Python error", " [running]:"];
 
-/// The exit code decides. The output only explains it, since a test may print what looks like a
-/// failure, and a framework may have retried one.
+/// A run fails if its exit code says so, or if any attempt of a test has failed.
 pub(super) fn judge(
     cx: &mut Context<'_>,
     status: ExitStatus,
     findings: &mut TestFindings,
 ) -> RunResult {
     let lines = cx.jobs.kept_output.clone();
-    let results = adapter_files::results(cx.kernel, &lines);
+    let reported = Reported::read(cx.kernel);
+    let mut results = test_output::read(&lines);
+    // A harness retries nothing, so only what it quotes can look like that.
+    let has_only_output = cx.plan.tests.harness.is_none() && !reported.has_tests();
+    let retry = has_only_output.then(|| test_output::line_of_retry(&lines)).flatten();
+    if status.is_success() && retry.is_none() {
+        drop_quoted_failures(cx.plan, &mut results, &reported, findings);
+    }
+    let results = reported.complete(results, &lines);
+    let has_skipped_all = || {
+        let names_only_skipped = !results.skipped.is_empty() && results.failed.is_empty();
+        names_only_skipped && test_output::total(&lines) == 0
+            || test_output::has_skipped_all(&lines)
+    };
     let has_no_tests = results.passed.is_empty()
-        && (test_output::has_no_tests(&lines)
-            || status.is_success() && test_output::has_skipped_all(&lines));
+        && (test_output::has_no_tests(&lines) || status.is_success() && has_skipped_all());
     cx.checks.has_checked = !has_no_tests;
-    count_tests(findings, &results, &lines);
-    results.passed.iter().for_each(|name| findings.passed_tests.note(name.clone()));
-    if status.is_success()
-        || fails_after_tests(status, &results) && is_only_incomplete(&cx.plan.tests.order, &lines)
+    sightings::note(cx.plan, &results, &reported, &lines, findings);
+    if status.is_success() {
+        return judge_success(cx, &results.failed, retry, findings);
+    } else if fails_after_tests(status, &results)
+        && is_only_incomplete(&cx.plan.tests.order, &lines)
     {
         return Ok(());
     }
@@ -60,12 +75,7 @@ pub(super) fn judge(
         });
         is_unexplained = false;
     }
-    for test in &failed {
-        findings.note_failure(Assertion::of_message(&test.name, &first_line(cx.plan, test)));
-    }
-    for (at, test) in failed.iter().enumerate() {
-        cx.fail_unless_known(EarlyExit::TestFailed(of_test(cx.plan, test, &failed[at + 1..])))?;
-    }
+    fail_each(cx, &failed, "", findings)?;
     if !is_unexplained {
         return Ok(());
     }
@@ -75,19 +85,59 @@ pub(super) fn judge(
     Err(EarlyExit::ProgramFailed(of_command(cx.plan, status, &plain_message, has_reason)))
 }
 
-fn count_tests(findings: &mut TestFindings, results: &TestResults, lines: &[String]) {
-    // With cached results a runner repeats the old output, and its names prove nothing.
-    if test_output::has_cached_results(lines) {
-        findings.obstacles.note(Obstacle::CachedResults);
-        return;
+/// A test may print what looks like a failure, as when it runs other tests. So in a command that has
+/// succeeded, a failure counts only if an adapter has seen it too, or if its test was run again.
+fn drop_quoted_failures(
+    plan: &Plan,
+    results: &mut TestResults,
+    reported: &Reported,
+    findings: &mut TestFindings,
+) {
+    if plan.tests.harness.is_some() {
+        return results.failed.clear();
     }
-    let tests = match test_output::total(lines) {
-        0 => results.passed.len() as u64,
-        total => total,
+    results.failed.retain(|FailedTest { name, .. }| {
+        let counts = match reported.has_tests() {
+            true => reported.has_failed(name),
+            false => results.retried.contains(name),
+        };
+        if !counts {
+            findings.ignored_failures.note(name.clone());
+        }
+        counts
+    });
+}
+
+/// `retry` is the line in which the runner says that it has retried a test.
+fn judge_success(
+    cx: &mut Context<'_>,
+    failed: &[FailedTest],
+    retry: Option<String>,
+    findings: &mut TestFindings,
+) -> RunResult {
+    let Some(line) = retry.filter(|_| failed.is_empty()) else {
+        return fail_each(cx, failed, HIDDEN_BY_SUCCESS, findings);
     };
-    if tests > 0 {
-        findings.sizes.note(tests);
+    let what = format!("{} has retried a test that had failed", cx.plan.origin.scenario);
+    Err(EarlyExit::ProgramFailed(Symptom::new(what + &quoted(cx.plan, &[line]))))
+}
+
+/// Ends the run with the first failure that is not set aside. `note` follows its message.
+fn fail_each(
+    cx: &mut Context<'_>,
+    failed: &[FailedTest],
+    note: &str,
+    findings: &mut TestFindings,
+) -> RunResult {
+    for test in failed {
+        findings.note_failure(Assertion::of_message(&test.name, &first_line(cx.plan, test)));
     }
+    for (at, test) in failed.iter().enumerate() {
+        let mut symptom = of_test(cx.plan, test, &failed[at + 1..]);
+        symptom.message += note;
+        cx.fail_unless_known(EarlyExit::TestFailed(symptom))?;
+    }
+    Ok(())
 }
 
 /// Whether all tests have passed, and no signal has ended the command or a shell's child.

@@ -32,7 +32,8 @@ fn read_verdicts(lines: &[&str]) -> TestResults {
         log.extend(until(rest, |line| self::event(line).is_some() || go_stacks::is_crash(line)));
         match event {
             "RUN" | "CONT" => results.begin(name),
-            "PAUSE" | "SKIP:" => results.end(name),
+            "PAUSE" => results.end(name),
+            "SKIP:" => results.skip(name),
             "PASS:" => results.pass(name),
             "FAIL:" if log.iter().any(|line| line.contains(": race detected during")) => {
                 results.fail(name, [race.clone(), log_message(log)].concat());

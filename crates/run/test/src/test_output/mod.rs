@@ -5,6 +5,7 @@
 
 mod crashes;
 mod ctest;
+mod framework_names;
 mod go;
 mod go_stacks;
 mod googletest;
@@ -17,12 +18,14 @@ mod no_tests;
 mod node_spec;
 mod pytest;
 mod results;
+mod retries;
 mod surefire;
 mod tap;
 #[cfg(test)]
 mod tests;
 mod text;
 mod totals;
+mod uncaught;
 mod unittest;
 mod vitest;
 
@@ -65,7 +68,14 @@ pub(crate) fn plain_message(lines: &[String]) -> Vec<String> {
     with_plain_text(lines, |lines| text::shorten(crashes::message(lines)))
 }
 
-/// Whether that message is a crash or an error, and not just the last lines.
+/// The message of an error that an adapter has reported as its runtime prints it, with the stack.
+pub(crate) fn message_of_error(error: &str) -> Vec<String> {
+    with_plain_text(&Vec::from_iter(error.lines().map(str::to_owned)), |lines| {
+        text::shorten(crashes::python_traceback(lines).unwrap_or_else(|| crashes::exception(lines)))
+    })
+}
+
+/// Whether the plain message is a crash or an error, and not just the last lines.
 pub(crate) fn has_crash(lines: &[String]) -> bool {
     with_plain_text(lines, crashes::find).is_some()
 }
@@ -93,6 +103,21 @@ pub(crate) fn has_cached_results(lines: &[String]) -> bool {
 /// How many tests a command that has succeeded has run, by its totals. It is 0 if it prints none.
 pub(crate) fn total(lines: &[String]) -> u64 {
     with_plain_text(lines, totals::count)
+}
+
+/// The line in which a runner says that it has retried a test.
+pub(crate) fn line_of_retry(lines: &[String]) -> Option<String> {
+    with_plain_text(lines, |lines| retries::find(lines).map(str::to_owned))
+}
+
+/// One line for each exception or panic of a thread or a task.
+pub(crate) fn uncaught(lines: &[String]) -> Vec<String> {
+    with_plain_text(lines, uncaught::find)
+}
+
+/// The name of the framework, if it is one for which there is an adapter.
+pub(crate) fn adaptable_framework(command: &str, lines: &[String]) -> Option<&'static str> {
+    with_plain_text(lines, |lines| framework_names::find(command, lines))
 }
 
 fn with_plain_text<T>(lines: &[String], read: impl FnOnce(&[&str]) -> T) -> T {

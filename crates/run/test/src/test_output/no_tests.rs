@@ -27,6 +27,11 @@ static NO_TESTS: LazyLock<Regex> = LazyLock::new(|| {
         // Maven
         r"\[ERROR\] .*(No tests (matching|were executed)| in offline mode )",
         r"\[INFO\] (No tests to run|Tests are skipped)\.",
+        // TAP, RSpec, minitest, PHPUnit, Catch2 and make
+        r"1\.\.0( #|$)",
+        r"0 (examples, 0 failures|runs, 0 assertions)",
+        r"No tests (executed!|ran)$",
+        r"make: (Nothing to be done for .(test|check).|.(test|check). is up to date)\.$",
     ];
     Regex::new(&format!("^(?:{})", patterns.join("|"))).expect("the patterns are valid")
 });
@@ -35,6 +40,7 @@ static SOME_TESTS: LazyLock<Regex> = LazyLock::new(|| {
     let patterns = [
         r"\b[1-9]\d* (passed|passing|failed|failing)\b",
         r"(Tests run:|^Ran|[#ℹ] (pass|fail|cancelled)|^\[  (PASSED|FAILED)  \]) +[1-9]",
+        r"^[1-9]\d* (examples?|runs), ",
         r"^(--- FAIL|FAIL\t|ok  \t[^\[]*$|ERROR: setUp(Class|Module)|\[INFO\] Running )",
     ];
     Regex::new(&patterns.join("|")).expect("the patterns are valid")
@@ -89,6 +95,11 @@ fn a_command_has_no_tests_only_if_none_of_its_programs_has_any() {
         ("# tests 2\n# pass 0\n# fail 2", false),
         ("[  PASSED  ] 0 tests.\n[  FAILED  ] 1 test, listed below:", false),
         ("ERROR: setUpClass (a.B)\nRan 0 tests in 0.000s", false),
+        ("1..0 # SKIP no database", true),
+        ("0 examples, 0 failures", true),
+        ("10 examples, 0 failures", false),
+        ("make: Nothing to be done for 'test'.", true),
+        ("make: Nothing to be done for 'all'.", false),
         ("", false),
     ] {
         assert_eq!(is_said_in(&Vec::from_iter(output.lines())), expected, "{output}");

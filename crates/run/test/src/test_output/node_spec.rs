@@ -21,7 +21,7 @@ pub(super) fn read(lines: &[&str]) -> TestResults {
         // The duration tells apart the tests that have the same title.
         let listed = with_rest(&lines[tree.len()..]).find(|(it, _)| *it == line.trim_start());
         match (mark, listed) {
-            _ if text.contains("ms) # ") => results.end(&name),
+            _ if text.contains("ms) # ") => results.skip(&name),
             ("✖", Some((line, rest))) => {
                 results.fail(&name, exception(indented_below(line, rest)))
             }

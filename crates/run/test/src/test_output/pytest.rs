@@ -71,6 +71,11 @@ fn section<'a>(line: &'a str, rest: &[&str]) -> Option<Section<'a>> {
     let title = heading(line, '_')?;
     let phases = ["ERROR at setup of ", "ERROR at teardown of ", "ERROR collecting "];
     let title = phases.iter().find_map(|phase| title.strip_prefix(phase)).unwrap_or(title);
+    let title = match split_name(title) {
+        // The message and the parameters of a subtest follow the title of its test.
+        (test, rest) if rest.starts_with(" [") || rest.starts_with(" (") => test,
+        _ => title,
+    };
     let body = until(rest, |line| "_=-".chars().any(|rule| heading(line, rule).is_some()));
     let places = body.iter().filter(|line| !line.starts_with([' ', '>']) && !is_error(line));
     let places = places.filter_map(|line| line.split(' ').next()?.strip_suffix(':'));
@@ -102,7 +107,7 @@ fn read_summary(
     sections: &mut Vec<Section<'_>>,
     lines: &[&str],
 ) {
-    match line.split_once(' ') {
+    match failed_subtest(line).map(|text| ("FAILED", text)).or(line.split_once(' ')) {
         Some(("PASSED", name)) => results.pass(name),
         Some(("FAILED" | "ERROR", text)) => {
             let (name, reason) = split_name(text);
@@ -115,6 +120,12 @@ fn read_summary(
         }
         _ => {}
     }
+}
+
+/// What follows the description in `SUBFAILED[message] (i=1) file.py::test - reason`.
+fn failed_subtest(line: &str) -> Option<&str> {
+    let (before, _) = line.split_once(".py::").filter(|_| line.starts_with("SUBFAIL"))?;
+    Some(&line[before.rfind(' ')? + 1..])
 }
 
 /// `--tb=line` prints the reason with its place, but without the test's name.

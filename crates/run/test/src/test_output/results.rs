@@ -12,6 +12,9 @@ pub(crate) struct TestResults {
     /// Those that have begun and not ended. Most frameworks say so only when they are verbose, and
     /// some on a last line that has no line feed yet.
     pub(crate) unfinished: Vec<String>,
+    pub(crate) skipped: Vec<String>,
+    /// Those of the failed tests that are named as passed too.
+    pub(crate) retried: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +40,11 @@ impl TestResults {
         self.passed.push(name.to_owned());
     }
 
+    pub(super) fn skip(&mut self, name: &str) {
+        self.end(name);
+        self.skipped.push(name.to_owned());
+    }
+
     /// Frameworks name a failure several times. Its first message that is not empty stays.
     pub(super) fn fail(&mut self, name: &str, message: Vec<String>) {
         self.end(name);
@@ -53,7 +61,10 @@ impl TestResults {
         self.failed.extend(other.failed);
         self.passed.extend(other.passed);
         self.unfinished.extend(other.unfinished);
+        self.skipped.extend(other.skipped);
+        self.retried.extend(other.retried);
         let mut seen = BTreeSet::from_iter(self.failed.iter().map(|test| test.name.clone()));
+        self.retried.extend(self.passed.iter().filter(|name| seen.contains(*name)).cloned());
         self.passed.retain(|name| seen.insert(name.clone()));
     }
 }

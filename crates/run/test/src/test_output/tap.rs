@@ -22,7 +22,9 @@ pub(super) fn read(lines: &[&str]) -> TestResults {
                 ["SKIP", "TODO"].iter().any(|it| directive.to_uppercase().starts_with(it));
             let is_parent = field(yaml, "failureType") == ["subtestsFailed"]
                 || (is_ok && field(yaml, "type") == ["suite"]);
-            if is_excused || is_parent {
+            if is_excused {
+                results.skip(&name);
+            } else if is_parent {
                 results.end(&name);
             } else if is_ok {
                 results.pass(&name);

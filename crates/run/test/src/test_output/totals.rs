@@ -42,7 +42,7 @@ static CACHED: LazyLock<Regex> = LazyLock::new(|| {
     ])
 });
 
-fn any_line_of(patterns: &[&str]) -> Regex {
+pub(super) fn any_line_of(patterns: &[&str]) -> Regex {
     Regex::new(&format!("^(?:{})", patterns.join("|"))).expect("the patterns are valid")
 }
 

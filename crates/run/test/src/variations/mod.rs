@@ -20,6 +20,7 @@ mod time_of_day;
 mod time_zone;
 
 use quorate_engine::{Nanos, Seed, Stream};
+use quorate_linux::observations::{Observation, Observations};
 use quorate_run_core::plan::{Choice, Plan};
 
 use super::experiments::Experiments;
@@ -90,6 +91,28 @@ pub(super) fn varied_in(plan: &Plan) -> impl Iterator<Item = Choice> {
         variation.reset(&mut plain);
         (plain != *plan).then(|| variation.choice())
     })
+}
+
+/// Whether a run has done anything to which a choice makes a difference.
+pub(super) fn has_had_effect(choice: Choice, observations: &Observations) -> bool {
+    use Observation::{Clock, Process, Thread, Timeout};
+    let needed: &[Observation] = match choice {
+        Choice::Date | Choice::TimeOfDay | Choice::SecondPhase => &[Observation::Date],
+        Choice::TimeZone => &[Observation::TimeZone],
+        Choice::ListingOrder => &[Observation::Listing],
+        Choice::FileTick => &[Observation::FileTimes],
+        Choice::FreePorts => &[Observation::FreePort],
+        Choice::Processors => &[Observation::Processors],
+        Choice::Speed => &[Clock, Timeout, Thread, Process],
+        Choice::HashOrder => &[Observation::HashOrderAtStart, Observation::HashOrder],
+        Choice::ShortReads => &[Observation::LongWrite],
+        Choice::LateTimers => &[Timeout],
+        Choice::Stalls => &[Observation::Stall],
+        Choice::ThreadOrder => &[Thread, Process],
+        // Each program gets random bytes at its start, and the others change what is started.
+        _ => return true,
+    };
+    needed.iter().any(|it| observations.has(*it))
 }
 
 pub(super) fn is_among(variation: &dyn Variation, all: &[&dyn Variation]) -> bool {

@@ -4,6 +4,8 @@
 //! second begin a little after a reading is expected, and that reading then waits for it. The clock
 //! never jumps: a new start sets it, and a fork waits before the first test.
 
+use std::ops::Range;
+
 use quorate_engine::{Nanos, SignedNanos, WorldTime};
 use quorate_linux::conditions::LateReadings;
 use quorate_run_core::plan::{Choice, Plan};
@@ -11,15 +13,19 @@ use quorate_run_core::plan::{Choice, Plan};
 use super::start_time::DEPENDS_ON_EXACT_TIME;
 use super::{Draw, Variation, stall_budget};
 use crate::experiments::Experiments;
-use crate::interleaving::{FirstRun, SHORT_BUDGET};
-use crate::test_plan::margin_of;
+use crate::interleaving::{FirstRun, SHORT_BUDGET, long_budget};
+use crate::late_readings::{self, MAX_DELAY_OF_EACH, SECOND, TOLERANCE, set_clock_offset};
+use crate::test_plan::{leaves_out, margin_of};
 
-const SECOND: u64 = 1_000_000_000;
 const DAY: u64 = 24 * 3600 * SECOND;
-/// A reading may come this much earlier or later than expected.
-const TOLERANCE: Nanos = Nanos::from_nanos(LateReadings::MAX_DELAY.as_nanos() / 2);
-/// So many readings in a row may each wait for a new millisecond.
+/// Beside stalls, so many readings in a row may each wait for a new millisecond.
 const MAX_LATE_READINGS: u64 = 16;
+/// One run in this many has no stalls, and spends the margin on late readings. Its seeds are odd, and
+/// none of those that stall at a reading.
+const ALL_LATE_ONE_IN: u64 = 8;
+const ALL_LATE_REMAINDER: u64 = 3;
+/// Each takes two steps, however wide the margin is.
+const MAX_ALL_LATE: u64 = 5_000;
 /// Late readings disturb the timing of races. So a test whose threads share memory gets them in one
 /// run of this many.
 const CONTENDED_ONE_IN: u64 = 4;
@@ -36,6 +42,14 @@ impl Variation for SecondPhase {
 
     fn draw(&self, plan: &mut Plan, draw: &mut Draw<'_>) {
         plan.latest_conditions_mut().late_readings = None;
+        if let Some(first) = draw.run_with_date_readings()
+            && let Some(row) = longest_row(first, plan, draw)
+        {
+            *plan.latest_preemption_mut() = None;
+            plan.tests.order.clone_from(&first.plan.tests.order);
+            plan.latest_conditions_mut().late_readings = Some(row);
+            return;
+        }
         let is_spared = draw.profile.has_contention() && draw.chance.below(CONTENDED_ONE_IN) != 0;
         let Some(first) = draw.profile.first_run.as_deref().filter(|_| !is_spared) else { return };
         if !draw.is_fork {
@@ -86,13 +100,45 @@ impl Variation for SecondPhase {
     }
 }
 
-/// The number of a reading that has another before it, and is not the framework's or in the past.
-fn draw_reading(first: &FirstRun, draw: &mut Draw<'_>) -> Option<u64> {
-    let skips_start = draw.is_fork || first.plan.tests.awaits_first_test;
+/// As many readings as fit into the margin, if it is this run's turn. A test that has more gets them
+/// row by row.
+fn longest_row(first: &FirstRun, plan: &Plan, draw: &Draw<'_>) -> Option<LateReadings> {
+    let one_in = ALL_LATE_ONE_IN * if draw.profile.has_contention() { CONTENDED_ONE_IN } else { 1 };
+    let has_single_stall = plan.latest_preemption().is_some_and(|it| it.purpose.is_some());
+    if draw.seed.0 % one_in != ALL_LATE_REMAINDER || has_single_stall {
+        return None;
+    }
+    let mut budget = long_budget(margin_of(plan));
+    // Whoever leaves stalls out wants no long delay under another name.
+    if leaves_out(plan, Choice::Stalls) {
+        budget = budget.min(SHORT_BUDGET);
+    }
+    let left = budget.saturating_sub(late_readings::longest_delay(plan));
+    let count = (left.as_nanos() / MAX_DELAY_OF_EACH.as_nanos()).min(MAX_ALL_LATE);
+    let numbers = eligible_readings(first, draw.is_fork);
+    if count == 0 || numbers.is_empty() {
+        return None;
+    }
+    let rows = (numbers.end - numbers.start).div_ceil(count);
+    let start = numbers.start + draw.seed.0 / one_in % rows * count;
+    Some(LateReadings {
+        first: start,
+        count: count.min(numbers.end - start),
+        until: WorldTime::ZERO,
+    })
+}
+
+/// The numbers of the readings that have another before them, and are not the framework's or in the past.
+fn eligible_readings(first: &FirstRun, is_fork: bool) -> Range<u64> {
+    let skips_start = is_fork || first.plan.tests.awaits_first_test;
     let least =
         first.date_readings.partition_point(|it| skips_start && *it <= first.time_zero).max(1);
-    let count = first.date_readings.len().saturating_sub(least) as u64;
-    (count > 0).then(|| least as u64 + draw.chance.below(count))
+    least as u64..first.date_readings.len() as u64
+}
+
+fn draw_reading(first: &FirstRun, draw: &mut Draw<'_>) -> Option<u64> {
+    let numbers = eligible_readings(first, draw.is_fork);
+    (!numbers.is_empty()).then(|| numbers.start + draw.chance.below(numbers.end - numbers.start))
 }
 
 fn begin_second_before(
@@ -113,10 +159,6 @@ fn begin_second_before(
     LateReadings { first: number, count: 1, until }
 }
 
-fn set_clock_offset(plan: &mut Plan, nanos: u64) {
-    plan.world.nodes[0].clock_offset = SignedNanos::from_nanos(nanos as i64);
-}
-
 fn extent(experiments: &mut Experiments) -> Option<String> {
     let mut plan = experiments.plan().clone();
     plan.change_conditions(|it| it.late_readings = None);
@@ -134,6 +176,10 @@ fn extent(experiments: &mut Experiments) -> Option<String> {
     Some(match (needs_late_reading, needs_phase) {
         (true, true) if is_periodic => format!("fails when a new second begins {BETWEEN_READINGS}"),
         (true, true) => "depends on the exact reading of the clock".to_owned(),
+        (true, false) if late_readings::count(&plan) > MAX_LATE_READINGS => format!(
+            "breaks if {} readings of the clock in a row each come a millisecond or two late",
+            late_readings::count(&plan)
+        ),
         (true, false) if fails_with_one_millisecond(experiments)? => {
             format!("fails when a new millisecond begins {BETWEEN_READINGS}")
         }

@@ -1,15 +1,18 @@
 //! What the runs of `--verify` add up to, as text, as JSON and as an exit code.
 
+use quorate_cli_core::campaign::{ground_rows, qualified_pass};
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::plural;
+use quorate_cli_core::flag_value_parsers::{RoundedNanos, plural};
 use quorate_cli_core::output::Paint;
-use quorate_engine::campaign::Found;
+use quorate_engine::Nanos;
+use quorate_engine::campaign::{Found, Grounds};
 use quorate_history::user_text::printable;
 use quorate_run_core::Plan;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::commands::test_command::causes;
+use crate::commands::test_command::causes::{self, LONG_STALL};
+use crate::commands::test_command::conclusion::ROW_WIDTH;
 use crate::commands::test_command::diagnosis_file::Diagnosis;
 
 /// With fewer, even a failure of one run in seven would be missed more than once in twenty times.
@@ -30,6 +33,23 @@ pub(super) struct Results {
     /// Whether a stall beyond the margin has caused a failure that may be a sound timeout, or the
     /// stored assertion in other words.
     pub(super) has_unclear_failure: bool,
+    pub(super) margins: Option<Margins>,
+    /// What the passes do not cover.
+    pub(super) grounds: Grounds,
+}
+
+/// The least delays that were seen to break the stored assertion.
+#[derive(Clone, Copy)]
+pub(super) struct Margins {
+    pub(super) before: Nanos,
+    pub(super) after: Nanos,
+}
+
+impl Margins {
+    /// Two measurements of one build differ too, and those of a race by any factor.
+    fn is_better(self) -> bool {
+        self.after >= self.before.saturating_add(self.before.max(LONG_STALL))
+    }
 }
 
 #[derive(Clone, Copy, Serialize)]
@@ -51,6 +71,14 @@ impl Results {
         }
     }
 
+    pub(super) fn has_run(&self) -> bool {
+        self.passed > 0 || self.same.is_some() || self.other.is_some()
+    }
+
+    fn is_better(&self) -> bool {
+        self.margins.is_some_and(Margins::is_better)
+    }
+
     pub(super) fn to_json(&self, stored: &Diagnosis, failure: Option<Value>) -> Value {
         json!({
             "answer": self.answer(),
@@ -59,6 +87,11 @@ impl Results {
             "runs": self.runs,
             "passed_runs": self.passed,
             "assertion_edited": self.is_edited,
+            "renamed_to": stored.new_name,
+            "better": self.is_better(),
+            "margin_before_ns": self.margins.map(|it| it.before.as_nanos()),
+            "margin_after_ns": self.margins.map(|it| it.after.as_nanos()),
+            "grounds": self.grounds,
             "failure": failure,
         })
     }
@@ -66,6 +99,19 @@ impl Results {
     pub(super) fn to_text(&self, stored: &Diagnosis, paint: Paint) -> String {
         let mut lines = vec![format!("before   {}", printable(&stored.headline))];
         lines.extend(stored.causes.iter().map(|it| format!("         {}", causes::describe(it))));
+        if let Some(name) = &stored.new_name {
+            let name = printable(name);
+            lines.push(format!("renamed  that test no longer runs, so the new {name} was judged"));
+        }
+        if let Some(Margins { before, after }) = self.margins {
+            let before = RoundedNanos(before.as_nanos());
+            let after = RoundedNanos(after.as_nanos());
+            lines.push(format!(
+                "margin   it broke after a delay of {before}, and now after {after}"
+            ));
+        }
+        let caveats = ground_rows(&self.grounds, ROW_WIDTH, paint).into_iter();
+        lines.extend(caveats.map(|(label, text)| paint.bold(format!("{label:<9}")) + &text));
         if self.is_edited {
             lines.push("warning  the line of that assertion was changed or removed".to_owned());
         }
@@ -78,8 +124,12 @@ impl Results {
         match self.answer() {
             Answer::Gone => format!(
                 "{}: the test passed in {}",
-                paint.bold_green("gone"),
+                qualified_pass("gone", &self.grounds, paint),
                 plural(self.passed, "run")
+            ),
+            Answer::StillThere if self.is_better() => format!(
+                "{}: the same assertion fails, after a longer delay",
+                paint.bold_red("better, but still there")
             ),
             Answer::StillThere => {
                 format!("{}: the same assertion fails", paint.bold_red("still there"))
@@ -89,7 +139,8 @@ impl Results {
                 paint.bold_red("another one")
             ),
             Answer::NotRun => format!(
-                "{}: the test is deleted, renamed or skipped, or the command does not list it as passed",
+                "{}: the test is deleted or skipped, or the command does not list it as passed; if it is \
+                 renamed, give a command that selects only the new name",
                 paint.yellow("not run")
             ),
             Answer::Undecided if self.has_unclear_failure => format!(

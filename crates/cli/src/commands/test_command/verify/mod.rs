@@ -16,16 +16,20 @@ use quorate_cli_core::progress::Progress;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Found, ShrinkLimits, investigate_failure, repro};
 use quorate_engine::stopwatch::Stopwatch;
-use quorate_engine::{Cancellation, Seed};
+use quorate_engine::{Cancellation, Nanos, Seed};
 use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
 use quorate_run_core::archive::is_archive;
 use quorate_run_core::{Cluster, Plan};
-use quorate_run_test::{CampaignSettings, Observed, Settings, Verification, cluster_of, prepare};
+use quorate_run_test::{
+    CampaignSettings, Observed, Settings, Verification, cluster_of, delay_of_shrunk, least_delay,
+    new_name, prepare,
+};
 
-use self::answer::Results;
+use self::answer::{Margins, Results};
 use super::args::TestArgs;
 use super::diagnosis_file::Diagnosis;
+use super::grounds::add_caveats;
 use super::single_failure;
 
 /// What still fails is written here, below `--out`, so that it replaces no failure of a campaign.
@@ -44,13 +48,26 @@ pub(super) fn run(failure: &Path, args: &TestArgs, output: &Output) -> Result<Ex
         let what = format!("{} is no failure of 'quorate test'", failure.display());
         Error::with_remedy(what, "try it on the new build with 'quorate replay'")
     })?;
-    let diagnosis = Diagnosis::read_beside(&file)?;
+    let mut diagnosis = Diagnosis::read_beside(&file)?;
     let options = args.campaign();
     let command = command_of(&stored, failure, args)?;
     let programs = build(&command, &settings, args, output)?;
 
     let interrupt = Interrupt::listen()?;
-    let results = interrupt.cancelling(|| search(&stored, &diagnosis, &programs, &options))?;
+    let mut results = interrupt.cancelling(|| search(&stored, &diagnosis, &programs, &options))?;
+    // Without the old tests, only a command of the user's says that its one test is meant.
+    let can_tell_new_name = !diagnosis.known_tests.is_empty() || !args.command.is_empty();
+    if let Some(test) = diagnosis.test.as_ref().filter(|_| !results.has_run() && can_tell_new_name)
+    {
+        let known = &diagnosis.known_tests;
+        diagnosis.new_name = interrupt.cancelling(|| new_name(&stored, test, known, &programs));
+    }
+    if diagnosis.new_name.is_some() {
+        results = interrupt.cancelling(|| search(&stored, &diagnosis, &programs, &options))?;
+    }
+    if let Some(same) = &results.same {
+        results.margins = interrupt.cancelling(|| margins(&stored, &diagnosis, &same.schedule));
+    }
     let found = results.same.as_ref().or(results.other.as_ref());
     let report =
         found.map(|it| interrupt.cancelling(|| write(it, &programs[0], &options))).transpose()?;
@@ -135,15 +152,24 @@ fn search(
         }
         count(&mut results, observed?, diagnosis);
         progress.update(results.runs, plural(results.runs, "run"));
-        let has_run = results.passed > 0 || results.other.is_some();
-        if !has_run && results.runs == MAX_RUNS_WITHOUT_TEST {
+        if !results.has_run() && results.runs == MAX_RUNS_WITHOUT_TEST {
             return Ok(results);
         } else if watch.is_over(options.time_limit) {
             break;
         }
     }
     results.is_cut_short = !verification.has_tried_cause();
+    add_caveats(&mut results.grounds, verification.findings(), results.passed);
     Ok(results)
+}
+
+/// `None` unless the stored plan was shrunk, which it was if it has causes, and either needs a delay.
+fn margins(stored: &Plan, diagnosis: &Diagnosis, failing: &Plan) -> Option<Margins> {
+    if diagnosis.causes.is_empty() {
+        return None;
+    }
+    let margins = Margins { before: delay_of_shrunk(stored), after: least_delay(failing)? };
+    (margins.before.max(margins.after) > Nanos::ZERO).then_some(margins)
 }
 
 fn count(results: &mut Results, observed: Observed, diagnosis: &Diagnosis) {

@@ -36,7 +36,7 @@ fn assert_cause(folder: &Workdir, command: &str, test: &str, choice: &str, words
 #[track_caller]
 fn assert_sound_tests_pass(folder: &Workdir, command: &str) {
     let run = folder.run(&format!("{CAMPAIGN} --seeds 12 -- {command}")).expect_code(0);
-    assert!(run.stdout.contains(" 8 ran") && !run.stderr.contains(FALLBACK), "{run}");
+    assert!(run.stdout.contains(" 8 tests ran") && !run.stderr.contains(FALLBACK), "{run}");
 }
 
 #[test]

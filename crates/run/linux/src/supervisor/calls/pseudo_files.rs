@@ -66,8 +66,13 @@ pub(super) fn find(
     if let Some(kind) = network_files::find(call, &names) {
         return Ok(Some(PseudoLookup::Ends(Target::pseudo(call, path.to_owned(), Some(kind)))));
     }
-    if matches!(names[..], ["etc", "localtime" | "timezone"]) {
-        call.kernel.world.observations.note(Observation::TimeZone);
+    let observations = &mut call.kernel.world.observations;
+    match names[..] {
+        ["etc", "localtime" | "timezone"] => observations.note(Observation::TimeZone),
+        ["proc", "cpuinfo" | "stat"] | ["sys", "devices", "system", "cpu", ..] => {
+            observations.note(Observation::Processors);
+        }
+        _ => {}
     }
     let link = names.get(..2).and_then(|start| link_at(call, start));
     let kind = match (link, &names[..]) {

@@ -6,6 +6,7 @@ use nix::errno::Errno;
 use nix::libc;
 
 use crate::kernel::ids::ProcessId;
+use crate::observations::Observation;
 use crate::supervisor::answer::{Answer, fail, require};
 use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
@@ -25,6 +26,7 @@ fn all_processors(call: &Call<'_>) -> u64 {
 pub(super) fn affinity(call: &mut Call<'_>, id: u32, len: u32, to: Ptr<u64>) -> Answer {
     require(len > 0 && len.is_multiple_of(8), Errno::EINVAL)?;
     call.named_process(id)?;
+    call.kernel.world.observations.note(Observation::Processors);
     call.store(to, all_processors(call)).map(|_| 8)
 }
 

@@ -72,6 +72,7 @@ pub(super) fn kind_to_wait_for(clock: i32) -> Result<ClockKind, Errno> {
 /// In nanoseconds.
 pub(super) fn read(call: &mut Call<'_>, clock: i32) -> Answer {
     end_turn(call)?;
+    call.kernel.note_clock_reading();
     if kind_of(clock) == Ok(ClockKind::RealTime) {
         date_readings::handle_call(&mut call.kernel.world, call.node);
     }

@@ -23,7 +23,7 @@ use crate::kernel::Kernel;
 use crate::kernel::ids::ThreadId;
 use crate::kernel::world::World;
 use crate::machine_settings::{Preemption, Stall};
-use crate::places::{Hit, Place, WAKE_UP};
+use crate::places::{CLOCK_READING, Hit, Place, WAKE_UP};
 
 #[derive(Clone, Debug, Default)]
 pub struct Stalls {
@@ -82,6 +82,11 @@ impl Stalls {
     /// Whether a log, a rule or a listed stall is for threads that wake up. Epochs have no such places.
     pub(super) fn want_wake_ups(&self) -> bool {
         self.epochs.is_none() && (self.log.is_on() || self.want_call(WAKE_UP))
+    }
+
+    /// The same for threads that read a clock.
+    pub(super) fn want_readings(&self) -> bool {
+        self.epochs.is_none() && (self.log.wants_readings() || self.want_call(CLOCK_READING))
     }
 
     pub(super) fn want_call(&self, name: &str) -> bool {

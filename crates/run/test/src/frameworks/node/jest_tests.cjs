@@ -12,7 +12,7 @@ const { skipAhead } = require("./random.cjs");
  * @typedef {{environment: Environment, runtime: object, begin: () => Order}} TestFile
  * @typedef {{topSuite(): JasmineItem, addReporter(reporter: object): void}} Jasmine
  * @typedef {{id: string, description: string, children?: JasmineItem[], disable?: () => void}} JasmineItem
- * @typedef {{id: string, status: string}} JasmineResult
+ * @typedef {{id: string, status: string, failedExpectations: unknown[]}} JasmineResult
  *
  * @typedef {object} CircusItem
  * @property {"test" | "describeBlock"} [type] Before Jest 26 there is none, and tests are no `children`.
@@ -54,7 +54,17 @@ function reportCircusEvent(event, test) {
   const name = CIRCUS_TREE.nameOf(test);
   if (event === "test_start" && test.mode !== "skip") report("start", name);
   else if (event === "test_skip" || event === "test_todo") report("skip", name);
-  else if (event === "test_done") report(test.errors.length > 0 ? "fail" : "pass", name);
+  else if (event === "test_done") report(test.errors.length > 0 ? "fail" : "pass", name, errorOf(test.errors[0]));
+}
+
+/**
+ * Circus pairs what was thrown with an error that has the stack of the test's declaration.
+ * @param {unknown} entry
+ */
+function errorOf(entry) {
+  if (!Array.isArray(entry)) return entry;
+  const [thrown, declaration] = entry;
+  return thrown?.stack ? thrown : { message: thrown?.message ?? thrown, stack: declaration?.stack };
 }
 
 /** @param {NodeJS.Module} loaded */
@@ -91,9 +101,9 @@ function controlJasmine(jasmine, order) {
   arrangeTests(tree, jasmine.topSuite(), order);
   jasmine.addReporter({
     specStarted: (/** @type {JasmineResult} */ { id }) => report("start", names[id]),
-    specDone(/** @type {JasmineResult} */ { id, status }) {
+    specDone(/** @type {JasmineResult} */ { id, status, failedExpectations }) {
       if (status === "passed") report("pass", names[id]);
-      else report(status === "failed" ? "fail" : "skip", names[id]);
+      else report(status === "failed" ? "fail" : "skip", names[id], failedExpectations[0]);
     },
   });
 }

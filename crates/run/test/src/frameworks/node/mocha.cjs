@@ -13,6 +13,7 @@ const { readOrder, removePreload, report } = require("./protocol.cjs");
  * @property {Item} parent
  * @property {{currentTest?: Item}} [ctx]
  * @property {() => string[]} titlePath
+ * @property {() => number} currentRetry
  * @property {boolean} root
  * @property {Item[]} tests
  * @property {Item[]} suites
@@ -59,6 +60,11 @@ function adapt(Mocha) {
     if (!isRunning) tolerate(() => begin(runner, suite));
     return run();
   });
+  // Mocha 12 takes a rejection from Node, and emits it again even if nobody listens.
+  intercept(process, "emit", (emit, _, [event, reason]) => {
+    if (event === "unhandledRejection" && process.listenerCount(event) === 0) report("uncaught", "", reason);
+    return emit();
+  });
 }
 
 /**
@@ -69,19 +75,25 @@ function begin(runner, root) {
   isRunning = true;
   runner.prependListener("end", () => (isRunning = false));
   arrangeTests(TREE, root, readOrder());
-  runner.on("test", (test) => reportItem("start", test));
+  runner.on("test", (test) => {
+    // Mocha 5 has no event for a retry.
+    if (tolerate(() => test.currentRetry() > 0)) reportItem("fail", test);
+    reportItem("start", test);
+  });
   runner.on("pass", (test) => reportItem("pass", test));
-  runner.on("fail", (item) => reportItem("fail", item));
+  runner.on("retry", (test, error) => reportItem("fail", test, error));
+  runner.on("fail", (item, error) => reportItem("fail", item, error));
   runner.on("pending", (test) => reportItem("skip", test));
 }
 
 /**
  * @param {Parameters<typeof report>[0]} event
  * @param {Item} item
+ * @param {unknown} [error]
  */
-function reportItem(event, item) {
+function reportItem(event, item, error) {
   const test = item.type === "test" ? item : item.ctx?.currentTest;
-  if (test) tolerate(() => report(event, TREE.nameOf(test)));
+  if (test) tolerate(() => report(event, TREE.nameOf(test), error));
 }
 
 module.exports = { adapt };

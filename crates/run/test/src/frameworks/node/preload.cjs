@@ -41,6 +41,7 @@ function adapt(loaded) {
     case "jest-jasmine2/build/index.js":
       return require("./jest_tests.cjs").adaptJasmine(loaded);
     case "mocha/lib/mocha.js":
+    case "mocha/lib/mocha.cjs":
       // A program that uses Mocha as a library may be testing a reporter.
       if (mainScript().includes("/node_modules/mocha/")) require("./mocha.cjs").adapt(loaded.exports);
   }

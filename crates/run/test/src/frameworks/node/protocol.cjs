@@ -49,12 +49,23 @@ function readText(path) {
 }
 
 /**
- * @param {"start" | "pass" | "fail" | "skip"} event
+ * @param {"start" | "pass" | "fail" | "skip" | "uncaught"} event
  * @param {string} test
+ * @param {unknown} [error] Whatever was thrown.
  */
-function report(event, test) {
-  unwrittenEvents += `{"event":"${event}","test":${stringify(test)}}\n`;
+function report(event, test, error) {
+  const text = error === undefined ? "" : (tolerate(() => describe(error)) ?? "");
+  unwrittenEvents += `{"event":"${event}","test":${stringify(test)},"error":${stringify(text)}}\n`;
   writeEvents();
+}
+
+/**
+ * A stack has the message that its error had at first, and matchers often set it later.
+ * @param {any} error
+ */
+function describe(error) {
+  if (typeof error?.stack !== "string") return String(error?.message ?? error);
+  return error.stack.includes(error.message ?? "") ? error.stack : `${error.message}\n${error.stack}`;
 }
 
 /** While mock-fs is active the file cannot be opened, so the events wait. A kept descriptor could be one of its own. */

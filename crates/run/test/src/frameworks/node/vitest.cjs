@@ -24,7 +24,7 @@ const { skipAhead } = require("./random.cjs");
  * @property {boolean} [concurrent]
  * @property {boolean} [shuffle]
  * @property {Task[]} [tasks]
- * @property {{state: string, duration?: number}} [result]
+ * @property {{state: string, duration?: number, errors?: unknown[]}} [result]
  */
 
 const { readFileSync } = fs;
@@ -141,6 +141,8 @@ function enter(task, random) {
  */
 function assignNames(task, name) {
   names.set(task, name);
+  // Such a test never becomes the current one.
+  if (!task.tasks && (task.mode === "skip" || task.mode === "todo")) report("skip", name);
   for (const child of task.tasks ?? []) assignNames(child, name + SEPARATOR + child.name);
 }
 
@@ -158,7 +160,10 @@ function reportEndedTests() {
     // Before it has a duration, it may still be retried.
     if (state === "skip" || test.result?.duration !== undefined) {
       runningTests.delete(test);
-      report(state === "pass" || state === "fail" ? state : "skip", TREE.nameOf(test));
+      // A test that passes keeps the errors of its earlier attempts.
+      const error = test.result?.errors?.[0];
+      if (state === "fail" || (state === "pass" && error)) report("fail", TREE.nameOf(test), error);
+      if (state !== "fail") report(state === "pass" ? state : "skip", TREE.nameOf(test));
     }
   }
 }

@@ -13,8 +13,10 @@ import os
 import random
 import re
 import sys
+import traceback
+import warnings
 from collections.abc import Generator
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 import pytest
 
@@ -25,6 +27,8 @@ KNOWN_MAJOR_VERSIONS = {"5", "6", "7", "8", "9"}
 ORDER_MARKERS = {"order", "run", "first", "second", "second_to_last", "last", "dependency", "depends", "incremental"}
 # Whoever calls a test `test_01_create` means it to run before `test_02_read`.
 FIRST_OF_NUMBERED = re.compile(r"test_?0*1_")
+# asyncio logs this, and pytest shows the log only for a test that fails.
+LOST_TASK = "Task exception was never retrieved"
 # The Mersenne Twister renews its state each time that it has given this many bits.
 TWISTER_BITS = 624 * 32
 MAX_RENEWALS = 100
@@ -48,6 +52,8 @@ class Adapter:
         # The controller of xdist collects nothing, so only its workers open this.
         self.events: BinaryIO | None = None
         self.result = "pass"
+        # The first error of each test's latest attempt.
+        self.errors: dict[str, str] = {}
 
     def pytest_collectstart(self, collector: pytest.Collector) -> None:
         if collector is collector.session:
@@ -87,24 +93,52 @@ class Adapter:
         self.result = "pass"
         self.report("start", nodeid)
 
+    # Plugins that retry a test keep its failure from the log, each in its own way. But all of them set it up again.
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self, item: pytest.Item) -> None:
+        if item.nodeid in self.errors:
+            self.report("fail", item.nodeid, self.errors.pop(item.nodeid))
+            self.report("start", item.nodeid)
+
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
+        outcome = yield
+        if call.excinfo and not outcome.excinfo and outcome.get_result().failed:
+            # A test's mocks may break any step of this, and the test must not notice.
+            self.errors.setdefault(item.nodeid, "")
+            with contextlib.suppress(Exception):
+                self.errors[item.nodeid] = self.errors[item.nodeid] or describe(call.excinfo)
+
+    # It does not get the warnings that the user's filters ignore. pytest 5 lacks it.
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_warning_recorded(self, warning_message: warnings.WarningMessage) -> None:
+        if warning_message.category.__name__ == "PytestUnhandledThreadExceptionWarning":
+            self.write({"event": "uncaught", "error": str(warning_message.message)})
+
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.when == "teardown":
+            for error in report.caplog.split(LOST_TASK)[1:]:
+                self.write({"event": "uncaught", "error": LOST_TASK + error})
         if report.failed:
             self.result = "fail"
         elif report.skipped and self.result == "pass":
             self.result = "skip"
 
     def pytest_runtest_logfinish(self, nodeid: str) -> None:
-        self.report(self.result, nodeid)
+        self.report(self.result, nodeid, self.errors.get(nodeid, ""))
 
     def pytest_unconfigure(self) -> None:
         if self.events:
             with contextlib.suppress(OSError):
                 self.events.close()
 
-    def report(self, event: str, nodeid: str) -> None:
+    def report(self, event: str, nodeid: str, error: str = "") -> None:
+        self.write({"event": event, "test": self.name(nodeid), "error": error})
+
+    def write(self, event: dict[str, str]) -> None:
         if self.events:
             # A fixture may have mocked `json.dumps`, or closed all descriptors.
-            line = json.JSONEncoder().encode({"event": event, "test": self.name(nodeid)})
+            line = json.JSONEncoder().encode(event)
             with contextlib.suppress(OSError):
                 self.events.write(f"{line}\n".encode())
 
@@ -136,6 +170,15 @@ class DeclaredOrder:
                 kept.add(item)
                 needed_files |= self.files & {file_of(item)}
         return kept
+
+
+def describe(error: pytest.ExceptionInfo[BaseException]) -> str:
+    """A traceback without the frames that pytest hides. Python's own would read each source file."""
+    lines = ["Traceback (most recent call last):"]
+    for frame, number in traceback.walk_tb(error.tb):
+        if not (frame.f_locals.get("__tracebackhide__") or frame.f_globals.get("__tracebackhide__")):
+            lines.append(f'  File "{frame.f_code.co_filename}", line {number}, in {frame.f_code.co_name}')
+    return "\n".join([*lines, error.exconly(tryshort=True)])
 
 
 def file_of(item: pytest.Item) -> str:

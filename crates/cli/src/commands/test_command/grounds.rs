@@ -1,0 +1,42 @@
+//! The grounds of a pass that follow from what the runs have seen, in a campaign and in `--verify`.
+
+use quorate_cli_core::flag_value_parsers::{count, plural};
+use quorate_engine::campaign::{Condition, Grounds, Standing};
+use quorate_run_test::{TestFindings, Uncaught};
+
+/// With these a pass still fits on a screen.
+const MAX_LISTED_EXCEPTIONS: usize = 3;
+
+/// Adds what the verdicts of so many `runs` do not cover.
+pub(super) fn add_caveats(grounds: &mut Grounds, findings: &TestFindings, runs: u64) {
+    for framework in &findings.unadapted_frameworks {
+        let text = format!(
+            "no adapter has attached to {framework}, so the order of its tests did not vary, and a \
+             retry may have hidden a failure: see docs/limits/tests.md"
+        );
+        grounds.add(Condition::Work, Standing::Caveat, text);
+    }
+    let mut warn = |text: String| grounds.add(Condition::Judged, Standing::Caveat, text);
+    let share = |part: u64| format!("{} of {}", count(part), plural(runs, "run"));
+    // One that all runs have is the likeliest to be meant.
+    let mut uncaught = Vec::from_iter(findings.uncaught.values());
+    uncaught.sort_by_key(|it| it.runs);
+    for Uncaught { runs, message } in uncaught.iter().take(MAX_LISTED_EXCEPTIONS) {
+        let runs = share(*runs);
+        warn(format!("in {runs}, a panic or an uncaught exception has failed no test: {message}"));
+    }
+    if let more @ 1.. = uncaught.len().saturating_sub(MAX_LISTED_EXCEPTIONS) {
+        warn(format!("and so have those at {}", plural(more as u64, "further place")));
+    }
+    if let Some((test, runs)) = findings.ignored_failures.first_key_value() {
+        let others = match findings.ignored_failures.len() - 1 {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
+        warn(format!(
+            "in {}, the command has succeeded although its output calls {test}{others} failed: \
+             let it pass on the exit code of its tests",
+            share(*runs)
+        ));
+    }
+}

@@ -20,13 +20,12 @@ fn a_write_in_place_fails_on_all_file_systems() {
 }
 
 #[test]
-fn only_ext4_forgives_a_rename_without_a_sync() {
+fn no_file_system_forgives_a_rename_without_a_sync() {
     let folder = require!(project("sed s/old/new/ data > data.tmp && mv data.tmp data"));
-    crash(&folder, &POWER_LOSS).expect_code(0);
-    let run = crash(&folder, &["--faults", "power-loss", "--file-system", "posix"]).expect_code(1);
+    let run = crash(&folder, &POWER_LOSS).expect_code(1);
     for part in [
         "the rename of data.tmp to data was kept, but the data of data was lost.",
-        "File systems that allow this failure: xfs, posix. Not seen in ",
+        "File systems that allow this failure: ext4, xfs, posix.",
     ] {
         assert!(run.stdout.contains(part), "{part}\n{run}");
     }

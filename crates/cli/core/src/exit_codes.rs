@@ -4,7 +4,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::process::ExitCode;
 
 use quorate_engine::campaign::FailureKind;
-use quorate_engine::campaign::{Ended, Grounds, Report, Shortcoming, Standing};
+use quorate_engine::campaign::{Assurance, Ended, Report, Shortcoming, Standing};
 
 use crate::output::Output;
 use quorate_history::Error;
@@ -45,9 +45,9 @@ impl Exit {
         failed.and(if open { Exit::Undecided } else { Exit::Success })
     }
 
-    /// The best outcome that a campaign with these grounds can have.
-    pub fn of_grounds(grounds: &Grounds) -> Self {
-        if grounds.standing() == Standing::Missing { Exit::Undecided } else { Exit::Success }
+    /// The best outcome that a campaign with this assurance can have.
+    pub fn of_assurance(assurance: &Assurance) -> Self {
+        if assurance.standing() == Standing::Missing { Exit::Undecided } else { Exit::Success }
     }
 }
 

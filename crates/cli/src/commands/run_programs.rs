@@ -15,7 +15,7 @@ use quorate_engine::campaign::Report;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
-use quorate_run_core::{Cluster, ClusterFindings, grounds_of};
+use quorate_run_core::{Cluster, ClusterFindings, assurance_of};
 
 use super::cluster_args::{ClusterArgs, ImageArgs, cluster_names};
 use super::coverage_args::CoverageArgs;
@@ -128,7 +128,7 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         cluster,
         findings: Some(&findings),
         complete,
-        grounds: &|report| grounds_of(report, &|name| findings.of(name), campaign.verbose),
+        assurance: &|report| assurance_of(report, &|name| findings.of(name), campaign.verbose),
         ..Default::default()
     };
     campaign::run(names.clone(), DEFAULT_SEEDS, &find, campaign, extras, output)

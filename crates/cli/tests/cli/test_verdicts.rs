@@ -57,9 +57,9 @@ fn a_test_that_a_script_runs_again_has_failed() {
 #[track_caller]
 pub(crate) fn assert_warns(folder: &Workdir, command: &str, condition: &str, words: &str) {
     let passed = summary(folder, &format!("--from 1 --seeds 2 -- {command}"), 0);
-    let grounds = passed["grounds"].as_array().expect("a list");
-    let warnings = Vec::from_iter(grounds.iter().filter(|it| it["standing"] != "shown"));
-    let [warning] = warnings[..] else { panic!("{grounds:?}") };
+    let assurance = passed["assurance"].as_array().expect("a list");
+    let warnings = Vec::from_iter(assurance.iter().filter(|it| it["standing"] != "shown"));
+    let [warning] = warnings[..] else { panic!("{assurance:?}") };
     assert!(
         warning["condition"] == condition && text(warning, "text").contains(words),
         "{warning}"

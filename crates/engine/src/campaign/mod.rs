@@ -73,7 +73,7 @@ pub use quorate_coverage::{
     FileCoverage, LineHits, PointClass, PointName, SourceCoverage, SourceFile,
 };
 #[doc(hidden)]
-pub use report::grounds::{Condition, Ground, Grounds, Standing};
+pub use report::assurance::{Assurance, Claim, Condition, Standing};
 pub use report::merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use report::resume_file::{Plan, Record, RecordError};
 #[doc(hidden)]

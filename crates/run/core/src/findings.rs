@@ -1,5 +1,5 @@
 //! What the runs of a cluster file or a Compose file tell the summary of `quorate run`, and the
-//! grounds of its pass.
+//! assurance of its pass.
 
 use std::collections::BTreeMap;
 

@@ -6,7 +6,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `front_ends` | cluster files, Compose files and Maelstrom: each one's input, lifecycle and verdict |
-//! | `grounds` | what a campaign can show for its pass |
+//! | `assurance` | what a campaign can show for its pass |
 //! | `campaign_adapter` | makes clusters and plans the subjects and schedules of the engine |
 //! | `reruns` | what becomes of a failure on another file system, host or build |
 //! | `archive` | copies of the host's files that a run has used, for another machine |
@@ -32,13 +32,13 @@
 )]
 
 pub mod archive;
+mod assurance;
 mod campaign_adapter;
 pub mod cluster;
 mod deprecated;
 pub mod failures;
 mod findings;
 pub mod front_ends;
-mod grounds;
 pub mod plan;
 pub mod reruns;
 pub mod shrinking;
@@ -49,6 +49,7 @@ pub mod shrinking;
 pub mod simulation;
 mod workloads;
 
+pub use assurance::{assurance_of, run_campaign};
 pub use cluster::Cluster;
 #[expect(deprecated, reason = "the released names stay")]
 pub use deprecated::{check_machine, debug};
@@ -56,7 +57,6 @@ pub use failures::START_FAILED;
 pub use findings::ClusterFindings;
 pub use front_ends::cluster_file::ImageSources;
 pub use front_ends::compose_file::ComposeFiles;
-pub use grounds::{grounds_of, run_campaign};
 pub use plan::project_folder::way_between;
 pub use plan::strace_options::StraceOptions;
 pub use plan::{Choice, Plan};

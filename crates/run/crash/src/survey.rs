@@ -1,4 +1,4 @@
-//! What a sweep knows before its first fault, and needs for the grounds of a pass.
+//! What a sweep knows before its first fault, and needs for the assurance of a pass.
 
 /// What the runs without a fault have shown.
 #[derive(Clone, Debug)]

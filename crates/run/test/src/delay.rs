@@ -8,6 +8,7 @@ use crate::experiments::Experiments;
 use crate::interleaving::reruns::run_quickly;
 use crate::interleaving::{geometric_mean, scale_down};
 use crate::late_readings;
+use crate::test_plan::late_reading_count;
 
 const SHORTEST_STALL: Nanos = Nanos::from_micros(1);
 /// Each halves the logarithm of the range. From a microsecond to ten seconds, these leave a sixteenth
@@ -17,7 +18,7 @@ const BISECTIONS: u32 = 8;
 /// What the listed stalls and the late readings of a plan add up to.
 #[must_use]
 pub fn delay_of_shrunk(plan: &Plan) -> Nanos {
-    let readings = Nanos::from_nanos(late_readings::count(plan).saturating_mul(1_000_000));
+    let readings = Nanos::from_nanos(late_reading_count(plan).saturating_mul(1_000_000));
     plan.threads.stalls.iter().fold(readings, |sum, stall| sum.saturating_add(stall.lasts))
 }
 

@@ -16,24 +16,6 @@ use crate::test_plan::leaves_out;
 pub(crate) const SECOND: u64 = 1_000_000_000;
 /// A reading may come this much earlier or later than expected.
 pub(crate) const TOLERANCE: Nanos = Nanos::from_nanos(LateReadings::MAX_DELAY.as_nanos() / 2);
-/// A late reading waits for up to a millisecond. It is a system call, and the scheduler pauses a
-/// thread that makes many of those in a row for up to another.
-pub(crate) const MAX_DELAY_OF_EACH: Nanos = Nanos::from_millis(2);
-
-/// How many readings of a plan are late. Its branches mostly repeat the row of their start.
-pub(crate) fn count(plan: &Plan) -> u64 {
-    let branches = plan.branches.iter().map(|it| &it.conditions);
-    let mut rows = Vec::from_iter(
-        [&plan.conditions].into_iter().chain(branches).filter_map(|it| it.late_readings),
-    );
-    rows.dedup();
-    rows.iter().fold(0, |sum, row| sum.saturating_add(row.count))
-}
-
-/// What they can take of the margin.
-pub(crate) fn longest_delay(plan: &Plan) -> Nanos {
-    Nanos::from_nanos(MAX_DELAY_OF_EACH.as_nanos().saturating_mul(count(plan)))
-}
 
 /// Shortens the latest row of a failing plan, at its end and then at its beginning. `attempt` says
 /// whether a plan still fails.

@@ -14,6 +14,9 @@ use super::neighbour::Neighbour;
 
 /// A test has to survive any shorter delay, unless the user asks for another margin.
 pub(super) const DEFAULT_MARGIN: Nanos = Nanos::from_secs(1);
+/// A late reading waits for up to a millisecond. It is a system call, and the scheduler pauses a
+/// thread that makes many of those in a row for up to another.
+pub(super) const MAX_DELAY_OF_READING: Nanos = Nanos::from_millis(2);
 
 /// How the command of a test runs. The plan's times count from when it first does something whose
 /// timing can vary, such as starting a thread. So runs share all that comes before.
@@ -46,6 +49,21 @@ pub(crate) struct TestPlan {
 /// Any timeout fires after some delay. A test that needs this much or more to fail is not flaky.
 pub(super) fn margin_of(plan: &Plan) -> Nanos {
     plan.front_end.downcast::<TestPlan>().and_then(|it| it.margin).unwrap_or(DEFAULT_MARGIN)
+}
+
+/// How many readings of a plan are late. Its branches mostly repeat the row of their start.
+pub(super) fn late_reading_count(plan: &Plan) -> u64 {
+    let branches = plan.branches.iter().map(|it| &it.conditions);
+    let mut rows = Vec::from_iter(
+        [&plan.conditions].into_iter().chain(branches).filter_map(|it| it.late_readings),
+    );
+    rows.dedup();
+    rows.iter().fold(0, |sum, row| sum.saturating_add(row.count))
+}
+
+/// What they can take of the margin.
+pub(super) fn delay_of_late_readings(plan: &Plan) -> Nanos {
+    Nanos::from_nanos(MAX_DELAY_OF_READING.as_nanos().saturating_mul(late_reading_count(plan)))
 }
 
 /// `None` in the plans of 0.5.0, whose dates do not vary.

@@ -21,7 +21,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         the_first_run_settles_and_so_do_some_others,
         a_run_with_a_wrong_answer_does_not_settle,
         a_fork_does_not_count_the_start_that_it_inherits,
-        the_library_gives_the_grounds_of_a_pass,
+        the_library_gives_the_assurance_of_a_pass,
     ]
 }
 
@@ -106,7 +106,7 @@ fn a_fork_does_not_count_the_start_that_it_inherits() {
     assert!(total.reached[ANSWERED] > 0);
 }
 
-fn the_library_gives_the_grounds_of_a_pass() {
+fn the_library_gives_the_assurance_of_a_pass() {
     let standing = |check: &str| {
         let cluster = cluster(&format!(
             "length = '100ms'\nsettle = '1s'\nsetup = 'echo 7 >{{data}}/count'\ncheck = '{check}'\n\
@@ -120,10 +120,10 @@ fn the_library_gives_the_grounds_of_a_pass() {
             time_limit: None,
             max_failures: NonZeroUsize::MIN,
         };
-        let (report, grounds) =
+        let (report, assurance) =
             quorate_run::run_campaign(&options, &false.into(), &mut |_, _| {}).unwrap();
         assert_eq!((report.total().seeds, report.failed()), (2, 0));
-        grounds.standing()
+        assurance.standing()
     };
     assert_eq!(standing("test -s {data}/count"), Standing::Shown);
     assert_eq!(standing("test -d {data}"), Standing::Caveat);

@@ -7,7 +7,7 @@ use std::path::Path;
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 use quorate_engine::campaign::{
-    Ended, FailureKind, Finding, Grounds, Report, ScenarioReport, Standing,
+    Assurance, Ended, FailureKind, Finding, Report, ScenarioReport, Standing,
 };
 use quorate_engine::files;
 use quorate_history::Error;
@@ -133,20 +133,20 @@ impl Suite {
     }
 
     /// A case for each condition of a pass. One with a warning is skipped, so it gets no green tick.
-    pub(super) fn of_grounds(grounds: &Grounds) -> Option<Suite> {
+    pub(super) fn of_assurance(assurance: &Assurance) -> Option<Suite> {
         let mut cases = BTreeMap::new();
-        for ground in grounds.with(Standing::Missing).chain(grounds.with(Standing::Caveat)) {
-            let is_missing = ground.standing == Standing::Missing;
+        for claim in assurance.with(Standing::Missing).chain(assurance.with(Standing::Caveat)) {
+            let is_missing = claim.standing == Standing::Missing;
             let element = if is_missing { Element::Error } else { Element::Skipped };
             cases
-                .entry(ground.condition.label().to_owned())
-                .and_modify(|it: &mut Problem| it.text += &format!("\n{}", ground.text))
-                .or_insert_with(|| Problem { element, text: ground.text.clone() });
+                .entry(claim.condition.label().to_owned())
+                .and_modify(|it: &mut Problem| it.text += &format!("\n{}", claim.text))
+                .or_insert_with(|| Problem { element, text: claim.text.clone() });
         }
-        let labels = grounds.all().map(|it| it.condition.label().to_owned());
+        let labels = assurance.all().map(|it| it.condition.label().to_owned());
         let mut all = BTreeMap::from_iter(labels.map(|label| (label, None)));
         all.extend(cases.into_iter().map(|(label, problem)| (label, Some(problem))));
-        (!all.is_empty()).then(|| Suite { name: "grounds".to_owned(), seconds: 0.0, cases: all })
+        (!all.is_empty()).then(|| Suite { name: "assurance".to_owned(), seconds: 0.0, cases: all })
     }
 
     fn of_error(name: &str, reason: &str) -> Suite {

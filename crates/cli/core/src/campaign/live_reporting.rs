@@ -10,7 +10,7 @@ use std::{io, mem};
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Store as _, Subject};
 use quorate_engine::campaign::{
-    CampaignOptions, Ended, Failed, Finding, Found, Grounds, Plan, Record, Report, Searches,
+    Assurance, CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Searches,
     ShrinkLimits, investigate_failure, write_schedule,
 };
 use quorate_engine::stopwatch::{Stopwatch, process_time};
@@ -73,7 +73,7 @@ pub(crate) struct Observer<'a, S: Subject> {
     interrupt: &'a Interrupt,
     reporter: Option<&'a dyn Reporter<S>>,
     findings: Option<&'a dyn Collector>,
-    grounds: &'a dyn Fn(&Report) -> Grounds,
+    assurance: &'a dyn Fn(&Report) -> Assurance,
     output: &'a Output,
     progress: Progress,
     pooling: Option<Pooling>,
@@ -98,7 +98,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         interrupt: &'a Interrupt,
         reporter: Option<&'a dyn Reporter<S>>,
         findings: Option<&'a dyn Collector>,
-        grounds: &'a dyn Fn(&Report) -> Grounds,
+        assurance: &'a dyn Fn(&Report) -> Assurance,
         output: &'a Output,
     ) -> Observer<'a, S> {
         Observer {
@@ -106,7 +106,7 @@ impl<'a, S: Subject> Observer<'a, S> {
             interrupt,
             reporter,
             findings,
-            grounds,
+            assurance,
             output,
             progress: Progress::new(campaign.options.planned()),
             pooling: campaign.sharing.as_ref().map(|it| {
@@ -390,7 +390,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         record.runs = self.campaign.runs;
         record.searches = self.campaign.searches.read(Clone::clone);
         record.findings = self.findings.map(Collector::to_stored).unwrap_or_default();
-        record.grounds = (self.grounds)(report);
+        record.assurance = (self.assurance)(report);
         let diagnosis = |it: &Finding| Some((it.signature.clone(), self.reporter?.diagnosis(it)?));
         record.diagnoses = report.failures.iter().filter_map(diagnosis).collect();
         if let Some(today) = self.reporter.and_then(|it| it.today()) {

@@ -48,7 +48,9 @@ pub(crate) fn run<S: Subject>(
     if let Some(path) = lcov_file {
         lcov::write(path, &covered, output)?;
     }
-    Ok(Exit::of_campaign(&report).and(Exit::of_grounds(&(detail.grounds)(&report))).and(aborted))
+    Ok(Exit::of_campaign(&report)
+        .and(Exit::of_assurance(&(detail.assurance)(&report)))
+        .and(aborted))
 }
 
 /// The campaigns to merge. The first three lists have an item for each.

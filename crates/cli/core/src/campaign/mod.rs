@@ -1,6 +1,7 @@
 //! Begins campaigns and resumes them, for any kind of [`Subject`]. The engine carries out and
 //! judges the runs.
 
+mod assurance;
 pub(crate) mod calls;
 mod counted_runs;
 pub mod coverage;
@@ -8,7 +9,6 @@ mod fault_counts;
 mod findings;
 mod finished_shards;
 pub mod grid;
-mod grounds;
 pub mod junit;
 pub mod lcov;
 mod live_reporting;
@@ -36,15 +36,16 @@ use clap::{ArgGroup, Args};
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Store as _, Subject};
 use quorate_engine::campaign::{
-    self, Batch, CampaignOptions, Ended, Grounds, Plan, Record, Report, Searches, Shard, ShardError,
+    self, Assurance, Batch, CampaignOptions, Ended, Plan, Record, Report, Searches, Shard,
+    ShardError,
 };
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 
+pub use self::assurance::{assurance_rows, qualified_pass};
 pub use self::counted_runs::{SummaryList, known_failure_lines, mark_warnings, unmet_requests};
 use self::coverage::Covered;
 pub use self::findings::{CampaignFindings, Collector};
-pub use self::grounds::{ground_rows, qualified_pass};
 use self::live_reporting::{Campaign, Observer, Sharing};
 pub use self::live_reporting::{format_failure, shrink_further};
 pub use self::recorded_day::recorded_day;
@@ -208,7 +209,7 @@ pub struct Extras<'a> {
     /// campaign's own runs have passed, and before those are saved for the last time.
     pub complete: &'a dyn Fn(&Report),
     /// What the runs so far can show for a pass.
-    pub grounds: &'a dyn Fn(&Report) -> Grounds,
+    pub assurance: &'a dyn Fn(&Report) -> Assurance,
 }
 
 impl Default for Extras<'_> {
@@ -222,7 +223,7 @@ impl Default for Extras<'_> {
             cluster: None,
             findings: None,
             complete: &|_| {},
-            grounds: &|_| Grounds::default(),
+            assurance: &|_| Assurance::default(),
         }
     }
 }
@@ -251,20 +252,21 @@ pub fn run_with<S: Subject + 'static>(
     reporter: Option<&dyn Reporter<S>>,
     output: &Output,
 ) -> Result<Exit, Error> {
-    let Extras { repeated, show, pool, pairs, lcov_file, cluster, findings, grounds, .. } = extras;
-    // A failure needs no grounds, and its report needs the screen.
-    let grounds = &|report: &Report| {
+    let Extras { repeated, show, pool, pairs, lcov_file, cluster, findings, assurance, .. } =
+        extras;
+    // A failure needs no assurance, and its report needs the screen.
+    let assurance = &|report: &Report| {
         let may_pass = report.failures.is_empty() && report.total().seeds > 0;
-        if may_pass { grounds(report) } else { Grounds::default() }
+        if may_pass { assurance(report) } else { Assurance::default() }
     };
     let command = reporter.map_or(S::Schedule::SUBJECT, |it| it.command());
     let merged_by = (!args.merge.is_empty()).then_some(command);
-    let detail = Detail { is_verbose: args.verbose, pairs, cluster, merged_by, grounds };
+    let detail = Detail { is_verbose: args.verbose, pairs, cluster, merged_by, assurance };
     let show = &|report: &Report| {
         show(report)?;
         let mut suites =
             reporter.map_or_else(|| junit::suites(report), |it| it.junit_suites(report));
-        suites.extend(junit::Suite::of_grounds(&grounds(report)));
+        suites.extend(junit::Suite::of_assurance(&assurance(report)));
         junit::write_results(args.junit.as_deref(), suites, report.ended, merged_by.is_some())
     };
     report_file::LCOV.refuse_input(lcov_file)?;
@@ -324,7 +326,7 @@ pub fn run_with<S: Subject + 'static>(
     } else if args.from.is_none() && args.seed.is_none() {
         output.message(format_args!("the first seed is {}", campaign.options.from));
     }
-    let mut observer = Observer::new(&campaign, &interrupt, reporter, findings, grounds, output);
+    let mut observer = Observer::new(&campaign, &interrupt, reporter, findings, assurance, output);
     let mut report = campaign.report.clone();
     observer.begin(&report);
     let on_run = &mut |report: &mut _, failed| {
@@ -374,7 +376,7 @@ pub fn run_with<S: Subject + 'static>(
     }
     let resume = resume.as_deref();
     searches.read(|all| summary::show(&report, all, &covered, resume, detail, reporter, output));
-    Ok(Exit::of_campaign(&report).and(Exit::of_grounds(&grounds(&report))).and(written))
+    Ok(Exit::of_campaign(&report).and(Exit::of_assurance(&assurance(&report))).and(written))
 }
 
 /// The flags with which a resumed campaign writes the same files, each after a space.

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{
-    Counter, Ended, Finding, Grounds, MarkKind, NO_CHECK, Report, Shard, Shortcoming, Standing,
+    Assurance, Counter, Ended, Finding, MarkKind, NO_CHECK, Report, Shard, Shortcoming, Standing,
     Tally,
 };
 use quorate_engine::trace::excerpt;
@@ -14,9 +14,9 @@ use quorate_history::user_text::{printable, shell_path};
 use quorate_judge::text::wrapped;
 use serde_json::{Value, json};
 
+use super::assurance::{assurance_rows, qualified_pass};
 use super::counted_runs::SummaryList;
 use super::coverage::Covered;
-use super::grounds::{ground_rows, qualified_pass};
 use super::reporter::Reporter;
 use super::searches::{self, ByScenario};
 use super::tables::{self, Pairs};
@@ -45,7 +45,7 @@ pub(crate) struct Detail<'a> {
     pub(crate) cluster: Option<ClusterDetail<'a>>,
     /// The command, such as `run`, if it was given `--merge`.
     pub(crate) merged_by: Option<&'a str>,
-    pub(crate) grounds: &'a dyn Fn(&Report) -> Grounds,
+    pub(crate) assurance: &'a dyn Fn(&Report) -> Assurance,
 }
 
 /// What only `quorate run` needs.
@@ -100,9 +100,9 @@ pub(crate) fn show<S: Subject>(
         if let Some(counts) = UpgradeCounts::of(&report.total()) {
             line["upgrades"] = counts.to_json();
         }
-        let grounds = (detail.grounds)(report);
-        if !grounds.is_empty() {
-            line["grounds"] = json!(grounds);
+        let assurance = (detail.assurance)(report);
+        if !assurance.is_empty() {
+            line["assurance"] = json!(assurance);
         }
         let total = report.total();
         counted_runs::add_to_json(&total, &lists(&total, detail.cluster), &mut line);
@@ -130,13 +130,13 @@ fn format(
     report: &Report,
     searches: &ByScenario,
     resume: Option<&str>,
-    Detail { is_verbose, pairs, cluster, merged_by, grounds }: Detail<'_>,
+    Detail { is_verbose, pairs, cluster, merged_by, assurance }: Detail<'_>,
     paint: Paint,
 ) -> String {
     let mut summary = Summary {
         report,
         total: report.total(),
-        grounds: grounds(report),
+        assurance: assurance(report),
         is_verbose,
         cluster,
         paint,
@@ -149,7 +149,7 @@ fn format(
     summary.add_search(searches, pairs);
     summary.add_missing();
     summary.add_counted_runs();
-    summary.add_grounds();
+    summary.add_assurance();
     summary.add_failures(searches);
     summary.add_next_steps(resume, merged_by);
     summary.add_verdict();
@@ -159,7 +159,7 @@ fn format(
 struct Summary<'a> {
     report: &'a Report,
     total: Tally,
-    grounds: Grounds,
+    assurance: Assurance,
     is_verbose: bool,
     cluster: Option<ClusterDetail<'a>>,
     paint: Paint,
@@ -325,8 +325,8 @@ impl Summary<'_> {
         self.add("set aside", Paint::yellow, lines.collect());
     }
 
-    fn add_grounds(&mut self) {
-        for (label, line) in ground_rows(&self.grounds, WIDTH - LABEL_WIDTH, self.paint) {
+    fn add_assurance(&mut self) {
+        for (label, line) in assurance_rows(&self.assurance, WIDTH - LABEL_WIDTH, self.paint) {
             self.add(label, Paint::bold, vec![line]);
         }
     }
@@ -369,7 +369,7 @@ impl Summary<'_> {
             let rest = merged_by
                 .map(|it| format!("for more runs: {} {it} --resume DIR --for 10m", quorate()));
             let step = match self.report.ended {
-                Ended::Complete if self.grounds.standing() == Standing::Missing => {
+                Ended::Complete if self.assurance.standing() == Standing::Missing => {
                     "fix what is marked as undecided above"
                 }
                 Ended::Complete if shortcomings(self.report).is_empty() => {
@@ -437,12 +437,12 @@ impl Summary<'_> {
                 return self.lines.push(text);
             }
             0 if total.seeds == 0 => return self.lines.push(format!("nothing was run{ended}")),
-            // A command that states the grounds of its passes claims none after testing too little.
-            0 if !self.grounds.is_empty() && !shortcomings(report).is_empty() => {
+            // A command that states the assurance of its passes claims none after testing too little.
+            0 if !self.assurance.is_empty() && !shortcomings(report).is_empty() => {
                 ("undecided".to_owned(), paint.yellow("undecided"))
             }
             0 => {
-                let pass = |paint| qualified_pass("no violation", &self.grounds, paint);
+                let pass = |paint| qualified_pass("no violation", &self.assurance, paint);
                 (pass(Paint::new(false)), pass(*paint))
             }
             _ => (failed.clone(), paint.bold_red(&failed)),

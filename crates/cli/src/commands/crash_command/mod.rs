@@ -88,15 +88,18 @@ fn run_campaign(
     let conclude = |report: &Report| {
         let conclusion = reporter.conclusion(report);
         own_exit.set(conclusion.exit());
-        let grounds = conclusion.shown_grounds();
-        write_page(&page, &sweep_page(&conclusion.grid(), &grounds, &report.failures, &options.out))
+        let assurance = conclusion.shown_assurance();
+        write_page(
+            &page,
+            &sweep_page(&conclusion.grid(), &assurance, &report.failures, &options.out),
+        )
     };
     let repeated = args.repeated();
     let extras = Extras {
         repeated: &repeated,
         show: &conclude,
         findings: Some(findings),
-        grounds: &|report| reporter.conclusion(report).shown_grounds(),
+        assurance: &|report| reporter.conclusion(report).shown_assurance(),
         ..Default::default()
     };
     let names = vec![sweep.cluster().name().to_owned()];

@@ -7,7 +7,7 @@ use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::grid::{Grid, RunResult};
 use quorate_cli_core::campaign::junit::{self, Element, Problem, Suite};
 use quorate_cli_core::campaign::{
-    CampaignFindings, Reporter, ground_rows, known_failure_lines, mark_warnings, unmet_requests,
+    CampaignFindings, Reporter, assurance_rows, known_failure_lines, mark_warnings, unmet_requests,
 };
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, plural};
 use quorate_cli_core::output::Paint;
@@ -102,7 +102,7 @@ impl Reporter<Cluster> for CrashReporter<'_> {
             text += &self.rows("bounds", conclusion.bounds());
             text += &self.rows("repaired", conclusion.repaired());
             for (label, line) in
-                ground_rows(&conclusion.shown_grounds(), WIDTH - LABEL_WIDTH, self.paint)
+                assurance_rows(&conclusion.shown_assurance(), WIDTH - LABEL_WIDTH, self.paint)
             {
                 text += &self.rows(label, [line]);
             }

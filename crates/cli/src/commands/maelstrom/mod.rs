@@ -13,7 +13,7 @@ use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Report;
 use quorate_engine::files;
 use quorate_history::Error;
-use quorate_run_core::{Cluster, ClusterFindings, grounds_of};
+use quorate_run_core::{Cluster, ClusterFindings, assurance_of};
 
 use self::flags::Flags;
 use self::report::Logs;
@@ -118,7 +118,7 @@ fn test(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
         show: &show,
         repeated: &repeated,
         findings: Some(&findings),
-        grounds: &|report| grounds_of(report, &|name| findings.of(name), args.campaign.verbose),
+        assurance: &|report| assurance_of(report, &|name| findings.of(name), args.campaign.verbose),
         ..Default::default()
     };
     let exit = campaign::run(names, 1, &find, &args.campaign, extras, output)?;

@@ -3,17 +3,17 @@
 use std::collections::BTreeSet;
 
 use quorate_cli_core::campaign::junit::{Element, Problem};
-use quorate_cli_core::campaign::{CampaignFindings, ground_rows, qualified_pass};
+use quorate_cli_core::campaign::{CampaignFindings, assurance_rows, qualified_pass};
 use quorate_cli_core::exit_codes::{Exit, shortcomings};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::{Paint, wrapped};
-use quorate_engine::campaign::{Condition, Ended, Grounds, MarkKind, Report, Standing};
+use quorate_engine::campaign::{Assurance, Condition, Ended, MarkKind, Report, Standing};
 use quorate_history::user_text::printable;
 use quorate_run_test::{Evidence, Margin, NativeRun, SimpleSchedules, TestFindings, Today};
 use serde_json::{Value, json};
 
 use super::args::DEFAULT_TIME;
-use super::grounds::add_caveats;
+use super::caveats::add_caveats;
 
 /// Fewer runs than these may well miss a test that fails one time in four.
 const MIN_RUNS_IN_DEFAULT_TIME: u64 = 10;
@@ -73,31 +73,31 @@ impl<'a> Conclusion<'a> {
 
     /// There are none after a failure, or without a run. The framework's own assertions are the
     /// judge, so there is no check of the user's that would need a control.
-    pub(super) fn grounds(&self) -> Grounds {
-        let mut grounds = Grounds::default();
+    pub(super) fn assurance(&self) -> Assurance {
+        let mut assurance = Assurance::default();
         let runs = self.report.total().seeds;
         if runs == 0 || !self.report.failures.is_empty() {
-            return grounds;
+            return assurance;
         }
         let findings = self.findings.total();
         let is_adapted = findings.adapted_runs > 0;
         if let Some(text) = self.tests_text() {
             let adapter = if is_adapted { ", with quorate's adapter" } else { "" };
-            grounds.add(Condition::Work, Standing::Shown, text + adapter);
+            assurance.add(Condition::Work, Standing::Shown, text + adapter);
         }
         if let Some(gap) = self.gap() {
-            grounds.add(Condition::Work, Standing::Missing, gap);
+            assurance.add(Condition::Work, Standing::Missing, gap);
         }
         let attempts = if is_adapted { "each attempt of a test, and " } else { "" };
         let judged = format!("{attempts}the exit code and the output of each run");
-        grounds.add(Condition::Judged, Standing::Shown, judged);
-        add_caveats(&mut grounds, &findings, runs);
-        grounds
+        assurance.add(Condition::Judged, Standing::Shown, judged);
+        add_caveats(&mut assurance, &findings, runs);
+        assurance
     }
 
     /// Its part of the summary, as labels and texts.
     pub(super) fn rows(&self, paint: Paint) -> Vec<(&'static str, String)> {
-        let mut rows = ground_rows(&self.grounds(), ROW_WIDTH, paint);
+        let mut rows = assurance_rows(&self.assurance(), ROW_WIDTH, paint);
         if self.report.failures.is_empty() {
             rows.extend(labelled("varied", wrapped(&self.varied().join(", "), ROW_WIDTH)));
             rows.extend(self.simple_schedules_text().map(|text| ("tried", text)));
@@ -114,7 +114,7 @@ impl<'a> Conclusion<'a> {
             rows.extend(self.few_starts_text().map(|text| ("", text)));
         }
         rows.extend(labelled("native", self.native_lines()));
-        rows.extend(self.gap_without_grounds().map(|text| ("warning", text)));
+        rows.extend(self.gap_without_assurance().map(|text| ("warning", text)));
         rows
     }
 
@@ -128,7 +128,7 @@ impl<'a> Conclusion<'a> {
             Exit::Success => {
                 format!(
                     "{}: no failure in {runs}",
-                    qualified_pass("passed", &self.grounds(), paint)
+                    qualified_pass("passed", &self.assurance(), paint)
                 )
             }
             Exit::Violation => {
@@ -169,14 +169,14 @@ impl<'a> Conclusion<'a> {
                 Some(Problem { element: Element::Failure, text: self.native_lines().join("\n") })
             }
             false => {
-                self.gap_without_grounds().map(|text| Problem { element: Element::Error, text })
+                self.gap_without_assurance().map(|text| Problem { element: Element::Error, text })
             }
         }
     }
 
-    /// Where there are grounds, they have it.
-    fn gap_without_grounds(&self) -> Option<String> {
-        self.gap().filter(|_| self.grounds().is_empty())
+    /// If there is an assurance, that has it.
+    fn gap_without_assurance(&self) -> Option<String> {
+        self.gap().filter(|_| self.assurance().is_empty())
     }
 
     /// Why the campaign has not tested the whole command.

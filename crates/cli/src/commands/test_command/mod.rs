@@ -3,11 +3,11 @@
 mod anchor;
 mod args;
 mod causes;
+mod caveats;
 mod choice_args;
 mod conclusion;
 mod diagnosis_file;
 pub(super) mod failure_text;
-mod grounds;
 mod reporter;
 pub(super) mod single_failure;
 mod source_excerpts;
@@ -77,7 +77,7 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
         repeated: &repeated,
         show: &conclude,
         findings: Some(&reporter.findings),
-        grounds: &|report| reporter.conclusion(report).grounds(),
+        assurance: &|report| reporter.conclusion(report).assurance(),
         pool: &args.coverage.pool,
         lcov_file: args.coverage.lcov.as_deref(),
         ..Default::default()

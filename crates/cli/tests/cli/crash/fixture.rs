@@ -39,9 +39,9 @@ pub(super) struct Results {
 }
 
 impl Results {
-    /// The text of the grounds that have this condition and this standing.
-    pub(super) fn grounds(&self, condition: &str, standing: &str) -> String {
-        let all = self.summary["grounds"].as_array().into_iter().flatten();
+    /// The text of the claims that have this condition and this standing.
+    pub(super) fn assurance(&self, condition: &str, standing: &str) -> String {
+        let all = self.summary["assurance"].as_array().into_iter().flatten();
         let meant = all.filter(|it| it["condition"] == condition && it["standing"] == standing);
         Vec::from_iter(meant.filter_map(|it| it["text"].as_str())).join("\n")
     }

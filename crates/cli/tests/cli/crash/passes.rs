@@ -6,7 +6,7 @@ use serde_json::json;
 use super::fixture::{ATOMIC, IN_PLACE, crash, project, results};
 
 #[test]
-fn a_plain_pass_states_its_grounds_in_each_report() {
+fn a_plain_pass_states_its_assurance_in_each_report() {
     let folder = require!(project(ATOMIC));
     let flags = ["--faults", "kill", "--check", "test -s data", "--junit", "r.xml"];
     let run = crash(&folder, &flags).expect_code(0);
@@ -30,7 +30,7 @@ fn a_fault_that_the_command_does_not_notice_is_not_listed_as_injected() {
     let found = results(&folder, &["--faults", "kill,ctrl-c"], 0);
     assert_eq!(found.summary["injected"], json!({ "kill": 5 }));
     let found = results(&folder, &["--faults", "ctrl-c"], 3);
-    assert!(found.grounds("work", "missing").contains("no fault had any effect"), "{found:?}");
+    assert!(found.assurance("work", "missing").contains("no fault had any effect"), "{found:?}");
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn a_command_with_nothing_to_do_gets_no_plain_pass() {
         [(": > t; rm t", "as they were"), ("echo ran >> app.log", "named like logs")]
     {
         let found = results(&require!(project(script)), &["--faults", "kill"], 0);
-        assert!(found.grounds("work", "caveat").contains(words), "{found:?}");
+        assert!(found.assurance("work", "caveat").contains(words), "{found:?}");
     }
 }
 
@@ -61,7 +61,7 @@ fn dropped_input_and_killed_daemons_are_named() {
     for (start, words) in [("cat", "standard input"), ("sleep 9 &\n:", "not tested: sleep")] {
         let folder = require!(project(&format!("{start}; {ATOMIC}")));
         let found = results(&folder, &["--faults", "kill"], 0);
-        assert!(found.grounds("judged", "caveat").contains(words), "{found:?}");
+        assert!(found.assurance("judged", "caveat").contains(words), "{found:?}");
     }
 }
 
@@ -71,7 +71,7 @@ fn a_command_that_writes_only_through_a_mapping_is_swept_and_told_what_was_left_
     let store = "import mmap, os; mmap.mmap(os.open('data', os.O_RDWR), 0)[:3] = b'new'";
     let folder = require!(project(&format!("exec /usr/bin/python3 -IS -c \"{store}\"")));
     let found = results(&folder, &["--faults", "power-loss"], 0);
-    assert!(found.grounds("judged", "caveat").contains("mapping to data"), "{found:?}");
+    assert!(found.assurance("judged", "caveat").contains("mapping to data"), "{found:?}");
     let durable = "test $QUORATE_STATUS != 0 || grep -q new data";
     results(&folder, &["--faults", "power-loss", "--check", durable], 1);
 }
@@ -87,7 +87,7 @@ fn a_check_or_a_reader_that_cannot_fail_leaves_the_sweep_undecided() {
         ("--read", "echo data"),
     ] {
         let found = results(&folder, &["--faults", "kill", flag, line], 3);
-        assert!(found.grounds("control", "missing").contains("noticed nothing"), "{found:?}");
+        assert!(found.assurance("control", "missing").contains("noticed nothing"), "{found:?}");
         assert_eq!(found.summary["verdict"], "undecided");
         assert!(found.runs().all(|run| run["result"] != "passed"), "{found:?}");
     }
@@ -102,7 +102,7 @@ fn a_check_may_accept_the_old_state_a_missing_file_or_an_empty_one() {
         ("test ! -d a || test -e fresh", "missing"),
     ] {
         let found = results(&folder, &["--faults", "kill", "--check", check], 0);
-        assert!(found.grounds("control", "shown").contains(destruction), "{found:?}");
+        assert!(found.assurance("control", "shown").contains(destruction), "{found:?}");
     }
 }
 
@@ -110,7 +110,7 @@ fn a_check_may_accept_the_old_state_a_missing_file_or_an_empty_one() {
 fn a_check_that_accepts_empty_files_decides_nothing_once_a_fault_empties_one() {
     let flags = ["--faults", "kill", "--check", "test -e data"];
     let found = results(&require!(project(ATOMIC)), &flags, 0);
-    assert!(found.grounds("control", "caveat").contains("not when they are empty"), "{found:?}");
+    assert!(found.assurance("control", "caveat").contains("not when they are empty"), "{found:?}");
     let found = results(&require!(project(IN_PLACE)), &flags, 3);
-    assert!(found.grounds("control", "missing").contains("leaves data empty"), "{found:?}");
+    assert!(found.assurance("control", "missing").contains("leaves data empty"), "{found:?}");
 }

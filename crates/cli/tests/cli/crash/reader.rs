@@ -70,7 +70,7 @@ fn an_error_message_acknowledges_nothing_and_exit_code_0_everything() {
 fn a_reader_may_fail_only_until_its_files_exist() {
     let flags = ["--faults", "kill", "--read", "grep . fresh"];
     let found = results(&require!(project("echo key > t && mv t fresh")), &flags, 0);
-    assert!(found.grounds("judged", "caveat").contains("shows no old data"), "{found:?}");
+    assert!(found.assurance("judged", "caveat").contains("shows no old data"), "{found:?}");
     results(&require!(project("test -e fresh || echo key > fresh")), &flags, 1);
     let found =
         results(&require!(project(IN_PLACE)), &["--faults", "kill", "--read", "grep . data"], 1);
@@ -98,7 +98,7 @@ fn lines_that_only_a_pipe_holds_back_are_acknowledgements() {
 
     folder.write("save.sh", &format!("perl -e '{store}' | cat"));
     let found = results(&folder, &flags, 0);
-    assert!(found.grounds("judged", "caveat").contains("flush each one"), "{found:?}");
+    assert!(found.assurance("judged", "caveat").contains("flush each one"), "{found:?}");
 }
 
 #[test]

@@ -101,7 +101,7 @@ fn no_framework_hides_a_failed_attempt() {
     for (command, retry) in [
         ("mocha --retries 50", "RETRY"),
         ("vitest run --globals --retry 50", "RETRY"),
-        ("jest --testRunner jest-circus/runner", "RETRY; jest.retryTimes(50)"),
+        ("env JEST_CIRCUS=1 jest", "RETRY; jest.retryTimes(50)"),
     ] {
         folder.write("a.test.js", &test.replace("RETRY", retry));
         let failure = first_failure(&folder, &format!("--no-shrink -- {command} a.test.js"));

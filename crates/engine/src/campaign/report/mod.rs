@@ -1,6 +1,6 @@
 //! A campaign's results so far, as plain data that can be saved, resumed and merged.
 
-pub(super) mod grounds;
+pub(super) mod assurance;
 pub(super) mod merge;
 pub(super) mod resume_file;
 pub(super) mod run_tally;

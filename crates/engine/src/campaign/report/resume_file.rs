@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::campaign::repro::{default_subject, is_default_subject};
-use crate::campaign::{Grounds, Program, Report, Search};
+use crate::campaign::{Assurance, Program, Report, Search};
 use crate::files;
 
 /// The value of the field `format`.
@@ -49,8 +49,8 @@ pub struct Record {
     pub findings: BTreeMap<String, serde_json::Value>,
     /// What these findings show for a pass. Pages need it, and know no front end.
     #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "Grounds::is_empty")]
-    pub grounds: Grounds,
+    #[serde(default, skip_serializing_if = "Assurance::is_empty")]
+    pub assurance: Assurance,
 }
 
 /// The plan of a campaign, besides the settings that its report holds.
@@ -156,7 +156,7 @@ impl Record {
             searches: BTreeMap::new(),
             diagnoses: BTreeMap::new(),
             findings: BTreeMap::new(),
-            grounds: Grounds::default(),
+            assurance: Assurance::default(),
         }
     }
 

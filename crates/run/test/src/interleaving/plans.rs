@@ -13,8 +13,7 @@ use super::profile::Profile;
 use super::strategies::{draw_preemption, draw_scattered, draw_scheduling};
 use super::{computing_threads, simple_schedules};
 use crate::interleaving::reruns::{reseed, run_quickly, run_with_log, with_log};
-use crate::late_readings;
-use crate::test_plan::margin_of;
+use crate::test_plan::{delay_of_late_readings, margin_of};
 
 /// Other orders reach other code, so a profile has several runs, unless their logs have this many
 /// entries. Those take some tenths of a second.
@@ -24,7 +23,7 @@ const ENOUGH_ENTRIES: usize = 6_000;
 /// than the checkpoint there.
 const LATE_FORK_ONE_IN: u64 = 4;
 /// What is left for stalls if late readings have taken all of a narrow margin.
-const LEAST_MARGIN: Nanos = Nanos::from_millis(1);
+const MIN_MARGIN: Nanos = Nanos::from_millis(1);
 
 /// The runs have fixed seeds. So the profile depends only on the plan, and not on a campaign's seeds
 /// or jobs, or on whether it was resumed. If the plan cannot be run, the campaign's runs will say why.
@@ -151,8 +150,8 @@ pub(crate) fn draw(mut plan: Plan, profile: &Profile) -> Plan {
 pub(crate) fn fork(parent: &Plan, at: Nanos, seed: Seed, profile: &Profile) -> Plan {
     let chance = &mut stream_of(seed);
     let scheduling = draw_scheduling(chance);
-    let margin = margin_of(parent).saturating_sub(late_readings::longest_delay(parent));
-    let preemption = Some(draw_preemption(profile, margin.max(LEAST_MARGIN), seed, chance));
+    let margin = margin_of(parent).saturating_sub(delay_of_late_readings(parent));
+    let preemption = Some(draw_preemption(profile, margin.max(MIN_MARGIN), seed, chance));
     let is_late = profile.is_long() || chance.below(LATE_FORK_ONE_IN) == 0;
     // The budget of the new stalls does not count the time that a slow machine has lost.
     let is_slow = parent.latest_conditions().slowdown.is_some();

@@ -8,7 +8,7 @@ use quorate_linux::supervisor::{NativeStack, Supervisor};
 use quorate_run_core::plan::Plan;
 
 use super::adapter_files::Reported;
-use super::verdict::shown;
+use super::quoting::shown;
 use crate::test_output;
 
 const JAVA_DEADLOCK: &str = "Found one Java-level deadlock:";

@@ -2,6 +2,7 @@
 
 mod adapter_files;
 mod hang;
+mod quoting;
 mod sightings;
 mod verdict;
 

@@ -1,9 +1,9 @@
-//! Notes what a command has shown beside its verdict. The grounds of a pass are made from this.
+//! Notes what a command has shown beside its verdict. The assurance of a pass is made from this.
 
 use quorate_run_core::plan::Plan;
 
 use super::adapter_files::Reported;
-use super::verdict::shown;
+use super::quoting::shown;
 use crate::findings::{Obstacle, TestFindings};
 use crate::test_output::{self, TestResults};
 

@@ -11,6 +11,7 @@ use quorate_run_core::plan::test_control::TestOrder;
 use quorate_run_core::simulation::{Context, RunResult};
 
 use super::adapter_files::Reported;
+use super::quoting::shown;
 use super::sightings;
 use crate::findings::{Obstacle, TestFindings};
 use crate::test_output::{self, FailedTest, TestResults};
@@ -208,15 +209,6 @@ fn explain(plan: &Plan, what: String, lines: &[String]) -> String {
 
 fn quoted(plan: &Plan, lines: &[String]) -> String {
     lines.iter().map(|line| format!("\n  | {}", shown(plan, line))).collect()
-}
-
-/// A program's line with paths from the test's folder on.
-pub(super) fn shown(plan: &Plan, line: &str) -> String {
-    let folder = plan.shown_directory();
-    match folder.parent() {
-        Some(_) => quote(&line.replace(&format!("{}/", folder.display()), "")),
-        None => quote(line),
-    }
 }
 
 #[test]

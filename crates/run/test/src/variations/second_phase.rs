@@ -14,8 +14,10 @@ use super::start_time::DEPENDS_ON_EXACT_TIME;
 use super::{Draw, Variation, stall_budget};
 use crate::experiments::Experiments;
 use crate::interleaving::{FirstRun, SHORT_BUDGET, long_budget};
-use crate::late_readings::{self, MAX_DELAY_OF_EACH, SECOND, TOLERANCE, set_clock_offset};
-use crate::test_plan::{leaves_out, margin_of};
+use crate::late_readings::{SECOND, TOLERANCE, set_clock_offset};
+use crate::test_plan::{
+    MAX_DELAY_OF_READING, delay_of_late_readings, late_reading_count, leaves_out, margin_of,
+};
 
 const DAY: u64 = 24 * 3600 * SECOND;
 /// Beside stalls, so many readings in a row may each wait for a new millisecond.
@@ -113,8 +115,8 @@ fn longest_row(first: &FirstRun, plan: &Plan, draw: &Draw<'_>) -> Option<LateRea
     if leaves_out(plan, Choice::Stalls) {
         budget = budget.min(SHORT_BUDGET);
     }
-    let left = budget.saturating_sub(late_readings::longest_delay(plan));
-    let count = (left.as_nanos() / MAX_DELAY_OF_EACH.as_nanos()).min(MAX_ALL_LATE);
+    let left = budget.saturating_sub(delay_of_late_readings(plan));
+    let count = (left.as_nanos() / MAX_DELAY_OF_READING.as_nanos()).min(MAX_ALL_LATE);
     let numbers = eligible_readings(first, draw.is_fork);
     if count == 0 || numbers.is_empty() {
         return None;
@@ -176,9 +178,9 @@ fn extent(experiments: &mut Experiments) -> Option<String> {
     Some(match (needs_late_reading, needs_phase) {
         (true, true) if is_periodic => format!("fails when a new second begins {BETWEEN_READINGS}"),
         (true, true) => "depends on the exact reading of the clock".to_owned(),
-        (true, false) if late_readings::count(&plan) > MAX_LATE_READINGS => format!(
+        (true, false) if late_reading_count(&plan) > MAX_LATE_READINGS => format!(
             "breaks if {} readings of the clock in a row each come a millisecond or two late",
-            late_readings::count(&plan)
+            late_reading_count(&plan)
         ),
         (true, false) if fails_with_one_millisecond(experiments)? => {
             format!("fails when a new millisecond begins {BETWEEN_READINGS}")

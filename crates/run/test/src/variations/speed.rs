@@ -5,8 +5,7 @@ use quorate_run_core::plan::{Choice, Plan};
 
 use super::{Draw, Variation, stall_budget};
 use crate::experiments::Experiments;
-use crate::late_readings;
-use crate::test_plan::margin_of;
+use crate::test_plan::{delay_of_late_readings, margin_of};
 
 /// That leaves a billion instructions a second, as on a shared processor of a busy CI machine.
 const SLOWDOWN: u8 = 4;
@@ -26,7 +25,7 @@ impl Variation for Speed {
         // A framework's own start would use up the work that can be slow.
         let is_possible = draw.is_fork || !plan.tests.awaits_first_test;
         let wait = plan.latest_conditions().wait.unwrap_or_default();
-        let other_delays = stall_budget(plan) + wait + late_readings::longest_delay(plan);
+        let other_delays = stall_budget(plan) + wait + delay_of_late_readings(plan);
         let is_slow = is_possible
             && other_delays + MAX_SLOW_WORK * u64::from(SLOWDOWN) < margin_of(plan)
             && draw.seed.0 % interval == interval - 1;

@@ -11,7 +11,7 @@ use quorate_engine::campaign::{Mark, MarkKind, Search};
 use quorate_history::user_text::shell_path;
 
 use super::html::{beginning, escaped, link_to_failure};
-use super::{calls_section, coverage_section, grounds_section, line_chart};
+use super::{assurance_section, calls_section, coverage_section, line_chart};
 
 /// Renders the page. Links to failures are relative to `from`, the page's directory.
 pub(super) fn page(record: &Record, from: &Path) -> String {
@@ -30,7 +30,7 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
         RoundedNanos(total.cpu_ns),
     );
     report.failures.iter().for_each(|finding| failure(&mut text, finding, from));
-    grounds_section::write(&mut text, &record.grounds);
+    assurance_section::write(&mut text, &record.assurance);
     for (scenario, search) in &record.searches {
         calls_section::write(&mut text, scenario, search.calls());
     }

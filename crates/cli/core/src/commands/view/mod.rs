@@ -1,9 +1,9 @@
 //! `quorate view`: draws a history or a simulated run as a page that opens from disk.
 
+mod assurance_section;
 mod calls_section;
 mod campaign_page;
 mod coverage_section;
-mod grounds_section;
 pub(super) mod html;
 mod line_chart;
 pub(super) mod sweep_page;
@@ -130,7 +130,7 @@ pub(crate) fn run(
         let text = match (args.kind, Grid::of_record(&record)) {
             (OutputKind::Lcov, _) => lcov_of(&record, &file)?,
             (_, Some(grid)) => {
-                sweep_page::page(&grid, &record.grounds, &record.report.failures, from)
+                sweep_page::page(&grid, &record.assurance, &record.report.failures, from)
             }
             (_, None) => campaign_page::page(&record, from),
         };

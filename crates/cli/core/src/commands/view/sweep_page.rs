@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate_engine::campaign::{Finding, Grounds};
+use quorate_engine::campaign::{Assurance, Finding};
 use quorate_history::user_text::{printable, shell_path};
 
-use super::grounds_section;
+use super::assurance_section;
 use super::html::{beginning, escaped, link_to_failure};
 use crate::campaign::grid::{Grid, Run, RunResult};
 
@@ -28,7 +28,7 @@ const LEGEND: &str = "<p>Each fault strikes just before its operation, and each 
     A cell is empty if its fault has nothing new to try there.</p>";
 
 /// Renders the page. Links to failures are relative to `from`, the page's directory.
-pub fn page(grid: &Grid, grounds: &Grounds, failures: &[Finding], from: &Path) -> String {
+pub fn page(grid: &Grid, assurance: &Assurance, failures: &[Finding], from: &Path) -> String {
     let mut html = beginning("a sweep", STYLE);
     let _ = write!(html, "<h1><code>{}</code></h1>", text(&grid.command));
     let _ = write!(html, "<p><b>{}</b></p>", text(&grid.verdict));
@@ -38,7 +38,7 @@ pub fn page(grid: &Grid, grounds: &Grounds, failures: &[Finding], from: &Path) -
     for (index, finding) in failures.iter().enumerate() {
         write_failure(&mut html, index + 1, finding, links[index].as_deref());
     }
-    grounds_section::write(&mut html, grounds);
+    assurance_section::write(&mut html, assurance);
     html += "<h2>Points and faults</h2>";
     html += LEGEND;
     write_table(&mut html, grid, &links);

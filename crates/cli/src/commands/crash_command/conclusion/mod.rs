@@ -9,7 +9,7 @@ use quorate_cli_core::campaign::qualified_pass;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{count, plural};
 use quorate_cli_core::output::Paint;
-use quorate_engine::campaign::{Ended, Grounds, Report, Standing};
+use quorate_engine::campaign::{Assurance, Ended, Report, Standing};
 use quorate_history::user_text::{printable, shell_path};
 use quorate_run_crash::{Pair, PairResult, PointFault, Settings, Sweep, SweepFindings};
 use serde_json::{Value, json};
@@ -71,7 +71,7 @@ impl<'a> Conclusion<'a> {
     /// The last line of the summary.
     pub(super) fn verdict_line(&self, paint: Paint) -> String {
         let verdict = match self.exit() {
-            Exit::Success => qualified_pass(self.verdict(), &self.shown_grounds(), paint),
+            Exit::Success => qualified_pass(self.verdict(), &self.shown_assurance(), paint),
             Exit::Violation => paint.bold_red(self.verdict()),
             _ => paint.yellow(self.verdict()),
         };
@@ -90,22 +90,22 @@ impl<'a> Conclusion<'a> {
         }
     }
 
-    /// A failure needs no grounds, and a sweep without runs has none.
-    pub(super) fn shown_grounds(&self) -> Grounds {
+    /// A failure needs no assurance, and a sweep without runs has none.
+    pub(super) fn shown_assurance(&self) -> Assurance {
         let may_pass = self.report.failures.is_empty() && self.report.total().seeds > 0;
-        if may_pass { pass::grounds_of(self) } else { Grounds::default() }
+        if may_pass { pass::assurance_of(self) } else { Assurance::default() }
     }
 
     /// Why the sweep cannot pass, even without a failure.
     fn gap(&self) -> Option<String> {
-        let grounds = self.shown_grounds();
-        let missing = grounds.with(Standing::Missing).next();
+        let assurance = self.shown_assurance();
+        let missing = assurance.with(Standing::Missing).next();
         self.missing_work().or_else(|| missing.map(|it| it.text.clone()))
     }
 
-    /// The gap, if no grounds state it.
+    /// The gap, if the assurance does not state it.
     pub(super) fn warning(&self) -> Option<String> {
-        self.missing_work().filter(|_| self.shown_grounds().is_empty())
+        self.missing_work().filter(|_| self.shown_assurance().is_empty())
     }
 
     /// Why the sweep has not tried all that it should.

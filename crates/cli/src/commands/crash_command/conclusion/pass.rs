@@ -5,33 +5,33 @@ use std::path::Path;
 
 use quorate_cli_core::campaign::grid::RunResult;
 use quorate_cli_core::flag_value_parsers::{count, plural};
+use quorate_engine::campaign::Assurance;
 use quorate_engine::campaign::Condition::{Control, Judged, Work};
-use quorate_engine::campaign::Grounds;
 use quorate_engine::campaign::Standing::{Caveat, Missing, Shown};
 use quorate_run_crash::{Demands, Noticed};
 
 use super::{Conclusion, first_of};
 
-pub(super) fn grounds_of(conclusion: &Conclusion<'_>) -> Grounds {
-    let mut grounds = Grounds::default();
-    add_work(&mut grounds, conclusion);
-    add_judged_runs(&mut grounds, conclusion);
-    add_unseen(&mut grounds, conclusion);
-    add_control(&mut grounds, conclusion);
-    grounds
+pub(super) fn assurance_of(conclusion: &Conclusion<'_>) -> Assurance {
+    let mut assurance = Assurance::default();
+    add_work(&mut assurance, conclusion);
+    add_judged_runs(&mut assurance, conclusion);
+    add_unseen(&mut assurance, conclusion);
+    add_control(&mut assurance, conclusion);
+    assurance
 }
 
-fn add_work(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
+fn add_work(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
     let injected =
         conclusion.injected().map(|(fault, runs)| format!("{} {}", fault.name(), count(runs)));
     let injected = Vec::from_iter(injected).join(", ");
     if !injected.is_empty() {
-        grounds.add(Work, Shown, format!("faults that had an effect: {injected}"));
+        assurance.add(Work, Shown, format!("faults that had an effect: {injected}"));
     }
     if let Some(reason) = conclusion.missing_work() {
-        grounds.add(Work, Missing, reason);
+        assurance.add(Work, Missing, reason);
     } else if injected.is_empty() {
-        grounds.add(
+        assurance.add(
             Work,
             Missing,
             "no fault had any effect on the command: add others to --faults",
@@ -39,7 +39,7 @@ fn add_work(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
     }
     let survey = conclusion.sweep.survey();
     if survey.changed_paths == 0 {
-        grounds.add(
+        assurance.add(
             Work,
             Caveat,
             "in the end the command leaves all files as they were: has it any work to do?",
@@ -47,11 +47,11 @@ fn add_work(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
     } else if survey.changes_only_incidental_files && survey.control.is_none() {
         let text = "the command changes only files that are named like logs, caches or locks; \
                     if they hold data, give --read or --check";
-        grounds.add(Work, Caveat, text);
+        assurance.add(Work, Caveat, text);
     }
 }
 
-fn add_judged_runs(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
+fn add_judged_runs(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
     let findings = &conclusion.findings;
     let survey = conclusion.sweep.survey();
     if let passed @ 1.. = conclusion.pairs_with(RunResult::Passed).count() as u64 {
@@ -69,11 +69,11 @@ fn add_judged_runs(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
                 plural(states, "half-done state")
             ),
         };
-        grounds.add(Judged, Shown, text);
+        assurance.add(Judged, Shown, text);
     }
     if let Some(Demands { old_lines: 0, acknowledgements: 0 }) = survey.demands {
         let text = "the reader shows no old data, and the command prints no key of the new ones, so losing all would pass";
-        grounds.add(Judged, Caveat, text);
+        assurance.add(Judged, Caveat, text);
     }
     let runs = plural(conclusion.pairs_with(RunResult::Unjudged).count() as u64, "run");
     if let Some(files) = first_of(findings.unjudged_files.keys()) {
@@ -86,17 +86,17 @@ fn add_judged_runs(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
                 judge(conclusion)
             ),
         };
-        grounds.add(Judged, Caveat, text);
+        assurance.add(Judged, Caveat, text);
     }
     if let states @ 1.. = findings.refusing_second_runs {
         let text = format!(
             "the command refuses to run again on {}, though no file looks broken; give --read or --check",
             plural(states, "half-done state")
         );
-        grounds.add(Judged, Caveat, text);
+        assurance.add(Judged, Caveat, text);
     }
     if let Some(locks) = first_of(findings.stale_locks.keys()) {
-        grounds.add(
+        assurance.add(
             Judged,
             Caveat,
             format!("after a fault, a stale lock has to be removed by hand: {locks}"),
@@ -105,30 +105,30 @@ fn add_judged_runs(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
 }
 
 /// What the command does, or would do outside of quorate, that no run can judge.
-fn add_unseen(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
+fn add_unseen(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
     let survey = conclusion.sweep.survey();
     if survey.reads_input && has_piped_input() {
         let text = "the command reads its standard input, and yours was dropped: use sh -c 'COMMAND < FILE'";
-        grounds.add(Judged, Caveat, text);
+        assurance.add(Judged, Caveat, text);
     }
     if let Some(programs) = first_of(&survey.killed_programs) {
         let text = format!(
             "what outlives the command is killed, and what it would write later is not tested: {programs}"
         );
-        grounds.add(Judged, Caveat, text);
+        assurance.add(Judged, Caveat, text);
     }
     if let Some(files) = first_of(&survey.mapped_files) {
         let text = format!("no fault is injected between the writes through a mapping to {files}");
-        grounds.add(Judged, Caveat, text);
+        assurance.add(Judged, Caveat, text);
     }
     if survey.holds_back_output {
         let text = "the command prints nothing until its last file operation, so only its end is \
                     acknowledged; if lines wait in a buffer, flush each one";
-        grounds.add(Judged, Caveat, text);
+        assurance.add(Judged, Caveat, text);
     }
 }
 
-fn add_control(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
+fn add_control(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
     let survey = conclusion.sweep.survey();
     let Some(noticed) = survey.control else { return };
     let judge = judge(conclusion);
@@ -144,19 +144,19 @@ fn add_control(grounds: &mut Grounds, conclusion: &Conclusion<'_>) {
             let text = format!(
                 "{judge} has noticed nothing when the command's files were emptied, garbled or removed: {remedy}"
             );
-            return grounds.add(Control, Missing, text);
+            return assurance.add(Control, Missing, text);
         }
     };
     let notices = format!("{judge} notices when the command's files are {destruction}");
     if noticed == Noticed::EmptyFiles || !survey.changes_old_data {
-        grounds.add(Control, Shown, notices);
+        assurance.add(Control, Shown, notices);
     } else if let Some(file) = first_of(conclusion.findings.emptied.values().next()) {
         let text = format!(
             "a fault leaves {file} empty, and {judge} notices nothing even when all files are: have it look for the data"
         );
-        grounds.add(Control, Missing, text);
+        assurance.add(Control, Missing, text);
     } else {
-        grounds.add(Control, Caveat, format!("{notices}, but not when they are empty"));
+        assurance.add(Control, Caveat, format!("{notices}, but not when they are empty"));
     }
 }
 

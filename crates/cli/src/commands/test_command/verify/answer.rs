@@ -1,11 +1,11 @@
 //! What the runs of `--verify` add up to, as text, as JSON and as an exit code.
 
-use quorate_cli_core::campaign::{ground_rows, qualified_pass};
+use quorate_cli_core::campaign::{assurance_rows, qualified_pass};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::Nanos;
-use quorate_engine::campaign::{Found, Grounds};
+use quorate_engine::campaign::{Assurance, Found};
 use quorate_history::user_text::printable;
 use quorate_run_core::Plan;
 use serde::Serialize;
@@ -35,7 +35,7 @@ pub(super) struct Results {
     pub(super) has_unclear_failure: bool,
     pub(super) margins: Option<Margins>,
     /// What the passes do not cover.
-    pub(super) grounds: Grounds,
+    pub(super) assurance: Assurance,
 }
 
 /// The least delays that were seen to break the stored assertion.
@@ -91,7 +91,7 @@ impl Results {
             "better": self.is_better(),
             "margin_before_ns": self.margins.map(|it| it.before.as_nanos()),
             "margin_after_ns": self.margins.map(|it| it.after.as_nanos()),
-            "grounds": self.grounds,
+            "assurance": self.assurance,
             "failure": failure,
         })
     }
@@ -110,7 +110,7 @@ impl Results {
                 "margin   it broke after a delay of {before}, and now after {after}"
             ));
         }
-        let caveats = ground_rows(&self.grounds, ROW_WIDTH, paint).into_iter();
+        let caveats = assurance_rows(&self.assurance, ROW_WIDTH, paint).into_iter();
         lines.extend(caveats.map(|(label, text)| paint.bold(format!("{label:<9}")) + &text));
         if self.is_edited {
             lines.push("warning  the line of that assertion was changed or removed".to_owned());
@@ -124,7 +124,7 @@ impl Results {
         match self.answer() {
             Answer::Gone => format!(
                 "{}: the test passed in {}",
-                qualified_pass("gone", &self.grounds, paint),
+                qualified_pass("gone", &self.assurance, paint),
                 plural(self.passed, "run")
             ),
             Answer::StillThere if self.is_better() => format!(

@@ -28,8 +28,8 @@ use quorate_run_test::{
 
 use self::answer::{Margins, Results};
 use super::args::TestArgs;
+use super::caveats::add_caveats;
 use super::diagnosis_file::Diagnosis;
-use super::grounds::add_caveats;
 use super::single_failure;
 
 /// What still fails is written here, below `--out`, so that it replaces no failure of a campaign.
@@ -159,7 +159,7 @@ fn search(
         }
     }
     results.is_cut_short = !verification.has_tried_cause();
-    add_caveats(&mut results.grounds, verification.findings(), results.passed);
+    add_caveats(&mut results.assurance, verification.findings(), results.passed);
     Ok(results)
 }
 

@@ -110,7 +110,7 @@ fn a_process_id_is_a_lock_under_any_name_and_a_journal_is_none() {
 fn faults_that_leave_the_same_files_share_one_second_run_and_its_result() {
     let folder = require!(project(ATOMIC));
     let [alone, together] = ["kill", "kill,ctrl-c,io-error"].map(|faults| {
-        let text = results(&folder, &["--faults", faults], 0).grounds("judged", "shown");
+        let text = results(&folder, &["--faults", faults], 0).assurance("judged", "shown");
         text.split_once("worked again").map(|(_, states)| states.to_owned())
     });
     // The temporary file is empty or whole. The power loss after its failed sync empties it too.

@@ -1,7 +1,7 @@
 //! What a campaign can show for its pass.
 //!
 //! That nothing has failed is no reason to pass: no test may have run, an error may have gone
-//! unjudged, or the check may be unable to fail. So each front end derives [`Grounds`] from its
+//! unjudged, or the check may be unable to fail. So each front end derives [`Assurance`] from its
 //! [`Findings`](crate::campaign::Findings), and all reports take their verdict from these.
 
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,7 @@ pub enum Standing {
 
 /// One statement about a condition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ground {
+pub struct Claim {
     /// What it is about.
     pub condition: Condition,
     /// How far it supports the pass.
@@ -44,7 +44,7 @@ pub struct Ground {
 /// Ordered by their conditions, and within one as they were added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Grounds(Vec<Ground>);
+pub struct Assurance(Vec<Claim>);
 
 impl Condition {
     /// The label of its lines in a report.
@@ -70,11 +70,11 @@ impl Standing {
     }
 }
 
-impl Grounds {
+impl Assurance {
     /// Adds a statement after the others of its condition.
     pub fn add(&mut self, condition: Condition, standing: Standing, text: impl Into<String>) {
         let position = self.0.partition_point(|it| it.condition <= condition);
-        self.0.insert(position, Ground { condition, standing, text: text.into() });
+        self.0.insert(position, Claim { condition, standing, text: text.into() });
     }
 
     /// Whether the front end has stated nothing.
@@ -84,12 +84,12 @@ impl Grounds {
     }
 
     /// All statements.
-    pub fn all(&self) -> impl Iterator<Item = &Ground> {
+    pub fn all(&self) -> impl Iterator<Item = &Claim> {
         self.0.iter()
     }
 
     /// The statements of one standing.
-    pub fn with(&self, standing: Standing) -> impl Iterator<Item = &Ground> {
+    pub fn with(&self, standing: Standing) -> impl Iterator<Item = &Claim> {
         self.all().filter(move |it| it.standing == standing)
     }
 
@@ -106,12 +106,12 @@ mod tests {
 
     #[test]
     fn the_weakest_statement_decides_and_each_stands_with_its_condition() {
-        let mut grounds = Grounds::default();
-        grounds.add(Condition::Control, Standing::Shown, "a");
-        grounds.add(Condition::Work, Standing::Caveat, "b");
-        assert_eq!(grounds.standing(), Standing::Caveat);
-        grounds.add(Condition::Work, Standing::Missing, "c");
-        assert_eq!(grounds.standing(), Standing::Missing);
-        assert_eq!(Vec::from_iter(grounds.all().map(|it| it.text.as_str())), ["b", "c", "a"]);
+        let mut assurance = Assurance::default();
+        assurance.add(Condition::Control, Standing::Shown, "a");
+        assurance.add(Condition::Work, Standing::Caveat, "b");
+        assert_eq!(assurance.standing(), Standing::Caveat);
+        assurance.add(Condition::Work, Standing::Missing, "c");
+        assert_eq!(assurance.standing(), Standing::Missing);
+        assert_eq!(Vec::from_iter(assurance.all().map(|it| it.text.as_str())), ["b", "c", "a"]);
     }
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 use insta::assert_snapshot;
 use quorate_testing::{need_programs, require};
 
-use super::{assert_ground, grounds};
+use super::{assert_claim, assurance};
 use crate::common::finish;
 use crate::run_programs::folder_with;
 use crate::transcript::outline;
@@ -75,9 +75,9 @@ fn a_panic_fails_the_run_unless_it_is_known_or_follows_a_disk_error() {
     folder.write("cluster.toml", &cluster("exec ./journal exit 0", disk_error));
     let ended = folder.run(&json).expect_code(0);
     assert!(ended.stdout.contains(r#""halt":1"#), "{ended}");
-    assert_ground(&ended, "judged", "shown");
+    assert_claim(&ended, "judged", "shown");
     folder.write("cluster.toml", &cluster("exec ./journal live 0", disk_error));
-    let outlived = grounds(&folder.run(&json).expect_code(0), "judged").concat();
+    let outlived = assurance(&folder.run(&json).expect_code(0), "judged").concat();
     assert!(
         outlived.starts_with("caveat") && outlived.contains("after a disk error"),
         "{outlived}"
@@ -119,7 +119,28 @@ fn the_exceptions_of_other_languages_are_named_and_can_be_set_aside() {
     folder.write("printed", &printed);
     let run = "run cluster.toml --from 1 --seeds 2";
     let verbose = folder.run(&format!("{run} --verbose --format json")).expect_code(0);
-    assert_snapshot!(grounds(&verbose, "judged").concat().replace("; ", "\n"));
+    assert_snapshot!(assurance(&verbose, "judged").concat().replace("; ", "\n"));
     let known = "--known-failure Overdrawn* --known-failure *nil*map";
     assert_snapshot!(outline([folder.run(&format!("{run} {known}")).expect_code(0)]));
+}
+
+#[test]
+fn a_restart_policy_excuses_only_the_panic_of_a_start() {
+    let folder = require!(folder_with(""));
+    folder.write("printed", "thread 'main' panicked at src/main.rs:9:5:\nno database\n");
+    let run = |first_life: &str| {
+        let script = format!(
+            "[ -e /tmp/ran ] || {{ : >/tmp/ran; {first_life}; cat printed; exit 101; }}\n\
+             echo up; exec sleep 999"
+        );
+        folder.write("app", &script);
+        folder.write(
+            "compose.yaml",
+            "services: {app: {command: sh app, restart: always, volumes: [/tmp], x-quorate: {ready: up}}}\n\
+             x-quorate: {length: 2s, faults: {}}",
+        );
+        folder.run("run compose.yaml --from 1 --seeds 1 --no-shrink --format json")
+    };
+    assert_claim(&run("true").expect_code(0), "judged", "caveat");
+    assert_eq!(run("echo up; sleep 1").expect_code(1).json_lines()[0]["violation"], "Panicked");
 }

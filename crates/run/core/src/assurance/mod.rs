@@ -15,7 +15,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
 use quorate_engine::campaign::{
-    CampaignOptions, Condition, Ended, Findings as _, Grounds, Observer, Report, Searches, Standing,
+    Assurance, CampaignOptions, Condition, Ended, Findings as _, Observer, Report, Searches,
+    Standing,
 };
 use quorate_history::Error;
 use serde::Deserialize as _;
@@ -29,7 +30,7 @@ type Statement = (Standing, String);
 
 /// Runs a campaign like [`CampaignOptions::run`], and then each cluster's control, as `quorate run`
 /// does. A report without failures and [shortcomings](Report::shortcomings) is a pass only as far as
-/// the [standing](Grounds::standing) of these grounds says. After a failure there are none.
+/// the [standing](Assurance::standing) of this assurance says. After a failure it is empty.
 ///
 /// # Errors
 /// Like [`CampaignOptions::run`].
@@ -37,7 +38,7 @@ pub fn run_campaign(
     options: &CampaignOptions<Cluster>,
     stop: &AtomicBool,
     observer: Observer<'_, Plan>,
-) -> Result<(Report, Grounds), Error> {
+) -> Result<(Report, Assurance), Error> {
     let all = RefCell::new(BTreeMap::<String, ClusterFindings>::new());
     let add = |name: &str, json: &serde_json::Value| {
         let findings = ClusterFindings::deserialize(json).expect("the run is one of a cluster");
@@ -46,24 +47,24 @@ pub fn run_campaign(
     let mut report = Report::empty(options);
     options.resume_with_findings(&mut report, &Searches::default(), stop, observer, &add)?;
     if !report.failures.is_empty() {
-        return Ok((report, Grounds::default()));
+        return Ok((report, Assurance::default()));
     }
     let mut all = all.into_inner();
     for batch in options.batches.iter().filter(|_| report.ended != Ended::Stopped) {
         let findings = all.entry(batch.scenario.name.clone()).or_default();
         findings.merge(batch.scenario.make_control(report.from, findings));
     }
-    let grounds = grounds_of(&report, &|name| all.get(name).cloned().unwrap_or_default(), true);
-    Ok((report, grounds))
+    let assurance = assurance_of(&report, &|name| all.get(name).cloned().unwrap_or_default(), true);
+    Ok((report, assurance))
 }
 
-/// The grounds of all clusters that have had a run. Without `is_verbose` the lists are cut short.
-pub fn grounds_of(
+/// The assurance of all clusters that have had a run. Without `is_verbose` the lists are cut short.
+pub fn assurance_of(
     report: &Report,
     findings_of: &dyn Fn(&str) -> ClusterFindings,
     is_verbose: bool,
-) -> Grounds {
-    let mut grounds = Grounds::default();
+) -> Assurance {
+    let mut assurance = Assurance::default();
     for scenario in report.scenarios.iter().filter(|it| it.runs.seeds > 0) {
         let findings = findings_of(&scenario.name);
         let prefix = match report.scenarios.len() {
@@ -76,11 +77,11 @@ pub fn grounds_of(
             (Condition::Control, Vec::from_iter(findings.control.as_ref().map(control::statement))),
         ] {
             for (standing, text) in statements {
-                grounds.add(condition, standing, format!("{prefix}{text}"));
+                assurance.add(condition, standing, format!("{prefix}{text}"));
             }
         }
     }
-    grounds
+    assurance
 }
 
 /// The entries with the largest counts first.

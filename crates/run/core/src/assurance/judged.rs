@@ -17,7 +17,7 @@ const MIN_ERRORS_UNDER_FAULTS: u64 = 5;
 /// What the errors of a shape say about the campaign.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Errors {
-    OnlyErrors,
+    NeverSucceeded,
     Unexplained,
     Expected,
 }
@@ -40,7 +40,7 @@ pub(super) fn statements(findings: &ClusterFindings, is_verbose: bool) -> Vec<St
     }
     for (kind, entries) in shapes {
         let (standing, heading) = match kind {
-            Errors::OnlyErrors => (Standing::Caveat, "never succeeded"),
+            Errors::NeverSucceeded => (Standing::Caveat, "never succeeded"),
             Errors::Unexplained => (Standing::Caveat, "errors without any fault"),
             Errors::Expected => (Standing::Shown, "expected errors"),
         };
@@ -60,7 +60,7 @@ impl Errors {
         if under_faults == 0 && others == 0 {
             None
         } else if counts.successes == 0 && (others > 0 || under_faults >= MIN_ERRORS_UNDER_FAULTS) {
-            Some(Errors::OnlyErrors)
+            Some(Errors::NeverSucceeded)
         } else if counts.has_server_error || others > counts.successes {
             Some(Errors::Unexplained)
         } else {

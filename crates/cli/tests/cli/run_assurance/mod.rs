@@ -32,9 +32,9 @@ fn add_http_scripts(folder: &Workdir) {
 }
 
 /// The statements of a campaign with `--format json` about a condition, each after its standing.
-fn grounds(run: &Run, condition: &str) -> Vec<String> {
+fn assurance(run: &Run, condition: &str) -> Vec<String> {
     let summary = run.json_lines().pop().expect("there is a summary");
-    let all = summary["grounds"].as_array().into_iter().flatten();
+    let all = summary["assurance"].as_array().into_iter().flatten();
     let text = |value: &serde_json::Value| value.as_str().expect("it is a string").to_owned();
     all.filter(|it| it["condition"] == condition)
         .map(|it| format!("{}: {}", text(&it["standing"]), text(&it["text"])))
@@ -42,7 +42,7 @@ fn grounds(run: &Run, condition: &str) -> Vec<String> {
 }
 
 #[track_caller]
-fn assert_ground(run: &Run, condition: &str, beginning: &str) {
-    let found = grounds(run, condition);
+fn assert_claim(run: &Run, condition: &str, beginning: &str) {
+    let found = assurance(run, condition);
     assert!(found.iter().any(|it| it.starts_with(beginning)), "{found:#?}\n{run}");
 }

@@ -1,22 +1,22 @@
-//! The grounds of a pass that follow from what the runs have seen, in a campaign and in `--verify`.
+//! The assurance of a pass that follows from what the runs have seen, in a campaign and in `--verify`.
 
 use quorate_cli_core::flag_value_parsers::{count, plural};
-use quorate_engine::campaign::{Condition, Grounds, Standing};
+use quorate_engine::campaign::{Assurance, Condition, Standing};
 use quorate_run_test::{TestFindings, Uncaught};
 
 /// With these a pass still fits on a screen.
 const MAX_LISTED_EXCEPTIONS: usize = 3;
 
 /// Adds what the verdicts of so many `runs` do not cover.
-pub(super) fn add_caveats(grounds: &mut Grounds, findings: &TestFindings, runs: u64) {
+pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, runs: u64) {
     for framework in &findings.unadapted_frameworks {
         let text = format!(
             "no adapter has attached to {framework}, so the order of its tests did not vary, and a \
              retry may have hidden a failure: see docs/limits/tests.md"
         );
-        grounds.add(Condition::Work, Standing::Caveat, text);
+        assurance.add(Condition::Work, Standing::Caveat, text);
     }
-    let mut warn = |text: String| grounds.add(Condition::Judged, Standing::Caveat, text);
+    let mut warn = |text: String| assurance.add(Condition::Judged, Standing::Caveat, text);
     let share = |part: u64| format!("{} of {}", count(part), plural(runs, "run"));
     // One that all runs have is the likeliest to be meant.
     let mut uncaught = Vec::from_iter(findings.uncaught.values());

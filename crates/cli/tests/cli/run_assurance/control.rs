@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use quorate_testing::{NotRun, need_programs, require};
 
-use super::{add_http_scripts, assert_ground, grounds};
+use super::{add_http_scripts, assert_claim, assurance};
 use crate::common::Workdir;
 use crate::run_programs::folder_with;
 use crate::transcript::outline;
@@ -72,8 +72,8 @@ fn the_control_is_no_run_and_survives_shards_merges_and_resuming() {
         ("--merge a b", 4),
     ] {
         let run = folder.run(&format!("run {args} --format json")).expect_code(3);
-        assert_eq!(grounds(&run, "control").len(), 1, "{run}");
-        assert_ground(&run, "control", "missing: the check noticed nothing");
+        assert_eq!(assurance(&run, "control").len(), 1, "{run}");
+        assert_claim(&run, "control", "missing: the check noticed nothing");
         let summary = run.json_lines().pop().unwrap();
         assert_eq!([&summary["seeds"], &summary["failures"]], [runs, 0]);
     }
@@ -83,14 +83,14 @@ fn the_control_is_no_run_and_survives_shards_merges_and_resuming() {
 fn without_data_on_a_disk_there_is_no_alarm() {
     let in_memory = checked_by("true", "control = 'error'").replace("pl {data}/notes", "pl /tmp");
     let run = require!(folder(&in_memory)).run(RUN).expect_code(0);
-    assert_ground(&run, "control", "shown: not needed");
+    assert_claim(&run, "control", "shown: not needed");
 }
 
 #[test]
 fn nodes_that_do_not_start_without_their_data_leave_the_check_untried() {
     let command = "[ ! -e /tmp/ran ] && touch /tmp/ran && exec perl";
     let run = require!(folder(&checked_by(HAS, "").replace("exec perl", command))).run(RUN);
-    assert_ground(&run.expect_code(0), "control", "caveat: the check is untried");
+    assert_claim(&run.expect_code(0), "control", "caveat: the check is untried");
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn each_kind_of_workload_gets_its_chance_to_notice() {
     let folder = require!(folder(""));
     let control = |clients: &str| {
         folder.write("cluster.toml", &cluster("", clients));
-        grounds(&folder.run(RUN).expect_code(0), "control").concat()
+        assurance(&folder.run(RUN).expect_code(0), "control").concat()
     };
     // It checks once it is told to finish.
     let at_finish = control(&format!("command = '{PUT}; read finish; sleep 1; {HAS}'"));
@@ -131,9 +131,9 @@ fn a_history_notices_the_loss_unless_its_client_answers_from_its_own_memory() {
     let folder = require!(folder(&cluster("", clients)));
     folder.write("client", &client(r#"[ "$(bash get notes 80 /has/$value)" != 404 ] || value="#));
     let noticed = "shown: with the nodes' data destroyed, a run fails (linearizability)";
-    assert_ground(&folder.run(RUN).expect_code(0), "control", noticed);
+    assert_claim(&folder.run(RUN).expect_code(0), "control", noticed);
     folder.write("client", &client(":"));
-    assert_ground(&folder.run(RUN).expect_code(0), "control", MISSED);
+    assert_claim(&folder.run(RUN).expect_code(0), "control", MISSED);
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn services_get_new_volumes_and_their_jobs_run_again() {
     let run = "run compose.yaml --from 1 --seeds 1 --format json";
     folder.write("compose.yaml", &compose(&HAS.replace('$', "$$")));
     let noticed = "shown: with the nodes' data destroyed, a run fails (CheckFailed)";
-    assert_ground(&folder.run(run).expect_code(0), "control", noticed);
+    assert_claim(&folder.run(run).expect_code(0), "control", noticed);
     folder.write("compose.yaml", &compose("true"));
-    assert_ground(&folder.run(run).expect_code(0), "control", MISSED);
+    assert_claim(&folder.run(run).expect_code(0), "control", MISSED);
 }

@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use quorate_testing::{NotRun, need_programs, require};
 
-use super::{add_http_scripts, assert_ground, grounds};
+use super::{add_http_scripts, assert_claim, assurance};
 use crate::common::Workdir;
 use crate::run_programs::folder_with;
 
@@ -39,11 +39,11 @@ fn a_workload_that_never_succeeds_is_undecided() {
     .map(|requests| Ok::<_, NotRun>(folder_asking(requests, "")?.run(RUN).expect_code(3)));
     let [wrong_path, others @ ..] = runs;
     let wrong_path = require!(wrong_path);
-    assert_ground(&wrong_path, "work", "missing: the workload made 2 requests, and none succeeded");
+    assert_claim(&wrong_path, "work", "missing: the workload made 2 requests, and none succeeded");
     let never = "caveat: never succeeded: GET /books/* (a client → shelf) got 401 ×1, 404 ×1";
-    assert_eq!(grounds(&wrong_path, "judged"), [never]);
+    assert_eq!(assurance(&wrong_path, "judged"), [never]);
     for run in others {
-        let work = grounds(&require!(run), "work").concat();
+        let work = assurance(&require!(run), "work").concat();
         assert!(work.starts_with("missing") && work.contains("to connect"), "{work}");
     }
 }
@@ -55,7 +55,7 @@ fn errors_are_told_apart_by_what_explains_them() {
     let mut shown = Vec::new();
     for faults in ["", "[faults.clock_jump]\ncount = 1"] {
         let run = require!(folder_asking(&requests, faults)).run(RUN).expect_code(0);
-        shown.extend([grounds(&run, "work"), grounds(&run, "judged")].concat());
+        shown.extend([assurance(&run, "work"), assurance(&run, "judged")].concat());
         shown.push(String::new());
     }
     assert_snapshot!(shown.join("\n"));
@@ -66,7 +66,7 @@ fn the_counts_are_the_same_with_any_jobs_and_add_up_over_shards() {
     let folder = require!(folder_asking(r#""shelf 80 /books/200" "shelf 80 /loans/404""#, ""));
     let counts = |args: &str| {
         let run = folder.run(&format!("run {args} --format json")).expect_code(0);
-        [grounds(&run, "work"), grounds(&run, "judged")].concat()
+        [assurance(&run, "work"), assurance(&run, "judged")].concat()
     };
     let campaign = "cluster.toml --from 1 --seeds 4";
     let whole = counts(&format!("{campaign} --jobs 1"));
@@ -81,7 +81,7 @@ fn the_counts_are_the_same_with_any_jobs_and_add_up_over_shards() {
 fn faults_that_have_no_effect_leave_a_warning() {
     let faults = "[faults.sync_error]\ncount = 1";
     let run = require!(folder_asking(r#""shelf 80 /200""#, faults)).run(RUN).expect_code(0);
-    assert_ground(&run, "work", "caveat: none of the faults took effect");
+    assert_claim(&run, "work", "caveat: none of the faults took effect");
 }
 
 /// `front` fails if `back` does not answer with success. The new `back` may lack the path, or fail.
@@ -107,7 +107,7 @@ fn an_upgrade_may_not_break_a_request_but_may_restart_what_it_needs() {
     let folder = require!(folder_with(&UPGRADE.replace("STATUS", "200")));
     add_http_scripts(&folder);
     let sound = folder.run(RUN).expect_code(0);
-    assert_ground(&sound, "judged", "shown: expected errors: GET /cart (a client → front) got 502");
+    assert_claim(&sound, "judged", "shown: expected errors: GET /cart (a client → front) got 502");
 
     let run = "run cluster.toml --from 1 --seeds 1 --no-shrink";
     for (status, headline) in [

@@ -1,12 +1,17 @@
 //! Finds an SMT solver, and lets it decide an obligation.
 
-use std::io::{self, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::process::{Command, Stdio};
+use std::sync::mpsc;
+use std::thread;
 use std::time::Duration;
 
 use clap::ValueEnum;
 use quorate_history::Error;
 use quorate_proof::{Counterexample, Obligation};
+
+/// How long a solver may outlast its own limit. z3 4.8 can deadlock in its timer, and then never ends.
+const GRACE: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Solver {
@@ -100,7 +105,8 @@ impl Solver {
             let what = format!("{} has failed: {problem}", self.name());
             Error::with_remedy(what, "install it again, or choose the other one with --solver")
         };
-        let output = exchange(&mut command, script).map_err(|error| failed(&error))?;
+        let output = exchange(&mut command, script, limit.saturating_add(GRACE));
+        let output = output.map_err(|error| failed(&error))?;
         // It may go on to complain that it has no values to print.
         match output.lines().next() {
             Some("sat" | "unsat" | "unknown" | "timeout") => Ok(output),
@@ -109,10 +115,38 @@ impl Solver {
     }
 }
 
-fn exchange(command: &mut Command, input: &str) -> io::Result<String> {
+/// Kills a solver that has not ended in time. Unless it has answered by then, that is a timeout.
+fn exchange(command: &mut Command, input: &str, limit: Duration) -> io::Result<String> {
     let command = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut child = command.spawn()?;
-    // A solver that stops reading says why in its output.
-    let _ = child.stdin.take().expect("it is piped").write_all(input.as_bytes());
-    Ok(String::from_utf8_lossy(&child.wait_with_output()?.stdout).into_owned())
+    let mut stdin = child.stdin.take().expect("it is piped");
+    let mut stdout = child.stdout.take().expect("it is piped");
+    let (sender, receiver) = mpsc::channel();
+    let (output, is_late) = thread::scope(|scope| {
+        scope.spawn(move || {
+            // A solver that stops reading says why in its output.
+            let _ = stdin.write_all(input.as_bytes());
+            drop(stdin);
+            let mut bytes = Vec::new();
+            let _ = sender.send(stdout.read_to_end(&mut bytes).map(|_| bytes));
+        });
+        match receiver.recv_timeout(limit) {
+            Ok(output) => (output, false),
+            Err(_) => (child.kill().and_then(|()| receiver.recv().expect("it sends")), true),
+        }
+    });
+    child.wait()?;
+    let output = String::from_utf8_lossy(&output?).into_owned();
+    Ok(if is_late && output.is_empty() { "timeout".to_owned() } else { output })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_solver_that_ignores_its_limit_times_out() {
+        let output = exchange(Command::new("sleep").arg("1000"), "", Duration::from_millis(10));
+        assert_eq!(output.unwrap(), "timeout");
+    }
 }

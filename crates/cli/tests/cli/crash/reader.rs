@@ -108,3 +108,14 @@ fn a_command_that_prints_other_lines_on_a_terminal_gets_none() {
     let check = r#"test -s data && test "$QUORATE_OUTPUT" != fancy"#;
     results(&require!(project(script)), &["--faults", "kill", "--check", check], 0);
 }
+
+#[test]
+fn the_reader_gets_no_terminal_even_if_the_command_does() {
+    require!(need_programs(&["perl"]));
+    // The first line comes early only on a terminal, and the old line is gone for a moment.
+    let store = r#"print "begun\n"; open F, ">data"; syswrite F, "old\nnew\n""#;
+    let folder = require!(project(&format!("exec perl -e '{store}'")));
+    folder.write("data", "old\n");
+    let reader = "if test -t 1; then echo coloured; else cat data; fi";
+    results(&folder, &["--faults", "kill", "--read", reader], 1);
+}

@@ -47,7 +47,9 @@ impl Reading {
     /// `after` is how the reader has ended after the undisturbed command.
     pub(crate) fn new(line: &str, reference: &Reference, after: &Ending) -> Reading {
         let words = shell_command(line);
-        let before = reference.try_once(&Experiment::of(words.clone())).map(|run| run.end.ending);
+        // As an experiment's first command the reader might get a terminal, and print otherwise.
+        let alone = Experiment { later: vec![words.clone()], ..Experiment::of(shell_command(":")) };
+        let before = reference.try_once(&alone).and_then(|mut run| run.later.pop());
         let variation = Experiment { later: vec![words.clone()], ..reference.variation() };
         let varied = reference.try_once(&variation).and_then(|mut run| run.later.pop());
         let varied = varied.filter(Ending::is_success);

@@ -31,8 +31,17 @@ pub(super) struct UpgradeErrors {
     before: BTreeMap<(NodeId, Arc<str>), Record>,
     /// The services that have been out of service, each with whether it has answered a node since.
     restarted: BTreeMap<NodeId, bool>,
+    /// How often those services have answered a node.
+    answers_of_restarted: u64,
     /// The errors since the last success, by the callee's machine and the shape.
-    errors_in_a_row: BTreeMap<(NodeId, Arc<str>), u32>,
+    errors_in_a_row: BTreeMap<(NodeId, Arc<str>), Errors>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Errors {
+    count: u32,
+    /// [`UpgradeErrors::answers_of_restarted`] at the last of them.
+    answers: u64,
 }
 
 /// How a shape has fared before the upgrade.
@@ -69,6 +78,7 @@ impl UpgradeErrors {
         {
             let mut own = cx.plan.node_ids().filter(|id| cx.service_of(*id) == route.callee);
             *has_answered = !own.any(|id| nodes.is_out_of_service(id));
+            self.answers_of_restarted += 1;
         }
         let CallEventKind::Reply(Reply { shape, status }) = &event.kind else { return Ok(()) };
         let of_service = (route.callee, Arc::clone(shape));
@@ -86,8 +96,11 @@ impl UpgradeErrors {
                     && let Some(allowed) = self.allowed_errors(route.callee)
                 {
                     let errors = self.errors_in_a_row.entry(of_machine).or_default();
-                    *errors += 1;
-                    if *errors > allowed {
+                    // A proxy refuses by itself until several of its health checks have passed.
+                    let has_asked = errors.answers != self.answers_of_restarted;
+                    errors.count += u32::from(has_asked || allowed == 0);
+                    errors.answers = self.answers_of_restarted;
+                    if errors.count > allowed {
                         return cx.fail_unless_known(failure(cx, event, shape, code));
                     }
                 }

@@ -157,7 +157,7 @@ fn cluster_of(
     // The old version is what is deployed, and today's source is that of the new one.
     let tags = if next.is_some() { TagPolicy::Reuse } else { TagPolicy::Replace };
     let finder = images.finder(&directory, &file.images).map_err(locate)?.with_tag_policy(tags);
-    let services = Services::find(project, &finder, &directory)?;
+    let mut services = Services::find(project, &finder, &directory)?;
     description.find_images(&finder, &directory).map_err(locate)?;
     add_containers(&mut description, &services)?;
     let mut warnings = project.warnings.clone();
@@ -166,6 +166,9 @@ fn cluster_of(
         let finder = images.finder(&directory, &next.image_paths(&file)).map_err(locate)?;
         let finder = finder.with_tag_policy(TagPolicy::Keep);
         let mut new = Services::find(next.project, &finder, &directory)?;
+        if let Some(name) = &service_of_clients {
+            upgraded_images::use_new_build(name, &mut services, &new);
+        }
         warnings.extend(upgraded_images::compare(&services, &mut new)?);
         next.add_to(&mut description, &new)?;
         description.upgrade_strategy = next.strategy(project, &file);

@@ -49,6 +49,17 @@ pub(super) fn compare(old: &Services<'_>, new: &mut Services<'_>) -> Result<Vec<
     Ok(warnings.into_iter().flatten().collect())
 }
 
+/// Gives a service of the old file the image that the new one builds in the same way. A workload is no
+/// release, so an image of it that is present is only out of date.
+pub(super) fn use_new_build(name: &str, old: &mut Services<'_>, new: &Services<'_>) {
+    if let Some((before, after)) = old.specs.get_mut(name).zip(new.specs.get(name))
+        && before.service.build.is_some()
+        && before.service.build == after.service.build
+    {
+        before.image.clone_from(&after.image);
+    }
+}
+
 fn is_built_from_new_source(service: &Service, old: &Services<'_>, new: &Services<'_>) -> bool {
     let Some(build) = &service.build else { return false };
     let mut builds = new.project.services.iter().flat_map(|it| &it.build);

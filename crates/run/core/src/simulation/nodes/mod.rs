@@ -27,7 +27,7 @@ use super::clients::Clients;
 use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
 use crate::failures::early_exit::{EarlyExit, Symptom};
-use crate::plan::{Kill, NodePlan, NodeProgram, Plan};
+use crate::plan::{Kill, NodePlan, NodeProgram, Plan, Strategy};
 
 /// How long a service manager waits before it starts a node again whose disk has failed.
 const RESTART_DELAY: Nanos = Nanos::from_millis(500);
@@ -319,6 +319,10 @@ impl Nodes {
         };
         cx.trace_step(id, kind, |step| step.error = Some(error));
         if node.is_stopping {
+            if cx.plan.strategy() == Some(Strategy::Recreate) {
+                // Its database may have stopped first.
+                cx.checks.uncaught.excuse_failed_start(id, now);
+            }
             return Ok(if is_last { ProgramEnd::NodeStopped } else { ProgramEnd::Expected });
         } else if is_excused {
             cx.checks.uncaught.excuse_end(id, now);

@@ -174,7 +174,8 @@ while (<STDIN>) {
 
 #[test]
 fn a_report_without_room_keeps_the_reason_of_its_verdict() {
-    require!(quorate_testing::need_programs(&["perl"]));
+    let module = Command::new("perl").args(["-MJSON::PP", "-e1"]).output();
+    require!(need("Perl with JSON::PP", module.is_ok_and(|it| it.status.success())));
     // Its faults and its errors take the lines of the report.
     let folder = require!(folder_with(
         "length = '1s'\nsettle = '0s'\n[faults.clock_jump]\ncount = 7\n\

@@ -72,7 +72,6 @@ pub use quorate_coverage::{BranchPoint, Coverage, Feature, FeatureKind, MAX_VALU
 pub use quorate_coverage::{
     FileCoverage, LineHits, PointClass, PointName, SourceCoverage, SourceFile,
 };
-#[doc(hidden)]
 pub use report::assurance::{Assurance, Claim, Condition, Standing};
 pub use report::merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use report::resume_file::{Plan, Record, RecordError};

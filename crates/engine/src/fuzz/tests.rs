@@ -297,7 +297,7 @@ fn an_invalid_history_is_explained_as_the_command_explains_its_file() {
     assert_snapshot!(report, @r#"
     seed 1 fails, with 0 of its 3 faults: a read of key x gave 7, which nobody had written
       expected: the clients' history is one that a single, correct store may give (linearizability)
-      in scenario fuzz::tests::an_invalid_history_is_explained_as_the_command_explains_its_file, seed 1, at 3.000 s, step 63
+      in scenario fuzz::tests::an_invalid_history_is_explained_as_the_command_explains_its_file, seed 1, judged at 3.000 s, step 63
       client 1 read 7 from "x", but it can only have been null: nobody had begun to write 7 by then
 
     Shrunk in 2 runs: it still fails with no faults.
@@ -339,7 +339,7 @@ fn a_seed_is_judged_and_explained_at_the_chosen_level() {
     assert_snapshot!(report, @"
     seed 1 fails, with 0 of its 3 faults: two transactions each missed a write of the other (G2-item)
       expected: the clients' history is one that a single, correct store may give (serializable)
-      in scenario fuzz::tests::a_seed_is_judged_and_explained_at_the_chosen_level, seed 1, at 3.000 s, step 63
+      in scenario fuzz::tests::a_seed_is_judged_and_explained_at_the_chosen_level, seed 1, judged at 3.000 s, step 63
       G2-item: Each of T1 and T2 has to come before the other
 
     Shrunk in 2 runs: it still fails with no faults.

@@ -9,7 +9,7 @@ use libtest_mimic::Trial;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_engine::campaign::{Shrunk, shrink_schedule};
 use quorate_engine::{Nanos, Seed};
-use quorate_run_core::{Access, Cluster, Plan, WAKE_UP, search_variants};
+use quorate_run_core::{Access, CLOCK_READING, Cluster, Plan, WAKE_UP, search_variants};
 use quorate_run_test::{Settings, Switch, deciding_switches, prepare};
 use quorate_testing::{need_programs, require};
 
@@ -115,7 +115,9 @@ fn interleaving_with_a_timeout_keeps_a_stall_of_just_that_length() {
 fn interleaving_with_a_late_wake_up_stalls_after_the_sleep() {
     let shrunk = find_and_shrink(&[&PROGRAM, "oversleep"]);
     let switches = deciding_switches(&shrunk.schedule);
-    assert_eq!(switches[0].waiting.system_call.as_deref(), Some(WAKE_UP), "{switches:?}");
+    // The program reads the clock as it wakes, so a stall at either place does the same.
+    let place = switches[0].waiting.system_call.as_deref();
+    assert!(matches!(place, Some(WAKE_UP | CLOCK_READING)), "{switches:?}");
     assert_replays_from_its_file(&shrunk);
 }
 

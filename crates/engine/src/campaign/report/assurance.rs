@@ -2,7 +2,7 @@
 //!
 //! That nothing has failed is no reason to pass: no test may have run, an error may have gone
 //! unjudged, or the check may be unable to fail. So each front end derives [`Assurance`] from its
-//! [`Findings`](crate::campaign::Findings), and all reports take their verdict from these.
+//! findings, and all reports take their verdict from that.
 
 use serde::{Deserialize, Serialize};
 

@@ -105,13 +105,14 @@ impl DiskReads {
         waits == Some(true)
     }
 
-    /// Whether applying entries, or a follower, waits for a read.
+    /// Whether applying entries, loading a peer's snapshot, or a follower waits for a read.
     pub(crate) fn is_blocking(&self) -> bool {
         let blocks = self.with(|all| {
             let mut chunks = all.batches.range(Reader::FIRST_CHUNK..=Reader::LAST_CHUNK);
             chunks.any(|(_, batch)| batch.is_awaited)
         });
-        blocks == Some(true) || self.is_waiting(Reader::Apply)
+        let own = [Reader::Apply, Reader::Load, Reader::Replace];
+        blocks == Some(true) || own.into_iter().any(|reader| self.is_waiting(reader))
     }
 
     /// Lets a reader try again before its reads are done, in case it no longer needs them.

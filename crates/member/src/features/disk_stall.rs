@@ -101,7 +101,8 @@ impl DiskStall {
 
     /// Follows the disk and the followers after a step.
     pub(crate) fn update(&mut self, core: &Core, snapshots: &Snapshots) {
-        self.needs_store = snapshots.is_replacement_blocked(core);
+        self.needs_store =
+            snapshots.is_replacement_blocked(core) || snapshots.is_installation_blocked(core);
         let is_blocked = self.needs_store || core.is_blocked_by_disk();
         let timeout = core.config.election_timeout_ns;
         let limit = (2 * self.slowest_recently())

@@ -68,8 +68,10 @@ impl Member {
             Reader::Client(token) => self.continue_after_reads(token, disk),
             Reader::Driver(_) => {}
             Reader::Watches(position) => self.watches.resume(position, core, actions, disk),
-            Reader::Hash | Reader::Merge | Reader::Load | Reader::Replace => {
-                actions.continue_work()
+            Reader::Hash | Reader::Merge => actions.continue_work(),
+            Reader::Load | Reader::Replace => {
+                self.disk_stall.note_progress();
+                actions.continue_work();
             }
             Reader::Chunk(to) => {
                 self.disk_stall.note_progress();

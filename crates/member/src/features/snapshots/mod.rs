@@ -89,6 +89,13 @@ impl Snapshots {
         self.being_written.is_some() || self.being_installed.is_some()
     }
 
+    /// Whether a peer's snapshot, without which the member applies nothing, waits for the store's
+    /// queue.
+    pub(crate) fn is_installation_blocked(&self, core: &Core) -> bool {
+        let is_fetched = self.being_written.as_ref().is_some_and(|it| it.is_fetched);
+        (is_fetched || self.being_installed.is_some()) && core.consensus.journal.is_writing_store()
+    }
+
     /// Takes a snapshot if enough was applied since the last one.
     pub(crate) fn take_if_due(&mut self, core: &mut Core, actions: &mut Actions) {
         let (raft, journal) = (&core.consensus.raft, &core.consensus.journal);

@@ -53,7 +53,9 @@ impl DiskWaits {
     /// The beginning of the longest wait that can be a reason to hand over.
     pub(super) fn since(&self, now: Instant) -> Instant {
         let writes = self.log.iter().chain(&self.store).map(|(_, since)| *since);
-        let may_block = |reader: &Reader| matches!(reader, Reader::Apply | Reader::Chunk(_));
+        let may_block = |reader: &Reader| {
+            matches!(reader, Reader::Apply | Reader::Chunk(_) | Reader::Load | Reader::Replace)
+        };
         let reads = self.reads.iter().filter(|(reader, _)| may_block(reader));
         writes.chain(reads.map(|(_, since)| *since)).fold(now, Instant::min)
     }

@@ -254,11 +254,7 @@ pub fn run_with<S: Subject + 'static>(
 ) -> Result<Exit, Error> {
     let Extras { repeated, show, pool, pairs, lcov_file, cluster, findings, assurance, .. } =
         extras;
-    // A failure needs no assurance, and its report needs the screen.
-    let assurance = &|report: &Report| {
-        let may_pass = report.failures.is_empty() && report.total().seeds > 0;
-        if may_pass { assurance(report) } else { Assurance::default() }
-    };
+    let assurance = &|report: &Report| report.assurance(|| assurance(report));
     let command = reporter.map_or(S::Schedule::SUBJECT, |it| it.command());
     let merged_by = (!args.merge.is_empty()).then_some(command);
     let detail = Detail { is_verbose: args.verbose, pairs, cluster, merged_by, assurance };

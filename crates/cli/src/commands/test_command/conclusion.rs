@@ -71,14 +71,15 @@ impl<'a> Conclusion<'a> {
         }
     }
 
-    /// There are none after a failure, or without a run. The framework's own assertions are the
-    /// judge, so there is no check of the user's that would need a control.
     pub(super) fn assurance(&self) -> Assurance {
+        self.report.assurance(|| self.assurance_of_runs())
+    }
+
+    /// The framework's own assertions are the judge, so there is no check of the user's that would
+    /// need a control.
+    fn assurance_of_runs(&self) -> Assurance {
         let mut assurance = Assurance::default();
         let runs = self.report.total().seeds;
-        if runs == 0 || !self.report.failures.is_empty() {
-            return assurance;
-        }
         let findings = self.findings.total();
         let is_adapted = findings.adapted_runs > 0;
         if let Some(text) = self.tests_text() {

@@ -14,6 +14,7 @@ use quorate_judge::text::{count, plural};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use self::assurance::Assurance;
 use self::run_tally::nanos;
 use super::seeds::seed_queue::Task;
 use super::subject::Subject;
@@ -344,6 +345,13 @@ impl Report {
     /// [no answer](NO_ANSWER) or [no verdict](UNDECIDED).
     pub fn proves_nothing(&self) -> bool {
         self.total().seeds == 0 || self.scenarios.iter().any(ScenarioReport::proves_nothing)
+    }
+
+    /// What `derive` makes of these runs. A failure needs no assurance, and without a run there is none.
+    #[doc(hidden)]
+    pub fn assurance(&self, derive: impl FnOnce() -> Assurance) -> Assurance {
+        let may_pass = self.failures.is_empty() && self.total().seeds > 0;
+        if may_pass { derive() } else { Assurance::default() }
     }
 
     /// What the runs did, in two lines, and a warning for each way in which they tested too little.

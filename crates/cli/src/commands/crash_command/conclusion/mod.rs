@@ -90,10 +90,8 @@ impl<'a> Conclusion<'a> {
         }
     }
 
-    /// A failure needs no assurance, and a sweep without runs has none.
     pub(super) fn shown_assurance(&self) -> Assurance {
-        let may_pass = self.report.failures.is_empty() && self.report.total().seeds > 0;
-        if may_pass { pass::assurance_of(self) } else { Assurance::default() }
+        self.report.assurance(|| pass::assurance_of(self))
     }
 
     /// Why the sweep cannot pass, even without a failure.

@@ -24,6 +24,8 @@ pub mod quantity;
 #[cfg(feature = "file-schemas")]
 mod quantity_schemas;
 pub mod service;
+#[doc(hidden)]
+pub mod upgrade;
 pub mod workload;
 
 pub use quorate_base::{Cancellation, files, stopwatch};

@@ -2,12 +2,10 @@
 
 use quorate_engine::ProgramCount;
 use quorate_engine::campaign::{ScenarioReport, Shortcoming, Tally};
+use quorate_engine::upgrade::Strategy;
 use serde_json::{Value, json};
 
 use crate::flag_value_parsers::{count, plural};
-
-/// The counter of the runs with that strategy. Those of 0.6.0 lack it, and were all rolling.
-const UPGRADE_BY_RECREATE: &str = "upgrade_by_recreate";
 
 /// Each is a number of runs.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +23,7 @@ impl UpgradeCounts {
         let runs_with = |counter: ProgramCount| runs.runs_with.get(counter.name()).copied();
         Some(UpgradeCounts {
             planned: runs_with(ProgramCount::UpgradePlanned)?,
-            by_recreate: runs.runs_with.get(UPGRADE_BY_RECREATE).copied().unwrap_or(0),
+            by_recreate: runs_with(ProgramCount::UpgradeByRecreate).unwrap_or(0),
             completed: runs_with(ProgramCount::UpgradeDone).unwrap_or(0),
             interrupted: runs_with(ProgramCount::UpgradeInterrupted).unwrap_or(0),
             rolled_back: runs_with(ProgramCount::RollbackDone).unwrap_or(0),
@@ -46,12 +44,13 @@ impl UpgradeCounts {
     }
 
     /// Its name, and what that means.
-    fn strategy(self) -> (&'static str, &'static str) {
-        match self.by_recreate {
-            0 => ("rolling", "one node at a time"),
-            runs if runs == self.planned => ("recreate", "as `docker compose up` does it"),
-            _ => ("mixed", "recreate in some clusters, and rolling in others"),
-        }
+    fn strategy(self) -> (String, &'static str) {
+        let strategy = match self.by_recreate {
+            0 => Strategy::Rolling,
+            runs if runs == self.planned => Strategy::Recreate,
+            _ => return ("mixed".to_owned(), "recreate in some clusters, and rolling in others"),
+        };
+        (strategy.to_string(), strategy.meaning())
     }
 
     pub(crate) fn to_json(self) -> Value {

@@ -143,6 +143,8 @@ counts! {
     UpgradeInterrupted => "upgrade_interrupted",
     /// A rollback was completed.
     RollbackDone => "rollback_done",
+    /// The run's upgrade recreates its nodes. Those of 0.6.0 were all rolling.
+    UpgradeByRecreate => "upgrade_by_recreate",
 }
 
 impl Count {

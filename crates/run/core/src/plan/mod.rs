@@ -54,9 +54,9 @@ use self::start_fault::{InterruptStart, StartFault};
 use self::test_control::TestControl;
 pub use self::triggers::FaultTrigger;
 pub(crate) use self::triggers::trigger_name;
-pub use self::upgrades::Strategy;
 pub(crate) use self::upgrades::{Replacement, Version};
 use crate::workloads::maelstrom::{ClientWorkload, Workload};
+pub use quorate_engine::upgrade::Strategy;
 
 /// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
 pub(crate) const KERNEL_REVISION: u32 = 3;

@@ -6,6 +6,7 @@
 
 use std::fmt;
 
+use quorate_engine::upgrade::Strategy;
 use quorate_engine::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 
@@ -19,18 +20,6 @@ pub(crate) enum Version {
     New,
 }
 
-/// How the nodes get their other version.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum Strategy {
-    /// One node at a time, so that the two versions run side by side.
-    #[default]
-    Rolling,
-    /// All changed nodes stop before a new one starts, as with `docker compose up`.
-    Recreate,
-}
-
 /// A node stops, starts in a version, and gets ready. One that has only one version is left alone,
 /// unless it is a job that is done or has to restart with another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,21 +30,6 @@ pub(crate) struct Replacement {
     /// How long the clients then work with this mixture of versions.
     #[serde(rename = "pause_ns")]
     pub(crate) pause: Nanos,
-}
-
-impl Strategy {
-    pub(super) fn is_rolling(&self) -> bool {
-        *self == Strategy::Rolling
-    }
-}
-
-impl fmt::Display for Strategy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Strategy::Rolling => "rolling",
-            Strategy::Recreate => "recreate",
-        })
-    }
 }
 
 impl Version {

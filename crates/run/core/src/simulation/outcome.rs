@@ -30,8 +30,6 @@ use crate::plan::run_mode::Stage;
 use crate::plan::test_control::ObservedTests;
 use crate::plan::{Plan, Strategy};
 
-/// The summary names an upgrade's strategy by this counter.
-const UPGRADE_BY_RECREATE: &str = "upgrade_by_recreate";
 /// What a program gets for the rest of a stack trace. Python reads a file for each of its frames.
 const STACK_TRACE_TIME: Nanos = Nanos::from_millis(100);
 const STACK_TRACE_STEPS: u64 = 2_000;
@@ -116,7 +114,7 @@ pub(super) fn conclude(
         .faults
         .count_name(ProgramCount::UpgradePlanned.name(), plan.is_upgradable().into());
     let recreates = plan.strategy() == Some(Strategy::Recreate);
-    kernel.world.faults.count_name(UPGRADE_BY_RECREATE, recreates.into());
+    kernel.world.faults.count_name(ProgramCount::UpgradeByRecreate.name(), recreates.into());
     record_kernel(plan, &mut kernel, &mut outcome);
     checks.marks.extend(unmet_requests::marks(plan, &rules, &kernel.world.unmet_requests));
     let tests = phases.lifecycle.observed_tests(plan, &kernel, &jobs);

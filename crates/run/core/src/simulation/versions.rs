@@ -3,7 +3,7 @@
 use quorate_engine::{NodeId, WorldTime};
 use quorate_history::user_text::printable;
 
-use crate::plan::{Plan, Strategy, Version};
+use crate::plan::{Plan, Version};
 
 /// The replacements so far, in their order.
 #[derive(Clone, Debug, Default)]
@@ -46,10 +46,7 @@ impl Versions {
             return "\n  Nothing had been upgraded: only the old version has run.".to_owned();
         }
         let strategy = plan.strategy().unwrap_or_default();
-        let meaning = match strategy {
-            Strategy::Rolling => "one node at a time",
-            Strategy::Recreate => "as `docker compose up` does it",
-        };
+        let meaning = strategy.meaning();
         let mut text = format!("\n  The upgrade's strategy is {strategy}: {meaning}.");
         text += "\n  The versions that have run:";
         let mut unchanged = Vec::new();

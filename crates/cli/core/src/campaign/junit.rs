@@ -134,19 +134,17 @@ impl Suite {
 
     /// A case for each condition of a pass. One with a warning is skipped, so it gets no green tick.
     pub(super) fn of_assurance(assurance: &Assurance) -> Option<Suite> {
-        let mut cases = BTreeMap::new();
+        let labels = assurance.all().map(|it| it.condition.label().to_owned());
+        let mut cases = BTreeMap::from_iter(labels.map(|label| (label, None::<Problem>)));
         for claim in assurance.with(Standing::Missing).chain(assurance.with(Standing::Caveat)) {
             let is_missing = claim.standing == Standing::Missing;
             let element = if is_missing { Element::Error } else { Element::Skipped };
-            cases
-                .entry(claim.condition.label().to_owned())
-                .and_modify(|it: &mut Problem| it.text += &format!("\n{}", claim.text))
-                .or_insert_with(|| Problem { element, text: claim.text.clone() });
+            match cases.entry(claim.condition.label().to_owned()).or_default() {
+                Some(problem) => problem.text += &format!("\n{}", claim.text),
+                first => *first = Some(Problem { element, text: claim.text.clone() }),
+            }
         }
-        let labels = assurance.all().map(|it| it.condition.label().to_owned());
-        let mut all = BTreeMap::from_iter(labels.map(|label| (label, None)));
-        all.extend(cases.into_iter().map(|(label, problem)| (label, Some(problem))));
-        (!all.is_empty()).then(|| Suite { name: "assurance".to_owned(), seconds: 0.0, cases: all })
+        (!cases.is_empty()).then(|| Suite { name: "assurance".to_owned(), seconds: 0.0, cases })
     }
 
     fn of_error(name: &str, reason: &str) -> Suite {

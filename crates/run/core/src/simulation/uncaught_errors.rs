@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use quorate_engine::campaign::{Case, MarkKind, Source};
 use quorate_engine::trace::{Entity, Kind};
-use quorate_frames::python;
+use quorate_frames::{python, rust};
 use quorate_linux::kernel::{JobId, OutputStream};
 use regex_lite::Regex;
 
@@ -23,10 +23,10 @@ use crate::failures::known_failures::{matches_whole, pattern_for};
 /// A program that panics in a loop would otherwise fill the memory.
 const MAX_PENDING: usize = 100;
 
-/// The words of the default hook before and since Rust 1.73, of a hook that prints its argument, and
-/// of those of color-eyre and tracing-panic.
-static RUST_PANIC: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r"(thread '[^']*' (\(\d+\) )?(?<of_thread>panicked at .*))|(panicked at .*\.rs:\d+.*)|The application panicked \(crashed\).*|A panic occurred.*\.rs.*";
+/// The words of a panic hook that prints its argument, and of those of color-eyre and tracing-panic.
+static OTHER_HOOKS: LazyLock<Regex> = LazyLock::new(|| {
+    let pattern =
+        r"panicked at .*\.rs:\d+.*|The application panicked \(crashed\).*|A panic occurred.*\.rs.*";
     Regex::new(pattern).expect("the pattern is valid")
 });
 /// What Go's recoveries, C++ and the handlers of Node and Java say in one line.
@@ -52,11 +52,11 @@ pub(super) fn handle_line(cx: &mut Context<'_>, id: JobId, stream: OutputStream,
 
     let lower = line.to_ascii_lowercase();
     let has_word = WORDS.iter().any(|word| lower.contains(word));
-    let panic = has_word.then(|| RUST_PANIC.captures(line)).flatten();
+    let panic = has_word.then(|| panic_in(line)).flatten();
     let pending = &mut cx.checks.uncaught.0;
     let last = pending.iter().rposition(|it| it.job == id);
     let text = if let Some(found) = &panic {
-        quote(found.name("of_thread").map_or(&found[0], |it| it.as_str()))
+        quote(found)
     } else if let Some(last) = last.filter(|at| pending[*at].awaits_message == Some(stream)) {
         return pending[last].add_message(line);
     } else if python::is_chain_link(line) {
@@ -89,6 +89,12 @@ pub(super) fn handle_line(cx: &mut Context<'_>, id: JobId, stream: OutputStream,
         follows_disk_error,
     };
     add(cx, error);
+}
+
+/// The words of a panic, without the name of its thread.
+fn panic_in(line: &str) -> Option<String> {
+    let of_default_hook = rust::panic(line).map(|it| format!("panicked at {}", it.place));
+    of_default_hook.or_else(|| Some(OTHER_HOOKS.find(line)?.as_str().to_owned()))
 }
 
 fn add(cx: &mut Context<'_>, error: Uncaught) {

@@ -30,7 +30,7 @@ pub(super) fn rust_panics(lines: &[&str]) -> Option<Vec<String>> {
 }
 
 pub(super) fn rust_panic(line: &str, rest: &[&str]) -> Option<Vec<String>> {
-    let (_, place) = line.split_once("thread '")?.1.split_once(" panicked at ")?;
+    let place = quorate_frames::rust::panic(line)?.place;
     // Before Rust 1.73 the text was on the same line.
     let Some(place) = place.strip_suffix(':') else { return Some(vec![place.to_owned()]) };
     let ends = ["note: run with", "stack backtrace:", "thread '", "FAILED"];

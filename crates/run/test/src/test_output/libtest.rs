@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_frames::rust;
+
 use super::crashes;
 use super::results::TestResults;
 use super::text::{until, with_rest};
@@ -74,8 +76,7 @@ fn progress_of(line: &str) -> Option<(&str, &str)> {
 }
 
 fn panicked_thread(line: &str) -> Option<&str> {
-    let (name, rest) = line.split_once("thread '")?.1.split_once('\'')?;
-    rest.contains(" panicked at ").then_some(name)
+    Some(rust::panic(line)?.thread)
 }
 
 fn has_failed(results: &TestResults, name: &str) -> bool {

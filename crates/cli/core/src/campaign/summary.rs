@@ -317,7 +317,8 @@ impl Summary<'_> {
         for text in counted_runs::mark_warnings(&self.total) {
             self.add("warning", Paint::yellow, self.abridged(&text, MAX_MISSING_LINES));
         }
-        for list in lists(&self.total, self.cluster) {
+        // An assurance names the cluster's own findings already.
+        for list in lists(&self.total, self.cluster.filter(|_| self.assurance.is_empty())) {
             self.add(list.label, Paint::yellow, list.lines(self.is_verbose));
         }
         let known = counted_runs::known_failure_lines(&self.total);

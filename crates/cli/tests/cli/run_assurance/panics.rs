@@ -144,3 +144,23 @@ fn a_restart_policy_excuses_only_the_panic_of_a_start() {
     assert_claim(&run("true").expect_code(0), "judged", "caveat");
     assert_eq!(run("echo up; sleep 1").expect_code(1).json_lines()[0]["violation"], "Panicked");
 }
+
+#[test]
+fn a_pass_warns_of_services_that_were_restarted_or_show_no_health() {
+    let folder = require!(folder_with(""));
+    folder.write("app", "[ -e /tmp/ran ] || { : >/tmp/ran; exit 3; }; echo up; exec sleep 999");
+    folder.write(
+        "compose.yaml",
+        "services:\n  app: {command: sh app, restart: always, volumes: [/tmp], x-quorate: {ready: up}}\n  \
+         mailer: {command: sleep 999}\n\
+         x-quorate: {length: 2s, faults: {}}",
+    );
+    let run = folder.run("run compose.yaml --from 1 --seeds 1 --format json").expect_code(0);
+    assert_eq!(
+        assurance(&run, "judged"),
+        [
+            "caveat: ended by itself, and was restarted: app (exit code 3) in 1 run",
+            "caveat: may not work, since it has no health check: mailer (runs) in 1 run",
+        ]
+    );
+}

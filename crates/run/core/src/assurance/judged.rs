@@ -1,4 +1,4 @@
-//! The error answers and the exceptions that have failed no run.
+//! The error answers, exceptions and ends of services that have failed no run.
 //!
 //! A workload has to tolerate errors, since faults cause them. So its exit code says nothing about
 //! the errors that no fault has caused.
@@ -24,13 +24,17 @@ enum Errors {
 
 pub(super) fn statements(findings: &ClusterFindings, is_verbose: bool) -> Vec<Statement> {
     let mut statements = Vec::new();
-    if !findings.uncaught_errors.is_empty() {
-        let entry = |(error, runs): (&String, &u64)| {
-            (*runs, format!("{error} in {}", plural(*runs, "run")))
-        };
-        let errors = listed(findings.uncaught_errors.iter().map(entry).collect(), is_verbose);
-        let text = format!("printed, but not judged (`fails_on` would): {errors}");
-        statements.push((Standing::Caveat, text));
+    for (heading, runs_by_name) in [
+        ("printed, but not judged (`fails_on` would)", &findings.uncaught_errors),
+        ("ended by itself, and was restarted", &*findings.restarted_services),
+        ("may not work, since it has no health check", &*findings.unchecked_services),
+    ] {
+        let entry =
+            |(name, runs): (&String, &u64)| (*runs, format!("{name} in {}", plural(*runs, "run")));
+        if !runs_by_name.is_empty() {
+            let names = listed(runs_by_name.iter().map(entry).collect(), is_verbose);
+            statements.push((Standing::Caveat, format!("{heading}: {names}")));
+        }
     }
     let mut shapes = BTreeMap::<Errors, Vec<(u64, String)>>::new();
     for (shape, counts) in &findings.replies {

@@ -3,7 +3,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `work` | whether the workload has reached the system, and the faults have struck it |
-//! | `judged` | the error answers and the exceptions that have failed no run |
+//! | `judged` | the error answers, exceptions and ends of services that have failed no run |
 //! | `control` | makes the run with destroyed data, and says whether the check has noticed that |
 
 mod control;

@@ -150,3 +150,23 @@ fn an_upgrade_says_if_both_versions_have_the_same_code() {
         assert!(run.stderr.contains(expected), "{run}");
     }
 }
+
+#[test]
+fn the_workload_of_an_upgrade_is_built_from_todays_source() {
+    require!(need_ptrace());
+    require!(need_programs(&["bash", "tar", "sha256sum"]));
+    let project = |color: &str| {
+        format!(
+            "services:\n  app: {{command: sleep 999, init: true, environment: [COLOR={color}]}}\n  \
+             tester: {{image: 'tester:1', build: ., scale: 0}}\n\
+             x-quorate: {{length: 1s, clients: {{service: tester, command: check}}}}"
+        )
+    };
+    let folder = Workdir::with("compose.yaml", &project("red"));
+    folder.write("next.yaml", &project("green"));
+    folder.write("source", "/todays-code");
+    std::fs::create_dir(folder.join("tags")).expect("it is ours");
+    folder.write("tags/tester:1", "/stale-code");
+    let run = run_with(ENGINE_WITH_TAGS, &folder, "compose.yaml --upgrade-to next.yaml", "");
+    assert!(run.to_string().contains("/todays-code"), "{run}");
+}

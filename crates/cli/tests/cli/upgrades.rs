@@ -110,3 +110,18 @@ fn the_flags_are_refused_where_they_have_no_meaning() {
         assert!(run.stderr.contains(remedy), "{run}");
     }
 }
+
+#[test]
+fn a_panic_while_stopping_is_excused_only_if_all_services_stop_at_once() {
+    require!(need_ptrace());
+    let folder = folder_upgrading_to("COLOR: blue");
+    folder.write("printed", "thread 'main' panicked at src/main.rs:9:5:\nno database\n");
+    folder.write("app", "trap 'cat printed; exit 101' TERM; sleep infinity & wait");
+    let run = format!("{RUN} --seeds 1 --no-shrink");
+    let rolling = folder.run(&run).expect_code(1);
+    assert!(rolling.stdout.contains("(Panicked)"), "{rolling}");
+
+    folder.write("compose.yaml", &OLD.replace("replicas: 2", "replicas: 1"));
+    let recreated = folder.run(&run).expect_code(0);
+    assert!(recreated.stdout.contains("printed, but not judged"), "{recreated}");
+}

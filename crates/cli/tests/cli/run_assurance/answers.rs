@@ -121,3 +121,15 @@ fn an_upgrade_may_not_break_a_request_but_may_restart_what_it_needs() {
     folder.run("replay out/cluster-1").expect_code(1);
     folder.run(&format!("{run} --known-failure front/GET*")).expect_code(0);
 }
+
+#[test]
+fn a_proxy_may_refuse_requests_until_it_trusts_a_restarted_node() {
+    require!(need_programs(&["bash", "perl"]));
+    let plain = "`bash get back 80 /stock` == 200 ? 200 : 502";
+    let wary = "return 502 if $refusals-- > 0; $was_down = $is_down; \
+        $is_down = `bash get back 80 /stock` != 200; $refusals = 5 if $was_down && !$is_down; \
+        $was_down || $is_down ? 502 : 200";
+    let folder = require!(folder_with(&UPGRADE.replace("STATUS", "200").replace(plain, wary)));
+    add_http_scripts(&folder);
+    assert_claim(&folder.run(RUN).expect_code(0), "judged", "caveat: errors without any fault");
+}

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use gimli::{
-    BaseAddresses, CfaRule, EhFrame, EndianArcSlice, LittleEndian, RegisterRule, UnwindContext,
-    UnwindSection as _, X86_64,
+    BaseAddresses, CfaRule, EhFrame, EhFrameHdr, EndianArcSlice, LittleEndian, RegisterRule,
+    UnwindContext, UnwindSection as _, UnwindTableRow, X86_64,
 };
 use object::read::elf::ElfFile64;
 use object::{Object as _, ObjectSection as _};
@@ -100,6 +100,26 @@ impl Binary {
         Some(SourceLine { function: None, path: file.to_owned(), line: Some(line) })
     }
 
+    fn unwind_row(&self, offset: u32) -> Option<UnwindTableRow<usize>> {
+        let elf = self.elf()?;
+        let address = self.address_of(offset)?;
+        let section = elf.section_by_name(".eh_frame")?;
+        let table = EhFrame::new(section.data().ok()?, LittleEndian);
+        let bases = BaseAddresses::default().set_eh_frame(section.address());
+        // Without the index each frame means reading the whole table, which has megabytes in Node.
+        let by_index = || {
+            let section = elf.section_by_name(".eh_frame_hdr")?;
+            let bases = bases.clone().set_eh_frame_hdr(section.address());
+            let index =
+                EhFrameHdr::new(section.data().ok()?, LittleEndian).parse(&bases, 8).ok()?;
+            Some(index.table()?.fde_for_address(&table, &bases, address, EhFrame::cie_from_offset))
+        };
+        let by_reading = || table.fde_for_address(&bases, address, EhFrame::cie_from_offset);
+        let entry = by_index().unwrap_or_else(by_reading).ok()?;
+        let mut context = UnwindContext::new();
+        entry.unwind_info_for_address(&table, &bases, &mut context, address).ok().cloned()
+    }
+
     /// The frame of the caller of the code at `offset`. `read` reads a word of the stack.
     pub(crate) fn caller(
         &self,
@@ -107,21 +127,7 @@ impl Binary {
         frame: Frame,
         read: impl Fn(u64) -> Option<u64>,
     ) -> Option<Frame> {
-        let by_table = || {
-            let elf = self.elf()?;
-            let section = elf.section_by_name(".eh_frame")?;
-            let table = EhFrame::new(section.data().ok()?, LittleEndian);
-            let bases = BaseAddresses::default().set_eh_frame(section.address());
-            let (mut context, address) = (UnwindContext::new(), self.address_of(offset)?);
-            let row = table.unwind_info_for_address(
-                &bases,
-                &mut context,
-                address,
-                EhFrame::cie_from_offset,
-            );
-            Some(row.ok()?.clone())
-        };
-        let Some(row) = by_table() else {
+        let Some(row) = self.unwind_row(offset) else {
             // Go keeps frame pointers in the place of a table.
             return Some(Frame {
                 rip: read(frame.rbp.checked_add(8)?)?,

@@ -98,7 +98,7 @@ version) ;;
 build) cp "${!#}/source" "tags/$5" ;;
 image) id=$(sha256sum <"tags/$5") && cp "tags/$5" "sha256:${id:0:64}" && echo "${id:0:64}" ;;
 save)
-    echo "{\"rootfs\": {}, \"config\": {\"Cmd\": [\"$(cat "$2")\"]}}" >config.json
+    echo "{\"rootfs\": {}, \"config\": {\"Cmd\": [\"$(cat "$2")\"], \"Env\": [\"PATH=$(cat "$2")\"]}}" >config.json
     echo '[{"Config": "config.json"}]' >manifest.json
     tar -c config.json manifest.json ;;
 *) exit 1 ;;
@@ -168,5 +168,6 @@ fn the_workload_of_an_upgrade_is_built_from_todays_source() {
     std::fs::create_dir(folder.join("tags")).expect("it is ours");
     folder.write("tags/tester:1", "/stale-code");
     let run = run_with(ENGINE_WITH_TAGS, &folder, "compose.yaml --upgrade-to next.yaml", "");
-    assert!(run.to_string().contains("/todays-code"), "{run}");
+    assert!(run.stderr.contains("PATH, /todays-code"), "{run}");
+    assert!(!run.stderr.contains("against itself"), "{run}");
 }

@@ -169,7 +169,11 @@ fn cluster_of(
         if let Some(name) = &service_of_clients {
             upgraded_images::use_new_build(name, &mut services, &new);
         }
-        warnings.extend(upgraded_images::compare(&services, &mut new)?);
+        warnings.extend(upgraded_images::compare(
+            &services,
+            &mut new,
+            service_of_clients.as_deref(),
+        )?);
         next.add_to(&mut description, &new)?;
         description.upgrade_strategy = next.strategy(project, &file);
         warnings.extend(next.warnings(project));

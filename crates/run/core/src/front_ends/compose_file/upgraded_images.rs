@@ -6,11 +6,15 @@ use super::services::Services;
 use crate::plan::images::ImageRef;
 
 /// Gives each service whose new image has the contents of the old one that very image, so that it
-/// does not look changed. Returns the warnings.
+/// does not look changed. Returns the warnings. The `workload` is no release, so it gets none.
 ///
 /// # Errors
 /// If the files name two releases, and both have been built from one source.
-pub(super) fn compare(old: &Services<'_>, new: &mut Services<'_>) -> Result<Vec<Problem>, Problem> {
+pub(super) fn compare(
+    old: &Services<'_>,
+    new: &mut Services<'_>,
+    workload: Option<&str>,
+) -> Result<Vec<Problem>, Problem> {
     let mut rebuilt = Vec::from_iter(old.project.services.iter());
     rebuilt.retain(|service| is_built_from_new_source(service, old, new));
     let mut unchanged = Vec::new();
@@ -41,6 +45,9 @@ pub(super) fn compare(old: &Services<'_>, new: &mut Services<'_>) -> Result<Vec<
         }
         let reference = ImageRef { name: new_name.name.clone(), ..old_name.clone() };
         spec.image = Some((reference, old_image.clone()));
+    }
+    for services in [&mut rebuilt, &mut unchanged] {
+        services.retain(|service| Some(service.name.as_str()) != workload || service.replicas > 0);
     }
     let warnings = [
         warning(&rebuilt, "the old version is built from the source of the new one"),

@@ -8,7 +8,7 @@ use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::junit::{Element, Problem, Suite};
 use quorate_cli_core::campaign::{CampaignArgs, CampaignFindings, Reporter, unmet_requests};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
-use quorate_cli_core::output::Paint;
+use quorate_cli_core::output::{Paint, wrapped};
 use quorate_engine::campaign::{
     Finding, Investigation, MarkKind, NO_CHECK, Report, ScenarioReport, Tally,
 };
@@ -21,7 +21,7 @@ use quorate_run_test::{
 };
 use serde_json::{Value, json};
 
-use super::conclusion::{Circumstances, Conclusion};
+use super::conclusion::{Circumstances, Conclusion, ROW_WIDTH};
 use super::diagnosis_file::Diagnosis;
 use super::{causes, failure_text, summary_table};
 
@@ -250,6 +250,7 @@ impl Reporter<Cluster> for TestReporter {
         } else {
             Vec::from_iter(covered.total())
         };
+        let coverage = coverage.iter().flat_map(|text| wrapped(text, ROW_WIDTH));
         rows.extend(["covered"].into_iter().chain(std::iter::repeat("")).zip(coverage));
         for (name, runs) in total.marks_of(MarkKind::KnownFailure) {
             rows.push(("known", format!("{} failed in {}", printable(name), plural(runs, "run"))));

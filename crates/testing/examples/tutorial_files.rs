@@ -10,6 +10,7 @@ use quorate_testing::repository;
 
 fn main() -> io::Result<()> {
     let folder = PathBuf::from(env::args_os().nth(1).ok_or(io::Error::other("name a folder"))?);
+    fs::create_dir_all(&folder)?;
     let page = fs::read_to_string(repository().join("docs/tutorials/missing-fsync.md"))?;
     for listing in [blocks(&page, "python"), blocks(&page, "toml")].concat() {
         if let Some(name) = file_name(&listing) {

@@ -155,3 +155,47 @@ fn a_known_assertion_is_set_aside_natively_and_in_junit() {
         assert_eq!(folder.read("all.xml").matches("<failure").count(), tests.len() - 1);
     }
 }
+
+#[test]
+fn a_crash_that_a_pipe_hides_gets_a_warning() {
+    let folder = require!(script("sh -c 'kill -SEGV $$' | cat"));
+    assert_warns(&folder, "sh test.sh", "judged", "`sh` (signal SIGSEGV) in 2 runs");
+}
+
+#[test]
+fn only_a_port_that_never_accepts_gets_a_warning() {
+    require!(need_programs(&["perl"]));
+    let folder = require!(script(""));
+    let source = "use IO::Socket::INET;
+        IO::Socket::INET->new('127.0.0.1:5001'); IO::Socket::INET->new('127.0.0.1:5002');
+        $server = IO::Socket::INET->new(LocalPort => 5001, Listen => 1);
+        IO::Socket::INET->new('127.0.0.1:5001') or die";
+    folder.write("a.pl", source);
+    let words = "port 5002 of the caller's own machine in 2 runs";
+    assert_warns(&folder, "perl a.pl", "judged", words);
+}
+
+#[test]
+fn an_error_gets_a_warning_if_only_some_runs_print_it() {
+    let toss = "$(od -An -N1 -tu1 /dev/urandom)";
+    let always = format!("echo ERROR no seat {toss}");
+    let folder = require!(script(&always));
+    let run = "test --from 1 --seeds 12 -- sh test.sh";
+    let plain = folder.run(run).expect_code(0);
+    assert!(!plain.stdout.contains("warning"), "{plain}");
+    folder.write("test.sh", &format!("{always}; [ {toss} -lt 128 ] || echo Assertion failed: sum"));
+    let warned = folder.run(run).expect_code(0);
+    assert!(warned.stdout.contains("the tests have printed: Assertion failed: sum"), "{warned}");
+}
+
+#[test]
+fn a_go_test_fails_although_its_main_function_drops_the_result() {
+    require!(need_programs(&["go"]));
+    let folder = require!(script(""));
+    folder.write("go.mod", "module seats\ngo 1.22\n");
+    let source = "package seats\nimport (\"os\"; \"testing\")
+        func TestMain(m *testing.M) { m.Run(); os.Exit(0) }
+        func TestSeat(t *testing.T) { t.Fatal(\"taken\") }";
+    folder.write("seats_test.go", source);
+    assert_eq!(text(&first_failure(&folder, "--no-shrink -- go test ."), "test"), "TestSeat");
+}

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use quorate_engine::campaign::{Findings, RunCounts};
 use serde::{Deserialize, Serialize};
 
+use crate::Anomalies;
+
 const RESTARTED: &str = "restarted-service:";
 const UNCHECKED: &str = "unchecked-service:";
 const WITHOUT_SERVER: &str = "node-was-a-test";
@@ -30,10 +32,9 @@ pub struct ClusterFindings {
     pub(crate) replies: BTreeMap<String, ReplyCounts>,
     /// The exceptions and the excused panics, each with its number of runs.
     pub(crate) uncaught_errors: BTreeMap<String, u64>,
+    pub(crate) anomalies: Anomalies,
     /// Whether the user has given something that could notice a loss of data.
     pub(crate) has_check: bool,
-    /// Whether the nodes have changed their disks after their start.
-    pub(crate) has_data: bool,
     /// No run has one: the campaign adds it at its end.
     pub(crate) control: Option<Control>,
 }
@@ -73,13 +74,13 @@ pub(crate) struct Control {
     pub(crate) is_required: bool,
 }
 
-/// All shards that have data make the same run, so they differ only in the first two. Of several,
-/// the last in this list counts.
+/// All shards make the same run, unless they are interrupted. Of several, the last in this list counts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum ControlResult {
-    NoData,
     Interrupted,
+    /// The check has missed the loss of all memory, and the disks had nothing to lose.
+    NoData,
     /// Has the reason why the check did not get to judge the loss.
     Inconclusive(String),
     /// Has the violation.
@@ -141,8 +142,8 @@ impl Findings for ClusterFindings {
         self.workload.merge(&other.workload);
         merge_by_name(&mut self.replies, other.replies, ReplyCounts::merge);
         merge_by_name(&mut self.uncaught_errors, other.uncaught_errors, add);
+        self.anomalies.merge(other.anomalies);
         self.has_check |= other.has_check;
-        self.has_data |= other.has_data;
         self.control = self.control.take().max(other.control);
     }
 

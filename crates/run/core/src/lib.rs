@@ -6,6 +6,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `front_ends` | cluster files, Compose files and Maelstrom: each one's input, lifecycle and verdict |
+//! | `anomalies` | crashes and refused connections that have failed no run |
 //! | `assurance` | what a campaign can show for its pass |
 //! | `campaign_adapter` | makes clusters and plans the subjects and schedules of the engine |
 //! | `reruns` | what becomes of a failure on another file system, host or build |
@@ -31,6 +32,7 @@
     allow(dead_code, unused_imports)
 )]
 
+mod anomalies;
 pub mod archive;
 mod assurance;
 mod campaign_adapter;
@@ -49,6 +51,7 @@ pub mod shrinking;
 pub mod simulation;
 mod workloads;
 
+pub use anomalies::Anomalies;
 pub use assurance::{assurance_of, run_campaign};
 pub use cluster::Cluster;
 #[expect(deprecated, reason = "the released names stay")]

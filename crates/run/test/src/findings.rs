@@ -4,11 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::Nanos;
 use quorate_engine::campaign::{Findings, RunCounts};
+use quorate_run_core::Anomalies;
 use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::plan::Choice;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+
+/// So many words tell one error from another, and seldom reach its values.
+const TELLING_WORDS: usize = 4;
 
 /// What some runs of one program have found.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +39,13 @@ pub struct TestFindings {
     pub ignored_failures: RunCounts,
     /// By their places, or else by their words.
     #[serde(default)]
-    pub uncaught: BTreeMap<String, Uncaught>,
+    pub uncaught: BTreeMap<String, Sighting>,
+    /// The lines that look like errors, by their first words.
+    #[serde(default)]
+    pub printed_errors: BTreeMap<String, Sighting>,
+    /// What the kernel has seen beside the output.
+    #[serde(default)]
+    pub anomalies: Anomalies,
     /// The runs in which an adapter has reported tests.
     #[serde(default)]
     pub adapted_runs: u64,
@@ -47,9 +57,9 @@ pub struct TestFindings {
     pub(crate) orders: BTreeSet<u32>,
 }
 
-/// An exception or a panic of a thread or a task.
+/// An error that has failed no test.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Uncaught {
+pub struct Sighting {
     /// How many have had it.
     pub runs: u64,
     /// The first in the alphabet, so that it does not depend on the order of the runs.
@@ -98,7 +108,14 @@ impl TestFindings {
             Some((file, line)) => format!("{file}:{line}"),
             None => message.replace(char::is_numeric, ""),
         };
-        self.uncaught.entry(key).or_insert(Uncaught { runs: 1, message });
+        self.uncaught.entry(key).or_insert(Sighting { runs: 1, message });
+    }
+
+    /// Numbers and paths vary between runs, and so may all that follows the first words.
+    pub(crate) fn note_printed_error(&mut self, line: String) {
+        let is_steady = |word: &&str| !word.contains(|it: char| it.is_numeric() || it == '/');
+        let words = Vec::from_iter(line.split_whitespace().filter(is_steady).take(TELLING_WORDS));
+        self.printed_errors.entry(words.join(" ")).or_insert(Sighting { runs: 1, message: line });
     }
 
     /// An assertion without a place stands for all of its test.
@@ -141,12 +158,9 @@ impl Findings for TestFindings {
         self.margins.extend(other.margins);
         self.skipped_tests.merge(other.skipped_tests);
         self.ignored_failures.merge(other.ignored_failures);
-        for (key, Uncaught { runs, message }) in other.uncaught {
-            let new = Uncaught { runs: 0, message: message.clone() };
-            let sum = self.uncaught.entry(key).or_insert(new);
-            sum.runs = sum.runs.saturating_add(runs);
-            sum.message = message.min(std::mem::take(&mut sum.message));
-        }
+        merge_sightings(&mut self.uncaught, other.uncaught);
+        merge_sightings(&mut self.printed_errors, other.printed_errors);
+        self.anomalies.merge(other.anomalies);
         self.adapted_runs = self.adapted_runs.saturating_add(other.adapted_runs);
         self.unadapted_frameworks.extend(other.unadapted_frameworks);
         self.orders = self.orders.union(&other.orders).take(2).copied().collect();
@@ -192,6 +206,14 @@ impl Findings for TestFindings {
             margins: marks.keys().filter_map(|mark| json_after(MARGIN, mark)).collect(),
             ..TestFindings::default()
         })
+    }
+}
+
+fn merge_sightings(sums: &mut BTreeMap<String, Sighting>, others: BTreeMap<String, Sighting>) {
+    for (key, Sighting { runs, message }) in others {
+        let sum = sums.entry(key).or_insert(Sighting { runs: 0, message: message.clone() });
+        sum.runs = sum.runs.saturating_add(runs);
+        sum.message = message.min(std::mem::take(&mut sum.message));
     }
 }
 

@@ -58,7 +58,7 @@ pub use self::causes::{Cause, Explanation, explain_failure};
 pub use self::delay::{delay_of_shrunk, least_delay};
 pub use self::diagnosis::{Rate, Verdict, plans_beside, sample, test_of};
 pub use self::evidence::Evidence;
-pub use self::findings::{Margin, TestFindings, Uncaught};
+pub use self::findings::{Margin, Sighting, TestFindings};
 pub use self::interleaving::{SimpleSchedules, Switch, SwitchSide, Switches, deciding_switches};
 use self::invocation::Invocation;
 use self::planner::TestPlanner;

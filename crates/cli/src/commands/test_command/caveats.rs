@@ -2,7 +2,7 @@
 
 use quorate_cli_core::flag_value_parsers::{count, plural};
 use quorate_engine::campaign::{Assurance, Condition, Standing};
-use quorate_run_test::{TestFindings, Uncaught};
+use quorate_run_test::{Sighting, TestFindings};
 
 /// With these a pass still fits on a screen.
 const MAX_LISTED_EXCEPTIONS: usize = 3;
@@ -21,13 +21,22 @@ pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, ru
     // One that all runs have is the likeliest to be meant.
     let mut uncaught = Vec::from_iter(findings.uncaught.values());
     uncaught.sort_by_key(|it| it.runs);
-    for Uncaught { runs, message } in uncaught.iter().take(MAX_LISTED_EXCEPTIONS) {
+    for Sighting { runs, message } in uncaught.iter().take(MAX_LISTED_EXCEPTIONS) {
         let runs = share(*runs);
         warn(format!("in {runs}, a panic or an uncaught exception has failed no test: {message}"));
     }
     if let more @ 1.. = uncaught.len().saturating_sub(MAX_LISTED_EXCEPTIONS) {
         warn(format!("and so have those at {}", plural(more as u64, "further place")));
     }
+    // A test of errors prints its own in each run.
+    let rare = findings.printed_errors.values().filter(|it| it.runs < runs);
+    if let Some(Sighting { runs, message }) = rare.max_by_key(|it| it.runs)
+        && uncaught.is_empty()
+        && findings.ignored_failures.is_empty()
+    {
+        warn(format!("in only {}, the tests have printed: {message}", share(*runs)));
+    }
+    findings.anomalies.warnings(runs).into_iter().for_each(&mut warn);
     if let Some((test, runs)) = findings.ignored_failures.first_key_value() {
         let others = match findings.ignored_failures.len() - 1 {
             0 => String::new(),

@@ -80,10 +80,10 @@ fn the_control_is_no_run_and_survives_shards_merges_and_resuming() {
 }
 
 #[test]
-fn without_data_on_a_disk_there_is_no_alarm() {
-    let in_memory = checked_by("true", "control = 'error'").replace("pl {data}/notes", "pl /tmp");
-    let run = require!(folder(&in_memory)).run(RUN).expect_code(0);
-    assert_claim(&run, "control", "shown: not needed");
+fn data_outside_the_disks_leave_the_check_untried() {
+    let elsewhere = checked_by("true", "").replace("pl {data}/notes", "pl /tmp");
+    let run = require!(folder(&elsewhere)).run(RUN).expect_code(0);
+    assert_claim(&run, "control", "caveat: the check is untried: the nodes write nothing");
 }
 
 #[test]

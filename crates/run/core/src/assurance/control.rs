@@ -21,10 +21,7 @@ impl Cluster {
         if setting == ControlSetting::Skip || !findings.has_check || is_made {
             return ClusterFindings::default();
         }
-        let result = match findings.has_data {
-            true => run_control(self.plan(from)),
-            false => ControlResult::NoData,
-        };
+        let result = run_control(self.plan(from));
         let control = Control { result, is_required: setting == ControlSetting::Error };
         ClusterFindings { control: Some(control), ..ClusterFindings::default() }
     }
@@ -34,8 +31,10 @@ pub(super) fn statement(Control { result, is_required }: &Control) -> Statement 
     let doubt = if *is_required { Standing::Missing } else { Standing::Caveat };
     match result {
         ControlResult::NoData => (
-            Standing::Shown,
-            "not needed: once started, the nodes wrote nothing to disks of their own".to_owned(),
+            doubt,
+            "the check is untried: the nodes write nothing to their disks, and a run passes if they \
+             all start anew. Keep their data in {data} or a volume, or set `control` to \"skip\""
+                .to_owned(),
         ),
         ControlResult::Noticed(violation) => {
             (Standing::Shown, format!("with the nodes' data destroyed, a run fails ({violation})"))

@@ -22,7 +22,11 @@ enum Errors {
     Expected,
 }
 
-pub(super) fn statements(findings: &ClusterFindings, is_verbose: bool) -> Vec<Statement> {
+pub(super) fn statements(
+    findings: &ClusterFindings,
+    runs: u64,
+    is_verbose: bool,
+) -> Vec<Statement> {
     let mut statements = Vec::new();
     for (heading, runs_by_name) in [
         ("printed, but not judged (`fails_on` would)", &findings.uncaught_errors),
@@ -36,6 +40,8 @@ pub(super) fn statements(findings: &ClusterFindings, is_verbose: bool) -> Vec<St
             statements.push((Standing::Caveat, format!("{heading}: {names}")));
         }
     }
+    statements
+        .extend(findings.anomalies.warnings(runs).into_iter().map(|it| (Standing::Caveat, it)));
     let mut shapes = BTreeMap::<Errors, Vec<(u64, String)>>::new();
     for (shape, counts) in &findings.replies {
         if let Some(kind) = Errors::of(counts) {

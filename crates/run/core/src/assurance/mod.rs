@@ -73,7 +73,7 @@ pub fn assurance_of(
         };
         for (condition, statements) in [
             (Condition::Work, work::statements(&findings, &scenario.runs)),
-            (Condition::Judged, judged::statements(&findings, is_verbose)),
+            (Condition::Judged, judged::statements(&findings, scenario.runs.seeds, is_verbose)),
             (Condition::Control, Vec::from_iter(findings.control.as_ref().map(control::statement))),
         ] {
             for (standing, text) in statements {

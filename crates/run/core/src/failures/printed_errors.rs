@@ -83,6 +83,15 @@ pub fn quote(line: &str) -> String {
     excerpt(line, QUOTED_CHARACTERS).replace(char::is_control, " ")
 }
 
+/// Whether a line is a fatal error, a failed assertion, or logged at the level "error".
+pub fn looks_like_error(line: &str) -> bool {
+    let lower = line.to_ascii_lowercase();
+    ERROR_WORDS.iter().any(|word| lower.contains(word))
+        && (lower.starts_with("assertion ")
+            || FATAL_ERROR_PATTERN.is_match(line)
+            || ERROR_LEVELS.iter().any(|level| line.contains(level)))
+}
+
 fn with_inner_frame(mut traceback: Vec<String>, line: &str) -> Vec<String> {
     if traceback.len() > MAX_STACK_LINES {
         traceback.remove(1);

@@ -1,6 +1,6 @@
 //! What each part of a run borrows while it handles an event.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::campaign::MarkKind;
 use quorate_engine::trace::{Entity, Kind, TraceEvent};
@@ -52,6 +52,8 @@ pub struct Checks {
     pub(super) marks: BTreeMap<String, u64>,
     pub(crate) findings: ClusterFindings,
     pub(super) uncaught: PendingErrors,
+    /// The programs that have crashed while their command went on.
+    pub(super) crashes: BTreeSet<String>,
     /// The nodes that only put load on the others, and the disks of those others. Both are known once
     /// all are ready.
     pub(super) loads: Vec<NodeId>,
@@ -79,6 +81,7 @@ impl Checks {
             interruption: None,
             findings: ClusterFindings::default(),
             uncaught: PendingErrors::default(),
+            crashes: BTreeSet::new(),
             loads: Vec::new(),
             disks_at_start: None,
             has_checked: plan.criteria.fails_on.is_some(),

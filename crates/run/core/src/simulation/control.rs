@@ -94,14 +94,16 @@ fn run_with_loss(
     if reached.is_err() || run.state.phase == Phase::Over || run.supervisor.is_cancelled() {
         run.conclude(reached, None)?;
         return Ok(inconclusive("a run without faults ends before they can be destroyed"));
-    } else if !has_data(&run.dispatcher().cx) {
-        return Ok(inconclusive("in a run without faults the nodes write nothing"));
     }
+    let had_data = has_data(&run.dispatcher().cx);
     run.last_stage = Stage::Checks;
     let ended = destroy_data(run.dispatcher()).and_then(|()| run.go_until(NEVER, &mut |_, _| {}));
     let phase = run.state.phase;
     let are_nodes_back = run.state.parts.nodes.late_one().is_none();
-    Ok(result_of(&run.conclude(ended, None)?.outcome, phase, are_nodes_back))
+    Ok(match result_of(&run.conclude(ended, None)?.outcome, phase, are_nodes_back) {
+        ControlResult::Missed if !had_data => ControlResult::NoData,
+        result => result,
+    })
 }
 
 fn go_to(run: &mut Simulation<'_>, time: LossTime, length: Nanos) -> RunResult {

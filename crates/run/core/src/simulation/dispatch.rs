@@ -59,6 +59,7 @@ impl Dispatcher<'_> {
             }
             Notice::Ended { job, status } => self.handle_end(job, status),
             Notice::ProcessEnded(end) => {
+                super::anomalies::note_process_end(cx, &end);
                 parts.nodes.handle_process_end(cx, end);
                 Ok(())
             }
@@ -229,6 +230,7 @@ impl Dispatcher<'_> {
         let Dispatcher { cx, parts, .. } = self;
         parts.replies.add_to_findings(cx, &parts.nodes);
         written_data::add_to_findings(cx);
+        cx.checks.findings.anomalies = cx.anomalies();
         cx.checks.findings.has_judged_errors = true;
         cx.checks.findings.has_planned_faults = !cx.plan.world.faults.is_empty();
         cx.checks.findings.has_injected_faults = has_injected_faults(cx);

@@ -32,6 +32,7 @@
 //! | `context` | what all parts borrow: the kernel, the `agenda`, the `jobs`, the `versions` and the `history` |
 
 mod agenda;
+mod anomalies;
 mod assertions;
 mod calls;
 mod checkpoint_memory;

@@ -14,13 +14,12 @@ pub(super) fn note_start(cx: &mut Context<'_>, nodes: &Nodes) {
     }
 }
 
-/// Tells the campaign whether a control would have anything to try.
+/// Tells the campaign whether a control would have a check to try.
 pub(super) fn add_to_findings(cx: &mut Context<'_>) {
     let Plan { criteria, clients, .. } = cx.plan;
     cx.checks.findings.has_check |= criteria.check.is_some() || clients.has_commands();
     // Maelstrom's workloads are checked by quorate alone.
     cx.checks.findings.has_check &= cx.plan.front_end.simulated_clients().is_none();
-    cx.checks.findings.has_data = has_data(cx);
 }
 
 /// A load keeps its data, since those may be its record of what was acknowledged.

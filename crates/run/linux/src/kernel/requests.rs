@@ -25,6 +25,8 @@ pub struct Requests {
     pub fired: Vec<FiredTrigger>,
     /// Those that the simulation has not taken yet, if it wants any.
     pub events: Option<Vec<CallEvent>>,
+    /// The ports that programs have tried to connect to, each with whether it has ever accepted.
+    pub tried_ports: BTreeMap<(Route, u16), bool>,
     outages: Vec<Outage>,
     /// By the callee's service.
     shapes: BTreeMap<NodeId, Shapes>,

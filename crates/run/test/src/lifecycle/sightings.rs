@@ -1,5 +1,6 @@
 //! Notes what a command has shown beside its verdict. The assurance of a pass is made from this.
 
+use quorate_run_core::failures::printed_errors::looks_like_error;
 use quorate_run_core::plan::Plan;
 
 use super::adapter_files::Reported;
@@ -19,6 +20,9 @@ pub(super) fn note(
     results.skipped.iter().for_each(|name| findings.skipped_tests.note(name.clone()));
     for message in test_output::uncaught(lines).iter().chain(&reported.uncaught) {
         findings.note_uncaught(shown(plan, message));
+    }
+    for line in lines.iter().filter(|line| looks_like_error(line)) {
+        findings.note_printed_error(shown(plan, line));
     }
     if reported.has_tests() {
         findings.adapted_runs = 1;

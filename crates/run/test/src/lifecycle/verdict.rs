@@ -18,7 +18,7 @@ use crate::test_output::{self, FailedTest, TestResults};
 
 const MAX_OTHER_TESTS_LISTED: usize = 5;
 const HIDDEN_BY_SUCCESS: &str =
-    "\n  The command has succeeded all the same, as it does if it retries a test.";
+    "\n  The command has succeeded all the same, as if it retried a test or dropped its result.";
 /// A test that passes may log an exception, but none of these.
 const FATAL_REPORTS: [&str; 4] =
     ["WARNING: DATA RACE", "Sanitizer: ", "Fatal Python error", " [running]:"];
@@ -35,7 +35,8 @@ pub(super) fn judge(
     // A harness retries nothing, so only what it quotes can look like that.
     let has_only_output = cx.plan.tests.harness.is_none() && !reported.has_tests();
     let retry = has_only_output.then(|| test_output::line_of_retry(&lines)).flatten();
-    if status.is_success() && retry.is_none() {
+    let hides_failure = !reported.has_tests() && test_output::ends_in_failure(&lines);
+    if status.is_success() && retry.is_none() && !hides_failure {
         drop_quoted_failures(cx.plan, &mut results, &reported, findings);
     }
     let results = reported.complete(results, &lines);
@@ -48,6 +49,7 @@ pub(super) fn judge(
         && (test_output::has_no_tests(&lines) || status.is_success() && has_skipped_all());
     cx.checks.has_checked = !has_no_tests;
     sightings::note(cx.plan, &results, &reported, &lines, findings);
+    findings.anomalies = cx.anomalies();
     if status.is_success() {
         return judge_success(cx, &results.failed, retry, findings);
     } else if fails_after_tests(status, &results)

@@ -63,6 +63,14 @@ pub(crate) fn read(lines: &[String]) -> TestResults {
     })
 }
 
+/// Whether the last word of Go's or Rust's harness is that a test has failed.
+pub(crate) fn ends_in_failure(lines: &[String]) -> bool {
+    let is_verdict = |line: &&String| {
+        matches!(line.as_str(), "PASS" | "FAIL") || line.starts_with("test result: ")
+    };
+    lines.iter().rfind(is_verdict).is_some_and(|line| line.contains("FAIL"))
+}
+
 /// Why a program without a test framework failed: its crash, or else its last lines.
 pub(crate) fn plain_message(lines: &[String]) -> Vec<String> {
     with_plain_text(lines, |lines| text::shorten(crashes::message(lines)))

@@ -37,6 +37,8 @@ impl Network {
     /// first byte, whether or not a trigger waits.
     pub(super) fn watch_requests(&mut self, world: &mut World, client: FileId, port: u16) {
         self.note_call(world, client, CallEventKind::Connect);
+        self[client].flow.called_port = port;
+        self.note_port(world, client, false);
         let socket = &mut self[client];
         let is_watched = world.requests.are_watched() && socket.node != socket.flow.to;
         socket.flow.decoder = is_watched.then(|| Box::new(LiveConnection::new(port)));
@@ -47,6 +49,16 @@ impl Network {
         let kind =
             if is_watched { CallEventKind::Established } else { CallEventKind::OpaqueRequest };
         self.note_call(world, client, kind);
+        self.note_port(world, client, true);
+    }
+
+    fn note_port(&self, world: &mut World, client: FileId, has_accepted: bool) {
+        let socket = &self[client];
+        if !socket.asks_name_server(world) {
+            let machines = Route { caller: socket.node, callee: socket.flow.to };
+            let tried = world.requests.tried_ports.entry((machines, socket.flow.called_port));
+            *tried.or_default() |= has_accepted;
+        }
     }
 
     fn note_call(&self, world: &mut World, client: FileId, kind: CallEventKind) {

@@ -100,6 +100,8 @@ pub(super) struct Binding {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Flow {
     pub(super) to: NodeId,
+    /// The port that the socket has connected to, if it is the caller.
+    pub(super) called_port: u16,
     pub(super) segments: VecDeque<Segment>,
     pub(super) bytes: usize,
     /// Counts the socket's connections, so that a late reset does not end the next one.

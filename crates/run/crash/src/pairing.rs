@@ -11,6 +11,7 @@ use quorate_run_core::plan::{FaultTrigger, Plan};
 use quorate_run_core::simulation::{Context, Probed, probe};
 
 use super::baseline::{Baseline, PlainRun};
+use super::check::is_error;
 use super::crash_plan::CrashPlan;
 use super::grid::{FIRST_SEED, Grid, Pair, Point, Scope};
 use super::lifecycle::DisturbedRun;
@@ -158,9 +159,8 @@ impl Pairing<'_> {
             self.scope.faults.contains(&PointFault::Kill) && !self.crash.has_own_judge(self.plan);
         let mut triggers = Vec::new();
         for &fault in self.scope.faults.iter().filter(|it| is_tried_at(**it, operation.kind)) {
-            let is_error = matches!(fault, PointFault::DiskFull | PointFault::IoError);
             let plain = FaultTrigger {
-                onset: is_error.then_some(Onset::AtOnce),
+                onset: is_error(fault).then_some(Onset::AtOnce),
                 ..FaultTrigger::before(log, operation.number, WorldTime::ZERO, fault)
             };
             if fault == PointFault::PowerLoss {

@@ -106,6 +106,6 @@ impl Check {
 }
 
 /// Whether the command gets an error from this fault, and goes on.
-fn is_error(fault: PointFault) -> bool {
+pub(crate) fn is_error(fault: PointFault) -> bool {
     matches!(fault, PointFault::DiskFull | PointFault::IoError)
 }

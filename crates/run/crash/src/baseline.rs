@@ -47,7 +47,7 @@ impl Baseline {
         known.map_or_else(|| Baseline::measure(crash, plan), |it| Ok(it.keep()))
     }
 
-    /// Makes the run anew, since the host's files may have changed.
+    /// Makes the run even if it is known.
     pub(super) fn measure(crash: &CrashPlan, plan: &Plan) -> Result<Arc<Baseline>, Error> {
         let plan = Plan { triggers: Vec::new(), ..plan.clone() };
         let mut lifecycle = PlainRun::of(crash);

@@ -49,7 +49,9 @@ impl FrontEnd for CrashPlan {
             interrupts_recovery: plan.triggers.len() > 1,
         };
         let undisturbed = Plan { triggers: Vec::new(), ..plan.clone() };
-        let grid = pairing::grid_of(self, &undisturbed, &scope).unwrap_or_default();
+        let grid = pairing::run_undisturbed(self, &undisturbed)
+            .and_then(|()| pairing::grid_of(self, &undisturbed, &scope))
+            .unwrap_or_default();
         Some(grid.pairs.iter().map(|pair| pair.applied_to(plan)).collect())
     }
 

@@ -23,10 +23,15 @@ use super::sampling::{Sample, sample, spread};
 const MAX_RECOVERIES: usize = 16;
 const MAX_POINTS_OF_RECOVERY: usize = 16;
 
-/// `plan` has no triggers.
-pub(super) fn grid_of(crash: &CrashPlan, plan: &Plan, scope: &Scope) -> Result<Grid, Error> {
+/// Makes the baseline of a plan without triggers anew, since the host's files may have changed.
+pub(super) fn run_undisturbed(crash: &CrashPlan, plan: &Plan) -> Result<(), Error> {
     plan.check()?;
-    let baseline = Baseline::measure(crash, plan)?;
+    Baseline::measure(crash, plan).map(drop)
+}
+
+/// It follows [`run_undisturbed`], with the same plan.
+pub(super) fn grid_of(crash: &CrashPlan, plan: &Plan, scope: &Scope) -> Result<Grid, Error> {
+    let baseline = Baseline::of(crash, plan)?;
     let pairing = Pairing { crash, plan, scope, baseline: &baseline };
     let mut grid = pairing.first_faults()?;
     if scope.interrupts_recovery {

@@ -55,13 +55,13 @@ impl Sweep {
         let mut planner =
             CrashPlanner::of(&cluster).expect("the cluster is that of a sweep").clone();
         let mut plan = planner.undisturbed_plan(&cluster);
-        let mut grid = pairing::grid_of(&planner.crash, &plan, &planner.scope)?;
+        pairing::run_undisturbed(&planner.crash, &plan)?;
         if examination::needs_terminal(&planner.crash, &plan)? {
             planner.crash.has_terminal = true;
             plan = planner.undisturbed_plan(&cluster);
-            grid = pairing::grid_of(&planner.crash, &plan, &planner.scope)?;
+            pairing::run_undisturbed(&planner.crash, &plan)?;
         }
-        let grid = Arc::new(grid);
+        let grid = Arc::new(pairing::grid_of(&planner.crash, &plan, &planner.scope)?);
         let survey = examination::survey_of(&planner.crash, &plan, &planner.scope)?;
         // A campaign can be resumed only while its seeds mean the same pairs.
         for pair in &grid.pairs {

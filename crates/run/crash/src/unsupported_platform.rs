@@ -18,6 +18,10 @@ pub(super) fn survey_of(_: &CrashPlan, _: &Plan, _: &Scope) -> Result<Survey, Er
     Err(unsupported())
 }
 
+pub(super) fn run_undisturbed(_: &CrashPlan, _: &Plan) -> Result<(), Error> {
+    Err(unsupported())
+}
+
 pub(super) fn grid_of(_: &CrashPlan, _: &Plan, _: &Scope) -> Result<Grid, Error> {
     Err(unsupported())
 }

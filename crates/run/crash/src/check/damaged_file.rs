@@ -198,8 +198,8 @@ fn judge_torn(files: Comparison<'_>, path: &Path, second_run: &Observation) -> O
     let Versions { after, found, .. } = files.versions(path);
     let has_stale_tail =
         found.is_text() && found.starts_with(&after) && files.reference.is_wanted(path);
-    let is_lost =
-        second_run.at(path) == found && (has_stale_tail || fails_on_damage(files, second_run)?);
+    let is_lost = second_run.at(path) == found
+        && (has_stale_tail || fails_on_damage(files, path, second_run)?);
     if is_lost { Some(Verdict::Lost) } else { judge_text(files, path, second_run) }
 }
 
@@ -229,13 +229,27 @@ pub(super) fn judge_text(
 /// The old data is out of reach if the command itself can no longer read the file.
 fn judge_append(files: Comparison<'_>, path: &Path, second_run: &Observation) -> Option<Verdict> {
     let is_lost =
-        second_run.at(path) == files.found.at(path) && fails_on_damage(files, second_run)?;
+        second_run.at(path) == files.found.at(path) && fails_on_damage(files, path, second_run)?;
     Some(if is_lost { Verdict::Lost } else { Verdict::Undecided })
 }
 
-/// Whether the second run has failed, although it does not refuse work that is done.
-fn fails_on_damage(files: Comparison<'_>, second_run: &Observation) -> Option<bool> {
+/// Whether the second run has failed, although it does not refuse work that is done. That says
+/// nothing of this file if it has also met another one that has lost all of its contents.
+fn fails_on_damage(files: Comparison<'_>, path: &Path, second_run: &Observation) -> Option<bool> {
+    let reference = files.reference;
+    let has_other_cause = || {
+        let mut others = files.found.files.paths().filter(|other| *other != path);
+        others.any(|other| {
+            let left = second_run.at(other);
+            second_run.looked_up.contains(other)
+                && left.exists()
+                && left.is_blank()
+                && reference.keeps_data_in(other)
+        })
+    };
     Some(
-        !files.reference.has_worked(second_run) && files.reference.twice()?.end.ending.is_success(),
+        !reference.has_worked(second_run)
+            && reference.twice()?.end.ending.is_success()
+            && !has_other_cause(),
     )
 }

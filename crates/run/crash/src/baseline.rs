@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_engine::{Nanos, Seed};
 use quorate_history::Error;
+use quorate_linux::changed_files::ChangedFiles;
 use quorate_linux::kernel::ExitStatus;
 use quorate_run_core::plan::Plan;
 use quorate_run_core::simulation::{Context, Job, Lifecycle, Parts, Phase, RunResult, probe};
@@ -32,6 +33,8 @@ pub(super) struct Baseline {
     pub(super) run: UndisturbedRun,
     /// The numbers of the operations that the sampling keeps.
     pub(super) points: Vec<usize>,
+    /// For each of them, the files that Ctrl-C leaves there, once a run has shown them.
+    pub(super) left_by_ctrl_c: Vec<Mutex<Option<ChangedFiles>>>,
     pub(super) reference: Arc<Reference>,
     /// What the user's reader shows, if there is one.
     pub(super) reading: Option<Arc<Reading>>,
@@ -70,13 +73,24 @@ impl Baseline {
         let existed = |path: &Path| run.end.files.original(path).is_some();
         let samples = sample(&run.operations, &folder, &existed, crash.samples);
         let points = samples.iter().map(|it| it.operation.number).collect();
+        let left_by_ctrl_c = samples.iter().map(|_| Mutex::default()).collect();
         let settings = crash.clone();
         let runner = Box::new(move |it: &Experiment| run_experiment(&settings, &plan, it, cost));
         let reference =
             Arc::new(Reference::new(crash.command.clone(), folder, run.clone(), runner));
         let reading = reader.map(|line| Arc::new(Reading::new(line, &reference, &run.later[0])));
         let reads_input = needs[0].has_input();
-        Ok(Arc::new(Baseline { start, run, points, reference, reading, reads_input, cost }).keep())
+        Ok(Arc::new(Baseline {
+            start,
+            run,
+            points,
+            left_by_ctrl_c,
+            reference,
+            reading,
+            reads_input,
+            cost,
+        })
+        .keep())
     }
 
     /// An archive needs the files that the baseline reads too, so each recording has its own.

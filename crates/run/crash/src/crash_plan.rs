@@ -19,6 +19,9 @@ pub(crate) struct CrashPlan {
     /// Whether the command's standard output passes for a terminal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_terminal: bool,
+    /// Whether its sweep tries Ctrl-C, whose second runs other faults can then share.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) tries_ctrl_c: bool,
     /// A command hangs if it has not ended after this time.
     #[serde(rename = "timeout_ns")]
     pub(super) timeout: Nanos,

@@ -6,6 +6,8 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::{Findings, MarkKind, RunCounts};
 use serde::{Deserialize, Serialize};
 
+use super::grid::PlainFault;
+
 /// What the runs of a sweep have found. A seed stands for its pair of point and fault.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -19,8 +21,8 @@ pub struct SweepFindings {
     pub(crate) failed: BTreeSet<FailedRun>,
     /// Those in which the command has ended as it does without a fault.
     pub(crate) without_effect: BTreeSet<Seed>,
-    /// Those that have left the same files as the kill at this point, and so share its result.
-    pub(crate) repeats: BTreeMap<Seed, usize>,
+    /// Those that have left the same files as another fault, and so share its result.
+    pub(crate) repeats: BTreeMap<Seed, PlainFault>,
     /// Those that have passed for lack of evidence.
     pub(crate) unjudged: BTreeSet<Seed>,
     /// Those whose check or reader has passed although this file had lost all of its data.

@@ -71,6 +71,13 @@ pub enum Variant {
     ThenPowerLoss,
 }
 
+/// A fault without a variant, at the point with this position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct PlainFault {
+    pub(crate) point: usize,
+    pub(crate) fault: PointFault,
+}
+
 impl Variant {
     /// As in JSON.
     #[must_use]
@@ -124,6 +131,12 @@ impl Pair {
     #[must_use]
     pub fn variant(&self) -> Option<Variant> {
         Variant::of(&self.triggers[0])
+    }
+
+    /// `None` if it has a variant, or a second fault.
+    pub(super) fn plain_fault(&self) -> Option<PlainFault> {
+        let is_plain = self.variant().is_none() && self.in_recovery.is_none();
+        is_plain.then_some(PlainFault { point: self.point, fault: self.fault })
     }
 
     pub(super) fn applied_to(&self, plan: &Plan) -> Plan {

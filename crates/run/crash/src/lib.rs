@@ -10,7 +10,7 @@
 //! | `baseline` | the undisturbed run, to which all others are compared |
 //! | `examination`, `survey` | what that run shows of the command, and a control of the user's check |
 //! | `usage_errors` | says why that run has failed |
-//! | `repeated_states` | finds the kill that leaves the same files as another fault |
+//! | `repeated_states` | finds the kill or Ctrl-C that leaves the same files as another fault |
 //! | `running_command` | watches one command until it ends or hangs |
 //! | `report` | names the mistake, and shows the operations around the fault |
 //! | `findings` | what a run tells its sweep |

@@ -8,12 +8,13 @@ use std::sync::Arc;
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Fault, Nanos, ScheduledFault, Seed};
 use quorate_history::Error;
+use quorate_linux::changed_files::ChangedFiles;
 use quorate_linux::fault_points::{FileOperation, PointFault};
 use quorate_linux::kernel::ExitStatus;
 use quorate_run_core::failures::early_exit::EarlyExit;
 use quorate_run_core::plan::{FaultTrigger, Plan};
 use quorate_run_core::simulation::{
-    Context, Job, Jobs, Lifecycle, Parts, Phase, RunResult, ScheduledEvent,
+    Context, Job, Jobs, Lifecycle, Parts, Phase, RunResult, ScheduledEvent, probe,
 };
 use serde_json::json;
 
@@ -23,7 +24,7 @@ use super::crash_plan::CrashPlan;
 use super::findings::SweepFindings;
 use super::grid::Variant;
 use super::paths::shown_path;
-use super::repeated_states::{is_own_point, point_of_same_kill};
+use super::repeated_states::Repeats;
 use super::report::{Evidence, FailureReport, has_met_fault};
 use super::running_command::{Cost, MACHINE, Progress, RunningCommand, schedule_poll};
 
@@ -36,6 +37,8 @@ const MAX_NOTED_FILES: usize = 8;
 #[derive(Clone)]
 pub(super) struct DisturbedRun {
     crash: CrashPlan,
+    /// Without it, the run ends with the command that its fault has struck.
+    has_check: bool,
     command: Option<RunningCommand>,
     /// The fault that has struck this command.
     fault: Option<PointFault>,
@@ -138,6 +141,7 @@ impl DisturbedRun {
     pub(super) fn new(crash: &CrashPlan) -> DisturbedRun {
         DisturbedRun {
             crash: crash.clone(),
+            has_check: true,
             command: None,
             fault: None,
             is_disk_full: false,
@@ -146,6 +150,13 @@ impl DisturbedRun {
             report: None,
             findings: SweepFindings::default(),
         }
+    }
+
+    /// The files that a plan's fault leaves. `None` if its run does not get so far.
+    pub(super) fn files_left(crash: &CrashPlan, plan: &Plan) -> Option<ChangedFiles> {
+        let lifecycle = DisturbedRun { has_check: false, ..DisturbedRun::new(crash) };
+        let probed = probe(plan, lifecycle, Vec::new(), |_| ()).ok()?;
+        Some(probed.lifecycle.recovery?.found.files)
     }
 
     pub(super) fn first_operation_of_recovery(&self) -> Option<usize> {
@@ -210,8 +221,8 @@ impl DisturbedRun {
                 Check::of_reader(Arc::clone(reading), reference, fault, log.iter())
             }
             (None, None) => {
-                let same_kill = same_kill(cx, fault, &baseline);
-                Check::by_default(reference, fault, log.iter(), same_kill)
+                let repeats = Repeats::of(&self.crash, cx, fault, &found, &baseline);
+                Check::by_default(reference, fault, log.iter(), repeats.map(Arc::new))
             }
         };
         let first_operation = log.len();
@@ -222,6 +233,10 @@ impl DisturbedRun {
             disturbed_operations: first_operation,
             check,
         });
+        if !self.has_check {
+            *cx.phase = Phase::Over;
+            return Ok(());
+        }
         self.ask_check(cx, found)
     }
 
@@ -304,14 +319,6 @@ impl Recovery {
     }
 }
 
-/// The point of another run's kill that leaves the same files as this run's fault.
-fn same_kill(cx: &Context<'_>, fault: PointFault, baseline: &Baseline) -> Option<usize> {
-    cx.plan.triggers.first().filter(|trigger| trigger.may_repeat_kill)?;
-    let log = Vec::from_iter(cx.kernel.world.file_operations.iter());
-    let point = point_of_same_kill(&log, baseline)?;
-    (fault != PointFault::Kill || !is_own_point(point, &log, baseline)).then_some(point)
-}
-
 /// The last point is a power loss that waits for any operation, when none is left to come. One can
 /// also follow the fault that has `struck`.
 fn cut_power_after_end(cx: &mut Context<'_>, struck: Option<PointFault>) -> Option<PointFault> {
@@ -331,7 +338,7 @@ fn cut_power_after_end(cx: &mut Context<'_>, struck: Option<PointFault>) -> Opti
 fn note_pass(findings: &mut SweepFindings, pass: &Pass, seed: Seed, folder: &Path) {
     match pass.second_run {
         SecondRun::None => {}
-        SecondRun::Shared(point) => _ = findings.repeats.insert(seed, point),
+        SecondRun::Shared(other) => _ = findings.repeats.insert(seed, other),
         SecondRun::Works => findings.working_second_runs += 1,
         SecondRun::Refuses => findings.refusing_second_runs += 1,
     }

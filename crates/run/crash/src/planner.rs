@@ -8,6 +8,7 @@ use std::sync::Arc;
 use quorate_engine::quantity::Choices;
 use quorate_engine::{Nanos, Seed};
 use quorate_history::Error;
+use quorate_linux::fault_points::PointFault;
 use quorate_linux::machine_settings::Scheduling;
 use quorate_run_core::cluster::{Cluster, Description, MachinesSpec, Planner};
 use quorate_run_core::front_ends::caller::{self, Today, file_name, folder_name, shell_line};
@@ -81,6 +82,7 @@ impl CrashPlanner {
             command: settings.command.clone(),
             read: settings.read.clone(),
             has_terminal: false,
+            tries_ctrl_c: settings.faults.contains(&PointFault::Interrupt),
             timeout: settings.timeout,
             samples: settings.samples,
             max_states: settings.max_states,

@@ -1,12 +1,12 @@
 //! A sweep as its caller sees it: what will be tried, and what has become of it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
 use std::sync::Arc;
 
 use quorate_engine::Seed;
 use quorate_engine::campaign::Report;
 use quorate_history::Error;
-use quorate_linux::fault_points::PointFault;
 use quorate_run_core::cluster::Cluster;
 
 use super::findings::SweepFindings;
@@ -131,15 +131,16 @@ impl Sweep {
             let seeds = failure.others.iter().map(|(_, seed)| *seed).chain([failure.seed]);
             results.extend(seeds.map(|seed| (seed, PairResult::Failed(position))));
         }
-        let kills = self.pairs().iter().filter(|it| {
-            it.fault == PointFault::Kill && it.variant().is_none() && it.in_recovery.is_none()
-        });
-        let kills = BTreeMap::from_iter(kills.map(|it| (it.point, it.seed)));
+        let plain = self.pairs().iter().filter_map(|it| Some((it.plain_fault()?, it.seed)));
+        let plain = BTreeMap::from_iter(plain);
+        let repeated = |seed: &Seed| {
+            let has_effect = !findings.without_effect.contains(seed);
+            plain.get(findings.repeats.get(seed).filter(|_| has_effect)?).copied()
+        };
         Vec::from_iter(self.pairs().iter().map(|pair| {
-            let has_effect = !findings.without_effect.contains(&pair.seed);
-            let point = findings.repeats.get(&pair.seed).filter(|_| has_effect);
-            let same_kill = point.and_then(|point| kills.get(point));
-            results.get(same_kill.unwrap_or(&pair.seed)).copied().unwrap_or(PairResult::NotRun)
+            // A Ctrl-C may in turn repeat an earlier one. The bound is for a damaged record.
+            let chain = iter::successors(Some(pair.seed), repeated).take(plain.len() + 1);
+            chain.last().and_then(|seed| results.get(&seed)).copied().unwrap_or(PairResult::NotRun)
         }))
     }
 

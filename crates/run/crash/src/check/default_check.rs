@@ -18,6 +18,7 @@ use super::reference::{Observation, Reference};
 use super::removed_file::{self, Removal};
 use super::retries::Retries;
 use super::{is_error, second_run, undone_metadata, undone_work};
+use crate::repeated_states::Repeats;
 
 /// Each takes a run of the command. A mistake that damages many files shows in the first few.
 const MAX_EXAMINED_FILES: usize = 3;
@@ -28,8 +29,8 @@ pub(crate) struct DefaultCheck {
     fault: PointFault,
     /// `None` if the fault is no error of a call.
     error: Option<ErrorHandling>,
-    /// The point at which another run's kill leaves the same files.
-    same_kill: Option<usize>,
+    /// `None` if the run shares no second run with others.
+    repeats: Option<Arc<Repeats>>,
     /// What the fault has left, while the second run goes on.
     pending: Option<(Observation, Suspects)>,
 }
@@ -72,10 +73,10 @@ impl DefaultCheck {
         reference: Arc<Reference>,
         fault: PointFault,
         log: impl Iterator<Item = &'a FileOperation>,
-        same_kill: Option<usize>,
+        repeats: Option<Arc<Repeats>>,
     ) -> DefaultCheck {
         let error = is_error(fault).then(|| ErrorHandling::new(&reference, &Vec::from_iter(log)));
-        DefaultCheck { reference, fault, error, same_kill, pending: None }
+        DefaultCheck { reference, fault, error, repeats, pending: None }
     }
 
     pub(super) fn advance(&mut self, observed: Observation) -> Step {
@@ -98,8 +99,10 @@ impl DefaultCheck {
             Step::Run(reference.command.clone())
         } else if files.is_before_or_after() {
             return Step::Passed(suspects.pass);
-        } else if let Some(point) = self.same_kill.filter(|_| !observed.ending.is_success()) {
-            return Step::Passed(Pass { second_run: SecondRun::Shared(point), ..Pass::default() });
+        } else if !observed.ending.is_success()
+            && let Some(other) = self.repeats.as_ref().and_then(|it| it.find(&observed))
+        {
+            return Step::Passed(Pass { second_run: SecondRun::Shared(other), ..Pass::default() });
         } else {
             suspects.retries.begin()
         };

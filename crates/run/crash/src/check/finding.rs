@@ -7,6 +7,7 @@ use quorate_engine::Nanos;
 use quorate_linux::changed_files::FileBytes;
 use quorate_linux::kernel::ExitStatus;
 
+use crate::grid::PlainFault;
 use crate::wrong_line::WrongLine;
 
 pub(crate) enum Step {
@@ -70,8 +71,8 @@ pub(crate) enum SecondRun {
     /// It was not needed, or has failed as it does without any fault.
     #[default]
     None,
-    /// The kill at this point leaves the same files, and its run makes it.
-    Shared(usize),
+    /// This fault leaves the same files, and its run makes it.
+    Shared(PlainFault),
     Works,
     /// It fails, on files that may be sound.
     Refuses,

@@ -59,6 +59,7 @@ pub(crate) use self::reference::{
 };
 use self::user_check::UserCheck;
 pub(crate) use self::user_check::{command_after, reads_output};
+use crate::repeated_states::Repeats;
 
 /// The check of one run.
 #[derive(Clone)]
@@ -69,15 +70,14 @@ pub(crate) enum Check {
 }
 
 impl Check {
-    /// `log` has the operations of the disturbed command. `same_kill` is the point at which another
-    /// run's kill leaves the same files.
+    /// `log` has the operations of the disturbed command.
     pub(crate) fn by_default<'a>(
         reference: Arc<Reference>,
         fault: PointFault,
         log: impl Iterator<Item = &'a FileOperation>,
-        same_kill: Option<usize>,
+        repeats: Option<Arc<Repeats>>,
     ) -> Check {
-        Check::Default(Box::new(DefaultCheck::new(reference, fault, log, same_kill)))
+        Check::Default(Box::new(DefaultCheck::new(reference, fault, log, repeats)))
     }
 
     pub(crate) fn of_reader<'a>(

@@ -34,7 +34,7 @@ impl Observation {
         self.ending.status == other.ending.status && self.has_files(&other.files)
     }
 
-    pub(super) fn has_files(&self, files: &ChangedFiles) -> bool {
+    pub(crate) fn has_files(&self, files: &ChangedFiles) -> bool {
         self.files.paths().eq(files.paths())
             && files.paths().all(|path| self.files.get(path) == files.get(path))
     }

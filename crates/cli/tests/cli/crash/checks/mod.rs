@@ -126,6 +126,27 @@ fn faults_that_leave_the_same_files_share_one_second_run_and_its_result() {
 }
 
 #[test]
+fn an_error_shares_the_second_run_of_a_ctrl_c_that_cleans_up_alike() {
+    let script = "set -e; trap 'rm busy' EXIT; trap 'exit 1' INT
+        for file in busy one two three; do true > $file; done";
+    let folder = require!(project(script));
+    let states = |flags: &[&str]| {
+        let text = results(&folder, flags, 0).assurance("judged", "shown");
+        let (_, rest) = text.split_once("worked again on ").expect("it has run again");
+        rest.split(' ').next().and_then(|it| it.parse::<u64>().ok()).expect("it is a number")
+    };
+    // Only a command that has cleaned up leaves `one`, or `one` and `two`, without `busy`.
+    let expected = states(&["--faults", "kill"]) + 2;
+    assert_eq!(states(&["--faults", "kill,disk-full"]), expected);
+    let faults = "kill,ctrl-c,disk-full";
+    assert_eq!(states(&["--faults", faults]), expected);
+    assert_eq!(states(&["--faults", faults, "--jobs", "3"]), expected);
+    // The next run is the full disk at `two`, in a process that has seen no Ctrl-C.
+    results(&folder, &["--faults", faults, "--seeds", "8"], 3);
+    assert_eq!(states(&["--faults", faults, "--resume"]), expected);
+}
+
+#[test]
 fn an_ignored_error_on_a_name_or_a_mode_counts_if_the_user_has_named_the_path() {
     let sweep = |line: &str| {
         let folder = prepared("mkdir empty; ln -s data link", "rm data || true")?;

@@ -305,6 +305,12 @@ impl Recovery {
         baseline: &Baseline,
     ) -> FailureReport {
         let operations = cx.kernel.world.file_operations.iter().take(self.disturbed_operations);
+        let mut checked_paths = last_command.looked_up.clone();
+        if finding.kind == FindingKind::NoLongerWorks {
+            // It has had several attempts, so what it has put right is not why it still fails.
+            let expected = &baseline.run.end.files;
+            checked_paths.retain(|path| last_command.files.get(path) != expected.get(path));
+        }
         let evidence = Evidence {
             folder: &cx.plan.shown_directory(),
             fault: self.fault,
@@ -313,7 +319,7 @@ impl Recovery {
             recovery_start: self.first_operation,
             found: &self.found,
             undisturbed: &baseline.run,
-            checked_paths: &last_command.looked_up,
+            checked_paths: &checked_paths,
         };
         FailureReport::new(finding, &evidence)
     }

@@ -107,6 +107,15 @@ fn a_process_id_is_a_lock_under_any_name_and_a_journal_is_none() {
 }
 
 #[test]
+fn a_file_that_the_second_run_puts_right_is_not_why_it_fails() {
+    let script = "if test -e journal; then echo new > data; exit 1; fi
+        echo put a long record > journal; echo new > data; rm journal";
+    let found = results(&require!(project(script)), &["--faults", "kill"], 1);
+    let blamed = Vec::from_iter(found.failures.iter().map(|it| &it["report"]["files"][0]["path"]));
+    assert_eq!(blamed, ["journal"], "{found:?}");
+}
+
+#[test]
 fn faults_that_leave_the_same_files_share_one_second_run_and_its_result() {
     let folder = require!(project(ATOMIC));
     let [alone, together] = ["kill", "kill,ctrl-c,io-error"].map(|faults| {

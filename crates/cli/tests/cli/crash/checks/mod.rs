@@ -71,10 +71,12 @@ fn each_case_gets_its_verdict_under_all_faults() {
 fn git_works_after_a_power_loss_only_if_it_syncs() {
     require!(need_programs(&["git"]));
     let git = "GIT_CONFIG_GLOBAL=/dev/null git -c user.name=a -c user.email=a@b.test";
-    let prepare = format!("{git} init; {git} add data; {git} commit -m1; echo new > data");
+    // `commit -a` renames an index that it has not synced, whatever the settings say.
+    let prepare =
+        format!("{git} init; {git} add data; {git} commit -m1; echo new > data; {git} add data");
     for (synced, exit_code) in [("none", 1), ("all", 0)] {
         let folder =
-            require!(prepared(&prepare, &format!("{git} -c core.fsync={synced} commit -am2")));
+            require!(prepared(&prepare, &format!("{git} -c core.fsync={synced} commit -m2")));
         results(&folder, &["--faults", "power-loss"], exit_code);
     }
 }

@@ -57,6 +57,7 @@ pub(super) fn survey_of(crash: &CrashPlan, plan: &Plan, scope: &Scope) -> Result
     };
     let changed = Vec::from_iter(run.end.files.paths());
     let mapped = changed.iter().filter(|path| run.mapped_files.contains(**path));
+    let mapped = mapped.filter(|path| !check::is_named_like_lock(path));
     Ok(Survey {
         changed_paths: changed.len(),
         changes_only_incidental_files: changed.iter().all(|path| reference.is_incidental(path)),

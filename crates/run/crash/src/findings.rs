@@ -31,6 +31,8 @@ pub struct SweepFindings {
     pub working_second_runs: u64,
     /// In how many it has failed, on files that may be sound.
     pub refusing_second_runs: u64,
+    /// In how many a check that is silent without a fault has printed something, and passed.
+    pub remarking_checks: u64,
     /// Locks that had to be removed before the command or the reader worked again.
     pub stale_locks: RunCounts,
     /// Files that a fault has damaged, and that a second run of the command has put right.
@@ -75,6 +77,7 @@ impl Findings for SweepFindings {
             self.working_second_runs.saturating_add(other.working_second_runs);
         self.refusing_second_runs =
             self.refusing_second_runs.saturating_add(other.refusing_second_runs);
+        self.remarking_checks = self.remarking_checks.saturating_add(other.remarking_checks);
         self.stale_locks.merge(other.stale_locks);
         self.repaired_files.merge(other.repaired_files);
         self.unjudged_files.merge(other.unjudged_files);

@@ -351,6 +351,7 @@ fn note_pass(findings: &mut SweepFindings, pass: &Pass, seed: Seed, folder: &Pat
     if pass.second_run == SecondRun::Refuses || !pass.undecided.is_empty() {
         findings.unjudged.insert(seed);
     }
+    findings.remarking_checks += u64::from(pass.has_remarks);
     findings.emptied.extend(pass.emptied.iter().map(|path| (seed, shown_path(path, folder))));
     for path in pass.stale_locks.iter().take(MAX_NOTED_FILES) {
         findings.stale_locks.note(shown_path(path, folder));

@@ -114,3 +114,14 @@ fn a_check_that_accepts_empty_files_decides_nothing_once_a_fault_empties_one() {
     let found = results(&require!(project(IN_PLACE)), &flags, 3);
     assert!(found.assurance("control", "missing").contains("leaves data empty"), "{found:?}");
 }
+
+#[test]
+fn a_check_that_prints_only_after_a_fault_gets_a_warning() {
+    let folder = require!(project("echo a >> data; echo b >> data"));
+    let warnings = |remark: &str| {
+        let check = format!("{remark}; test -s data");
+        results(&folder, &["--faults", "kill", "--check", &check], 0).assurance("judged", "caveat")
+    };
+    assert!(warnings("tail -n 1 data | grep -x a").contains("has passed but printed"));
+    assert!(!warnings("cat data").contains("has passed but printed"));
+}

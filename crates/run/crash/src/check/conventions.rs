@@ -8,7 +8,7 @@ use std::path::Path;
 const INCIDENTAL_WORDS: [&str; 7] = ["log", "logs", "caches", "pid", "lock", "stamp", "timestamp"];
 const LOCK_WORDS: [&str; 5] = ["lock", "lockfile", "locked", "lck", "pid"];
 
-pub(super) fn is_named_like_lock(path: &Path) -> bool {
+pub(crate) fn is_named_like_lock(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
     name.split(|it: char| !it.is_ascii_alphabetic()).any(|word| LOCK_WORDS.contains(&word))
 }

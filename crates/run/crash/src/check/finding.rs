@@ -63,6 +63,8 @@ pub(crate) struct Pass {
     /// The locks that had to be removed.
     pub(crate) stale_locks: BTreeSet<PathBuf>,
     pub(crate) second_run: SecondRun,
+    /// Whether the user's check has printed something, as it does not without a fault.
+    pub(crate) has_remarks: bool,
 }
 
 /// What has come of running the command again.

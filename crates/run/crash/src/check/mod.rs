@@ -48,6 +48,7 @@ use std::sync::Arc;
 use quorate_linux::fault_points::{FileOperation, PointFault};
 
 pub(crate) use self::control::{control_of_check, control_of_reader};
+pub(crate) use self::conventions::is_named_like_lock;
 use self::default_check::DefaultCheck;
 pub(crate) use self::finding::{
     Ending, Finding, FindingKind, HarmedFile, Pass, SecondRun, Step, Undone,

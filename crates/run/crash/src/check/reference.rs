@@ -98,6 +98,8 @@ pub(crate) struct Reference {
     pub(super) arguments: Arguments,
     pub(super) folder: PathBuf,
     pub(super) once: ReferenceRun,
+    /// Whether the user's check prints nothing after that run.
+    pub(super) is_check_silent: bool,
     runner: Runner,
     results: Mutex<BTreeMap<Experiment, Arc<ReferenceRun>>>,
 }
@@ -114,6 +116,7 @@ impl Reference {
             command,
             arguments,
             folder,
+            is_check_silent: run.later.iter().all(|check| check.output.is_empty()),
             once: run.into(),
             runner,
             results: Mutex::default(),

@@ -9,7 +9,7 @@ use quorate_linux::kernel::ExitStatus;
 
 use super::blind_spots;
 use super::comparison::Comparison;
-use super::finding::{Ending, Finding, FindingKind, Step};
+use super::finding::{Ending, Finding, FindingKind, Pass, Step};
 use super::reference::{Observation, Reference};
 
 const OUTPUT_VARIABLE: &str = "QUORATE_OUTPUT";
@@ -41,7 +41,9 @@ impl UserCheck {
         let files = Comparison { reference: &self.reference, found };
         let kind = match observed.ending.status {
             Some(status) if status.is_success() => {
-                return Step::Passed(blind_spots::find(files, &observed));
+                let has_remarks =
+                    self.reference.is_check_silent && !observed.ending.output.is_empty();
+                return Step::Passed(Pass { has_remarks, ..blind_spots::find(files, &observed) });
             }
             Some(_) => FindingKind::CheckFailed,
             None => FindingKind::CheckHangs,

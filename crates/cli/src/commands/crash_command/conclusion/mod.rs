@@ -194,7 +194,7 @@ impl<'a> Conclusion<'a> {
         let files = first_of(self.findings.repaired_files.keys().filter(|file| {
             !harmed.contains(file.as_str()) && !self.findings.unjudged_files.contains_key(*file)
         }))?;
-        Some(format!("after a fault, it takes a second run of the command to restore {files}"))
+        Some(format!("after a fault, it takes a second run of the command to complete {files}"))
     }
 
     /// The points at which no fault is left to try.

@@ -95,6 +95,14 @@ fn add_judged_runs(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
         );
         assurance.add(Judged, Caveat, text);
     }
+    if let runs @ 1.. = findings.remarking_checks {
+        let text = format!(
+            "in {} your check has passed but printed something, which it does not without a fault: \
+             does it exit with 0 after an error?",
+            plural(runs, "run")
+        );
+        assurance.add(Judged, Caveat, text);
+    }
     if let Some(locks) = first_of(findings.stale_locks.keys()) {
         assurance.add(
             Judged,

@@ -125,3 +125,15 @@ fn a_check_that_prints_only_after_a_fault_gets_a_warning() {
     assert!(warnings("tail -n 1 data | grep -x a").contains("has passed but printed"));
     assert!(!warnings("cat data").contains("has passed but printed"));
 }
+
+#[test]
+fn whole_files_that_may_not_fit_each_other_are_unjudged() {
+    for (number, is_judged) in [("7", true), ("$(($(cat $it) + 1))", false)] {
+        let save = format!("for it in left right; do echo {number} >new; mv new $it; done");
+        let folder = require!(project(&save));
+        folder.write("left", "1\n");
+        folder.write("right", "5\n");
+        let warnings = results(&folder, &["--faults", "kill"], 0).assurance("judged", "caveat");
+        assert_eq!(!warnings.contains("harms right"), is_judged, "{warnings}");
+    }
+}

@@ -205,6 +205,7 @@ impl Suspects {
             let harmed = Comparison { found: second_run, ..files }.harmed(path);
             return Some(Finding::new(FindingKind::LostInSecondRun, vec![harmed], None));
         }
+        self.pass.undecided.extend(second_run::files_left_behind(files, second_run));
         // Hardly any installer or compiler syncs what it can make again, and nobody expects it to.
         if self.fault == PointFault::PowerLoss {
             return None;

@@ -1,6 +1,6 @@
 //! What a second run of the command shows of files whose bytes prove nothing.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::comparison::{Comparison, Versions};
 use super::damaged_file::{is_rebuilt, is_restored, judge_text};
@@ -28,6 +28,20 @@ pub(super) fn destroyed_file<'a>(
         judge_text(later, path, second_run) == Some(Verdict::Lost)
             && !is_rebuilt(files, path, second_run)
     })
+}
+
+/// The files that a fault has left old beside new ones, unless the second run has made them all as
+/// they are without a fault. Each is whole, but they may not fit each other, like two accounts.
+pub(super) fn files_left_behind(files: Comparison<'_>, second_run: &Observation) -> Vec<PathBuf> {
+    let reference = files.reference;
+    let changed = Vec::from_iter(reference.outputs().filter(|path| reference.keeps_data_in(path)));
+    let old =
+        Vec::from_iter(changed.iter().filter(|it| files.found.at(it) == reference.before(it)));
+    let is_like = |run: &Observation| changed.iter().all(|it| second_run.at(it) == run.at(it));
+    let may_not_fit = (1..changed.len()).contains(&old.len())
+        && !is_like(&reference.once.end)
+        && !reference.twice().is_some_and(|run| is_like(&run.end));
+    old.into_iter().filter(|_| may_not_fit).map(|path| path.to_path_buf()).collect()
 }
 
 /// Whether the second run has taken the beginning of a new file for the finished one.

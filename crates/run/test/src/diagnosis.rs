@@ -5,15 +5,17 @@
 
 use std::sync::Arc;
 
-use quorate_engine::campaign::Finding;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
+use quorate_engine::campaign::{Finding, Outcome};
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
 use quorate_run_core::failures::assertion::Assertion;
+use quorate_run_core::plan::test_control::TestOrder;
 use quorate_run_core::{Cluster, Plan};
 use serde::{Deserialize, Serialize};
 
 use super::planner::TestPlanner;
 use crate::findings::{Obstacle, TestFindings};
+use crate::variations::test_order::has_passed as has_passed_in;
 
 /// A sample ends at the first of these limits. The steps take a second or two.
 const MAX_SAMPLE_RUNS: u64 = 100;
@@ -24,6 +26,12 @@ const MIN_RUNS_FOR_ALWAYS: u64 = 12;
 /// One run in this many starts the command anew, since what it draws at its start may matter too.
 /// Until one has passed, all do.
 const NEW_START_ONE_IN: u64 = 3;
+/// If so many forks of a failure's start all fail, what that start has drawn may be the cause.
+const MAX_FAILING_FORKS: u64 = 5;
+/// Restoring the checkpoint of a large process costs about a part in this many of its start.
+const START_STEPS_PER_FORK_STEP: u64 = 8;
+/// A chosen test that has failed so often in a row gets a run with all others, one of which it may need.
+const FAILURES_BEFORE_WHOLE_SUITE: u64 = 3;
 
 /// What a failure says about its test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -144,7 +152,8 @@ pub fn test_of(finding: &Finding) -> Option<&str> {
 }
 
 /// The rate in further runs, beside the `known` ones. A `quick` sample ends as soon as there is a
-/// verdict. It has only the tests of the `shrunk` plan, unless their order is why that fails.
+/// verdict. It has only the tests of the `shrunk` plan, unless their order is why that fails. It leaves
+/// checkpoints with the calling thread, from which the experiments can go on.
 #[must_use]
 pub fn sample(
     cluster: &Cluster,
@@ -153,33 +162,97 @@ pub fn sample(
     known: Rate,
     is_quick: bool,
 ) -> Rate {
-    let narrowed =
-        Some(&shrunk.tests).filter(|it| it.order.only.is_some() && it.order == it.plain_order);
-    let seeds = &mut Stream::new(NoiseSeed(finding.seed.0), "test/sample", 0, 0);
-    let planner = TestPlanner::of(cluster);
-    let mut sample = Rate::default();
-    let mut steps = 0;
-    let mut start = None;
-    while known.and(sample).verdict() == Verdict::Unknown
-        || !is_quick && sample.runs < MAX_SAMPLE_RUNS && steps < MAX_SAMPLE_STEPS
-    {
-        let seed = Seed(seeds.next_u64() >> 16);
-        let has_passed = known.and(sample).verdict() == Verdict::Flaky;
-        let may_share_start = has_passed && sample.runs % NEW_START_ONE_IN != 0;
-        let mut plan = match start.as_ref().filter(|_| may_share_start).zip(planner) {
-            Some((start, planner)) => planner.fork_at(cluster, start, Nanos::ZERO, seed),
-            None => start.insert(new_start(cluster, seed)).clone(),
-        };
-        if let Some(narrowed) = narrowed {
-            plan.tests.clone_from(narrowed);
-        }
-        let Ok(outcome) = Arc::new(plan).run(RunFor::QuickVerdict) else { break };
-        steps += outcome.events;
-        let failed = outcome.failure.is_some().into();
-        sample = sample.and(Rate::of(finding, &outcome.findings(), 1, failed));
+    let Some(planner) = TestPlanner::of(cluster) else { return Rate::default() };
+    if is_quick && known.verdict() != Verdict::Unknown {
+        return Rate::default();
     }
-    Plan::drop_checkpoints();
-    sample
+    let sampler = Sampler { cluster, planner, shrunk, finding, is_quick };
+    sampler.of_forks().unwrap_or_else(|| sampler.of_new_starts(known))
+}
+
+struct Sampler<'a> {
+    cluster: &'a Cluster,
+    planner: &'a TestPlanner,
+    shrunk: &'a Plan,
+    finding: &'a Finding,
+    is_quick: bool,
+}
+
+impl Sampler<'_> {
+    /// A costly start is made only once, if runs can pass after it. `None` if they cannot.
+    fn of_forks(&self) -> Option<Rate> {
+        let profile = self.planner.profile(self.cluster);
+        profile.costly_start().filter(|_| self.shrunk.tests.harness.is_none())?;
+        let mut start = self.shrunk.clone();
+        start.tests.plain_order = self.planner.plain_order();
+        let mut seeds = self.seeds();
+        let mut sample = Rate::default();
+        let mut steps = 0;
+        while sample.verdict() != Verdict::Flaky || self.has_budget(sample, steps) {
+            if sample.runs == MAX_FAILING_FORKS && sample.verdict() != Verdict::Flaky {
+                return None;
+            }
+            let plan = self.planner.fork_at(self.cluster, &start, Nanos::ZERO, seeds.next()?);
+            let outcome = Arc::new(self.narrowed(plan)).run(RunFor::QuickVerdict).ok()?;
+            let inherited = outcome.inherited.events;
+            steps += outcome.events.saturating_sub(inherited);
+            steps += inherited / START_STEPS_PER_FORK_STEP;
+            sample = sample.and(self.rate_of(&outcome));
+        }
+        Some(sample)
+    }
+
+    fn of_new_starts(&self, known: Rate) -> Rate {
+        let Sampler { cluster, planner, .. } = *self;
+        let mut sample = Rate::default();
+        let mut steps = 0;
+        let mut start = None;
+        for (seed, number) in self.seeds().zip(0..) {
+            let verdict = known.and(sample).verdict();
+            if verdict != Verdict::Unknown && !self.has_budget(sample, steps) {
+                break;
+            }
+            let has_passed = verdict == Verdict::Flaky;
+            let may_share_start = has_passed && sample.runs % NEW_START_ONE_IN != 0;
+            let mut plan = self.narrowed(match start.as_ref().filter(|_| may_share_start) {
+                Some(start) => planner.fork_at(cluster, start, Nanos::ZERO, seed),
+                None => start.insert(planner.new_start(cluster, seed)).clone(),
+            });
+            let adds_others =
+                planner.focus.is_some() && !has_passed && number == FAILURES_BEFORE_WHOLE_SUITE;
+            if adds_others {
+                plan.tests.order = TestOrder::default();
+            }
+            let Ok(outcome) = Arc::new(plan).run(RunFor::QuickVerdict) else { break };
+            steps += outcome.events;
+            // Another test may have ended that run before this one.
+            if !adds_others || test_of(self.finding).is_some_and(|it| has_passed_in(it, &outcome)) {
+                sample = sample.and(self.rate_of(&outcome));
+            }
+        }
+        sample
+    }
+
+    fn seeds(&self) -> impl Iterator<Item = Seed> + use<> {
+        let mut stream = Stream::new(NoiseSeed(self.finding.seed.0), "test/sample", 0, 0);
+        std::iter::repeat_with(move || Seed(stream.next_u64() >> 16))
+    }
+
+    fn has_budget(&self, sample: Rate, steps: u64) -> bool {
+        !self.is_quick && sample.runs < MAX_SAMPLE_RUNS && steps < MAX_SAMPLE_STEPS
+    }
+
+    fn narrowed(&self, mut plan: Plan) -> Plan {
+        let tests = &self.shrunk.tests;
+        if tests.order.only.is_some() && tests.order == tests.plain_order {
+            plan.tests.clone_from(tests);
+        }
+        plan
+    }
+
+    fn rate_of(&self, outcome: &Outcome) -> Rate {
+        Rate::of(self.finding, &outcome.findings(), 1, outcome.failure.is_some().into())
+    }
 }
 
 /// Plans of the test without end, among which [`crate::explain_failure`] looks for one that passes.

@@ -1,6 +1,7 @@
 //! What the runs of a test program tell the diagnosis and the summary.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use quorate_engine::Nanos;
 use quorate_engine::campaign::{Findings, RunCounts};
@@ -55,6 +56,51 @@ pub struct TestFindings {
     /// Checksums of the orders that adapters have reported. Two are enough to show that they differ.
     #[serde(default)]
     pub(crate) orders: BTreeSet<u32>,
+    /// The framework whose totals the output has, if it is one with an adapter.
+    #[serde(default)]
+    pub(crate) framework: Option<String>,
+    /// Which of the choices that differ only between starts the tests have asked for.
+    #[serde(default)]
+    pub(crate) asked_for: BTreeSet<Choice>,
+    /// The tests that have failed without being chosen.
+    #[serde(default)]
+    pub unchosen_failures: RunCounts,
+    /// Those of a run that only lists them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) listed_tests: Vec<ListedTest>,
+    /// No counted run finds this or the following. They are equal in all shards, and so are not summed.
+    #[serde(default)]
+    pub(crate) package: Option<String>,
+    /// The tests that `--changed` or `--failed` has chosen.
+    #[serde(default)]
+    pub chosen: BTreeSet<String>,
+    /// The tests that they have asked for, and that the command does not run.
+    #[serde(default)]
+    pub missing_tests: BTreeSet<String>,
+    #[serde(default)]
+    pub(crate) division: Option<Division>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct ListedTest {
+    pub(crate) name: String,
+    /// Only an adapter tells it.
+    pub(crate) file: Option<PathBuf>,
+}
+
+/// What the profile has shown of a suite that most runs have only a part of.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Division {
+    /// The number of tests in each of its runs, all of which have passed.
+    pub(crate) first_runs: Vec<u64>,
+    /// The tests in all parts.
+    pub(crate) active_tests: u64,
+}
+
+impl ListedTest {
+    pub(crate) fn named(name: &str) -> ListedTest {
+        ListedTest { name: name.to_owned(), file: None }
+    }
 }
 
 /// An error that has failed no test.
@@ -164,6 +210,14 @@ impl Findings for TestFindings {
         self.adapted_runs = self.adapted_runs.saturating_add(other.adapted_runs);
         self.unadapted_frameworks.extend(other.unadapted_frameworks);
         self.orders = self.orders.union(&other.orders).take(2).copied().collect();
+        self.framework = self.framework.take().max(other.framework);
+        self.asked_for.extend(other.asked_for);
+        self.unchosen_failures.merge(other.unchosen_failures);
+        self.listed_tests.extend(other.listed_tests);
+        self.package = self.package.take().max(other.package);
+        self.chosen.extend(other.chosen);
+        self.missing_tests.extend(other.missing_tests);
+        self.division = self.division.take().max(other.division);
     }
 
     fn to_marks(&self) -> BTreeMap<String, u64> {

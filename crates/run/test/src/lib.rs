@@ -3,6 +3,7 @@
 //! `runners` builds the tests natively, and finds the programs that the command would start. Each
 //! is a [`Target`], and a subject of the campaign. Its `planner` searches the orders of threads
 //! (`interleaving`), and its `lifecycle` judges a run by the exit code and by each attempt of a test.
+//! For `--changed` and `--failed`, `selection` first gives each target its `focus`.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -19,10 +20,12 @@ mod diagnosis;
 mod evidence;
 mod experiments;
 mod findings;
+mod focus;
 mod frameworks;
 mod front_end;
 mod interleaving;
 mod invocation;
+mod junit_names;
 mod late_readings;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod lifecycle;
@@ -32,10 +35,12 @@ mod new_starts;
 mod planner;
 mod renaming;
 mod runners;
+mod selection;
 mod survey;
 mod target;
 mod test_output;
 mod test_plan;
+mod turns;
 mod variations;
 mod verification;
 
@@ -57,15 +62,17 @@ use quorate_run_core::reruns::recording::Recording;
 pub use self::causes::{Cause, Explanation, explain_failure};
 pub use self::delay::{delay_of_shrunk, least_delay};
 pub use self::diagnosis::{Rate, Verdict, plans_beside, sample, test_of};
-pub use self::evidence::Evidence;
+pub use self::evidence::{Evidence, findings_beside_runs};
 pub use self::findings::{Margin, Sighting, TestFindings};
 pub use self::interleaving::{SimpleSchedules, Switch, SwitchSide, Switches, deciding_switches};
 use self::invocation::Invocation;
+pub use self::junit_names::junit_name;
 use self::planner::TestPlanner;
 pub use self::planner::plans_beside_stored;
 pub use self::renaming::{known_tests, new_name};
 use self::runners::is_saved_binary;
 pub use self::runners::{NativeRun, no_tests, prepare};
+pub use self::selection::{Request, Selection};
 pub use self::survey::survey;
 pub use self::target::Target;
 use self::test_plan::{DEFAULT_MARGIN, TestPlan};
@@ -136,12 +143,17 @@ pub fn cluster_of(target: &Target, settings: &Settings, campaign: &CampaignSetti
         today: Some(campaign.today),
         plain_processors: Some(settings.processors),
         neighbour: None,
+        chosen: target.focus.iter().flat_map(|it| it.chosen.clone()).collect(),
     };
-    let planner = Arc::new(TestPlanner::new(test, target.harness));
+    let planner = Arc::new(TestPlanner::of_target(test, target));
     // A resumed campaign compares this to detect a change. Shards differ in their folders.
     let mut source = format!("{} {settings:?}", target.identity);
     source.extend(margin.map(|margin| format!(" with a margin of {margin}")));
     source.extend(campaign.left_out.iter().map(|choice| format!(" without {}", choice.name())));
+    if let Some(focus) = &target.focus {
+        // Whether it has the others too, and in which order, decides the runs as well.
+        source += &format!(" only {focus:?}");
+    }
     let mut cluster =
         Cluster::new(description, planner, &source, target.directory.clone(), Path::new(""));
     cluster.name.clone_from(&target.name);

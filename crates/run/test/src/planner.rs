@@ -3,6 +3,7 @@
 
 use std::any::Any;
 use std::cell::LazyCell;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -11,6 +12,7 @@ use quorate_engine::{Cancellation, Nanos, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_linux::conditions::RandomSeeds;
 use quorate_run_core::cluster::{Cluster, Planner};
 use quorate_run_core::front_ends::caller;
+use quorate_run_core::plan::test_control::TestOrder;
 use quorate_run_core::plan::test_harness::Harness;
 use quorate_run_core::plan::{Choice, Plan, Project};
 
@@ -18,39 +20,72 @@ use super::interleaving::{self, Profile};
 use super::neighbour::Candidate;
 use super::variations::{Draw, VARIATIONS, with_reset};
 use super::{TestPlan, frameworks, new_starts};
+use crate::focus::{Company, Focus};
+use crate::target::Target;
 use crate::test_plan::margin_of;
+use crate::turns::{Turn, Turns};
 
 #[derive(Debug)]
 pub(super) struct TestPlanner {
     pub(super) test: TestPlan,
     pub(super) harness: Option<Harness>,
+    /// These three are those of its [`Target`].
+    pub(super) package: Option<String>,
+    pub(super) chosen: Vec<String>,
+    pub(super) focus: Option<Focus>,
     /// The survey sets them before the campaign.
     pub(super) neighbours: OnceLock<Vec<Candidate>>,
     /// What the first runs have shown.
     profile: Mutex<Option<Arc<Profile>>>,
+    /// The same for some of the tests, by their names.
+    profiles_of_parts: Mutex<BTreeMap<Vec<String>, Arc<Profile>>>,
 }
 
 impl Planner for TestPlanner {
     fn draw(&self, cluster: &Cluster, seed: Seed) -> Plan {
-        match self.profile(cluster).costly_start() {
-            Some(start) => self.fork_at(cluster, start, Nanos::ZERO, seed),
-            None => self.new_start(cluster, seed),
+        let mut profile = self.profile(cluster);
+        let whole = Arc::clone(&profile);
+        if self.turns(&whole).whole_one_in().is_some_and(|one_in| seed.0 % one_in != 0) {
+            profile = self.profile_of_part_number(&whole, seed.0);
         }
+        let plan = match whole.costly_start() {
+            Some(start) => interleaving::fork(start, Nanos::ZERO, seed, &profile),
+            None => interleaving::draw(self.plain_plan(cluster, seed), &profile),
+        };
+        self.vary(plan, &profile)
     }
 
     fn fork(&self, cluster: &Cluster, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
-        let profile = self.profile(cluster);
-        let single_stall = interleaving::single_stall(&profile, margin_of(parent), fork, seed)
-            .filter(|_| !self.test.left_out.contains(&Choice::Stalls));
-        let at = if single_stall.is_some() { Nanos::ZERO } else { fork.moment.at };
-        let mut plan = match new_starts::replaces_fork(&profile, fork, seed) {
-            true => interleaving::draw(self.plain_plan(cluster, seed), &profile),
-            false => interleaving::fork(parent, at, seed, &profile),
-        };
-        if single_stall.is_some() {
-            *plan.latest_preemption_mut() = single_stall;
+        let whole = self.profile(cluster);
+        let turns = self.turns(&whole);
+        let mut fork = *fork;
+        // A later branch would keep the tests of its parent.
+        if turns.divided_tests.is_some()
+            || parent.tests.order.only != whole.test_control.order.only && turns.tries_others
+        {
+            fork.moment.at = Nanos::ZERO;
         }
-        Some(self.vary(plan, &profile))
+        let turn = fork.number.take().map(|number| turns.of_fork(number));
+        Some(match turn {
+            Some(Turn::FailedProfile) => self.repeat(whole.failed_plan.as_ref()?, seed),
+            Some(Turn::OtherTests(turn)) => self.with_others(parent, turn, seed, &whole)?,
+            Some(Turn::WholeSuite) | None => self.usual_fork(cluster, parent, &fork, seed, &whole),
+            Some(Turn::Usual(number)) => {
+                fork.number = Some(number);
+                match interleaving::tests_of_simple_schedule(&whole, number) {
+                    None if turns.divided_tests.is_some() => {
+                        // Simple schedules take every second number.
+                        let part = self.profile_of_part_number(&whole, number / 2);
+                        self.usual_fork(cluster, parent, &fork, seed, &part)
+                    }
+                    Some(tests @ [_, ..]) if turns.divided_tests.is_some() => {
+                        let plan = self.usual_fork(cluster, parent, &fork, seed, &whole);
+                        with_order(plan, TestOrder::only(tests))
+                    }
+                    _ => self.usual_fork(cluster, parent, &fork, seed, &whole),
+                }
+            }
+        })
     }
 
     fn is_new_start(&self, plan: &Plan) -> Option<bool> {
@@ -68,8 +103,17 @@ impl Planner for TestPlanner {
 }
 
 impl TestPlanner {
-    pub(super) fn new(test: TestPlan, harness: Option<Harness>) -> TestPlanner {
-        TestPlanner { test, harness, neighbours: OnceLock::new(), profile: Mutex::default() }
+    pub(super) fn of_target(test: TestPlan, target: &Target) -> TestPlanner {
+        TestPlanner {
+            test,
+            harness: target.harness,
+            package: target.package.clone(),
+            chosen: target.chosen.clone(),
+            focus: target.focus.clone(),
+            neighbours: OnceLock::new(),
+            profile: Mutex::default(),
+            profiles_of_parts: Mutex::default(),
+        }
     }
 
     pub(super) fn of(cluster: &Cluster) -> Option<&TestPlanner> {
@@ -84,6 +128,66 @@ impl TestPlanner {
     pub(super) fn fork_at(&self, cluster: &Cluster, parent: &Plan, at: Nanos, seed: Seed) -> Plan {
         let profile = self.profile(cluster);
         self.vary(interleaving::fork(parent, at, seed, &profile), &profile)
+    }
+
+    fn turns(&self, profile: &Profile) -> Turns {
+        let may_select = self.may_select() && profile.test_control.can_select();
+        let is_divided = may_select && !profile.parts.all.is_empty();
+        Turns {
+            has_failed_profile: profile.failed_plan.is_some(),
+            tries_others: may_select && self.focus.as_ref().is_some_and(|it| it.tries_others),
+            divided_tests: is_divided.then_some(profile.tests.len()),
+        }
+    }
+
+    /// Whoever leaves the order out has a suite that relies on it.
+    fn may_select(&self) -> bool {
+        !self.test.left_out.contains(&Choice::TestOrder)
+    }
+
+    /// The order of a run whose tests are not varied.
+    pub(super) fn plain_order(&self) -> TestOrder {
+        let focus = self.focus.as_ref().filter(|_| self.may_select());
+        focus.map(|it| TestOrder::only(&it.chosen)).unwrap_or_default()
+    }
+
+    fn usual_fork(
+        &self,
+        cluster: &Cluster,
+        parent: &Plan,
+        fork: &Fork,
+        seed: Seed,
+        profile: &Profile,
+    ) -> Plan {
+        let single_stall = interleaving::single_stall(profile, margin_of(parent), fork, seed)
+            .filter(|_| !self.test.left_out.contains(&Choice::Stalls));
+        let at = if single_stall.is_some() { Nanos::ZERO } else { fork.moment.at };
+        let mut plan = match new_starts::replaces_fork(profile, fork, seed) {
+            true => interleaving::draw(self.plain_plan(cluster, seed), profile),
+            false => interleaving::fork(parent, at, seed, profile),
+        };
+        if single_stall.is_some() {
+            *plan.latest_preemption_mut() = single_stall;
+        }
+        self.vary(plan, profile)
+    }
+
+    fn with_others(&self, parent: &Plan, turn: u64, seed: Seed, whole: &Profile) -> Option<Plan> {
+        let focus = self.focus.as_ref()?;
+        let fork =
+            |profile| self.vary(interleaving::fork(parent, Nanos::ZERO, seed, profile), profile);
+        Some(match focus.company(turn, &whole.test_control, seed) {
+            Company::Order(order) => with_order(fork(whole), order),
+            Company::Parallel => fork(&self.profile_of_part(whole, &focus.with_nearest())),
+        })
+    }
+
+    /// A run of the profile as one of the campaign's.
+    fn repeat(&self, failed: &Plan, seed: Seed) -> Plan {
+        let left_out = VARIATIONS.iter().filter(|it| self.test.left_out.contains(&it.choice()));
+        let mut plan = with_reset(failed, &Vec::from_iter(left_out.copied()));
+        plan.origin.seed = seed;
+        plan
     }
 
     /// Draws the choices of a new start, or of a fork. One that branches off later keeps its parent's.
@@ -125,6 +229,8 @@ impl TestPlanner {
                 self.harness,
                 self.test.has_launcher,
             );
+            plan.tests.order = self.plain_order();
+            plan.tests.plain_order = self.plain_order();
             let profile = Arc::new(interleaving::measure(&plan));
             // One that was cut short serves only a run that is cancelled too.
             if !Cancellation::current().is_due() {
@@ -133,6 +239,36 @@ impl TestPlanner {
             profile
         })
     }
+
+    /// `None` before the first run.
+    pub(super) fn known_profile(&self) -> Option<Arc<Profile>> {
+        self.profile.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Numbers take the parts in turn.
+    fn profile_of_part_number(&self, whole: &Profile, number: u64) -> Arc<Profile> {
+        let parts = &whole.parts.all;
+        self.profile_of_part(whole, &parts[(number % parts.len() as u64) as usize])
+    }
+
+    /// The first call for these tests runs them once, while other callers wait.
+    fn profile_of_part(&self, whole: &Profile, tests: &[String]) -> Arc<Profile> {
+        let mut known = self.profiles_of_parts.lock().unwrap_or_else(PoisonError::into_inner);
+        known.get(tests).cloned().unwrap_or_else(|| {
+            let profile = Arc::new(interleaving::measure_part(whole, tests));
+            if !Cancellation::current().is_due() {
+                known.insert(tests.to_vec(), Arc::clone(&profile));
+            }
+            profile
+        })
+    }
+}
+
+/// Other tests give the readings of the clock other numbers, so none is aimed at.
+fn with_order(mut plan: Plan, order: TestOrder) -> Plan {
+    plan.tests.order = order;
+    plan.latest_conditions_mut().late_readings = None;
+    plan
 }
 
 /// Like [`crate::plans_beside`], for a stored plan. The first one takes the runs of a profile.
@@ -144,8 +280,8 @@ pub fn plans_beside_stored(original: &Plan) -> impl Iterator<Item = Plan> {
 
 /// A new start with the settings of this plan, and all choices drawn from another seed.
 pub(super) fn redrawn(plan: &Plan, seed: Seed, profile: &Profile) -> Option<Plan> {
-    let planner =
-        TestPlanner::new(plan.front_end.downcast::<TestPlan>()?.clone(), plan.tests.harness);
+    let target = Target { harness: plan.tests.harness, ..Target::default() };
+    let planner = TestPlanner::of_target(plan.front_end.downcast::<TestPlan>()?.clone(), &target);
     let mut plain = with_reset(plan, VARIATIONS);
     plain.branches.clear();
     plain.origin.seed = seed;

@@ -20,9 +20,10 @@ pub fn known_tests(program: &Cluster, findings: &TestFindings) -> BTreeSet<Strin
     let mut tests = tests_that_ran(findings);
     tests.extend(findings.skipped_tests.keys().cloned());
     // A campaign may have ended with a run of some tests only.
-    tests.extend(
-        TestPlanner::of(program).into_iter().flat_map(|it| it.profile(program).tests.clone()),
-    );
+    if let Some(planner) = TestPlanner::of(program) {
+        tests.extend(planner.profile(program).tests.clone());
+        tests.extend(planner.focus.iter().flat_map(|it| it.suite.clone()));
+    }
     tests
 }
 

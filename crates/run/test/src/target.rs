@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use quorate_run_core::front_ends::caller::{file_name, folder_name, shell_line};
-use quorate_run_core::plan::test_harness::Harness;
+use quorate_run_core::plan::test_harness::{Harness, HarnessKind};
+
+use crate::focus::Focus;
 
 /// Such a program is often a script that starts many processes before the interpreter. A version may
 /// follow its name.
@@ -14,7 +16,7 @@ const INTERPRETERS: [&str; 12] = [
 ];
 
 /// One program with tests.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Target {
     /// Its name in reports and folders.
     pub name: String,
@@ -30,6 +32,19 @@ pub struct Target {
     pub(super) has_launcher: bool,
     /// With one, the command passes `"$@"` on to its program.
     pub(super) harness: Option<Harness>,
+    /// The flag by which that lists the tests that the command would run.
+    pub(super) listing_flag: String,
+    /// What the JUnit files of Go's and Rust's runners call it.
+    pub(super) package: Option<String>,
+    /// The name of its test, if the runner starts a program for each.
+    pub(super) only_test: Option<String>,
+    /// The tests that `--changed` or `--failed` has chosen in it.
+    pub chosen: Vec<String>,
+    /// The names of those failures that the baseline has too.
+    pub excused: Vec<String>,
+    /// Whether it has no chosen test, and runs only beside a program that has.
+    pub is_only_neighbour: bool,
+    pub(super) focus: Option<Focus>,
 }
 
 impl Target {
@@ -42,14 +57,30 @@ impl Target {
             program.trim_end_matches(|it: char| it.is_ascii_digit() || ".-".contains(it));
         Target {
             name: program.to_owned(),
-            may_have_no_tests: false,
-            parallel_group: None,
             identity: command.clone(),
             command: if harness.is_some() { command + r#" "$@""# } else { command },
             harness,
             directory: directory.to_owned(),
             has_launcher: INTERPRETERS.contains(&unversioned),
+            listing_flag: listing_flag(harness, &words[1..]),
+            ..Target::default()
         }
+    }
+
+    pub(super) fn is_of_go(&self) -> bool {
+        self.harness.is_some_and(|it| it.kind == HarnessKind::Go)
+    }
+}
+
+/// libtest applies the user's filters to its list, but Go has to be given their pattern again.
+pub(super) fn listing_flag(harness: Option<Harness>, arguments: &[String]) -> String {
+    let parts = Vec::from_iter(arguments.iter().flat_map(|word| word.splitn(2, '=')));
+    let given = parts.windows(2).rfind(|pair| pair[0].trim_start_matches('-') == "test.run");
+    let pattern = given.map(|pair| pair[1]).filter(|it| !it.is_empty()).unwrap_or(".");
+    match harness.map(|it| it.kind) {
+        Some(HarnessKind::Go) => shell_line(&[format!("-test.list={pattern}")]),
+        Some(HarnessKind::Libtest) => "--list --format=pretty".to_owned(),
+        None => String::new(),
     }
 }
 

@@ -44,6 +44,9 @@ pub(crate) struct TestPlan {
     pub(super) neighbour: Option<Neighbour>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) plain_processors: Option<u32>,
+    /// If there are any, the failures of other tests do not fail a run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) chosen: Vec<String>,
 }
 
 /// Any timeout fires after some delay. A test that needs this much or more to fail is not flaky.
@@ -69,6 +72,10 @@ pub(super) fn delay_of_late_readings(plan: &Plan) -> Nanos {
 /// `None` in the plans of 0.5.0, whose dates do not vary.
 pub(super) fn today_of(plan: &Plan) -> Option<Today> {
     plan.front_end.downcast::<TestPlan>()?.today
+}
+
+pub(super) fn chosen_in(plan: &Plan) -> &[String] {
+    plan.front_end.downcast::<TestPlan>().map_or(&[], |it| &it.chosen)
 }
 
 pub(super) fn has_launcher(plan: &Plan) -> bool {

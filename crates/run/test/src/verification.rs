@@ -280,6 +280,8 @@ pub(super) fn with_new_build(stored: &Plan, programs: &[Cluster]) -> Option<Plan
         inherited: planner.test.inherited.clone(),
         invocation: planner.test.invocation.clone(),
         neighbour: test.neighbour.as_ref().and_then(|it| rebuilt(it, programs)),
+        // The test may have a new name.
+        chosen: Vec::new(),
         ..test.clone()
     });
     plan.tests = TestControl {

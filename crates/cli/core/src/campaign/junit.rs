@@ -34,6 +34,11 @@ pub fn recording_errors(
         .or_else(|error| write(file, &[Suite::of_error(name, &error.to_string())]).and(Err(error)))
 }
 
+/// Writes the file of a command that has had nothing to run, which says why.
+pub fn write_without_runs(file: Option<&Path>, assurance: &Assurance) -> Result<(), Error> {
+    write(file, Suite::of_assurance(assurance).as_slice())
+}
+
 /// Writes the suites, and an error if runs are missing, so that the file does not look like a pass.
 pub(super) fn write_results(
     file: Option<&Path>,
@@ -98,8 +103,14 @@ pub fn describe(scenario: &ScenarioReport, finding: &Finding) -> String {
 pub struct Suite {
     name: String,
     seconds: f64,
-    /// By their names. Those that have passed have `None`.
-    cases: BTreeMap<String, Option<Problem>>,
+    cases: Vec<Case>,
+}
+
+struct Case {
+    classname: String,
+    name: String,
+    /// `None` if it has passed.
+    problem: Option<Problem>,
 }
 
 /// Why a case has not passed.
@@ -129,7 +140,25 @@ impl Element {
 
 impl Suite {
     pub fn new(scenario: &ScenarioReport, cases: BTreeMap<String, Option<Problem>>) -> Suite {
-        Suite { name: scenario.name.clone(), seconds: scenario.runs.cpu_ns as f64 / 1e9, cases }
+        let seconds = scenario.runs.cpu_ns as f64 / 1e9;
+        Suite { seconds, ..Suite::named(&scenario.name, cases) }
+    }
+
+    /// Each case has the suite's name as its `classname`.
+    fn named(suite: &str, cases: BTreeMap<String, Option<Problem>>) -> Suite {
+        let case = |(name, problem)| Case { classname: suite.to_owned(), name, problem };
+        Suite { name: suite.to_owned(), seconds: 0.0, cases: cases.into_iter().map(case).collect() }
+    }
+
+    /// Gives the cases the `classname` and the `name` that `rename` has for their names.
+    #[must_use]
+    pub fn with_names(mut self, rename: impl Fn(&str) -> Option<(String, String)>) -> Suite {
+        for case in &mut self.cases {
+            if let Some(names) = rename(&case.name) {
+                (case.classname, case.name) = names;
+            }
+        }
+        self
     }
 
     /// A case for each condition of a pass. One with a warning is skipped, so it gets no green tick.
@@ -144,13 +173,12 @@ impl Suite {
                 first => *first = Some(Problem { element, text: claim.text.clone() }),
             }
         }
-        (!cases.is_empty()).then(|| Suite { name: "assurance".to_owned(), seconds: 0.0, cases })
+        (!cases.is_empty()).then(|| Suite::named("assurance", cases))
     }
 
     fn of_error(name: &str, reason: &str) -> Suite {
         let problem = Problem { element: Element::Error, text: reason.to_owned() };
-        let cases = [(name.to_owned(), Some(problem))].into();
-        Suite { name: name.to_owned(), seconds: 0.0, cases }
+        Suite::named(name, [(name.to_owned(), Some(problem))].into())
     }
 
     fn write(&self, xml: &mut Writer<Vec<u8>>) -> io::Result<()> {
@@ -159,9 +187,7 @@ impl Suite {
         let attributes = totals.iter().map(|(name, value)| (*name, value.as_str()));
         let suite = xml.create_element("testsuite").with_attribute(("name", &*name));
         suite.with_attributes(attributes).write_inner_content(|xml| {
-            self.cases
-                .iter()
-                .try_for_each(|(test, problem)| write_case(xml, &name, test, problem.as_ref()))
+            self.cases.iter().try_for_each(|case| write_case(xml, case))
         })?;
         Ok(())
     }
@@ -186,13 +212,10 @@ fn write(file: Option<&Path>, suites: &[Suite]) -> Result<(), Error> {
 
 fn write_case(
     xml: &mut Writer<Vec<u8>>,
-    suite: &str,
-    test: &str,
-    problem: Option<&Problem>,
+    Case { classname, name, problem }: &Case,
 ) -> io::Result<()> {
-    let name = xml_text(test);
-    let case =
-        xml.create_element("testcase").with_attributes([("classname", suite), ("name", &name)]);
+    let attributes = [("classname", &*xml_text(classname)), ("name", &*xml_text(name))];
+    let case = xml.create_element("testcase").with_attributes(attributes);
     let Some(Problem { element, text }) = problem else { return case.write_empty().map(drop) };
     let text = xml_text(text);
     case.write_inner_content(|xml| {
@@ -204,7 +227,7 @@ fn write_case(
 }
 
 fn totals(suites: &[Suite]) -> [(&'static str, String); 5] {
-    let cases = || suites.iter().flat_map(|suite| suite.cases.values());
+    let cases = || suites.iter().flat_map(|suite| &suite.cases).map(|case| &case.problem);
     let count = |element| cases().flatten().filter(|it| it.element == element).count().to_string();
     [
         ("tests", cases().count().to_string()),

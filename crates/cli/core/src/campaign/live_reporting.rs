@@ -321,7 +321,9 @@ impl<'a, S: Subject> Observer<'a, S> {
         }
         let text = match (&written, self.reporter.zip(subject)) {
             (Ok(written), Some((reporter, subject))) => {
-                self.interrupt.cancelling(|| reporter.failure(subject, report, written))
+                let say = &|text: &str| self.progress.suspend(|| output.message(text));
+                let examine = || reporter.failure_with_progress(subject, report, written, say);
+                self.interrupt.cancelling(examine)
             }
             (Ok(written), None) => written.to_string(),
             (Err(_), _) => found.heading(),

@@ -23,6 +23,17 @@ pub trait Reporter<S: Subject> {
     fn failure(&self, subject: &S, report: &Report, written: &Investigation<S::Schedule>)
     -> String;
 
+    /// The same for a reporter that tells `say` of each result on the way.
+    fn failure_with_progress(
+        &self,
+        subject: &S,
+        report: &Report,
+        written: &Investigation<S::Schedule>,
+        _say: &dyn Fn(&str),
+    ) -> String {
+        self.failure(subject, report, written)
+    }
+
     /// Adds fields to the line of a failure's first run.
     fn add_to_json(&self, report: &Report, finding: &Finding, line: &mut Value);
 

@@ -16,6 +16,7 @@ use quorate_run_core::Choice;
 use quorate_run_test::Settings;
 
 use super::choice_args::ChoiceArgs;
+use super::selection::SelectionArgs;
 use crate::commands::caller_args::{CallerArgs, EACH_RUN};
 use crate::commands::coverage_args::CoverageArgs;
 use crate::commands::known_failures::KnownFailureArgs;
@@ -33,9 +34,10 @@ const MAX_MARGIN: Duration = Duration::from_secs(60);
 
 /// `--verify` is no campaign, and takes the settings of its runs from the failure.
 #[rustfmt::skip]
-const NOT_WITH_VERIFY: [&str; 18] = [
+const NOT_WITH_VERIFY: [&str; 20] = [
     "merge", "resume", "shard", "seed", "max_failures", "junit", "lcov", "pool", "native", "env",
     "timeout", "spin_limit", "processors", "memory", "no_hooks", "today", "leave_out", "margin",
+    "changed", "failed",
 ];
 
 const EXAMPLES: &str = "\
@@ -47,6 +49,8 @@ Examples:
   quorate test -- cargo test queue::
   quorate test --for 10m --junit report.xml -- pytest tests/test_cache.py
   quorate test -- ./a.out
+  quorate test --changed origin/main -- go test ./...
+  quorate test --failed report.xml -- pytest
   quorate test --verify out/pkg-42
 
 Exit codes: 0 if all runs pass, 1 if a test fails or hangs, 2 if the command cannot run here,
@@ -60,7 +64,7 @@ Exit codes: 0 if all runs pass, 1 if a test fails or hangs, 2 if the command can
         .help("How often to run each test program [default: 1,000 times, or for a minute]")
         .long_help(None)),
     mut_arg("seed", |arg| arg.help("Run this one seed of each test program, decimal or 0x…")),
-    mut_arg("max_failures", |arg| arg.help("Stop after this many different failures [default: 1]")),
+    mut_arg("max_failures", |arg| arg.help("Stop after this many different failures [default: 1; with --failed, one for each test]")),
     mut_arg("verbose", |arg| arg.help("Print the detailed statistics and summary that 'quorate run --verbose' prints")),
     mut_arg("names", |arg| arg
         .help("Count this test's failures instead of reporting them, so that they do not hide \
@@ -89,6 +93,8 @@ pub(crate) struct TestArgs {
     /// Without --seeds and --for, the check ends after 200 runs or a minute.
     #[arg(long, value_name = "FAILURE", conflicts_with_all = NOT_WITH_VERIFY)]
     pub(super) verify: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) selection: SelectionArgs,
     #[command(flatten)]
     each_run: CallerArgs,
     /// The delay that a test has to survive
@@ -157,6 +163,10 @@ impl TestArgs {
         args
     }
 
+    pub(super) fn has_limit_of_failures(&self) -> bool {
+        self.campaign.max_failures.is_some()
+    }
+
     pub(super) fn has_time_limit(&self) -> bool {
         self.campaign.time_limit.is_some()
     }
@@ -164,6 +174,7 @@ impl TestArgs {
     /// What `--resume` needs again, each word after a space.
     pub(super) fn repeated(&self) -> String {
         let mut text = self.known_failures.repeated() + &self.choices.repeated();
+        text += &self.selection.repeated();
         text += &self.each_run.repeated();
         if parse_margin(DEFAULT_MARGIN) != Ok(self.margin) {
             text += &format!(" --margin {}ms", self.margin.as_millis());

@@ -14,11 +14,12 @@ use quorate_run_test::{Cause, Explanation, explain_failure};
 pub(super) const LONG_STALL: Nanos = Nanos::from_millis(5);
 
 /// `None` if the failure was not shrunk, or if time has run out. The experiments get as much `time`
-/// as the shrinker had.
+/// as the shrinker had, and `say` gets a line for each.
 pub(super) fn explain(
     written: &Investigation<Plan>,
     others: &mut dyn Iterator<Item = Plan>,
     time: Option<Duration>,
+    say: &dyn Fn(&str),
 ) -> Option<Explanation> {
     if written.reruns == 0 || written.not_shrunk.is_some() {
         return None;
@@ -26,7 +27,8 @@ pub(super) fn explain(
     let stop = Cancellation::current();
     let watch = Stopwatch::start();
     let end = Cancellation::when(move || stop.is_due() || watch.is_over(time));
-    let explanation = end.scope(|| explain_failure(&written.schedule, others));
+    let explanation =
+        end.scope(|| explain_failure(&written.schedule, others, &|text| say(&format!("  {text}"))));
     // An experiment that was cut short looks like one that has found nothing.
     (!end.is_due()).then_some(explanation)
 }

@@ -6,6 +6,7 @@ use quorate_run_test::{Sighting, TestFindings};
 
 /// With these a pass still fits on a screen.
 const MAX_LISTED_EXCEPTIONS: usize = 3;
+const MAX_LISTED_TESTS: usize = 3;
 
 /// Adds what the verdicts of so many `runs` do not cover.
 pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, runs: u64) {
@@ -15,6 +16,14 @@ pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, ru
              retry may have hidden a failure: see docs/limits/tests.md"
         );
         assurance.add(Condition::Work, Standing::Caveat, text);
+    }
+    if !findings.missing_tests.is_empty() {
+        let tests = some_of(&findings.missing_tests);
+        assurance.add(
+            Condition::Work,
+            Standing::Caveat,
+            format!("the command does not run {tests}"),
+        );
     }
     let mut warn = |text: String| assurance.add(Condition::Judged, Standing::Caveat, text);
     let share = |part: u64| format!("{} of {}", count(part), plural(runs, "run"));
@@ -33,8 +42,13 @@ pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, ru
     if let Some(Sighting { runs, message }) = rare.max_by_key(|it| it.runs)
         && uncaught.is_empty()
         && findings.ignored_failures.is_empty()
+        && findings.unchosen_failures.is_empty()
     {
         warn(format!("in only {}, the tests have printed: {message}", share(*runs)));
+    }
+    if !findings.unchosen_failures.is_empty() {
+        let tests = some_of(findings.unchosen_failures.keys());
+        warn(format!("tests that were not chosen have failed: {tests}"));
     }
     findings.anomalies.warnings(runs).into_iter().for_each(&mut warn);
     if let Some((test, runs)) = findings.ignored_failures.first_key_value() {
@@ -47,5 +61,15 @@ pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, ru
              let it pass on the exit code of its tests",
             share(*runs)
         ));
+    }
+}
+
+/// The first few names, and the number of the others.
+pub(super) fn some_of<'a>(tests: impl IntoIterator<Item = &'a String>) -> String {
+    let mut tests = tests.into_iter().map(String::as_str);
+    let first = Vec::from_iter(tests.by_ref().take(MAX_LISTED_TESTS)).join(", ");
+    match tests.count() {
+        0 => first,
+        more => format!("{first} and {} more", count(more as u64)),
     }
 }

@@ -13,7 +13,7 @@ use quorate_run_test::{Evidence, Margin, NativeRun, SimpleSchedules, TestFinding
 use serde_json::{Value, json};
 
 use super::args::DEFAULT_TIME;
-use super::caveats::add_caveats;
+use super::caveats::{add_caveats, some_of};
 
 /// Fewer runs than these may well miss a test that fails one time in four.
 const MIN_RUNS_IN_DEFAULT_TIME: u64 = 10;
@@ -86,6 +86,18 @@ impl<'a> Conclusion<'a> {
             let adapter = if is_adapted { ", with quorate's adapter" } else { "" };
             assurance.add(Condition::Work, Standing::Shown, text + adapter);
         }
+        if let tests @ 1.. = self.evidence.iter().map(|it| it.active_tests).sum() {
+            let text = format!(
+                "most runs had only some of the {} that use clocks, threads or sockets",
+                plural(tests, "test")
+            );
+            assurance.add(Condition::Work, Standing::Shown, text);
+        }
+        let unrun = Vec::from_iter(self.evidence.iter().flat_map(|it| &it.unrun));
+        if !unrun.is_empty() {
+            let text = format!("these were chosen, and have not run: {}", some_of(unrun));
+            assurance.add(Condition::Work, Standing::Caveat, text);
+        }
         if let Some(gap) = self.gap() {
             assurance.add(Condition::Work, Standing::Missing, gap);
         }
@@ -112,6 +124,7 @@ impl<'a> Conclusion<'a> {
                 "a failure in {percent} % or more of such runs, with {confidence:.0} % confidence"
             );
             rows.push(("excludes", text));
+            rows.extend(self.counted_runs_text().map(|text| ("", text)));
             rows.extend(self.few_starts_text().map(|text| ("", text)));
         }
         rows.extend(labelled("native", self.native_lines()));
@@ -151,6 +164,7 @@ impl<'a> Conclusion<'a> {
         json!({
             "verdict": verdict,
             "tests": self.evidence.iter().map(|it| it.tests).sum::<Option<u64>>(),
+            "chosen": self.findings.total().chosen,
             "varied": self.varied(),
             "excluded_rate": self.rate_ruled_out(),
             "simple_schedules": self.simple_schedules(),
@@ -192,6 +206,9 @@ impl<'a> Conclusion<'a> {
                 ));
             } else if program.runs.seeds > 0 && evidence.tests == Some(0) {
                 return Some(format!("{name} has run no tests: check its filters and skips"));
+            } else if !evidence.broken.is_empty() && failures.is_empty() {
+                let tests = some_of(&evidence.broken);
+                return Some(format!("{tests} is set aside as flaky, but has never passed"));
             }
         }
         let runs = scenarios.iter().map(|it| it.runs.seeds);
@@ -221,12 +238,25 @@ impl<'a> Conclusion<'a> {
         is_pass.then(|| 1.0 - SIGNIFICANCE.powf(1.0 / runs as f64))
     }
 
+    /// Says why the rate is higher than all runs together would give.
+    fn counted_runs_text(&self) -> Option<String> {
+        let runs = self.evidence.iter().map(|it| it.full_runs).min()?;
+        let which = match (self.findings.total().chosen.is_empty(), self.evidence.len()) {
+            (false, _) => "the fewest that a chosen test has passed",
+            (true, 1) => "those that had all tests",
+            (true, _) => "the fewest that had all tests of a program",
+        };
+        (runs != self.report.total().seeds)
+            .then(|| format!("that follows from {}: {which}", plural(runs, "run")))
+    }
+
     fn few_starts_text(&self) -> Option<String> {
         let few = self.evidence.iter().filter(|it| it.starts < it.full_runs.min(ENOUGH_STARTS));
-        let starts = plural(few.map(|it| it.starts).min()?, "start");
-        Some(format!(
-            "but dates, zones and imports differ only between starts, and it had {starts}"
-        ))
+        let fewest = few.filter(|it| !it.inputs_of_start.is_empty()).min_by_key(|it| it.starts)?;
+        let inputs = Vec::from_iter(fewest.inputs_of_start.iter().copied()).join(" and ");
+        let inputs = inputs.replacen(" and ", ", ", fewest.inputs_of_start.len().saturating_sub(2));
+        let starts = plural(fewest.starts, "start");
+        Some(format!("but {inputs} differ only between starts, and it had {starts}"))
     }
 
     fn tests_text(&self) -> Option<String> {

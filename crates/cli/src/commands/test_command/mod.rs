@@ -9,12 +9,14 @@ mod conclusion;
 mod diagnosis_file;
 pub(super) mod failure_text;
 mod reporter;
+mod selection;
 pub(super) mod single_failure;
 mod source_excerpts;
 mod summary_table;
 mod verify;
 
 use std::cell::Cell;
+use std::num::NonZeroUsize;
 use std::path::Path;
 
 use quorate_cli_core::campaign::{self, CampaignArgs, Extras, junit};
@@ -26,35 +28,61 @@ use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Record, Report};
 use quorate_history::Error;
 use quorate_run_core::Cluster;
-use quorate_run_test::{CampaignSettings, NativeRun, Today, cluster_of, no_tests, prepare, survey};
+use quorate_run_test::{
+    CampaignSettings, NativeRun, Request, Target, Today, cluster_of, findings_beside_runs,
+    no_tests, prepare, survey,
+};
 
 use self::args::DEFAULT_RUNS;
 pub(crate) use self::args::TestArgs;
 use self::conclusion::Circumstances;
 use self::reporter::TestReporter;
+use self::selection::Chosen;
 use super::doctor::warn_of_host;
+
+/// `--failed` looks for a failure of each of its tests, but of no more than these.
+const MAX_WANTED_FAILURES: usize = 10;
 
 pub(crate) fn run(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     if let Some(failure) = &args.verify {
         return verify::run(failure, args, output);
     }
     let command = args.command.join(" ");
-    junit::recording_errors(args.campaign().junit.as_deref(), &command, || {
-        run_campaign(args, output)
+    let junit = args.campaign().junit;
+    args.selection.refuse_as_output(junit.as_deref())?;
+    // Our own file may lie in a folder that this reads.
+    let request = args.selection.request();
+    junit::recording_errors(junit.as_deref(), &command, || {
+        run_campaign(args, request?.as_ref(), output)
     })
 }
 
-fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
-    let options = args.campaign();
+fn run_campaign(
+    args: &TestArgs,
+    request: Option<&Request>,
+    output: &Output,
+) -> Result<Exit, Error> {
+    let mut options = args.campaign();
+    if request.is_some_and(Request::is_empty) {
+        return Chosen::default().conclude_without_runs(&args.selection, &options, output);
+    }
     // It comes before the build, whose files it might replace or remove.
     let native = args.native.then(|| run_natively(args, output)).transpose()?;
     let today =
         options.merge.is_empty().then(|| args.choices.today(&options, output)).transpose()?;
     let circumstances = Circumstances { native, has_own_time_limit: args.has_time_limit(), today };
-    let clusters = match today {
-        Some(today) => clusters(args, &options, today, output)?,
-        None => Vec::new(),
+    let (clusters, chosen) = match today {
+        Some(today) => clusters(args, request, &options, today, output)?,
+        None => (Vec::new(), None),
     };
+    if let Some(chosen) = chosen.as_ref().filter(|_| clusters.is_empty()) {
+        return chosen.conclude_without_runs(&args.selection, &options, output);
+    }
+    if args.selection.is_of_failures() && !args.has_limit_of_failures() && options.resume.is_none()
+    {
+        let tests = chosen.as_ref().map_or(0, Chosen::tests);
+        options.max_failures = NonZeroUsize::new(tests.clamp(1, MAX_WANTED_FAILURES));
+    }
     let find = |name: &str, _: &Path| {
         clusters.iter().find(|it| it.name() == name).cloned().ok_or_else(|| {
             let what = format!("the command runs no program '{name}', which the campaign has");
@@ -62,6 +90,15 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
         })
     };
     let reporter = TestReporter::new(output.paint(), &options, circumstances);
+    let missing_tests = chosen.map(Chosen::into_unrun).unwrap_or_default();
+    let add_findings = || {
+        for cluster in &clusters {
+            let mut findings = findings_beside_runs(cluster);
+            findings.missing_tests.clone_from(&missing_tests);
+            reporter.findings.add(cluster.name(), findings);
+        }
+    };
+    add_findings();
     let own_exit = Cell::new(Exit::Success);
     let conclude = |report: &Report| {
         if reporter.cannot_run(report) {
@@ -77,6 +114,8 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
         repeated: &repeated,
         show: &conclude,
         findings: Some(&reporter.findings),
+        // By then the profiles have their runs.
+        complete: &|_| add_findings(),
         assurance: &|report| reporter.conclusion(report).assurance(),
         pool: &args.coverage.pool,
         lcov_file: args.coverage.lcov.as_deref(),
@@ -100,13 +139,14 @@ fn announce(activity: &str, progress: &Progress, output: &Output) {
     progress.update(0, activity.to_owned());
 }
 
-/// Builds the tests, and returns a cluster for each program that has any.
+/// Builds the tests, and returns a cluster for each program that has any, or any that `request` chooses.
 fn clusters(
     args: &TestArgs,
+    request: Option<&Request>,
     options: &CampaignArgs,
     today: Today,
     output: &Output,
-) -> Result<Vec<Cluster>, Error> {
+) -> Result<(Vec<Cluster>, Option<Chosen>), Error> {
     quorate_run_core::try_check_machine()?;
     warn_of_host(output);
     let settings = args.settings()?;
@@ -114,7 +154,6 @@ fn clusters(
     let out = record.as_deref().and_then(Path::parent).unwrap_or(&options.out);
     // Shards continue each other's runs, so their programs need the same paths.
     let out = options.shared.as_deref().unwrap_or(out);
-    let mut programs = Vec::new();
     let progress = Progress::new(None);
     progress.update(0, "looking for the test runner");
     let say = |activity: &str| announce(activity, &progress, output);
@@ -124,24 +163,42 @@ fn clusters(
         margin: Some(args.margin()),
         left_out: args.left_out(),
     };
-    for target in prepare(&args.command, &settings.environment, out, &say)? {
-        let mut cluster = cluster_of(&target, &settings, &campaign).without_listing(out);
-        for file in options.junit.iter().chain(&args.coverage.lcov) {
-            cluster = cluster.without_listing(file);
-        }
+    let machine_of = |target: &Target| {
+        let cluster = cluster_of(target, &settings, &campaign).without_listing(out);
+        let files = options.junit.iter().chain(&args.coverage.lcov);
+        files.fold(cluster, |cluster, file| cluster.without_listing(file))
+    };
+    let mut targets = prepare(&args.command, &settings.environment, out, &say)?;
+    let mut chosen = None;
+    if let Some(request) = request {
+        let selection = request.select(targets, &|target| {
+            progress.update(0, format!("listing the tests of {}", target.name));
+            machine_of(target)
+        });
+        chosen = Some(Chosen::of(&selection));
+        targets = selection.targets;
+    }
+    let mut programs = Vec::new();
+    for target in targets {
+        let mut cluster = machine_of(&target);
         args.known_failures.apply(&mut cluster, options.resume.as_deref())?;
+        target.excused.iter().try_for_each(|name| cluster.add_known_failure(name))?;
         programs.push((target, cluster));
     }
     let clusters = survey(&programs, &|target| {
         progress.update(0, format!("looking at the tests of {}", target.name));
     });
     drop(progress);
+    if let Some(chosen) = &mut chosen {
+        chosen.keep_only_in(&clusters);
+        chosen.announce(&args.selection, output);
+    }
     if clusters.is_empty() {
-        return Err(no_tests(&args.command));
+        return chosen.map(|it| (clusters, Some(it))).ok_or_else(|| no_tests(&args.command));
     }
     let programs = plural(clusters.len() as u64, "test program");
     output.message(format_args!(
         "running {programs}; the first runs are slower, because they look for shared memory"
     ));
-    Ok(clusters)
+    Ok((clusters, chosen))
 }

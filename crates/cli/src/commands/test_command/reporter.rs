@@ -9,6 +9,7 @@ use quorate_cli_core::campaign::junit::{Element, Problem, Suite};
 use quorate_cli_core::campaign::{CampaignArgs, CampaignFindings, Reporter, unmet_requests};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::{Paint, wrapped};
+use quorate_engine::campaign::subject::Schedule as _;
 use quorate_engine::campaign::{
     Finding, Investigation, MarkKind, NO_CHECK, Report, ScenarioReport, Tally,
 };
@@ -16,14 +17,17 @@ use quorate_history::program_name::quorate;
 use quorate_history::user_text::{printable, shell_path, shell_word};
 use quorate_run_core::{Cluster, Plan};
 use quorate_run_test::{
-    Assertion, Explanation, Rate, Switch, SwitchSide, TestFindings, Verdict, known_tests,
-    plans_beside, sample, test_of,
+    Assertion, Explanation, Rate, Switch, SwitchSide, TestFindings, Verdict, junit_name,
+    known_tests, plans_beside, sample, test_of,
 };
 use serde_json::{Value, json};
 
 use super::conclusion::{Circumstances, Conclusion, ROW_WIDTH};
 use super::diagnosis_file::Diagnosis;
 use super::{causes, failure_text, summary_table};
+
+/// The case of a JUnit file for what concerns no single test.
+const WHOLE_COMMAND: &str = "the whole command";
 
 pub(super) struct TestReporter {
     paint: Paint,
@@ -122,7 +126,7 @@ impl TestReporter {
         if report.scenarios[0].name == *name
             && let Some(problem) = self.conclusion(report).problem()
         {
-            cases.insert("the whole command".to_owned(), Some(problem));
+            cases.insert(WHOLE_COMMAND.to_owned(), Some(problem));
         }
         if cases.is_empty() {
             let is_untested = runs.seeds == 0 || runs.empty.contains_key(NO_CHECK);
@@ -130,7 +134,8 @@ impl TestReporter {
                 Problem { element: Element::Skipped, text: "no test of it has run".to_owned() };
             cases.insert(name.clone(), is_untested.then_some(skipped));
         }
-        Suite::new(program, cases)
+        let is_test = |case: &str| case != name && case != WHOLE_COMMAND;
+        Suite::new(program, cases).with_names(|it| junit_name(it, &found).filter(|_| is_test(it)))
     }
 
     /// The command that replays a failure, unless this process has printed it with the report.
@@ -168,15 +173,29 @@ impl Reporter<Cluster> for TestReporter {
     }
 
     fn failure(&self, cluster: &Cluster, report: &Report, written: &Investigation<Plan>) -> String {
+        self.failure_with_progress(cluster, report, written, &|_| {})
+    }
+
+    fn failure_with_progress(
+        &self,
+        cluster: &Cluster,
+        report: &Report,
+        written: &Investigation<Plan>,
+        say: &dyn Fn(&str),
+    ) -> String {
         let finding = report.failures.last().expect("it was just found");
         let known = self.rate(report, finding);
         let sample = sample(cluster, &written.schedule, finding, known, self.is_quick);
         let rate = known.and(sample);
+        if !self.is_quick {
+            say(&format!("  it fails in {} of {}", count(rate.failed), plural(rate.runs, "run")));
+        }
         let others = &mut plans_beside(cluster, &written.schedule);
         let explanation = match rate.verdict() {
-            Verdict::Flaky => causes::explain(written, others, self.shrink_time),
+            Verdict::Flaky => causes::explain(written, others, self.shrink_time, say),
             _ => None,
         };
+        Plan::drop_checkpoints();
         let text = failure_text::format(written, Some(rate), explanation.as_ref());
         let explanation = explanation.unwrap_or_default();
         let mut diagnosis = Diagnosis::new(written, Assertion::of_finding(finding), &explanation);
@@ -205,7 +224,7 @@ impl Reporter<Cluster> for TestReporter {
     }
 
     fn first_activity(&self) -> &'static str {
-        "profiling the tests, in runs that are not counted"
+        "profiling the tests"
     }
 
     fn diagnosis(&self, finding: &Finding) -> Option<Value> {

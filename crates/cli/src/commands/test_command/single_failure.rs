@@ -12,7 +12,8 @@ use super::diagnosis_file::Diagnosis;
 use super::{causes, failure_text};
 
 pub(crate) fn describe(written: &Investigation<Plan>, time: Option<Duration>) -> Description {
-    let explanation = causes::explain(written, &mut plans_beside_stored(&written.schedule), time);
+    let others = &mut plans_beside_stored(&written.schedule);
+    let explanation = causes::explain(written, others, time, &|_| {});
     let mut text = failure_text::format(written, None, explanation.as_ref());
     let explanation = explanation.unwrap_or_default();
     if let Some(signature) = &explanation.signature {

@@ -5,6 +5,7 @@ mod clock;
 mod junit;
 mod node;
 mod pytest;
+mod selection;
 mod side_by_side;
 mod test_order;
 mod wrappers;

@@ -6,6 +6,7 @@ use quorate_testing::require;
 use serde_json::{Value, json};
 
 use super::project;
+use super::selection::check_selection_in_node;
 use crate::common::Workdir;
 use crate::test_command::{assert_same_run, first_failure, summary, text};
 
@@ -193,4 +194,23 @@ fn jest_ends_although_a_test_leaves_a_server_for_its_worker_to_end() {
     let folder =
         require!(project(&["jest"], &[PACKAGE, ("a.test.js", leak), ("b.test.js", timers)]));
     folder.run("test --from 1 --seeds 4 --leave-out processors -- jest").expect_code(0);
+}
+
+#[test]
+#[ignore = "needs Jest; .ci/test-runners runs it"]
+fn jest_has_its_changed_and_its_failed_tests_chosen() {
+    check_selection_in_node(JEST, "", ["cart isn&apos;t full"; 2]);
+}
+
+#[test]
+#[ignore = "needs Vitest; .ci/test-runners runs it"]
+fn vitest_has_its_changed_and_its_failed_tests_chosen() {
+    let case = [CART_FILE, "cart &gt; isn&apos;t full"];
+    check_selection_in_node(VITEST, &format!("{CART_FILE} > "), case);
+}
+
+#[test]
+#[ignore = "needs Mocha; .ci/test-runners runs it"]
+fn mocha_has_its_changed_and_its_failed_tests_chosen() {
+    check_selection_in_node(MOCHA, "", ["cart", "isn&apos;t full"]);
 }

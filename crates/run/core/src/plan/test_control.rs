@@ -1,8 +1,10 @@
 //! How a plan selects and orders the tests of a framework, and what a run tells of them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use quorate_engine::WorldTime;
 use serde::{Deserialize, Serialize};
 
 use super::test_harness::Harness;
@@ -32,7 +34,8 @@ pub struct TestControl {
 pub struct TestOrder {
     /// A seed, from 1 and below 2³¹.
     pub shuffle: Option<u32>,
-    /// The tests to run, in the wanted order. A [`Harness`] ignores that order.
+    /// The tests to run, in the wanted order. A [`Harness`] ignores that order. An empty list asks
+    /// for the names of all tests.
     pub only: Option<Vec<String>>,
     /// Whether `only` lists the whole suite.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -70,6 +73,8 @@ pub struct ObservedTests {
     pub names: Vec<String>,
     /// Whether one may have begun before another had ended.
     pub may_overlap: bool,
+    /// When those that have passed were running, as far as that is known.
+    pub periods: Vec<(String, RangeInclusive<WorldTime>)>,
     /// The adapters of which a file was opened. It is empty if none has asked for the order.
     pub used_adapters: BTreeSet<String>,
 }
@@ -83,7 +88,8 @@ impl TestControl {
     pub fn fit_to(&mut self, observed: &ObservedTests) {
         self.adapters.retain(|name, _| observed.used_adapters.contains(name));
         self.awaits_first_test = !self.adapters.is_empty();
-        self.harness.take_if(|_| observed.names.is_empty());
+        // A selected test may have skipped itself.
+        self.harness.take_if(|_| observed.names.is_empty() && self.order.only.is_none());
     }
 
     /// Adapters learn the order only at time zero, so plans that differ in it share their start.
@@ -142,6 +148,11 @@ impl TestControl {
 impl TestOrder {
     pub fn only(tests: &[String]) -> TestOrder {
         TestOrder { shuffle: None, only: Some(tests.to_vec()), lists_all: false }
+    }
+
+    /// Whether a run only lists the tests.
+    pub fn is_listing(&self) -> bool {
+        self.only.as_ref().is_some_and(Vec::is_empty)
     }
 
     pub fn alone(test: &str) -> TestOrder {

@@ -21,6 +21,8 @@ pub struct Jobs {
     pub(super) output: MachineOutput,
     /// All lines, if the rules ask for them.
     pub kept_output: Vec<String>,
+    /// When each of them was printed.
+    pub kept_output_times: Vec<WorldTime>,
     /// The positions of those that were written to standard error.
     pub lines_on_stderr: BTreeSet<usize>,
     /// Whether the last of them was written to standard error.

@@ -46,6 +46,7 @@ pub(super) fn log_line(
             cx.jobs.lines_on_stderr.insert(cx.jobs.kept_output.len());
         }
         cx.jobs.kept_output.push(line.to_owned());
+        cx.jobs.kept_output_times.push(cx.kernel.now());
         cx.jobs.ends_on_stderr = stream == OutputStream::Error;
     }
     let job = cx.jobs.running_or_ended(id).expect("the job is known");

@@ -4,7 +4,7 @@
 //! so a race may vanish with another date. Both plans therefore run under the same series of other
 //! seeds.
 
-use quorate_run_core::plan::Plan;
+use quorate_run_core::plan::{Choice, Plan};
 
 use crate::experiments::Experiments;
 use crate::variations::{random, thread_order};
@@ -21,6 +21,17 @@ pub(super) enum Effect {
     /// The plan that was to pass can fail too.
     Refuted,
     Unknown,
+}
+
+impl Effect {
+    pub(super) fn describe(self, choice: Choice) -> String {
+        let result = match self {
+            Effect::Confirmed => "is confirmed",
+            Effect::Refuted => "is ruled out",
+            Effect::Unknown => "is neither confirmed nor ruled out",
+        };
+        format!("the cause {} {result}", choice.name())
+    }
 }
 
 pub(super) fn compare(experiments: &mut Experiments, failing: &Plan, passing: &Plan) -> Effect {

@@ -12,7 +12,7 @@ mod shrink;
 
 use quorate_engine::campaign::Signature;
 use quorate_engine::campaign::subject::Schedule as _;
-use quorate_engine::minimize;
+use quorate_engine::{Cancellation, minimize};
 use quorate_run_core::plan::{Choice, Plan};
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,7 @@ use self::comparison::{Effect, compare};
 pub(super) use self::shrink::shrink;
 use super::experiments::Experiments;
 use super::interleaving::Switches;
-use super::variations::{VARIATIONS, Variation, is_among, resettable_in, with_reset};
+use super::variations::{VARIATIONS, Variation, is_among, keeps_start, resettable_in, with_reset};
 
 /// If so many other seeds all fail, a plain value is the likelier cause. Each costs a new start.
 const ROUNDS_BEFORE_PLAIN_VALUES: u64 = 3;
@@ -53,35 +53,58 @@ pub struct Explanation {
 
 /// Explains the failure of a shrunk plan of a test. `others` are further plans of that test, some
 /// of which should pass. They are only drawn if no choice of this plan explains the failure.
+/// `say` hears the result of each experiment as soon as that has ended.
 #[must_use]
-pub fn explain_failure(plan: &Plan, others: &mut dyn Iterator<Item = Plan>) -> Explanation {
-    let explanation = Experiments::begin(plan).map(|mut it| explain(&mut it, others));
+pub fn explain_failure(
+    plan: &Plan,
+    others: &mut dyn Iterator<Item = Plan>,
+    say: &dyn Fn(&str),
+) -> Explanation {
+    // An experiment that was cut short has shown nothing.
+    let say = &|text: &str| {
+        if !Cancellation::current().is_due() {
+            say(text);
+        }
+    };
+    let explanation = Experiments::begin(plan).map(|mut it| explain(&mut it, others, say));
     Plan::drop_checkpoints();
     explanation.unwrap_or_default()
 }
 
-fn explain(experiments: &mut Experiments, others: &mut dyn Iterator<Item = Plan>) -> Explanation {
+fn explain(
+    experiments: &mut Experiments,
+    others: &mut dyn Iterator<Item = Plan>,
+    say: &dyn Fn(&str),
+) -> Explanation {
     let plan = experiments.plan().clone();
     let mut needed = Vec::new();
     let mut undecided = Vec::new();
-    for variation in resettable_in(&plan) {
-        match compare(experiments, &plan, &with_reset(&plan, &[variation])) {
+    // Most failures need one of these two. Among the others, those without a new start are cheaper.
+    let mut suspects = resettable_in(&plan);
+    suspects.sort_by_key(|it| {
+        (![Choice::TestOrder, Choice::Stalls].contains(&it.choice()), !keeps_start(&plan, *it))
+    });
+    for variation in suspects {
+        let effect = compare(experiments, &plan, &with_reset(&plan, &[variation]));
+        say(&effect.describe(variation.choice()));
+        match effect {
             Effect::Confirmed => needed.push(variation.choice()),
             Effect::Unknown => undecided.push(variation.choice()),
             Effect::Refuted => {}
         }
     }
     if needed.is_empty() {
-        needed = seeded::needed_choices(experiments, ROUNDS_BEFORE_PLAIN_VALUES);
+        needed = seeded_choices(experiments, ROUNDS_BEFORE_PLAIN_VALUES, say);
     }
     let mut causes = Vec::new();
     if needed.is_empty() {
-        causes = plain_values(experiments, others).unwrap_or_default();
+        causes = plain_values(experiments, others, say).unwrap_or_default();
     }
     if needed.is_empty() && causes.is_empty() {
-        needed = seeded::needed_choices(experiments, seeded::MAX_ROUNDS);
+        needed = seeded_choices(experiments, seeded::MAX_ROUNDS, say);
     }
     undecided.retain(|choice| !needed.contains(choice));
+    undecided.sort();
     for variation in VARIATIONS.iter().filter(|it| needed.contains(&it.choice())) {
         experiments.renew_budget();
         causes.push(Cause { choice: variation.choice(), text: variation.explain(experiments) });
@@ -91,11 +114,21 @@ fn explain(experiments: &mut Experiments, others: &mut dyn Iterator<Item = Plan>
     Explanation { causes, undecided, switches, signature: Some(experiments.signature().clone()) }
 }
 
+fn seeded_choices(experiments: &mut Experiments, rounds: u64, say: &dyn Fn(&str)) -> Vec<Choice> {
+    let needed = seeded::needed_choices(experiments, rounds);
+    if needed.is_empty() {
+        say("other random bytes and other orders of threads make no difference");
+    }
+    needed.iter().for_each(|choice| say(&Effect::Confirmed.describe(*choice)));
+    needed
+}
+
 /// A failure may need the plain value of a choice, such as a sorted listing. The roles are then
 /// swapped: a run that passes is reset, and the causes are the choices that it needs to pass.
 fn plain_values(
     experiments: &mut Experiments,
     others: &mut dyn Iterator<Item = Plan>,
+    say: &dyn Fn(&str),
 ) -> Option<Vec<Cause>> {
     experiments.renew_budget();
     let mut others = others.take(MAX_OTHER_PLANS);
@@ -114,7 +147,9 @@ fn plain_values(
     let mut causes = Vec::new();
     for variation in needed {
         let failing = with_reset(&passing, &[variation]);
-        if compare(experiments, &failing, &passing) == Effect::Confirmed {
+        let effect = compare(experiments, &failing, &passing);
+        say(&effect.describe(variation.choice()));
+        if effect == Effect::Confirmed {
             experiments.renew_budget();
             let text = variation.explain_plain(experiments, &passing);
             causes.push(Cause { choice: variation.choice(), text });

@@ -10,6 +10,8 @@ use crate::variations::{random, thread_order};
 pub(super) const MAX_ROUNDS: u64 = 16;
 /// One of the two is the cause if it has made so many more runs pass than the other.
 const CLEAR_LEAD: u32 = 3;
+/// A race that is lost every other time survives so many other orders once in 32 times.
+const ORDERS_THAT_FAIL: u64 = 5;
 
 /// How many runs have passed with other seeds for each.
 #[derive(Default)]
@@ -29,6 +31,9 @@ pub(super) fn needed_choices(
     if plan.latest_conditions().random.is_none() {
         return Vec::from_iter(experiments.switches().has_rival().then_some(threads));
     }
+    if needs_later_random_bytes(experiments) {
+        return vec![Choice::Random];
+    }
     match count_passes(experiments, rounds_to_first_pass) {
         Passes { threads: 0, random: 0 } => Vec::new(),
         Passes { random: 0, .. } => vec![threads],
@@ -40,6 +45,15 @@ pub(super) fn needed_choices(
         passes if passes.random >= passes.threads + CLEAR_LEAD => vec![Choice::Random],
         _ => vec![Choice::Random, threads],
     }
+}
+
+/// The likeliest cause in a test without threads, and one that takes no further start to confirm:
+/// other bytes from time zero on let it pass, while no other order of threads does.
+fn needs_later_random_bytes(experiments: &mut Experiments) -> bool {
+    experiments.renew_budget();
+    random::passing_seed_after_start(experiments).is_some()
+        && (1..=ORDERS_THAT_FAIL)
+            .all(|seed| experiments.fails(|plan| thread_order::reseed(plan, seed)) == Some(true))
 }
 
 fn count_passes(experiments: &mut Experiments, rounds_to_first_pass: u64) -> Passes {

@@ -1,10 +1,10 @@
 //! Gives each choice of a failing plan its plain value, unless the run then passes.
 
 use quorate_engine::minimize;
-use quorate_run_core::plan::{Choice, Plan};
+use quorate_run_core::plan::Choice;
 use quorate_run_core::shrinking::attempts::Attempts;
 
-use crate::variations::{Variation, is_among, resettable_in, with_reset};
+use crate::variations::{Variation, is_among, keeps_start, resettable_in, with_reset};
 use crate::{interleaving, late_readings, narrowing};
 
 /// Fewer tests make all further runs cheaper.
@@ -34,10 +34,6 @@ fn reset_choices(attempts: &mut Attempts<'_>) {
     let (of_fork, of_start): (Vec<_>, Vec<_>) = varied.partition(|it| keeps_start(plan, *it));
     reset_most(attempts, &of_fork);
     reset_most(attempts, &of_start);
-}
-
-fn keeps_start(plan: &Plan, variation: &dyn Variation) -> bool {
-    with_reset(plan, &[variation]).start() == plan.start()
 }
 
 fn reset_most(attempts: &mut Attempts<'_>, variations: &[&dyn Variation]) {

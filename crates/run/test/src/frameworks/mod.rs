@@ -10,6 +10,8 @@ mod pytest;
 use quorate_run_core::plan::test_control::{Adapter, TestControl};
 use quorate_run_core::plan::test_harness::Harness;
 
+pub(crate) const JUNIT: &str = junit::FRAMEWORK.name;
+
 #[rustfmt::skip]
 const FRAMEWORKS: &[Framework] = &[
     node::FRAMEWORK,

@@ -34,6 +34,9 @@ pub(crate) struct FirstRun {
     pub(crate) date_readings: Vec<WorldTime>,
     failures: BTreeSet<String>,
     horizon: Mutex<Option<Date>>,
+    /// That of the whole program, if this one has only a part. Its forks may have all tests, and
+    /// keep its date.
+    pub(super) whole: Option<Arc<FirstRun>>,
 }
 
 impl FirstRun {
@@ -47,6 +50,7 @@ impl FirstRun {
             date_readings: run.observations.times_of_date_readings().to_vec(),
             failures: failures_of(&run.outcome),
             horizon: Mutex::default(),
+            whole: None,
         }
     }
 
@@ -68,6 +72,9 @@ impl FirstRun {
     /// any file, or in the code. But once it has expired the test fails for good, so one run on a
     /// later day tells. The first call makes those runs, while other callers wait.
     pub(crate) fn horizon(&self) -> Date {
+        if let Some(whole) = &self.whole {
+            return whole.horizon();
+        }
         let mut known = self.horizon.lock().unwrap_or_else(PoisonError::into_inner);
         known.unwrap_or_else(|| {
             let plain = self.plan.start_time();

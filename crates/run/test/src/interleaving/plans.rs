@@ -11,9 +11,11 @@ use quorate_run_core::simulation::{Run, drop_checkpoints};
 use super::first_run::{FirstRun, is_sequential};
 use super::profile::Profile;
 use super::strategies::{draw_preemption, draw_scattered, draw_scheduling};
-use super::{computing_threads, simple_schedules};
+use super::{computing_threads, parts, simple_schedules};
+use crate::findings::TestFindings;
 use crate::interleaving::reruns::{reseed, run_quickly, run_with_log, with_log};
 use crate::test_plan::{delay_of_late_readings, margin_of};
+use crate::variations::random;
 
 /// Other orders reach other code, so a profile has several runs, unless their logs have this many
 /// entries. Those take some tenths of a second.
@@ -58,12 +60,16 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
             profile.tests.clone_from(&run.tests.names);
         }
         let has_one_order = is_sequential(&plan, &run) && passes(&run);
+        plan.threads.computing.clone_from(&start.threads.computing);
+        note_verdict(&mut profile, &plan, &run);
         if profile.first_run.as_ref().is_none_or(|it| it.has_failed() && passes(&run)) {
-            plan.threads.computing.clone_from(&start.threads.computing);
             profile.first_run = Some(Arc::new(FirstRun::new(plan, &run)));
         }
         profile.learn(&run.hits);
         profile.observations.add(&run.observations);
+        if seed == Seed(0) && profile.test_control.order == TestOrder::default() {
+            profile.parts = parts::find(&profile, &run);
+        }
         entries += run.hits.iter().filter(|it| it.hit.place.call != Some(CLOCK_READING)).count();
         // A test that never depends on timing has an empty log.
         if entries >= ENOUGH_ENTRIES || entries == 0 || has_one_order {
@@ -80,8 +86,43 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
     if profile.costly_start().is_none() {
         drop_checkpoints();
     }
+    if profile.failed_plan.is_some() {
+        // The failure may be in any test, and may need all the others.
+        profile.parts = parts::Parts::default();
+    }
     profile.simple_places = simple_schedules::places(&profile);
     profile.computing_threads = start.threads.computing;
+    profile
+}
+
+fn note_verdict(profile: &mut Profile, plan: &Plan, run: &Run) {
+    if passes(run) {
+        profile.sizes_of_passes.extend(run.outcome.findings::<TestFindings>().sizes.keys());
+    } else if profile.failed_plan.is_none() {
+        profile.failed_plan = Some(plan.clone());
+    }
+}
+
+/// The profile of some of a program's tests, from one run that has the start of the `whole` one.
+pub(crate) fn measure_part(whole: &Profile, tests: &[String]) -> Profile {
+    let mut profile = Profile {
+        computing_threads: whole.computing_threads.clone(),
+        test_control: whole.test_control.clone(),
+        tests: tests.to_vec(),
+        is_of_part: true,
+        ..Profile::default()
+    };
+    let Some(first) = &whole.first_run else { return profile };
+    let mut plan = first.plan.clone();
+    plan.tests.order = TestOrder::only(tests);
+    let request = LogRequest { has_readings: true, ..LogRequest::default() };
+    if let Some(run) = run_with_log(&plan, request) {
+        let mut own = FirstRun::new(plan, &run);
+        own.whole = Some(Arc::clone(first));
+        profile.first_run = Some(Arc::new(own));
+        profile.learn(&run.hits);
+        profile.observations.add(&run.observations);
+    }
     profile
 }
 
@@ -117,6 +158,8 @@ fn is_broken_by_flags(plan: &Plan) -> bool {
 fn passes_with(plan: &Plan, seed: Seed) -> bool {
     let mut plan = plan.clone();
     reseed(&mut plan, seed);
+    // The flags shift the use of random bytes. With the same ones, a flaky test would fail each time.
+    random::reseed(&mut plan, seed.0);
     run_quickly(plan).as_ref().is_some_and(passes)
 }
 

@@ -13,6 +13,7 @@ use quorate_run_core::plan::Plan;
 use quorate_run_core::plan::test_control::TestControl;
 
 use super::first_run::FirstRun;
+use super::parts::Parts;
 
 /// Calls by which a thread only sets itself up. A delay there is one at its next call.
 #[rustfmt::skip]
@@ -67,7 +68,7 @@ pub(crate) struct Profile {
     /// Those of the simple schedules, in the order in which they are tried.
     pub(super) simple_places: Vec<PlaceId>,
     /// For each shared address, the places that touch it.
-    variables: BTreeSet<BTreeSet<PlaceId>>,
+    pub(super) variables: BTreeSet<BTreeSet<PlaceId>>,
     /// The places at which processes end.
     pub(super) exits: BTreeSet<PlaceId>,
     /// For how long threads have waited in a run without stalls, rounded up to powers of two.
@@ -77,6 +78,13 @@ pub(crate) struct Profile {
     pub(crate) observations: Observations,
     /// `None` if the test cannot be run.
     pub(crate) first_run: Option<Arc<FirstRun>>,
+    /// The plan of the first of its runs that has failed.
+    pub(crate) failed_plan: Option<Plan>,
+    /// The number of tests in each of the others.
+    pub(crate) sizes_of_passes: Vec<u64>,
+    pub(crate) parts: Parts,
+    /// Whether its `tests` are only some of the program's, and all that its runs are to have.
+    pub(crate) is_of_part: bool,
 }
 
 /// What one run has done to an address.
@@ -117,6 +125,10 @@ impl Profile {
 
     pub(super) fn has_shared_places(&self) -> bool {
         self.by_class.keys().any(|class| *class < Class::SystemCall)
+    }
+
+    pub(super) fn shared_places(&self) -> impl Iterator<Item = PlaceId> {
+        self.by_class.range(..=Class::Shared).flat_map(|(_, places)| places).copied()
     }
 
     /// Lets the strategies aim only at the places of some functions, if there are any.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use quorate_linux::places::PlaceId;
 use serde::Serialize;
 
-use super::profile::{Class, Profile};
+use super::profile::Profile;
 use crate::findings::TestFindings;
 
 /// So many come before any random schedule. The others get every second fork, since a large suite
@@ -38,9 +38,8 @@ impl SimpleSchedules {
 /// Their places, with the most promising first: a check-then-act lies in a function that several
 /// threads run, even if only one of them has got as far as to act.
 pub(super) fn places(profile: &Profile) -> Vec<PlaceId> {
-    let shared = profile.by_class.range(..=Class::Shared).flat_map(|(_, places)| places);
-    let with_function = |id: &PlaceId| (*id, profile.places[id].place.source().function);
-    let mut places = Vec::from_iter(shared.map(with_function));
+    let with_function = |id: PlaceId| (id, profile.places[&id].place.source().function);
+    let mut places = Vec::from_iter(profile.shared_places().map(with_function));
     let of_several = places.iter().filter(|(id, _)| profile.places[id].threads > 1);
     let functions = BTreeSet::from_iter(of_several.map(|(_, function)| function.clone()));
     places.sort_by_key(|(_, function)| !functions.contains(function));

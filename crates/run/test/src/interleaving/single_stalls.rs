@@ -37,6 +37,13 @@ pub(crate) fn single_stall(
     Some(Preemption { purpose: Some(purpose), ..preemption })
 }
 
+/// The tests that the fork with this number needs, if it has a simple schedule. There are none if
+/// they are not known.
+pub(crate) fn tests_of_simple_schedule(profile: &Profile, fork_number: u64) -> Option<&[String]> {
+    let number = simple_schedules::number_of_fork(fork_number, profile.simple_places.len())?;
+    Some(profile.parts.tests_at.get(&profile.simple_places[number]).map_or(&[], Vec::as_slice))
+}
+
 /// Adds what a run has shown by its single stall to its findings. That may take further runs.
 pub(crate) fn note_single_stall(plan: &Plan, run: &mut Run) {
     let mut findings = TestFindings::default();

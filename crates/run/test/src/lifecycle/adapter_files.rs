@@ -9,16 +9,21 @@
 //! in `test_output`. Each attempt that fails has its event, whose `"error"` is the text and the stack
 //! as the runtime would print them. `{"event": "uncaught", "error": TEXT}` is one that has failed no
 //! test. JUnit's adapter, and those in the plans of 0.6.0, report no errors.
+//!
+//! An event's `"at"` has the nanoseconds of the monotonic clock. If `only` is an empty list, no test
+//! runs, and each has the event `"list"` with its `"file"`. JUnit's adapter does neither.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
-use quorate_engine::NodeId;
+use quorate_engine::{LocalTime, NodeId, WorldTime};
 use quorate_linux::TEST_ORDER_FILE;
 use quorate_linux::kernel::Kernel;
 use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::plan::test_control::{ObservedTests, TestControl, TestOrder};
 use serde::Deserialize;
 
+use crate::findings::ListedTest;
 use crate::test_output::{self, FailedTest, TestResults};
 
 const EVENTS_FILE: &str = "/quorate/tests/events";
@@ -31,6 +36,8 @@ struct Line {
     test: String,
     #[serde(default)]
     error: String,
+    file: Option<PathBuf>,
+    at: Option<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Deserialize)]
@@ -41,6 +48,7 @@ enum Event {
     Fail,
     Skip,
     Uncaught,
+    List,
 }
 
 /// What the adapters of a run have reported.
@@ -50,6 +58,7 @@ pub(super) struct Reported {
     tests: Vec<ReportedTest>,
     may_overlap: bool,
     pub(super) uncaught: Vec<String>,
+    pub(super) listed: Vec<ListedTest>,
 }
 
 struct ReportedTest {
@@ -57,6 +66,8 @@ struct ReportedTest {
     last: Event,
     /// That of its first attempt that has failed. It is empty if the adapter does not know it.
     error: Option<String>,
+    /// The times of its first and its last event, if the machine's clock is a plain one.
+    times: [Option<WorldTime>; 2],
 }
 
 pub(super) fn install(tests: &TestControl, kernel: &mut Kernel) {
@@ -84,7 +95,11 @@ pub(super) fn observe(tests: &TestControl, kernel: &Kernel) -> ObservedTests {
         has_asked && it.files(name).any(|(path, _)| kernel.was_provided_file_opened(MACHINE, &path))
     });
     let reported = Reported::read(kernel);
+    let passed = reported.tests.iter().filter(|test| test.last == Event::Pass);
     ObservedTests {
+        periods: passed
+            .filter_map(|it| Some((it.name.clone(), it.times[0]?..=it.times[1]?)))
+            .collect(),
         names: reported.names().map(str::to_owned).collect(),
         may_overlap: reported.may_overlap,
         used_adapters: used.map(|(name, _)| name.clone()).collect(),
@@ -98,19 +113,26 @@ impl Reported {
         let mut reported = Reported::default();
         let mut positions = BTreeMap::new();
         let mut previous = None;
-        for Line { event, test, error } in lines {
+        for Line { event, test, error, file, at } in lines {
             if event == Event::Uncaught {
                 reported.uncaught.extend(test_output::message_of_error(&error).into_iter().next());
                 continue;
+            } else if event == Event::List {
+                reported.listed.push(ListedTest { name: test, file });
+                continue;
             }
+            let time = at.and_then(|it| it.checked_sub(LocalTime::EPOCH.as_nanos()));
+            let time = time.map(WorldTime::from_nanos);
             let follows_start = previous.replace(event) == Some(Event::Start);
             reported.may_overlap |= follows_start && event == Event::Start;
             let position = *positions.entry(test.clone()).or_insert(reported.tests.len());
             if position == reported.tests.len() {
-                reported.tests.push(ReportedTest { name: test, last: event, error: None });
+                let times = [time; 2];
+                reported.tests.push(ReportedTest { name: test, last: event, error: None, times });
             }
             let known = &mut reported.tests[position];
             known.last = event;
+            known.times[1] = time;
             if event == Event::Fail {
                 known.error.get_or_insert(error);
             }
@@ -138,7 +160,7 @@ impl Reported {
         let failed = BTreeSet::from_iter(results.failed.iter().map(|it| it.name.clone()));
         let others = results.passed.iter().chain(&results.unfinished);
         let known = BTreeSet::from_iter(failed.iter().chain(others).cloned());
-        for ReportedTest { name, last, error } in &self.tests {
+        for ReportedTest { name, last, error, .. } in &self.tests {
             match (last, error) {
                 // The output has this failure under another name, such as that of a hook.
                 (Event::Fail, _) if !failed.is_empty() && !failed.contains(name) => {}

@@ -2,6 +2,7 @@
 
 mod adapter_files;
 mod hang;
+mod periods;
 mod quoting;
 mod sightings;
 mod verdict;
@@ -14,9 +15,9 @@ use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::kernel::{Concurrency, ExitStatus, Kernel, RequestKind};
 use quorate_run_core::failures::early_exit::{EarlyExit, Symptom, TEST_HANGS};
-use quorate_run_core::plan::Plan;
 use quorate_run_core::plan::test_control::ObservedTests;
 use quorate_run_core::plan::test_harness::{Harness, HarnessKind};
+use quorate_run_core::plan::{Choice, Plan};
 use quorate_run_core::simulation::{
     Context, Job, Jobs, Lifecycle, Parts, RecordedRun, Role, Rules, RunResult, RunSetup,
     ScheduledEvent, Timeline, is_exec_failure, step_budget,
@@ -134,7 +135,7 @@ impl Lifecycle for TestRun {
 
     fn observed_tests(&self, plan: &Plan, kernel: &Kernel, jobs: &Jobs) -> ObservedTests {
         match plan.tests.harness {
-            Some(harness) => observe_output(harness, &jobs.kept_output),
+            Some(harness) => observe_output(harness, jobs),
             None => adapter_files::observe(&plan.tests, kernel),
         }
     }
@@ -144,6 +145,9 @@ impl Lifecycle for TestRun {
         for choice in varied_in(plan).filter(|it| has_had_effect(*it, &kernel.world.observations)) {
             self.findings.varied.note(choice);
         }
+        let of_start = [Choice::Date, Choice::TimeZone].into_iter();
+        let asked_for = of_start.filter(|it| has_had_effect(*it, &kernel.world.observations));
+        self.findings.asked_for.extend(asked_for.filter(|it| !self.test.left_out.contains(it)));
         // By these the diagnosis tells a test that cannot run here from one that always fails.
         for request in &kernel.world.unmet_requests {
             self.findings.obstacles.note(match request.kind {
@@ -165,7 +169,8 @@ impl Lifecycle for TestRun {
     }
 }
 
-fn observe_output(harness: Harness, output: &[String]) -> ObservedTests {
+fn observe_output(harness: Harness, jobs: &Jobs) -> ObservedTests {
+    let output = &jobs.kept_output;
     let results = test_output::read(output);
     let failed = results.failed.iter().map(|it| &it.name);
     let all = failed.chain(&results.passed).chain(&results.unfinished);
@@ -174,7 +179,8 @@ fn observe_output(harness: Harness, output: &[String]) -> ObservedTests {
         HarnessKind::Go => output.iter().any(|line| line.starts_with("=== PAUSE ")),
         HarnessKind::Libtest => true,
     };
-    ObservedTests { names: Vec::from_iter(names), may_overlap, ..ObservedTests::default() }
+    let periods = periods::of_harness(harness.kind, jobs);
+    ObservedTests { names: Vec::from_iter(names), may_overlap, periods, ..ObservedTests::default() }
 }
 
 /// The failure of a command that has not ended at a limit. `hang` completes it.

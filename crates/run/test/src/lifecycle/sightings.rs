@@ -24,14 +24,16 @@ pub(super) fn note(
     for line in lines.iter().filter(|line| looks_like_error(line)) {
         findings.note_printed_error(shown(plan, line));
     }
+    let command = plan.nodes[0].command.as_deref().unwrap_or_default();
+    if plan.tests.harness.is_none() {
+        findings.framework = test_output::adaptable_framework(command, lines).map(str::to_owned);
+    }
     if reported.has_tests() {
         findings.adapted_runs = 1;
         let order = Vec::from_iter(reported.names()).join("\n");
         findings.orders.insert(crc32c::crc32c(order.as_bytes()));
-    } else if plan.tests.harness.is_none() {
-        let command = plan.nodes[0].command.as_deref().unwrap_or_default();
-        let framework = test_output::adaptable_framework(command, lines);
-        findings.unadapted_frameworks.extend(framework.map(str::to_owned));
+    } else {
+        findings.unadapted_frameworks.extend(findings.framework.clone());
     }
 }
 

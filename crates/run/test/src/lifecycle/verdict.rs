@@ -13,8 +13,9 @@ use quorate_run_core::simulation::{Context, RunResult};
 use super::adapter_files::Reported;
 use super::quoting::shown;
 use super::sightings;
-use crate::findings::{Obstacle, TestFindings};
+use crate::findings::{ListedTest, Obstacle, TestFindings};
 use crate::test_output::{self, FailedTest, TestResults};
+use crate::test_plan::chosen_in;
 
 const MAX_OTHER_TESTS_LISTED: usize = 5;
 const HIDDEN_BY_SUCCESS: &str =
@@ -32,6 +33,9 @@ pub(super) fn judge(
     let lines = cx.jobs.kept_output.clone();
     let reported = Reported::read(cx.kernel);
     let mut results = test_output::read(&lines);
+    if cx.plan.tests.order.is_listing() {
+        return judge_listing(cx, status, &results, reported, findings);
+    }
     // A harness retries nothing, so only what it quotes can look like that.
     let has_only_output = cx.plan.tests.harness.is_none() && !reported.has_tests();
     let retry = has_only_output.then(|| test_output::line_of_retry(&lines)).flatten();
@@ -51,7 +55,8 @@ pub(super) fn judge(
     sightings::note(cx.plan, &results, &reported, &lines, findings);
     findings.anomalies = cx.anomalies();
     if status.is_success() {
-        return judge_success(cx, &results.failed, retry, findings);
+        let failed = without_unchosen(cx.plan, results.failed, &reported, findings);
+        return judge_success(cx, &failed, retry, findings);
     } else if fails_after_tests(status, &results)
         && is_only_incomplete(&cx.plan.tests.order, &lines)
     {
@@ -78,6 +83,7 @@ pub(super) fn judge(
         });
         is_unexplained = false;
     }
+    let failed = without_unchosen(cx.plan, failed, &reported, findings);
     fail_each(cx, &failed, "", findings)?;
     if !is_unexplained {
         return Ok(());
@@ -86,6 +92,46 @@ pub(super) fn judge(
     let has_reason =
         test_output::has_crash(&lines) || cx.jobs.ends_on_stderr && plain_message.len() == 1;
     Err(EarlyExit::ProgramFailed(of_command(cx.plan, status, &plain_message, has_reason)))
+}
+
+/// A list is incomplete if a file has failed in its import. Otherwise only the exit code of a harness
+/// counts, since a framework may complain that no test has run.
+fn judge_listing(
+    cx: &mut Context<'_>,
+    status: ExitStatus,
+    results: &TestResults,
+    reported: Reported,
+    findings: &mut TestFindings,
+) -> RunResult {
+    findings.listed_tests = reported.listed;
+    if cx.plan.tests.adapters.is_empty() {
+        let names = cx.jobs.kept_output.iter().filter_map(|line| test_output::listed_test(line));
+        findings.listed_tests.extend(names.map(ListedTest::named));
+        if !status.is_success() {
+            return Err(EarlyExit::ProgramFailed(of_command(cx.plan, status, &[], false)));
+        }
+    }
+    fail_each(cx, &results.failed, "", findings)
+}
+
+/// Other tests run only for what they do to the chosen ones. What is not known to be such a test, as
+/// a hook or an import, still fails the run.
+fn without_unchosen(
+    plan: &Plan,
+    mut failed: Vec<FailedTest>,
+    reported: &Reported,
+    findings: &mut TestFindings,
+) -> Vec<FailedTest> {
+    let chosen = chosen_in(plan);
+    let is_unchosen = |test: &mut FailedTest| {
+        let is_test = plan.tests.harness.is_some() || reported.has_failed(&test.name);
+        let unit = plan.tests.unit_of(&test.name);
+        !chosen.is_empty() && is_test && !chosen.iter().any(|name| name == unit)
+    };
+    for test in failed.extract_if(.., is_unchosen) {
+        findings.unchosen_failures.note(test.name);
+    }
+    failed
 }
 
 /// A test may print what looks like a failure, as when it runs other tests. So in a command that has

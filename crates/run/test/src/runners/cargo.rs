@@ -70,6 +70,8 @@ pub(super) fn targets(build: &Build<'_>) -> Result<Vec<Target>, Error> {
         let mut target = Target {
             may_have_no_tests: !is_one_test,
             parallel_group,
+            package: binary_id(&call),
+            only_test: test_of_nextest(&call).or(name_of_example(&call)).map(str::to_owned),
             ..call.into_target(name, build)?
         };
         if is_inverted {
@@ -126,10 +128,31 @@ fn name_of(call: &Call) -> String {
     if is_doc_test(call) {
         return format!("doc {}", name_of_example(call).unwrap_or("tests"));
     }
-    let program = file_name(&call.words[0]);
-    let without_hash = program.rsplit_once('-').map_or(program, |(name, _)| name);
-    match call.words.iter().skip_while(|word| *word != "--exact").nth(1) {
-        Some(test) if call.variables.contains_key("NEXTEST") => format!("{without_hash} {test}"),
-        _ => without_hash.to_owned(),
+    match test_of_nextest(call) {
+        Some(test) => format!("{} {test}", program_of(call)),
+        None => program_of(call).to_owned(),
     }
+}
+
+/// Its name without the hash.
+fn program_of(call: &Call) -> &str {
+    let program = file_name(&call.words[0]);
+    program.rsplit_once('-').map_or(program, |(name, _)| name)
+}
+
+fn test_of_nextest(call: &Call) -> Option<&str> {
+    let test = call.words.iter().skip_while(|word| *word != "--exact").nth(1)?;
+    call.variables.contains_key("NEXTEST").then_some(test)
+}
+
+/// What nextest calls the program. Under Cargo itself, one with its package's name is taken for the
+/// library.
+fn binary_id(call: &Call) -> Option<String> {
+    let package = call.variables.get("CARGO_PKG_NAME")?;
+    let is_library = is_doc_test(call) || program_of(call) == package.replace('-', "_");
+    Some(match call.variables.get("NEXTEST_BINARY_ID") {
+        Some(id) => id.clone(),
+        None if is_library => package.clone(),
+        None => format!("{package}::{}", program_of(call)),
+    })
 }

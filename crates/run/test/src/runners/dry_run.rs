@@ -4,6 +4,7 @@ use quorate_engine::Seed;
 use quorate_engine::trace::Output;
 use quorate_linux::machine_settings::default_memory_bytes;
 use quorate_run_core::front_ends::caller::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT};
+use quorate_run_core::plan::test_control::TestOrder;
 
 use super::build::Build;
 use crate::survey::run_plainly;
@@ -26,7 +27,7 @@ impl Build<'_> {
             &settings,
             &Default::default(),
         );
-        let run = run_plainly(&cluster, Seed(0), true);
+        let run = run_plainly(&cluster, Seed(0), TestOrder::default(), true);
         let outcome = run.map(|it| it.outcome).filter(|it| it.failure.is_none())?;
         let lines = outcome.trace.into_iter().flat_map(|it| it.output).filter_map(|it| match it {
             Output::Stdout(line) => Some(line),

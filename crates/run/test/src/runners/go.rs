@@ -1,5 +1,7 @@
 //! `go test`, which starts the binary of each package through the program of `-exec`.
 
+use std::path::Path;
+
 use quorate_history::Error;
 use quorate_run_core::front_ends::caller::file_name;
 
@@ -51,9 +53,21 @@ pub(super) fn targets(build: &Build<'_>) -> Result<Vec<Target>, Error> {
         call.variables.remove("GOCOVERDIR");
         let name = file_name(&call.words[0]).trim_end_matches(".test").to_owned();
         let parallel_group = is_parallel.then(|| recorder.program());
-        Ok(Target { may_have_no_tests: true, parallel_group, ..call.into_target(name, build)? })
+        let package = import_path(&call.directory);
+        let target = call.into_target(name, build)?;
+        Ok(Target { may_have_no_tests: true, parallel_group, package, ..target })
     };
     calls.into_iter().map(target).collect()
+}
+
+/// That of the package in a folder: its module's, and the way from there.
+fn import_path(folder: &Path) -> Option<String> {
+    let manifest = |root| Some((root, std::fs::read_to_string(Path::join(root, "go.mod")).ok()?));
+    let (root, text) = folder.ancestors().find_map(manifest)?;
+    let declared = text.lines().find_map(|line| line.trim().strip_prefix("module"))?;
+    let module = declared.split_whitespace().next()?.trim_matches('"');
+    let path = format!("{module}/{}", folder.strip_prefix(root).ok()?.display());
+    Some(path.trim_end_matches('/').to_owned())
 }
 
 /// The last `-p` counts, and by default it is `GOMAXPROCS`. Benchmarks run one by one.

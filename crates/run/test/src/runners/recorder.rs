@@ -16,7 +16,7 @@ use tempfile::{NamedTempFile, TempDir};
 use super::PROGRAMS_FOLDER;
 use super::build::{Build, Finished, no_temporary_files};
 use super::caller_values::is_shell_name;
-use crate::target::Target;
+use crate::target::{Target, listing_flag};
 
 const SCRIPT: &str = include_str!("recorder.sh");
 const START_SCRIPT: &str = "start.sh";
@@ -164,13 +164,13 @@ impl Call {
         let command = keep_script(&script, build)?;
         Ok(Target {
             name,
-            may_have_no_tests: false,
-            parallel_group: None,
             command,
             directory: self.directory,
             identity,
             has_launcher: true,
             harness,
+            listing_flag: listing_flag(harness, &self.words[1..]),
+            ..Target::default()
         })
     }
 }

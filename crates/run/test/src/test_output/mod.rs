@@ -71,6 +71,13 @@ pub(crate) fn ends_in_failure(lines: &[String]) -> bool {
     lines.iter().rfind(is_verdict).is_some_and(|line| line.contains("FAIL"))
 }
 
+/// The test in a line of `-test.list` or `--list`.
+pub(crate) fn listed_test(line: &str) -> Option<&str> {
+    let is_of_go = ["Test", "Example", "Fuzz"].iter().any(|prefix| line.starts_with(prefix))
+        && line.chars().all(|it| it.is_alphanumeric() || it == '_');
+    line.strip_suffix(": test").or(is_of_go.then_some(line))
+}
+
 /// Why a program without a test framework failed: its crash, or else its last lines.
 pub(crate) fn plain_message(lines: &[String]) -> Vec<String> {
     with_plain_text(lines, |lines| text::shorten(crashes::message(lines)))

@@ -69,6 +69,10 @@ fn split_name(text: &str) -> (&str, &str) {
 
 fn section<'a>(line: &'a str, rest: &[&str]) -> Option<Section<'a>> {
     let title = heading(line, '_')?;
+    let body = until(rest, |line| "_=-".chars().any(|rule| heading(line, rule).is_some()));
+    if let Some(title) = title.strip_prefix("[doctest] ") {
+        return Some(Section { title, message: doctest_message(body) });
+    }
     let phases = ["ERROR at setup of ", "ERROR at teardown of ", "ERROR collecting "];
     let title = phases.iter().find_map(|phase| title.strip_prefix(phase)).unwrap_or(title);
     let title = match split_name(title) {
@@ -76,7 +80,6 @@ fn section<'a>(line: &'a str, rest: &[&str]) -> Option<Section<'a>> {
         (test, rest) if rest.starts_with(" [") || rest.starts_with(" (") => test,
         _ => title,
     };
-    let body = until(rest, |line| "_=-".chars().any(|rule| heading(line, rule).is_some()));
     let places = body.iter().filter(|line| !line.starts_with([' ', '>']) && !is_error(line));
     let places = places.filter_map(|line| line.split(' ').next()?.strip_suffix(':'));
     let places = Vec::from_iter(places.filter(|it| is_place(it)).map(str::to_owned));
@@ -89,6 +92,25 @@ fn section<'a>(line: &'a str, rest: &[&str]) -> Option<Section<'a>> {
         None => python_traceback(body).unwrap_or_else(|| message_at(None, body)),
     };
     Some(Section { title, message })
+}
+
+/// The numbered lines of the example come first, then what is wrong, and last the place.
+fn doctest_message(body: &[&str]) -> Vec<String> {
+    let is_end =
+        |line: &str| line.ends_with(": DocTestFailure") || line.ends_with(": UnexpectedException");
+    let report = until(body, is_end);
+    let place = body.get(report.len()).and_then(|line| Some(line.rsplit_once(": ")?.0));
+    let is_verdict = |line: &str| {
+        ["Expected", "Differences", "UNEXPECTED EXCEPTION"].iter().any(|it| line.starts_with(it))
+    };
+    let verdict = &report[until(report, is_verdict).len()..];
+    let verdict = until(verdict, |line| line.starts_with(python::TRACEBACK));
+    // One line of each output fits into the headline.
+    let joined = Vec::from_iter(verdict.iter().map(|line| line.trim()).filter(|it| !it.is_empty()));
+    match joined.len() {
+        ..=4 => message_at(place, &[&joined.join(" ")]),
+        _ => message_at(place, verdict),
+    }
 }
 
 fn is_error(line: &str) -> bool {

@@ -84,6 +84,11 @@ pub(super) fn with_reset(plan: &Plan, variations: &[&dyn Variation]) -> Plan {
     plan
 }
 
+/// Whether the plan still has the same start after this reset.
+pub(super) fn keeps_start(plan: &Plan, variation: &dyn Variation) -> bool {
+    with_reset(plan, &[variation]).start() == plan.start()
+}
+
 /// The choices that do not have their plain values in a plan.
 pub(super) fn varied_in(plan: &Plan) -> impl Iterator<Item = Choice> {
     VARIATIONS.iter().filter_map(move |variation| {

@@ -43,6 +43,9 @@ impl Variation for Random {
     }
 
     fn explain(&self, experiments: &mut Experiments) -> String {
+        if let Some(what) = deciding_use_after_start(experiments) {
+            return format!("depends on {what}, drawn while the tests run");
+        }
         let Some((seed_of, what)) = deciding_use(experiments) else {
             return "depends on random bytes".to_owned();
         };
@@ -52,6 +55,35 @@ impl Variation for Random {
             None => format!("depends on {what}"),
         }
     }
+}
+
+/// By how much the seeds from time zero on have to move for the test to pass. It is only looked for
+/// where a start is costly, since these runs need none.
+pub(crate) fn passing_seed_after_start(experiments: &mut Experiments) -> Option<u64> {
+    // A branch that is added changes the order of threads too.
+    if !experiments.has_costly_start() || !experiments.fails(Plan::branch_at_zero)? {
+        return None;
+    }
+    (1..=SEEDS_AFTER_START).find(|by| {
+        let reseed = |plan: &mut Plan| {
+            plan.branch_at_zero();
+            reseed_branches(plan, *by);
+        };
+        experiments.fails(reseed) == Some(false)
+    })
+}
+
+fn deciding_use_after_start(experiments: &mut Experiments) -> Option<&'static str> {
+    let passing = passing_seed_after_start(experiments)?;
+    let deciding = USES.into_iter().find(|(seed_of, _)| {
+        experiments.fails(|plan| shift_after_start(plan, *seed_of, passing)) == Some(false)
+    });
+    deciding.map(|(_, what)| what)
+}
+
+fn shift_after_start(plan: &mut Plan, seed_of: SeedOfUse, by: u64) {
+    plan.branch_at_zero();
+    plan.branches.iter_mut().for_each(|it| shift(&mut it.conditions, seed_of, by));
 }
 
 /// The use for which another seed alone lets the test pass.
@@ -67,10 +99,7 @@ fn deciding_use(experiments: &mut Experiments) -> Option<(SeedOfUse, &'static st
 /// `None` if the program ends before the plan's time zero, and so has no start to speak of.
 fn matters_after_start(experiments: &mut Experiments, seed_of: SeedOfUse) -> Option<bool> {
     for by in 1..=SEEDS_AFTER_START {
-        let outcome = experiments.run(|plan| {
-            plan.branch_at_zero();
-            plan.branches.iter_mut().for_each(|it| shift(&mut it.conditions, seed_of, by));
-        })?;
+        let outcome = experiments.run(|plan| shift_after_start(plan, seed_of, by))?;
         if outcome.inherited.events == 0 {
             return None;
         } else if !experiments.is_same_failure(&outcome) {

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use quorate_engine::campaign::Outcome;
-use quorate_engine::minimize;
+use quorate_engine::{Stream, minimize};
 use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::failures::early_exit::quote;
 use quorate_run_core::plan::test_control::TestOrder;
@@ -16,6 +16,7 @@ use super::{Draw, Variation};
 use crate::experiments::Experiments;
 use crate::findings::TestFindings;
 use crate::interleaving::reruns::run_quickly;
+use crate::test_plan::chosen_in;
 
 /// The reversed order flips every pair, so even a campaign of a few runs has to have it.
 const REVERSED_ONE_IN: u64 = 4;
@@ -34,21 +35,33 @@ impl Variation for Order {
         self.reset(plan);
         // A test that runs alone may not reach the place of such a stall.
         let has_single_stall = plan.latest_preemption().is_some_and(|it| it.purpose.is_some());
+        let has_chosen = plan.tests.plain_order == TestOrder::only(chosen_in(plan));
         let control = &mut plan.tests;
         let tests = &draw.profile.tests;
+        if draw.profile.is_of_part {
+            let may_shuffle = control.harness.is_some() && control.can_shuffle() && tests.len() > 1;
+            let shuffles = may_shuffle && draw.chance.below(2) == 0;
+            let shuffle = shuffles.then(|| draw_shuffle(&mut draw.chance));
+            control.order = TestOrder { shuffle, ..TestOrder::only(tests) };
+            return;
+        }
         // A suite that never passes has none here. Its broken test would seem flaky if some runs
         // did not get to it.
-        if tests.len() < 2 || control.plain_order != TestOrder::default() {
+        if tests.len() < 2 || control.plain_order != TestOrder::default() && !has_chosen {
             return;
         }
         let is_reversed = draw.seed.0 % REVERSED_ONE_IN == REVERSED_ONE_IN / 2;
         match draw.chance.below(3) {
             _ if is_reversed && control.harness.is_none() => {
                 control.order.only = Some(tests.iter().rev().cloned().collect());
-                control.order.lists_all = true;
+                control.order.lists_all = !has_chosen;
+            }
+            // An adapter does not shuffle the tests that it is given.
+            0 if has_chosen && control.harness.is_none() => {
+                control.order.only = Some(shuffled(tests.clone(), &mut draw.chance));
             }
             kind if (is_reversed || kind == 0) && control.can_shuffle() => {
-                control.order.shuffle = Some(1 + draw.chance.below(MAX_SEED) as u32);
+                control.order.shuffle = Some(draw_shuffle(&mut draw.chance));
             }
             // A campaign begins with a new start, and may end with it.
             1 if draw.is_fork && !has_single_stall && control.can_select() => {
@@ -70,6 +83,15 @@ impl Variation for Order {
             }
         })
     }
+}
+
+pub(crate) fn draw_shuffle(chance: &mut Stream) -> u32 {
+    1 + chance.below(MAX_SEED) as u32
+}
+
+pub(crate) fn shuffled(mut tests: Vec<String>, chance: &mut Stream) -> Vec<String> {
+    tests.sort_by_cached_key(|_| chance.next_u64());
+    tests
 }
 
 /// The test whose failure a run reports, as an order names it.

@@ -9,7 +9,7 @@ const { skipAhead } = require("./random.cjs");
 /**
  * @typedef {import("./protocol.cjs").Order} Order
  * @typedef {{global: typeof globalThis & {jasmine?: {getEnv(): Jasmine}}, handleTestEvent?: Function}} Environment
- * @typedef {{environment: Environment, runtime: object, begin: () => Order}} TestFile
+ * @typedef {{environment: Environment, runtime: object, path: string, begin: () => Order}} TestFile
  * @typedef {{topSuite(): JasmineItem, addReporter(reporter: object): void}} Jasmine
  * @typedef {{id: string, description: string, children?: JasmineItem[], disable?: () => void}} JasmineItem
  * @typedef {{id: string, status: string, failedExpectations: unknown[]}} JasmineResult
@@ -33,12 +33,12 @@ const CIRCUS_TREE = {
 
 /** @param {NodeJS.Module} loaded */
 function adaptCircus(loaded) {
-  beforeEachFile(loaded, ({ environment, begin }) => {
+  beforeEachFile(loaded, ({ environment, path, begin }) => {
     if (!environment.handleTestEvent) environment.handleTestEvent = () => {};
     intercept(environment, "handleTestEvent", (handle, _, [event, state]) => {
       tolerate(() => {
         const root = state.rootDescribeBlock;
-        if (event.name === "run_start" && root.type) arrangeTests(CIRCUS_TREE, root, begin());
+        if (event.name === "run_start" && root.type) arrangeTests(CIRCUS_TREE, root, begin(), () => path);
         else if (event.test) reportCircusEvent(event.name, event.test);
       });
       return handle();
@@ -69,14 +69,14 @@ function errorOf(entry) {
 
 /** @param {NodeJS.Module} loaded */
 function adaptJasmine(loaded) {
-  beforeEachFile(loaded, ({ environment, runtime, begin }) => {
+  beforeEachFile(loaded, ({ environment, runtime, path, begin }) => {
     // Jasmine appears among the globals between two of these calls.
     intercept(runtime, "requireInternalModule", (load) => {
       const jasmine = tolerate(() => environment.global.jasmine?.getEnv());
       if (jasmine) {
         Reflect.deleteProperty(runtime, "requireInternalModule");
         intercept(jasmine, "execute", (execute) => {
-          tolerate(() => controlJasmine(jasmine, begin()));
+          tolerate(() => controlJasmine(jasmine, begin(), path));
           return execute();
         });
       }
@@ -88,8 +88,9 @@ function adaptJasmine(loaded) {
 /**
  * @param {Jasmine} jasmine
  * @param {Order} order
+ * @param {string} path
  */
-function controlJasmine(jasmine, order) {
+function controlJasmine(jasmine, order, path) {
   const names = Object.fromEntries(namesById(jasmine.topSuite(), []));
   /** @type {import("./ordering.cjs").Tree<JasmineItem>} */
   const tree = {
@@ -98,7 +99,7 @@ function controlJasmine(jasmine, order) {
     reorder: (suite, children) => (suite.children = children),
     skip: (item) => item.disable?.(),
   };
-  arrangeTests(tree, jasmine.topSuite(), order);
+  arrangeTests(tree, jasmine.topSuite(), order, () => path);
   jasmine.addReporter({
     specStarted: (/** @type {JasmineResult} */ { id }) => report("start", names[id]),
     specDone(/** @type {JasmineResult} */ { id, status, failedExpectations }) {
@@ -127,7 +128,7 @@ function beforeEachFile(loaded, prepare) {
   intercept(owner, name, (run, _, [, , environment, runtime, path]) => {
     tolerate(() => {
       const isWarmUp = path.startsWith(__dirname);
-      if (!isWarmUp) prepare(enterFile(environment, runtime));
+      if (!isWarmUp) prepare(enterFile(environment, runtime, path));
     });
     return run();
   });
@@ -137,9 +138,10 @@ function beforeEachFile(loaded, prepare) {
  * Each file has its own variables and its own `Math.random`. The fork may come before or after its imports.
  * @param {Environment} environment
  * @param {object} runtime
+ * @param {string} path
  * @returns {TestFile}
  */
-function enterFile(environment, runtime) {
+function enterFile(environment, runtime, path) {
   removePreload(process.env);
   removePreload(environment.global.process.env);
   const { random } = environment.global.Math;
@@ -147,6 +149,7 @@ function enterFile(environment, runtime) {
   return {
     environment,
     runtime,
+    path,
     begin() {
       const order = readOrder();
       skipAhead(random);

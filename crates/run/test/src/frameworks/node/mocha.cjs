@@ -74,7 +74,7 @@ function adapt(Mocha) {
 function begin(runner, root) {
   isRunning = true;
   runner.prependListener("end", () => (isRunning = false));
-  arrangeTests(TREE, root, readOrder());
+  arrangeTests(TREE, root, readOrder(), (test) => test.file);
   runner.on("test", (test) => {
     // Mocha 5 has no event for a retry.
     if (tolerate(() => test.currentRetry() > 0)) reportItem("fail", test);

@@ -3,6 +3,8 @@
 
 const { createHash } = require("crypto");
 
+const { list } = require("./protocol.cjs");
+
 /** @typedef {import("./protocol.cjs").Order} Order */
 
 /**
@@ -25,14 +27,28 @@ const SEPARATOR = " > ";
  * @param {Tree<Item>} tree
  * @param {Item} root
  * @param {Order} order
+ * @param {(test: Item) => string | undefined} fileOf
  */
-function arrangeTests(tree, root, { shuffle, only }) {
+function arrangeTests(tree, root, { shuffle, only }, fileOf) {
+  if (only?.length === 0) {
+    for (const test of testsIn(tree, root)) list(tree.nameOf(test), fileOf(test));
+  }
   if (only) {
     const positions = new Map(only.map((name, position) => [name, position]));
     arrangeBlock(tree, root, (item) => firstPosition(tree, item, positions));
   } else if (shuffle) {
     arrangeBlock(tree, root, (item) => shuffledRank(shuffle, tree.nameOf(item)));
   }
+}
+
+/**
+ * @template Item
+ * @param {Tree<Item>} tree
+ * @param {Item} item
+ * @returns {Item[]}
+ */
+function testsIn(tree, item) {
+  return tree.childrenOf(item)?.flatMap((child) => testsIn(tree, child)) ?? [item];
 }
 
 /**

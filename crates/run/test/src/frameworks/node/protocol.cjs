@@ -4,6 +4,7 @@
 // Tests may replace these later.
 const { closeSync, constants, openSync, readSync, writeSync } = require("fs");
 const { parse, stringify } = JSON;
+const readClock = process.hrtime.bigint;
 
 const { tolerate } = require("./patching.cjs");
 const { renewGenerators } = require("./random.cjs");
@@ -55,7 +56,17 @@ function readText(path) {
  */
 function report(event, test, error) {
   const text = error === undefined ? "" : (tolerate(() => describe(error)) ?? "");
-  unwrittenEvents += `{"event":"${event}","test":${stringify(test)},"error":${stringify(text)}}\n`;
+  unwrittenEvents += `{"event":"${event}","test":${stringify(test)},"error":${stringify(text)},"at":${readClock()}}\n`;
+  writeEvents();
+}
+
+/**
+ * Names a test that does not run.
+ * @param {string} test
+ * @param {string | undefined} file
+ */
+function list(test, file) {
+  unwrittenEvents += `${stringify({ event: "list", test, file })}\n`;
   writeEvents();
 }
 
@@ -89,4 +100,4 @@ function removePreload(environment) {
   else delete environment.NODE_OPTIONS;
 }
 
-module.exports = { readOrder, removePreload, report };
+module.exports = { list, readOrder, removePreload, report };

@@ -131,7 +131,8 @@ function enter(task, random) {
     assignNames(task, task.projectName ? `|${task.projectName}| ${task.name}` : task.name);
     const { shuffle, only } = readOrder();
     skipAhead(random);
-    arrangeTests(TREE, task, { shuffle, only: only && only.map((name) => name.replace(COLORED_PROJECT, "|$1| ")) });
+    const order = { shuffle, only: only && only.map((name) => name.replace(COLORED_PROJECT, "|$1| ")) };
+    arrangeTests(TREE, task, order, () => task.filepath);
   }
 }
 

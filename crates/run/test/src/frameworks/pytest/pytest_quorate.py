@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import functools
 import gc
 import json
 import os
 import random
 import re
 import sys
+import time
 import traceback
 import warnings
 from collections.abc import Generator
@@ -33,6 +35,8 @@ LOST_TASK = "Task exception was never retrieved"
 TWISTER_BITS = 624 * 32
 MAX_RENEWALS = 100
 UNSEEDED_STATE = random.getstate()
+# Libraries that freeze the time replace the usual functions, in every module.
+read_clock = functools.partial(time.clock_gettime_ns, time.CLOCK_MONOTONIC)
 
 # A third of a short run would go into looking for garbage among pytest's own objects, which are all that exist
 # yet, and among those that are left at the exit. Python does not promise to finalize either.
@@ -71,6 +75,12 @@ class Adapter:
         if is_unseeded:
             random.seed()
         reseed_numpy()
+        if order["only"] == []:
+            yield
+            for item in items:
+                self.write({"event": "list", "test": self.name(item.nodeid), "file": str(item.fspath)})
+            items.clear()
+            return
         if not any(order.values()) or is_sorted_by_conftest(self.config):
             yield
             return
@@ -107,7 +117,9 @@ class Adapter:
             # A test's mocks may break any step of this, and the test must not notice.
             self.errors.setdefault(item.nodeid, "")
             with contextlib.suppress(Exception):
-                self.errors[item.nodeid] = self.errors[item.nodeid] or describe(call.excinfo)
+                # The traceback of a doctest has only pytest's own frames.
+                if call.when != "call" or type(item).__name__ != "DoctestItem":
+                    self.errors[item.nodeid] = self.errors[item.nodeid] or describe(call.excinfo)
 
     # It does not get the warnings that the user's filters ignore. pytest 5 lacks it.
     @pytest.hookimpl(optionalhook=True)
@@ -133,9 +145,9 @@ class Adapter:
                 self.events.close()
 
     def report(self, event: str, nodeid: str, error: str = "") -> None:
-        self.write({"event": event, "test": self.name(nodeid), "error": error})
+        self.write({"event": event, "test": self.name(nodeid), "error": error, "at": read_clock()})
 
-    def write(self, event: dict[str, str]) -> None:
+    def write(self, event: dict[str, str | int]) -> None:
         if self.events:
             # A fixture may have mocked `json.dumps`, or closed all descriptors.
             line = json.JSONEncoder().encode(event)

@@ -34,6 +34,11 @@ fn reset_choices(attempts: &mut Attempts<'_>) {
     let (of_fork, of_start): (Vec<_>, Vec<_>) = varied.partition(|it| keeps_start(plan, *it));
     reset_most(attempts, &of_fork);
     reset_most(attempts, &of_start);
+    // The date can become today only after the time of day is plain. A day that stayed would keep
+    // other tests from being blamed.
+    let mut dates = resettable_in(attempts.best());
+    dates.retain(|it| it.choice() == Choice::Date);
+    reset_most(attempts, &dates);
 }
 
 fn reset_most(attempts: &mut Attempts<'_>, variations: &[&dyn Variation]) {

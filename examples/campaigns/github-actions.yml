@@ -19,7 +19,8 @@ jobs:
         with:
           archive: ${{ vars.QUORATE_ARCHIVE }}
           sha256: ${{ vars.QUORATE_SHA256 }}
-          # Fresh seeds at night, and fixed ones for a pull request.
+          # All tests with fresh seeds at night; the changed ones with fixed seeds for a pull request.
+          only-changed: true
           arguments: >-
             test ${{ github.event_name == 'schedule' && '--for 45m' || '--from 1 --seeds 200' }}
             -- python3 -m unittest -v

@@ -11,6 +11,9 @@ inputs:
   arguments:
     description: What follows `quorate`, quoted as for a shell. Without it, the action only installs
     default: ""
+  only-changed:
+    description: With "true", `quorate test` gets --changed in a pull request, and the commits that it needs are fetched
+    default: "false"
   working-directory:
     description: Where the campaign runs
     default: "."
@@ -42,6 +45,7 @@ runs:
       working-directory: ${{ inputs.working-directory }}
       env:
         INPUT_ARGUMENTS: ${{ inputs.arguments }}
+        INPUT_ONLY_CHANGED: ${{ inputs.only-changed }}
         INPUT_PACK_ENV: ${{ inputs.pack-env }}
       run: exec python3 -I "$GITHUB_ACTION_PATH/campaign.py"
     - if: always() && steps.campaign.outputs.failures != ''

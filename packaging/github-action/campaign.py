@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import html
+import json
 import os
 import re
 import secrets
@@ -21,6 +22,8 @@ from typing import IO
 
 # GitHub drops a step's summary if it exceeds 1 MiB, and ours has three sections.
 MAX_SECTION_BYTES = 300_000
+# The merge commit that GitHub checks out needs only its parents. The last depth is git's own for "all".
+FETCH_DEPTHS = [2, 100, 2**31 - 1]
 VERDICTS = {
     0: "quorate found no failure",
     1: "quorate found a failure",
@@ -34,11 +37,20 @@ def main() -> int:
     restore_locale()
     # The tests inherit what remains of the environment.
     variables = os.environ.pop("INPUT_PACK_ENV").split()
+    only_changed = os.environ.pop("INPUT_ONLY_CHANGED").lower() == "true"
     try:
         arguments = shlex.split(os.environ.pop("INPUT_ARGUMENTS").replace("\\\n", ""))
     except ValueError as error:
         print(f"error: cannot split the input 'arguments': {error}\nhelp:  quote it as for a shell")
         return 2
+    if only_changed:
+        try:
+            arguments = with_changed(arguments)
+        except (OSError, ValueError, subprocess.CalledProcessError) as error:
+            reason = getattr(error, "stderr", None) or error
+            print(f"error: 'only-changed' cannot find the pull request's changes: {str(reason).strip()}")
+            print("help:  check out with `fetch-depth: 0`, and begin 'arguments' with `test`")
+            return 2
     results, images = folders_named_in(arguments)
     earlier = failures_in(results)
     code = run_campaign(arguments)
@@ -57,6 +69,38 @@ def restore_locale() -> None:
     """Without a locale Python sets LC_CTYPE. Tests would inherit it, and a replay that lacks it would diverge."""
     if b"\0LC_CTYPE=" not in b"\0" + Path("/proc/self/environ").read_bytes():
         os.environ.pop("LC_CTYPE", None)
+
+
+def with_changed(arguments: list[str]) -> list[str]:
+    """Other events than a pull request have no base, and run all tests."""
+    pull_request = json.loads(Path(os.environ["GITHUB_EVENT_PATH"]).read_bytes()).get("pull_request")
+    if not pull_request:
+        return arguments
+    if arguments[:1] != ["test"]:
+        raise ValueError("only `quorate test` chooses tests")
+    base = fetch_base(pull_request["base"]["sha"], pull_request["head"]["sha"])
+    return ["test", f"--changed={base}", *arguments[1:]]
+
+
+def fetch_base(base: str, head: str) -> str:
+    """Returns the commit to compare with, once the clone has enough history for their merge base."""
+    header = git("cat-file", "commit", "HEAD").split("\n\n")[0]
+    parents = re.findall(r"^parent (\w+)$", header, re.MULTILINE)
+    # The base branch may have moved between the event and GitHub's merge. Its new tests are not the pull request's.
+    if parents[1:] == [head]:
+        base = parents[0]
+    for depth in FETCH_DEPTHS:
+        if subprocess.run(["git", "merge-base", base, "HEAD"], capture_output=True, check=False).returncode == 0:
+            break
+        # A depth would make a whole clone shallow.
+        limit = [f"--depth={depth}"] if git("rev-parse", "--is-shallow-repository") == "true" else []
+        git("fetch", "--no-tags", "--no-recurse-submodules", *limit, "origin", base, git("rev-parse", "HEAD"))
+    return base
+
+
+def git(*words: str) -> str:
+    finished = subprocess.run(["git", *words], capture_output=True, check=True, encoding="utf-8", errors="replace")
+    return finished.stdout.strip()
 
 
 def folders_named_in(arguments: list[str]) -> tuple[Path, list[str]]:

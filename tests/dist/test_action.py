@@ -1,6 +1,7 @@
 """Runs the commands of action.yml on a real archive, with the variables and files that GitHub's runner provides."""
 
 import hashlib
+import json
 import os
 import re
 import shlex
@@ -42,6 +43,7 @@ class Job(unittest.TestCase):
         expressions = {"${{ inputs." + name + " }}": value for name, value in inputs.items()}
         env = {name: expressions[expression] for name, expression in STEPS[step]["env"].items()}
         env.update(PATH=self.path, RUNNER_TEMP=self.temp, GITHUB_ACTION_PATH=ACTION_FOLDER, TOKEN=SECRET)
+        env["GITHUB_EVENT_PATH"] = self.workspace / ".git/event.json"
         for name in RUNNER_FILES:
             env[name] = self.temp / name
             env[name].write_text("")
@@ -127,6 +129,41 @@ class Campaign(Job):
         self.assert_artifact_replays(self.campaign(1, "sim lease-reads --mistake stale-read --from 1 --no-shrink"))
         self.assertIn("found no failure", self.campaign(0, PASSING))
         self.assertNotIn("failures", self.outputs())
+
+    def test_a_pull_request_is_compared_with_its_base_in_a_shallow_clone(self) -> None:
+        origin = self.temp / "origin"
+        origin.mkdir()
+
+        def git(folder: Path, words: str) -> str:
+            command = ["git", "-c", "user.name=a", "-c", "user.email=a@example.com", *words.split()]
+            return subprocess.run(command, cwd=folder, check=True, capture_output=True, text=True).stdout.strip()
+
+        def commit(file: str, text: str) -> str:
+            (origin / file).write_text(text)
+            git(origin, "add .")
+            git(origin, f"commit -m {file}")
+            return git(origin, "rev-parse HEAD")
+
+        git(origin, "init -b main")
+        base = commit("test_old.py", "def test_old(): pass")
+        git(origin, "checkout -b docs")
+        heads = [commit("README", str(number)) for number in range(3)]
+        git(origin, "checkout -b tests")
+        with_test = commit("test_new.py", "def test_new(): pass")
+        git(origin, "checkout main")
+        commit("test_later.py", "def test_later(): pass")
+        git(origin, "checkout -b merge")
+        git(origin, "merge docs -m merge")
+        for branch, head, code in [("merge", heads[-1], 0), ("docs", heads[-1], 0), ("tests", with_test, 1)]:
+            shutil.rmtree(self.workspace)
+            git(self.temp, f"clone --depth 1 -b {branch} file://{origin} {self.workspace}")
+            event = {"pull_request": {"base": {"sha": base}, "head": {"sha": head}}}
+            (self.workspace / ".git/event.json").write_text(json.dumps(event))
+            given = {"arguments": "test --seed 1 --no-shrink -- false", "only-changed": "true"}
+            self.finish(self.start("campaign", **given), code)
+            self.assertEqual("touches no test" in self.log, code == 0, self.log)
+        (self.workspace / ".git/event.json").write_text("{}")
+        self.finish(self.start("campaign", **given), 1)
 
     def test_bad_arguments_are_explained(self) -> None:
         self.assertIn("--sedes", self.campaign(2, "sim --sedes 1"))

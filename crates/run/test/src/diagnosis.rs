@@ -29,7 +29,7 @@ const NEW_START_ONE_IN: u64 = 3;
 /// If so many forks of a failure's start all fail, what that start has drawn may be the cause.
 const MAX_FAILING_FORKS: u64 = 5;
 /// Restoring the checkpoint of a large process costs about a part in this many of its start.
-const START_STEPS_PER_FORK_STEP: u64 = 8;
+const START_STEPS_PER_FORK_STEP: u64 = 5;
 /// A chosen test that has failed so often in a row gets a run with all others, one of which it may need.
 const FAILURES_BEFORE_WHOLE_SUITE: u64 = 3;
 

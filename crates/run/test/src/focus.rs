@@ -46,30 +46,27 @@ impl Focus {
     pub(crate) fn company(&self, turn: u64, control: &TestControl, seed: Seed) -> Company {
         let chance = &mut Stream::new(NoiseSeed(seed.0), "test/other-tests", 0, 0);
         let is_harness = control.harness.is_some();
-        let shuffle = (is_harness && control.can_shuffle()).then(|| draw_shuffle(chance));
         let round = turn.saturating_add(1);
-        // The turns 1, 2, 4, 8 and so on keep the order of CI, and 3, 6, 12 add the later tests too.
+        // The rounds 1, 2, 4, 8 and so on keep the order of CI, for as long as that adds earlier tests.
+        // The rounds 3, 6, 12 add the later ones too.
         let doublings = round.trailing_zeros();
         let reach = NEAREST << (2 * doublings.min(8));
-        let (reach, tests, shuffle) = match round >> doublings {
-            1 if self.within(reach, 0) != self.chosen => (reach, self.within(reach, 0), None),
-            1 if reach >= WHOLE_SUITE_REACH && (is_harness || self.is_suite_partial) => {
-                return Company::Order(TestOrder::default());
-            }
-            1 | 3 => (4 * reach, self.with_chosen_last(self.within(4 * reach, 4 * reach)), shuffle),
+        let earlier = self.within(reach, 0);
+        let keeps_order = round.is_power_of_two()
+            && (earlier != self.within(if round == 1 { 0 } else { reach / 4 }, 0)
+                || self.is_suite_partial && reach == WHOLE_SUITE_REACH);
+        let (reach, tests) = match round >> doublings {
+            _ if keeps_order => (reach, earlier),
+            1 | 3 => (4 * reach, self.with_chosen_last(self.within(4 * reach, 4 * reach))),
             _ if is_harness && round.is_multiple_of(2) => return Company::Parallel,
-            _ => (0, self.sample(turn, chance), shuffle),
+            _ => (0, self.sample(turn, chance)),
         };
         let is_whole = reach >= WHOLE_SUITE_REACH && (is_harness || self.is_suite_partial)
             || is_harness && !fits_command(&tests);
-        Company::Order(match is_whole {
-            true if round.is_power_of_two() => TestOrder::default(),
-            true => TestOrder {
-                shuffle: control.can_shuffle().then(|| draw_shuffle(chance)),
-                ..TestOrder::default()
-            },
-            false => TestOrder { shuffle, ..TestOrder::only(&tests) },
-        })
+        // Only a shuffle moves a test of a harness, or of a suite whose names are not known.
+        let shuffles = !keeps_order && (is_harness || is_whole) && control.can_shuffle();
+        let order = if is_whole { TestOrder::default() } else { TestOrder::only(&tests) };
+        Company::Order(TestOrder { shuffle: shuffles.then(|| draw_shuffle(chance)), ..order })
     }
 
     pub(crate) fn with_nearest(&self) -> Vec<String> {

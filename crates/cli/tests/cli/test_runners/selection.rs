@@ -134,7 +134,7 @@ fn a_failed_test_gets_its_polluter_although_other_tests_fail_too() {
     let failure = first_failure(&folder, "--failed reports -- go test ./...");
     assert_eq!(text(&failure, "test"), "TestCurrency/default");
     let cause = json!([{"choice": "test-order", "text": "fails after TestDollars"}]);
-    assert_eq!(failure["causes"], cause);
+    assert_eq!(failure["causes"], cause, "{failure}");
     assert_same_run(folder.run(&format!("replay {}", text(&failure, "out"))));
 
     for (xml, complaint) in [

@@ -45,7 +45,7 @@ impl Planner for TestPlanner {
     fn draw(&self, cluster: &Cluster, seed: Seed) -> Plan {
         let mut profile = self.profile(cluster);
         let whole = Arc::clone(&profile);
-        if self.turns(&whole).whole_one_in().is_some_and(|one_in| seed.0 % one_in != 0) {
+        if self.turns(&whole).whole_one_in().is_some_and(|one_in| !seed.0.is_multiple_of(one_in)) {
             profile = self.profile_of_part_number(&whole, seed.0);
         }
         let plan = match whole.costly_start() {

@@ -33,7 +33,7 @@ impl Turns {
             return Turn::FailedProfile;
         };
         match self.whole_one_in() {
-            _ if self.tries_others && number % OTHER_TESTS_ONE_IN == 0 => {
+            _ if self.tries_others && number.is_multiple_of(OTHER_TESTS_ONE_IN) => {
                 Turn::OtherTests(number / OTHER_TESTS_ONE_IN)
             }
             _ if self.tries_others => Turn::Usual(number - number.div_ceil(OTHER_TESTS_ONE_IN)),

@@ -258,6 +258,22 @@ fn a_doctest_fails_at_its_example() {
     assert_eq!(text(&failure, "message"), "sums.py::sums.one fails: sums.py:3: Expected: 2 Got: 1");
 }
 
+#[test]
+#[ignore = "needs pytest; .ci/test-runners runs it"]
+fn pytest_has_its_tests_with_clocks_threads_and_sockets_told_from_the_others() {
+    let tests = "import datetime, pytest, socket, threading, time
+def test_thread(): threading.Thread(target=int).start()
+def test_socket(): socket.socket().close()
+def test_date(): datetime.datetime.now()
+def test_sleep(): time.sleep(0.1)
+@pytest.mark.parametrize('number', range(40))
+def test_quiet(number): assert number >= 0";
+    let folder = require!(project(&["pytest"], &[("test_all.py", tests)]));
+    let run = folder.run("test --from 1 --seeds 1 -- pytest").expect_code(0);
+    assert!(run.stdout.contains("44 tests ran"), "{run}");
+    assert!(run.stdout.contains("some of the 4 tests that use clocks"), "{run}");
+}
+
 const NODE_TESTS: &str = r#"const assert = require("assert");
 describe("cart", () => {
   let items = [];
@@ -290,6 +306,18 @@ pub(super) fn check_selection_in_node(command: &str, prefix: &str, case: [&str; 
     assert_eq!(text(&first_failure(&folder, &args), "test"), format!("{prefix}cart > isn't full"));
     let own = folder.read("own.xml");
     assert!(own.contains(&format!(r#"<testcase classname="{classname}" name="{name}">"#)), "{own}");
+}
+
+#[test]
+#[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
+fn nextest_runs_only_the_program_of_a_failed_test() {
+    let tests = "#[test] fn broken() { panic!() }\nmod seats { #[test] fn books() {} }";
+    let files = [("Cargo.toml", MANIFEST), ("lib.rs", tests)];
+    let folder = require!(project(&["cargo", "cargo-nextest"], &files));
+    folder.write("red.xml", &report("seats", "seats::books", "flakyFailure"));
+    let args = "--failed red.xml --junit own.xml -- cargo nextest run --target-dir target";
+    assert_eq!(chosen(&folder, args), json!(["seats::books"]));
+    assert!(folder.read("own.xml").contains(r#"classname="seats" name="seats::books""#));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use quorate_linux::places::{LoggedHit, PlaceId, WAKE_UP};
 use quorate_run_core::plan::test_harness::HarnessKind;
 use quorate_run_core::simulation::Run;
 
-use super::profile::Profile;
+use super::profile::{Class, Profile};
 
 /// The runs of a smaller suite cost little more than their start.
 const MIN_TESTS: usize = 32;
@@ -38,6 +38,9 @@ pub(super) fn find(profile: &Profile, run: &Run) -> Parts {
         return Parts::default();
     }
     let shared = BTreeSet::from_iter(profile.shared_places());
+    // Once one test has had a thread, any line of Python or Java counts as shared.
+    let contended =
+        BTreeSet::from_iter(profile.by_class.get(&Class::Contended).into_iter().flatten());
     // libtest starts a thread for each test.
     let harness = profile.test_control.harness;
     let counts_threads = harness.is_none_or(|it| it.kind != HarnessKind::Libtest);
@@ -47,7 +50,7 @@ pub(super) fn find(profile: &Profile, run: &Run) -> Parts {
                 || SOCKET_CALLS.contains(&call)
                 || counts_threads && THREAD_CALLS.contains(&call)
         }
-        None => shared.contains(&entry.hit.place.id()),
+        None => contended.contains(&entry.hit.place.id()),
     };
     let telling = Vec::from_iter(run.hits.iter().filter(is_telling).map(|entry| entry.time));
     let readings = run.observations.times_of_date_readings();

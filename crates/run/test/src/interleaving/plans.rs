@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream, WorldTime};
+use quorate_linux::conditions::RandomSeeds;
 use quorate_linux::places::{CLOCK_READING, LogRequest};
 use quorate_run_core::plan::test_control::{TestControl, TestOrder};
 use quorate_run_core::plan::{Branch, Plan};
@@ -15,7 +16,6 @@ use super::{computing_threads, parts, simple_schedules};
 use crate::findings::TestFindings;
 use crate::interleaving::reruns::{reseed, run_quickly, run_with_log, with_log};
 use crate::test_plan::{delay_of_late_readings, margin_of};
-use crate::variations::random;
 
 /// Other orders reach other code, so a profile has several runs, unless their logs have this many
 /// entries. Those take some tenths of a second.
@@ -159,7 +159,9 @@ fn passes_with(plan: &Plan, seed: Seed) -> bool {
     let mut plan = plan.clone();
     reseed(&mut plan, seed);
     // The flags shift the use of random bytes. With the same ones, a flaky test would fail each time.
-    random::reseed(&mut plan, seed.0);
+    let seed = seed.0 as u32;
+    let random = RandomSeeds { auxiliary: seed, hash_keys: seed, numbers: seed };
+    plan.change_conditions(|it| it.random = Some(random));
     run_quickly(plan).as_ref().is_some_and(passes)
 }
 

@@ -136,8 +136,8 @@ impl Touched {
             _ => module.ends_with(PathBuf::from_iter(&parts[..start])),
         };
         // A manifest or `#[path]` may put a file anywhere.
-        Some(if is_in_file { Likeness::Same } else { Likeness::SameTitle })
-            .filter(|_| is_in_file || start == 0 || self.names.len() > 1)
+        let may_be_elsewhere = start == 0 || self.names.len() > 1;
+        is_in_file.then_some(Likeness::Same).or(may_be_elsewhere.then_some(Likeness::SameTitle))
     }
 
     fn likeness_in_python(&self, test: &ListedTest) -> Option<Likeness> {

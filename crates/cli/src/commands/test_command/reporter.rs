@@ -100,7 +100,12 @@ impl TestReporter {
     fn junit_suite(&self, program: &ScenarioReport, report: &Report) -> Suite {
         let ScenarioReport { name, runs, .. } = program;
         let found = self.findings.of(name);
-        let passed = found.passed_tests.keys();
+        // Other tests have run beside the chosen ones, but were not judged.
+        let is_judged = |test: &&String| {
+            let parent = test.split('/').next().unwrap_or(test);
+            found.chosen.is_empty() || found.chosen.contains(*test) || found.chosen.contains(parent)
+        };
+        let passed = found.passed_tests.keys().filter(is_judged);
         let mut cases = BTreeMap::from_iter(passed.map(|test| (test.to_owned(), None)));
         let known = runs.marks_of(MarkKind::KnownFailure);
         let findings = report.failures.iter().filter(|it| it.runs().any(|(of, _)| of == name));

@@ -131,7 +131,8 @@ fn a_failed_test_gets_its_polluter_although_other_tests_fail_too() {
     let bytes = Vec::from_iter(utf16.encode_utf16().flat_map(u16::to_le_bytes));
     std::fs::write(folder.join("reports/go/all.xml"), bytes).unwrap();
     folder.write("reports/pom.xml", "<project/>");
-    let failure = first_failure(&folder, "--failed reports -- go test ./...");
+    let failure = first_failure(&folder, "--failed reports --junit own.xml -- go test ./...");
+    assert!(!folder.read("own.xml").contains(r#"name="TestPrice""#));
     assert_eq!(text(&failure, "test"), "TestCurrency/default");
     let cause = json!([{"choice": "test-order", "text": "fails after TestDollars"}]);
     assert_eq!(failure["causes"], cause, "{failure}");

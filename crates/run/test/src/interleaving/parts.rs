@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use quorate_engine::{Nanos, WorldTime};
-use quorate_linux::places::{LoggedHit, PlaceId, WAKE_UP};
+use quorate_linux::places::{LoggedHit, WAKE_UP};
 use quorate_run_core::plan::test_harness::HarnessKind;
 use quorate_run_core::simulation::Run;
 
-use super::profile::{Class, Profile};
+use super::profile::{Class, Parts, Profile};
 
 /// The runs of a smaller suite cost little more than their start.
 const MIN_TESTS: usize = 32;
@@ -22,14 +22,6 @@ const MAX_TESTS_OF_PART: usize = 16;
 const WAITING: Nanos = Nanos::from_millis(5);
 const SOCKET_CALLS: [&str; 4] = ["socket", "connect", "accept4", "bind"];
 const THREAD_CALLS: [&str; 4] = ["clone", "clone3", "fork", "vfork"];
-
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Parts {
-    /// There are none if the suite always runs whole.
-    pub(crate) all: Vec<Vec<String>>,
-    /// The tests that were running at the first hit of each shared place.
-    pub(super) tests_at: BTreeMap<PlaceId, Vec<String>>,
-}
 
 /// `profile` has learnt the log of this run, which has passed.
 pub(super) fn find(profile: &Profile, run: &Run) -> Parts {

@@ -10,7 +10,7 @@ use quorate_run_core::plan::{Branch, Plan};
 use quorate_run_core::simulation::{Run, drop_checkpoints};
 
 use super::first_run::{FirstRun, is_sequential};
-use super::profile::Profile;
+use super::profile::{Parts, Profile};
 use super::strategies::{draw_preemption, draw_scattered, draw_scheduling};
 use super::{computing_threads, parts, simple_schedules};
 use crate::findings::TestFindings;
@@ -88,7 +88,7 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
     }
     if profile.failed_plan.is_some() {
         // The failure may be in any test, and may need all the others.
-        profile.parts = parts::Parts::default();
+        profile.parts = Parts::default();
     }
     profile.simple_places = simple_schedules::places(&profile);
     profile.computing_threads = start.threads.computing;

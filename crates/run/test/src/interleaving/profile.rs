@@ -13,7 +13,6 @@ use quorate_run_core::plan::Plan;
 use quorate_run_core::plan::test_control::TestControl;
 
 use super::first_run::FirstRun;
-use super::parts::Parts;
 
 /// Calls by which a thread only sets itself up. A delay there is one at its next call.
 #[rustfmt::skip]
@@ -85,6 +84,15 @@ pub(crate) struct Profile {
     pub(crate) parts: Parts,
     /// Whether its `tests` are only some of the program's, and all that its runs are to have.
     pub(crate) is_of_part: bool,
+}
+
+/// The tests of a large suite that are worth most of the runs.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Parts {
+    /// There are none if the suite always runs whole.
+    pub(crate) all: Vec<Vec<String>>,
+    /// The tests that were running at the first hit of each shared place.
+    pub(super) tests_at: BTreeMap<PlaceId, Vec<String>>,
 }
 
 /// What one run has done to an address.

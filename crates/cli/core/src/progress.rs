@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::io::{self, IsTerminal, Write as _};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -16,11 +17,32 @@ const DRAWS_PER_SECOND: u8 = 10;
 /// The time between two progress lines without a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(30);
 
+static DETAIL: OnceLock<fn() -> Option<String>> = OnceLock::new();
+
 /// A bar, or a spinner where the amount of work is not known, on standard error.
 pub struct Progress {
     bar: ProgressBar,
-    /// Dropping it ends the thread that prints the lines. A terminal has none.
-    _line_printer: Option<Sender<()>>,
+    message: Message,
+    /// Dropping it ends the thread that draws the bar or prints the lines.
+    _timer: Sender<()>,
+}
+
+/// The text beside the bar.
+#[derive(Clone, Default)]
+struct Message(Arc<Mutex<String>>);
+
+impl Message {
+    fn set(&self, text: String) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = text;
+    }
+
+    fn with_detail(&self) -> String {
+        // The detail comes first, since a narrow terminal cuts the end off.
+        let detail = DETAIL.get().and_then(|detail| detail());
+        let mut text = detail.map(|detail| detail + "; ").unwrap_or_default();
+        text += &self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        printable(&text).into_owned()
+    }
 }
 
 impl Progress {
@@ -34,17 +56,19 @@ impl Progress {
         let style = ProgressStyle::with_template(template).expect("the template is well formed");
         let bar = ProgressBar::with_draw_target(total, draw_target());
         bar.set_style(style.progress_chars("━╸ "));
-        // Either takes a thread, and under `ulimit -v` there may be no space for two.
-        if !io::stderr().is_terminal() {
-            return Self { _line_printer: Some(print_lines(bar.clone())), bar };
-        }
-        bar.enable_steady_tick(Duration::from_secs(1) / u32::from(DRAWS_PER_SECOND));
-        Self { bar, _line_printer: None }
+        let message = Message::default();
+        Self { _timer: show_regularly(bar.clone(), message.clone()), bar, message }
+    }
+
+    /// From now on all progress of this process begins with what `detail` says at that moment.
+    pub fn add_detail(detail: fn() -> Option<String>) {
+        let _ = DETAIL.set(detail);
     }
 
     /// Sets how many pieces are done, and the text beside the bar.
     pub fn update(&self, done: u64, message: impl Into<Cow<'static, str>>) {
-        self.bar.set_message(printable(&message.into()).into_owned());
+        self.message.set(message.into().into_owned());
+        self.bar.set_message(self.message.with_detail());
         // A campaign may go on beyond its plan.
         self.bar.set_position(done.min(self.bar.length().unwrap_or(u64::MAX)));
     }
@@ -61,14 +85,23 @@ impl Drop for Progress {
     }
 }
 
-/// A thread prints them, since a build or a single run can take minutes without an update.
-fn print_lines(bar: ProgressBar) -> Sender<()> {
+/// A thread does that, since a build or a single run can take minutes without an update.
+fn show_regularly(bar: ProgressBar, message: Message) -> Sender<()> {
     let (sender, receiver) = mpsc::channel();
+    let is_terminal = io::stderr().is_terminal();
+    let draw_interval = Duration::from_secs(1) / u32::from(DRAWS_PER_SECOND);
+    let interval = if is_terminal { draw_interval } else { LINE_INTERVAL };
     // Progress is optional, so neither a lack of threads nor a write error matters.
     let _ = thread::Builder::new().spawn(move || {
-        while receiver.recv_timeout(LINE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            let line = line(bar.elapsed(), bar.position(), bar.length(), &bar.message());
-            let _ = writeln!(io::stderr(), "{line}");
+        while receiver.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+            let text = message.with_detail();
+            if is_terminal {
+                bar.set_message(text);
+                bar.tick();
+            } else {
+                let line = line(bar.elapsed(), bar.position(), bar.length(), &text);
+                let _ = writeln!(io::stderr(), "{line}");
+            }
         }
     });
     sender

@@ -11,11 +11,12 @@ use quorate_cli_core::campaign::{
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
+use quorate_cli_core::progress::Progress;
 use quorate_engine::campaign::Report;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
-use quorate_run_core::{Cluster, ClusterFindings, assurance_of};
+use quorate_run_core::{Cluster, ClusterFindings, LiveStatus, assurance_of};
 
 use super::cluster_args::{ClusterArgs, ImageArgs, cluster_names};
 use super::coverage_args::CoverageArgs;
@@ -73,6 +74,8 @@ pub(crate) struct RunArgs {
 }
 
 pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
+    // A single run of a cluster can take minutes.
+    Progress::add_detail(|| LiveStatus::of_oldest_run().map(|status| status.to_string()));
     junit::recording_errors(args.campaign.junit.as_deref(), "run", || run_campaign(args, output))
 }
 

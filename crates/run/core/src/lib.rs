@@ -17,6 +17,7 @@
 //! | `plan` | all of one run, as data |
 //! | `failures` | their kinds, names and messages, and what programs print about them |
 //! | `findings` | what the runs of a cluster tell its summary |
+//! | `live_status` | what the runs that are under way tell the progress line |
 //! | `workloads` | Antithesis' test templates and Maelstrom's workloads |
 //!
 //! The machines on which the programs run are those of the crate `quorate-linux`. The front ends
@@ -41,6 +42,7 @@ mod deprecated;
 pub mod failures;
 mod findings;
 pub mod front_ends;
+mod live_status;
 pub mod plan;
 pub mod reruns;
 pub mod shrinking;
@@ -60,6 +62,7 @@ pub use failures::START_FAILED;
 pub use findings::ClusterFindings;
 pub use front_ends::cluster_file::ImageSources;
 pub use front_ends::compose_file::ComposeFiles;
+pub use live_status::LiveStatus;
 pub use plan::project_folder::way_between;
 pub use plan::strace_options::StraceOptions;
 pub use plan::{Choice, Plan};

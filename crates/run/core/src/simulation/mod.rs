@@ -13,6 +13,7 @@
 //! | `control` | makes the run in which the nodes lose their data |
 //! | `launch`, `threads`, `checkpoints` | begin a run at its start or at a checkpoint |
 //! | this one, `outcome` | advance the run from event to event, and conclude it |
+//! | `status_samples` | looks at a run for the progress line |
 //! | `hangs` | says who waits for whom at the end of a failed run |
 //! | `dispatch` | hands each event to the part that it is for |
 //! | `phases`, `timeline` | lead from the start through the faults to the last check |
@@ -68,6 +69,7 @@ mod rules;
 mod set_aside;
 mod source_lines;
 mod start_points;
+mod status_samples;
 mod strace;
 mod threads;
 mod timeline;
@@ -117,6 +119,7 @@ pub use self::threads::drop_checkpoints;
 use self::timeline::Planned;
 pub use self::timeline::Timeline;
 use self::versions::Versions;
+use crate::live_status::LiveRun;
 use crate::plan::run_mode::Stage;
 use crate::plan::{Machines, Plan};
 
@@ -223,6 +226,7 @@ impl<'a> Simulation<'a> {
         if self.state.phase == Phase::Starting && self.state.kernel.world.steps == 0 {
             self.dispatcher().start()?;
         }
+        let live_run = LiveRun::begin();
         let mut next_pause = 0;
         while self.state.phase != Phase::Over
             && self.state.phase.stage() <= self.last_stage
@@ -252,6 +256,7 @@ impl<'a> Simulation<'a> {
                 self.dispatcher().handle_planned(Planned::End)?;
             } else {
                 self.state.jobs.forget_ended();
+                status_samples::sample_if_due(&self.dispatcher().cx, &live_run);
                 pause(self, None);
                 next_pause = self.state.kernel.world.steps + PAUSE_STEPS;
                 continue;

@@ -14,6 +14,7 @@ use quorate_history::Error;
 use quorate_linux::supervisor::ProcessorClaim;
 
 use super::super::checkpoint_memory::share_among_jobs;
+use super::super::status_samples;
 use super::super::threads::drop_checkpoints;
 use super::messages::{EXIT_TIMEOUT, Reply, Request, send};
 
@@ -37,6 +38,9 @@ fn serve() -> io::Result<()> {
     // This fails for a terminal or a file.
     socket.local_addr()?;
     let (lines, closed) = read_in_background(socket.try_clone()?)?;
+    // This thread waits while a run takes a sample, so their lines cannot mix.
+    let for_samples = socket.try_clone()?;
+    status_samples::send_to(Box::new(move |status| _ = send(&for_samples, status)));
     let mut runner = Runner::default();
     for line in lines {
         let request = serde_json::from_str(&line)?;

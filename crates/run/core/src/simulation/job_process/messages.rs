@@ -1,4 +1,5 @@
-//! What a campaign and the process of a job send each other, each as a line of JSON.
+//! What a campaign and the process of a job send each other, each as a line of JSON. Before a
+//! reply, a job sends any number of samples for the progress line.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};

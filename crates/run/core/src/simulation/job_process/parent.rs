@@ -19,6 +19,7 @@ use quorate_linux::supervisor::ProcessorClaim;
 
 use super::messages::{EXIT_TIMEOUT, Reply, Request, send};
 use crate::Plan;
+use crate::live_status::LiveRun;
 
 /// A thread that waits for its job looks this often whether it has been cancelled.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -124,15 +125,25 @@ impl JobProcess {
         let processor = claim.as_ref().map(ProcessorClaim::processor);
         let request = Request { plan: Arc::clone(plan), run: run.clone(), jobs, processor };
         send(self.socket.get_ref(), &request)?;
+        let live_run = LiveRun::begin();
+        let mut line = self.read_line()?;
+        while let Ok(status) = serde_json::from_slice(&line) {
+            live_run.set(status);
+            line = self.read_line()?;
+        }
+        let reply: Reply = serde_json::from_slice(&line)?;
+        self.time.set(reply.process_time);
+        Ok(reply)
+    }
+
+    fn read_line(&mut self) -> io::Result<Vec<u8>> {
         let mut line = Vec::new();
         while let Err(error) = self.socket.read_until(b'\n', &mut line) {
             if error.kind() != ErrorKind::WouldBlock || Cancellation::current().is_due() {
                 return Err(error);
             }
         }
-        let reply: Reply = serde_json::from_slice(&line)?;
-        self.time.set(reply.process_time);
-        Ok(reply)
+        Ok(line)
     }
 
     fn end(&mut self) -> Option<ExitStatus> {

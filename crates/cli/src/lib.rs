@@ -2,10 +2,11 @@
 //! server. It owns everything that they must not touch: files, the clock, the terminal, the exit
 //! code.
 //!
-//! [`args`] lists the subcommands, and each has a module in [`commands`]. `quorate-cli-core` has
+//! `args` lists the subcommands, and each has a module in `commands`. `quorate-cli-core` has
 //! the commands for histories, and the output, the errors and the exit codes of all commands.
 //!
 //! The store is the default feature `store`. Without it the program is the workbench alone.
+#![doc(hidden)]
 
 mod args;
 mod command_line;
@@ -13,11 +14,6 @@ mod command_reference;
 mod commands;
 #[cfg(all(test, feature = "store"))]
 mod flag_tests;
-
-/// The allocators of musl and glibc cost a busy server, and the simulator, a tenth of their time or
-/// more.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 use std::env;
 use std::ffi::OsString;
@@ -38,14 +34,23 @@ use commands::{maelstrom, replay_and_shrink, run_programs, store};
 /// With this one argument, a campaign starts the program again as one of its jobs.
 const JOB_ARGUMENT: &str = "--job-of-campaign";
 
-fn main() -> ExitCode {
+/// Carries out the command line of this process.
+#[must_use]
+pub fn main() -> ExitCode {
     if env::args_os().skip(1).eq([JOB_ARGUMENT]) {
         return serve_as_job().into();
     }
     quorate_run_core::use_job_processes(JOB_ARGUMENT);
-    program_name::set(invocation::as_started());
+    execute(invocation::as_started(), env::args_os().collect())
+}
+
+/// Carries out a command line within another program, where the jobs of a campaign are threads.
+/// `name` is how a user starts it, for the commands that it prints.
+#[must_use]
+pub fn execute(name: String, line: Vec<OsString>) -> ExitCode {
+    program_name::set(name);
     let grammar = args::grammar().color(help::color());
-    let line = help::with_help_flag(env::args_os().collect());
+    let line = help::with_help_flag(line);
     if let Some(version) = store::etcd_version(&line) {
         Output::new(Format::default(), ColorWhen::default()).data(version);
         return Exit::Success.into();

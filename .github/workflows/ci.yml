@@ -22,7 +22,7 @@ jobs:
           - { cache: tests, steps: sim repository manual }
           - { cache: workbench, steps: workbench all-scripts rust-version mac arm }
           - { cache: full-size, steps: full-size }
-          - { cache: tests, steps: public-histories kill-nine upgrade packages schemas test-runners crash-checks containers }
+          - { cache: tests, steps: built-in-engine public-histories kill-nine upgrade packages schemas test-runners crash-checks containers }
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }
           - { cache: canaries, steps: canaries mutants models debug-equals-release }
           - { cache: canaries, steps: guests }

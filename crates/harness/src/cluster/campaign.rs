@@ -1,0 +1,155 @@
+//! The test's side of a cluster: tries the saved failures, and then runs a campaign.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use super::file::ClusterFile;
+use crate::options::{Options, variable};
+use crate::program::{Exit, Program};
+use crate::results::{Evidence, MAX_ROUNDS, Record, print_summary};
+use crate::test_files::{TestFiles, checksum, shell_word};
+
+/// Stands for the path of the script in a saved failure, and so lets it move to another machine.
+pub(super) const SCRIPT: &str = "QUORATE_HARNESS_SCRIPT";
+/// After a rebuild the saved run usually diverges, so variants of it are tried for this many times as
+/// long as it took, and at least for the minimum. Every later test pays that, also after the fix.
+const SEARCH_FACTOR: u32 = 10;
+const MIN_SEARCH_TIME: Duration = Duration::from_secs(2);
+/// A saved failure is small already. It is only shrunk for the report.
+const SHRINK_RUNS_OF_SAVED: &str = "--runs=20";
+/// A campaign of one run leaves no record of what it has reached.
+const MIN_RUNS: u64 = 2;
+/// The clients of a model report this.
+const UNDECIDED_HISTORY: &str = "a history is too hard to check";
+
+struct Campaign<'a> {
+    files: &'a TestFiles,
+    quorate: Program<'a>,
+    options: &'a Options,
+    /// What replaces [`SCRIPT`], as it is within a string of TOML.
+    script: String,
+    /// The first line of a saved failure. A stored run has its own nodes and faults, and is no test
+    /// of a cluster that has others by now.
+    stamp: String,
+}
+
+pub(super) fn run(number: u32, mut file: ClusterFile, options: &Options) -> Result<(), String> {
+    let files = &TestFiles::new(number, &options.variables)?;
+    let script = Value::from(shell_word(&files.role_script())).to_string();
+    let settings = format!("{}{:?}", file.to_toml(), options.known_failures);
+    let campaign = Campaign {
+        files,
+        quorate: Program::find(files)?,
+        options,
+        script: script[1..script.len() - 1].to_owned(),
+        stamp: format!("# quorate-harness, with the settings {}\n", checksum(&settings)),
+    };
+    file.set("directory", files.root.to_string_lossy());
+    files.write(files.path("cluster.toml"), &file.to_toml().replace(SCRIPT, &campaign.script))?;
+    files.saved_failures("toml").iter().try_for_each(|saved| campaign.try_saved(saved))?;
+    campaign.search()
+}
+
+impl Campaign<'_> {
+    fn search(&self) -> Result<(), String> {
+        let first_seed = self.options.first_seed()?;
+        let runs = self.options.count()?.max(MIN_RUNS);
+        let time = variable("QUORATE_FOR");
+        let bound = time.as_ref().map_or(format!("--seeds={runs}"), |time| format!("--for={time}"));
+        let mut evidence = Evidence::default();
+        for round in 0..if time.is_some() { 1 } else { MAX_ROUNDS } {
+            evidence.add(&self.run_round(first_seed.wrapping_add(round * runs), &bound)?);
+            if evidence.is_complete() {
+                break;
+            }
+        }
+        if evidence.has_reached(UNDECIDED_HISTORY) {
+            self.files.warn(
+                "some histories were too hard to check; use fewer clients, `Model::is_read`, or \
+                 `Error::no_effect`",
+            );
+        }
+        let effort =
+            time.map_or(format!("{} runs", MAX_ROUNDS * runs), |it| format!("{it} of runs"));
+        evidence.conclude(self.files, &effort)
+    }
+
+    fn run_round(&self, first_seed: u64, bound: &str) -> Result<Record, String> {
+        let out = self.files.empty_folder("out")?;
+        let from = format!("--from={first_seed}");
+        let cluster = self.files.path("cluster.toml");
+        let words = ["run", &cluster, &from, bound, "--out", &out].map(str::to_owned);
+        let finished = self.quorate.run(words.into_iter().chain(self.options.flags()))?;
+        match finished.exit {
+            Exit::Passed => {
+                print_summary(&finished.text());
+                Record::read(self.files, &out)
+            }
+            Exit::Failed => {
+                let saved = self.save(&out).unwrap_or_else(|error| error);
+                Err(format!("{}{saved}", finished.stdout))
+            }
+            Exit::Undecided | Exit::Error => Err(finished.text()),
+        }
+    }
+
+    fn save(&self, out: &str) -> Result<String, String> {
+        let record = Record::read(self.files, out)?;
+        let repro = record.repro().ok_or("the failure has no repro file to save")?;
+        let repro = self.files.read(Path::new(out).join(repro))?;
+        let text = format!("{}{}", self.stamp, repro.replace(&self.script, SCRIPT));
+        Ok(self.files.save_failure("toml", &text))
+    }
+
+    fn try_saved(&self, saved: &Path) -> Result<(), String> {
+        let name = saved.display();
+        let text = self.files.read(saved)?;
+        if text.lines().next() != self.stamp.lines().next() {
+            let why = "the test had other settings then; delete the file, or go back to those";
+            self.files.warn(&format!("{name} is not tried: {why}"));
+            return Ok(());
+        }
+        let repro = self.files.path("saved.toml");
+        self.files.write(&repro, &text.replace(SCRIPT, &self.script))?;
+        match self.find_again(&repro) {
+            Ok(None) => print_summary(&format!("the saved failure {name} is gone")),
+            Ok(Some(report)) => return Err(format!("{report}this is the saved failure {name}")),
+            // It may need another processor, which is no fault of the tested code.
+            Err(error) => self.files.warn(&format!("{name} cannot be tried: {}", error.trim())),
+        }
+        Ok(())
+    }
+
+    /// Replays a run, and its variants if it has diverged. Returns the report of any that fails.
+    fn find_again(&self, repro: &str) -> Result<Option<String>, String> {
+        let again = self.files.empty_folder("replayed")?;
+        let begun = Instant::now();
+        let replayed = self.replay(repro, &["--no-search", "--out", &again])?;
+        if replayed["violation"].is_null() {
+            let time = MIN_SEARCH_TIME.max(begun.elapsed() * SEARCH_FACTOR);
+            let searched =
+                self.replay(repro, &[&format!("--search-for={}ms", time.as_millis())])?;
+            let search = &searched["search"];
+            let variant = search["found"]["variant"].as_u64();
+            let Some(variant) = variant.or(search["others"][0]["variant"].as_u64()) else {
+                return Ok(None);
+            };
+            self.replay(repro, &[&format!("--variant={variant}"), "--out", &again])?;
+        }
+        let repro = format!("{again}/repro.toml");
+        let out = self.files.path("out");
+        let shrunk = self.quorate.run(["shrink", &repro, SHRINK_RUNS_OF_SAVED, "--out", &out])?;
+        Ok(Some(if shrunk.exit == Exit::Failed { shrunk.stdout } else { shrunk.text() }))
+    }
+
+    fn replay(&self, repro: &str, flags: &[&str]) -> Result<Value, String> {
+        let words = ["replay", repro, "--directory=.", "--format=json"];
+        let finished = self.quorate.run(words.iter().chain(flags))?;
+        match finished.exit {
+            Exit::Error => Err(finished.text()),
+            _ => Ok(finished.first_json()),
+        }
+    }
+}

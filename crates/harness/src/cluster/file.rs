@@ -1,0 +1,71 @@
+//! The cluster file that a test's builder stands for.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use serde_json::{Value, json};
+
+/// Its values by their dotted keys. With those, TOML needs no headers and no order.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ClusterFile(BTreeMap<String, Value>);
+
+impl ClusterFile {
+    /// A table adds its fields to those that are there.
+    pub(super) fn set(&mut self, key: &str, value: impl Into<Value>) {
+        match value.into() {
+            Value::Object(fields) if !fields.is_empty() => {
+                for (name, field) in fields {
+                    self.set(&format!("{key}.{}", key_text(&name)), field);
+                }
+            }
+            value => _ = self.0.insert(key.to_owned(), value),
+        }
+    }
+
+    pub(super) fn set_default(&mut self, key: &str, value: impl Into<Value>) {
+        self.0.entry(key.to_owned()).or_insert(value.into());
+    }
+
+    pub(super) fn remove(&mut self, key: &str) {
+        self.0.remove(key);
+    }
+
+    pub(super) fn push(&mut self, key: &str, item: impl Into<Value>) {
+        match self.0.entry(key.to_owned()).or_insert_with(|| json!([])) {
+            Value::Array(items) => items.push(item.into()),
+            other => *other = json!([item.into()]),
+        }
+    }
+
+    pub(super) fn to_toml(&self) -> String {
+        let mut text = String::new();
+        for (key, value) in &self.0 {
+            // An empty table only says that it is there, which a key within it does too.
+            let prefix = format!("{key}.");
+            if !value.is_object() || !self.0.keys().any(|other| other.starts_with(&prefix)) {
+                let _ = writeln!(text, "{key} = {}", value_text(value));
+            }
+        }
+        text
+    }
+}
+
+fn key_text(name: &str) -> String {
+    let is_bare = name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_' || it == '-');
+    if is_bare { name.to_owned() } else { json!(name).to_string() }
+}
+
+/// TOML reads JSON's strings, numbers and booleans.
+fn value_text(value: &Value) -> String {
+    match value {
+        Value::Array(items) => {
+            format!("[{}]", Vec::from_iter(items.iter().map(value_text)).join(", "))
+        }
+        Value::Object(fields) => {
+            let fields =
+                fields.iter().map(|(name, it)| format!("{} = {}", key_text(name), value_text(it)));
+            format!("{{ {} }}", Vec::from_iter(fields).join(", "))
+        }
+        other => other.to_string(),
+    }
+}

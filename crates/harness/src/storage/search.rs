@@ -1,0 +1,218 @@
+//! The test's side of a storage test: sweeps the saved cases and then new ones, and shrinks one that
+//! fails.
+
+use std::marker::PhantomData;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use super::case::Case;
+use super::settings::{Settings, StorageFault};
+use super::shrink::shrink;
+use crate::model::Model;
+use crate::options::Options;
+use crate::program::{Exit, Finished, Program, QUIET_TIME, plain_command};
+use crate::results::{Evidence, MAX_ROUNDS, Record, plural, print_summary};
+use crate::test_files::{TestFiles, shell_word};
+
+pub(super) const WRITE_ROLE: &str = "write";
+pub(super) const CHECK_ROLE: &str = "check";
+pub(super) const UNDISTURBED_ROLE: &str = "undisturbed";
+
+/// The engine's folder within the package's. It exists only in the simulation, and a path below `target`
+/// would fill the lines of a report.
+const SIMULATED_FOLDER: &str = "quorate-data";
+/// A sweep of a large engine takes many seconds, and somebody waits for the report.
+const MAX_SHRINK_TIME: Duration = Duration::from_secs(60);
+
+struct Search<'a, M> {
+    files: &'a TestFiles,
+    quorate: Program<'a>,
+    settings: &'a Settings,
+    options: &'a Options,
+    model: PhantomData<M>,
+}
+
+enum Outcome {
+    Passed(Record),
+    /// The operations leave nothing that a fault could take, or the check could miss.
+    Undecided,
+    Failed(Failure),
+}
+
+enum Failure {
+    /// The engine needs no fault to go wrong. This has what it has printed.
+    Undisturbed(String),
+    Fault(StorageFault),
+}
+
+pub(super) fn run<M: Model>(
+    number: u32,
+    settings: &Settings,
+    options: &Options,
+) -> Result<(), String> {
+    if settings.length.is_empty() || *settings.length.start() == 0 {
+        return Err(format!(
+            "a case cannot have {:?} operations; give at least 1",
+            settings.length
+        ));
+    } else if settings.faults.is_empty() {
+        return Err("a storage test needs at least one fault".to_owned());
+    }
+    let files = &TestFiles::new(number, &options.variables)?;
+    let quorate = Program::find(files)?;
+    let search = Search::<M> { files, quorate, settings, options, model: PhantomData };
+    files.saved_failures("txt").iter().try_for_each(|saved| search.try_saved(saved))?;
+    search.try_new_cases()
+}
+
+impl<M: Model> Search<'_, M> {
+    /// A saved case is swept anew, so it does not matter where a rebuild has moved its point.
+    fn try_saved(&self, saved: &Path) -> Result<(), String> {
+        let name = saved.display();
+        let text = self.files.read(saved)?;
+        let case = text.lines().next().and_then(Case::parse);
+        let Some(case) = case.filter(|case| saved_text::<M>(case).lines().eq(text.lines())) else {
+            let why = "the model's strategy gives other operations by now; delete the file";
+            self.files.warn(&format!("{name} is not tried: {why}"));
+            return Ok(());
+        };
+        if let Outcome::Failed(failure) = self.try_case(&case, &self.settings.faults)? {
+            let report = self.report(&case, &failure)?;
+            let listing = case.listing::<M>();
+            return Err(format!(
+                "{report}\nThe operations:\n{listing}\nthis is the saved failure {name}"
+            ));
+        }
+        print_summary(&format!("the saved failure {name} is gone"));
+        Ok(())
+    }
+
+    fn try_new_cases(&self) -> Result<(), String> {
+        let first_seed = self.options.first_seed()?;
+        let wanted = self.options.count()?;
+        let mut evidence = Evidence::default();
+        let mut tried = 0;
+        let mut passed = 0;
+        let begun = Instant::now();
+        while (passed < wanted || !evidence.is_complete()) && tried < MAX_ROUNDS * wanted {
+            let seed = first_seed.wrapping_add(tried);
+            let case = Case::generate(seed, self.settings.length.clone());
+            tried += 1;
+            if begun.elapsed() > QUIET_TIME {
+                self.files.tell(&format!("{passed} of {wanted} cases have passed"));
+            }
+            match self.try_case(&case, &self.settings.faults)? {
+                Outcome::Passed(record) => {
+                    evidence.add(&record);
+                    passed += 1;
+                }
+                Outcome::Undecided => {}
+                Outcome::Failed(failure) => return Err(self.investigate(seed, case, failure)?),
+            }
+        }
+        if passed == 0 {
+            let case = Case::generate(first_seed, self.settings.length.clone());
+            let first = self.sweep(&case, &self.settings.faults, "text")?.stdout;
+            return Err(format!(
+                "undecided: none of {tried} cases has shown anything\n\
+                 the engine has to keep its files in the folder that `open` gets, and `contents` has to \
+                 read them\n\nThe first case:\n{first}"
+            ));
+        } else if passed < wanted {
+            self.files
+                .warn(&format!("only {passed} of {tried} cases left data that a fault could take"));
+        }
+        evidence.conclude(self.files, &format!("{tried} cases"))?;
+        let cases = plural(passed, "case");
+        print_summary(&format!("passed: no failure in {cases}, starting at seed {first_seed}"));
+        Ok(())
+    }
+
+    /// Shrinks and saves a case, and returns the test's report.
+    fn investigate(&self, seed: u64, found: Case, mut failure: Failure) -> Result<String, String> {
+        let length = found.0.len();
+        let faults = match failure {
+            Failure::Undisturbed(_) => Vec::new(),
+            Failure::Fault(fault) => vec![fault],
+        };
+        self.files.tell(&format!("the case of seed {seed} fails; shrinking its operations"));
+        let begun = Instant::now();
+        let case = shrink::<M>(found, &mut |case| {
+            let outcome = (begun.elapsed() < MAX_SHRINK_TIME).then(|| self.try_case(case, &faults));
+            let Some(Ok(Outcome::Failed(again))) = outcome else { return false };
+            failure = again;
+            true
+        });
+        let saved = self.files.save_failure("txt", &saved_text::<M>(&case));
+        Ok(format!(
+            "{}\nThe operations, shrunk from the {length} of QUORATE_SEED={seed}:\n{}\n{saved}",
+            self.report(&case, &failure)?,
+            case.listing::<M>(),
+        ))
+    }
+
+    fn report(&self, case: &Case, failure: &Failure) -> Result<String, String> {
+        Ok(match failure {
+            Failure::Undisturbed(output) => format!("failure: even without a fault,\n{output}"),
+            // This also leaves the files that the report names.
+            Failure::Fault(fault) => self.sweep(case, &[*fault], "text")?.stdout,
+        })
+    }
+
+    fn try_case(&self, case: &Case, faults: &[StorageFault]) -> Result<Outcome, String> {
+        // To `quorate crash`, a command that fails without a fault is an error of usage.
+        if let Some(output) = self.fail_undisturbed(case)? {
+            return Ok(Outcome::Failed(Failure::Undisturbed(output)));
+        } else if faults.is_empty() {
+            return Ok(Outcome::Undecided);
+        }
+        let finished = self.sweep(case, faults, "json")?;
+        let first = finished.first_json();
+        match (finished.exit, faults.iter().find(|fault| first["fault"] == fault.name())) {
+            (Exit::Passed, _) => {
+                Record::read(self.files, &self.files.path("out")).map(Outcome::Passed)
+            }
+            (Exit::Undecided, _) => Ok(Outcome::Undecided),
+            (Exit::Failed, Some(fault)) => Ok(Outcome::Failed(Failure::Fault(*fault))),
+            _ => Err(format!("{}\nThe operations:\n{}", finished.text(), case.listing::<M>())),
+        }
+    }
+
+    /// Runs a case on the real machine, and returns its output if it fails.
+    fn fail_undisturbed(&self, case: &Case) -> Result<Option<String>, String> {
+        let data = self.files.empty_folder("data")?;
+        let words = [&self.files.role_script(), UNDISTURBED_ROLE, &data, &case.to_string()];
+        let output = plain_command("/bin/sh".as_ref(), self.files).args(words).output();
+        let output = output.map_err(|error| format!("cannot start the test again: {error}"))?;
+        let printed = String::from_utf8_lossy(&output.stderr);
+        Ok((!output.status.success()).then(|| format!("{printed}({})\n", output.status)))
+    }
+
+    fn sweep(
+        &self,
+        case: &Case,
+        faults: &[StorageFault],
+        format: &str,
+    ) -> Result<Finished, String> {
+        if self.files.root.join(SIMULATED_FOLDER).exists() {
+            return Err(format!("the engine needs {SIMULATED_FOLDER} for its files; remove it"));
+        }
+        let out = self.files.path("out");
+        // quorate would take an empty folder of this name for the user's.
+        let _ = std::fs::remove_dir_all(self.files.root.join(&out));
+        let script = self.files.role_script();
+        let case = case.to_string();
+        let check = [&script, CHECK_ROLE, SIMULATED_FOLDER, &case].map(shell_word).join(" ");
+        let faults = Vec::from_iter(faults.iter().map(|fault| fault.name())).join(",");
+        let flags = [self.settings.flags(), self.options.flags()].concat();
+        let mut words = vec!["crash", "--faults", &faults, "--check", &check, "--out", &out];
+        words.extend(flags.iter().map(String::as_str));
+        words.extend(["--format", format, "--", &script, WRITE_ROLE, SIMULATED_FOLDER, &case]);
+        self.quorate.run(words)
+    }
+}
+
+/// The listing is for people, and tells whether the first line still gives the same operations.
+fn saved_text<M: Model>(case: &Case) -> String {
+    format!("{case}\n{}", case.listing::<M>())
+}

@@ -1,0 +1,89 @@
+//! What a storage test injects, and how much it tries.
+
+use std::ops::RangeInclusive;
+
+/// A fault that a [`Storage`](crate::Storage) test tries at each point.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StorageFault {
+    /// The process is killed, also halfway through a large write. What it has written stays.
+    Kill,
+    /// The machine stops, and the disk may lose or tear what was not synced.
+    PowerLoss,
+    /// The disk gives no further block until the engine is closed.
+    DiskFull,
+    /// One call fails with `EIO`. After a failed sync the cache still has the data, but the disk has not.
+    IoError,
+}
+
+impl StorageFault {
+    pub(super) const ALL: [StorageFault; 4] = [
+        StorageFault::Kill,
+        StorageFault::PowerLoss,
+        StorageFault::DiskFull,
+        StorageFault::IoError,
+    ];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            StorageFault::Kill => "kill",
+            StorageFault::PowerLoss => "power-loss",
+            StorageFault::DiskFull => "disk-full",
+            StorageFault::IoError => "io-error",
+        }
+    }
+}
+
+/// Decides what a power loss can take.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FileSystem {
+    /// ext4 with its default options.
+    #[default]
+    Ext4,
+    /// XFS with its default options.
+    Xfs,
+    /// Only what POSIX promises. Even a synced file can vanish, unless its folder was synced too.
+    Posix,
+}
+
+#[derive(Debug)]
+pub(super) struct Settings {
+    pub(super) length: RangeInclusive<usize>,
+    pub(super) faults: Vec<StorageFault>,
+    pub(super) file_system: FileSystem,
+    pub(super) samples: u32,
+    pub(super) disk_states: Option<u32>,
+    pub(super) spares_creation: bool,
+    pub(super) interrupts_recovery: bool,
+}
+
+impl Default for Settings {
+    fn default() -> Settings {
+        Settings {
+            length: 4..=16,
+            faults: StorageFault::ALL.to_vec(),
+            file_system: FileSystem::default(),
+            samples: u32::MAX,
+            disk_states: None,
+            spares_creation: false,
+            interrupts_recovery: false,
+        }
+    }
+}
+
+impl Settings {
+    /// The flags of `quorate crash`, except for the faults.
+    pub(super) fn flags(&self) -> Vec<String> {
+        let file_system = match self.file_system {
+            FileSystem::Ext4 => "ext4",
+            FileSystem::Xfs => "xfs",
+            FileSystem::Posix => "posix",
+        };
+        let mut flags = vec![format!("--file-system={file_system}")];
+        flags.push(format!("--samples={}", self.samples));
+        flags.extend(self.disk_states.map(|states| format!("--disk-states={states}")));
+        flags.extend(self.interrupts_recovery.then(|| "--interrupt-recovery".to_owned()));
+        flags
+    }
+}

@@ -5,10 +5,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
+use quorate_engine::campaign::Record;
 use quorate_engine::files;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
-use quorate_run_core::{Cluster, ComposeFiles, ImageSources};
+use quorate_run_core::{Cluster, ClusterFindings, ComposeFiles, ImageSources};
+use serde::Deserialize as _;
 
 use super::doctor::warn_of_host;
 use super::known_failures::KnownFailureArgs;
@@ -33,7 +35,7 @@ impl ImageArgs {
 }
 
 /// The options that decide which run a seed stands for.
-#[derive(Debug, Default, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub(crate) struct ClusterArgs {
     /// Enable this profile of the Compose files; may be given several times
     #[arg(long, value_name = "NAME", help_heading = heading::PROGRAMS)]
@@ -42,6 +44,10 @@ pub(crate) struct ClusterArgs {
     /// several times
     #[arg(long, value_name = "FILE", help_heading = heading::PROGRAMS)]
     env_file: Vec<PathBuf>,
+    /// Run these end-to-end tests against the Compose files' published ports; they have to pass
+    /// before and after the faults
+    #[arg(long, value_name = "COMMAND", value_parser = parse_command, help_heading = heading::PROGRAMS)]
+    workload: Option<String>,
     /// Upgrade the services to those of this Compose file, under the workload; may be given
     /// several times, for files that are merged
     #[arg(long, value_name = "FILE", help_heading = heading::PROGRAMS)]
@@ -58,6 +64,16 @@ pub(crate) struct ClusterArgs {
 }
 
 impl ClusterArgs {
+    /// The options with the workload of the campaign that is resumed, unless they have their own.
+    pub(crate) fn resuming(&self, campaign: Option<&Path>) -> ClusterArgs {
+        // The campaign itself says what is wrong with a record.
+        let record = campaign.and_then(|path| Record::read(&Record::find(path).ok()?).ok());
+        let mut findings = record.into_iter().flat_map(|it| it.findings.into_values());
+        let recorded =
+            findings.find_map(|it| ClusterFindings::deserialize(it).ok()?.workload_command);
+        ClusterArgs { workload: self.workload.clone().or(recorded), ..self.clone() }
+    }
+
     /// Reads a cluster, if this machine can run it.
     pub(crate) fn read(
         &self,
@@ -74,10 +90,13 @@ impl ClusterArgs {
             let files =
                 ComposeFiles { files: &paths, profiles: &self.profile, env_files: &self.env_file };
             let next = ComposeFiles { files: &self.upgrade_to, ..files };
-            match next.files {
-                [] => Cluster::from_compose(files, images)?,
-                _ => Cluster::from_compose_with_upgrade(files, next, images)?,
-            }
+            let next = Some(next).filter(|it| !it.files.is_empty());
+            Cluster::from_compose_with(files, next, self.workload.as_deref(), images)?
+        } else if self.workload.is_some() {
+            return Err(Error::with_remedy(
+                format!("--workload is for Compose files, and {} is none", name.display()),
+                "give the command in its table [clients]",
+            ));
         } else if !self.upgrade_to.is_empty() {
             return Err(Error::with_remedy(
                 format!("--upgrade-to is for Compose files, and {} is none", name.display()),
@@ -125,6 +144,7 @@ impl ClusterArgs {
         let mut words = String::new();
         words.extend(self.profile.iter().map(|it| format!(" --profile {}", shell_word(it))));
         words.extend(self.env_file.iter().map(|it| format!(" --env-file {}", shell_word(it))));
+        words.extend(self.workload.iter().map(|it| format!(" --workload {}", shell_word(it))));
         words.extend(self.upgrade_to.iter().map(|it| format!(" --upgrade-to {}", shell_word(it))));
         words.extend(self.rollback.then_some(" --rollback"));
         words += &self.known_failures.repeated();
@@ -133,6 +153,10 @@ impl ClusterArgs {
         }
         words
     }
+}
+
+fn parse_command(text: &str) -> Result<String, &'static str> {
+    if text.trim().is_empty() { Err("give a command") } else { Ok(text.to_owned()) }
 }
 
 fn parse_setting(text: &str) -> Result<(String, String), &'static str> {

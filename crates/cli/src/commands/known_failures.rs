@@ -10,7 +10,7 @@ use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run_core::Cluster;
 
-#[derive(Debug, Default, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub(crate) struct KnownFailureArgs {
     /// Count failures with this name instead of reporting them, so that they do not hide others;
     /// may be given several times

@@ -43,6 +43,7 @@ docs/reference/x-quorate.md.
 
 Examples:
   quorate run compose.yaml                  an application in its images
+  quorate run . --workload 'pytest e2e'     the same, under its end-to-end tests
   quorate run cluster.toml                  100 runs
   quorate run cluster.toml --for 1h         as many as fit
   quorate run cluster.toml --seed 42        one seed
@@ -54,7 +55,7 @@ Examples:
     .long_help(None)),
     mut_arg("seed", |seed| seed.help(SEED_HELP)),
     mut_arg("merge", |merge| merge
-        .conflicts_with_all(["images", "profile", "env_file", "upgrade_to", "rollback", "set", "names"])))]
+        .conflicts_with_all(["images", "profile", "env_file", "workload", "upgrade_to", "rollback", "set", "names"])))]
 pub(crate) struct RunArgs {
     /// Cluster files, Compose files, or a folder with a compose.yaml. Several Compose files are merged
     #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge", "file"])]
@@ -82,7 +83,8 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
 fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     let RunArgs { campaign, coverage: CoverageArgs { lcov, pool }, .. } = args;
     let names = cluster_names(args.clusters.iter().chain(&args.file).cloned());
-    let read = |name: &str| args.cluster.read(name.as_ref(), &args.images, output);
+    let options = args.cluster.resuming(campaign.resume.as_deref());
+    let read = |name: &str| options.read(name.as_ref(), &args.images, output);
     let clusters = names.iter().map(|name| read(name)).collect::<Result<Vec<_>, _>>()?;
     clusters.iter().flat_map(Cluster::warnings).for_each(|warning| output.warning(warning));
     // `--resume` names no cluster files.
@@ -102,7 +104,7 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         found.borrow_mut().push(cluster.clone());
         Ok(cluster)
     };
-    let repeated = args.images.to_words() + &args.cluster.to_words();
+    let repeated = args.images.to_words() + &options.to_words();
     // With a pool, the first run depends on more than its seed.
     let can_replay = names.len() == 1 && pool.is_empty();
     let replay_words = can_replay.then(|| format!("{}{repeated}", shell_path(&names[0])));

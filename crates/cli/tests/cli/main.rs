@@ -1,5 +1,6 @@
 //! The real binary, run as a user would run it.
 
+mod applications;
 mod call_table;
 mod campaign_resume_and_merge;
 mod check;

@@ -26,8 +26,8 @@ mod yaml_dialect;
 pub use self::load::{Options, default_files, load};
 pub use self::model::{
     Build, Cidr, Condition, Content, Dependency, Healthcheck, Hook, Link, Mount, MountSource,
-    MountedFile, Network, NetworkMode, Port, Project, Protocol, Restart, Service, ServiceNetwork,
-    Subnet, VolumesFrom,
+    MountedFile, Network, NetworkMode, Port, Project, Protocol, Published, Restart, Service,
+    ServiceNetwork, Subnet, VolumesFrom,
 };
 pub use self::problem::{Place, Problem};
 pub use self::tree::{Entry, Node, Value};

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -100,6 +101,9 @@ pub struct Service {
     pub extra_hosts: BTreeMap<String, Ipv4Addr>,
     /// The container's side of `ports`.
     pub ports: Vec<Port>,
+    /// The host's side, in the order of the files. It lacks the ports that Docker would choose freely.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub published: Vec<Published>,
     pub expose: Vec<Port>,
     /// Nobody has checked their names or their values.
     pub sysctls: BTreeMap<String, String>,
@@ -308,6 +312,16 @@ pub struct Cidr {
 pub struct Link {
     pub service: String,
     pub alias: String,
+}
+
+/// A port of a container that the host has too.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Published {
+    /// Without one, it is at all addresses of the host.
+    pub address: Option<IpAddr>,
+    /// Each container takes the first of these that is free.
+    pub numbers: RangeInclusive<u16>,
+    pub target: Port,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -1,7 +1,7 @@
 //! What the runs of a cluster file or a Compose file tell the summary of `quorate run`, and the
 //! assurance of its pass.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::campaign::{Findings, RunCounts};
 use serde::{Deserialize, Serialize};
@@ -28,6 +28,10 @@ pub struct ClusterFindings {
     pub(crate) has_planned_faults: bool,
     pub(crate) has_injected_faults: bool,
     pub(crate) workload: WorkloadCalls,
+    pub(crate) writes: ComparedWrites,
+    /// That of `--workload`, which a resumed campaign takes from here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub workload_command: Option<String>,
     /// By the shape of the request, with its caller and its callee.
     pub(crate) replies: BTreeMap<String, ReplyCounts>,
     /// The exceptions and the excused panics, each with its number of runs.
@@ -52,6 +56,19 @@ pub(crate) struct WorkloadCalls {
     pub(crate) successes: u64,
     /// Those that no decoder reads, and that may have succeeded.
     pub(crate) opaque_requests: u64,
+}
+
+/// What the check of `x-quorate.requests` has compared.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ComparedWrites {
+    /// Those of the time of the faults, with updates and deletions.
+    pub(crate) confirmed: u64,
+    pub(crate) unconfirmed: u64,
+    /// For each write, a clause with the reads that show it.
+    pub(crate) footprints: BTreeSet<String>,
+    /// The reads that show no write, and the recorded writes that no read shows.
+    pub(crate) left_out: BTreeSet<String>,
 }
 
 /// The answers to the requests of one shape. Errors are counted by their codes.
@@ -103,6 +120,15 @@ impl WorkloadCalls {
     }
 }
 
+impl ComparedWrites {
+    fn merge(&mut self, other: ComparedWrites) {
+        add(&mut self.confirmed, other.confirmed);
+        add(&mut self.unconfirmed, other.unconfirmed);
+        self.footprints.extend(other.footprints);
+        self.left_out.extend(other.left_out);
+    }
+}
+
 impl ReplyCounts {
     fn merge(&mut self, other: ReplyCounts) {
         add(&mut self.successes, other.successes);
@@ -140,6 +166,8 @@ impl Findings for ClusterFindings {
         self.has_planned_faults |= other.has_planned_faults;
         self.has_injected_faults |= other.has_injected_faults;
         self.workload.merge(&other.workload);
+        self.writes.merge(other.writes);
+        self.workload_command = self.workload_command.take().max(other.workload_command);
         merge_by_name(&mut self.replies, other.replies, ReplyCounts::merge);
         merge_by_name(&mut self.uncaught_errors, other.uncaught_errors, add);
         self.anomalies.merge(other.anomalies);

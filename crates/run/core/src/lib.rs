@@ -18,7 +18,7 @@
 //! | `failures` | their kinds, names and messages, and what programs print about them |
 //! | `findings` | what the runs of a cluster tell its summary |
 //! | `live_status` | what the runs that are under way tell the progress line |
-//! | `workloads` | Antithesis' test templates and Maelstrom's workloads |
+//! | `workloads` | Antithesis' test templates, Maelstrom's workloads, and that of a few requests |
 //!
 //! The machines on which the programs run are those of the crate `quorate-linux`. The front ends
 //! of `quorate test` and `quorate crash` are crates too, and what is public here is all that they may use.

@@ -3,7 +3,7 @@
 //! Plans store these types, so their fields are part of the format of repro files.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -52,6 +52,8 @@ pub struct Container {
     /// Whether it has only the loopback interface, and no name server. Only reports use its address.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_isolated: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub published: Vec<PublishedPort>,
     /// Further names in its `/etc/hosts`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub extra_hosts: BTreeMap<String, Ipv4Addr>,
@@ -106,6 +108,19 @@ pub struct Attachment {
     pub prefix: u8,
     /// The names by which the others find it. Several containers may have the same.
     pub names: Vec<String>,
+}
+
+/// A port of the host that leads to one of a container.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PublishedPort {
+    /// Without one, it is at all addresses of the host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub address: Option<IpAddr>,
+    pub port: u16,
+    pub target: u16,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_udp: bool,
 }
 
 /// The user and the groups with which a command starts.

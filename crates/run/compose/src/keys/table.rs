@@ -200,7 +200,7 @@ pub(super) const SECTIONS: &[Section] = &[
     },
     Section {
         paths: &["services.*.ports"],
-        rows: &[("target protocol", Read), ("name mode host_ip published app_protocol", NoEffect)],
+        rows: &[("target protocol host_ip published", Read), ("name mode app_protocol", NoEffect)],
     },
     Section { paths: &["services.*.logging"], rows: &[("driver options", NoEffect)] },
     Section { paths: &["services.*.develop"], rows: &[("watch", NoEffect)] },

@@ -4,6 +4,7 @@ mod build;
 mod dependencies;
 mod mounts;
 mod network;
+mod ports;
 mod reader;
 mod service;
 mod units;

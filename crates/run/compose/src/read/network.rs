@@ -1,16 +1,14 @@
 //! Reads networks, and a service's names, addresses and ports.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr};
-use std::ops::RangeInclusive;
 
+use super::ports;
 use super::reader::{Reader, variables_at};
-use crate::model::{
-    Cidr, Link, Network, NetworkMode, Port, Protocol, Service, ServiceNetwork, Subnet,
-};
+use crate::model::{Cidr, Link, Network, NetworkMode, Service, ServiceNetwork, Subnet};
 use crate::problem::Result;
-use crate::tree::{Node, Value};
+use crate::tree::Node;
 
 /// The network of services that name none. It needs no definition.
 const DEFAULT: &str = "default";
@@ -94,8 +92,8 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node, service: &mut Service) 
         service.links.push(Link { service: other.to_owned(), alias: alias.to_owned() });
     }
     service.extra_hosts = extra_hosts(reader, node.items_at("extra_hosts")?)?;
-    service.ports = ports(reader, node.items_at("ports")?)?;
-    service.expose = ports(reader, node.items_at("expose")?)?;
+    (service.ports, service.published) = ports::read(reader, node.items_at("ports")?)?;
+    (service.expose, _) = ports::read(reader, node.items_at("expose")?)?;
     service.sysctls = variables_at(node, "sysctls")?;
     Ok(())
 }
@@ -154,49 +152,4 @@ fn extra_hosts(reader: &mut Reader<'_>, items: &[Node]) -> Result<BTreeMap<Strin
         }
     }
     Ok(hosts)
-}
-
-fn ports(reader: &mut Reader<'_>, items: &[Node]) -> Result<Vec<Port>> {
-    let mut ports = BTreeSet::new();
-    for item in items {
-        let (numbers, protocol) = match item.value {
-            Value::Map(_) => (
-                item.required("target")?.parse("a port up to 65535", port_range)?,
-                item.optional("protocol", |node| node.parse("`tcp` or `udp`", protocol))?
-                    .unwrap_or(Protocol::Tcp),
-            ),
-            _ => item.parse(
-                "ports up to 65535, as in `80`, `8080:80` or `53/udp`, or a mapping with `target`",
-                short_ports,
-            )?,
-        };
-        reader.context.budget.spend(numbers.len() * size_of::<Port>(), &item.place)?;
-        ports.extend(numbers.map(|number| Port { number, protocol }));
-    }
-    Ok(ports.into_iter().collect())
-}
-
-/// Reads `[[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL]`.
-fn short_ports(text: &str) -> Option<(RangeInclusive<u16>, Protocol)> {
-    let mut parts = text.rsplit(':');
-    let target = parts.next()?;
-    if let Some(published) = parts.next().filter(|published| !published.is_empty()) {
-        port_range(published)?;
-    }
-    let (numbers, name) = target.split_once('/').unwrap_or((target, ""));
-    Some((port_range(numbers)?, protocol(name)?))
-}
-
-fn port_range(text: &str) -> Option<RangeInclusive<u16>> {
-    let (first, last) = text.split_once('-').unwrap_or((text, text));
-    Some(first.parse().ok()?..=last.parse().ok()?).filter(|range| !range.is_empty())
-}
-
-fn protocol(name: &str) -> Option<Protocol> {
-    match name.to_lowercase().as_str() {
-        "" | "tcp" => Some(Protocol::Tcp),
-        "udp" => Some(Protocol::Udp),
-        "sctp" => Some(Protocol::Sctp),
-        _ => None,
-    }
 }

@@ -257,7 +257,22 @@ impl Comparison {
         self.same("extra_hosts", &json!(service.extra_hosts), &hosts);
         let port = |port: &Value| format!("{}/{}", port["target"], text(&port["protocol"]));
         self.ports(&service.ports, items(&theirs["ports"]).iter().map(port));
+        self.published(service, items(&theirs["ports"]));
         self.ports(&service.expose, texts(&theirs["expose"]).map(str::to_owned));
+    }
+
+    fn published(&mut self, service: &Service, theirs: &[Value]) {
+        let ours = service.published.iter().map(|it| {
+            let address = it.address.map(|it| it.to_string()).unwrap_or_default();
+            format!("{address} {} {}", it.numbers.start(), it.target.number)
+        });
+        let theirs = theirs.iter().filter_map(|it| {
+            let first = it["published"].as_str()?.split('-').next()?;
+            let address = it["host_ip"].as_str().unwrap_or_default();
+            (!["", "0"].contains(&first)).then(|| format!("{address} {first} {}", it["target"]))
+        });
+        let ours = std::collections::BTreeSet::from_iter(ours);
+        self.same("published", &json!(ours), &json!(std::collections::BTreeSet::from_iter(theirs)));
     }
 
     fn ports(&mut self, ours: &[Port], theirs: impl Iterator<Item = String>) {

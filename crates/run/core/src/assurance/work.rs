@@ -4,22 +4,47 @@ use quorate_engine::campaign::{ANSWERED, Standing, Tally};
 use quorate_engine::judge::text::{count, plural};
 
 use super::Statement;
-use crate::findings::{ClusterFindings, WorkloadCalls};
+use crate::findings::{ClusterFindings, ComparedWrites, WorkloadCalls};
 
 const WITHOUT_SERVER: &str = "the node's command ends without serving, so it met no faults, and \
     only its exit code was judged; a test gets a better search from: quorate test -- COMMAND";
 const WITHOUT_FAULTS: &str = "none of the faults took effect; choose faults for what the system \
     uses, and keep its data in {data} or a volume";
+const WITHOUT_WRITES: &str =
+    "no write was confirmed while faults were injected; raise `length`, or make more runs";
 const WITHOUT_REQUESTS: &str =
     "the workload sent the nodes no request; see what it prints, and which host it calls";
 
 pub(super) fn statements(findings: &ClusterFindings, runs: &Tally) -> Vec<Statement> {
     let mut statements = Vec::from_iter(of_workload(&findings.workload, runs));
+    statements.extend(of_writes(&findings.writes));
     if findings.runs_without_server > 0 {
         statements.push((Standing::Caveat, WITHOUT_SERVER.to_owned()));
     } else if findings.has_planned_faults && !findings.has_injected_faults {
         statements.push((Standing::Caveat, WITHOUT_FAULTS.to_owned()));
     }
+    statements
+}
+
+/// Reads and logins succeed too, so the count of requests says little about the writes.
+fn of_writes(writes: &ComparedWrites) -> Vec<Statement> {
+    let ComparedWrites { confirmed, unconfirmed, footprints, left_out } = writes;
+    if footprints.is_empty() {
+        return Vec::new();
+    }
+    let mut statements = vec![match confirmed {
+        0 => (Standing::Missing, WITHOUT_WRITES.to_owned()),
+        _ => {
+            let unconfirmed = plural(*unconfirmed, "unconfirmed write");
+            (
+                Standing::Shown,
+                format!("{} confirmed and {unconfirmed} were checked", count(*confirmed)),
+            )
+        }
+    }];
+    statements.extend(footprints.iter().map(|it| (Standing::Shown, it.clone())));
+    let text = |name| format!("{name} is left out, since the trials showed nothing by it");
+    statements.extend(left_out.iter().map(|name| (Standing::Caveat, text(name))));
     statements
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 
 use quorate_engine::quantity::Within;
 use quorate_engine::{Nanos, NodeId};
@@ -11,6 +12,7 @@ use crate::plan::Protocol;
 use crate::plan::containers::{ContainerPlan, PROJECT_FOLDER};
 use crate::plan::images::ImageRef;
 use crate::workloads::maelstrom::ClientWorkload;
+use crate::workloads::requests::Requests;
 use crate::workloads::test_template::Template;
 
 const DEFAULT_ENDPOINTS: &str = "{each:{address}:2379}";
@@ -45,6 +47,10 @@ pub(crate) enum ClientKind {
     None,
     /// A command runs on each machine, and is judged by its exit code.
     Command(String),
+    /// End-to-end tests, which have to pass before and after the faults.
+    Suite(String),
+    /// quorate sends these, and compares what the reads show with what the writes leave without faults.
+    Requests(Arc<Requests>),
     /// Each run has the commands of one of Antithesis' test templates.
     Template {
         templates: Vec<Template>,
@@ -113,7 +119,7 @@ impl ClientsSpec {
         self.count.unwrap_or(match self.kind {
             ClientKind::None | ClientKind::OfFrontEnd(_) => self.run_checks.into(),
             _ if !self.template_nodes.is_empty() => self.run_checks.into(),
-            ClientKind::Template { .. } => 1,
+            ClientKind::Template { .. } | ClientKind::Suite(_) | ClientKind::Requests(_) => 1,
             _ => 3,
         })
     }
@@ -125,10 +131,14 @@ impl ClientsSpec {
             && self.count() > 0
     }
 
-    /// Each command of a template is a new process, which costs more than an operation.
+    /// Each command of a template or a suite is a new process, which costs more than an operation.
+    /// Each of the user's own writes makes all later reads longer.
     pub(super) fn think(&self) -> Within<Nanos> {
-        let is_template = matches!(self.kind, ClientKind::Template { .. });
-        let shortest = Nanos::from_millis(if is_template { 100 } else { 10 });
+        let is_dear = matches!(
+            self.kind,
+            ClientKind::Template { .. } | ClientKind::Suite(_) | ClientKind::Requests(_)
+        );
+        let shortest = Nanos::from_millis(if is_dear { 100 } else { 10 });
         self.think.unwrap_or(Within::new(shortest, shortest * 10))
     }
 
@@ -154,10 +164,14 @@ impl ClientKind {
     pub(super) fn command(&self) -> Option<&String> {
         match self {
             ClientKind::Command(command)
+            | ClientKind::Suite(command)
             | ClientKind::Operations { command, .. }
             | ClientKind::Events { command, .. } => Some(command),
             ClientKind::Template { command, .. } => command.as_ref(),
-            ClientKind::None | ClientKind::Etcd { .. } | ClientKind::OfFrontEnd(_) => None,
+            ClientKind::None
+            | ClientKind::Requests(_)
+            | ClientKind::Etcd { .. }
+            | ClientKind::OfFrontEnd(_) => None,
         }
     }
 

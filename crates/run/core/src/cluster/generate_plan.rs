@@ -13,7 +13,7 @@ use quorate_linux::processor_features::ProcessorFeatures;
 use quorate_linux::quirks::Quirk;
 
 use super::Cluster;
-use super::clients::{ClientsSpec, HistorySpec};
+use super::clients::{ClientKind, ClientsSpec, HistorySpec};
 use super::description::Description;
 use super::disruptions::StepSpec;
 use super::groups::spare;
@@ -239,13 +239,22 @@ fn clients(spec: &ClientsSpec, fault_time: Nanos, stream: &mut Stream) -> Client
         kinds.into_iter().flat_map(|kind| std::iter::repeat_n(kind, 1 + stream.below(3) as usize));
     let operations = weighted.collect();
     let template = (!templates.is_empty()).then(|| stream.pick(templates).draw(stream));
+    let requests = match &spec.kind {
+        ClientKind::Requests(requests) => Some(requests.clone()),
+        _ => None,
+    };
     // One answer a second, or fewer if the clients pause for longer.
     let floor = fault_time.as_nanos() / (think * 4).max(Nanos::from_secs(1)).as_nanos();
     ClientsPlan {
         model,
         workload,
         consistency,
-        parallel: template.as_ref().map_or(0, |_| 1 + stream.below(MAX_PARALLEL_DRIVERS) as u32),
+        parallel: match template.is_some() || requests.is_some() {
+            true => 1 + stream.below(MAX_PARALLEL_DRIVERS) as u32,
+            false => 0,
+        },
+        requests,
+        is_suite: matches!(spec.kind, ClientKind::Suite(_)),
         template: template.unwrap_or_default(),
         template_nodes: spec.template_nodes.clone(),
         image: spec.found_image.clone(),

@@ -50,6 +50,12 @@ impl ClientsSpec {
                 "quorate draws the operations of this workload",
                 "leave the protocol out",
             ),
+            ClientKind::Suite(_) | ClientKind::Requests(_) => require(
+                count == 1,
+                "clients.count",
+                "`workload` and `requests` have one client",
+                "leave the number out",
+            ),
             ClientKind::OfFrontEnd(name) => {
                 let what = format!("`{name}` has clients of its own");
                 require(count == 0, "clients", what, "leave `clients` out")

@@ -108,7 +108,9 @@ impl Description {
             texts.push((format!("node.{id}.command"), node.command.as_ref()));
             texts.push((format!("node.{id}.prepare"), node.prepare.as_ref()));
         }
-        texts.push(("clients.command".to_owned(), self.clients.kind.command()));
+        let is_suite = matches!(self.clients.kind, ClientKind::Suite(_));
+        let path = if is_suite { "workload" } else { "clients.command" };
+        texts.push((path.to_owned(), self.clients.kind.command()));
         if let ClientKind::Etcd { endpoints, options } = &self.clients.kind {
             texts.push(("clients.endpoints".to_owned(), endpoints.as_ref()));
             texts.push(("clients.options".to_owned(), options.as_ref()));

@@ -37,6 +37,9 @@ pub enum EarlyExit {
     CheckFailed(Symptom),
     AssertionFailed(Symptom),
     CommandFailed(Symptom),
+    /// The end-to-end tests no longer pass.
+    WorkloadFailed(Symptom),
+    WrongFootprint(Symptom),
     ForbiddenOutput(Symptom),
     MalformedMessage(String),
     Storm(String),
@@ -159,6 +162,18 @@ impl EarlyExit {
             EarlyExit::CommandFailed(symptom) => {
                 (FailureKind::Invariant, COMMAND_FAILED, "the clients' commands succeed", symptom)
             }
+            EarlyExit::WorkloadFailed(symptom) => (
+                FailureKind::Invariant,
+                "WorkloadFailed",
+                "the workload passes again after the faults",
+                symptom,
+            ),
+            EarlyExit::WrongFootprint(symptom) => (
+                FailureKind::Invariant,
+                "WrongFootprint",
+                "a write leaves what it does without faults, or nothing if unconfirmed",
+                symptom,
+            ),
             EarlyExit::ForbiddenOutput(symptom) => {
                 (FailureKind::Invariant, FORBIDDEN_OUTPUT, "no line matches `fails_on`", symptom)
             }

@@ -33,6 +33,7 @@ use quorate_engine::{DiskConfig, Fault, Nanos, NetworkConfig, NodeId, Seed, Worl
 use quorate_history::{Consistency, Error, Model};
 use quorate_image::Image;
 use quorate_linux::conditions::Conditions;
+use quorate_linux::container::PublishedPort;
 use quorate_linux::machine_settings::{ComputingThreads, Preemption, Scheduling, Stall};
 use quorate_linux::quirks::Quirk;
 use serde::{Deserialize, Serialize};
@@ -56,6 +57,7 @@ pub use self::triggers::FaultTrigger;
 pub(crate) use self::triggers::trigger_name;
 pub(crate) use self::upgrades::{Replacement, Version};
 use crate::workloads::maelstrom::{ClientWorkload, Workload};
+use crate::workloads::requests::Requests;
 pub use quorate_engine::upgrade::Strategy;
 
 /// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
@@ -329,6 +331,12 @@ pub struct ClientsPlan {
     pub(crate) image: Option<ImageRef>,
     /// It is empty if the clients have none.
     pub(crate) command: String,
+    /// Whether that is a suite of tests, which may fail while faults strike.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_suite: bool,
+    /// What the first client sends, without any command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) requests: Option<Arc<Requests>>,
     /// The paths of the test template's commands that this run uses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) template: Vec<String>,
@@ -340,7 +348,7 @@ pub struct ClientsPlan {
     /// Whether `setup` and `check` run on the first client's machine, and not on the first node's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) run_checks: bool,
-    /// How many of the template's parallel drivers run at once.
+    /// How many of the template's parallel drivers run at once, or how many `requests` are under way.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) parallel: u32,
     /// Whether the clients' machines have their files in common.
@@ -633,6 +641,13 @@ impl Plan {
         self.nodes.get(node.index()).map_or(&self.clients.container, |it| &it.container).as_ref()
     }
 
+    /// Those of all versions.
+    pub(crate) fn published_ports(&self) -> impl Iterator<Item = &PublishedPort> {
+        let containers =
+            self.nodes.iter().flat_map(NodePlan::versions).flat_map(|it| &it.container);
+        containers.flat_map(|it| &it.machine.published)
+    }
+
     /// Where `setup` and `check` run.
     pub(crate) fn machine_of_checks(&self) -> NodeId {
         NodeId(if self.clients.run_checks { self.nodes.len() as u32 } else { 0 })
@@ -649,8 +664,14 @@ impl Plan {
 }
 
 impl ClientsPlan {
+    /// Whether the user has given them any work.
     pub(crate) fn has_commands(&self) -> bool {
-        !self.command.is_empty() || !self.template.is_empty()
+        !self.command.is_empty() || !self.template.is_empty() || self.requests.is_some()
+    }
+
+    /// Whether they work both before and after the faults, and compare the two.
+    pub(crate) fn has_own_check(&self) -> bool {
+        self.is_suite || self.requests.is_some()
     }
 
     pub(crate) fn has_history(&self) -> bool {

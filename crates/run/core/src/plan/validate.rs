@@ -34,7 +34,8 @@ impl Plan {
             Some(ids) => !ids.is_empty() && ids.iter().all(|id| id.index() < self.nodes.len()),
             None => has_clients,
         };
-        self.clients.template.iter().all(has_machine) && (has_clients || !self.clients.run_checks)
+        let needs_client = self.clients.run_checks || self.clients.has_own_check();
+        self.clients.template.iter().all(has_machine) && (has_clients || !needs_client)
     }
 
     /// Validates a repro file, which a user may have edited.
@@ -148,6 +149,8 @@ impl Plan {
             || self.nodes.iter().flat_map(|it| &it.name).any(|name| !is_service_name(name))
         {
             mistake("`template`, `parallel`, a pattern or the name of a node is not valid")
+        } else if self.clients.requests.as_ref().is_some_and(|it| it.write.is_empty()) {
+            mistake("`requests` has no write")
         } else if let Err(what) = self.front_end.validate(self) {
             mistake(&what)
         } else if self.maelstrom_workload().is_some()

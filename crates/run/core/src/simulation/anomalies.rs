@@ -22,9 +22,12 @@ impl Context<'_> {
         let mut anomalies = Anomalies::default();
         self.checks.crashes.iter().for_each(|crash| anomalies.crashes.note(crash.clone()));
         let services = self.plan.services();
+        let is_published = |port: u16| self.plan.published_ports().any(|it| it.port == port);
         let tried = self.kernel.world.requests.tried_ports.iter();
         for ((machines, port), has_accepted) in tried {
             let callee = match services.get(machines.callee.index()) {
+                // A client that finds a service down tries the other address of `localhost`.
+                _ if machines.caller == machines.callee && is_published(*port) => continue,
                 _ if machines.caller == machines.callee => "the caller's own machine".to_owned(),
                 Some(service) => self.plan.name_of_service(*service),
                 // The summary lists the hosts outside the simulation apart.

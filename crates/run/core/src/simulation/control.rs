@@ -76,6 +76,7 @@ impl LossTime {
         match clients.protocol {
             Protocol::Operations if clients.has_history() => LossTime::AfterRecovery,
             Protocol::Events if clients.has_history() => LossTime::BeforeFinish,
+            _ if clients.has_own_check() => LossTime::AfterRecovery,
             _ if plan.criteria.check.is_some() || clients.template.iter().any(is_last) => {
                 LossTime::AfterRecovery
             }

@@ -108,6 +108,10 @@ impl Dispatcher<'_> {
                 first_start::handle_trigger(cx, parts, fired.number, fired.machines.caller);
                 Ok(())
             }
+            Notice::ConnectionReady(connection) => {
+                let report = parts.clients.handle_connection(cx, connection)?;
+                phases.follow(cx, parts, report)
+            }
             Notice::InjectedFault(what) => Err(EarlyExit::cannot_run(
                 what,
                 "if the program unmaps or protects that address, have it leave it alone; otherwise \
@@ -328,7 +332,11 @@ impl Dispatcher<'_> {
                 Nodes::handle_end_of_hook(cx, &job, status)?;
                 phases.go_on_if_ready(cx, parts)
             }
-            Role::Client(_) | Role::Driver | Role::Entrypoint { .. } | Role::Template(_) => {
+            Role::Client(_)
+            | Role::Driver
+            | Role::Entrypoint { .. }
+            | Role::Template(_)
+            | Role::Suite => {
                 let report = parts.clients.handle_end(cx, job, status)?;
                 phases.follow(cx, parts, report)
             }
@@ -349,6 +357,8 @@ fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunRe
         _ if status.is_success() => Ok(()),
         Role::HealthCheck | Role::Hook(..) | Role::Own => Ok(()),
         Role::Program(_) if cx.rules.may_lose_programs && cx.phase() >= Phase::Faults => Ok(()),
+        // A runner may exit with its number of failed tests.
+        Role::Suite if cx.phase() >= Phase::Faults => Ok(()),
         _ if is_exec_failure(status) => Err(fails(&format!("a command on {name}"))),
         Role::Prepare => Err(fails(&format!("`prepare` on {name}"))),
         Role::Setup if cx.phase() > Phase::Setup => {

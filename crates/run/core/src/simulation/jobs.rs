@@ -60,6 +60,8 @@ pub enum Role {
     },
     /// Has the command's position in the template.
     Template(usize),
+    /// The user's end-to-end tests.
+    Suite,
     Action,
     /// A command that the front end starts and judges itself.
     Own,
@@ -105,6 +107,11 @@ impl Jobs {
             has_just_greeted: false,
         };
         self.running.insert(id, job);
+    }
+
+    /// Notes that a machine works without a job. Returns whether that is the first work there.
+    pub(super) fn use_machine(&mut self, node: NodeId) -> bool {
+        self.used_machines.insert(node)
     }
 
     pub(super) fn remove(&mut self, id: JobId) -> Option<Job> {
@@ -166,6 +173,7 @@ impl Jobs {
             Role::Driver
             | Role::Entrypoint { .. }
             | Role::Template(_)
+            | Role::Suite
             | Role::Setup
             | Role::Check => !self.used_machines.contains(&node),
             Role::Prepare | Role::Action | Role::HealthCheck | Role::Hook(..) => false,

@@ -45,6 +45,10 @@ pub(super) fn handle_line(cx: &mut Context<'_>, id: JobId, stream: OutputStream,
     let job = cx.jobs.running_or_ended(id).expect("the job is known");
     let node = job.node;
     let role = job.role;
+    // Tests fail by panics and exceptions, and only their exit code counts.
+    if role == Role::Suite {
+        return;
+    }
     let exception = job.last_lines.errors().last_exception();
     let exception = exception.map(|(number, error)| (number, error.summary.clone()));
     let exception = exception.filter(|(number, _)| *number > job.last_exception);

@@ -34,6 +34,7 @@ pub(crate) mod net;
 mod notices;
 mod open_files;
 pub(crate) mod output;
+mod own_connections;
 mod pid_namespace;
 pub(crate) mod placeholders;
 pub(crate) mod processes;
@@ -67,7 +68,7 @@ pub use self::fs::DiskVersions;
 use self::fs::{MountTables, Storage, Storages};
 use self::futexes::Futexes;
 pub use self::ids::JobId;
-use self::ids::{AddressSpace, IdMap, ProcessId, TerminalId, ThreadId};
+use self::ids::{AddressSpace, FileId, IdMap, ProcessId, TerminalId, ThreadId};
 use self::ipc::Ipc;
 use self::net::Network;
 pub use self::notices::{
@@ -113,6 +114,8 @@ pub struct Kernel {
     pub(crate) ipc: Vec<Ipc>,
     /// It is changed through [`Kernel::with_network`].
     network: Network,
+    /// The sockets that the simulation has open itself.
+    own_connections: BTreeSet<FileId>,
     /// The thread that takes its step, or has taken the last one.
     running: Option<ThreadId>,
     /// Until a test is concurrent: the JVMs, each with the thread that has run the project's code.
@@ -149,6 +152,7 @@ impl Kernel {
             assertion_files: BTreeSet::new(),
             provided_files: BTreeMap::new(),
             network: Network::new(config.machines.len(), config.containers().collect()),
+            own_connections: BTreeSet::new(),
             running: None,
             jvms: BTreeMap::new(),
             ipc: vec![Ipc::default(); config.machines.len()],

@@ -47,6 +47,8 @@ pub enum Notice {
     Triggered { trigger: usize, operation: Box<FileOperation> },
     /// A trigger has found its request, of which nothing more has arrived yet.
     RequestTriggered(FiredTrigger, Connection),
+    /// One of the simulation's own connections may have changed.
+    ConnectionReady(Connection),
     /// A program has first done something whose timing can vary. It comes only if it is
     /// awaited, by the world's `awaited_concurrency`.
     Concurrent,
@@ -59,7 +61,7 @@ pub enum Notice {
 }
 
 /// A connection of TCP, by one of its ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Connection(pub(super) FileId);
 
 /// Ways in which a program begins to depend on timing. Whoever awaits one, awaits the later ones too.

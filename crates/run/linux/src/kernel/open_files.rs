@@ -13,7 +13,7 @@ use super::epoll::{Events, Interest, Key, with_synonyms};
 use super::fs::{InodeId, LockOwner};
 use super::ids::{FileId, JobId, ProcessId, ThreadId};
 use super::net::{Network, Socket};
-use super::notices::RequestKind;
+use super::notices::{Connection, Notice, RequestKind};
 use super::output::Tee;
 use super::scheduler::WaitKey;
 use super::signals::SignalSet;
@@ -142,7 +142,10 @@ impl Kernel {
             self.release_file(file);
         }
         while let Some((socket, events)) = self.network.next_notification() {
-            self.notify(socket, events);
+            match self.own_connections.contains(&socket) {
+                true => self.world.notices.push_back(Notice::ConnectionReady(Connection(socket))),
+                false => self.notify(socket, events),
+            }
         }
         while let Some(host) = self.network.next_unknown_host() {
             self.note_unmet(RequestKind::Host, host);

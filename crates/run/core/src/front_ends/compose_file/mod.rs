@@ -6,6 +6,7 @@ mod image_requests;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod lifecycle;
 mod networks;
+mod requests;
 #[cfg(test)]
 mod schema_tests;
 mod services;
@@ -18,7 +19,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_compose::{Options, Place, Problem, Project};
 use quorate_engine::campaign::Shrinker;
-use quorate_engine::document::{DocumentError, Location};
+use quorate_engine::document::{DocumentError, Location, Misfit};
 use quorate_image::TagPolicy;
 
 use self::networks::Networks;
@@ -102,10 +103,7 @@ impl Cluster {
         files: ComposeFiles<'_>,
         images: ImageSources<'_>,
     ) -> Result<Cluster, DocumentError> {
-        files
-            .load(None)
-            .and_then(|project| cluster_of(&project, None, images))
-            .map_err(document_error)
+        Cluster::from_compose_with(files, None, None, images)
     }
 
     /// Like [`Cluster::from_compose`], for runs that upgrade the services to those of other files.
@@ -117,20 +115,36 @@ impl Cluster {
         next: ComposeFiles<'_>,
         images: ImageSources<'_>,
     ) -> Result<Cluster, DocumentError> {
+        Cluster::from_compose_with(files, Some(next), None, images)
+    }
+
+    /// `workload` is a command of end-to-end tests, which replaces the workload of the files.
+    #[doc(hidden)]
+    pub fn from_compose_with(
+        files: ComposeFiles<'_>,
+        next: Option<ComposeFiles<'_>>,
+        workload: Option<&str>,
+        images: ImageSources<'_>,
+    ) -> Result<Cluster, DocumentError> {
         let project = files.load(None).map_err(document_error)?;
         // The name is part of those of its volumes and networks.
-        let next = next.load(Some(project.name.clone())).map_err(document_error)?;
-        cluster_of(&project, Some(&next), images).map_err(document_error)
+        let next = next.map(|it| it.load(Some(project.name.clone())));
+        let next = next.transpose().map_err(document_error)?;
+        cluster_of(&project, next.as_ref(), workload, images).map_err(document_error)
     }
 }
 
 fn cluster_of(
     project: &Project,
     next: Option<&Project>,
+    workload: Option<&str>,
     images: ImageSources<'_>,
 ) -> Result<Cluster, Problem> {
     let settings = Settings::of(project)?;
-    let locate = |misfit| settings.locate(misfit);
+    let locate = |misfit: Misfit| match settings::own_field(project, &misfit.path) {
+        Some(entry) => entry.place.problem(misfit.what, misfit.remedy),
+        None => settings.locate(misfit),
+    };
     let mut file = settings.read()?;
     let service_of_clients = file.clients.service.take();
     let folder = resolved(&project.directory);
@@ -138,6 +152,7 @@ fn cluster_of(
     let mut description =
         file.clone().describe(&directory, defaults::description()).map_err(locate)?;
     description.check_single_values().map_err(locate)?;
+    let mut text = settings.text.clone() + &workload::use_own(&mut description, project, workload)?;
     let names = Vec::from_iter(project.services.iter().map(|it| it.name.as_str()));
     if let Some(name) = &service_of_clients {
         let what = "the clients have an `image` too";
@@ -161,7 +176,6 @@ fn cluster_of(
     description.find_images(&finder, &directory).map_err(locate)?;
     add_containers(&mut description, &services)?;
     let mut warnings = project.warnings.clone();
-    let mut text = settings.text.clone();
     if let Some(next) = &next {
         let finder = images.finder(&directory, &next.image_paths(&file)).map_err(locate)?;
         let finder = finder.with_tag_policy(TagPolicy::Keep);
@@ -231,7 +245,7 @@ fn scope(description: &Description, names: &[String]) -> Option<String> {
     }
     description.check.is_none().then(|| {
         "there is no workload, so quorate only checks that each service becomes healthy again after \
-         the faults, and fails none of its own assertions; to test more, add `clients` to `x-quorate`"
+         the faults, and fails none of its own assertions; to test more, add `requests` to `x-quorate`, or give --workload"
             .to_owned()
     })
 }

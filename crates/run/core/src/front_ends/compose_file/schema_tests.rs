@@ -7,7 +7,10 @@ use quorate_testing::file_schema::{
 use serde_json::{Value, json};
 
 use super::defaults::{self, HARSH_FAULTS};
-use super::settings::{COMMAND_FIELDS, JOB, LIST_FIELDS, SERVICE_FIELDS};
+use super::requests::KEYS;
+use super::settings::{
+    COMMAND_FIELDS, JOB, LIST_FIELDS, OWN_FIELDS, REQUESTS, SERVICE_FIELDS, WORKLOAD,
+};
 use crate::front_ends::cluster_file::schema_tests::schema_at;
 
 const TOP_LEVEL: &str = "#/properties/x-quorate";
@@ -20,6 +23,21 @@ const FAULTS_DESCRIPTION: &str = "The faults to inject, with [one entry for each
     test failing disks or wrong clocks, as in `faults: { disk_full: { count: 1, lasts: 2s } }`.";
 const CLOCKS_DESCRIPTION: &str = "How wrong the containers' clocks are between faults. Set it if \
     your services run on different hosts in production.";
+const WORKLOAD_DESCRIPTION: &str = "A command that runs your [end-to-end \
+    tests](../guides/compose.md#run-your-end-to-end-tests). They have to pass before and after the \
+    faults, and may fail in between. `--workload` takes its place.";
+const REQUESTS_DESCRIPTION: &str = "[Writes and reads](requests.md), as curl commands or in a HAR \
+    file. quorate makes a workload and its check of them.";
+/// In the order of `KEYS`.
+const REQUEST_DESCRIPTIONS: [&str; 7] = [
+    "curl commands that each add something, such as an order.",
+    "curl commands whose answers show the writes.",
+    "curl commands that change what one write has added.",
+    "curl commands that remove what one write has added.",
+    "curl commands that log in. Later requests get their cookies and their token.",
+    "A browser's recording, from which quorate takes all kinds of requests.",
+    "The names of fields that are not compared.",
+];
 
 /// The fields whose default differs from that in a cluster file.
 fn own_defaults() -> [(&'static str, String); 6] {
@@ -60,6 +78,19 @@ fn top_level() -> Value {
     }
     field_mut(&mut schema, "faults")["description"] = FAULTS_DESCRIPTION.into();
     field_mut(&mut schema, "clocks")["description"] = CLOCKS_DESCRIPTION.into();
+    schema["properties"][WORKLOAD] =
+        json!({ "type": "string", "x-default": "none", "description": WORKLOAD_DESCRIPTION });
+    let kinds = KEYS.into_iter().zip(REQUEST_DESCRIPTIONS).map(|(key, text)| {
+        let items = json!({ "type": "string" });
+        (key, json!({ "type": ["array", "string"], "items": items, "description": text }))
+    });
+    schema["properties"][REQUESTS] = json!({
+        "type": "object",
+        "x-default": "none",
+        "description": REQUESTS_DESCRIPTION,
+        "properties": Value::from_iter(kinds),
+        "additionalProperties": false,
+    });
     schema
 }
 
@@ -122,7 +153,7 @@ fn the_page_is_current() {
     let mut top_level = top_level();
     let mut differing = json!({});
     let paths = own_defaults().map(|(path, _)| path);
-    for path in paths.into_iter().chain(["setup", "check", "clients.service"]) {
+    for path in paths.into_iter().chain(["setup", "check", "clients.service"]).chain(OWN_FIELDS) {
         let mut field = field_mut(&mut top_level, path).take();
         // The page on cluster files has the fields of the tables.
         if field.as_object_mut().unwrap().remove("properties").is_some() {

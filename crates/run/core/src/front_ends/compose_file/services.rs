@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use quorate_compose::{Condition, Hook, NetworkMode, Problem, Project, Service};
+use quorate_compose::{Condition, Hook, NetworkMode, Problem, Project, Protocol, Service};
 use quorate_image::Finder;
-use quorate_linux::container::{RESOURCE_NAMES, Volume, VolumeSource};
+use quorate_linux::container::{PublishedPort, RESOURCE_NAMES, Volume, VolumeSource};
 
 use super::image_requests::{build_order, is_foreign, request};
 use super::networks::Networks;
@@ -207,6 +207,9 @@ impl<'a> Services<'a> {
         let mut container = spec.container(Some(hostname), self.volumes(spec, &numbered)?)?;
         container.machine.networks = networks.attach(service, &names)?;
         container.machine.is_isolated = service.network_mode == Some(NetworkMode::None);
+        if !container.machine.is_isolated {
+            container.machine.published = published_ports(service, number);
+        }
         let mut awaited =
             self.project.services.iter().filter_map(|it| it.depends_on.get(&service.name));
         let is_job = is_declared_job(service)?
@@ -237,6 +240,21 @@ impl<'a> Services<'a> {
         }
         spec.volumes(owner, inherited)
     }
+}
+
+/// Those of the replica with this number. Each takes the next port of a range, so only the first one has
+/// a single port. Docker would refuse to start the others.
+fn published_ports(service: &Service, number: u32) -> Vec<PublishedPort> {
+    let simulated = service.published.iter().filter(|it| it.target.protocol != Protocol::Sctp);
+    let own = simulated.filter_map(|it| {
+        Some(PublishedPort {
+            address: it.address,
+            port: it.numbers.clone().nth(number as usize - 1)?,
+            target: it.target.number,
+            is_udp: it.target.protocol == Protocol::Udp,
+        })
+    });
+    own.collect()
 }
 
 /// Twelve hexadecimal digits, which Docker makes a container's host name.

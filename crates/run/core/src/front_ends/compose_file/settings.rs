@@ -5,6 +5,7 @@
 
 use quorate_compose::{Entry, Node, Place, Problem, Project, Service, Value};
 use quorate_engine::document::{self, DocumentError, Misfit};
+use quorate_history::closest;
 
 use crate::cluster::require_known;
 use crate::front_ends::cluster_file::ClusterFile;
@@ -18,6 +19,10 @@ const REPLACED_FIELDS: [(&str, &str); 4] = [
     ("image", "image"),
 ];
 pub(super) const JOB: &str = "job";
+pub(super) const REQUESTS: &str = "requests";
+pub(super) const WORKLOAD: &str = "workload";
+/// The top-level fields that a cluster file lacks.
+pub(super) const OWN_FIELDS: [&str; 2] = [REQUESTS, WORKLOAD];
 pub(super) const SERVICE_FIELDS: [&str; 9] = [
     "faults",
     "leave_out",
@@ -30,7 +35,7 @@ pub(super) const SERVICE_FIELDS: [&str; 9] = [
     JOB,
 ];
 /// The fields that also take a list of words.
-pub(super) const COMMAND_FIELDS: [&str; 4] = ["command", "check", "setup", "prepare"];
+pub(super) const COMMAND_FIELDS: [&str; 5] = ["command", "check", "setup", "prepare", WORKLOAD];
 /// The lists that also take a single string.
 pub(super) const LIST_FIELDS: [&str; 3] = ["images", "leave_out", "known_failures"];
 /// The tables whose keys are the user's own names, and so may look like any field.
@@ -53,6 +58,10 @@ impl Settings {
         let first = first.unwrap_or(&project.services[0].place);
         settings.add_line(first, String::new());
         for entry in top.iter().filter(|entry| entry.key != "group") {
+            if OWN_FIELDS.contains(&entry.key.as_str()) {
+                continue;
+            }
+            check_spelling(entry)?;
             check_place(entry, ClusterFile::fields()[0].1)?;
             settings.add_entry(entry, "")?;
         }
@@ -160,11 +169,40 @@ impl Settings {
     }
 }
 
+/// The entry of a top-level field.
+pub(super) fn own_field<'a>(project: &'a Project, key: &str) -> Option<&'a Entry> {
+    let all = entries(project.extension.as_ref()).ok()?;
+    all.iter().find(|entry| entry.key == key)
+}
+
+/// The text of a field that is a command.
+pub(super) fn command_of(entry: &Entry) -> Result<String, Problem> {
+    let mut value = entry.node.value.clone();
+    make_text(&mut value);
+    match value {
+        Value::String(command) if !command.trim().is_empty() => Ok(command),
+        _ => Err(entry.place.problem(format!("`{}` is no command", entry.key), "give one")),
+    }
+}
+
+/// The reader of cluster files cannot suggest a field that it lacks.
+fn check_spelling(entry: &Entry) -> Result<(), Problem> {
+    let is_known = ClusterFile::fields().iter().any(|(_, it)| it.contains(&entry.key.as_str()));
+    match closest(&entry.key, OWN_FIELDS.into_iter()).filter(|_| !is_known) {
+        Some(meant) => Err(entry.place.problem(
+            format!("there is no setting `{}`", entry.key),
+            format!("did you mean `{meant}`?"),
+        )),
+        None => Ok(()),
+    }
+}
+
 /// Refuses a setting that is not among the `own` ones of its place, but belongs elsewhere.
 fn check_place(entry: &Entry, own: &[&str]) -> Result<(), Problem> {
     let key = entry.key.as_str();
     let home = ClusterFile::fields().into_iter().find(|(_, fields)| fields.contains(&key));
-    let Some((table, _)) = home.filter(|_| !own.contains(&key)) else { return Ok(()) };
+    let home = if OWN_FIELDS.contains(&key) { Some("") } else { home.map(|(table, _)| table) };
+    let Some(table) = home.filter(|_| !own.contains(&key)) else { return Ok(()) };
     let remedy = format!("move it below `x-quorate{table}`, at the top of the file");
     Err(entry.place.problem(format!("`{key}` does not belong here"), remedy))
 }

@@ -8,7 +8,7 @@ use quorate_linux::container::Attachment;
 
 use super::networks::Networks;
 use super::services::{self, Services};
-use super::settings::Settings;
+use super::settings::{OWN_FIELDS, Settings};
 use crate::cluster::{ContainerChange, Description, Group, NodeContainer, UpgradeSpec};
 use crate::front_ends::cluster_file::ClusterFile;
 use crate::plan::{Strategy, Version};
@@ -165,7 +165,8 @@ impl<'a> NextVersion<'a> {
     fn ignored_settings(&self, old: &Project) -> Option<Problem> {
         let own = self.project.extension.as_ref()?;
         let heeded = ["images", "group", "upgrade_strategy"];
-        let mut fields = ClusterFile::fields()[0].1.iter().filter(|it| !heeded.contains(it));
+        let mut fields =
+            ClusterFile::fields()[0].1.iter().chain(&OWN_FIELDS).filter(|it| !heeded.contains(it));
         fields.find_map(|field| {
             let value = own.get(field)?;
             let before = old.extension.as_ref().and_then(|it| it.get(field));

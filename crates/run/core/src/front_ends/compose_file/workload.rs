@@ -1,12 +1,16 @@
-//! Finds the workload of a project: the clients of `x-quorate`, or the templates in its images.
+//! Finds the workload of a project: its tests or requests, the clients of `x-quorate`, or the
+//! templates in its images.
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 
 use quorate_compose::{Problem, Project};
-use quorate_engine::NodeId;
+use quorate_engine::{Nanos, NodeId};
 
+use super::requests;
 use super::services::Services;
+use super::settings::{REQUESTS, WORKLOAD, command_of, own_field};
 use crate::cluster::{
     Checked, ClientKind, ContainerChange, Description, FaultTables, Group, require,
 };
@@ -15,6 +19,38 @@ use crate::workloads::test_template::{CommandKind, Template, is_leftover};
 
 /// Antithesis looks for templates here, in each container.
 const TEMPLATES: &str = "/opt/antithesis/test/v1";
+
+/// Makes the project's tests or requests the workload, if it has any. `flag` is a command that takes the
+/// place of each other workload. Returns what a resumed campaign has to compare.
+pub(super) fn use_own(
+    description: &mut Description,
+    project: &Project,
+    flag: Option<&str>,
+) -> Result<String, Problem> {
+    let of_requests = own_field(project, REQUESTS);
+    let of_suite = own_field(project, WORKLOAD);
+    let has_other = !matches!(description.clients.kind, ClientKind::None);
+    if let Some(entry) = of_suite.or(of_requests).filter(|_| flag.is_none())
+        && (has_other || of_suite.and(of_requests).is_some())
+    {
+        let other = if has_other { "`clients`" } else { "`requests`" };
+        let what = format!("`{}` and {other} are two workloads", entry.key);
+        return Err(entry.place.problem(what, "keep one, and put the other into a second file"));
+    }
+    let command = of_suite.map(command_of).transpose()?;
+    if let Some(used) = flag.map(str::to_owned).or(command.clone()) {
+        let source = format!("\n# workload {command:?} {used:?}");
+        description.clients.kind = ClientKind::Suite(used);
+        return Ok(source);
+    }
+    let Some(entry) = of_requests else { return Ok(String::new()) };
+    let settle = description.settle.map_or(Nanos::ZERO, |it| it.most);
+    let requests = requests::read(entry, project, settle)?;
+    let mut compared = requests.clone();
+    compared.all_mut().for_each(|it| it.place.clear());
+    description.clients.kind = ClientKind::Requests(Arc::new(requests));
+    Ok(format!("\n# requests {}", serde_json::json!(compared)))
+}
 
 /// The faults of the service that the clients run as apply only to its own containers.
 pub(super) fn check_faults_of_clients(

@@ -72,6 +72,7 @@ impl ContainerSpec<'_> {
             domainname: service.domainname.clone(),
             networks: Vec::new(),
             is_isolated: false,
+            published: Vec::new(),
             extra_hosts: service.extra_hosts.clone(),
             sysctls: sysctls_of(service)?,
             cap_add: if service.privileged {

@@ -145,15 +145,6 @@ impl Drivers {
         self.last_change = Some(cx.now());
         Report::RoundDone
     }
-
-    /// Until when the run has to wait for the template's commands, or for what follows them.
-    pub(super) fn deadline(&self, cx: &Context<'_>) -> Option<WorldTime> {
-        let machines = &cx.plan.machines;
-        let command_timeout = machines.command_timeout?;
-        let is_working = cx.jobs.find(works).is_some();
-        let timeout = if is_working { command_timeout } else { machines.recovery_timeout };
-        Some(self.last_change?.saturating_add(timeout))
-    }
 }
 
 impl Clients for Drivers {
@@ -273,6 +264,22 @@ impl Clients for Drivers {
         }
     }
 
+    fn are_recorded(&self) -> bool {
+        false
+    }
+
+    fn deadline(&self, cx: &Context<'_>) -> Option<WorldTime> {
+        let machines = &cx.plan.machines;
+        let command_timeout = machines.command_timeout?;
+        let is_working = cx.jobs.find(works).is_some();
+        let timeout = if is_working { command_timeout } else { machines.recovery_timeout };
+        Some(self.last_change?.saturating_add(timeout))
+    }
+
+    fn unfinished_command(&self, cx: &Context<'_>) -> Option<(String, String)> {
+        unfinished(cx)
+    }
+
     fn unfinished(&self, cx: &Context<'_>) -> RunResult<Option<(String, String)>> {
         // The command is not to blame while it has time left.
         let late = unfinished(cx).filter(|_| self.deadline(cx) <= Some(cx.now()));
@@ -292,7 +299,7 @@ pub(super) fn working(cx: &Context<'_>) -> Vec<JobId> {
 }
 
 /// The command for which the run waits, and what it has printed.
-pub(super) fn unfinished(cx: &Context<'_>) -> Option<(String, String)> {
+fn unfinished(cx: &Context<'_>) -> Option<(String, String)> {
     let job = cx.jobs.find(works).or_else(|| cx.jobs.find(|job| job.role == PREPARING))?;
     let hint = match job.role {
         Role::Driver => {
@@ -307,7 +314,7 @@ pub(super) fn unfinished(cx: &Context<'_>) -> Option<(String, String)> {
 }
 
 fn works(job: &Job) -> bool {
-    matches!(job.role, Role::Driver | Role::Template(_))
+    matches!(job.role, Role::Driver | Role::Template(_) | Role::Suite)
 }
 
 fn done_unless_working(cx: &Context<'_>) -> Report {

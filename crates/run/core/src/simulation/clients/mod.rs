@@ -1,10 +1,12 @@
 //! The clients of a run. `programs` record a history, and `drivers` are judged by their exit codes.
-//! A front end may bring others.
+//! `requests` sends the user's requests, and `suite` runs their tests. A front end may bring others.
 
 mod answers;
 mod drivers;
 mod entrypoints;
 mod programs;
+mod requests;
+mod suite;
 mod workload;
 
 use std::any::Any;
@@ -13,10 +15,12 @@ use dyn_clone::DynClone;
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_history::History;
-use quorate_linux::kernel::ExitStatus;
+use quorate_linux::kernel::{Connection, ExitStatus};
 
 use self::drivers::Drivers;
 use self::programs::Programs;
+use self::requests::RequestClient;
+use self::suite::Suite;
 use super::agenda::ClientEvent;
 use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
@@ -41,9 +45,11 @@ pub enum Report {
 
 /// Those of the plan's table `clients`. A run without clients has drivers without commands.
 pub(super) fn of(plan: &Plan) -> Box<dyn Clients> {
-    match plan.clients.has_history() {
-        true => Box::new(Programs::new(plan)),
-        false => Box::new(Drivers::new(plan)),
+    match &plan.clients.requests {
+        Some(requests) => Box::new(RequestClient::new(plan, requests)),
+        None if plan.clients.is_suite => Box::new(Suite::new(plan)),
+        None if plan.clients.has_history() => Box::new(Programs::new(plan)),
+        None => Box::new(Drivers::new(plan)),
     }
 }
 
@@ -70,6 +76,26 @@ pub trait Clients: Any + DynClone {
     fn begin_last_reads(&mut self, cx: &mut Context<'_>) -> RunResult<Report>;
 
     fn handle(&mut self, cx: &mut Context<'_>, event: ClientEvent) -> RunResult<Report>;
+
+    /// One of the connections that they have opened themselves may have changed.
+    fn handle_connection(&mut self, _: &mut Context<'_>, _: Connection) -> RunResult<Report> {
+        unreachable!("these clients open no connection")
+    }
+
+    /// Whether they leave a history.
+    fn are_recorded(&self) -> bool {
+        true
+    }
+
+    /// Until when the run has to wait for work that has a time of its own, or for what follows that.
+    fn deadline(&self, _: &Context<'_>) -> Option<WorldTime> {
+        None
+    }
+
+    /// The command for which the run waits, and what it has printed.
+    fn unfinished_command(&self, _: &Context<'_>) -> Option<(String, String)> {
+        None
+    }
 
     /// Whether the standard output of such a job is their protocol, and no log.
     fn read_output_of(&self, _: Role) -> bool {
@@ -115,15 +141,6 @@ impl dyn Clients {
         (self as &mut dyn Any).downcast_mut()
     }
 
-    fn drivers(&self) -> Option<&Drivers> {
-        (self as &dyn Any).downcast_ref()
-    }
-
-    /// Whether they leave a history.
-    pub(super) fn are_recorded(&self) -> bool {
-        self.drivers().is_none()
-    }
-
     /// Begins a template although it still waits for entrypoints. `None` if it waits for none.
     pub(super) fn skip_entrypoints(&mut self, cx: &mut Context<'_>) -> RunResult<Option<Report>> {
         match self.drivers_mut() {
@@ -135,19 +152,9 @@ impl dyn Clients {
         }
     }
 
-    /// Until when the run has to wait for a template's commands, or for what follows them.
-    pub(super) fn deadline(&self, cx: &Context<'_>) -> Option<WorldTime> {
-        self.drivers()?.deadline(cx)
-    }
-
-    /// The plan's `command_timeout`, if a command of a template has used it up.
+    /// The plan's `command_timeout`, if one of their commands has used it up.
     pub(super) fn exceeded_timeout(&self, cx: &Context<'_>) -> Option<Nanos> {
         let is_exceeded = self.deadline(cx)? <= cx.now() && !drivers::working(cx).is_empty();
         cx.plan.machines.command_timeout.filter(|_| is_exceeded)
-    }
-
-    /// The driver's command for which the run waits, and what it has printed.
-    pub(super) fn unfinished_command(&self, cx: &Context<'_>) -> Option<(String, String)> {
-        self.drivers().and_then(|_| drivers::unfinished(cx))
     }
 }

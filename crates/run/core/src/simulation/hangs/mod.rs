@@ -63,6 +63,7 @@ impl Suspect {
             EarlyExit::Storm(text) => (Symptom::new(text.clone()), true),
             EarlyExit::CheckFailed(it)
             | EarlyExit::CommandFailed(it)
+            | EarlyExit::WorkloadFailed(it)
             | EarlyExit::AssertionFailed(it) => (it.clone(), false),
             _ => return None,
         };

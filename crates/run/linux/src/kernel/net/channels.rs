@@ -24,7 +24,7 @@ impl Network {
         let need = self.need(id)?;
         let is_client = socket.is_client();
         let kind = match socket.protocol {
-            Protocol::Tcp if is_client => ChannelKind::Tcp(socket.remote()?.internet()?.port()),
+            Protocol::Tcp if is_client => ChannelKind::Tcp(socket.addresses_at_callee()?.1.port()),
             Protocol::Tcp => ChannelKind::Tcp(socket.endpoint().port()),
             Protocol::Udp => ChannelKind::Udp,
             Protocol::UnixStream | Protocol::UnixSeqpacket => ChannelKind::Unix,

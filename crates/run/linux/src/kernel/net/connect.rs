@@ -134,7 +134,11 @@ impl Network {
         if self[id].has_listened {
             return Err(Errno::EINVAL);
         }
-        let (from, to, node) = self.require_path(world, id, to)?;
+        let forwarding = self.forwarding(world, id, to);
+        let (from, to, node) = match forwarding {
+            Some(it) => (it.outer.0, it.outer.1, it.node),
+            None => self.require_path(world, id, to)?,
+        };
         if self[id].is_bound() && self.is_duplicate(id, from, to) {
             return Err(Errno::EADDRNOTAVAIL);
         }
@@ -148,12 +152,15 @@ impl Network {
         (socket.remote, socket.stage) = (Some(Address::Internet(to)), ConnectStage::Connecting);
         (socket.error, socket.flow.has_fin, socket.flow.to) = (None, false, node);
         socket.has_connected = true;
+        let own_port = socket.endpoint().port();
+        socket.flow.forwarded = forwarding.map(|it| ((it.source, own_port).into(), it.target));
+        let port = forwarding.map_or(to, |it| it.target).port();
         if !socket.asks_name_server(world)
             && let Some(capture) = &mut world.trace.capture
         {
-            socket.flow.captured = Some(capture.open(socket.node, node, to.port()));
+            socket.flow.captured = Some(capture.open(socket.node, node, port));
         }
-        self.watch_requests(world, id, to.port());
+        self.watch_requests(world, id, port);
         self.send_open(world, id);
         Err(Errno::EINPROGRESS)
     }

@@ -130,7 +130,7 @@ pub(super) fn ethernets(world: &World, node: NodeId) -> impl Iterator<Item = Int
 }
 
 /// The machine that has an address, if it is in the reach of another.
-pub(super) fn route(world: &World, from: NodeId, address: IpAddr) -> Option<NodeId> {
+pub(crate) fn route(world: &World, from: NodeId, address: IpAddr) -> Option<NodeId> {
     route_with_source(world, from, address).map(|(node, _)| node)
 }
 

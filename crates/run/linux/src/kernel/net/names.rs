@@ -65,12 +65,12 @@ fn resolver_file(config: &Config, machine: &MachineConfig) -> String {
 }
 
 /// One address of each machine that has a name now.
-pub(super) fn addresses_of(world: &World, asker: NodeId, name: &str) -> Vec<Ipv4Addr> {
+pub(crate) fn addresses_of(world: &World, asker: NodeId, name: &str) -> Vec<Ipv4Addr> {
     addresses_among(world, asker, name, NameStatus::Registered)
 }
 
 /// Why a name that has no address now has one at other times, if it does.
-pub(super) fn reason_for_absence(world: &World, asker: NodeId, name: &str) -> Option<NameStatus> {
+pub(crate) fn reason_for_absence(world: &World, asker: NodeId, name: &str) -> Option<NameStatus> {
     let mut reasons = [NameStatus::Stopped, NameStatus::NotStarted].into_iter();
     reasons.find(|status| !addresses_among(world, asker, name, *status).is_empty())
 }

@@ -1,6 +1,6 @@
 //! The ports of TCP and UDP: who may have one, and who gets its packets.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use nix::errno::Errno;
@@ -11,6 +11,7 @@ use super::Network;
 use super::address::Address;
 use super::interfaces::{LOOPBACK, route, route_with_source};
 use super::port_draws::{FIRST_FREE_PORT, FREE_PORTS, PortDraws, ports_from};
+use super::published_ports::Addresses;
 use super::socket::{Binding, Protocol, Socket, State};
 use crate::kernel::ids::FileId;
 use crate::kernel::notices::Service;
@@ -28,6 +29,9 @@ pub(super) struct Ports {
     pub(super) unix: BTreeSet<FileId>,
     /// What processes have left unserved by their ends, at any time.
     pub(super) abandoned: BTreeSet<Service>,
+    /// For an own port of UDP and the container to which it has sent by a published port: the
+    /// addresses that its program has used.
+    pub(super) forwarded: BTreeMap<(u16, SocketAddr), Addresses>,
     last_ephemeral: u16,
     draws: PortDraws,
 }

@@ -10,6 +10,7 @@ use quorate_traffic::LiveConnection;
 use quorate_world::{Nanos, NodeId, WorldTime};
 
 use super::address::{Address, Family};
+use super::published_ports::Addresses;
 use super::queue::{Queue, Ucred};
 use crate::capture::EndId;
 use crate::kernel::epoll::Events;
@@ -102,6 +103,8 @@ pub(super) struct Flow {
     pub(super) to: NodeId,
     /// The port that the socket has connected to, if it is the caller.
     pub(super) called_port: u16,
+    /// What the callee sees, if the socket has connected to a published port.
+    pub(super) forwarded: Option<Addresses>,
     pub(super) segments: VecDeque<Segment>,
     pub(super) bytes: usize,
     /// Counts the socket's connections, so that a late reset does not end the next one.

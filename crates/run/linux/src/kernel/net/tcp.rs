@@ -13,6 +13,7 @@ use quorate_world::{Nanos, WorldTime};
 use super::Network;
 use super::address::Address;
 use super::links::{describe, gets_through, note_arrival};
+use super::published_ports::Addresses;
 use super::queue::{Envelope, Message};
 use super::socket::{Binding, ConnectStage, Payload, Protocol, Segment, Socket, State};
 use crate::capture::Capture;
@@ -36,6 +37,10 @@ const DATA_TIMEOUT: Nanos = Nanos::from_secs(925);
 const MAX_UNACKNOWLEDGED: u32 = 10;
 
 impl Socket {
+    pub(super) fn addresses_at_callee(&self) -> Option<Addresses> {
+        self.flow.forwarded.or_else(|| Some((self.endpoint(), self.remote()?.internet()?)))
+    }
+
     fn describe(&self, payload: &Payload) -> String {
         let port = |address: &Option<Address>| {
             address.as_ref().and_then(Address::internet).map_or(0, |it| it.port())
@@ -245,15 +250,19 @@ impl Network {
 
     /// The listener to which a socket connects.
     pub(super) fn listener(&self, world: &World, id: FileId) -> Option<FileId> {
-        let (socket, to) = (&self[id], self[id].remote()?.internet()?);
-        self.receiver(world, (socket.flow.to, Protocol::Tcp), socket.endpoint(), to)
+        let socket = &self[id];
+        let (from, to) = socket.addresses_at_callee()?;
+        self.receiver(world, (socket.flow.to, Protocol::Tcp), from, to)
             .filter(|_| !world.refuses(socket.node, socket.flow.to))
     }
 
     fn receive_open(&mut self, world: &mut World, id: FileId) {
         self[id].capture_open_arrival(world);
-        let (node, local, remote) =
-            (self[id].node, self[id].local.clone(), self[id].remote.clone());
+        let node = self[id].node;
+        let (local, remote) = match self[id].flow.forwarded {
+            Some((from, to)) => (Some(Address::Internet(from)), Some(Address::Internet(to))),
+            None => (self[id].local.clone(), self[id].remote.clone()),
+        };
         if local == remote {
             // A socket that connects to its own address gets its own bytes.
             self[id].peer = Some(id);

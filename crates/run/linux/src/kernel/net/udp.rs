@@ -77,7 +77,8 @@ impl Network {
             Some(to) if to.port() == 0 => return Err(Errno::EINVAL),
             to => to.or(self[id].remote().and_then(Address::internet)),
         };
-        let (mut from, to, node) = self.require_path(world, id, to.ok_or(Errno::EDESTADDRREQ)?)?;
+        let to = to.ok_or(Errno::EDESTADDRREQ)?;
+        let (mut from, to, node) = self.path_of_datagram(world, id, to)?;
         let (socket, wanted) = (&mut self.sockets[id], message.envelope.ip);
         if let Some(ip) = wanted.local.filter(|ip| !ip.is_unspecified()) {
             if route(world, socket.node, ip) != Some(socket.node) || ip.is_ipv4() != to.is_ipv4() {
@@ -134,14 +135,18 @@ impl Network {
     }
 
     pub(super) fn deliver_datagram(&mut self, world: &mut World, event: u64) {
-        let Datagram { from: (from, source), to: (to, destination), number, message } =
+        let Datagram { from: (from, source), to: (to, destination), number, mut message } =
             self.datagrams.remove(&event).expect("each datagram has one event");
         let has_arrived = gets_through(world, from, to);
         note_arrival(world, (from, to), number, has_arrived);
         if !has_arrived {
             return;
         }
-        let receiver = self.receiver(world, (to, Protocol::Udp), source, destination);
+        let (seen_source, seen_destination) = self.as_seen_on(to, (source, destination));
+        message.envelope.from = Some(Address::Internet(seen_source));
+        message.envelope.ip.local = Some(seen_destination.ip());
+        let (refuser, refused) = self.as_seen_on(from, (destination, source));
+        let receiver = self.receiver(world, (to, Protocol::Udp), seen_source, seen_destination);
         if receiver.is_none() {
             self.note_unserved(world, to, &Address::Internet(destination));
         }
@@ -152,8 +157,7 @@ impl Network {
                 capture.arrive(sender, number, step);
             }
             self.enqueue_datagram(id, message);
-        } else if let Some(sender) =
-            self.receiver(world, (from, Protocol::Udp), destination, source)
+        } else if let Some(sender) = self.receiver(world, (from, Protocol::Udp), refuser, refused)
             && self[sender].state == State::Connected
             && gets_through(world, to, from)
         {

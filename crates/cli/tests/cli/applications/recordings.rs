@@ -1,0 +1,63 @@
+//! `x-quorate.requests` with a HAR file.
+
+use quorate_testing::require;
+use serde_json::{Value, json};
+
+use super::{CRASH, RUN, assert_has, notes};
+use crate::prerequisites::need_ptrace;
+
+const TOKEN: &str = "recorded0token0123";
+
+fn entry(method: &str, url: &str, body: &str, answer: &str) -> Value {
+    let headers = json!([
+        { "name": "Authorization", "value": format!("Bearer {TOKEN}") },
+        { "name": "Content-Length", "value": "999" },
+    ]);
+    let mut request = json!({ "method": method, "url": url, "headers": headers });
+    if url.ends_with("login") {
+        request["headers"] = json!([]);
+    }
+    if !body.is_empty() {
+        request["postData"] = json!({ "mimeType": "application/json", "text": body });
+    }
+    let kind = if url.ends_with(".js") { "text/javascript" } else { "application/json" };
+    let content = json!({ "mimeType": kind, "text": answer });
+    json!({ "request": request, "response": { "status": 200, "headers": [], "content": content } })
+}
+
+fn recording() -> String {
+    let own = |path: &str| format!("http://localhost:8080{path}");
+    let note = r#"{"id":41,"text":"milk","state":"open"}"#;
+    let entries = [
+        entry("GET", &own("/app.js"), "", "alert()"),
+        entry("GET", &own("/settings"), "", "{}"),
+        entry("POST", "http://statistics.test/events", r#"{"name":"visit"}"#, "{}"),
+        entry(
+            "POST",
+            &own("/login"),
+            r#"{"password":"sesame"}"#,
+            &format!(r#"{{"access_token":"{TOKEN}"}}"#),
+        ),
+        entry("POST", &own("/notes"), r#"{"text":"milk"}"#, note),
+        entry("GET", &own("/notes"), "", &format!("[{note}]")),
+        entry("GET", &own("/notes/41"), "", note),
+        entry("PUT", &own("/notes/41"), r#"{"id":41,"text":"tea"}"#, note),
+        entry("DELETE", &own("/notes/41"), "", "{}"),
+    ];
+    json!({ "log": { "version": "1.2", "entries": entries } }).to_string()
+}
+
+#[test]
+fn a_recording_gives_the_login_the_write_its_changes_and_the_reads() {
+    require!(need_ptrace());
+    for (bug, code, part) in [
+        ("none", 0, "shows in GET localhost:8080/notes and GET localhost:8080/notes/{id}"),
+        ("forget-set", 1, "a confirmed update is lost"),
+        ("forget-del", 1, "a confirmed deletion is lost"),
+    ] {
+        let folder = notes(&format!("LOGIN: 1, BUG: {bug}"), CRASH, "requests: {har: visit.har}");
+        folder.write("visit.har", &recording());
+        let run = folder.run(&format!("{RUN} --seeds 3 --max-failures 1 --no-shrink"));
+        assert_has(&run.expect_code(code), &[part]);
+    }
+}

@@ -1,0 +1,164 @@
+//! The values in the body of an answer or a request.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use super::http::{Answer, decoded};
+use super::placeholders::words_in;
+
+/// The field that has the last part of the header `Location`.
+const LOCATION: &str = "(location)";
+/// From this length on, a key with a digit is taken for an id rather than for the name of a field.
+const MIN_LENGTH_OF_ID: usize = 8;
+
+/// A body that is no JSON is one string.
+pub(super) fn parse(text: &str) -> Value {
+    serde_json::from_str(text).unwrap_or_else(|_| text.trim().into())
+}
+
+/// A body that is no JSON is a list of its lines, each of which may be.
+pub(super) fn parse_list(text: &str) -> Value {
+    let lines = || text.lines().filter(|line| !line.trim().is_empty()).map(parse).collect();
+    serde_json::from_str(text).unwrap_or_else(|_| lines())
+}
+
+/// The body of a request may be a form too.
+pub(super) fn parse_sent(text: &str) -> Value {
+    let pair = |pair: &str| {
+        let (name, value) = pair.split_once('=')?;
+        Some((decoded(name), Value::from(decoded(&value.replace('+', " ")))))
+    };
+    let form = || Some(Value::Object(text.split('&').map(pair).collect::<Option<_>>()?));
+    serde_json::from_str(text).ok().or_else(form).unwrap_or_else(|| text.trim().into())
+}
+
+/// `None` unless it is a scalar that says something.
+pub(super) fn text_of(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()).filter(|it| !it.is_empty()),
+        Value::Number(_) | Value::Bool(_) => Some(value.to_string()),
+        _ => None,
+    }
+}
+
+/// Whether an object with this key is a collection, like a list.
+pub(super) fn is_key_of_entry(key: &str) -> bool {
+    let digits = key.bytes().filter(u8::is_ascii_digit).count();
+    digits > 0 && digits == key.len()
+        || digits > 2 && key.len() >= MIN_LENGTH_OF_ID
+        || !words_in(key).is_empty()
+}
+
+pub(super) fn child(path: &str, key: &str) -> String {
+    if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") }
+}
+
+/// The name of the innermost field of a path.
+pub(super) fn last_name(path: &str) -> &str {
+    path.rsplit('.').next().unwrap_or_default().trim_end_matches("[]")
+}
+
+/// Each scalar of a record with its path, in which the positions of a list are left out.
+pub(super) fn scalars(record: &Value) -> Vec<(String, &Value)> {
+    fn add<'a>(path: String, value: &'a Value, all: &mut Vec<(String, &'a Value)>) {
+        match value {
+            Value::Array(items) => items.iter().for_each(|it| add(format!("{path}[]"), it, all)),
+            Value::Object(fields) => {
+                for (key, inner) in fields.iter().filter(|(key, _)| !is_key_of_entry(key)) {
+                    add(child(&path, key), inner, all);
+                }
+            }
+            _ => all.push((path, value)),
+        }
+    }
+    let mut all = Vec::new();
+    add(String::new(), record, &mut all);
+    all
+}
+
+/// The entries of the longest list in a document. Those of a text are its words, if it has any.
+pub(super) fn entries(document: &Value) -> Vec<String> {
+    let (own, inner) = match document {
+        Value::Array(items) if items.iter().all(Value::is_string) => {
+            let words = items.iter().filter_map(Value::as_str).flat_map(words_in);
+            let numbers = BTreeSet::from_iter(words.map(|word| word.item));
+            let is_markup = items.iter().filter_map(Value::as_str).any(|it| it.starts_with('<'));
+            return match is_markup {
+                true => numbers.iter().map(usize::to_string).collect(),
+                false => items.iter().map(Value::to_string).collect(),
+            };
+        }
+        Value::Array(items) => return items.iter().map(Value::to_string).collect(),
+        Value::Object(fields) => (fields.keys().filter(|it| is_key_of_entry(it)), fields.values()),
+        _ => return Vec::new(),
+    };
+    let all = inner.map(entries).chain([own.cloned().collect()]);
+    all.max_by_key(Vec::len).unwrap_or_default()
+}
+
+/// The values that later requests can name, by paths such as `user.id` or `items.0.id`.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Fields(pub(super) BTreeMap<String, String>);
+
+impl Fields {
+    /// The path below which an item keeps the fields of its request.
+    pub(super) const SENT: &str = "request.body";
+
+    pub(super) fn of(document: &Value) -> Fields {
+        let mut fields = Fields::default();
+        fields.add("", document);
+        fields
+    }
+
+    pub(super) fn of_answer(answer: &Answer) -> Fields {
+        let mut fields = Fields::of(&parse(&answer.body));
+        // A page of text is no value.
+        fields.0.retain(|path, value| !path.is_empty() || !value.contains(char::is_whitespace));
+        let path = answer.header("location").and_then(|it| it.split(['?', '#']).next());
+        let last = path.and_then(|it| it.rsplit('/').find(|part| !part.is_empty()));
+        fields.0.extend(last.map(|it| (LOCATION.to_owned(), it.to_owned())));
+        fields
+    }
+
+    fn add(&mut self, path: &str, value: &Value) {
+        match value {
+            Value::Array(items) => {
+                for (position, item) in items.iter().enumerate() {
+                    self.add(&child(path, &position.to_string()), item);
+                }
+            }
+            Value::Object(all) => all.iter().for_each(|(key, it)| self.add(&child(path, key), it)),
+            _ => self.0.extend(text_of(value).map(|text| (path.to_owned(), text))),
+        }
+    }
+
+    /// The field with this path, or else the outermost one whose path ends so.
+    pub(super) fn find(&self, name: &str) -> Option<&str> {
+        let ending = format!(".{}", name.to_ascii_lowercase());
+        let is_meant = |path: &str| format!(".{}", path.to_ascii_lowercase()).ends_with(&ending);
+        let found = self.0.iter().filter(|(path, _)| is_meant(path));
+        found.min_by_key(|(path, _)| path.matches('.').count()).map(|(_, value)| value.as_str())
+    }
+
+    /// The paths that may have an id, the likeliest first. A time may differ between all trials too,
+    /// but two writes can share one.
+    pub(super) fn paths_of_ids(&self) -> Vec<&str> {
+        let answered = || self.0.keys().filter(|path| !path.starts_with(Fields::SENT));
+        let rank = |path: &str| {
+            let name = last_name(path).to_ascii_lowercase();
+            let endings = ["key", "name", "number", "slug", "code", "ref", "url", "hash"];
+            match name.as_str() {
+                "id" | "_id" | "uid" | "uuid" | "pk" => Some(0),
+                _ if name.ends_with("id") => Some(1),
+                LOCATION | "" => Some(2),
+                _ if endings.iter().any(|it| name.ends_with(it)) => Some(3),
+                _ => (answered().count() == 1).then_some(4),
+            }
+        };
+        let ranked = answered().filter_map(|path| Some((rank(path)?, path.as_str())));
+        let mut ranked = Vec::from_iter(ranked);
+        ranked.sort_by_key(|(rank, path)| (*rank, path.matches('.').count()));
+        ranked.into_iter().map(|(_, path)| path).collect()
+    }
+}

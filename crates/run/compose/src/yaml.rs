@@ -62,7 +62,12 @@ impl<'a> Builder<'a> {
             let what = "this line has a no-break space, which is no space to YAML";
             return self.file.at(index + 1, 1).problem(what, "type an ordinary one");
         }
+        let line = text.lines().nth(error.marker().line().saturating_sub(1)).unwrap_or_default();
         let remedy = match error.info() {
+            // The headers and the JSON of a pasted command have `: ` in them.
+            info if info.starts_with("mapping values") && line.contains(" curl ") => {
+                "write `|` in the place of the command, and the command on the next line"
+            }
             info if info.split(' ').any(|word| word.starts_with("tab")) => "indent with spaces",
             info if info.contains("anchor") => "define `&name` above `*name`, or use quotes",
             info if info.contains("escape") => "double the backslash, or use single quotes",

@@ -81,6 +81,8 @@ pub(crate) struct ReplyCounts {
     pub(crate) other_errors: BTreeMap<String, u64>,
     /// Whether the server has called one of the others its own failure.
     pub(crate) has_server_error: bool,
+    /// Whether end-to-end tests have got an error while they passed, and so ask for it.
+    pub(crate) is_provoked: bool,
 }
 
 /// The run with the nodes' data destroyed.
@@ -135,6 +137,7 @@ impl ReplyCounts {
         merge_by_name(&mut self.errors_under_faults, other.errors_under_faults, add);
         merge_by_name(&mut self.other_errors, other.other_errors, add);
         self.has_server_error |= other.has_server_error;
+        self.is_provoked |= other.is_provoked;
     }
 }
 

@@ -155,6 +155,7 @@ fn a_mistake_is_refused_with_its_place() {
         "requests: {writes: curl notes}",
         "requests: {write: wget notes}",
         "requests: {write: {curl -H 'Accept: all' notes}}",
+        "requests:\n  write: curl -H 'Accept: all' notes",
         "requests: {write: curl -s}",
         "requests: {write: curl notes -d}",
         "requests: {write: curl notes -d a b}",

@@ -16,6 +16,7 @@ call() {
     [[ $answer == HTTP* ]]
 }
 fail() { echo "thread 'main' panicked at tests/notes.rs:7:5:"; echo "$1"; exit 101; }
+call 'GET /missing'
 call 'POST /notes' '{"text":"milk"}' && call 'GET /notes' || fail 'the service is down'
 "#;
     folder.write("tests", &format!("{tests}{after}\n"));
@@ -31,7 +32,10 @@ fn tests_may_fail_under_the_faults_and_a_resumed_campaign_remembers_them() {
     let run = |args: &str| {
         crate::common::finish(folder.command(args).args(["--workload", "bash tests"]), "")
     };
-    assert_has(&run(&format!("{RUN} --seeds 2")).expect_code(0), &["requests succeeded"]);
+    assert_has(
+        &run(&format!("{RUN} --seeds 2")).expect_code(0),
+        &["expected errors: GET /missing"],
+    );
     folder.run("run --resume out").expect_code(0);
     folder.run("run --resume out --workload true").expect_refusal();
     run("replay compose.yaml --seed 1 --out one").expect_code(0);
@@ -73,7 +77,7 @@ fn tests_that_show_nothing_about_the_faults_never_pass() {
         assert_has(&folder.run(&format!("{RUN} --seeds 1")).expect_code(2), &[part]);
     }
     let run = folder.run(&format!("{RUN} --seeds 1 --workload true --out idle"));
-    assert_has(&run.expect_code(0), &["the workload sent the nodes no request"]);
+    assert_has(&run.expect_code(3), &["the workload sent the nodes no request"]);
     folder.write("cluster.toml", "[nodes]\ncommand = 'sleep 1'");
     assert_has(&folder.run("run cluster.toml --workload true").expect_refusal(), &["[clients]"]);
 }

@@ -69,6 +69,8 @@ impl Errors {
         let others = sum(&counts.other_errors);
         if under_faults == 0 && others == 0 {
             None
+        } else if counts.is_provoked {
+            Some(Errors::Expected)
         } else if counts.successes == 0 && (others > 0 || under_faults >= MIN_ERRORS_UNDER_FAULTS) {
             Some(Errors::NeverSucceeded)
         } else if counts.has_server_error || others > counts.successes {

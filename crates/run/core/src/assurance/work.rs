@@ -16,7 +16,7 @@ const WITHOUT_REQUESTS: &str =
     "the workload sent the nodes no request; see what it prints, and which host it calls";
 
 pub(super) fn statements(findings: &ClusterFindings, runs: &Tally) -> Vec<Statement> {
-    let mut statements = Vec::from_iter(of_workload(&findings.workload, runs));
+    let mut statements = Vec::from_iter(of_workload(findings, runs));
     statements.extend(of_writes(&findings.writes));
     if findings.runs_without_server > 0 {
         statements.push((Standing::Caveat, WITHOUT_SERVER.to_owned()));
@@ -49,7 +49,8 @@ fn of_writes(writes: &ComparedWrites) -> Vec<Statement> {
 }
 
 /// The calls come before the history, since a client may report any answer as a success.
-fn of_workload(calls: &WorkloadCalls, runs: &Tally) -> Option<Statement> {
+fn of_workload(findings: &ClusterFindings, runs: &Tally) -> Option<Statement> {
+    let calls = &findings.workload;
     let WorkloadCalls { connection_attempts, connections, requests, successes, .. } = *calls;
     if successes == 0 && calls.opaque_requests == 0 {
         if requests > 0 {
@@ -63,7 +64,10 @@ fn of_workload(calls: &WorkloadCalls, runs: &Tally) -> Option<Statement> {
             );
             return Some((Standing::Missing, text));
         } else if calls.is_expected {
-            return Some((Standing::Caveat, WITHOUT_REQUESTS.to_owned()));
+            // Other commands may have the system in them, but end-to-end tests have to call it.
+            let is_suite = findings.workload_command.is_some();
+            let standing = if is_suite { Standing::Missing } else { Standing::Caveat };
+            return Some((standing, WITHOUT_REQUESTS.to_owned()));
         }
     }
     let text = match runs.reached.get(ANSWERED) {

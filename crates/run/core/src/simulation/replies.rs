@@ -115,6 +115,7 @@ impl Replies {
             counts.successes += 1;
             return;
         };
+        counts.is_provoked |= cx.plan.clients.is_suite && cx.phase() == Phase::WarmUp;
         let is_expected = self.has_met_faults
             || cx.phase() < Phase::Faults
             || cx.plan.node_ids().any(|id| nodes.is_out_of_service(id));

@@ -13,7 +13,8 @@ const CRASH: &str = "crash: {count: 2, down: 100ms}";
 /// The service of `notes.pl` with these variables and faults. `settings` are lines of `x-quorate`.
 fn notes(variables: &str, faults: &str, settings: &str) -> Workdir {
     let folder = Workdir::with("notes.pl", include_str!("notes.pl"));
-    let settings = settings.replace('\n', "\n  ");
+    let control = if settings.contains("control:") { "" } else { "\ncontrol: skip" };
+    let settings = format!("{settings}{control}").replace('\n', "\n  ");
     let compose = format!(
         "services:
   notes:

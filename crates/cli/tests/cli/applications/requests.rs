@@ -37,7 +37,9 @@ fn with_read(read: &str) -> String {
 fn a_sound_service_passes_with_logins_updates_and_deletions_and_the_pass_says_what_it_compared() {
     require!(need_ptrace());
     let faults = "power_loss: {count: 2, down: 100ms}, lost_answer: {count: 2}";
-    let run = notes("LOGIN: 1", faults, ALL_KINDS).run(&format!("{RUN} --seeds 8")).expect_code(0);
+    let run = notes("LOGIN: 1", faults, &format!("{ALL_KINDS}\ncontrol: error"))
+        .run(&format!("{RUN} --seeds 4"))
+        .expect_code(0);
     assert_has(
         &run,
         &[

@@ -27,7 +27,7 @@ const NOTHING_IS_STUCK: &str = "[[ $answer != *stuck* ]] || fail 'a note is stuc
 #[test]
 fn tests_may_fail_under_the_faults_and_a_resumed_campaign_remembers_them() {
     require!(need_ptrace());
-    let folder = notes("", "crash: {count: 2, down: 1s}", "control: skip");
+    let folder = notes("", "crash: {count: 2, down: 1s}", "");
     add_tests(&folder, NOTHING_IS_STUCK);
     let run = |args: &str| {
         crate::common::finish(folder.command(args).args(["--workload", "bash tests"]), "")
@@ -52,6 +52,16 @@ fn tests_that_fail_after_the_faults_fail_the_run_which_is_replayed_and_packed() 
     assert_has(&folder.run("replay out/compose-1").expect_code(1), &["trace the same"]);
     folder.run("pack out/compose-1 --out run.tar.gz").expect_code(0);
     folder.run("replay run.tar.gz").expect_code(1);
+}
+
+#[test]
+fn tests_get_further_tries_after_the_faults() {
+    require!(need_ptrace());
+    let folder = notes("", "", "workload: bash tests {start}");
+    // They fail from their third start, the first under the faults, until a while after those.
+    add_tests(&folder, "(( $1 < 2 || EPOCHSECONDS % 3600 > 8 )) || fail 'not yet'");
+    folder.run("replay compose.yaml --seed 1 --out one").expect_code(0);
+    assert!(folder.read("one/output.log").contains("not yet"));
 }
 
 #[test]

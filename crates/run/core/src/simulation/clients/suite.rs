@@ -15,8 +15,9 @@ use crate::simulation::jobs::{Job, Role};
 /// Tests that pass only on empty data would fail after the faults, and blame those. A second pass
 /// before them rules that out.
 const PASSES_BEFORE_FAULTS: u32 = 2;
-/// A pool notices a dead connection only when it uses it, so the tests get further tries after these.
-const PAUSES_BEFORE_RETRIES: [Nanos; 2] = [Nanos::from_secs(2), Nanos::from_secs(20)];
+/// A pool notices a dead connection only when it uses it, and a test stops at its first error. So a
+/// pool of a hundred needs many tries. The last pauses outlast a backoff.
+const SECONDS_BEFORE_RETRIES: [u64; 11] = [1, 1, 1, 1, 1, 1, 2, 4, 8, 15, 30];
 /// When the faults end, the tests get this long beyond twice their usual time, so that they can clean
 /// up. Few have timeouts, so one may wait for ever for an answer that is lost.
 const TIME_TO_END: Nanos = Nanos::from_secs(20);
@@ -157,8 +158,8 @@ impl Clients for Suite {
             }
             (Phase::Faults, _) => self.start_after_pause(cx),
             (Phase::Recovery, _) => return Ok(Report::RoundDone),
-            (Phase::LastReads, false) if self.retries < PAUSES_BEFORE_RETRIES.len() => {
-                let pause = PAUSES_BEFORE_RETRIES[self.retries];
+            (Phase::LastReads, false) if self.retries < SECONDS_BEFORE_RETRIES.len() => {
+                let pause = Nanos::from_secs(SECONDS_BEFORE_RETRIES[self.retries]);
                 self.retries += 1;
                 self.last_change = Some(cx.now() + pause);
                 cx.after(pause, ClientEvent::Own(0));

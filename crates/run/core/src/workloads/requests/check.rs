@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Requests;
 use super::footprint::{Counts, Footprints, Sign, Trace};
-use super::ledger::{Fate, Item, State};
+use super::ledger::{Item, Outcome, State};
 use super::placeholders::ID;
 use super::snapshot::{Place, Snapshot};
 use super::totals::{Total, numbers_in};
@@ -46,9 +46,9 @@ pub(super) enum Mismatch {
         unconfirmed: usize,
     },
     Total {
-        total: Total,
-        least: i128,
-        most: i128,
+        total: Box<Total>,
+        min: i128,
+        max: i128,
         seen: i128,
     },
 }
@@ -79,7 +79,7 @@ impl<'a> Check<'a> {
         let mut all = Vec::new();
         let mut states = Vec::new();
         for number in
-            (0..self.items.len()).filter(|it| self.items[*it].attempt.fate != Fate::NotSent)
+            (0..self.items.len()).filter(|it| self.items[*it].attempt.outcome != Outcome::NotSent)
         {
             match self.states_of(number) {
                 Ok(own) => {
@@ -182,7 +182,7 @@ impl<'a> Check<'a> {
             }
         }
         let nameless = self.items.iter().zip(&self.ids).filter(|(item, id)| {
-            id.is_none() && item.attempt.fate != Fate::NotSent && writes.contains(&item.write)
+            id.is_none() && item.attempt.outcome != Outcome::NotSent && writes.contains(&item.write)
         });
         let unconfirmed = nameless.count();
         if let Some(&write) = writes.first().filter(|_| ids.len() > unconfirmed) {
@@ -199,16 +199,16 @@ impl<'a> Check<'a> {
             numbers_in(self.seen.pages)
         };
         let wrong = self.lessons.totals.iter().filter_map(|total| {
-            let mut least = total.start;
-            let mut most = total.start;
+            let mut min = total.start;
+            let mut max = total.start;
             for (write, own) in states {
                 let shares = own.iter().map(|state| total.share(*write, *state));
-                least += shares.clone().min()?;
-                most += shares.max()?;
+                min += shares.clone().min()?;
+                max += shares.max()?;
             }
             let seen = total.value_in(&numbers);
-            let is_wrong = !(least..=most).contains(&seen);
-            is_wrong.then(|| Mismatch::Total { total: total.clone(), least, most, seen })
+            let is_wrong = !(min..=max).contains(&seen);
+            is_wrong.then(|| Mismatch::Total { total: Box::new(total.clone()), min, max, seen })
         });
         wrong.collect()
     }
@@ -251,9 +251,7 @@ impl Mismatch {
             Mismatch::Item { differences, .. } => differences.iter().all(|it| {
                 it.seen == 0 && it.instead.is_none() && reads.contains(&it.trace.place.read)
             }),
-            Mismatch::Total { total, least, seen, .. } => {
-                seen < least && reads.contains(&total.key.0)
-            }
+            Mismatch::Total { total, min, seen, .. } => seen < min && reads.contains(&total.key.0),
             Mismatch::SameId { .. } | Mismatch::Surplus { .. } => false,
         }
     }

@@ -131,7 +131,7 @@ impl Footprints {
         signs
     }
 
-    /// The traces that a write leaves, beside what the reads show of any other word too.
+    /// All traces by which its states differ.
     pub(super) fn traces(&self) -> impl Iterator<Item = &Trace> {
         self.by_state.get(&State::Written).into_iter().flat_map(Counts::keys)
     }

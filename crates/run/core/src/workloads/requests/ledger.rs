@@ -25,7 +25,7 @@ pub(super) struct Item {
 
 #[derive(Clone, Debug)]
 pub(super) struct Attempt {
-    pub(super) fate: Fate,
+    pub(super) outcome: Outcome,
     pub(super) sent_at: WorldTime,
     pub(super) ended_at: WorldTime,
     /// The request and its answer, for a report.
@@ -34,7 +34,7 @@ pub(super) struct Attempt {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum Outcome {
     /// No byte of it has left the client.
     NotSent,
     /// It has had no answer, or another one than the trials. It may still have taken effect.
@@ -52,27 +52,30 @@ pub(super) enum State {
 }
 
 impl Attempt {
-    pub(super) fn new(fate: Fate, now: WorldTime, request: &str) -> Attempt {
-        Attempt { fate, sent_at: now, ended_at: now, request: request.into(), answer: "".into() }
+    pub(super) fn new(outcome: Outcome, now: WorldTime, request: &str) -> Attempt {
+        Attempt { outcome, sent_at: now, ended_at: now, request: request.into(), answer: "".into() }
     }
 }
 
 impl Item {
     /// The states that it may be in, the furthest first.
     pub(super) fn allowed_states(&self) -> Vec<State> {
-        match (self.attempt.fate, self.change.as_ref().map(|(number, it)| (*number, it.fate))) {
-            (Fate::NotSent, _) => vec![State::Absent],
-            (Fate::Unconfirmed, _) => vec![State::Written, State::Absent],
-            (Fate::Confirmed, None | Some((_, Fate::NotSent))) => vec![State::Written],
-            (Fate::Confirmed, Some((number, Fate::Unconfirmed))) => {
+        match (self.attempt.outcome, self.change.as_ref().map(|(number, it)| (*number, it.outcome)))
+        {
+            (Outcome::NotSent, _) => vec![State::Absent],
+            (Outcome::Unconfirmed, _) => vec![State::Written, State::Absent],
+            (Outcome::Confirmed, None | Some((_, Outcome::NotSent))) => vec![State::Written],
+            (Outcome::Confirmed, Some((number, Outcome::Unconfirmed))) => {
                 vec![State::Changed(number), State::Written]
             }
-            (Fate::Confirmed, Some((number, Fate::Confirmed))) => vec![State::Changed(number)],
+            (Outcome::Confirmed, Some((number, Outcome::Confirmed))) => {
+                vec![State::Changed(number)]
+            }
         }
     }
 
     pub(super) fn is_confirmed(&self) -> bool {
-        self.attempt.fate == Fate::Confirmed
+        self.attempt.outcome == Outcome::Confirmed
     }
 
     /// The value of a placeholder, if this is the item with this number and this id.

@@ -7,7 +7,7 @@ use super::check::{Difference, Mismatch};
 use super::document::child;
 use super::footprint::Sign;
 use super::http::excerpt;
-use super::ledger::{Attempt, Fate, Item, State};
+use super::ledger::{Attempt, Item, Outcome, State};
 use super::placeholders::{ID, NEW, UNIQUE, UUID, expand, word};
 use super::totals::{LENGTH, shown};
 
@@ -59,16 +59,16 @@ impl Wording<'_> {
                 ),
                 values: vec![self.name_of_id(*write, &ids[0])],
             },
-            Mismatch::Total { total, least, most, seen } => {
+            Mismatch::Total { total, min, max, seen } => {
                 let what = match total.key.1.as_str() {
                     "" => "the number".to_owned(),
                     path if path.ends_with(LENGTH) => "the length of the list".to_owned(),
                     path => format!("`{path}`"),
                 };
                 let read = self.requests.read[total.key.0].name();
-                let range = match least == most {
-                    true => shown(*least),
-                    false => format!("{} to {}", shown(*least), shown(*most)),
+                let range = match min == max {
+                    true => shown(*min),
+                    false => format!("{} to {}", shown(*min), shown(*max)),
                 };
                 let mut message = format!(
                     "the writes do not add up: {what} in {read} is {}, and should be {range}\n  \
@@ -90,15 +90,18 @@ impl Wording<'_> {
     }
 
     fn share_of(&self, write: usize, share: i128) -> String {
-        let count = |fate: Fate| {
-            self.items.iter().filter(|it| it.write == write && it.attempt.fate == fate).count()
+        let count = |outcome: Outcome| {
+            self.items
+                .iter()
+                .filter(|it| it.write == write && it.attempt.outcome == outcome)
+                .count()
         };
         format!(
             "\n  Each {} adds {}; {} were confirmed, and {} unconfirmed.",
             self.requests.write[write].name(),
             shown(share),
-            count(Fate::Confirmed),
-            count(Fate::Unconfirmed)
+            count(Outcome::Confirmed),
+            count(Outcome::Unconfirmed)
         )
     }
 
@@ -111,7 +114,8 @@ impl Wording<'_> {
         differences: &[Difference],
     ) -> Verdict {
         let item = number.map(|it| &self.items[it]);
-        let change = item.and_then(|it| it.change.as_ref()).filter(|it| it.1.fate != Fate::NotSent);
+        let change =
+            item.and_then(|it| it.change.as_ref()).filter(|it| it.1.outcome != Outcome::NotSent);
         let noun = match change {
             Some((change, _)) if self.requests.is_deletion(*change) => "deletion",
             _ => "update",
@@ -214,9 +218,9 @@ impl Difference {
 }
 
 fn line(title: &str, attempt: &Attempt) -> String {
-    let fate = if attempt.fate == Fate::Confirmed { "confirmed" } else { "unconfirmed" };
+    let outcome = if attempt.outcome == Outcome::Confirmed { "confirmed" } else { "unconfirmed" };
     format!(
-        "\n  {title}: {} → {} ({fate}, at {})",
+        "\n  {title}: {} → {} ({outcome}, at {})",
         attempt.request, attempt.answer, attempt.ended_at
     )
 }

@@ -12,7 +12,7 @@ use quorate_engine::WorldTime;
 use super::document::{Fields, last_name, parse, parse_sent, scalars, text_of};
 use super::footprint::{Counts, Footprints, Sign, Trace, is_status};
 use super::http::Answer;
-use super::ledger::{Attempt, Fate, Item, State};
+use super::ledger::{Attempt, Item, Outcome, State};
 use super::snapshot::{Page, Place, Snapshot};
 use super::totals::{Numbers, Total, numbers_in};
 use super::{Request, Requests};
@@ -171,7 +171,7 @@ pub(super) fn absent_item(model: &Item, now: WorldTime) -> Item {
     let fields = model.fields.0.iter().map(|(path, value)| (path.clone(), unused_like(value)));
     Item {
         write: model.write,
-        attempt: Attempt::new(Fate::NotSent, now, ""),
+        attempt: Attempt::new(Outcome::NotSent, now, ""),
         fields: Arc::new(Fields(fields.collect())),
         id: model.id.as_deref().map(unused_like),
         change: None,

@@ -10,6 +10,9 @@ use nix::libc;
 
 const MAX_UNIX_NAME_BYTES: usize = 108;
 
+/// The source and the destination of packets.
+pub(super) type Addresses = (SocketAddr, SocketAddr);
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Family {
     Unix = libc::AF_UNIX as isize,

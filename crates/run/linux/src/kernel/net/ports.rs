@@ -8,10 +8,9 @@ use nix::libc::{SO_REUSEADDR, SO_REUSEPORT, SOL_SOCKET};
 use quorate_world::{NodeId, Stream};
 
 use super::Network;
-use super::address::Address;
+use super::address::{Address, Addresses};
 use super::interfaces::{LOOPBACK, route, route_with_source};
 use super::port_draws::{FIRST_FREE_PORT, FREE_PORTS, PortDraws, ports_from};
-use super::published_ports::Addresses;
 use super::socket::{Binding, Protocol, Socket, State};
 use crate::kernel::ids::FileId;
 use crate::kernel::notices::Service;

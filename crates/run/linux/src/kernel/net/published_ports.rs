@@ -10,14 +10,12 @@ use nix::errno::Errno;
 use quorate_world::NodeId;
 
 use super::Network;
+use super::address::Addresses;
 use super::interfaces::route_with_source;
 use super::socket::Protocol;
 use crate::container::PublishedPort;
 use crate::kernel::ids::FileId;
 use crate::kernel::world::{NameStatus, World};
-
-/// The source and the destination of packets.
-pub(super) type Addresses = (SocketAddr, SocketAddr);
 
 /// The way to a published port.
 #[derive(Clone, Copy, Debug)]

@@ -9,8 +9,7 @@ use nix::libc::{self, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP};
 use quorate_traffic::LiveConnection;
 use quorate_world::{Nanos, NodeId, WorldTime};
 
-use super::address::{Address, Family};
-use super::published_ports::Addresses;
+use super::address::{Address, Addresses, Family};
 use super::queue::{Queue, Ucred};
 use crate::capture::EndId;
 use crate::kernel::epoll::Events;

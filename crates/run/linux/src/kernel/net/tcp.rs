@@ -11,9 +11,8 @@ use quorate_world::trace::capture::Ending;
 use quorate_world::{Nanos, WorldTime};
 
 use super::Network;
-use super::address::Address;
+use super::address::{Address, Addresses};
 use super::links::{describe, gets_through, note_arrival};
-use super::published_ports::Addresses;
 use super::queue::{Envelope, Message};
 use super::socket::{Binding, ConnectStage, Payload, Protocol, Segment, Socket, State};
 use crate::capture::Capture;

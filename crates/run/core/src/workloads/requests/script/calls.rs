@@ -8,7 +8,7 @@ use super::{Errand, Script, Stage, Step, Stop};
 use crate::workloads::requests::Request;
 use crate::workloads::requests::document::{Fields, parse_sent};
 use crate::workloads::requests::http::{Answer, Call, excerpt};
-use crate::workloads::requests::ledger::{Attempt, Fate, Item, State};
+use crate::workloads::requests::ledger::{Attempt, Item, Outcome, State};
 use crate::workloads::requests::placeholders::{self, ID, OFFSET, PAGE};
 use crate::workloads::requests::session::TOKEN;
 use crate::workloads::requests::snapshot::length_of;
@@ -64,7 +64,7 @@ impl Script {
         };
         let text =
             format!("{} {} {}", call.method, call.url, excerpt(call.body.as_deref().unwrap_or("")));
-        let attempt = Attempt::new(Fate::Unconfirmed, now, text.trim_end());
+        let attempt = Attempt::new(Outcome::Unconfirmed, now, text.trim_end());
         let item = self.items.len();
         match errand {
             Errand::Write(write) => {
@@ -200,15 +200,15 @@ impl Script {
         {
             Arc::make_mut(&mut self.lessons).note_answer(request, answer);
         }
-        let (fate, summary) = match result {
+        let (outcome, summary) = match result {
             Ok(answer) if self.lessons.confirms(request, answer) => {
-                (Fate::Confirmed, answer.summary())
+                (Outcome::Confirmed, answer.summary())
             }
-            Ok(answer) => (Fate::Unconfirmed, answer.summary()),
-            Err(it) if it.is_sent => (Fate::Unconfirmed, it.reason.clone()),
-            Err(it) => (Fate::NotSent, it.reason.clone()),
+            Ok(answer) => (Outcome::Unconfirmed, answer.summary()),
+            Err(it) if it.is_sent => (Outcome::Unconfirmed, it.reason.clone()),
+            Err(it) => (Outcome::NotSent, it.reason.clone()),
         };
-        if let (Ok(answer), State::Written, Fate::Confirmed) = (result, state, fate) {
+        if let (Ok(answer), State::Written, Outcome::Confirmed) = (result, state, outcome) {
             let mut fields = Fields::of_answer(answer);
             let id_field = self.lessons.footprints[item.write].id_in_answer.as_ref();
             item.id = id_field.and_then(|path| fields.0.get(path)).cloned();
@@ -219,8 +219,8 @@ impl Script {
             item.fields = Arc::new(fields);
         }
         let attempt = item.change.as_mut().map_or(&mut item.attempt, |(_, attempt)| attempt);
-        *attempt = Attempt { fate, ended_at: now, answer: summary.into(), ..attempt.clone() };
-        fate == Fate::Confirmed
+        *attempt = Attempt { outcome, ended_at: now, answer: summary.into(), ..attempt.clone() };
+        outcome == Outcome::Confirmed
     }
 
     fn handle_failure(

@@ -24,7 +24,7 @@ pub(crate) use self::calls::NoAnswer;
 use self::calls::Sent;
 use super::check::Check;
 use super::http::{Call, Url};
-use super::ledger::{Fate, Item, State};
+use super::ledger::{Item, Outcome, State};
 use super::mismatch::Verdict;
 use super::session::Session;
 use super::snapshot::{Page, Snapshot};
@@ -150,7 +150,7 @@ pub(crate) struct Script {
     /// The statuses by which a read says that it lacks an item.
     statuses_of_absence: BTreeSet<(usize, u16)>,
     /// How long the trials and the check go on trying.
-    patience: Nanos,
+    timeout: Nanos,
     /// Since when they have, and their next pause.
     retry: Option<(WorldTime, Nanos)>,
     /// The length of each list when the check began, and the number of items then.
@@ -166,7 +166,7 @@ struct Unused {
 
 impl Script {
     /// The first lane begins with the trials.
-    pub(crate) fn new(requests: Arc<Requests>, patience: Nanos) -> Script {
+    pub(crate) fn new(requests: Arc<Requests>, timeout: Nanos) -> Script {
         let mut script = Script {
             lessons: Arc::new(Lessons::new(&requests)),
             requests,
@@ -177,7 +177,7 @@ impl Script {
             items: Vec::new(),
             unused: Unused::default(),
             statuses_of_absence: BTreeSet::new(),
-            patience,
+            timeout,
             retry: None,
             lengths: (Vec::new(), 0),
         };
@@ -236,9 +236,9 @@ impl Script {
     }
 
     /// A last write of each kind shows that the application works again, with its background work.
-    pub(crate) fn begin_check(&mut self, now: WorldTime, patience: Nanos) {
+    pub(crate) fn begin_check(&mut self, now: WorldTime, timeout: Nanos) {
         self.stage = Stage::Check;
-        self.patience = patience;
+        self.timeout = timeout;
         self.retry = Some((now, FIRST_RETRY));
         let mut steps = VecDeque::from([Step::Look(Scope::None), Step::NoteLengths]);
         steps.extend(self.writes().map(|write| Step::Send(Errand::Write(write))));
@@ -364,16 +364,16 @@ impl Script {
     fn next_pause(&mut self, now: WorldTime) -> Option<Nanos> {
         let (since, pause) = self.retry.unwrap_or((now, FIRST_RETRY));
         self.retry = Some((since, (pause * 2).min(MAX_RETRY)));
-        let left = self.patience.saturating_sub(now.since(since));
+        let left = self.timeout.saturating_sub(now.since(since));
         (left > Nanos::ZERO).then(|| pause.min(left))
     }
 
-    /// How many writes and changes from a time on were confirmed, and how many were not.
+    /// How many of the writes and changes in a span of time were confirmed, and how many not.
     pub(crate) fn attempts_between(&self, from: WorldTime, until: WorldTime) -> [u64; 2] {
         let changes = self.items.iter().flat_map(|it| &it.change).map(|(_, it)| it);
         let all = self.items.iter().map(|it| &it.attempt).chain(changes);
         let all = all.filter(|it| (from..until).contains(&it.sent_at));
-        [Fate::Confirmed, Fate::Unconfirmed]
-            .map(|fate| all.clone().filter(|it| it.fate == fate).count() as u64)
+        [Outcome::Confirmed, Outcome::Unconfirmed]
+            .map(|outcome| all.clone().filter(|it| it.outcome == outcome).count() as u64)
     }
 }

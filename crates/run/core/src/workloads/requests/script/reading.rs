@@ -9,7 +9,7 @@ use super::{Errand, Scope, Script, Stage, Step};
 use crate::workloads::requests::Request;
 use crate::workloads::requests::document::{entries, parse, parse_list};
 use crate::workloads::requests::http::Answer;
-use crate::workloads::requests::ledger::{Fate, State};
+use crate::workloads::requests::ledger::{Outcome, State};
 use crate::workloads::requests::placeholders::{self, ID, OFFSET, PAGE};
 use crate::workloads::requests::session::TOKEN;
 use crate::workloads::requests::snapshot::{Page, Snapshot};
@@ -56,7 +56,7 @@ impl Script {
         let seen = Snapshot::of(&self.lanes[lane].pages);
         let mut steps = Vec::new();
         for (number, item) in numbers.map(|it| (it, &self.items[it])) {
-            if item.attempt.fate == Fate::NotSent && self.stage != Stage::Trials {
+            if item.attempt.outcome == Outcome::NotSent && self.stage != Stage::Trials {
                 continue;
             }
             let id = self.lessons.footprints[item.write].id_of(number, item, &seen);
@@ -103,8 +103,8 @@ impl Script {
             if last.is_some_and(|last| own.is_empty() || own == last) {
                 return true;
             }
-            let has_room = pages.iter().filter(|it| it.read == read).count() < MAX_PAGES;
-            if !own.is_empty() && (is_paged || link.is_some()) && has_room {
+            let may_have_more = pages.iter().filter(|it| it.read == read).count() < MAX_PAGES;
+            if !own.is_empty() && (is_paged || link.is_some()) && may_have_more {
                 let next = Errand::List { read, link: link.filter(|_| !is_paged) };
                 self.do_first(lane, [Step::Send(next)]);
             }

@@ -81,7 +81,7 @@ pub(crate) struct ReplyCounts {
     pub(crate) other_errors: BTreeMap<String, u64>,
     /// Whether the server has called one of the others its own failure.
     pub(crate) has_server_error: bool,
-    /// Whether end-to-end tests have got an error while they passed, and so ask for it.
+    /// Whether end-to-end tests have got a refusal while they passed, and so ask for it.
     pub(crate) is_provoked: bool,
 }
 

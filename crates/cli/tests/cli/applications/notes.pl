@@ -28,7 +28,8 @@ if ($last) {
 
 # A restart ends each session.
 my $secret = 'secret' . int(rand(1e9)) . '000';
-sub note { qq({"id":$_[0],"text":"$text{$_[0]}","state":"$state{$_[0]}"}) }
+my $role = !$ENV{ROLES} ? '' : $last ? ',"role":"standby"' : ',"role":"primary"';
+sub note { qq({"id":$_[0],"text":"$text{$_[0]}","state":"$state{$_[0]}"$role}) }
 
 sub answer {
   my ($method, $path, $head, $body) = @_;
@@ -40,6 +41,7 @@ sub answer {
   my $is_known = $head =~ /Bearer $secret/ && $head =~ /sid=$secret/;
   return (401, '{"error":"log in"}') if $ENV{LOGIN} && !$is_known;
   my @ids = sort { $a <=> $b } keys %text;
+  return (500, '{}') if $path eq '/broken';
   return (200, '{"notes":' . @ids . '}') if $path eq '/count';
   return (200, '[' . join(',', @audit) . ']') if $path eq '/audit';
   if ($method eq 'POST' && $path eq '/notes') {

@@ -65,6 +65,15 @@ fn tests_get_further_tries_after_the_faults() {
 }
 
 #[test]
+fn a_server_error_that_the_tests_overlook_gets_a_warning() {
+    require!(need_ptrace());
+    let folder = notes("", "", "workload: bash tests");
+    add_tests(&folder, "call 'GET /broken'");
+    let run = folder.run(&format!("{RUN} --seeds 1")).expect_code(0);
+    assert_has(&run, &["warning: never succeeded: GET /broken"]);
+}
+
+#[test]
 fn tests_find_what_an_upgrade_breaks() {
     require!(need_ptrace());
     let folder = notes("", "", "workload: bash tests");
@@ -80,7 +89,7 @@ fn tests_that_show_nothing_about_the_faults_never_pass() {
     require!(need_ptrace());
     let folder = notes("", CRASH, "workload: bash tests");
     for (after, part) in [
-        ("fail 'a wrong test'", "the workload fails without any fault"),
+        ("no-such-runner", "the workload fails without any fault"),
         ("[[ $answer != *},{* ]] || fail 'two notes'", "passes once, but fails when it runs again"),
     ] {
         add_tests(&folder, after);

@@ -355,10 +355,8 @@ fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunRe
     let fails = |what: &str| cx.broken_command(what, job, status);
     match job.role {
         _ if status.is_success() => Ok(()),
-        Role::HealthCheck | Role::Hook(..) | Role::Own => Ok(()),
+        Role::HealthCheck | Role::Hook(..) | Role::Own | Role::Suite => Ok(()),
         Role::Program(_) if cx.rules.may_lose_programs && cx.phase() >= Phase::Faults => Ok(()),
-        // A runner may exit with its number of failed tests.
-        Role::Suite if cx.phase() >= Phase::Faults => Ok(()),
         _ if is_exec_failure(status) => Err(fails(&format!("a command on {name}"))),
         Role::Prepare => Err(fails(&format!("`prepare` on {name}"))),
         Role::Setup if cx.phase() > Phase::Setup => {

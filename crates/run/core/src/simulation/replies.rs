@@ -115,14 +115,17 @@ impl Replies {
             counts.successes += 1;
             return;
         };
-        counts.is_provoked |= cx.plan.clients.is_suite && cx.phase() == Phase::WarmUp;
+        // Tests that pass although the server fails are more likely blind to that than asking for it.
+        let is_server_error = matches!(reply.status, Status::ServerError(_));
+        counts.is_provoked |=
+            cx.plan.clients.is_suite && cx.phase() == Phase::WarmUp && !is_server_error;
         let is_expected = self.has_met_faults
             || cx.phase() < Phase::Faults
             || cx.plan.node_ids().any(|id| nodes.is_out_of_service(id));
         let errors =
             if is_expected { &mut counts.errors_under_faults } else { &mut counts.other_errors };
         *errors.entry(code.clone()).or_default() += 1;
-        counts.has_server_error |= !is_expected && matches!(reply.status, Status::ServerError(_));
+        counts.has_server_error |= !is_expected && is_server_error;
     }
 }
 

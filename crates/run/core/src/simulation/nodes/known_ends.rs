@@ -48,11 +48,11 @@ impl Nodes {
 
 /// Where commands count on a cluster without faults, a restart would only make them fail too.
 fn tolerates_restart(cx: &Context<'_>) -> bool {
-    let has_template = !cx.plan.clients.template.is_empty() || cx.plan.clients.has_own_check();
+    let counts_on_cluster = !cx.plan.clients.template.is_empty() || cx.plan.clients.has_own_check();
     match cx.phase() {
         _ if !cx.rules.restarts_after_known_failure => false,
-        Phase::Setup => cx.plan.workload.setup.is_none() && !has_template,
-        Phase::WarmUp => !has_template,
+        Phase::Setup => cx.plan.workload.setup.is_none() && !counts_on_cluster,
+        Phase::WarmUp => !counts_on_cluster,
         Phase::Starting | Phase::Faults | Phase::Healed | Phase::Recovery | Phase::Settling => true,
         Phase::LastReads | Phase::Check | Phase::HealthChecks | Phase::Over => false,
     }

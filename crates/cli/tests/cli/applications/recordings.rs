@@ -38,7 +38,7 @@ fn recording() -> String {
             r#"{"password":"sesame"}"#,
             &format!(r#"{{"access_token":"{TOKEN}"}}"#),
         ),
-        entry("POST", &own("/notes"), r#"{"text":"milk"}"#, note),
+        entry("POST", &own("/notes"), r#"{"text":"milk for {name} "}"#, note),
         entry("GET", &own("/notes"), "", &format!("[{note}]")),
         entry("GET", &own("/notes/41"), "", note),
         entry("PUT", &own("/notes/41"), r#"{"id":41,"text":"tea"}"#, note),
@@ -50,14 +50,26 @@ fn recording() -> String {
 #[test]
 fn a_recording_gives_the_login_the_write_its_changes_and_the_reads() {
     require!(need_ptrace());
-    for (bug, code, part) in [
-        ("none", 0, "shows in GET localhost:8080/notes and GET localhost:8080/notes/{id}"),
-        ("forget-set", 1, "a confirmed update is lost"),
-        ("forget-del", 1, "a confirmed deletion is lost"),
+    for (bug, seeds, code, parts) in [
+        (
+            "none",
+            1,
+            0,
+            &["shows in GET localhost:8080/notes and GET localhost:8080/notes/{id}"][..],
+        ),
+        ("forget-set", 3, 1, &["a confirmed update is lost", "Its update: PUT"][..]),
+        ("forget-del", 3, 1, &["a confirmed deletion is lost", "milk for {name} uniq00"][..]),
     ] {
         let folder = notes(&format!("LOGIN: 1, BUG: {bug}"), CRASH, "requests: {har: visit.har}");
         folder.write("visit.har", &recording());
-        let run = folder.run(&format!("{RUN} --seeds 3 --max-failures 1 --no-shrink"));
-        assert_has(&run.expect_code(code), &[part]);
+        let run = folder.run(&format!("{RUN} --seeds {seeds} --max-failures 1 --no-shrink"));
+        assert_has(&run.expect_code(code), parts);
     }
+}
+
+#[test]
+fn a_recording_of_https_is_refused_with_that_reason() {
+    let folder = notes("", "", "requests: {har: visit.har}");
+    folder.write("visit.har", &format!("\u{feff}{}", recording().replace("http:", "https:")));
+    assert_has(&folder.run(RUN).expect_refusal(), &["has no `write`", "not https"]);
 }

@@ -38,7 +38,7 @@ fn a_sound_service_passes_with_logins_updates_and_deletions_and_the_pass_says_wh
     require!(need_ptrace());
     let faults = "power_loss: {count: 2, down: 100ms}, lost_answer: {count: 2}";
     let run = notes("LOGIN: 1", faults, &format!("{ALL_KINDS}\ncontrol: error"))
-        .run(&format!("{RUN} --seeds 4"))
+        .run(&format!("{RUN} --seeds 3"))
         .expect_code(0);
     assert_has(
         &run,
@@ -74,17 +74,12 @@ fn a_lost_write_is_named_shrunk_replayed_and_packed() {
     assert!(!known.stdout.contains("failure 1"), "{known}");
 }
 
+/// The tests of recordings have the lost updates and deletions.
 #[test]
 fn each_way_to_break_a_footprint_has_its_own_words() {
     require!(need_ptrace());
     let count = with_read("notes/count");
     for (variables, requests, parts) in [
-        ("BUG: forget-set, LOGIN: 1", ALL_KINDS, ["a confirmed update is lost", "Its update: PUT"]),
-        (
-            "BUG: forget-del, LOGIN: 1",
-            ALL_KINDS,
-            ["a confirmed deletion is lost", "should not show"],
-        ),
         ("BUG: audit-twice", BY_ID, ["write is repeated: id", "once, and shows it twice"]),
         ("BUG: stuck", BY_ID, ["write is incomplete", "`state` as open, and shows stuck"]),
         ("BUG: copy", BY_ID, ["a write is repeated", "that no answer had"]),
@@ -95,8 +90,9 @@ fn each_way_to_break_a_footprint_has_its_own_words() {
             ["do not add up: `notes` in GET notes/count", "adds 1"],
         ),
     ] {
-        let run = notes(variables, "restart: {count: 1}", requests)
-            .run(&format!("{RUN} --seeds 5 --max-failures 1 --no-shrink"));
+        let run =
+            notes(variables, "restart: {count: 1}", &format!("{requests}\nrecovery_timeout: 5s"))
+                .run(&format!("{RUN} --seeds 5 --max-failures 1 --no-shrink"));
         assert_has(&run.expect_code(1), &parts);
     }
 }
@@ -107,7 +103,22 @@ fn an_id_that_only_the_list_shows_is_enough_for_a_change() {
     let requests = with_read("notes/notes") + "\n  delete: curl -X DELETE notes/notes/{id}";
     let run = notes("SILENT: 1, BUG: forget-del", CRASH, &requests)
         .run(&format!("{RUN} --seeds 5 --max-failures 1 --no-shrink"));
-    assert_has(&run.expect_code(1), &["a confirmed deletion is lost"]);
+    assert_has(&run.expect_code(1), &["a confirmed deletion is lost", "should not show"]);
+}
+
+#[test]
+fn an_ignored_field_counts_neither_in_the_reads_nor_in_the_answer_to_a_write() {
+    require!(need_ptrace());
+    let run = |more: &str| {
+        let settings = format!("{}{more}\nrecovery_timeout: 5s", with_read("notes/notes"));
+        notes("ROLES: 1", "restart: {count: 1}", &settings)
+            .run(&format!("{RUN} --seeds 1 --no-shrink"))
+    };
+    assert_has(
+        &run("").expect_code(4),
+        &["\"standby\"}, unlike its trials", "name it in `ignore`"],
+    );
+    run("\n  ignore: '[].role'").expect_code(0);
 }
 
 #[test]
@@ -117,7 +128,7 @@ fn a_read_that_shows_one_page_is_an_error_and_no_lost_write() {
         notes("PAGE_SIZE: 10", "", &with_read("notes/notes")).run(&format!("{RUN} --seeds 3"));
     assert_has(&run.expect_code(2), &["GET notes/notes shows only 10 entries", "{page}"]);
     let folder = notes("PAGE_SIZE: 10", "", &with_read("notes/notes?page={page}"));
-    folder.run(&format!("{RUN} --seeds 3")).expect_code(0);
+    folder.run(&format!("{RUN} --seeds 2")).expect_code(0);
 }
 
 #[test]

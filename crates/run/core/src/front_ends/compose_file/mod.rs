@@ -245,7 +245,8 @@ fn scope(description: &Description, names: &[String]) -> Option<String> {
     }
     description.check.is_none().then(|| {
         "there is no workload, so quorate only checks that each service becomes healthy again after \
-         the faults, and fails none of its own assertions; to test more, add `requests` to `x-quorate`, or give --workload"
+         the faults, and fails none of its own assertions; to test more, add `requests` to \
+         `x-quorate`, or give --workload"
             .to_owned()
     })
 }

@@ -42,7 +42,9 @@ pub(super) fn read(entry: &Entry, project: &Project, settle: Nanos) -> Result<Re
     for (key, list) in [("write", &requests.write), ("read", &requests.read)] {
         if list.is_empty() {
             let remedy = match entry.node.get("har") {
-                Some(_) => "record one that goes to a published port and succeeds, or add it here",
+                Some(_) => {
+                    "record one that succeeds at a published port, by http and not https, or add it here"
+                }
                 None => "add a curl command under that key",
             };
             return Err(entry.place.problem(format!("`requests` has no `{key}`"), remedy));

@@ -35,7 +35,9 @@ pub(super) fn use_own(
     {
         let other = if has_other { "`clients`" } else { "`requests`" };
         let what = format!("`{}` and {other} are two workloads", entry.key);
-        return Err(entry.place.problem(what, "keep one, and put the other into a second file"));
+        return Err(entry
+            .place
+            .problem(what, "put each into a file of its own, and name one at a time"));
     }
     let command = of_suite.map(command_of).transpose()?;
     if let Some(used) = flag.map(str::to_owned).or(command.clone()) {

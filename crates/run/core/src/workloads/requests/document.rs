@@ -59,6 +59,15 @@ pub(super) fn last_name(path: &str) -> &str {
     path.rsplit('.').next().unwrap_or_default().trim_end_matches("[]")
 }
 
+/// Whether a path leads to or through one of these fields. Each is a name, or a path as a report has it.
+pub(super) fn is_within(path: &str, fields: &BTreeSet<String>) -> bool {
+    let names = |path: &str| {
+        let names = path.split('.').filter_map(|it| it.split('[').next());
+        format!(".{}.", Vec::from_iter(names.filter(|it| !it.is_empty())).join("."))
+    };
+    fields.iter().any(|field| names(path).contains(&names(field)))
+}
+
 /// Each scalar of a record with its path, in which the positions of a list are left out.
 pub(super) fn scalars(record: &Value) -> Vec<(String, &Value)> {
     fn add<'a>(path: String, value: &'a Value, all: &mut Vec<(String, &'a Value)>) {

@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::document::{Fields, parse_sent};
 use super::http::{self, Answer, FORM, Url};
+use super::placeholders::{BRACE, escape};
 use super::session::values_of;
 use super::{Request, Requests, common_prefix};
 
@@ -150,13 +151,18 @@ fn exchange(entry: Entry, place: String) -> Option<(Request, Answer)> {
     let lacks_type = http::header(&headers, "content-type").is_none();
     let own_type = body.as_ref().and_then(|it| it.mime_type.clone()).filter(|_| lacks_type);
     headers.extend(own_type.map(|it| ("Content-Type".to_owned(), it)));
-    let body = body.map(Content::into_text);
+    headers.iter_mut().for_each(|(_, value)| *value = escape(value));
+    let mut body = body.map(|it| escape(&it.into_text()));
+    // A form is decoded to get its words, and then its braces must not become placeholders either.
+    if http::header(&headers, "content-type").is_some_and(|it| it.contains("urlencoded")) {
+        body = body.map(|it| it.replace("%7B", &format!("{{{BRACE}}}")));
+    }
     let answer = Answer {
         status: response.status as u16,
         headers: pairs(response.headers),
         body: response.content.into_text(),
     };
-    let url = url.to_string();
+    let url = escape(&url.to_string());
     Some((Request { place, method, url, headers, user, body, is_recorded: true }, answer))
 }
 

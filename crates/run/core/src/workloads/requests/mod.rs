@@ -56,7 +56,7 @@ pub(crate) struct Requests {
     /// How long background work may take after a trial.
     #[serde(rename = "wait_ns")]
     pub(crate) wait: Nanos,
-    /// The names of the fields that are not compared.
+    /// The names or paths of the fields that are not compared.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) ignore: BTreeSet<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -137,7 +137,8 @@ impl Request {
     fn placeholders(&self) -> impl Iterator<Item = &str> {
         let headers = self.headers.iter().map(|(_, value)| value);
         let texts = [&self.url].into_iter().chain(headers).chain(&self.user).chain(&self.body);
-        texts.flat_map(|text| placeholders::find(text).map(|(_, name)| name))
+        let names = texts.flat_map(|text| placeholders::find(text).map(|(_, name)| name));
+        names.filter(|name| *name != placeholders::BRACE)
     }
 
     /// Makes an update of it. Whoever puts `{unique}` into its body means a new value.

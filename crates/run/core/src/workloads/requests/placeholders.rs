@@ -8,6 +8,8 @@ pub(super) const NEW: &str = "new";
 pub(super) const ID: &str = "id";
 pub(super) const PAGE: &str = "page";
 pub(super) const OFFSET: &str = "offset";
+/// It stands for a `{`, so that a text can have what looks like a placeholder.
+pub(super) const BRACE: &str = "brace";
 
 /// Each word is one of these and the number of its write. None has capitals, since applications make
 /// slugs of titles.
@@ -43,10 +45,20 @@ pub(super) fn expand(
     let mut end = 0;
     for (range, name) in find(text) {
         expanded += &text[end..range.start];
-        expanded += &value_of(name).ok_or_else(|| name.to_owned())?;
+        let value = if name == BRACE { Some("{".to_owned()) } else { value_of(name) };
+        expanded += &value.ok_or_else(|| name.to_owned())?;
         end = range.end;
     }
     Ok(expanded + &text[end..])
+}
+
+/// The text that expands to this one.
+pub(super) fn escape(text: &str) -> String {
+    let mut escaped = text.to_owned();
+    for (range, _) in Vec::from_iter(find(text)).into_iter().rev() {
+        escaped.insert_str(range.start + 1, &format!("{BRACE}}}"));
+    }
+    escaped
 }
 
 /// The value of a placeholder for the write with this number, if that is a word.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::document::{child, last_name};
+use super::document::{child, is_within, last_name};
 use super::ledger::State;
 use super::snapshot::Page;
 
@@ -41,7 +41,9 @@ impl Total {
         let name = last_name(&self.key.1);
         let lower = name.to_ascii_lowercase();
         let is_id = lower == "id" || lower.ends_with("_id") || name.ends_with("Id");
-        !is_id && !ignored.contains(name) && !NAMES_OF_SEQUENCES.iter().any(|it| lower.contains(it))
+        !is_id
+            && !is_within(&self.key.1, ignored)
+            && !NAMES_OF_SEQUENCES.iter().any(|it| lower.contains(it))
     }
 }
 

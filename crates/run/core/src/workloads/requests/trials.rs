@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use quorate_engine::WorldTime;
 
-use super::document::{Fields, last_name, parse, parse_sent, scalars, text_of};
+use super::document::{Fields, child, is_within, last_name, parse, parse_sent, scalars, text_of};
 use super::footprint::{Counts, Footprints, Sign, Trace, is_status};
 use super::http::Answer;
 use super::ledger::{Attempt, Item, Outcome, State};
@@ -31,6 +31,8 @@ pub(super) struct Lessons {
     pub(super) closed_places: BTreeMap<Place, BTreeSet<String>>,
     /// What all answers to the trials of a request have in common.
     confirmations: BTreeMap<(usize, State), BTreeSet<String>>,
+    /// The fields of those answers that may differ all the same.
+    ignored: BTreeSet<String>,
     first_pages: Vec<Page>,
     last_pages: Vec<Page>,
 }
@@ -46,19 +48,24 @@ impl Lessons {
             let sent = changes.chain([request]).flat_map(sent_values).collect();
             Footprints { sent, ..Footprints::default() }
         });
-        Lessons { footprints: footprints.collect(), ..Lessons::default() }
+        Lessons {
+            footprints: footprints.collect(),
+            ignored: requests.ignore.clone(),
+            ..Lessons::default()
+        }
     }
 
     /// Takes the answer to a trial, which has brought an item of a write to a state.
     pub(super) fn note_answer(&mut self, request: (usize, State), answer: &Answer) {
-        let own = traits_of(answer);
+        let own = traits_of(answer, &self.ignored);
         let common = self.confirmations.entry(request).or_insert_with(|| own.clone());
         common.retain(|it| own.contains(it));
     }
 
     /// The status alone is not enough: a form redirects to its login, and GraphQL fails with 200.
     pub(super) fn confirms(&self, request: (usize, State), answer: &Answer) -> bool {
-        let is_like = |common: &BTreeSet<String>| common.is_subset(&traits_of(answer));
+        let is_like =
+            |common: &BTreeSet<String>| common.is_subset(&traits_of(answer, &self.ignored));
         answer.status < 400 && self.confirmations.get(&request).is_some_and(is_like)
     }
 
@@ -198,14 +205,14 @@ fn sent_values(request: &Request) -> Vec<(String, String)> {
 }
 
 /// The status of an answer, where it leads, and its outer fields with their flags.
-fn traits_of(answer: &Answer) -> BTreeSet<String> {
+fn traits_of(answer: &Answer, ignored: &BTreeSet<String>) -> BTreeSet<String> {
     let mut traits = BTreeSet::from([answer.status.to_string()]);
     let location = answer.header("location").unwrap_or_default();
     traits.insert(format!("to {}", location.split(['?', '#']).next().unwrap_or_default()));
     traits
         .insert(format!("to a login: {}", location.contains("login") || location.contains("sign")));
     for (path, value) in scalars(&parse(&answer.body)) {
-        let Some(text) = text_of(value) else { continue };
+        let Some(text) = text_of(value).filter(|_| !is_within(&path, ignored)) else { continue };
         traits.extend((is_status(&text) && !path.contains('.')).then(|| format!("{path}={text}")));
         traits.insert(format!("{path}="));
     }
@@ -271,8 +278,8 @@ fn agreed(observed: &BTreeMap<State, Vec<Counts>>, requests: &Requests) -> BTree
     let mut traces = BTreeSet::from_iter(observed.values().flatten().flat_map(Counts::keys));
     traces.retain(|trace| {
         let counts = BTreeSet::from_iter(observed.keys().map(|state| count(state, trace)));
-        let name = last_name(trace.sign.field().unwrap_or(trace.place.path()));
-        counts.len() > 1 && !counts.contains(&None) && !requests.ignore.contains(name)
+        let path = child(trace.place.path(), trace.sign.field().unwrap_or_default());
+        counts.len() > 1 && !counts.contains(&None) && !is_within(&path, &requests.ignore)
     });
     let is_number = |trace: &Trace| matches!(trace.sign, Sign::Number(..));
     let is_changed =

@@ -9,7 +9,7 @@ use crate::workloads::requests::Request;
 use crate::workloads::requests::document::{Fields, parse_sent};
 use crate::workloads::requests::http::{Answer, Call, excerpt};
 use crate::workloads::requests::ledger::{Attempt, Item, Outcome, State};
-use crate::workloads::requests::placeholders::{self, ID, OFFSET, PAGE};
+use crate::workloads::requests::placeholders::{self, BRACE, ID, OFFSET, PAGE};
 use crate::workloads::requests::session::TOKEN;
 use crate::workloads::requests::snapshot::length_of;
 
@@ -126,7 +126,8 @@ impl Script {
             (ID, _) => "name the field of the write's answer that has the id, or use {unique}",
             _ => "write {id}, {unique}, or a field in the answer to the write or to `login`",
         };
-        self.mistake(errand, &format!("has no value for {{{name}}}"), remedy)
+        let remedy = format!("{remedy}; if it is plain text, write {{{BRACE}}} for its `{{`");
+        self.mistake(errand, &format!("has no value for {{{name}}}"), &remedy)
     }
 
     pub(super) fn mistake(&self, errand: &Errand, what: &str, remedy: &str) -> Stop {
@@ -179,7 +180,7 @@ impl Script {
             self.lanes[lane].login.get_or_insert_default().take_values(&sent.call.url, answer);
         }
         // A registration works only once. If the login itself is refused, the next request shows that.
-        answer.status < 400 || self.stage != Stage::Trials && !is_passing(answer)
+        answer.status < 400 || self.stage != Stage::Trials && !is_transient(answer)
     }
 
     /// Returns whether the answer confirms it.
@@ -230,8 +231,12 @@ impl Script {
         result: &Result<Answer, NoAnswer>,
         now: WorldTime,
     ) -> Result<(), Stop> {
-        let is_refused = matches!(result, Ok(answer) if !is_passing(answer));
+        let is_refused = matches!(result, Ok(answer) if !is_transient(answer));
         let outcome = match result {
+            Ok(answer) if answer.status < 400 && matches!(errand, Errand::Write(_)) => format!(
+                "gets {}, unlike its trials\n  If a field may differ, name it in `ignore`.",
+                answer.summary()
+            ),
             Ok(answer) => format!("gets {}", answer.summary()),
             Err(failure) => format!("fails: {}", failure.reason),
         };
@@ -294,6 +299,6 @@ impl Script {
 }
 
 /// Whether the server may take the same request later.
-pub(super) fn is_passing(answer: &Answer) -> bool {
+pub(super) fn is_transient(answer: &Answer) -> bool {
     answer.status >= 500 || [408, 429].contains(&answer.status)
 }

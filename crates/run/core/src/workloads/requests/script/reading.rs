@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::calls::{Sent, is_passing};
+use super::calls::{Sent, is_transient};
 use super::{Errand, Scope, Script, Stage, Step};
 use crate::workloads::requests::Request;
 use crate::workloads::requests::document::{entries, parse, parse_list};
@@ -119,7 +119,7 @@ impl Script {
     fn says_absent(&mut self, read: usize, item: usize, answer: &Answer) -> bool {
         let may_be_absent = self.items[item].allowed_states() != [State::Written];
         let is_absent =
-            may_be_absent || !is_passing(answer) && ![401, 403].contains(&answer.status);
+            may_be_absent || !is_transient(answer) && ![401, 403].contains(&answer.status);
         if self.stage == Stage::Trials && is_absent {
             self.statuses_of_absence.insert((read, answer.status));
         }

@@ -19,7 +19,7 @@ jobs:
         with:
           archive: ${{ vars.QUORATE_ARCHIVE }}
           sha256: ${{ vars.QUORATE_SHA256 }}
-          # All tests with fresh seeds at night; the changed ones with fixed seeds for a pull request.
+          # Fresh seeds at night; fixed seeds for a pull request, if it changes a test.
           only-changed: true
           arguments: >-
             test ${{ github.event_name == 'schedule' && '--for 45m' || '--from 1 --seeds 200' }}

@@ -110,6 +110,36 @@ fn a_change_has_the_tests_whose_code_or_helpers_differ_from_the_merge_base() {
 }
 
 #[test]
+fn a_change_is_seen_after_a_label_and_through_the_other_files_of_a_package() {
+    let tests = "package shop\nimport \"testing\"\nfunc TestLabel(t *testing.T) {\nouter:\n\
+        \tfor {\n\t\tbreak outer\n\t}\n\tt.Log(1)\n}\nfunc TestSame(t *testing.T) {}\n";
+    let files = [
+        GO_MODULE,
+        ("label_test.go", tests),
+        ("a_test.go", "package shop\nimport \"testing\"\nfunc TestFar(t *testing.T) { fill() }"),
+        ("b_test.go", "package shop\nfunc fill() { _ = cart{} }"),
+        ("c_test.go", "package shop\ntype (\n\tcart struct {\n\t\tsize int\n\t}\n)"),
+    ];
+    let folder = require!(project(&["go", "git"], &files));
+    begin_change(&folder);
+    edit(&folder, "label_test.go", "Log(1)", "Log(2)");
+    edit(&folder, "c_test.go", "size int", "size uint");
+    assert_eq!(chosen(&folder, "--changed base -- go test"), json!(["TestFar", "TestLabel"]));
+}
+
+#[test]
+fn a_changed_test_in_another_language_runs_the_whole_command() {
+    let files = [("cart_test.sh", "exit 0"), ("notes.txt", "old")];
+    let folder = require!(project(&["git"], &files));
+    begin_change(&folder);
+    let args = "--from 1 --seeds 1 --no-shrink --changed base -- sh cart_test.sh";
+    folder.write("notes.txt", "new");
+    assert_eq!(summary(&folder, args, 0)["verdict"], "nothing-to-test");
+    folder.write("cart_test.sh", "echo broken; exit 1");
+    assert_eq!(summary(&folder, args, 1)["verdict"], "failed");
+}
+
+#[test]
 fn a_baseline_excuses_an_old_flake_but_no_test_that_never_passes() {
     let folder = require!(project(&["go", "git"], &[GO_MODULE, ("shop_test.go", GO_TESTS)]));
     begin_change(&folder);
@@ -248,6 +278,31 @@ fn pytest_has_its_changed_and_its_failed_tests_chosen() {
     let run = folder.run("test --from 1 --failed red.xml -- pytest").expect_code(1);
     assert!(run.stdout.contains("test-order: fails after test_cart.py::test_add"), "{run}");
     assert!(run.stderr.contains("  the cause test-order is confirmed\n"), "{run}");
+}
+
+#[test]
+#[ignore = "needs pytest; .ci/test-runners runs it"]
+fn pytest_has_the_users_of_changed_fixtures_and_tables_chosen() {
+    let fixtures = "import pytest
+@pytest.fixture(name='shop')
+def make_shop(): return 1
+@pytest.fixture
+def test_client(): return 1";
+    let users = "def test_shop(shop): pass\ndef test_get(test_client): pass\ndef test_same(): pass\n\
+        test_made = lambda: print(1)\n";
+    let table = "SIZES = []\nSIZES.append(1)\ndef test_sizes(): assert SIZES";
+    let files = [("conftest.py", fixtures), ("test_a.py", users), ("test_b.py", table)];
+    let folder = require!(project(&["pytest", "git"], &files));
+    begin_change(&folder);
+    folder.write("conftest.py", &fixtures.replace('1', "2"));
+    let header = "'A docstring.'\nfrom os import (\n    path,\n)\n";
+    folder.write("test_a.py", &format!("{header}{}", users.replace('1', "2")));
+    edit(&folder, "test_b.py", "(1)", "(2)");
+    let tests = ["a.py::test_get", "a.py::test_made", "a.py::test_shop", "b.py::test_sizes"];
+    assert_eq!(
+        chosen(&folder, "--changed base -- pytest"),
+        json!(tests.map(|it| format!("test_{it}")))
+    );
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Asks git for the source files that differ between the working tree and a merge base.
 
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
@@ -14,7 +15,14 @@ use super::source_lines::Language;
 /// Projects forget to ignore these, and they have thousands of tests.
 const FOLDERS_OF_LIBRARIES: [&str; 2] = ["node_modules", "site-packages"];
 
-pub(super) struct ChangedFile {
+pub(super) struct Changes {
+    /// The changed ones, and then those that may use their helpers.
+    pub(super) files: Vec<SourceFile>,
+    /// Whether a file in another language has changed that may have tests.
+    pub(super) has_other_tests: bool,
+}
+
+pub(super) struct SourceFile {
     pub(super) path: PathBuf,
     pub(super) language: Language,
     /// It is empty for a new file.
@@ -23,7 +31,7 @@ pub(super) struct ChangedFile {
 }
 
 /// What a pull request into `base` would have, with all that is not committed yet.
-pub(super) fn since(base: &str) -> Result<Vec<ChangedFile>, Error> {
+pub(super) fn since(base: &str) -> Result<Changes, Error> {
     let root = git(Path::new("."), &["rev-parse", "--show-toplevel"]).map_err(|reason| {
         let what = format!("--changed cannot use git here: {reason}");
         Error::with_remedy(what, "install git, and give the command in a checkout")
@@ -53,7 +61,7 @@ fn merge_base(root: &Path, base: &str) -> Result<String, Error> {
     })
 }
 
-fn changed_files(root: &Path, ancestor: &str) -> Result<Vec<ChangedFile>, String> {
+fn changed_files(root: &Path, ancestor: &str) -> Result<Changes, String> {
     let listed = git(root, &["diff", "--name-status", "-z", "--find-renames", ancestor, "--"])?;
     let untracked = git(root, &["ls-files", "-z", "--others", "--exclude-standard"])?;
     let mut paths = Vec::new();
@@ -67,20 +75,70 @@ fn changed_files(root: &Path, ancestor: &str) -> Result<Vec<ChangedFile>, String
     }
     paths.extend(fields_of(&untracked).map(|path| (None, path)));
     let mut files = Vec::new();
+    let mut has_other_tests = false;
     for (old_path, path) in paths {
-        let is_of_library =
-            Path::new(path).iter().any(|part| FOLDERS_OF_LIBRARIES.iter().any(|it| part == *it));
-        let path = root.join(path);
-        let Some(language) = Language::of(&path).filter(|_| !is_of_library && path.is_file())
-        else {
+        let Some(file) = own_file(root, path) else { continue };
+        let Some(language) = Language::of(&file) else {
+            has_other_tests |= is_named_for_tests(Path::new(path));
             continue;
         };
-        let bytes = fs::read(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         let old_bytes = old_path.map(|it| old_contents(root, ancestor, it)).transpose()?;
         let old_text = text_of(&old_bytes.unwrap_or_default());
-        files.push(ChangedFile { path, language, old_text, text: text_of(&bytes) });
+        files.push(SourceFile { text: read(&file)?, path: file, language, old_text });
+    }
+    files.extend(users_of_helpers(root, &files)?);
+    Ok(Changes { files, has_other_tests })
+}
+
+/// The unchanged files of tests that may use a helper of the `changed` ones.
+fn users_of_helpers(root: &Path, changed: &[SourceFile]) -> Result<Vec<SourceFile>, String> {
+    let tracked = git(root, &["ls-files", "-z"])?;
+    let known = BTreeSet::from_iter(changed.iter().map(|it| &it.path));
+    let mut files = Vec::new();
+    for name in fields_of(&tracked).filter(|it| is_named_for_tests(Path::new(it))) {
+        let path = root.join(name);
+        if let Some(language) = Language::of(&path)
+            && !known.contains(&path)
+            && changed.iter().any(|it| it.shares_helpers_with(&path))
+            && own_file(root, name).is_some()
+        {
+            let text = read(&path)?;
+            files.push(SourceFile { path, language, old_text: text.clone(), text });
+        }
     }
     Ok(files)
+}
+
+impl SourceFile {
+    /// Whether another file can name its helpers without an import.
+    pub(super) fn shares_helpers_with(&self, other: &Path) -> bool {
+        let is_in_reach = match self.language {
+            Language::Go => other.parent() == self.path.parent(),
+            Language::Python if self.path.ends_with("conftest.py") => {
+                self.path.parent().is_some_and(|folder| other.starts_with(folder))
+            }
+            _ => false,
+        };
+        is_in_reach && other != self.path && Language::of(other) == Some(self.language)
+    }
+}
+
+/// By its own name, or by that of one of the two folders above it.
+pub(super) fn is_named_for_tests(file: &Path) -> bool {
+    let mut names = file.iter().rev().take(3).map(|it| it.to_string_lossy().to_lowercase());
+    names.next().is_some_and(|name| name.contains("test") || name.contains("spec"))
+        || names.any(|folder| ["test", "tests", "__tests__", "spec"].contains(&folder.as_str()))
+}
+
+/// `None` if the file is gone, or belongs to a library.
+fn own_file(root: &Path, name: &OsStr) -> Option<PathBuf> {
+    let is_of_library =
+        Path::new(name).iter().any(|part| FOLDERS_OF_LIBRARIES.iter().any(|it| part == *it));
+    Some(root.join(name)).filter(|path| !is_of_library && path.is_file())
+}
+
+fn read(file: &Path) -> Result<String, String> {
+    fs::read(file).map(|it| text_of(&it)).map_err(|error| format!("{}: {error}", file.display()))
 }
 
 fn old_contents(root: &Path, commit: &str, path: &OsStr) -> Result<Vec<u8>, String> {

@@ -42,6 +42,8 @@ pub struct Request {
 enum Wanted {
     Touched(Touched),
     Failed(ReportedCase),
+    /// Those of a changed file in a language that has no outline. Only a whole program can run them.
+    Unknown,
 }
 
 /// What is left of a command's programs.
@@ -77,8 +79,10 @@ impl Request {
     /// If git cannot tell, or if the baseline cannot be read.
     pub fn changed(base: &str, baseline: &[PathBuf]) -> Result<Request, Error> {
         let baseline = junit_files::failures(&junit_files::read(baseline)?);
-        let touched = changes::since(base)?.into_iter().flat_map(|file| Touched::all_in(&file));
-        Ok(Request { wanted: touched.map(Wanted::Touched).collect(), report: Vec::new(), baseline })
+        let changes = changes::since(base)?;
+        let touched = touched::all_in(&changes.files).into_iter().map(Wanted::Touched);
+        let wanted = touched.chain(changes.has_other_tests.then_some(Wanted::Unknown)).collect();
+        Ok(Request { wanted, report: Vec::new(), baseline })
     }
 
     /// The tests that have failed in these JUnit files, or in those of these folders.
@@ -114,9 +118,9 @@ impl Request {
     ) -> Selection {
         let mut listings = Vec::new();
         for target in &targets {
-            let wanted = self.wanted.iter().filter(|it| it.may_be_in(target));
-            let classes = BTreeSet::from_iter(wanted.map(Wanted::java_class));
-            listings.push(match classes.is_empty() {
+            let wanted = Vec::from_iter(self.wanted.iter().filter(|it| it.may_be_in(target)));
+            let classes = BTreeSet::from_iter(wanted.iter().filter_map(|it| it.java_class()));
+            listings.push(match wanted.is_empty() {
                 true => Some(Listing::default()),
                 false => Listing::of(target, &Vec::from_iter(classes), cluster_of),
             });
@@ -125,7 +129,7 @@ impl Request {
         let mut missing = Vec::new();
         for wanted in &self.wanted {
             let found = wanted.best_matches(&targets, &listings);
-            missing.extend((found.is_empty() && wanted.is_test()).then_some(wanted));
+            missing.extend(found.is_empty().then_some(wanted));
             for (program, test) in found {
                 chosen[program].insert(test);
             }
@@ -143,7 +147,7 @@ impl Request {
             }
         }
         missing.retain(|wanted| !unlisted.iter().any(|target| wanted.may_be_in(target)));
-        selection.missing = missing.iter().map(|it| it.name()).collect();
+        selection.missing = missing.iter().filter_map(|it| it.test_name()).collect();
         selection.whole_programs = unlisted.into_iter().map(|it| it.name).collect();
         targets.retain(|it| !it.is_only_neighbour || self.tries_others());
         selection.targets = targets;
@@ -185,26 +189,21 @@ impl Request {
 }
 
 impl Wanted {
-    fn name(&self) -> String {
+    /// `None` for a changed class, block or file, which need not have any test.
+    fn test_name(&self) -> Option<String> {
         match self {
-            Wanted::Touched(touched) => touched.name(),
-            Wanted::Failed(case) => case.full_name(),
-        }
-    }
-
-    /// A changed class or block need not have any test.
-    fn is_test(&self) -> bool {
-        match self {
-            Wanted::Touched(touched) => touched.is_test,
-            Wanted::Failed(_) => true,
+            Wanted::Touched(touched) => touched.is_test.then(|| touched.name()),
+            Wanted::Failed(case) => Some(case.full_name()),
+            Wanted::Unknown => None,
         }
     }
 
     /// What JUnit would call its class.
-    fn java_class(&self) -> String {
+    fn java_class(&self) -> Option<String> {
         match self {
-            Wanted::Touched(touched) => touched.java_class(),
-            Wanted::Failed(case) => case.classname.clone(),
+            Wanted::Touched(touched) => Some(touched.java_class()),
+            Wanted::Failed(case) => Some(case.classname.clone()),
+            Wanted::Unknown => None,
         }
     }
 
@@ -212,6 +211,7 @@ impl Wanted {
         match self {
             Wanted::Touched(touched) => touched.may_be_in(target),
             Wanted::Failed(case) => reported::may_be_in(case, target),
+            Wanted::Unknown => target.harness.is_none() && target.package.is_none(),
         }
     }
 
@@ -229,6 +229,7 @@ impl Wanted {
             let matches = match self {
                 Wanted::Touched(touched) => touched.matches(target, listing),
                 Wanted::Failed(case) => reported::matches(case, target, listing),
+                Wanted::Unknown => Matches::new(),
             };
             all.extend(matches.into_iter().map(|(test, likeness)| ((program, test), likeness)));
         }

@@ -14,7 +14,10 @@ use super::source_lines::{Language, Line, lines_of};
 /// It stands for the computed part of a title.
 pub(super) const ANY_TEXT: char = '…';
 /// The table of `it.each` lies between the call and its title.
-const MAX_LINES_TO_TITLE: usize = 200;
+const MAX_LINES_OF_STATEMENT: usize = 200;
+/// A new test brings its imports along, and changes no other by that. So they are a helper that no code
+/// can name.
+const IMPORTS: &str = "the imports";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -52,11 +55,12 @@ const PATTERNS: [(Language, Kind, &str); 24] = {
     use Language::{Go, Java, JavaScript, Python, Rust};
     [
         (Go, Setup, r"func (TestMain|init)\("),
-        (Go, Test, r"func ((?:Test|Example|Fuzz)[^\s(]*)\("),
+        (Go, Test, r"func ((?:Test|Example|Fuzz)(?:[^\sa-z(][^\s(]*)?)\("),
         // A method is part of its type, by which a test names a suite of testify.
         (Go, Helper, r"func \((?:\w+ )?\*?(\w+)"),
         (Go, Helper, r"(?:func|var|const|type) (\w+)"),
-        (Go, Helper, r"(\w+)\b[^(]*="),
+        // One of several within `var (`, `const (` or `type (`.
+        (Go, Helper, r"(\w+)(?:$|,| +[^ (])"),
         (Rust, Group, r"(?:#\[.*?\] *)*(?:pub\S* )?mod (\w+)"),
         (Rust, Helper, r"(?:#\[.*?\] *)*(?:(?:pub\S*|const|async|unsafe) )*fn (?:r#)?(\w+)"),
         (Rust, Helper, r"(?:pub\S* )?(?:const|static(?: mut| ref)?|struct|enum|type|trait|macro_rules!) (\w+)"),
@@ -75,7 +79,7 @@ const PATTERNS: [(Language, Kind, &str); 24] = {
         (JavaScript, Setup, r"((?:before|after)(?:Each|All)?|setup|teardown|suiteSetup|suiteTeardown) *\("),
         (JavaScript, Setup, r"((?:jest|vi)\.mock)\("),
         (JavaScript, Helper, r"(?:export )?(?:async )?function\*? (\w+)"),
-        (JavaScript, Helper, r"(?:export )?(?:const|let|var|class) (\w+)"),
+        (JavaScript, Helper, r"(?:export )?(?:const|let|var|class|type|interface|enum) (\w+)"),
     ]
 };
 
@@ -88,8 +92,14 @@ static SETUP_ATTRIBUTE: LazyLock<Regex> =
     LazyLock::new(|| regex(r"autouse *= *True|@(?:Before|After|Rule|ClassRule|RegisterExtension)"));
 /// The first argument of a macro of Rust is often the name of the test that it defines.
 static MACRO_CALL: LazyLock<Regex> = LazyLock::new(|| regex(r"^\w+! *\( *([a-z_]\w*) *[,):]"));
-static IMPORT: LazyLock<Regex> =
-    LazyLock::new(|| regex(r"^(?:pub )?(?:use|import|from) |\brequire\("));
+static IMPORT: LazyLock<Regex> = LazyLock::new(|| {
+    regex(
+        r"^(?:(?:pub\S* )?(?:use|import|from|package) [^=]|(?:const|let|var) \{[^=]*= *require\()",
+    )
+});
+static FIXTURE: LazyLock<Regex> = LazyLock::new(|| regex(r"(?m)^@(?:\w+\.)*fixture\b"));
+static NAME_OF_FIXTURE: LazyLock<Regex> =
+    LazyLock::new(|| regex(r#"\bfixture\([^@]*?\bname *= *["'](\w+)["'][^@]*\bdef "#));
 static TITLE: LazyLock<Regex> = LazyLock::new(|| {
     regex(r#"^\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|`((?:[^`\\]|\\.)*)`)(\s*\+)?"#)
 });
@@ -130,8 +140,8 @@ impl Outline {
                     open.push(Open { indentation: line.indentation, names, is_group });
                 }
                 None if line.code.starts_with('@') || line.code.starts_with("#[") => continue,
-                // A new test brings its imports and brackets along, and changes no other by that.
-                None if names.is_empty() || IMPORT.is_match(&line.code) => {}
+                None if names.is_empty() && !is_run_on_loading(line, language) => {}
+                // A new test brings its brackets along, and changes no other by that.
                 None if !line.code.contains(char::is_alphanumeric) => {}
                 None => outline.append(names, Kind::Group, &header),
             }
@@ -147,15 +157,17 @@ impl Outline {
         definition.code.push('\n');
     }
 
-    /// The definitions that are new or differ, those that name such a helper, and all within such a
-    /// group. `is_test_code` tells the helpers of tests from the product.
+    /// The definitions that are new or differ, those that name such a helper or one of `changed_elsewhere`,
+    /// and all within such a group. `is_test_code` tells the helpers of tests from the product.
     pub(super) fn changes_since(
         &self,
         old: &Outline,
+        changed_elsewhere: &BTreeSet<String>,
         is_test_code: impl Fn(&Names) -> bool,
     ) -> BTreeSet<&Names> {
         let differs = |(names, new): &(&Names, &Definition)| {
             old.0.get(*names).is_none_or(|it| it.code != new.code)
+                || new.words().any(|word| changed_elsewhere.contains(word))
         };
         let mut changed =
             BTreeSet::from_iter(self.0.iter().filter(differs).map(|(names, _)| names));
@@ -186,10 +198,25 @@ impl Outline {
                 own.is_some_and(|it| it == word)
                     || may_use_class && class.is_some_and(|it| it == word)
             };
-            definition.code.split(|it: char| !it.is_alphanumeric() && it != '_').any(is_used)
+            definition.words().any(is_used)
         });
         users.map(|(names, _)| names)
     }
+}
+
+impl Definition {
+    /// Those by which it may name a helper.
+    fn words(&self) -> impl Iterator<Item = &str> {
+        let words = self.code.split(|it: char| !it.is_alphanumeric() && it != '_');
+        words.filter(|word| !["", "_"].contains(word))
+    }
+}
+
+/// A script may fill a table or loop over cases outside all definitions, and any of its tests may depend
+/// on that. A docstring does nothing.
+fn is_run_on_loading(line: &Line, language: Language) -> bool {
+    let is_text = line.is_in_string || line.code.starts_with(['"', '\'']);
+    [Language::Python, Language::JavaScript].contains(&language) && !is_text
 }
 
 /// Whether a line belongs to what has begun at this indentation.
@@ -203,7 +230,9 @@ fn continues(line: &Line, indentation: usize) -> bool {
 /// The definition that the first of these lines begins. `header` is that line with its attributes.
 fn definition_in(lines: &[Line], header: &str, language: Language) -> Option<(Kind, String)> {
     let code = &lines[0].code;
-    if let Some(call) = MACRO_CALL.captures(code).filter(|_| language == Language::Rust) {
+    if IMPORT.is_match(&statement_in(lines)) {
+        return Some((Kind::Helper, IMPORTS.to_owned()));
+    } else if let Some(call) = MACRO_CALL.captures(code).filter(|_| language == Language::Rust) {
         return Some((Kind::Test, call[1].to_owned()));
     }
     let mut patterns = PATTERNS.iter().zip(COMPILED.iter()).filter(|(it, _)| it.0 == language);
@@ -211,16 +240,27 @@ fn definition_in(lines: &[Line], header: &str, language: Language) -> Option<(Ki
     Some(match kind {
         Kind::Group | Kind::Test if language == Language::JavaScript => (kind, title_in(lines)),
         Kind::Helper if TEST_ATTRIBUTE.is_match(header) => (Kind::Test, found[1].to_owned()),
-        Kind::Helper if SETUP_ATTRIBUTE.is_match(header) => (Kind::Setup, String::new()),
+        Kind::Helper | Kind::Test if SETUP_ATTRIBUTE.is_match(header) => {
+            (Kind::Setup, String::new())
+        }
+        // The name of a fixture may begin with `test` too.
+        Kind::Helper | Kind::Test if FIXTURE.is_match(header) => {
+            (Kind::Helper, NAME_OF_FIXTURE.captures(header).unwrap_or(found)[1].to_owned())
+        }
         _ => (kind, found[1].to_owned()),
     })
 }
 
+/// The first of these lines, with those that continue it.
+fn statement_in(lines: &[Line]) -> String {
+    let own = lines[1..].iter().take_while(|line| continues(line, lines[0].indentation));
+    let own = lines[..1].iter().chain(own).take(MAX_LINES_OF_STATEMENT);
+    Vec::from_iter(own.map(|line| line.code.as_str())).join("\n")
+}
+
 /// The title of the `describe` or the `it` with which these lines begin.
 fn title_in(lines: &[Line]) -> String {
-    let own = lines[1..].iter().take_while(|line| continues(line, lines[0].indentation));
-    let own = lines[..1].iter().chain(own).take(MAX_LINES_TO_TITLE);
-    let text = Vec::from_iter(own.map(|line| line.code.as_str())).join("\n");
+    let text = statement_in(lines);
     let (call, arguments) = text.split_once(['(', '`']).unwrap_or_default();
     let has_table = [".each", ".for", "If"].iter().any(|it| call.contains(it));
     let found = match has_table {

@@ -31,7 +31,7 @@ struct Open {
 }
 
 impl Language {
-    /// `None` for a file that can have no test.
+    /// `None` for a file in which no test can be told from another.
     pub(super) fn of(file: &Path) -> Option<Language> {
         match file.extension()?.to_str()? {
             "go" => file.to_string_lossy().ends_with("_test.go").then_some(Language::Go),
@@ -54,7 +54,9 @@ pub(super) fn lines_of(text: &str, language: Language) -> Vec<Line> {
         let is_in_string = open.as_ref().is_some_and(|it| !it.is_comment);
         let code = without_comments(line, &mut open, language).trim().to_owned();
         if !code.is_empty() {
-            let indentation = line.len() - line.trim_start().len();
+            // gofmt moves a label to the left, where it would end its function.
+            let is_label = language == Language::Go && code.ends_with(':');
+            let indentation = line.len() - line.trim_start().len() + usize::from(is_label);
             lines.push(Line { indentation, code, is_in_string });
         }
     }

@@ -1,11 +1,12 @@
 //! Finds the tests that a changed definition stands for, among those that a program has listed.
 
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use quorate_run_core::plan::test_harness::HarnessKind;
 use regex_lite::{Regex, escape};
 
-use super::changes::ChangedFile;
+use super::changes::{SourceFile, is_named_for_tests};
 use super::listing::{Listing, words_of};
 use super::outline::{ANY_TEXT, Kind, Names, Outline};
 use super::source_lines::Language;
@@ -27,35 +28,85 @@ pub(super) struct Touched {
     pub(super) is_test: bool,
 }
 
-impl Touched {
-    pub(super) fn all_in(file: &ChangedFile) -> Vec<Touched> {
-        let ChangedFile { path, language, old_text, text } = file;
-        let language = *language;
-        let outline = Outline::of(text, language);
-        let is_test_file = is_named_for_tests(path);
-        // Rust has the product in the same file.
-        let is_test_code = |names: &Names| {
-            let modules = names.split_last().map_or(&[][..], |(_, modules)| modules);
-            language != Language::Rust
-                || is_test_file
-                || modules.iter().any(|it| it.contains("test"))
+/// A file with the outlines of its two versions.
+struct Comparison<'a> {
+    file: &'a SourceFile,
+    is_test_file: bool,
+    old: Outline,
+    new: Outline,
+    /// The changed helpers of other files that it can name.
+    changed_elsewhere: BTreeSet<String>,
+}
+
+/// The definitions of these files that have changed, and may stand for tests.
+pub(super) fn all_in(files: &[SourceFile]) -> Vec<Touched> {
+    let mut all = Vec::from_iter(files.iter().map(Comparison::of));
+    // A helper may use one of a third file.
+    let mut unfollowed = BTreeSet::from_iter(0..all.len());
+    while let Some(changed) = unfollowed.pop_first() {
+        let helpers = all[changed].changed_helpers();
+        for (at, user) in all.iter_mut().enumerate() {
+            if !helpers.is_subset(&user.changed_elsewhere)
+                && files[changed].shares_helpers_with(&user.file.path)
+            {
+                user.changed_elsewhere.extend(helpers.iter().cloned());
+                unfollowed.insert(at);
+            }
+        }
+    }
+    all.iter().flat_map(Comparison::touched).collect()
+}
+
+impl<'a> Comparison<'a> {
+    fn of(file: &'a SourceFile) -> Comparison<'a> {
+        Comparison {
+            file,
+            is_test_file: is_named_for_tests(&file.path),
+            old: Outline::of(&file.old_text, file.language),
+            new: Outline::of(&file.text, file.language),
+            changed_elsewhere: BTreeSet::new(),
+        }
+    }
+
+    /// Rust has the product in the same file.
+    fn is_test_code(&self, names: &Names) -> bool {
+        let modules = names.split_last().map_or(&[][..], |(_, modules)| modules);
+        self.file.language != Language::Rust
+            || self.is_test_file
+            || modules.iter().any(|it| it.contains("test"))
+    }
+
+    fn changes(&self) -> BTreeSet<&Names> {
+        self.new.changes_since(&self.old, &self.changed_elsewhere, |it| self.is_test_code(it))
+    }
+
+    /// Those at the top of the file. Unchanged code does not use a new one.
+    fn changed_helpers(&self) -> BTreeSet<String> {
+        let is_old_helper = |names: &&Names| {
+            names.len() == 1 && self.old.0.get(*names).is_some_and(|it| it.kind == Kind::Helper)
         };
+        self.changes().into_iter().filter(is_old_helper).map(|names| names[0].clone()).collect()
+    }
+
+    fn touched(&self) -> Vec<Touched> {
+        let SourceFile { path, language, text, .. } = self.file;
         let package = text.lines().find_map(|line| line.strip_prefix("package "));
         let package = package.map(|it| format!("{}.", it.trim().trim_end_matches(';')));
         let mut touched = Vec::new();
-        for names in outline.changes_since(&Outline::of(old_text, language), is_test_code) {
-            let definition = &outline.0[names];
+        for names in self.changes() {
+            let definition = &self.new.0[names];
             let is_test = definition.kind == Kind::Test
-                && (is_test_code(names) || definition.code.starts_with('#'));
+                && (self.is_test_code(names) || definition.code.starts_with('#'));
             let may_have_tests = match language {
                 Language::Go | Language::Rust => false,
-                Language::Python if definition.code.contains(">>> ") => true,
-                _ => definition.kind == Kind::Group && is_test_file,
+                // pytest also collects values, as in `TestCart = CartMachine.TestCase`.
+                Language::Python => self.is_test_file || definition.code.contains(">>> "),
+                _ => definition.kind == Kind::Group && self.is_test_file,
             };
             if !names.is_empty() && (is_test || may_have_tests) {
                 touched.push(Touched {
                     file: path.canonicalize().unwrap_or_else(|_| path.clone()),
-                    language,
+                    language: *language,
                     package: package.clone().unwrap_or_default(),
                     names: names.clone(),
                     is_test,
@@ -64,7 +115,9 @@ impl Touched {
         }
         touched
     }
+}
 
+impl Touched {
     pub(super) fn name(&self) -> String {
         let here = std::env::current_dir().unwrap_or_default();
         let file = self.file.strip_prefix(here).unwrap_or(&self.file);
@@ -164,11 +217,4 @@ impl Touched {
             (Regex::new(&last).ok()?, Likeness::SameTitle),
         ])
     }
-}
-
-/// By its own name, or by that of one of the two folders above it.
-fn is_named_for_tests(file: &Path) -> bool {
-    let mut names = file.iter().rev().take(3).map(|it| it.to_string_lossy().to_lowercase());
-    names.next().is_some_and(|name| name.contains("test") || name.contains("spec"))
-        || names.any(|folder| ["test", "tests", "__tests__", "spec"].contains(&folder.as_str()))
 }

@@ -199,3 +199,13 @@ fn a_go_test_fails_although_its_main_function_drops_the_result() {
     folder.write("seats_test.go", source);
     assert_eq!(text(&first_failure(&folder, "--no-shrink -- go test ."), "test"), "TestSeat");
 }
+
+#[test]
+fn a_test_gets_a_warning_if_it_skips_itself_in_only_some_runs() {
+    let skip = "[ $(od -An -N1 -tu1 /dev/urandom) -lt 128 ] || printf ' # SKIP'";
+    let tests =
+        format!("echo 'ok 1 - never # SKIP'; echo 'ok 2 - a'; echo \"ok 3 - coin$({skip})\"");
+    let folder = require!(script(&tests));
+    let run = folder.run("test --from 1 --seeds 12 -- sh test.sh").expect_code(0);
+    assert!(run.stdout.contains("skipped what others have passed: coin\n"), "{run}");
+}

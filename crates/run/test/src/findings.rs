@@ -35,6 +35,9 @@ pub struct TestFindings {
     /// An adapter also skips the tests that an order leaves out.
     #[serde(default)]
     pub(crate) skipped_tests: RunCounts,
+    /// Those of them that no order has left out.
+    #[serde(default)]
+    pub self_skipped_tests: RunCounts,
     /// The tests that the output calls failed in a command that has succeeded.
     #[serde(default)]
     pub ignored_failures: RunCounts,
@@ -203,6 +206,7 @@ impl Findings for TestFindings {
         self.simple_schedules.extend(other.simple_schedules);
         self.margins.extend(other.margins);
         self.skipped_tests.merge(other.skipped_tests);
+        self.self_skipped_tests.merge(other.self_skipped_tests);
         self.ignored_failures.merge(other.ignored_failures);
         merge_sightings(&mut self.uncaught, other.uncaught);
         merge_sightings(&mut self.printed_errors, other.printed_errors);

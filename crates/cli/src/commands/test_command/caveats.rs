@@ -50,6 +50,12 @@ pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, ru
         let tests = some_of(findings.unchosen_failures.keys());
         warn(format!("tests that were not chosen have failed: {tests}"));
     }
+    let has_passed = |test: &&String| findings.passed_tests.contains_key(*test);
+    let sometimes_skipped = Vec::from_iter(findings.self_skipped_tests.keys().filter(has_passed));
+    if !sometimes_skipped.is_empty() {
+        let tests = some_of(sometimes_skipped);
+        warn(format!("some runs have skipped what others have passed: {tests}"));
+    }
     findings.anomalies.warnings(runs).into_iter().for_each(&mut warn);
     if let Some((test, runs)) = findings.ignored_failures.first_key_value() {
         let others = match findings.ignored_failures.len() - 1 {

@@ -153,6 +153,7 @@ fn a_baseline_excuses_an_old_flake_but_no_test_that_never_passes() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "a test makes its input")]
 fn a_failed_test_gets_its_polluter_although_other_tests_fail_too() {
     let folder = require!(project(&["go"], &[GO_MODULE, ("shop_test.go", GO_TESTS)]));
     let xml = report("example.com/shop", "TestCurrency/default", "flakyFailure");

@@ -18,6 +18,11 @@ pub(super) fn note(
     count_tests(results, lines, findings);
     results.passed.iter().for_each(|name| findings.passed_tests.note(name.clone()));
     results.skipped.iter().for_each(|name| findings.skipped_tests.note(name.clone()));
+    let is_wanted =
+        |name: &&String| plan.tests.order.only.as_ref().is_none_or(|it| it.contains(*name));
+    for name in results.skipped.iter().filter(is_wanted) {
+        findings.self_skipped_tests.note(name.clone());
+    }
     for message in test_output::uncaught(lines).iter().chain(&reported.uncaught) {
         findings.note_uncaught(shown(plan, message));
     }

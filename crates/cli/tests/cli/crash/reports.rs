@@ -95,6 +95,20 @@ fn a_call_that_begins_again_after_ctrl_c_is_shown_once() {
 }
 
 #[test]
+fn the_creation_of_a_file_is_blamed_only_until_it_has_synced_contents() {
+    let flags = ["--faults", "kill", "--check", "! grep -qsx begun log"];
+    for (creation, name) in [
+        ("echo header > log", "create-in-place:sh"),
+        (": > log; sync log", "create-in-place:sh"),
+        ("echo header > log; sync log", "unexplained"),
+        ("echo header > tmp; sync; mv tmp log", "unexplained"),
+    ] {
+        let script = format!("{creation}; printf begun >> log; echo ' and done' >> log");
+        assert_eq!(names(&require!(project(&script)), &flags), [name], "{creation}");
+    }
+}
+
+#[test]
 fn two_mistakes_are_two_failures() {
     let folder = require!(project("echo new > data; echo k > key"));
     let flags = ["--faults", "kill", "--check", "test -s data && test ! -e key -o -s key"];

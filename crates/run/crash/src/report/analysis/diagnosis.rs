@@ -2,7 +2,9 @@
 //! the file's state is one that it causes.
 
 use nix::errno::Errno;
-use quorate_linux::fault_points::OperationKind::{Create, Link, Remove, Rename, Truncate, Write};
+use quorate_linux::fault_points::OperationKind::{
+    Allocate, Create, Link, Remove, Rename, SyncAll, Truncate, Write,
+};
 use quorate_linux::fault_points::{FileOperation, OperationResult};
 
 use super::super::mistake::Mistake;
@@ -223,7 +225,17 @@ impl<'a> Harm<'a, '_> {
         let done = self.evidence.struck().map_or(usize::MAX, |it| it.number);
         let left = self.evidence.undisturbed.operations.iter().skip(done);
         let mut missing = left.chain(self.operations().filter(|it| it.is_lost));
-        missing.any(|it| it.kind == Write && it.path == *path).then_some(last)
+        let is_incomplete = missing.any(|it| it.kind == Write && it.path == *path);
+        (is_incomplete && !self.was_in_use(last.inode, done)).then_some(last)
+    }
+
+    /// A log or a database is never complete. Once the program has synced some contents of a file,
+    /// later writes are changes of it, and no part of its creation.
+    fn was_in_use(&self, inode: u64, before: usize) -> bool {
+        let mut earlier = self.evidence.operations.iter().take(before).filter(|it| has_run(it));
+        let fills = |it: &FileOperation| matches!(it.kind, Allocate | Truncate | Write);
+        earlier.any(|it| it.inode == inode && fills(it) && !discards(it))
+            && earlier.any(|it| it.kind == SyncAll || it.kind.is_sync() && it.inode == inode)
     }
 }
 

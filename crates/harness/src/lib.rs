@@ -56,7 +56,8 @@
 //!
 //! A test also fails if it has shown nothing: if quorate is missing or cannot run here, if no
 //! operation succeeds, or if a [`sometimes!`] is never true. What only weakens a pass is printed as a
-//! warning, past the capture of `cargo test`.
+//! warning, past the capture of `cargo test`. All of these are panics, so give `#[should_panic]` the text
+//! that you expect.
 //!
 //! # Environment variables
 //!

@@ -113,6 +113,11 @@ impl Finished {
         format!("{}{}", self.stderr, self.stdout)
     }
 
+    /// Its result without its progress, or the error that has come instead.
+    pub(crate) fn report(self) -> String {
+        if self.exit == Exit::Error { self.text() } else { self.stdout }
+    }
+
     /// The first line of `--format json`, or null.
     pub(crate) fn first_json(&self) -> Value {
         serde_json::from_str(self.stdout.lines().next().unwrap_or_default()).unwrap_or_default()

@@ -153,6 +153,11 @@ impl TestFiles {
         let inherited = INHERITED_VARIABLES.map(|name| Some((name.to_owned(), variable(name)?)));
         let mut script = "#!/bin/sh\n".to_owned();
         for (name, value) in inherited.into_iter().flatten().chain(variables.clone()) {
+            if !is_shell_name(&name) {
+                return Err(format!(
+                    "`env` cannot set {name:?}; use letters, digits and _, and begin with no digit"
+                ));
+            }
             let _ = writeln!(script, "export {}", shell_word(&format!("{name}={value}")));
         }
         self.write(path, &(script + body))?;
@@ -228,6 +233,11 @@ fn empty(folder: &Path) -> io::Result<()> {
 
 fn cannot_use(path: &Path, error: &io::Error) -> String {
     format!("cannot use {}: {error}", path.display())
+}
+
+fn is_shell_name(name: &str) -> bool {
+    name.starts_with(|it: char| !it.is_ascii_digit())
+        && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_')
 }
 
 pub(crate) fn shell_word(word: &str) -> String {

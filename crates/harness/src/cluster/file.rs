@@ -37,6 +37,17 @@ impl ClusterFile {
         }
     }
 
+    /// A setting may have added them, as it does for a server that is no closure.
+    pub(super) fn has_nodes(&self) -> bool {
+        let mut keys = self.0.keys().map(|key| Vec::from_iter(key.split('.')));
+        keys.any(|key| match key[..] {
+            ["nodes", field, ..] | ["group", _, field, ..] => {
+                ["command", "program", "image"].contains(&field)
+            }
+            _ => false,
+        })
+    }
+
     pub(super) fn to_toml(&self) -> String {
         let mut text = String::new();
         for (key, value) in &self.0 {
@@ -50,9 +61,13 @@ impl ClusterFile {
     }
 }
 
+/// Whether TOML takes it without quotes.
+pub(super) fn is_bare_key(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_' || it == '-')
+}
+
 fn key_text(name: &str) -> String {
-    let is_bare = name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_' || it == '-');
-    if is_bare { name.to_owned() } else { json!(name).to_string() }
+    if is_bare_key(name) { name.to_owned() } else { json!(name).to_string() }
 }
 
 /// TOML reads JSON's strings, numbers and booleans.

@@ -308,6 +308,9 @@ impl<Style> Cluster<'_, Style> {
     }
 
     /// Lists a [fault](crate::faults). **The first one replaces the whole default mixture.**
+    ///
+    /// A kind is listed once, so a second call for it changes the fields of the first. Only
+    /// [`Triggered`](crate::faults::Triggered) faults add up.
     pub fn fault(mut self, fault: impl Into<Fault>) -> Self {
         let Fault { kind, fields } = fault.into();
         match kind {
@@ -361,7 +364,8 @@ impl<Style> Cluster<'_, Style> {
 
     /// Sets any field of the cluster file, by its dotted key. The manual's `reference/cluster-file.md`
     /// has them all. A later call replaces what an earlier one has set, and an unknown key or a wrong
-    /// value fails the test.
+    /// value fails the test. Use the methods for [`think`](Cluster::think), [`timeout`](Cluster::timeout)
+    /// and [`recovery_timeout`](Cluster::recovery_timeout), since your closures' loops follow only those.
     ///
     /// ```
     /// # use quorate_harness::{Cluster, json};
@@ -489,7 +493,10 @@ impl<'a, Style> Cluster<'a, Style> {
         M: Model<Operation: Ord + Send, Answer: Ord + Send> + Ord,
         C: AsyncFnMut(M::Operation) -> Result<M::Answer>,
     {
-        self.replace_clients(1, move |stage| own_model::run_clients::<M, C>(stage, count, connect))
+        // They share one machine. With none, quorate refuses the file, as for other clients.
+        self.replace_clients(count.min(1), move |stage| {
+            own_model::run_clients::<M, C>(stage, count, connect)
+        })
     }
 
     fn add_workload(
@@ -526,12 +533,15 @@ impl<'a, Style> Cluster<'a, Style> {
     }
 
     fn test(mut self, number: u32) -> Result<(), String> {
-        if self.roles.is_empty() {
-            return Err("the cluster has no nodes; call `nodes` before `run`".to_owned());
+        if let Some(name) = self.groups.iter().find(|name| !file::is_bare_key(name)) {
+            return Err(format!("a group cannot be named {name:?}; use letters and digits"));
         }
         let placeholders = Machine::placeholders(&self.groups);
         for key in self.roles.keys() {
             self.file.set(key, format!("exec {SCRIPT} {key} {placeholders}"));
+        }
+        if !self.file.has_nodes() {
+            return Err("the cluster has no nodes; call `nodes` before `run`".to_owned());
         }
         // quorate would pass a lone command that exits with 0, as this test does if it never gets to
         // `run` on a simulated machine. A setup, even an empty one, makes it wait for a server.

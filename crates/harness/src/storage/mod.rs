@@ -43,6 +43,9 @@ const DEFAULT_CASES: u32 = 8;
 /// Every answer has to be the model's too. After an error of the disk the engine may return errors or
 /// panic, but what it still acknowledges has to last.
 ///
+/// Each case first runs once without faults on your real machine, in a folder below `target`. What the
+/// engine writes to any other place then stays there.
+///
 /// ```no_run
 /// # use std::path::Path;
 /// # struct Journal;

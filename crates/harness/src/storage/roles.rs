@@ -32,6 +32,11 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
     pub(super) fn run_undisturbed(&self) -> Result {
         let engine = self.open("does not open in an empty folder")?;
         let progress = apply_without_errors(engine, &M::default(), &self.operations)?;
+        let allowed = progress.allowed_states(&M::default(), &self.operations);
+        // Files in another place would pass here, and then spoil every later run.
+        if !allowed.contains(&M::default()) && is_empty(self.folder) {
+            return Err("the engine has acknowledged changes that are not in its folder".into());
+        }
         self.recover(&progress)
     }
 
@@ -94,6 +99,10 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
         (self.open)(self.folder)
             .map_err(|error| format!("the engine {otherwise}: {}", error.message).into())
     }
+}
+
+pub(super) fn is_empty(folder: &Path) -> bool {
+    fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none())
 }
 
 /// Applies the operations, and closes the engine. Returns how far it has come, and its first error.

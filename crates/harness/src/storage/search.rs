@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::case::Case;
+use super::roles::is_empty;
 use super::settings::{Settings, StorageFault};
 use super::shrink::shrink;
 use crate::model::Model;
@@ -21,6 +22,7 @@ pub(super) const UNDISTURBED_ROLE: &str = "undisturbed";
 /// The engine's folder within the package's. It exists only in the simulation, and a path below `target`
 /// would fill the lines of a report.
 const SIMULATED_FOLDER: &str = "quorate-data";
+const UNDISTURBED_HEADLINE: &str = "failure: even without a fault,";
 /// A sweep of a large engine takes many seconds, and somebody waits for the report.
 const MAX_SHRINK_TIME: Duration = Duration::from_secs(60);
 
@@ -76,14 +78,19 @@ impl<M: Model> Search<'_, M> {
             self.files.warn(&format!("{name} is not tried: {why}"));
             return Ok(());
         };
-        if let Outcome::Failed(failure) = self.try_case(&case, &self.settings.faults)? {
-            let report = self.report(&case, &failure)?;
-            let listing = case.listing::<M>();
-            return Err(format!(
-                "{report}\nThe operations:\n{listing}\nthis is the saved failure {name}"
-            ));
+        match self.try_case(&case, &self.settings.faults)? {
+            Outcome::Passed(_) => print_summary(&format!("the saved failure {name} is gone")),
+            Outcome::Undecided => {
+                self.files.warn(&format!("{name} leaves no data that a fault could take"));
+            }
+            Outcome::Failed(failure) => {
+                let report = self.report(&case, &failure)?;
+                let listing = case.listing::<M>();
+                return Err(format!(
+                    "{report}\nThe operations:\n{listing}\nthis is the saved failure {name}"
+                ));
+            }
         }
-        print_summary(&format!("the saved failure {name} is gone"));
         Ok(())
     }
 
@@ -112,7 +119,7 @@ impl<M: Model> Search<'_, M> {
         }
         if passed == 0 {
             let case = Case::generate(first_seed, self.settings.length.clone());
-            let first = self.sweep(&case, &self.settings.faults, "text")?.stdout;
+            let first = self.sweep(&case, &self.settings.faults, "text")?.report();
             return Err(format!(
                 "undecided: none of {tried} cases has shown anything\n\
                  the engine has to keep its files in the folder that `open` gets, and `contents` has to \
@@ -153,9 +160,9 @@ impl<M: Model> Search<'_, M> {
 
     fn report(&self, case: &Case, failure: &Failure) -> Result<String, String> {
         Ok(match failure {
-            Failure::Undisturbed(output) => format!("failure: even without a fault,\n{output}"),
+            Failure::Undisturbed(output) => format!("{UNDISTURBED_HEADLINE}\n{output}"),
             // This also leaves the files that the report names.
-            Failure::Fault(fault) => self.sweep(case, &[*fault], "text")?.stdout,
+            Failure::Fault(fault) => self.sweep(case, &[*fault], "text")?.report(),
         })
     }
 
@@ -184,8 +191,19 @@ impl<M: Model> Search<'_, M> {
         let words = [&self.files.role_script(), UNDISTURBED_ROLE, &data, &case.to_string()];
         let output = plain_command("/bin/sh".as_ref(), self.files).args(words).output();
         let output = output.map_err(|error| format!("cannot start the test again: {error}"))?;
-        let printed = String::from_utf8_lossy(&output.stderr);
-        Ok((!output.status.success()).then(|| format!("{printed}({})\n", output.status)))
+        if output.status.success() {
+            return Ok(None);
+        }
+        let printed = format!("{}({})\n", String::from_utf8_lossy(&output.stderr), output.status);
+        // An engine with files elsewhere keeps them from case to case, so nothing could be shrunk.
+        if is_empty(&self.files.root.join(&data)) {
+            return Err(format!(
+                "{UNDISTURBED_HEADLINE}\n{printed}\nThe operations:\n{}\n\
+                 the folder that `open` gets is still empty; the engine has to keep all its files there",
+                case.listing::<M>(),
+            ));
+        }
+        Ok(Some(printed))
     }
 
     fn sweep(

@@ -202,6 +202,10 @@ mod samples {
             "thread" => {
                 thread::scope(|scope| drop(scope.spawn(|| Cluster::new().nodes(1, serve).run())))
             }
+            "no_nodes" => short(Cluster::new()).workload(1, |_| Ok(())).run(),
+            "no_clients" => cluster.clients_of::<Cell, _>(0, |_| |_| Ok(None)).run(),
+            "group" => cluster.group("my cache", 1, serve).run(),
+            "variable" => cluster.env("log.level", "info").run(),
             "setting" => cluster.setting("nodes.procesors", 2).run(),
             "unreached" => cluster.check(|_| Ok(())).must_reach("a line that is not there").run(),
             "check" => cluster.check(|_| Err("the replicas differ".into())).run(),
@@ -315,6 +319,21 @@ fn a_test_that_shows_nothing_fails_and_says_why() {
         let package = require!(Package::new());
         fs::write(package.path().join("flaw"), flaw).unwrap();
         package.test("flawed").assert_fails_with(&[reason]);
+    }
+}
+
+#[test]
+fn a_cluster_that_is_built_wrongly_is_refused_before_any_run() {
+    for (flaw, reason) in [
+        ("no_nodes", "call `nodes` before `run`"),
+        ("no_clients", "there cannot be 0 clients"),
+        ("group", r#"a group cannot be named "my cache""#),
+        ("variable", r#"`env` cannot set "log.level""#),
+    ] {
+        let package = require!(Package::new());
+        fs::write(package.path().join("flaw"), flaw).unwrap();
+        package.test("flawed").assert_fails_with(&[reason]);
+        assert_eq!(package.saved_failures(), 0);
     }
 }
 

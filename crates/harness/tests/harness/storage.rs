@@ -122,6 +122,12 @@ mod samples {
         short(Log::<true>::open).faults([StorageFault::PowerLoss]).interrupt_recovery().run();
     }
 
+    #[test]
+    #[ignore = "a sample"]
+    fn misplaced_log() {
+        short(|_| Log::<false>::open(Path::new("."))).run();
+    }
+
     /// It has no state, and so nothing to lose.
     #[derive(Clone, Debug, Default, PartialEq)]
     struct Nothing;
@@ -207,4 +213,22 @@ fn an_engine_may_lose_what_it_has_not_flushed() {
 fn a_test_whose_check_cannot_fail_does_not_pass() {
     let blind = require!(Package::new()).test("blind_check");
     blind.assert_fails_with(&["none of 4 cases has shown anything"]);
+}
+
+#[test]
+fn a_saved_case_that_shows_nothing_does_not_count_as_fixed() {
+    let package = require!(Package::new());
+    let folder = package.path().join("quorate-regressions/sample/storage-samples-blind_check");
+    fs::create_dir_all(&folder).unwrap();
+    fs::write(folder.join("old.txt"), "1\n   1. ()\n").unwrap();
+    package.test("blind_check").assert_has(&["old.txt leaves no data that a fault could take"]);
+}
+
+#[test]
+fn an_engine_that_ignores_its_folder_is_told_so_each_time() {
+    let package = require!(Package::new());
+    for _ in 0..2 {
+        package.test("misplaced_log").assert_fails_with(&["that `open` gets is still empty"]);
+    }
+    assert_eq!(package.saved_failures(), 0);
 }

@@ -222,7 +222,12 @@ impl DisturbedRun {
             }
             (None, None) => {
                 let repeats = Repeats::of(&self.crash, cx, fault, &found, &baseline);
-                Check::by_default(reference, fault, log.iter(), repeats.map(Arc::new))
+                Check::by_default(
+                    reference,
+                    fault,
+                    log.iter(),
+                    repeats.map(|it| it.into_finder(DisturbedRun::files_left)),
+                )
             }
         };
         let first_operation = log.len();

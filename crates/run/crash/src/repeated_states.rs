@@ -15,13 +15,15 @@ use quorate_run_core::plan::{FaultTrigger, Plan};
 use quorate_run_core::simulation::Context;
 
 use super::baseline::Baseline;
-use super::check::{Observation, is_error};
+use super::check::{Observation, RepeatFinder, is_error};
 use super::crash_plan::CrashPlan;
 use super::grid::PlainFault;
-use super::lifecycle::DisturbedRun;
+
+/// Makes a run with a fault, and returns what that has left.
+type Disturb = fn(&CrashPlan, &Plan) -> Option<ChangedFiles>;
 
 /// The faults of a sweep that may have left the same files as that of one run.
-pub(crate) struct Repeats {
+pub(super) struct Repeats {
     crash: CrashPlan,
     plan: Plan,
     baseline: Arc<Baseline>,
@@ -63,23 +65,28 @@ impl Repeats {
         })
     }
 
-    pub(crate) fn find(&self, found: &Observation) -> Option<PlainFault> {
+    pub(super) fn into_finder(self, disturb: Disturb) -> RepeatFinder {
+        Arc::new(move |found| self.find(found, disturb))
+    }
+
+    fn find(&self, found: &Observation, disturb: Disturb) -> Option<PlainFault> {
         if let Some(point) = self.same_kill {
             return Some(PlainFault { point, fault: PointFault::Kill });
         }
-        let point = self.near_points.clone().find(|point| self.ctrl_c_leaves(*point, found))?;
+        let point =
+            self.near_points.clone().find(|point| self.ctrl_c_leaves(*point, found, disturb))?;
         Some(PlainFault { point, fault: PointFault::Interrupt })
     }
 
     /// Another job or process may have that pair. Then its fault is repeated here.
-    fn ctrl_c_leaves(&self, point: usize, found: &Observation) -> bool {
+    fn ctrl_c_leaves(&self, point: usize, found: &Observation, disturb: Disturb) -> bool {
         let mut left = left_by_ctrl_c(&self.baseline, point);
         if left.is_none() {
             let log = &self.baseline.run.operations;
             let number = self.baseline.points[point];
             let trigger = FaultTrigger::before(log, number, WorldTime::ZERO, PointFault::Interrupt);
             let plan = Plan { triggers: vec![trigger], ..self.plan.clone() };
-            *left = DisturbedRun::files_left(&self.crash, &plan);
+            *left = disturb(&self.crash, &plan);
         }
         left.as_ref().is_some_and(|files| found.has_files(files))
     }

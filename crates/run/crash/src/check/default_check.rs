@@ -18,10 +18,13 @@ use super::reference::{Observation, Reference};
 use super::removed_file::{self, Removal};
 use super::retries::Retries;
 use super::{is_error, second_run, undone_metadata, undone_work};
-use crate::repeated_states::Repeats;
+use crate::grid::PlainFault;
 
 /// Each takes a run of the command. A mistake that damages many files shows in the first few.
 const MAX_EXAMINED_FILES: usize = 3;
+
+/// Finds another fault of the sweep that leaves the same files.
+pub(crate) type RepeatFinder = Arc<dyn Fn(&Observation) -> Option<PlainFault> + Send + Sync>;
 
 #[derive(Clone)]
 pub(crate) struct DefaultCheck {
@@ -30,7 +33,7 @@ pub(crate) struct DefaultCheck {
     /// `None` if the fault is no error of a call.
     error: Option<ErrorHandling>,
     /// `None` if the run shares no second run with others.
-    repeats: Option<Arc<Repeats>>,
+    repeats: Option<RepeatFinder>,
     /// What the fault has left, while the second run goes on.
     pending: Option<(Observation, Suspects)>,
 }
@@ -73,7 +76,7 @@ impl DefaultCheck {
         reference: Arc<Reference>,
         fault: PointFault,
         log: impl Iterator<Item = &'a FileOperation>,
-        repeats: Option<Arc<Repeats>>,
+        repeats: Option<RepeatFinder>,
     ) -> DefaultCheck {
         let error = is_error(fault).then(|| ErrorHandling::new(&reference, &Vec::from_iter(log)));
         DefaultCheck { reference, fault, error, repeats, pending: None }
@@ -100,7 +103,7 @@ impl DefaultCheck {
         } else if files.is_before_or_after() {
             return Step::Passed(suspects.pass);
         } else if !observed.ending.is_success()
-            && let Some(other) = self.repeats.as_ref().and_then(|it| it.find(&observed))
+            && let Some(other) = self.repeats.as_ref().and_then(|find| find(&observed))
         {
             return Step::Passed(Pass { second_run: SecondRun::Shared(other), ..Pass::default() });
         } else {

@@ -50,6 +50,7 @@ use quorate_linux::fault_points::{FileOperation, PointFault};
 pub(crate) use self::control::{control_of_check, control_of_reader};
 pub(crate) use self::conventions::is_named_like_lock;
 use self::default_check::DefaultCheck;
+pub(crate) use self::default_check::RepeatFinder;
 pub(crate) use self::finding::{
     Ending, Finding, FindingKind, HarmedFile, Pass, SecondRun, Step, Undone,
 };
@@ -60,7 +61,6 @@ pub(crate) use self::reference::{
 };
 use self::user_check::UserCheck;
 pub(crate) use self::user_check::{command_after, reads_output};
-use crate::repeated_states::Repeats;
 
 /// The check of one run.
 #[derive(Clone)]
@@ -76,7 +76,7 @@ impl Check {
         reference: Arc<Reference>,
         fault: PointFault,
         log: impl Iterator<Item = &'a FileOperation>,
-        repeats: Option<Arc<Repeats>>,
+        repeats: Option<RepeatFinder>,
     ) -> Check {
         Check::Default(Box::new(DefaultCheck::new(reference, fault, log, repeats)))
     }

@@ -9,7 +9,8 @@ use super::{Mistake, mistake};
 
 type Input<'a> = Peekable<Chars<'a>>;
 
-/// The words of each command. What follows a `|` or a `>` only concerns its output, and is dropped.
+/// The words of each command. What follows a `|`, and the word after a `>`, only concerns its output,
+/// and is dropped.
 pub(crate) fn commands(text: &str) -> Result<Vec<Vec<String>>, Mistake> {
     if text.contains("^\"") && text.lines().any(|line| line.trim_end().ends_with(" ^")) {
         return mistake("this is quoted for cmd.exe", "choose \"Copy as cURL (bash)\"");
@@ -20,6 +21,7 @@ pub(crate) fn commands(text: &str) -> Result<Vec<Vec<String>>, Mistake> {
     let mut words = Vec::new();
     let mut word = None::<String>;
     let mut is_dropped = false;
+    let mut is_piped = false;
     while let Some(next) = input.next() {
         match next {
             // YAML folds the line after a backslash, unless the value is a block.
@@ -42,15 +44,22 @@ pub(crate) fn commands(text: &str) -> Result<Vec<Vec<String>>, Mistake> {
             }
             '|' | '>' => {
                 // The number of a descriptor belongs to the redirection.
-                words.extend(word.take().filter(|it| !is_dropped && it != "2"));
+                words.extend(word.take().filter(|it| !is_dropped && !["2", "&"].contains(&&**it)));
                 is_dropped = true;
+                is_piped |= next == '|';
             }
-            ' ' | '\t' => words.extend(word.take().filter(|_| !is_dropped)),
+            ' ' | '\t' => {
+                if let Some(word) = word.take() {
+                    words.extend((!is_dropped).then_some(word));
+                    is_dropped = is_piped;
+                }
+            }
             // A single `&` is more likely part of a URL that lacks its quotes.
             '\n' | ';' | '&' if next != '&' || input.next_if_eq(&'&').is_some() => {
                 words.extend(word.take().filter(|_| !is_dropped));
                 commands.extend(Some(std::mem::take(&mut words)).filter(|it| !it.is_empty()));
                 is_dropped = false;
+                is_piped = false;
             }
             other => word.get_or_insert_default().push(other),
         }
@@ -121,11 +130,28 @@ fn with_escapes(input: &mut Input<'_>, word: &mut String) -> Result<(), Mistake>
             None => units.push(next as u16),
         }
     }
-    *word += &String::from_utf16_lossy(&units);
+    // To bash `\xc3\xa9` is the two bytes of one character, but browsers write that as `\xe9`.
+    let bytes: Option<Vec<u8>> = units.iter().map(|unit| u8::try_from(*unit).ok()).collect();
+    let as_bytes = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
+    *word += &as_bytes.unwrap_or_else(|| String::from_utf16_lossy(&units));
     Ok(())
 }
 
 fn number(input: &mut Input<'_>, radix: u32, max_digits: usize) -> u32 {
     let digits = std::iter::from_fn(|| input.next_if(|it| it.is_digit(radix))?.to_digit(radix));
     digits.take(max_digits).fold(0, |number, digit| number * radix + digit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_concerns_the_output_is_dropped() {
+        let text = "curl a > out -d $'\\xc3\\xa9' 2>&1 -d $'\\xe9' | jq -r .id >b c";
+        assert_eq!(
+            commands(text).ok(),
+            Some(vec![["curl", "a", "-d", "é", "-d", "é"].map(String::from).into()])
+        );
+    }
 }

@@ -224,7 +224,7 @@ fn gdb_stops_where_the_fault_strikes_a_thread() {
     assert_eq!(lines[1]["same_trace"], true);
 }
 
-/// The command writes to the file that it is given, and renames that to `data`.
+/// The command writes to the file that it is given, syncs it, and renames that to `data`.
 fn sweep_runtime(folder: &Workdir, command: &str) {
     for (target, exit_code) in [("data", 1), ("new", 0)] {
         folder.write("save.sh", &format!("exec {command} {target}"));
@@ -244,6 +244,7 @@ fn node_is_swept_on_its_pool_of_threads() {
     const SAVE: &str = "
         import fs from 'node:fs/promises';
         await fs.writeFile(process.argv[2], (await fs.readFile('data', 'utf8')).toUpperCase());
+        await (await fs.open(process.argv[2])).sync();
         await fs.rename(process.argv[2], 'data');";
     require!(need_programs(&["node"]));
     let folder = require!(project(""));
@@ -260,6 +261,7 @@ fn a_jvm_is_swept() {
             public static void main(String[] args) throws Exception {
                 Path data = Path.of("data");
                 Path written = Files.writeString(Path.of(args[0]), Files.readString(data).toUpperCase());
+                java.nio.channels.FileChannel.open(written).force(true);
                 Files.move(written, data, StandardCopyOption.ATOMIC_MOVE);
             }
         }"#;

@@ -161,7 +161,7 @@ fn the_workers_of_xdist_agree_on_the_order_beside_pytest_randomly() {
         &folder,
         &format!("--env PYTEST_ADDOPTS= --junit all.xml -- pytest -q -n 2 {tests}"),
     );
-    assert!(folder.read("all.xml").contains("name=\"t.py::test_tidy\""));
+    assert!(folder.read("all.xml").contains(r#"classname="t" name="test_tidy""#));
 }
 
 #[test]

@@ -32,6 +32,7 @@ const VOCABULARY: &[(&str, &[&str], &str)] = &[
     ("serve", &["ADDRESS"], "where a browser can step through states"),
     ("timeout", &["DURATION"], "the simulated time that a command may take"),
     ("verbose", &[], "the full summary"),
+    ("workload", &["COMMAND", "NAME"], "what the clients do"),
 ];
 
 /// A command, a flag of an earlier release, and today's flag.

@@ -32,8 +32,9 @@ pub(super) fn statement(Control { result, is_required }: &Control) -> Statement 
     match result {
         ControlResult::NoData => (
             doubt,
-            "the check is untried: the nodes write nothing to their disks, and a run passes if they \
-             all start anew. Keep their data in {data} or a volume, or set `control` to \"skip\""
+            "the check is untried: the nodes write nothing to their disks during the workload, and a \
+             run passes if they all start anew. If they should, see that it goes to {data} or a \
+             volume; otherwise set `control` to \"skip\""
                 .to_owned(),
         ),
         ControlResult::Noticed(violation) => {

@@ -117,7 +117,8 @@ pub(super) fn ioctl(call: &mut Call<'_>, fd: Fd, request: u32, argument: Variant
         (libc::FIONREAD, FileKind::Inode) => {
             let open = files::opened(call, id, Errno::ENOTTY)?;
             let (inode, offset) = (open.inode, open.offset);
-            let left = call.tree()[inode].len().saturating_sub(offset);
+            // Beyond the end of the file, Linux gives a negative number.
+            let left = call.tree()[inode].len().wrapping_sub(offset);
             call.store(number, left as u32)
         }
         (libc::FIONREAD, FileKind::Inotify) => {

@@ -66,6 +66,17 @@ pub fn plural(number: u64, noun: &str) -> String {
     format!("{} {noun}{ending}", count(number))
 }
 
+/// The first `shown` items, and the number of the others: `a, b and 5 more`.
+#[doc(hidden)]
+pub fn first_of(shown: usize, items: impl IntoIterator<Item = impl fmt::Display>) -> String {
+    let mut items = items.into_iter();
+    let first = Vec::from_iter(items.by_ref().take(shown).map(|it| it.to_string())).join(", ");
+    match items.count() {
+        0 => first,
+        more => format!("{first} and {} more", count(more as u64)),
+    }
+}
+
 /// Makes a sentence, with a capital letter and a full stop.
 pub(crate) fn sentence(prefix: &str, text: &str) -> String {
     let mut letters = text.chars();
@@ -106,5 +117,12 @@ mod tests {
         }
         assert_eq!(plural(1, "operation"), "1 operation");
         assert_eq!(plural(2_000, "file"), "2,000 files");
+    }
+
+    #[test]
+    fn a_list_counts_only_the_items_that_it_leaves_out() {
+        assert_eq!(first_of(2, 1..1), "");
+        assert_eq!(first_of(2, 1..=2), "1, 2");
+        assert_eq!(first_of(2, 1..=1_002), "1, 2 and 1,000 more");
     }
 }

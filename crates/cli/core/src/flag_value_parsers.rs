@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_engine::{Seed, SeedError};
 pub use quorate_history::units::RoundedNanos;
 use quorate_history::units::{self, Syntax};
-pub use quorate_judge::text::{count, plural};
+pub use quorate_judge::text::{count, first_of, plural};
 
 /// Reads a positive duration whose nanoseconds fit a `u64`.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {

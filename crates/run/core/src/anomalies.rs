@@ -3,10 +3,11 @@
 //! Programs hide a child's crash or a refused connection as easily as an exception, and may do so on
 //! purpose. So these fail no run, and a pass names them.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::campaign::RunCounts;
-use quorate_engine::judge::text::plural;
+use quorate_engine::judge::text::{first_of, plural};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,25 +30,23 @@ impl Anomalies {
     /// The warnings of a pass of so many runs.
     pub fn warnings(&self, runs: u64) -> Vec<String> {
         let mut warnings = Vec::new();
-        if let Some(crashes) = first_of(&self.crashes) {
+        if let Some(crashes) = most_frequent(&self.crashes) {
             warnings.push(format!("a crash has failed no run: {crashes}"));
         }
         // A fault may refuse a rare connection, and a free port is another one in each run.
         let mut closed = BTreeMap::clone(&self.closed_ports);
         closed.retain(|port, count| *count > runs / 2 && !self.open_ports.contains(port));
-        if let Some(ports) = first_of(&closed) {
+        if let Some(ports) = most_frequent(&closed) {
             warnings.push(format!("no connection was ever accepted, so less was tested: {ports}"));
         }
         warnings
     }
 }
 
-/// The most frequent one, and the number of the others.
-fn first_of(runs_by_name: &BTreeMap<String, u64>) -> Option<String> {
-    let (name, runs) = runs_by_name.iter().min_by_key(|(_, runs)| std::cmp::Reverse(**runs))?;
-    let others = match runs_by_name.len() - 1 {
-        0 => String::new(),
-        more => format!(", and {more} more"),
-    };
-    Some(format!("{name} in {}{others}", plural(*runs, "run")))
+/// `None` if there is none.
+fn most_frequent(runs_by_name: &BTreeMap<String, u64>) -> Option<String> {
+    let mut all = Vec::from_iter(runs_by_name);
+    all.sort_by_key(|(_, runs)| Reverse(**runs));
+    let texts = all.iter().map(|(name, runs)| format!("{name} in {}", plural(**runs, "run")));
+    (!all.is_empty()).then(|| first_of(1, texts))
 }

@@ -1,12 +1,12 @@
 //! The assurance of a pass that follows from what the runs have seen, in a campaign and in `--verify`.
 
-use quorate_cli_core::flag_value_parsers::{count, plural};
+use quorate_cli_core::flag_value_parsers::{count, first_of, plural};
 use quorate_engine::campaign::{Assurance, Condition, Standing};
 use quorate_run_test::{Sighting, TestFindings};
 
 /// With these a pass still fits on a screen.
 const MAX_LISTED_EXCEPTIONS: usize = 3;
-const MAX_LISTED_TESTS: usize = 3;
+pub(super) const MAX_LISTED_TESTS: usize = 3;
 
 /// Adds what the verdicts of so many `runs` do not cover.
 pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, runs: u64) {
@@ -18,7 +18,7 @@ pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, ru
         assurance.add(Condition::Work, Standing::Caveat, text);
     }
     if !findings.missing_tests.is_empty() {
-        let tests = some_of(&findings.missing_tests);
+        let tests = first_of(MAX_LISTED_TESTS, &findings.missing_tests);
         assurance.add(
             Condition::Work,
             Standing::Caveat,
@@ -47,35 +47,22 @@ pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, ru
         warn(format!("in only {}, the tests have printed: {message}", share(*runs)));
     }
     if !findings.unchosen_failures.is_empty() {
-        let tests = some_of(findings.unchosen_failures.keys());
+        let tests = first_of(MAX_LISTED_TESTS, findings.unchosen_failures.keys());
         warn(format!("tests that were not chosen have failed: {tests}"));
     }
     let has_passed = |test: &&String| findings.passed_tests.contains_key(*test);
     let sometimes_skipped = Vec::from_iter(findings.self_skipped_tests.keys().filter(has_passed));
     if !sometimes_skipped.is_empty() {
-        let tests = some_of(sometimes_skipped);
+        let tests = first_of(MAX_LISTED_TESTS, sometimes_skipped);
         warn(format!("some runs have skipped what others have passed: {tests}"));
     }
     findings.anomalies.warnings(runs).into_iter().for_each(&mut warn);
-    if let Some((test, runs)) = findings.ignored_failures.first_key_value() {
-        let others = match findings.ignored_failures.len() - 1 {
-            0 => String::new(),
-            more => format!(" and {more} more"),
-        };
+    if let Some(runs) = findings.ignored_failures.values().next() {
+        let tests = first_of(1, findings.ignored_failures.keys());
         warn(format!(
-            "in {}, the command has succeeded although its output calls {test}{others} failed: \
+            "in {}, the command has succeeded although its output calls {tests} failed: \
              let it pass on the exit code of its tests",
             share(*runs)
         ));
-    }
-}
-
-/// The first few names, and the number of the others.
-pub(super) fn some_of<'a>(tests: impl IntoIterator<Item = &'a String>) -> String {
-    let mut tests = tests.into_iter().map(String::as_str);
-    let first = Vec::from_iter(tests.by_ref().take(MAX_LISTED_TESTS)).join(", ");
-    match tests.count() {
-        0 => first,
-        more => format!("{first} and {} more", count(more as u64)),
     }
 }

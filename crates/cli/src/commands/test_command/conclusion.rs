@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_cli_core::campaign::junit::{Element, Problem};
 use quorate_cli_core::campaign::{CampaignFindings, assurance_rows, qualified_pass};
 use quorate_cli_core::exit_codes::{Exit, shortcomings};
-use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
+use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, first_of, plural};
 use quorate_cli_core::output::{Paint, wrapped};
 use quorate_engine::campaign::{Assurance, Condition, Ended, MarkKind, Report, Standing};
 use quorate_history::user_text::printable;
@@ -13,7 +13,7 @@ use quorate_run_test::{Evidence, Margin, NativeRun, SimpleSchedules, TestFinding
 use serde_json::{Value, json};
 
 use super::args::DEFAULT_TIME;
-use super::caveats::{add_caveats, some_of};
+use super::caveats::{MAX_LISTED_TESTS, add_caveats};
 
 /// Fewer runs than these may well miss a test that fails one time in four.
 const MIN_RUNS_IN_DEFAULT_TIME: u64 = 10;
@@ -95,7 +95,10 @@ impl<'a> Conclusion<'a> {
         }
         let unrun = Vec::from_iter(self.evidence.iter().flat_map(|it| &it.unrun));
         if !unrun.is_empty() {
-            let text = format!("these were chosen, and have not run: {}", some_of(unrun));
+            let text = format!(
+                "these were chosen, and have not run: {}",
+                first_of(MAX_LISTED_TESTS, unrun)
+            );
             assurance.add(Condition::Work, Standing::Caveat, text);
         }
         if let Some(gap) = self.gap() {
@@ -207,7 +210,7 @@ impl<'a> Conclusion<'a> {
             } else if program.runs.seeds > 0 && evidence.tests == Some(0) {
                 return Some(format!("{name} has run no tests: check its filters and skips"));
             } else if !evidence.broken.is_empty() && failures.is_empty() {
-                let tests = some_of(&evidence.broken);
+                let tests = first_of(MAX_LISTED_TESTS, &evidence.broken);
                 return Some(format!("{tests} is set aside as flaky, but has never passed"));
             }
         }
@@ -323,8 +326,7 @@ impl<'a> Conclusion<'a> {
         }
         let subject = match &native.failed_tests[..] {
             [] => "the command".to_owned(),
-            [test] => test.clone(),
-            [test, others @ ..] => format!("{test} and {} more", others.len()),
+            tests => first_of(1, tests),
         };
         let quoted = native.message.iter().map(|line| format!("| {line}"));
         [format!("{subject} failed on this machine")].into_iter().chain(quoted).collect()

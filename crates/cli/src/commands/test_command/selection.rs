@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use quorate_cli_core::campaign::{CampaignArgs, junit};
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::{count, plural};
+use quorate_cli_core::flag_value_parsers::{count, first_of, plural};
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Assurance, Condition, Standing};
@@ -16,7 +16,7 @@ use quorate_run_core::Cluster;
 use quorate_run_test::{Request, Selection};
 use serde_json::json;
 
-use super::caveats::some_of;
+use super::caveats::MAX_LISTED_TESTS;
 
 const HEADING: &str = "Which tests";
 /// The JSON has all of them.
@@ -132,7 +132,7 @@ impl Chosen {
             output.message(format_args!("{program} does not list its tests, so all of them run"));
         }
         if !self.missing.is_empty() && self.tests() > 0 {
-            let tests = some_of(&self.missing);
+            let tests = first_of(MAX_LISTED_TESTS, &self.missing);
             output.warning(format_args!("the command does not run {}", printable(&tests)));
         }
     }
@@ -153,11 +153,12 @@ impl Chosen {
         options: &CampaignArgs,
         output: &Output,
     ) -> Result<Exit, Error> {
-        let missing = some_of(&self.missing);
+        let missing = first_of(MAX_LISTED_TESTS, &self.missing);
         let (standing, text) = match &args.changed {
-            _ if !self.skipped.is_empty() => {
-                (Standing::Missing, format!("the command skips {}", some_of(&self.skipped)))
-            }
+            _ if !self.skipped.is_empty() => (
+                Standing::Missing,
+                format!("the command skips {}", first_of(MAX_LISTED_TESTS, &self.skipped)),
+            ),
             None => {
                 return Err(Error::with_remedy(
                     format!("the command runs none of the failed tests: {}", printable(&missing)),

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_cli_core::campaign::grid::{Grid, Row, Run, RunResult};
 use quorate_cli_core::campaign::qualified_pass;
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::{count, plural};
+use quorate_cli_core::flag_value_parsers::{count, first_of, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::{Assurance, Ended, Report, Standing};
 use quorate_history::user_text::{printable, shell_path};
@@ -191,7 +191,7 @@ impl<'a> Conclusion<'a> {
         let failures = self.report.failures.iter();
         let harmed =
             BTreeSet::from_iter(failures.flat_map(|it| self.findings.harmed_files(&it.signature)));
-        let files = first_of(self.findings.repaired_files.keys().filter(|file| {
+        let files = listed_files(self.findings.repaired_files.keys().filter(|file| {
             !harmed.contains(file.as_str()) && !self.findings.unjudged_files.contains_key(*file)
         }))?;
         Some(format!("after a fault, it takes a second run of the command to complete {files}"))
@@ -277,12 +277,7 @@ impl<'a> Conclusion<'a> {
 }
 
 /// `None` if there are none.
-fn first_of<'a>(files: impl IntoIterator<Item = &'a String>) -> Option<String> {
-    let files = Vec::from_iter(files);
-    let named = Vec::from_iter(files.iter().take(MAX_NAMED_FILES).map(shell_path));
-    let rest = match files.len() - named.len() {
-        0 => String::new(),
-        others => format!(" and {}", plural(others as u64, "other")),
-    };
-    (!files.is_empty()).then(|| named.join(", ") + &rest)
+fn listed_files<'a>(files: impl IntoIterator<Item = &'a String>) -> Option<String> {
+    let list = first_of(MAX_NAMED_FILES, files.into_iter().map(shell_path));
+    (!list.is_empty()).then_some(list)
 }

@@ -10,7 +10,7 @@ use quorate_engine::campaign::Condition::{Control, Judged, Work};
 use quorate_engine::campaign::Standing::{Caveat, Missing, Shown};
 use quorate_run_crash::{Demands, Noticed};
 
-use super::{Conclusion, first_of};
+use super::{Conclusion, listed_files};
 
 pub(super) fn assurance_of(conclusion: &Conclusion<'_>) -> Assurance {
     let mut assurance = Assurance::default();
@@ -76,7 +76,7 @@ fn add_judged_runs(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
         assurance.add(Judged, Caveat, text);
     }
     let runs = plural(conclusion.pairs_with(RunResult::Unjudged).count() as u64, "run");
-    if let Some(files) = first_of(findings.unjudged_files.keys()) {
+    if let Some(files) = listed_files(findings.unjudged_files.keys()) {
         let text = match survey.control {
             None => format!(
                 "{runs} unjudged: only --read or --check can tell whether a fault harms {files}"
@@ -103,7 +103,7 @@ fn add_judged_runs(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
         );
         assurance.add(Judged, Caveat, text);
     }
-    if let Some(locks) = first_of(findings.stale_locks.keys()) {
+    if let Some(locks) = listed_files(findings.stale_locks.keys()) {
         assurance.add(
             Judged,
             Caveat,
@@ -119,13 +119,13 @@ fn add_unseen(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
         let text = "the command reads its standard input, and yours was dropped: use sh -c 'COMMAND < FILE'";
         assurance.add(Judged, Caveat, text);
     }
-    if let Some(programs) = first_of(&survey.killed_programs) {
+    if let Some(programs) = listed_files(&survey.killed_programs) {
         let text = format!(
             "what outlives the command is killed, and what it would write later is not tested: {programs}"
         );
         assurance.add(Judged, Caveat, text);
     }
-    if let Some(files) = first_of(&survey.mapped_files) {
+    if let Some(files) = listed_files(&survey.mapped_files) {
         let text = format!("no fault is injected between the writes through a mapping to {files}");
         assurance.add(Judged, Caveat, text);
     }
@@ -158,7 +158,7 @@ fn add_control(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
     let notices = format!("{judge} notices when the command's files are {destruction}");
     if noticed == Noticed::EmptyFiles || !survey.changes_old_data {
         assurance.add(Control, Shown, notices);
-    } else if let Some(file) = first_of(conclusion.findings.emptied.values().next()) {
+    } else if let Some(file) = listed_files(conclusion.findings.emptied.values().next()) {
         let text = format!(
             "a fault leaves {file} empty, and {judge} notices nothing even when all files are: have it look for the data"
         );

@@ -322,7 +322,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         let text = match (&written, self.reporter.zip(subject)) {
             (Ok(written), Some((reporter, subject))) => {
                 let say = &|text: &str| self.progress.suspend(|| output.message(text));
-                let examine = || reporter.failure_with_progress(subject, report, written, say);
+                let examine = || reporter.failure(subject, report, written, say);
                 self.interrupt.cancelling(examine)
             }
             (Ok(written), None) => written.to_string(),

@@ -20,19 +20,14 @@ pub trait Reporter<S: Subject> {
     }
 
     /// Examines the last of the report's failures, and returns its text. ^C cancels its runs.
-    fn failure(&self, subject: &S, report: &Report, written: &Investigation<S::Schedule>)
-    -> String;
-
-    /// The same for a reporter that tells `say` of each result on the way.
-    fn failure_with_progress(
+    /// `say` prints a result on the way.
+    fn failure(
         &self,
         subject: &S,
         report: &Report,
         written: &Investigation<S::Schedule>,
-        _say: &dyn Fn(&str),
-    ) -> String {
-        self.failure(subject, report, written)
-    }
+        say: &dyn Fn(&str),
+    ) -> String;
 
     /// Adds fields to the line of a failure's first run.
     fn add_to_json(&self, report: &Report, finding: &Finding, line: &mut Value);

@@ -38,7 +38,13 @@ impl Reporter<Cluster> for CrashReporter<'_> {
         "crash"
     }
 
-    fn failure(&self, _: &Cluster, _: &Report, written: &Investigation<Plan>) -> String {
+    fn failure(
+        &self,
+        _: &Cluster,
+        _: &Report,
+        written: &Investigation<Plan>,
+        _: &dyn Fn(&str),
+    ) -> String {
         failure::describe(written).text
     }
 

@@ -177,11 +177,7 @@ impl Reporter<Cluster> for TestReporter {
         "test"
     }
 
-    fn failure(&self, cluster: &Cluster, report: &Report, written: &Investigation<Plan>) -> String {
-        self.failure_with_progress(cluster, report, written, &|_| {})
-    }
-
-    fn failure_with_progress(
+    fn failure(
         &self,
         cluster: &Cluster,
         report: &Report,

@@ -65,10 +65,8 @@ pub(crate) struct ClusterArgs {
 
 impl ClusterArgs {
     /// The options with the workload of the campaign that is resumed, unless they have their own.
-    pub(crate) fn resuming(&self, campaign: Option<&Path>) -> ClusterArgs {
-        // The campaign itself says what is wrong with a record.
-        let record = campaign.and_then(|path| Record::read(&Record::find(path).ok()?).ok());
-        let mut findings = record.into_iter().flat_map(|it| it.findings.into_values());
+    pub(crate) fn resuming(&self, record: Option<&Record>) -> ClusterArgs {
+        let mut findings = record.into_iter().flat_map(|it| it.findings.values());
         let recorded =
             findings.find_map(|it| ClusterFindings::deserialize(it).ok()?.workload_command);
         ClusterArgs { workload: self.workload.clone().or(recorded), ..self.clone() }
@@ -132,7 +130,11 @@ impl ClusterArgs {
     }
 
     /// Gives a cluster its placeholders' values and its known failures.
-    pub(crate) fn apply(&self, cluster: &mut Cluster, resumed: Option<&Path>) -> Result<(), Error> {
+    pub(crate) fn apply(
+        &self,
+        cluster: &mut Cluster,
+        resumed: Option<&Record>,
+    ) -> Result<(), Error> {
         for (name, value) in &self.set {
             cluster.set(name, value);
         }

@@ -1,7 +1,5 @@
 //! `--known-failure`, which the commands that run programs share.
 
-use std::path::Path;
-
 use clap::Args;
 use quorate_cli_core::help::heading;
 use quorate_engine::campaign::subject::Subject as _;
@@ -24,8 +22,12 @@ pub(crate) struct KnownFailureArgs {
 
 impl KnownFailureArgs {
     /// Gives a cluster these names. A campaign that is resumed keeps its own.
-    pub(crate) fn apply(&self, cluster: &mut Cluster, resumed: Option<&Path>) -> Result<(), Error> {
-        let recorded = recorded_names(cluster, resumed)?;
+    pub(crate) fn apply(
+        &self,
+        cluster: &mut Cluster,
+        resumed: Option<&Record>,
+    ) -> Result<(), Error> {
+        let recorded = resumed.and_then(|record| recorded_names(cluster, record));
         let is_new = |name: &&String| recorded.as_ref().is_some_and(|all| !all.contains(name));
         if let Some(name) = self.names.iter().find(is_new) {
             return Err(Error::with_remedy(
@@ -43,11 +45,9 @@ impl KnownFailureArgs {
     }
 }
 
-/// The names that a cluster's runs have had, if a campaign with such runs is resumed.
-fn recorded_names(cluster: &Cluster, resumed: Option<&Path>) -> Result<Option<Vec<String>>, Error> {
-    let Some(path) = resumed else { return Ok(None) };
-    let scenarios = Record::read(&Record::find(path)?)?.report.scenarios;
-    let own = scenarios.iter().find(|it| it.name == cluster.name() && it.runs.seeds > 0);
-    let names = own.map(|it| it.runs.marks_of(MarkKind::KnownFailure).into_keys());
-    Ok(names.map(|names| names.map(str::to_owned).collect()))
+/// The names that a cluster's runs have had, if the record has such runs.
+fn recorded_names(cluster: &Cluster, record: &Record) -> Option<Vec<String>> {
+    let mut scenarios = record.report.scenarios.iter();
+    let own = scenarios.find(|it| it.name == cluster.name() && it.runs.seeds > 0)?;
+    Some(own.runs.marks_of(MarkKind::KnownFailure).into_keys().map(str::to_owned).collect())
 }

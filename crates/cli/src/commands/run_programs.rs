@@ -12,8 +12,8 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_cli_core::progress::Progress;
-use quorate_engine::campaign::Report;
 use quorate_engine::campaign::subject::Subject as _;
+use quorate_engine::campaign::{Record, Report};
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_run_core::{Cluster, ClusterFindings, LiveStatus, assurance_of};
@@ -83,20 +83,22 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
 fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     let RunArgs { campaign, coverage: CoverageArgs { lcov, pool }, .. } = args;
     let names = cluster_names(args.clusters.iter().chain(&args.file).cloned());
-    let options = args.cluster.resuming(campaign.resume.as_deref());
-    let read = |name: &str| options.read(name.as_ref(), &args.images, output);
-    let clusters = names.iter().map(|name| read(name)).collect::<Result<Vec<_>, _>>()?;
+    let read = |name: &str, resumed: Option<&Record>| {
+        args.cluster.resuming(resumed).read(name.as_ref(), &args.images, output)
+    };
+    let clusters = names.iter().map(|name| read(name, None)).collect::<Result<Vec<_>, _>>()?;
     clusters.iter().flat_map(Cluster::warnings).for_each(|warning| output.warning(warning));
     // `--resume` names no cluster files.
     if !clusters.is_empty() {
         args.cluster.check_placeholders(&clusters, &names.join(", "))?;
     }
     let found = RefCell::new(Vec::new());
-    let find = |file: &str, out: &Path| {
+    let find = |file: &str, out: &Path, resumed: Option<&Record>| {
         // Reading a file again would build its images again.
         let known = names.iter().position(|name| name == file);
-        let mut cluster = known.map_or_else(|| read(file), |it| Ok(clusters[it].clone()))?;
-        args.cluster.apply(&mut cluster, campaign.resume.as_deref())?;
+        let mut cluster =
+            known.map_or_else(|| read(file, resumed), |it| Ok(clusters[it].clone()))?;
+        args.cluster.apply(&mut cluster, resumed)?;
         for file in campaign.junit.iter().chain(lcov) {
             cluster = cluster.without_listing_file(file);
         }
@@ -104,7 +106,7 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         found.borrow_mut().push(cluster.clone());
         Ok(cluster)
     };
-    let repeated = args.images.to_words() + &options.to_words();
+    let repeated = args.images.to_words() + &args.cluster.to_words();
     // With a pool, the first run depends on more than its seed.
     let can_replay = names.len() == 1 && pool.is_empty();
     let replay_words = can_replay.then(|| format!("{}{repeated}", shell_path(&names[0])));

@@ -183,13 +183,20 @@ impl CampaignArgs {
         self.shard_folder().map_or_else(|| self.out.clone(), |folder| folder.path().to_owned())
     }
 
+    /// The record that `--resume` names, for a command that needs it before the campaign.
+    pub fn resumed_record(&self) -> Result<Option<Record>, Error> {
+        let Some(path) = &self.resume else { return Ok(None) };
+        Ok(Some(Record::read(&Record::find(path)?)?))
+    }
+
     fn shard_folder(&self) -> Option<ShardFolder> {
         Some(ShardFolder::new(self.shared.as_ref()?, self.shard?.number()))
     }
 }
 
-/// Turns a name on the command line into a subject. It also gets the campaign's output directory.
-type Finder<'a, S> = &'a dyn Fn(&str, &Path) -> Result<S, Error>;
+/// Turns a name on the command line into a subject. It also gets the campaign's output directory,
+/// and the record of a campaign that `--resume` continues.
+type Finder<'a, S> = &'a dyn Fn(&str, &Path, Option<&Record>) -> Result<S, Error>;
 
 /// What only some commands add to a campaign.
 #[derive(Clone, Copy)]
@@ -420,7 +427,8 @@ fn begin<S: Subject>(
     let from = args.seed.or(args.from).unwrap_or_else(fresh_seed);
     let shard = args.shard.unwrap_or(Shard::WHOLE);
     let out = args.out_directory();
-    let options = options(&plan, runs, find, from, shard, args.jobs, &out)?;
+    let find = &|name: &str| find(name, &out, None);
+    let options = options(&plan, runs, find, from, shard, args.jobs)?;
     let max_wait = args.wait.unwrap_or(DEFAULT_WAIT);
     let fresh = Campaign {
         report: Report::empty(&options),
@@ -516,8 +524,9 @@ fn resume<S: Subject>(
 ) -> Result<Campaign<S>, Error> {
     let file = Record::find(path)?;
     let name = file.display();
-    let Record { mut plan, runs, mut report, searches, diagnoses, findings, .. } =
-        read_own_record::<S>(&file)?;
+    let record = read_own_record::<S>(&file)?;
+    let mut plan = record.plan.clone();
+    let mut report = record.report.clone();
     if all_runs.is_some() && plan.seeds != all_runs {
         plan.seeds = all_runs;
         report.ended = Ended::Stopped;
@@ -528,7 +537,9 @@ fn resume<S: Subject>(
     plan.max_failures = args.max_failures.unwrap_or(plan.max_failures);
     plan.shrink = plan.shrink && !args.no_shrink || args.shrink_for.is_some();
     let out = file.parent().unwrap_or(Path::new("")).to_owned();
-    let mut options = options(&plan, runs, find, report.from, report.shard, args.jobs, &out)?;
+    let find = &|name: &str| find(name, &out, Some(&record));
+    let mut options = options(&plan, record.runs, find, report.from, report.shard, args.jobs)?;
+    let Record { runs, searches, diagnoses, findings, .. } = record;
     let left = |limit: Duration| limit.saturating_sub(Duration::from_nanos(report.wall_ns));
     options.time_limit = options.time_limit.map(left);
     let mut scenarios = plan.scenarios.iter().zip(&options.batches).zip(&report.scenarios);
@@ -556,16 +567,15 @@ fn resume<S: Subject>(
 fn options<S: Subject>(
     plan: &Plan,
     runs: Option<u64>,
-    find: Finder<'_, S>,
+    find: &dyn Fn(&str) -> Result<S, Error>,
     from: Seed,
     shard: Shard,
     jobs: Option<NonZeroUsize>,
-    out: &Path,
 ) -> Result<CampaignOptions<S>, Error> {
     let mut scenarios = Vec::new();
     let mut names = BTreeSet::new();
     for given in &plan.scenarios {
-        let scenario = find(given, out)?;
+        let scenario = find(given)?;
         // Reports and files refer to a scenario by its name.
         if !names.insert(scenario.name().to_owned()) {
             let what = format!("{given}: there are two scenarios '{}'", scenario.name());

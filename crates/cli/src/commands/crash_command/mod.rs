@@ -32,9 +32,10 @@ pub(crate) fn run(args: &CrashArgs, output: &Output) -> Result<Exit, Error> {
     junit::recording_errors(args.junit.as_deref(), &args.command.join(" "), || {
         let options = args.campaign(output)?;
         let settings = args.settings(&options)?;
-        let sweep = find_points(args, &settings, &options, output)?;
-        if let Some(path) = &options.resume {
-            check_unchanged(path, &sweep)?;
+        let resumed = options.resumed_record()?;
+        let sweep = find_points(args, &settings, &options, resumed.as_ref(), output)?;
+        if let Some((path, record)) = options.resume.as_ref().zip(resumed) {
+            check_unchanged(path, &record, &sweep)?;
         }
         run_campaign(args, &sweep, &settings, &options, output)
     })
@@ -44,6 +45,7 @@ fn find_points(
     args: &CrashArgs,
     settings: &Settings,
     options: &CampaignArgs,
+    resumed: Option<&Record>,
     output: &Output,
 ) -> Result<Sweep, Error> {
     quorate_run_core::try_check_machine()?;
@@ -52,7 +54,7 @@ fn find_points(
     for path in output_folder::written_paths(options) {
         cluster = cluster.without_listing(&path);
     }
-    args.known_failures.apply(&mut cluster, options.resume.as_deref())?;
+    args.known_failures.apply(&mut cluster, resumed)?;
     output.message("running the command without a fault; your files stay as they are");
     let progress = Progress::new(None);
     progress.update(0, "looking for the command's points");
@@ -60,8 +62,7 @@ fn find_points(
 }
 
 /// A seed stands for the same point and fault only for as long as the command does the same.
-fn check_unchanged(resumed: &Path, sweep: &Sweep) -> Result<(), Error> {
-    let record = Record::read(&Record::find(resumed)?)?;
+fn check_unchanged(resumed: &Path, record: &Record, sweep: &Sweep) -> Result<(), Error> {
     if record.report.scenarios.iter().all(|it| it.digest == sweep.cluster().digest()) {
         return Ok(());
     }
@@ -103,7 +104,7 @@ fn run_campaign(
         ..Default::default()
     };
     let names = vec![sweep.cluster().name().to_owned()];
-    let find = |_: &str, _: &Path| Ok(sweep.cluster().clone());
+    let find = |_: &str, _: &Path, _: Option<&Record>| Ok(sweep.cluster().clone());
     let options = args::limited_to(runs, options);
     let exit = campaign::run_with(names, runs, &find, &options, extras, Some(&reporter), output)?;
     Ok(exit.and(own_exit.get()))

@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use quorate_cli_core::campaign::{self, CampaignArgs, CampaignFindings, junit};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
-use quorate_engine::campaign::Report;
+use quorate_engine::campaign::{Record, Report};
 use quorate_engine::files;
 use quorate_history::Error;
 use quorate_run_core::{Cluster, ClusterFindings, assurance_of};
@@ -97,12 +97,12 @@ fn test(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
         names.push(file.display().to_string());
     }
     let found = RefCell::new(None::<(String, Cluster)>);
-    let find = |file: &str, out: &Path| {
+    let find = |file: &str, out: &Path, resumed: Option<&Record>| {
         let mut cluster = read_cluster(file.as_ref(), output)?.without_listing(out);
         if let Some(file) = &args.campaign.junit {
             cluster = cluster.without_listing_file(file);
         }
-        args.known_failures.apply(&mut cluster, args.campaign.resume.as_deref())?;
+        args.known_failures.apply(&mut cluster, resumed)?;
         found.replace(Some((file.to_owned(), cluster.clone())));
         Ok(cluster)
     };

@@ -83,7 +83,7 @@ fn run_campaign(
         let tests = chosen.as_ref().map_or(0, Chosen::tests);
         options.max_failures = NonZeroUsize::new(tests.clamp(1, MAX_WANTED_FAILURES));
     }
-    let find = |name: &str, _: &Path| {
+    let find = |name: &str, _: &Path, _: Option<&Record>| {
         clusters.iter().find(|it| it.name() == name).cloned().ok_or_else(|| {
             let what = format!("the command runs no program '{name}', which the campaign has");
             Error::with_remedy(what, "give the campaign's own command, or begin a new one")
@@ -178,10 +178,11 @@ fn clusters(
         chosen = Some(Chosen::of(&selection));
         targets = selection.targets;
     }
+    let resumed = options.resumed_record()?;
     let mut programs = Vec::new();
     for target in targets {
         let mut cluster = machine_of(&target);
-        args.known_failures.apply(&mut cluster, options.resume.as_deref())?;
+        args.known_failures.apply(&mut cluster, resumed.as_ref())?;
         target.excused.iter().try_for_each(|name| cluster.add_known_failure(name))?;
         programs.push((target, cluster));
     }

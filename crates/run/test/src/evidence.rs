@@ -95,14 +95,23 @@ fn failed_within<'a>(findings: &'a TestFindings, test: &str) -> impl Iterator<It
     findings.failed_tests.keys().filter(is_within)
 }
 
-/// What is known of a program so far without its counted runs. Adding it twice changes nothing.
+/// Which of a program's tests its campaign is about.
 #[must_use]
-pub fn findings_beside_runs(program: &Cluster) -> TestFindings {
+pub fn findings_of_selection(program: &Cluster) -> TestFindings {
     let Some(planner) = TestPlanner::of(program) else { return TestFindings::default() };
-    let profile = planner.known_profile().filter(|it| !it.parts.all.is_empty());
     TestFindings {
         package: planner.package.clone(),
         chosen: planner.chosen.iter().cloned().collect(),
+        ..TestFindings::default()
+    }
+}
+
+/// How the first runs of a program have divided its tests. It has nothing before the campaign.
+#[must_use]
+pub fn findings_of_profile(program: &Cluster) -> TestFindings {
+    let profile = TestPlanner::of(program).and_then(TestPlanner::known_profile);
+    let profile = profile.filter(|it| !it.parts.all.is_empty());
+    TestFindings {
         division: profile.map(|profile| Division {
             first_runs: profile.sizes_of_passes.clone(),
             active_tests: profile.parts.all.iter().map(|part| part.len() as u64).sum(),

@@ -62,7 +62,7 @@ use quorate_run_core::reruns::recording::Recording;
 pub use self::causes::{Cause, Explanation, explain_failure};
 pub use self::delay::{delay_of_shrunk, least_delay};
 pub use self::diagnosis::{Rate, Verdict, plans_beside, sample, test_of};
-pub use self::evidence::{Evidence, findings_beside_runs};
+pub use self::evidence::{Evidence, findings_of_profile, findings_of_selection};
 pub use self::findings::{Margin, Sighting, TestFindings};
 pub use self::interleaving::{SimpleSchedules, Switch, SwitchSide, Switches, deciding_switches};
 use self::invocation::Invocation;

@@ -29,8 +29,8 @@ use quorate_engine::campaign::{Record, Report};
 use quorate_history::Error;
 use quorate_run_core::Cluster;
 use quorate_run_test::{
-    CampaignSettings, NativeRun, Request, Target, Today, cluster_of, findings_beside_runs,
-    no_tests, prepare, survey,
+    CampaignSettings, NativeRun, Request, Target, Today, cluster_of, findings_of_profile,
+    findings_of_selection, no_tests, prepare, survey,
 };
 
 use self::args::DEFAULT_RUNS;
@@ -91,14 +91,11 @@ fn run_campaign(
     };
     let reporter = TestReporter::new(output.paint(), &options, circumstances);
     let missing_tests = chosen.map(Chosen::into_unrun).unwrap_or_default();
-    let add_findings = || {
-        for cluster in &clusters {
-            let mut findings = findings_beside_runs(cluster);
-            findings.missing_tests.clone_from(&missing_tests);
-            reporter.findings.add(cluster.name(), findings);
-        }
-    };
-    add_findings();
+    for cluster in &clusters {
+        let mut findings = findings_of_selection(cluster);
+        findings.missing_tests.clone_from(&missing_tests);
+        reporter.findings.add(cluster.name(), findings);
+    }
     let own_exit = Cell::new(Exit::Success);
     let conclude = |report: &Report| {
         if reporter.cannot_run(report) {
@@ -114,8 +111,11 @@ fn run_campaign(
         repeated: &repeated,
         show: &conclude,
         findings: Some(&reporter.findings),
-        // By then the profiles have their runs.
-        complete: &|_| add_findings(),
+        complete: &|_| {
+            clusters
+                .iter()
+                .for_each(|it| reporter.findings.add(it.name(), findings_of_profile(it)));
+        },
         assurance: &|report| reporter.conclusion(report).assurance(),
         pool: &args.coverage.pool,
         lcov_file: args.coverage.lcov.as_deref(),

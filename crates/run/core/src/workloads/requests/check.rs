@@ -6,7 +6,7 @@ use super::Requests;
 use super::footprint::{Counts, Footprints, Sign, Trace};
 use super::ledger::{Item, Outcome, State};
 use super::placeholders::ID;
-use super::snapshot::{Place, Snapshot};
+use super::snapshot::{AnswerField, Snapshot};
 use super::totals::{Total, numbers_in};
 use super::trials::Lessons;
 
@@ -40,7 +40,7 @@ pub(super) enum Mismatch {
     },
     /// A list has more unknown ids than there are unconfirmed writes.
     Surplus {
-        place: Place,
+        place: AnswerField,
         write: usize,
         ids: Vec<String>,
         unconfirmed: usize,
@@ -159,7 +159,7 @@ impl<'a> Check<'a> {
     }
 
     /// Each must be that of an unconfirmed write, and have the whole footprint of one.
-    fn of_unknown_ids(&self, place: &Place, ids: Vec<String>) -> Vec<Mismatch> {
+    fn of_unknown_ids(&self, place: &AnswerField, ids: Vec<String>) -> Vec<Mismatch> {
         let all = &self.lessons.footprints;
         let has_place = |write: &usize| all[*write].places_of_id.contains(place);
         let writes = Vec::from_iter((0..all.len()).filter(has_place));

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::document::{last_name, scalars, text_of};
 use super::ledger::{Item, State};
 use super::placeholders::{ID, without_words};
-use super::snapshot::{Place, Record, Snapshot};
+use super::snapshot::{AnswerField, Record, Snapshot};
 
 /// A longer word is more likely a token than a status.
 const MAX_LENGTH_OF_STATUS: usize = 24;
@@ -21,7 +21,7 @@ pub(super) type Counts = BTreeMap<Trace, u32>;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Trace {
     pub(super) sign: Sign,
-    pub(super) place: Place,
+    pub(super) place: AnswerField,
     /// Whether it is found by the write's id, which an unconfirmed one may lack.
     pub(super) needs_id: bool,
 }
@@ -47,9 +47,9 @@ pub(super) struct Footprints {
     /// The field of the answer that has the id.
     pub(super) id_in_answer: Option<String>,
     /// The field that has it in a record which shows a word at this place.
-    pub(super) id_in_record: Option<(Place, String)>,
+    pub(super) id_in_record: Option<(AnswerField, String)>,
     /// The places of lists that show the id. Elsewhere the same number is something else.
-    pub(super) places_of_id: BTreeSet<Place>,
+    pub(super) places_of_id: BTreeSet<AnswerField>,
     /// The values of its requests, each with the name of its field.
     pub(super) sent: BTreeSet<(String, String)>,
     /// Each state has the same traces, some with the count 0.
@@ -93,7 +93,7 @@ impl Footprints {
                 whole => vec![Record::new("", whole)],
             };
             for record in own {
-                add(&mut counts, Sign::Answer, &Place::new(page.read, &record.path), false);
+                add(&mut counts, Sign::Answer, &AnswerField::new(page.read, &record.path), false);
                 records.push((page.read, record, false));
             }
         }
@@ -103,7 +103,7 @@ impl Footprints {
             };
             if !records[..position].iter().any(is_same) {
                 for sign in self.signs_in(record.value) {
-                    add(&mut counts, sign, &Place::new(*read, &record.path), *needs_id);
+                    add(&mut counts, sign, &AnswerField::new(*read, &record.path), *needs_id);
                 }
             }
         }
@@ -152,6 +152,6 @@ pub(super) fn is_status(text: &str) -> bool {
         && text.chars().all(|it| it.is_alphabetic() || "_-".contains(it))
 }
 
-fn add(counts: &mut Counts, sign: Sign, place: &Place, needs_id: bool) {
+fn add(counts: &mut Counts, sign: Sign, place: &AnswerField, needs_id: bool) {
     *counts.entry(Trace { sign, place: place.clone(), needs_id }).or_default() += 1;
 }

@@ -24,9 +24,9 @@ pub(super) struct Page {
     pub(super) summary: Arc<str>,
 }
 
-/// A read, and a path in its answers such as `orders[].id`.
+/// A place at which a read shows values: a field of its answers, such as `orders[].id`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct AnswerField {
     pub(super) read: usize,
     path: String,
 }
@@ -34,7 +34,7 @@ pub(super) struct Place {
 /// One occurrence of a value.
 #[derive(Clone, Debug)]
 pub(super) struct Sighting<'a> {
-    pub(super) place: Place,
+    pub(super) place: AnswerField,
     /// That of its page.
     pub(super) item: Option<usize>,
     pub(super) record: Record<'a>,
@@ -55,9 +55,9 @@ pub(super) struct Snapshot<'a> {
     values: BTreeMap<String, Vec<Sighting<'a>>>,
 }
 
-impl Place {
-    pub(super) fn new(read: usize, path: &str) -> Place {
-        Place { read, path: path.to_owned() }
+impl AnswerField {
+    pub(super) fn new(read: usize, path: &str) -> AnswerField {
+        AnswerField { read, path: path.to_owned() }
     }
 
     pub(super) fn path(&self) -> &str {
@@ -102,7 +102,7 @@ impl<'a> Snapshot<'a> {
 
     fn add_text(&mut self, page: &Page, path: &str, text: &str, record: &Record<'a>) {
         let at = |path: &str| Sighting {
-            place: Place::new(page.read, path),
+            place: AnswerField::new(page.read, path),
             item: page.item,
             record: record.clone(),
         };
@@ -130,7 +130,7 @@ impl<'a> Snapshot<'a> {
     }
 
     /// How often each place shows a value.
-    pub(super) fn counts_of(&self, value: &str) -> BTreeMap<Place, u32> {
+    pub(super) fn counts_of(&self, value: &str) -> BTreeMap<AnswerField, u32> {
         let mut counts = BTreeMap::new();
         for sighting in self.sightings_of(value) {
             *counts.entry(sighting.place.clone()).or_default() += 1;
@@ -138,7 +138,7 @@ impl<'a> Snapshot<'a> {
         counts
     }
 
-    pub(super) fn values_at(&self, place: &Place) -> BTreeSet<&str> {
+    pub(super) fn values_at(&self, place: &AnswerField) -> BTreeSet<&str> {
         let found = self.values.iter().filter(|(_, all)| all.iter().any(|it| it.place == *place));
         found.map(|(value, _)| value.as_str()).collect()
     }

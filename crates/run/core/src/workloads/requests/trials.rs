@@ -13,7 +13,7 @@ use super::document::{Fields, child, is_within, last_name, parse, parse_sent, sc
 use super::footprint::{Counts, Footprints, Sign, Trace, is_status};
 use super::http::Answer;
 use super::ledger::{Attempt, Item, Outcome, State};
-use super::snapshot::{Page, Place, Snapshot};
+use super::snapshot::{AnswerField, Page, Snapshot};
 use super::totals::{Numbers, Total, numbers_in};
 use super::{Request, Requests};
 
@@ -28,7 +28,7 @@ pub(super) struct Lessons {
     pub(super) footprints: Vec<Footprints>,
     pub(super) totals: Vec<Total>,
     /// The places that show nothing but the ids of writes, each with those that it had before.
-    pub(super) closed_places: BTreeMap<Place, BTreeSet<String>>,
+    pub(super) closed_places: BTreeMap<AnswerField, BTreeSet<String>>,
     /// What all answers to the trials of a request have in common.
     confirmations: BTreeMap<(usize, State), BTreeSet<String>>,
     /// The fields of those answers that may differ all the same.

@@ -77,6 +77,16 @@ fn a_command_that_writes_only_through_a_mapping_is_swept_and_told_what_was_left_
 }
 
 #[test]
+fn a_mapped_lock_file_gets_no_warning() {
+    require!(need_programs(&["/usr/bin/python3"]));
+    let store = "import mmap, os; mmap.mmap(os.open('db.lock', os.O_RDWR), 0)[:3] = b'new'";
+    let folder = require!(project(&format!("/usr/bin/python3 -IS -c \"{store}\"; {ATOMIC}")));
+    folder.write("db.lock", "old");
+    let run = crash(&folder, &["--faults", "kill", "--check", "test -s data"]).expect_code(0);
+    assert!(!run.stdout.contains("mapping"), "{run}");
+}
+
+#[test]
 fn a_check_or_a_reader_that_cannot_fail_leaves_the_sweep_undecided() {
     let folder = require!(project(IN_PLACE));
     for (flag, line) in [

@@ -303,7 +303,8 @@ fn unfinished(cx: &Context<'_>) -> Option<(String, String)> {
     let job = cx.jobs.find(works).or_else(|| cx.jobs.find(|job| job.role == PREPARING))?;
     let hint = match job.role {
         Role::Driver => {
-            "\n  It has been given `finish`. A client that answers operations needs a `model`."
+            "\n  It has been given `finish`, and has to end its work and exit. If it waits for \
+             operations instead, its clients need a `model`."
         }
         PREPARING => {
             "\n  It has to call `setup_complete`, to exit, or to go on to `sleep infinity`."

@@ -134,9 +134,7 @@ impl TestPlanner {
         let may_select = self.may_select() && profile.test_control.can_select();
         let is_divided = may_select && !profile.parts.all.is_empty();
         Turns {
-            // Without stalls, nothing could show where its long turns have lost a race.
-            has_failed_profile: profile.failed_plan.is_some()
-                && !self.test.left_out.contains(&Choice::Stalls),
+            has_failed_profile: profile.failed_plan.is_some(),
             tries_others: may_select && self.focus.as_ref().is_some_and(|it| it.tries_others),
             divided_tests: is_divided.then_some(profile.tests.len()),
         }

@@ -117,7 +117,7 @@ fn explain(
 fn seeded_choices(experiments: &mut Experiments, rounds: u64, say: &dyn Fn(&str)) -> Vec<Choice> {
     let needed = seeded::needed_choices(experiments, rounds);
     if needed.is_empty() {
-        say("other random bytes and other orders of threads make no difference");
+        say("other random bytes and other orders of threads have made no difference so far");
     }
     needed.iter().for_each(|choice| say(&Effect::Confirmed.describe(*choice)));
     needed

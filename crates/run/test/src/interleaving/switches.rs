@@ -18,6 +18,8 @@ const DELAYED_ACCESSES: usize = 24;
 const PASSING_RUNS: usize = 6;
 const MAX_SEEDS: u64 = 16;
 const ENOUGH_ENTRIES: usize = 60_000;
+/// A new start can take seconds. These have turns of one to eight steps.
+const MAX_NEW_STARTS: u64 = 4;
 /// An access is paired with those of so many places that have touched its memory last.
 const RECENT_PLACES: usize = 8;
 
@@ -206,18 +208,38 @@ fn switches(plan: &Plan, basis: Basis) -> Option<Switches> {
 }
 
 fn passing_logs(original: &Plan) -> Vec<Vec<LoggedHit>> {
+    let forks = (0..MAX_SEEDS).map(|seed| with_other_order(original, Seed(seed)));
+    let passing = logs_of_passes(forks);
+    if !passing.is_empty() {
+        return passing;
+    }
+    // Forks share all that comes before time zero, which may be a whole test that never waits.
+    logs_of_passes((0..MAX_NEW_STARTS).map(Seed).map(|seed| {
+        let mut plan = with_other_order(original, seed);
+        plan.world.noise_seed = seed;
+        plan.threads.scheduling = plan.branches[0].scheduling;
+        plan
+    }))
+}
+
+/// From time zero on, its threads have another seed and turns of another length.
+fn with_other_order(original: &Plan, seed: Seed) -> Plan {
+    let mut plan = original.clone();
+    // None has struck in the failing run, but under another seed they might.
+    plan.set_stalls(Vec::new());
+    // The order may have been decided before the last branch.
+    plan.branches.truncate(usize::from(
+        original.branches.first().is_some_and(|it| it.at == WorldTime::ZERO),
+    ));
+    reseed(&mut plan, seed);
+    plan.branches[0].scheduling.slice = 1 << (seed.0 % 8);
+    plan
+}
+
+fn logs_of_passes(plans: impl Iterator<Item = Plan>) -> Vec<Vec<LoggedHit>> {
     let mut passing = Vec::new();
     let mut entries = 0;
-    for seed in (0..MAX_SEEDS).map(Seed) {
-        let mut plan = original.clone();
-        // None has struck in the failing run, but under another seed they might.
-        plan.set_stalls(Vec::new());
-        // The order may have been decided before the last branch.
-        plan.branches.truncate(usize::from(
-            original.branches.first().is_some_and(|it| it.at == WorldTime::ZERO),
-        ));
-        reseed(&mut plan, seed);
-        plan.branches[0].scheduling.slice = 1 << (seed.0 % 8);
+    for plan in plans {
         let Some(run) = run_with_log(&plan, LogRequest::default()) else { break };
         entries += run.hits.len();
         passing.extend(run.outcome.failure.is_none().then_some(run.hits));

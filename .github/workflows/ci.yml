@@ -87,7 +87,7 @@ jobs:
         run: |
           docker build -f examples/campaigns/Dockerfile -t quorate --target with-project \
             --build-context project=tests/dist --build-arg BASE=python:3.12-slim target/packages
-          docker run --rm --pull never quorate test --from 1 --seeds 500 -- python3 race.py | tee report.txt
+          docker run --rm --pull never quorate test --from 1 --runs 500 -- python3 race.py | tee report.txt
           grep 'connected twice' report.txt
       - id: archive
         run: awk '/tar.gz$/ { print "sha256=" $1; print "name=" $2 }' target/packages/SHA256SUMS >>"$GITHUB_OUTPUT"
@@ -99,7 +99,7 @@ jobs:
           archive: target/packages/${{ steps.archive.outputs.name }}
           sha256: ${{ steps.archive.outputs.sha256 }}
           working-directory: tests/dist
-          arguments: test --from 1 --seeds 500 -- python3 race.py
+          arguments: test --from 1 --runs 500 -- python3 race.py
           artifact-name: planted-race
       - uses: actions/download-artifact@v4
         with:

@@ -22,5 +22,5 @@ jobs:
           # Fresh seeds at night; fixed seeds for a pull request, if it changes a test.
           only-changed: true
           arguments: >-
-            test ${{ github.event_name == 'schedule' && '--for 45m' || '--from 1 --seeds 200' }}
+            test ${{ github.event_name == 'schedule' && '--for 45m' || '--from 1 --runs 200' }}
             -- python3 -m unittest -v

@@ -73,7 +73,7 @@ spec:
             - sh
           # Of run:  [compose.yaml, --images, saved, --from, "1", --for, 8h]
           # Of test: [--from, "1", --for, 1h, --, go, test, ./...]
-          args: [swarm, power-loss, --from, "1", --seeds, "1000000"]
+          args: [swarm, power-loss, --from, "1", --runs, "2000000"]
           envFrom:
             - configMapRef:
                 name: quorate

@@ -6,7 +6,7 @@
 # Runs a campaign on a Slurm cluster: an array of jobs, each of them a shard, and one that merges them.
 #
 #     ./slurm.sbatch DIR SHARDS [sim|run|test] ARGUMENT...
-#     ./slurm.sbatch nightly 16 sim swarm power-loss --from 1 --seeds 1000000
+#     ./slurm.sbatch nightly 16 sim swarm power-loss --from 1 --runs 2000000
 #     ./slurm.sbatch shop 16 run compose.yaml --images saved --from 1 --for 8h
 #     ./slurm.sbatch flaky 16 test --from 1 --for 1h -- go test ./...
 #

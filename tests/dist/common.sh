@@ -37,12 +37,12 @@ expect_notices() {
 }
 
 expect_sim() {
-    expect 0 'no violation' sim smoke --from 1 --seeds 5
+    expect 0 'no violation' sim smoke --from 1 --runs 5
 }
 
 # No system call lies between the racing lines, so this needs the hooks that the binary carries.
 expect_python_race() {
     cp "$repository/tests/dist/race.py" .
-    expect 1 'connected twice' test --from 1 --seeds 500 --no-shrink -- python3 race.py
+    expect 1 'connected twice' test --from 1 --runs 500 --no-shrink -- python3 race.py
     expect 1 'trace +the same' replay out/python3-*/
 }

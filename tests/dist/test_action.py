@@ -28,7 +28,7 @@ ARCHIVE = Path(os.environ["ARCHIVE"])
 SHA256 = hashlib.sha256(ARCHIVE.read_bytes()).hexdigest()
 RUNNER_FILES = ["GITHUB_OUTPUT", "GITHUB_PATH", "GITHUB_STEP_SUMMARY"]
 SECRET = "a-value-that-must-stay-on-the-runner"
-PASSING = "sim smoke --from 1 --seeds 5"
+PASSING = "sim smoke --from 1 --runs 5"
 
 
 class Job(unittest.TestCase):
@@ -110,7 +110,7 @@ class Campaign(Job):
 
     def test_a_race_is_reported_and_replays_from_the_artifact_alone(self) -> None:
         race = shutil.copy(HERE / "race.py", self.workspace)
-        summary = self.campaign(1, "test --from 1 --seeds 500 --no-shrink --out 'my out' -- python3 race.py --out x")
+        summary = self.campaign(1, "test --from 1 --runs 500 --no-shrink --out 'my out' -- python3 race.py --out x")
         self.assertIn("connected twice", summary)
         os.remove(race)
         shutil.rmtree(self.workspace / "my out")
@@ -121,7 +121,7 @@ class Campaign(Job):
                 self.assertFalse(SECRET.encode() in file.read())
 
     def test_pack_env_adds_a_variable_and_may_name_an_unset_one(self) -> None:
-        arguments = "test --from 1 --seeds 1 --no-shrink -- sh -c 'echo $PATH $TOKEN; exit 1'"
+        arguments = "test --from 1 --runs 1 --no-shrink -- sh -c 'echo $PATH $TOKEN; exit 1'"
         self.finish(self.start("campaign", arguments=arguments, **{"pack-env": "TOKEN UNSET"}), 1)
         self.assert_artifact_replays(self.read("GITHUB_STEP_SUMMARY"))
 
@@ -178,7 +178,7 @@ class Campaign(Job):
 
     def test_the_output_of_a_test_stays_text(self) -> None:
         script = "echo '</pre><b>a</b> ``` **b** [c](d) ::error::e'; exit 1"
-        page = MarkdownIt().render(self.campaign(1, f"test --from 1 --seeds 1 -- sh -c {shlex.quote(script)}"))
+        page = MarkdownIt().render(self.campaign(1, f"test --from 1 --runs 1 -- sh -c {shlex.quote(script)}"))
         self.assertIn("&lt;/pre&gt;&lt;b&gt;a&lt;/b&gt; ``` **b** [c](d)", page)
         self.assertEqual(set(re.findall(r"<(\w+)", page)), {"h2", "details", "summary", "pre"})
         self.assertRegex(self.log, r"(?s)\A::stop-commands::(\w+)\n.*::error::e.*\n::\1::\n\Z")

@@ -26,7 +26,7 @@ serve() {
 # A container needs this long to notice what the last step has done.
 SETTLE_SECONDS = 1.5
 # Only a campaign prints the warnings.
-SHORT_CAMPAIGN = ["--from", "1", "--seeds", "1", "--no-shrink", "--out", "campaign"]
+SHORT_CAMPAIGN = ["--from", "1", "--runs", "1", "--no-shrink", "--out", "campaign"]
 AFTER_JOB = {"condition": "service_completed_successfully"}
 
 

@@ -78,7 +78,7 @@ fn heading_of(argument: &Arg) -> &str {
     }
 }
 
-/// An item of a list, with an anchor such as `quorate-run--seeds`.
+/// An item of a list, with an anchor such as `quorate-run--runs`.
 fn entry(command: &Command, argument: &Arg) -> String {
     let name = argument.get_long().unwrap_or(argument.get_id().as_str());
     let id = format!("{}--{name}", anchor(command));

@@ -26,9 +26,8 @@ const VOCABULARY: &[(&str, &[&str], &str)] = &[
     ("page", &["FILE"], "where a page about the failure goes"),
     ("prefix", &["P"], "the prefix of the clients' keys"),
     ("resume", &["DIR"], "the campaign that goes on"),
-    ("runs", &["N"], "the number of runs in all"),
+    ("runs", &["N"], "the number of runs"),
     ("seed", &["S"], "the one seed of all random choices"),
-    ("seeds", &["N"], "the number of runs of each subject"),
     ("serve", &["ADDRESS"], "where a browser can step through states"),
     ("timeout", &["DURATION"], "the simulated time that a command may take"),
     ("verbose", &[], "the full summary"),
@@ -40,12 +39,17 @@ const OLD_SPELLINGS: &[(&str, &str, &str)] = &[
     ("check", "from", "input-format"),
     ("check", "timeout", "for"),
     ("convert", "from", "input-format"),
+    ("crash", "seeds", "runs"),
     ("etcd-client", "timeout", "request-timeout"),
+    ("maelstrom test", "seeds", "runs"),
     ("model", "explore", "serve"),
     ("record", "duration", "for"),
     ("record", "timeout", "request-timeout"),
+    ("run", "seeds", "runs"),
     ("shrink", "reruns", "runs"),
     ("shrink", "shrink-for", "for"),
+    ("sim", "seeds", "runs-per-scenario"),
+    ("test", "seeds", "runs"),
     ("view", "from", "input-format"),
 ];
 
@@ -108,7 +112,10 @@ fn a_meaning_has_one_spelling() {
         for alias in flag.get_visible_aliases().unwrap_or_default() {
             assert!(["node", "test-count"].contains(&alias), "--{alias} is not Maelstrom's");
         }
-        assert!(!["duration", "explore", "json", "reruns"].contains(&name), "--{name} is retired");
+        assert!(
+            !["duration", "explore", "json", "reruns", "seeds"].contains(&name),
+            "--{name} is retired"
+        );
     }
 }
 
@@ -119,6 +126,17 @@ fn old_spellings_are_hidden_aliases() {
     for (command, old, new) in OLD_SPELLINGS {
         let hidden = shown_flags(commands[*command])[new].get_aliases().unwrap_or_default();
         assert!(hidden.contains(old), "{command} --{old}");
+    }
+}
+
+#[test]
+fn every_campaign_takes_runs_and_j() {
+    let root = grammar();
+    let commands = commands_below(&root);
+    for name in ["test", "crash", "run", "maelstrom test", "sim"] {
+        let flags = shown_flags(commands[name]);
+        assert!(flags.contains_key("runs"), "{name}");
+        assert_eq!(flags["jobs"].get_short(), Some('j'), "{name}");
     }
 }
 

@@ -25,7 +25,7 @@ const EXAMPLES: &str = "\
 Examples:
   quorate sim                                      1,000 runs of the shipped scenarios
   quorate sim --mistake stale-read                 plant a bug, and see it caught
-  quorate sim swarm --seeds 10000 --from 1         these seeds of one scenario
+  quorate sim swarm --runs 10000 --from 1          these seeds of one scenario
   quorate sim swarm --from 1 --for 8h --shard 1/4  as many as fit, on one machine of four
   quorate sim smoke --verbose                      with statistics on faults and coverage
   quorate sim --resume                             resume the last campaign after ^C
@@ -36,6 +36,7 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 #[command(mut_arg("mistake", |arg| arg.conflicts_with_all(["resume", "merge"])))]
+#[command(mut_arg("seeds", |arg| arg.long("runs-per-scenario").hide_short_help(true)))]
 #[command(mut_arg("max_failures", |arg| arg.help(MAX_FAILURES_HELP)))]
 pub struct SimArgs {
     #[arg(value_name = "SCENARIO", help = scenarios_help())]
@@ -45,8 +46,8 @@ pub struct SimArgs {
     list: bool,
     #[command(flatten)]
     mistake: MistakeArg,
-    /// The number of runs in all, which the scenarios share by their weights [default: 1000,
-    /// without a scenario, --seeds or --for]
+    /// The number of runs in all, which the scenarios share by their weights [default: 1,000;
+    /// 200 for each scenario that is named; with --for, no limit]
     ///
     /// With 1,000 or more, a scenario that misses a required coverage point gets extra runs.
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU64>)]

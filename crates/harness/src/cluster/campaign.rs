@@ -57,7 +57,7 @@ impl Campaign<'_> {
         let first_seed = self.options.first_seed()?;
         let runs = self.options.count()?.max(MIN_RUNS);
         let time = variable("QUORATE_FOR");
-        let bound = time.as_ref().map_or(format!("--seeds={runs}"), |time| format!("--for={time}"));
+        let bound = time.as_ref().map_or(format!("--runs={runs}"), |time| format!("--for={time}"));
         let mut evidence = Evidence::default();
         for round in 0..if time.is_some() { 1 } else { MAX_ROUNDS } {
             evidence.add(&self.run_round(first_seed.wrapping_add(round * runs), &bound)?);

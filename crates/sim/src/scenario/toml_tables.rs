@@ -32,7 +32,7 @@ pub(crate) struct Spec {
     #[cfg_attr(test, schemars(with = "Vec<String>"))]
     pub(crate) must_reach: Vec<Reachable>,
     /// The scenario's share of a campaign of several, in proportion to their weights. It counts with
-    /// `--runs` and `--for`, and not with `--seeds`.
+    /// `--runs` and `--for`, and not with `--runs-per-scenario`.
     #[serde(default = "default_weight")]
     pub(crate) weight: u32,
     /// The size of the cluster, and the timeouts of its members and clients.

@@ -107,9 +107,8 @@ fn add_up(
         output.message(format_args!("the campaigns come from different builds: {programs}"));
     }
     if let Some([one, other]) = uneven_shards(records, &overlaps) {
-        let flag = if records[one].runs == records[other].runs { "--seeds" } else { "--runs" };
         output.message(format_args!(
-            "seeds are missing: {} and {} are shards with different {flag}",
+            "seeds are missing: {} and {} are shards with different numbers of runs",
             files[one], files[other]
         ));
         report.ended = report.ended.max(Ended::InPart);

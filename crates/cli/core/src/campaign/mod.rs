@@ -77,9 +77,9 @@ pub struct CampaignArgs {
     ///
     /// With 200 or more, a scenario that misses a required coverage point gets extra runs until it
     /// reaches that point, up to 2,000 runs.
-    #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU64>)]
+    #[arg(long = "runs", alias = "seeds", value_name = "N", value_parser = parse_count::<NonZeroU64>)]
     pub seeds: Option<NonZeroU64>,
-    /// The number of runs that all scenarios share, by their weights. Only `sim` has a flag for it.
+    /// The number of runs that all scenarios share, by their weights. It is `--runs` in `sim`.
     #[arg(skip)]
     pub runs: Option<NonZeroU64>,
     /// Stop starting new runs after this much real time, such as 90s, 10m or 8h
@@ -99,7 +99,7 @@ pub struct CampaignArgs {
     )]
     pub seed: Option<Seed>,
     /// How many runs to execute in parallel [default: the number of processors]
-    #[arg(long, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
+    #[arg(long, short, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
     pub jobs: Option<NonZeroUsize>,
     /// Stop after this many different failures [default: 10]
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroUsize>)]
@@ -128,7 +128,7 @@ pub struct CampaignArgs {
     #[arg(help_heading = heading::FAILURES)]
     pub shrink_for: Option<Duration>,
     /// Print the full summary, with statistics on scenarios, faults and coverage points
-    #[arg(long, help_heading = heading::REPORTING)]
+    #[arg(long, short, help_heading = heading::REPORTING)]
     pub verbose: bool,
     /// Also write the results to this file, as JUnit XML
     #[arg(long, value_name = "FILE", conflicts_with = "shared", help_heading = heading::REPORTING)]
@@ -235,7 +235,7 @@ impl Default for Extras<'_> {
     }
 }
 
-/// Runs a campaign and prints its summary, or merges campaigns. Without `--seeds` and `--for`, each
+/// Runs a campaign and prints its summary, or merges campaigns. Without `--runs` and `--for`, each
 /// subject gets `default_seeds`. A command calls this within [`junit::recording_errors`].
 pub fn run<S: Subject + 'static>(
     names: Vec<String>,

@@ -52,7 +52,7 @@ pub trait Reporter<S: Subject> {
     /// The day from which the campaign counts, for its record.
     fn today(&self) -> Option<String>;
 
-    /// The number of runs in a whole sweep. One that `--seeds` has cut short resumes up to that.
+    /// The number of runs in a whole sweep. One that `--runs` has cut short resumes up to that.
     fn all_runs(&self) -> Option<u64> {
         None
     }

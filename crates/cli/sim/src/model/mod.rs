@@ -101,7 +101,7 @@ pub struct ModelArgs {
     pub(crate) states: Option<NonZeroU64>,
     /// Threads to search with; only a single thread guarantees shortest counterexamples [default:
     /// 1]
-    #[arg(long, value_name = "J", requires = "name", value_parser = parse_count::<NonZeroUsize>)]
+    #[arg(long, short, value_name = "J", requires = "name", value_parser = parse_count::<NonZeroUsize>)]
     pub(crate) jobs: Option<NonZeroUsize>,
     /// Write the counterexample, if there is one, to this file; 'quorate replay' follows it again
     #[arg(long, value_name = "FILE", requires = "name")]

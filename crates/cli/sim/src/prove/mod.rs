@@ -53,7 +53,7 @@ pub struct ProveArgs {
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = parse_duration)]
     solver_timeout: Duration,
     /// How many solvers to run in parallel [default: the number of processors]
-    #[arg(long, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
+    #[arg(long, short, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
     jobs: Option<NonZeroUsize>,
     /// Write each obligation into this directory as SMT-LIB, and run no solver
     #[arg(long, value_name = "DIR", conflicts_with_all = ["solver", "solver_timeout", "jobs"])]

@@ -71,7 +71,7 @@ pub(crate) struct CrashArgs {
     #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
     time_limit: Option<Duration>,
     /// How many runs to execute in parallel [default: the number of processors]
-    #[arg(long, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
+    #[arg(long, short, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
     jobs: Option<NonZeroUsize>,
     /// The directory for failures, and for the results of the sweep
     ///
@@ -94,7 +94,8 @@ pub(crate) struct CrashArgs {
     #[arg(long, help_heading = DEPTH)]
     interrupt_recovery: bool,
     /// Stop after this many runs [default: when each fault was tried at each point]
-    #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU64>, help_heading = DEPTH)]
+    #[arg(long = "runs", alias = "seeds", value_name = "N", help_heading = DEPTH)]
+    #[arg(value_parser = parse_count::<NonZeroU64>)]
     seeds: Option<NonZeroU64>,
     #[command(flatten)]
     each_run: CallerArgs,

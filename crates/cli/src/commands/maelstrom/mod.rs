@@ -23,7 +23,7 @@ use super::known_failures::KnownFailureArgs;
 const EXAMPLES: &str = "\
 Examples:
   quorate maelstrom test -w echo --bin ./node --node-count 1 --time-limit 10
-  quorate maelstrom test -w broadcast --bin ./node --time-limit 20 --nemesis partition --seeds 100
+  quorate maelstrom test -w broadcast --bin ./node --time-limit 20 --nemesis partition --runs 100
   quorate replay out/maelstrom-broadcast-42
 
 The exit code is 0 for a pass, 1 for any failure, 2 for bad input, and 3 if nothing was tested.

@@ -90,7 +90,7 @@ pub(crate) struct TestArgs {
     /// Build anew, and check whether the failure in this folder is fixed
     ///
     /// The failure has its command and its settings. A command after -- replaces that command.
-    /// Without --seeds and --for, the check ends after 200 runs or a minute.
+    /// Without --runs and --for, the check ends after 200 runs or a minute.
     #[arg(long, value_name = "FAILURE", conflicts_with_all = NOT_WITH_VERIFY)]
     pub(super) verify: Option<PathBuf>,
     #[command(flatten)]

@@ -118,7 +118,7 @@ impl<'a> Conclusion<'a> {
         let left = (self.runs.len() as u64).saturating_sub(total.seeds);
         if left > 0 {
             let reason = match self.report.ended {
-                Ended::Complete => "--seeds has ended the sweep",
+                Ended::Complete => "--runs has ended the sweep",
                 Ended::TimeLimit => "--for has ended the sweep",
                 Ended::TooManyFailures => "--max-failures has ended the sweep",
                 Ended::InPart | Ended::Stopped => "the sweep was stopped",

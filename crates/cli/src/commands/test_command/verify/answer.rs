@@ -148,7 +148,7 @@ impl Results {
                 paint.yellow("undecided")
             ),
             Answer::Undecided => format!(
-                "{}: no failure in {runs} so far; allow more with --seeds or --for",
+                "{}: no failure in {runs} so far; allow more with --runs or --for",
                 paint.yellow("undecided")
             ),
         }

@@ -158,14 +158,14 @@ fn a_shard_without_seeds_succeeds_and_can_be_merged() {
     ];
     assert_snapshot!(outline(runs), @"
     $ quorate sim smoke --from 1 --seeds 1 --shard 2/2 --out all/two
-    ran          0 runs of smoke: [N] events, [N] determinism checks
+    ran          0 runs of smoke: [N] steps, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
     next         run longer, for example with --for 1h; --verbose prints statistics
     nothing to run: shard 2/2 has none of the seeds
     --- exit code 0
 
     $ quorate sim --merge all/two
-    ran          0 runs of smoke: [N] events, [N] determinism checks
+    ran          0 runs of smoke: [N] steps, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
     warning      tested too little: there were no runs
     next         run the missing shards with --shard K/N; --verbose prints statistics

@@ -201,9 +201,9 @@ fn a_pass_that_says_little_is_no_plain_pass() {
     let folder = require!(folder_with(&MARKS.replace("check = \"true\"", "")));
     assert_snapshot!(outline([folder.run("run cluster.toml --seed 1").expect_code(3)]), @"
     $ quorate run cluster.toml --seed 1
-    ran          1 run of cluster: [N] events, [N] determinism checks
+    ran          1 run of cluster: [N] steps, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
-    warning      tested too little: cluster: 1 of 1 run tested too little (minimums not met: nothing was
+    warning      tested too little: cluster: 1 of 1 run tested too little (floors not reached: nothing was
                  checked in 1); at most 2 % may
     judged       no exception and no error answer was left unjudged
     next         add assertions, clients, `check` or `fails_on`; --verbose prints statistics

@@ -75,7 +75,7 @@ fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
     }
     assert_snapshot!(outline([Run { stdout: summary.to_owned(), ..run }]), @"
     $ quorate sim smoke --seeds 20 --from 1 --jobs 2 --verbose
-    ran          20 runs of smoke: [N] operations, [N] events, [N] determinism checks
+    ran          20 runs of smoke: [N] operations, [N] steps, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
     covered      [COVERAGE]
     reached      all required coverage points
@@ -156,7 +156,7 @@ fn a_failing_seed_is_reported_in_order_and_leaves_files_that_replay() {
     1500 steps were not enough: a flood of messages or an endless loop
       expected: a run ends within its event budget (EventBudget)
       in scenario storm, seed 5, at [TIME], step [N]
-    scenario storm, seed 5: [N] events in [TIME] of simulated time
+    scenario storm, seed 5: [N] steps in [TIME] of simulated time
     outcome  the same
     trace    the same: [HASH]
     --- exit code 1
@@ -220,7 +220,7 @@ fn artifacts_that_cannot_be_written_do_not_hide_the_failure() {
       expected: a run ends within its event budget (EventBudget)
       in scenario storm, seed 5, at [TIME], step [N]
 
-    ran          1 run of storm: [N] operations, [N] events, [N] determinism checks
+    ran          1 run of storm: [N] operations, [N] steps, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
     reached      all required coverage points
     failure 1    300 steps were not enough: a flood of messages or an endless loop
@@ -314,7 +314,7 @@ fn a_scenario_is_replayed_with_a_seed_only() {
     let workdir = Workdir::new();
     assert_snapshot!(outline([workdir.run("replay smoke --seed 3").expect_code(0)]), @"
     $ quorate replay smoke --seed 3
-    scenario smoke, seed 3: [N] events in [TIME] of simulated time
+    scenario smoke, seed 3: [N] steps in [TIME] of simulated time
     no violation
     outcome  the same
     trace    the same: [HASH]
@@ -365,7 +365,7 @@ fn replay_reports_a_different_trace() {
     300 steps were not enough: a flood of messages or an endless loop
       expected: a run ends within its event budget (EventBudget)
       in scenario storm, seed 5, at [TIME], step [N]
-    scenario storm, seed 5: [N] events in [TIME] of simulated time
+    scenario storm, seed 5: [N] steps in [TIME] of simulated time
     outcome  the same
     trace    different: [HASH], it was 00ff
     --- exit code 1

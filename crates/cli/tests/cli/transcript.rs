@@ -40,9 +40,9 @@ const COURSE_OF_A_RUN: &Filters = &[
     // These lines say whether the failure happens on ext4 too.
     (r"(?m)^  (A loss of power has|.*\bext4\b).*\n", ""),
     (r"at [\d.]+ s, step \d+", "at [TIME], step [N]"),
-    (r"\S+ operations?, (\S+ events?, \S+ determinism checks?)", "[N] operations, $1"),
-    (r"\S+ events?, \S+ determinism checks?", "[N] events, [N] determinism checks"),
-    (r"[\d,]+ events? in .* of simulated time", "[N] events in [TIME] of simulated time"),
+    (r"\S+ operations?, (\S+ steps?, \S+ determinism checks?)", "[N] operations, $1"),
+    (r"\S+ steps?, \S+ determinism checks?", "[N] steps, [N] determinism checks"),
+    (r"[\d,]+ steps? in .* of simulated time", "[N] steps in [TIME] of simulated time"),
     (r"(?m)^( +)\d.* simulated in", "$1[TIME] simulated in"),
     (r"\b\d[\d.]*\.\.\d[\d.]*", "[RANGE]"),
     (r"(?m)^faults {7}took effect: .*\n( {13}.*\n)*", ""),

@@ -51,7 +51,7 @@ pub fn find_failure<S: Subject>(
         }
         if report.wall_ns / 1_000_000_000 >= due {
             let ScenarioReport { name, runs, .. } = &report.scenarios[0];
-            say(&format!("{name}: {} of {}, {due} s", runs.seeds, plural(seeds, "seed")));
+            say(&format!("{name}: {} of {}, {due} s", runs.seeds, plural(seeds, "run")));
             due += PROGRESS_INTERVAL_S;
         }
     };

@@ -46,8 +46,8 @@ pub(super) fn run_from(subject: &impl Subject, first: Seed, seeds: u64, within: 
         say(
             test,
             &format!(
-                "{} from {first} on; QUORATE_SEED={first} runs the same again",
-                plural(seeds, "seed")
+                "{} from seed {first} on; QUORATE_SEED={first} runs the same again",
+                plural(seeds, "run")
             ),
         );
         let (report, found) = campaign::find_failure(test, first, seeds, within);

@@ -254,10 +254,10 @@ fn a_summary_counts_seeds_answers_and_faults() {
         campaign::find_failure(test, Seed(1), seeds, None).0.summary()
     };
     assert_snapshot!(summary(20), @"
-    20 seeds, 0 of them run twice; 1,332 events; 1,220 of 1,220 operations answered
+    20 runs, 0 of them repeated; 1,332 steps; 1,220 of 1,220 operations answered
     faults that took effect: clock_drift 6, clock_jump 8, crash 24, power_loss 17
     ");
-    assert!(summary(1).starts_with("1 seed, "), "{}", summary(1));
+    assert!(summary(1).starts_with("1 run, "), "{}", summary(1));
 }
 
 #[test]

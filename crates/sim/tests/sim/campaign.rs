@@ -128,7 +128,7 @@ fn a_scenario_that_never_reaches_its_marks_or_floors_is_a_shortcoming() {
     assert_eq!(
         shortcomings,
         [
-            "calm: 2,000 of 2,000 runs tested too little (minimums not met: elections in 2000); \
+            "calm: 2,000 of 2,000 runs tested too little (floors not reached: elections in 2000); \
              at most \
              2 % may",
             "calm: 'crash' was never reached in 2,000 runs",

@@ -276,7 +276,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         let runs = report.scenarios.iter().map(|scenario| &scenario.runs);
         let seeds = runs.clone().fold(0, |sum: u64, runs| sum.saturating_add(runs.seeds));
         let events = runs.fold(0, |sum: u64, runs| sum.saturating_add(runs.events));
-        let mut message = format!("{}, {} events", plural(seeds, "run"), count(events));
+        let mut message = format!("{}, {} steps", plural(seeds, "run"), count(events));
         message
             .extend(self.campaign.searches.read(searches::discoveries).map(|it| format!(", {it}")));
         if report.failed() > 0 {

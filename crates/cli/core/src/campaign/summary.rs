@@ -190,7 +190,7 @@ impl Summary<'_> {
         let work = format!(
             "{} of {scenarios}: {operations}{}, {}",
             plural(seeds, "run"),
-            plural(events, "event"),
+            plural(events, "step"),
             plural(compared, "determinism check"),
         );
         let time = format!(

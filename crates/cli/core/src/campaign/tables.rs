@@ -71,7 +71,7 @@ fn scenarios(text: &mut String, report: &Report, total: &Tally, paint: Paint) {
     let of_scenario = |ScenarioReport { name, runs, .. }: &ScenarioReport| {
         row(name, runs, failed.iter().filter(|scenario| *scenario == name).count())
     };
-    let header = ["scenario", "runs", "operations", "events", "vacuous", "failed"];
+    let header = ["scenario", "runs", "operations", "steps", "vacuous", "failed"];
     let mut rows = vec![header.map(str::to_owned).to_vec()];
     rows.extend(report.scenarios.iter().map(of_scenario));
     if report.scenarios.len() > 1 {
@@ -161,7 +161,7 @@ fn speed(text: &mut String, report: &Report, total: &Tally) {
     };
     let each_second = |number: u64| per(u128::from(number) * 1_000_000_000, total.cpu_ns.into());
     let each_run = RoundedNanos(total.cpu_ns.checked_div(total.seeds).unwrap_or(0));
-    let events = plural(each_second(total.events), "event");
+    let events = plural(each_second(total.events), "step");
     let _ = writeln!(
         text,
         "\n{times} real time; processor time: {each_run} per run, {events} per second\n"

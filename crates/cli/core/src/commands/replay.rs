@@ -212,7 +212,7 @@ impl<'a, S: Schedule> Replay<'a, S> {
         let size = wording.subject.map_or_else(String::new, |subject| {
             format!(
                 "{subject} {scenario}, {name}: {} in {} of simulated time\n",
-                plural(self.outcome.events, "event"),
+                plural(self.outcome.events, "step"),
                 RoundedNanos(self.outcome.lived.as_nanos())
             )
         });

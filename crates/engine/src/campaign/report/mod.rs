@@ -141,7 +141,7 @@ impl fmt::Display for Shortcoming {
                     floors.iter().map(|(floor, runs)| format!("{floor} in {runs}")).collect();
                 write!(
                     f,
-                    "{scenario}: {} of {} tested too little (minimums not met: {}); at most \
+                    "{scenario}: {} of {} tested too little (floors not reached: {}); at most \
                      {MAX_EMPTY_PERCENT} % may",
                     count(*empty),
                     plural(*seeds, "run"),
@@ -369,10 +369,10 @@ impl Report {
             _ => format!("; {answered} of {} answered", plural(operations, "operation")),
         };
         let mut text = format!(
-            "{}, {} of them run twice; {}{answers}\nfaults that took effect: {}",
-            plural(seeds, "seed"),
+            "{}, {} of them repeated; {}{answers}\nfaults that took effect: {}",
+            plural(seeds, "run"),
             count(compared),
-            plural(events, "event"),
+            plural(events, "step"),
             if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
         );
         let all = plural(seeds, "run");

@@ -137,7 +137,7 @@ fn check_floors(spec: &Spec) -> Result<(), Misfit> {
                 &format!("floors.{name}"),
                 &["workload.operations", "cluster.clients"],
                 format!("no run reaches {floor}: its clients do at most {most} operations"),
-                "lower the minimum, or give the clients more to do",
+                "lower the floor, or give the clients more to do",
             );
         }
     }

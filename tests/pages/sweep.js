@@ -19,7 +19,7 @@ exports.followSweep = async (program, folder, open) => {
   assert.equal(sweep.status, 1, sweep.stderr);
 
   const page = await open("file://" + path.join(folder, "out/sweep.html"));
-  assert.deepEqual(await page.locator("thead th").allTextContents(), ["point", "kill", "ctrl-c", "power-loss", "disk-full", "io-error"]);
+  assert.deepEqual(await page.locator("thead th").allTextContents(), ["point", "kill", "ctrl_c", "power_loss", "disk_full", "io_error"]);
   assert.equal(await page.locator("img").count(), 0, "no name of a file becomes markup");
   await page.setViewportSize({ width: 390, height: 800 });
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= window.innerWidth), "on a phone only the grid scrolls");

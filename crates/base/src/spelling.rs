@@ -1,4 +1,23 @@
-//! Suggests a known name for a misspelt one.
+//! Suggests a known name for a misspelt one, and knows the spellings that are no mistake.
+
+/// A name as flags, files and reports spell it. Users may write `-` for `_`, and some names in JSON
+/// were released so.
+#[doc(hidden)]
+#[must_use]
+pub fn with_underscores(name: &str) -> String {
+    name.replace('-', "_")
+}
+
+/// The name that differs from `text` only by `-` for `_` or the reverse, unless `text` is one itself.
+#[doc(hidden)]
+#[must_use]
+pub fn respelt<'a>(text: &str, names: &[&'a str]) -> Option<&'a str> {
+    if names.contains(&text) {
+        return None;
+    }
+    let text = with_underscores(text);
+    names.iter().copied().find(|name| with_underscores(name) == text)
+}
 
 /// The name that `text` is most likely a misspelling of, if one is close enough.
 #[must_use]

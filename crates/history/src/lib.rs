@@ -29,8 +29,10 @@ pub use deprecated::Place;
 pub use history::{EventLocation, Header, History};
 pub use import::{FileFormat, ReportError, ReportFile};
 pub use jepsen_workload_names::WorkloadKind;
-pub use quorate_base::{Error, ErrorKind, Location, units};
 #[doc(hidden)]
+#[doc(hidden)]
+pub use quorate_base::spelling::with_underscores;
+pub use quorate_base::{Error, ErrorKind, Location, units};
 pub use quorate_base::{program_name, spelling::closest, user_text};
 pub use quorate_history_events::{
     AlarmAction, AlarmKind, Allows, AuthChange, ClientId, Compare, CompareTarget, Data,

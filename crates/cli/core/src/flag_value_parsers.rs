@@ -5,6 +5,7 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::str::FromStr;
 use std::time::Duration;
 
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use quorate_engine::{Seed, SeedError};
 pub use quorate_history::units::RoundedNanos;
 use quorate_history::units::{self, Syntax};
@@ -69,6 +70,17 @@ fn parse_from<T: FromStr>(min: u8, text: &str) -> Result<T, String> {
             true => "the number is too large".to_owned(),
             false => format!("give a whole number from {min} on"),
         }
+    })
+}
+
+/// Parses one of some names, each with its value, its aliases and its help.
+pub fn one_of<T: Copy + Send + Sync + 'static>(
+    values: impl IntoIterator<Item = (T, PossibleValue)>,
+) -> impl TypedValueParser<Value = T> {
+    let values = Vec::from_iter(values);
+    PossibleValuesParser::new(values.iter().map(|(_, value)| value.clone())).map(move |name| {
+        let found = values.iter().find(|(_, value)| value.matches(&name, false));
+        found.expect("it is a possible value").0
     })
 }
 

@@ -46,7 +46,8 @@ fn check(folder: &Workdir, choice: &str, flags: &str, words: &str) {
     let failure = first_failure(folder, &format!("--junit all.xml {flags} -- ./t {choice}"));
     assert_only_cause(&failure, choice, words);
     let out = text(&failure, "out");
-    assert!(folder.read("all.xml").contains(&format!("cause    {choice}: ")));
+    let spelt = choice.replace('-', "_").replace("stalls", "stall");
+    assert!(folder.read("all.xml").contains(&format!("cause    {spelt}: ")));
     assert!(folder.read(&format!("{out}/diagnosis.json")).contains(words));
     assert_same_run(folder.run(&format!("replay {out}")));
     folder.run(&format!("test --from 1 --seeds 20 -- ./t {choice} sound")).expect_code(0);

@@ -189,7 +189,7 @@ fn a_cluster_gets_another_order_of_listings_unless_it_leaves_that_out() {
         "[faults]\n[nodes]\ncommand = 'cd /tmp; mkdir d; cd d; touch a b c d e f; ls -U | sort -c'";
     let folder = Workdir::with("cluster.toml", file);
     let run = folder.run("run cluster.toml --seed 4").expect_code(1);
-    assert!(run.stdout.contains("listing-order: ") && !run.stdout.contains("file-tick"), "{run}");
+    assert!(run.stdout.contains("listing_order: ") && !run.stdout.contains("file_tick"), "{run}");
     folder.write("cluster.toml", &format!("leave_out = ['listing-order']\n{file}"));
     folder.run("run cluster.toml --seed 4").expect_code(0);
 }
@@ -201,7 +201,7 @@ fn the_order_of_listings_is_named_if_only_a_branch_varies_it() {
         cd /tmp; mkdir d; cd d; touch a b c d e f; ls -U | sort -c && sleep 999'";
     let folder = Workdir::with("cluster.toml", file);
     let run = folder.run("run cluster.toml --jobs 1 --from 3 --seeds 2").expect_code(1);
-    assert!(run.stdout.contains("listing-order: ") && !run.stdout.contains("file-tick"), "{run}");
+    assert!(run.stdout.contains("listing_order: ") && !run.stdout.contains("file_tick"), "{run}");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::fmt::{self, Display};
 use std::ops::Range;
 use std::vec;
 
-use quorate_base::spelling::closest;
+use quorate_base::spelling::{closest, respelt};
 use serde::de::value::{MapAccessDeserializer, StrDeserializer};
 use serde::de::{self, DeserializeSeed, Error as _, Expected, Unexpected, Visitor};
 use toml::Spanned;
@@ -229,12 +229,24 @@ impl Value {
                 [self, here(Kind::Unsigned(end as u64)), here(Kind::Unsigned(start as u64))];
             let names = fields.iter().rev().map(|name| here(Kind::Name(Cow::Borrowed(name))));
             names.zip(values).flat_map(<[Value; 2]>::from).collect()
-        } else if let Kind::Table(entries) = self.kind {
+        } else if let Kind::Table(mut entries) = self.kind {
+            entries.iter_mut().step_by(2).for_each(|key| key.respell(fields));
             entries
         } else {
             return Err(self.is_no_table(fields));
         };
         Ok(Items(entries.into_iter()))
+    }
+
+    /// Takes `power-loss` for `power_loss`, if only that is among the names.
+    fn respell(&mut self, names: &[&'static str]) {
+        let text = match &mut self.kind {
+            Kind::Text(text) | Kind::Name(Cow::Owned(text)) => text,
+            _ => return,
+        };
+        if let Some(name) = respelt(text, names) {
+            name.clone_into(text);
+        }
     }
 
     /// Reads a name as the number that it spells.
@@ -349,11 +361,12 @@ impl<'de> de::Deserializer<'de> for Value {
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
-        self,
+        mut self,
         _: &'static str,
         variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
+        self.respell(variants);
         match &self.kind {
             Kind::Text(variant) | Kind::Name(Cow::Owned(variant)) => {
                 visitor.visit_enum(StrDeserializer::new(variant))

@@ -116,7 +116,10 @@ fn offset_of(text: &str, path: &str) -> usize {
         let name = first_name(value, rest);
         rest = rest.get(name.len() + 1..).unwrap_or_default();
         let (start, inner) = match value {
-            DeValue::Table(table) => match table.get_key_value(name) {
+            DeValue::Table(table) => match table
+                .get_key_value(name)
+                .or_else(|| table.get_key_value(name.replace('_', "-").as_str()))
+            {
                 Some((key, inner)) if inner.get_ref().is_table() => (key.span().start, inner),
                 Some((_, inner)) => (inner.span().start, inner),
                 None => break,
@@ -215,6 +218,23 @@ mod tests {
             let said = error(text);
             assert!(said.contains(expected), "{text}: {said}");
         }
+    }
+
+    #[test]
+    fn a_hyphen_stands_for_an_underscore_except_in_a_name_of_the_user() {
+        #[derive(Debug, PartialEq, serde::Deserialize)]
+        #[serde(rename_all = "snake_case")]
+        enum Kind {
+            PowerLoss,
+        }
+        #[derive(Debug, serde::Deserialize)]
+        struct Faults {
+            by_name: std::collections::BTreeMap<String, Kind>,
+        }
+        let text = "[by-name]\nmy-node = 'power-loss'";
+        assert_eq!(read::<Faults>("f", text).unwrap().by_name["my-node"], Kind::PowerLoss);
+        let error = error_at("f", text, "by_name.my-node", "what".into(), "remedy".into());
+        assert_eq!(error.place.to_string(), "f:2:11");
     }
 
     #[test]

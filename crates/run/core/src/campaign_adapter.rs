@@ -407,10 +407,7 @@ impl Plan {
             self.has_condition(|it| it.file_tick.is_some()).then_some(Choice::FileTick),
             self.has_condition(|it| it.free_ports.is_some()).then_some(Choice::FreePorts),
         ];
-        varied
-            .into_iter()
-            .flatten()
-            .map(|it| format!("{}: the run varies {}", it.name(), it.meaning()))
+        varied.into_iter().flatten().map(|it| format!("{it}: the run varies {}", it.meaning()))
     }
 
     /// The last stalls and the unusual paces of clients in words, each with its time.

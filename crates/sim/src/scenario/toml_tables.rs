@@ -303,8 +303,9 @@ impl<'de> Deserialize<'de> for Reachable {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Reachable, D::Error> {
         let name = String::deserialize(deserializer)?;
         let known = Reachable::names();
-        if known.clone().any(|known| known == name) {
-            return Ok(Reachable(name));
+        let spelt = quorate_history::with_underscores(&name);
+        if let Some(name) = known.clone().find(|known| *known == name || *known == spelt) {
+            return Ok(Reachable(name.to_owned()));
         }
         let hint = match quorate_history::closest(&name, known.clone()) {
             Some(close) => format!("did you mean '{close}'?"),

@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::builder::{PossibleValue, TypedValueParser};
 use quorate_cli_core::campaign::CampaignArgs;
-use quorate_cli_core::flag_value_parsers::{parse_count, parse_duration};
+use quorate_cli_core::flag_value_parsers::{one_of, parse_count, parse_duration};
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Record;
-use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
+use quorate_history::{Error, with_underscores};
 use quorate_run_crash::{FileSystem, PointFault, RESULTS_SUBFOLDER, Settings, Sweep, Today};
 
 use super::output_folder;
@@ -28,7 +28,7 @@ stays in memory, so your files never change. See docs/guides/crash.md.
 
 Examples:
   quorate crash -- python3 save.py
-  quorate crash --faults kill,disk-full -- npm pkg set version=2.0.0
+  quorate crash --faults kill,disk_full -- npm pkg set version=2.0.0
   quorate crash --check 'git fsck' -- git commit -am update
   quorate crash --read 'todo list' -- todo add milk
   quorate crash -- sh -c 'echo new > settings'
@@ -175,7 +175,9 @@ impl CrashArgs {
     /// What `--resume` needs again, each word after a space.
     pub(super) fn repeated(&self) -> String {
         let mut text = self.known_failures.repeated();
-        text.extend(self.faults.iter().map(|it| format!(" --faults {}", it.name())));
+        text.extend(
+            self.faults.iter().map(|it| format!(" --faults {}", with_underscores(it.name()))),
+        );
         text.extend(self.check.iter().map(|it| format!(" --check={}", shell_word(it))));
         text.extend(self.read.iter().map(|it| format!(" --read={}", shell_word(it))));
         text.extend(self.file_system.map(|it| format!(" --file-system {}", it.name())));
@@ -223,21 +225,18 @@ fn parse_reader(text: &str) -> Result<String, &'static str> {
         .or(Err("an empty reader shows no data; give a command, or leave out the flag"))
 }
 
-/// The other spellings are mostly those of cluster files.
+/// The other names are mostly those of the nearest faults in cluster files.
 fn fault_parser() -> impl TypedValueParser<Value = PointFault> {
     let faults: [(_, &[&str], _); PointFault::AT_FILES.len()] = [
         (PointFault::Kill, &["crash"], "All processes of the command get SIGKILL"),
-        (PointFault::Interrupt, &["ctrl_c", "interrupt"], "Its foreground processes get SIGINT"),
-        (PointFault::PowerLoss, &["power_loss"], "The disk may lose what was not synced"),
-        (PointFault::DiskFull, &["disk_full"], "The disk has no space until the command has ended"),
-        (
-            PointFault::IoError,
-            &["io_error", "write_error", "sync_error"],
-            "One call fails with EIO",
-        ),
+        (PointFault::Interrupt, &["interrupt"], "Its foreground processes get SIGINT"),
+        (PointFault::PowerLoss, &[], "The disk may lose what was not synced"),
+        (PointFault::DiskFull, &[], "The disk has no space until the command has ended"),
+        (PointFault::IoError, &["write_error", "sync_error"], "One call fails with EIO"),
     ];
-    one_of(faults.map(|(fault, spellings, help)| {
-        (fault, PossibleValue::new(fault.name()).aliases(spellings).help(help))
+    one_of(faults.map(|(fault, other_names, help)| {
+        let value = PossibleValue::new(with_underscores(fault.name())).alias(fault.name());
+        (fault, value.aliases(other_names.iter().copied()).help(help))
     }))
 }
 
@@ -248,13 +247,4 @@ fn file_system_parser() -> impl TypedValueParser<Value = FileSystem> {
         (FileSystem::Posix, "Only what POSIX promises: all that was not synced may be lost"),
     ];
     one_of(systems.map(|(system, help)| (system, PossibleValue::new(system.name()).help(help))))
-}
-
-fn one_of<T: Copy + Send + Sync + 'static, const N: usize>(
-    values: [(T, PossibleValue); N],
-) -> impl TypedValueParser<Value = T> {
-    PossibleValuesParser::new(values.clone().map(|(_, value)| value)).map(move |name| {
-        let found = values.iter().find(|(_, value)| value.matches(&name, false));
-        found.expect("it is a possible value").0
-    })
 }

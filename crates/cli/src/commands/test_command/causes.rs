@@ -39,7 +39,7 @@ pub(super) fn long_stall(explanation: &Explanation) -> Option<Nanos> {
 }
 
 pub(super) fn describe(cause: &Cause) -> String {
-    format!("{}: {}", cause.choice.name(), printable(&cause.text))
+    format!("{}: {}", cause.choice, printable(&cause.text))
 }
 
 /// The `cause` lines of a report.
@@ -53,7 +53,7 @@ pub(super) fn format(explanation: &Explanation) -> String {
         lines.push("         a busy machine can cause a stall of that length".to_owned());
     }
     if !undecided.is_empty() {
-        let names = Vec::from_iter(undecided.iter().map(|it| it.name())).join(", ");
+        let names = Vec::from_iter(undecided.iter().map(|it| it.to_string())).join(", ");
         lines.push(format!("         neither confirmed nor ruled out: {names}"));
     }
     lines.join("\n")

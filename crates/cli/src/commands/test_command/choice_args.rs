@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::builder::{PossibleValue, TypedValueParser};
 use quorate_cli_core::campaign::CampaignArgs;
+use quorate_cli_core::flag_value_parsers::one_of;
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
 use quorate_run_core::Choice;
@@ -38,7 +39,7 @@ impl ChoiceArgs {
 
     /// What `--resume` needs again, each word after a space.
     pub(super) fn repeated(&self) -> String {
-        self.leave_out.iter().map(|it| format!(" --leave-out {}", it.name())).collect()
+        self.leave_out.iter().map(|it| format!(" --leave-out {it}")).collect()
     }
 }
 
@@ -49,8 +50,8 @@ fn announce_real_day(output: &Output) -> Today {
 }
 
 fn choice_parser() -> impl TypedValueParser<Value = Choice> {
-    let values = Choice::ALL.iter().map(|it| PossibleValue::new(it.name()).help(it.meaning()));
-    PossibleValuesParser::new(values).map(|name| {
-        *Choice::ALL.iter().find(|it| it.name() == name).expect("it is a possible value")
-    })
+    one_of(Choice::ALL.iter().map(|choice| {
+        let value = PossibleValue::new(choice.to_string()).alias(choice.name());
+        (*choice, value.help(choice.meaning()))
+    }))
 }

@@ -9,6 +9,7 @@ use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, first_of, plural
 use quorate_cli_core::output::{Paint, wrapped};
 use quorate_engine::campaign::{Assurance, Condition, Ended, MarkKind, Report, Standing};
 use quorate_history::user_text::printable;
+use quorate_run_core::Choice;
 use quorate_run_test::{Evidence, Margin, NativeRun, SimpleSchedules, TestFindings, Today};
 use serde_json::{Value, json};
 
@@ -115,7 +116,8 @@ impl<'a> Conclusion<'a> {
     pub(super) fn rows(&self, paint: Paint) -> Vec<(&'static str, String)> {
         let mut rows = assurance_rows(&self.assurance(), ROW_WIDTH, paint);
         if self.report.failures.is_empty() {
-            rows.extend(labelled("varied", wrapped(&self.varied().join(", "), ROW_WIDTH)));
+            let varied = Vec::from_iter(self.varied().iter().map(Choice::to_string));
+            rows.extend(labelled("varied", wrapped(&varied.join(", "), ROW_WIDTH)));
             rows.extend(self.simple_schedules_text().map(|text| ("tried", text)));
             rows.extend(labelled("margin", self.margin_lines()));
         }
@@ -304,9 +306,8 @@ impl<'a> Conclusion<'a> {
             .collect()
     }
 
-    fn varied(&self) -> Vec<&'static str> {
-        let choices = BTreeSet::from_iter(self.evidence.iter().flat_map(|it| &it.varied));
-        choices.into_iter().map(|it| it.name()).collect()
+    fn varied(&self) -> BTreeSet<Choice> {
+        self.evidence.iter().flat_map(|it| &it.varied).copied().collect()
     }
 
     /// Whether the native run has failed, and not only in tests that are set aside.

@@ -14,7 +14,7 @@ pub(super) type Row = [String; 4];
 pub(super) fn row(finding: &Finding, causes: &[Cause], rate: Rate) -> Row {
     let causes = match causes {
         [] => "unknown".to_owned(),
-        _ => Vec::from_iter(causes.iter().map(|it| it.choice.name())).join(", "),
+        _ => Vec::from_iter(causes.iter().map(|it| it.choice.to_string())).join(", "),
     };
     let rate = format!("{} of {}", count(rate.failed), count(rate.runs));
     let folder = finding.repro.as_ref().and_then(|it| it.parent());

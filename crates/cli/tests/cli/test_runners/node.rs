@@ -71,7 +71,7 @@ fn check_order(command: &str, prefix: &str) {
     folder.write(WATCHFUL_FILE, WATCHFUL_TESTS);
     let twin = format!("test --from 1 --seeds 6 --env NODE_OPTIONS=--no-warnings -- {command}");
     let passed = folder.run(&twin).expect_code(0);
-    assert!(passed.stdout.contains("test-order"), "{passed}");
+    assert!(passed.stdout.contains("test_order"), "{passed}");
 }
 
 #[test]

@@ -277,8 +277,8 @@ fn pytest_has_its_changed_and_its_failed_tests_chosen() {
 
     folder.write("red.xml", &report("test_cart.TestCart", "test_empty[a.b]", "failure"));
     let run = folder.run("test --from 1 --failed red.xml -- pytest").expect_code(1);
-    assert!(run.stdout.contains("test-order: fails after test_cart.py::test_add"), "{run}");
-    assert!(run.stderr.contains("  the cause test-order is confirmed\n"), "{run}");
+    assert!(run.stdout.contains("test_order: fails after test_cart.py::test_add"), "{run}");
+    assert!(run.stderr.contains("  the cause test_order is confirmed\n"), "{run}");
 }
 
 #[test]

@@ -32,7 +32,7 @@ impl Description {
 
     /// `None` if the choice is left out.
     fn seed_of(&self, choice: Choice, seed: Seed) -> Option<u32> {
-        let is_varied = !self.leaves_out(choice.name());
+        let is_varied = !self.leaves_out(&choice.to_string());
         is_varied.then(|| Stream::new(NoiseSeed(seed.0), choice.name(), 0, 0).next_u64() as u32)
     }
 }

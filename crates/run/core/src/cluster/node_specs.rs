@@ -39,7 +39,7 @@ pub struct Group {
     pub(crate) environment: BTreeMap<String, String>,
     /// The kinds of faults that these nodes are spared. `"noise"` affects all links, so it can only
     /// be left out at the top level.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "crate::plan::read_names")]
     pub(crate) leave_out: Vec<String>,
     /// Faults for these nodes alone, written like the top-level `faults`, which they replace. An
     /// empty table protects a mock that keeps its state in memory.

@@ -158,11 +158,12 @@ impl Description {
             check_amounts(&path, faults.count, None)?;
             check_duration(&format!("{path}.lasts"), faults.lasts)?;
         }
+        let choices = CHOICES.map(|it| it.to_string());
         let mut names = self.fault_names();
         names.extend(RequestFault::ALL.map(RequestFault::name));
         names.push(INTERRUPTED_START);
         if table.is_empty() {
-            names.extend(CHOICES.map(|it| it.name()));
+            names.extend(choices.iter().map(String::as_str));
         }
         let path = format!("{table}leave_out");
         leave_out.iter().try_for_each(|name| require_known(&path, "kind of fault", name, &names))

@@ -1,6 +1,10 @@
 //! The names of the things that differ between real runs of a program, and that a plan decides.
 
-use serde::{Deserialize, Serialize};
+use std::fmt;
+
+use quorate_history::with_underscores;
+use quorate_linux::machine_settings::Stall;
+use serde::{Deserialize, Deserializer, Serialize};
 
 macro_rules! choices {
     ($($variant:ident $name:literal $meaning:literal,)*) => {
@@ -15,7 +19,7 @@ macro_rules! choices {
             /// In the order in which reports list them.
             pub const ALL: &[Choice] = &[$(Choice::$variant),*];
 
-            /// Its name in flags, files and reports.
+            /// Its name in JSON and in repro files. Flags, cluster files and reports have its `Display`.
             #[must_use]
             pub fn name(self) -> &'static str {
                 match self {
@@ -52,4 +56,20 @@ choices! {
     LateTimers "late-timers" "how late timers fire",
     Stalls "stalls" "where a thread is held back, and for how long",
     ThreadOrder "thread-order" "the order in which threads and processes take turns",
+}
+
+impl fmt::Display for Choice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&standard_spelling(self.name()))
+    }
+}
+
+/// The one spelling of a choice or a fault. A stall is both.
+fn standard_spelling(name: &str) -> String {
+    if name == Choice::Stalls.name() { Stall::KIND.to_owned() } else { with_underscores(name) }
+}
+
+/// Reads a list of choices and faults in any of their spellings.
+pub(crate) fn read_names<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
+    Ok(Vec::<String>::deserialize(from)?.iter().map(|name| standard_spelling(name)).collect())
 }

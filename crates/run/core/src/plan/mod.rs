@@ -44,6 +44,7 @@ pub(crate) use self::actions::{
     name_of_child_kill,
 };
 pub use self::choice::Choice;
+pub(crate) use self::choice::read_names;
 use self::containers::{ContainerPlan, ServicePlan, command_line};
 pub use self::front_end::{FrontEnd, Redraw, RunSetup};
 pub(crate) use self::front_end::{Simulated, SimulatedClients};

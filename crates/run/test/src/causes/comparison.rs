@@ -30,7 +30,7 @@ impl Effect {
             Effect::Refuted => "is ruled out",
             Effect::Unknown => "is neither confirmed nor ruled out",
         };
-        format!("the cause {} {result}", choice.name())
+        format!("the cause {choice} {result}")
     }
 }
 

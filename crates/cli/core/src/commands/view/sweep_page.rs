@@ -5,6 +5,7 @@ use std::path::Path;
 
 use quorate_engine::campaign::{Assurance, Finding};
 use quorate_history::user_text::{printable, shell_path};
+use quorate_history::with_underscores;
 
 use super::assurance_section;
 use super::html::{beginning, escaped, link_to_failure};
@@ -56,7 +57,7 @@ fn write_failure(html: &mut String, number: usize, finding: &Finding, link: Opti
 
 fn write_table(html: &mut String, grid: &Grid, links: &[Option<String>]) {
     *html += "<table><thead><tr><th>point";
-    html.extend(grid.faults.iter().map(|fault| format!("<th>{}", text(fault))));
+    html.extend(grid.faults.iter().map(|fault| format!("<th>{}", text(&with_underscores(fault)))));
     *html += "<tbody>";
     for row in &grid.rows {
         let point = text(&row.point);

@@ -11,6 +11,7 @@ use quorate_cli_core::flag_value_parsers::{count, first_of, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::{Assurance, Ended, Report, Standing};
 use quorate_history::user_text::{printable, shell_path};
+use quorate_history::with_underscores;
 use quorate_run_crash::{Pair, PairResult, PointFault, Settings, Sweep, SweepFindings};
 use serde_json::{Value, json};
 
@@ -149,7 +150,8 @@ impl<'a> Conclusion<'a> {
         let refusals = self.sweep.refusals(&self.findings);
         let (pair, reason) = refusals.first()?;
         let runs = plural(refusals.len() as u64, "run");
-        let first = format!("{} at '{}'", pair.fault.name(), self.sweep.points()[pair.point]);
+        let fault = with_underscores(pair.fault.name());
+        let first = format!("{fault} at '{}'", self.sweep.points()[pair.point]);
         Some(printable(&format!("{runs} got no verdict, first {first}: {reason}")).into_owned())
     }
 

@@ -51,9 +51,13 @@ fn add_names(schema: &mut Value) {
     let levels = Vec::from_iter(Consistency::all().map(Consistency::name));
     let workloads = [fields_of::<TransactionKind>(), fields_of::<Workload>()].concat();
     let of_group = Vec::from_iter(fault_names().into_iter().filter(|kind| *kind != "noise"));
+    let choices = CHOICES.map(|it| it.to_string());
+    let choices = choices.each_ref().map(String::as_str);
+    // Files with the spellings of earlier releases stay valid.
+    let old_choices = CHOICES.map(|it| it.name());
     for (path, names) in [
         ("user", fields_of::<User>()),
-        ("leave_out.*", &[&fault_names()[..], &CHOICES.map(|it| it.name())].concat()),
+        ("leave_out.*", &[&fault_names()[..], &choices, &old_choices].concat()),
         ("group.*.leave_out.*", &of_group),
         ("nodes.file_system", fields_of::<FileSystem>()),
         ("clients.model", fields_of::<Model>()),

@@ -137,8 +137,8 @@ pub(crate) struct ClusterFile {
     /// `"interrupted_start"` the faults in first starts and jobs.
     ///
     /// One run in five also shuffles the listings of directories, dates files in ticks of 4 ms, and
-    /// draws free ports. `"listing-order"`, `"file-tick"` and `"free-ports"` turn those off.
-    #[serde(default)]
+    /// draws free ports. `"listing_order"`, `"file_tick"` and `"free_ports"` turn those off.
+    #[serde(default, deserialize_with = "crate::plan::read_names")]
     pub(super) leave_out: Vec<String>,
     /// Lets some requests of HTTP and gRPC get the answer "unavailable" or "too many requests",
     /// without reaching their server. All other faults stay as they are. Set it if callers have to

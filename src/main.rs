@@ -6,6 +6,7 @@ mod own_build;
 mod whole_program;
 
 use std::env;
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
@@ -72,15 +73,16 @@ fn main() -> ExitCode {
             Exit::Error.into()
         });
     }
-    let parsed = grammar().try_get_matches_from(line).and_then(|it| Cli::from_arg_matches(&it));
+    let parsed =
+        grammar(&line).try_get_matches_from(line).and_then(|it| Cli::from_arg_matches(&it));
     let Cli { global, command } = parsed.unwrap_or_else(|error| exit_with_usage(&error));
     let output = Output::new(global.format, global.color);
     conclude(&output, &|| run(&command, &output))
 }
 
-fn grammar() -> clap::Command {
+fn grammar(line: &[OsString]) -> clap::Command {
     let others = Vec::from_iter(help::commands().filter(|name| !Command::has_subcommand(name)));
-    help::grouped(Cli::command()).color(help::color()).after_help(format!(
+    help::grouped(Cli::command(), line).color(help::color()).after_help(format!(
         "These commands first build the rest of quorate, which takes a few minutes:\n  {}\n\n{}",
         others.join(", "),
         help::EXIT_CODES

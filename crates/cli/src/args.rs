@@ -1,6 +1,7 @@
 //! The command line's grammar: its commands, and the options that all of them take. Each command's
 //! module has its own arguments; none of them uses this module.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::{Args, CommandFactory as _, Parser, Subcommand};
@@ -20,7 +21,12 @@ use crate::commands::store;
 use crate::commands::test_command::TestArgs;
 
 pub(crate) fn grammar() -> clap::Command {
-    help::grouped(Cli::command())
+    grammar_for(&[])
+}
+
+/// The grammar, with the help that a command line asks for.
+pub(crate) fn grammar_for(line: &[OsString]) -> clap::Command {
+    help::grouped(Cli::command(), line)
 }
 
 /// Deterministic simulation for systems that have to survive crashes, and an etcd-compatible store.

@@ -49,7 +49,7 @@ pub fn main() -> ExitCode {
 #[must_use]
 pub fn execute(name: String, line: Vec<OsString>) -> ExitCode {
     program_name::set(name);
-    let grammar = args::grammar().color(help::color());
+    let grammar = args::grammar_for(&line).color(help::color());
     let line = help::with_help_flag(line);
     if let Some(version) = store::etcd_version(&line) {
         Output::new(Format::default(), ColorWhen::default()).data(version);

@@ -3,7 +3,7 @@
 use std::env;
 use std::ffi::OsString;
 
-use clap::ColorChoice;
+use clap::{Arg, ArgAction, ColorChoice};
 
 pub const EXIT_CODES: &str = "\
 Exit codes:
@@ -22,7 +22,17 @@ pub mod heading {
     pub const SHARDS: &str = "Several machines";
 }
 
-/// The commands in `--help`, below their headings.
+/// The commands that most people need. `--help` has only these, and `--list` all.
+const COMMON_COMMANDS: [&str; 9] =
+    ["test", "crash", "run", "sim", "replay", "check", "view", "serve", "doctor"];
+/// A command's `-h` has its flags without a heading, and these. Its `--help` has all.
+const COMMON_FLAGS: [&str; 11] = [
+    "changed", "failed", "for", "gdb", "images", "jobs", "junit", "runs", "strace", "until",
+    "workload",
+];
+const LIST: &str = "list";
+
+/// All commands, below their headings.
 pub const GROUPS: [(&str, &[&str]); 4] = [
     (
         "Test a system",
@@ -46,19 +56,23 @@ pub const GROUPS: [(&str, &[&str]); 4] = [
     ("Set up a machine, a shell or an editor", &["doctor", "completions", "schema"]),
 ];
 
-/// The names of the commands in `--help`.
+/// The names of all commands.
 pub fn commands() -> impl Iterator<Item = &'static str> {
     GROUPS.into_iter().flat_map(|(_, names)| names).copied()
 }
 
-/// The grammar, with a help that groups the commands. clap has headings only for options.
-pub fn grouped(grammar: clap::Command) -> clap::Command {
+/// The grammar, with the help for this command line. It groups the commands, since clap has headings
+/// only for options.
+pub fn grouped(grammar: clap::Command, line: &[OsString]) -> clap::Command {
+    let lists_all = line.iter().any(|word| *word == *format!("--{LIST}"));
+    let is_listed = |name: &&&str| lists_all || COMMON_COMMANDS.contains(name);
     let style = *grammar.get_styles().get_header();
     let bold = *grammar.get_styles().get_literal();
     let mut template = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
     for (heading, names) in GROUPS {
         // A smaller program lacks some commands, and whole groups.
-        let mut commands = names.iter().filter_map(|name| shown_command(&grammar, name)).peekable();
+        let names = names.iter().filter(is_listed);
+        let mut commands = names.filter_map(|name| shown_command(&grammar, name)).peekable();
         if commands.peek().is_some() {
             template += &format!("\n{style}{heading}:{style:#}\n");
         }
@@ -67,8 +81,23 @@ pub fn grouped(grammar: clap::Command) -> clap::Command {
             template += &format!("  {bold}{:<11}{bold:#}  {about}\n", command.get_name());
         }
     }
-    grammar
-        .help_template(template + &format!("\n{style}Options:{style:#}\n{{options}}{{after-help}}"))
+    if !lists_all {
+        template +=
+            &format!("\nThese are the common commands. {bold}--{LIST}{bold:#} shows all.\n");
+    }
+    template += &format!("\n{style}Options:{style:#}\n{{options}}{{after-help}}");
+    let list = Arg::new(LIST).long(LIST).action(ArgAction::HelpShort).help("List all commands");
+    grammar.mut_subcommands(with_short_help).arg(list).help_template(template)
+}
+
+/// Leaves the rare flags out of `-h`.
+fn with_short_help(command: clap::Command) -> clap::Command {
+    command.mut_subcommands(with_short_help).mut_args(|flag| {
+        let is_common = flag.get_help_heading().is_none()
+            || flag.is_required_set()
+            || flag.get_long().is_none_or(|name| COMMON_FLAGS.contains(&name));
+        if is_common { flag } else { flag.hide_short_help(true) }
+    })
 }
 
 fn shown_command<'a>(grammar: &'a clap::Command, name: &str) -> Option<&'a clap::Command> {

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use insta::assert_snapshot;
 
 use crate::common::{Workdir, finish, quorate, run, write};
-use crate::transcript::refusals;
+use crate::transcript::{refusals, transcript};
 
 const COMMANDS: &[&str] = &[
     "test",
@@ -38,9 +38,19 @@ const COMMANDS: &[&str] = &[
 ];
 
 #[test]
-fn help_lists_the_commands_and_the_exit_codes() {
-    let help = run(["--help"]).expect_code(0);
-    assert_snapshot!("help", help);
+fn help_has_the_common_commands_and_the_exit_codes() {
+    assert_snapshot!("help", run(["--help"]).expect_code(0));
+}
+
+#[test]
+fn short_help_has_the_common_flags_and_points_to_the_others() {
+    let commands = ["test", "crash", "run", "sim", "replay"];
+    assert_snapshot!(transcript(commands.map(|command| run([command, "-h"]).expect_code(0))));
+}
+
+#[test]
+fn list_has_all_commands() {
+    let help = run(["--list"]).expect_code(0);
     let listed: Vec<_> = help
         .stdout
         .lines()
@@ -108,12 +118,12 @@ fn bad_usage_exits_with_2_and_says_nothing_on_standard_output() {
         "model election --servers many",
         "model election --serve localhost:3000 --for 1s",
         "completions cmd.exe",
-        "sim --seed 1 --seeds 2",
+        "sim --seed 1 --runs 2",
         "sim --seed one",
-        "sim --seeds 0",
+        "sim --runs 0",
         "sim --shard 5/4",
         "sim --for 8",
-        "sim --resume out --seeds 2",
+        "sim --resume out --runs 2",
         "sim --merge",
         "sim --merge one --jobs 2",
         "replay",

@@ -138,8 +138,10 @@ fn settings(cluster: &ClusterPlan) -> String {
     let settings = [
         Some(plural((*members).into(), "member")),
         (*spares > 0).then(|| plural((*spares).into(), "spare")),
-        (*snapshots != SnapshotPlan::default())
-            .then(|| format!("snapshots every {every} entries keeping {keep}")),
+        (*snapshots != SnapshotPlan::default()).then(|| match every {
+            1 => format!("a snapshot after each entry (the log keeps {keep})"),
+            _ => format!("a snapshot every {every} entries (the log keeps {keep})"),
+        }),
         quota.map(|quota| format!("a quota of {quota} bytes")),
         (*limits != LimitsPlan::default()).then(|| "limits of its own".to_owned()),
         lease

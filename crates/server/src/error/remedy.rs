@@ -124,9 +124,10 @@ fn of_halt(reason: &HaltReason) -> Option<&'static str> {
         | HaltReason::Snapshot(OpenError::Disk(DiskError::NoSpace { .. })) => {
             Some(FREE_SPACE_REMEDY)
         }
-        HaltReason::Disk(_) | HaltReason::Snapshot(_) => {
-            Some("start it again: what the disk holds is known only after a restart")
-        }
+        HaltReason::Disk(_) | HaltReason::Snapshot(_) => Some(
+            "start it again: what the disk holds is known only after a restart. If a sync has \
+             failed, reboot first, since Linux may still show bytes that never reached the disk",
+        ),
         HaltReason::Unrepairable(_) => {
             Some("start it again: it goes on from an older snapshot, or from another member")
         }

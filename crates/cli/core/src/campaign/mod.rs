@@ -546,7 +546,10 @@ fn resume<S: Subject>(
     let changed = scenarios.find(|((_, now), then)| now.scenario.digest() != then.digest);
     if let Some(((scenario, _), _)) = changed {
         let what = format!("{scenario}: the scenario has changed since {name} was written");
-        return Err(Error::with_remedy(what, "restore the file, or begin a new campaign"));
+        return Err(Error::with_remedy(
+            what,
+            "restore the file, give flags such as --upgrade-to again, or begin a new campaign",
+        ));
     }
     Ok(Campaign {
         plan,

@@ -59,7 +59,8 @@ impl Nodes {
                 let text = format!(
                     "{} cannot start, and ends with {failure}\n  All its {} starts have ended so. \
                      The last one used no network and changed no file, so it waits for no other \
-                     service. Correct its command or its image.",
+                     service. Correct its command or its image. If it waits for time to pass, give it \
+                     a policy with a limit, such as `restart: on-failure:20`.",
                     cx.plan.name_of(id),
                     self[id].programs[0].starts,
                 );

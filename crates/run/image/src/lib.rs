@@ -11,6 +11,18 @@
 //! | `index` | the stored form of the result, from which the files on disk are made |
 //! | `cache` | where all that is kept |
 //! | `image`, `config`, `user` | what a container starts from |
+//!
+//! Each layer is checked against its digest. From an image for several platforms, `linux/amd64` is
+//! taken. An incomplete image in an archive does not affect the others.
+//!
+//! # Limits
+//!
+//! - Only SHA-256 digests, and gzip or zstd compression, are supported. Layers that skopeo 1.9
+//!   wrote as `zstd:chunked` may fail the check of their digest, until `docker save` writes them
+//!   again.
+//! - Devices, named pipes and extended attributes are dropped from layers.
+//! - The cache only grows. Each build adds its layers, and each dynamically linked program that
+//!   runs adds a copy of itself.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,

@@ -1,4 +1,9 @@
 //! What a user can write to name an image.
+//!
+//! Beside a name, that is a path: `./image`, `./image:v1`, `app.tar`, `oci:DIR:TAG`,
+//! `oci-archive:FILE` or `docker-archive:FILE:NAME`. An image that has only a tag is named after
+//! its file, so the layout `postgres/` with the tag `15` provides `postgres:15`. A name with
+//! `@sha256:…` matches only that digest.
 
 use std::fmt;
 use std::path::{Path, PathBuf};

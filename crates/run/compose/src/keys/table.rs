@@ -1,4 +1,7 @@
 //! Every key of the specification, and what becomes of it.
+//!
+//! An unknown key is an error. Warnings and refusals apply after the files are merged, and only to
+//! enabled services, so a second file can remove a key with `!reset`.
 
 use self::Treatment::{NoEffect, Read, Refused, Warned};
 

@@ -3,6 +3,25 @@
 //!
 //! An upgrade and a rollback are procedures, which the code calls *rollouts*. Each of their steps
 //! is a [`Replacement`].
+//!
+//! A container stops as with `docker compose stop`. Its successor has the same volumes, a fresh
+//! writable layer, and a new host name unless the file sets one. A rollback gives it its first host
+//! name again. Every job runs again, and an unchanged one keeps its container. The workload goes on
+//! until the rollout is over, however long that takes.
+//!
+//! Beside their order, the strategies differ in two ways:
+//!
+//! - Under `recreate`, a service with `depends_on.restart` restarts with its dependency. Under
+//!   `rolling` it keeps running.
+//! - Under `recreate`, the services that the next version lacks are removed first. Under `rolling`
+//!   they are removed last, or just before an added one that takes over their volume.
+//!
+//! # Limits
+//!
+//! - Docker would replace a container whose image has the same contents under another name. Here it
+//!   is kept.
+//! - Test templates come only from services that both versions have, and a command that the new
+//!   image lacks aborts the campaign.
 
 use std::fmt;
 

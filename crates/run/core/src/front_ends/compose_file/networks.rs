@@ -1,4 +1,19 @@
 //! Gives each container its addresses and its names.
+//!
+//! A container has an interface for each of its networks, from `eth0` on. Its service's name, its
+//! `container_name`, its `hostname` and its aliases resolve to its address on the first network
+//! that it shares with the caller. They do so in any case of letters, and also as `NAME.NETWORK`. A
+//! service with replicas resolves to those that run, in an order that depends on the seed.
+//!
+//! The names are unknown while a container is down, and while its first start waits for a health
+//! check or a job. The further waits that quorate adds to the order of starts hide no name.
+//!
+//! # Limits
+//!
+//! - A container keeps its addresses, where Docker may give it others at a restart.
+//! - While it is stopped, its addresses and its published ports refuse connections. In Docker
+//!   nothing answers at the address, and the proxy of a port may accept a connection and then close
+//!   it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;

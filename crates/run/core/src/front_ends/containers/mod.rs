@@ -1,5 +1,18 @@
 //! Combines an image with the settings of a service into a container, as Docker does. A group of a
 //! cluster file is a service without any settings.
+//!
+//! `docs/reference/containers.md` has the rules that users need, and `tests/docker` compares what a
+//! container sees with a real engine.
+//!
+//! # What a container sees
+//!
+//! - Of the host, it sees only its bind mounts and the executable `{quorate}`.
+//! - `/etc/hosts`, `/etc/hostname` and `/etc/resolv.conf` are generated at each start. The first
+//!   has only the container's own name and its `extra_hosts`. A `domainname` completes the name
+//!   there, but other containers do not know the full name.
+//! - `/proc`, `/sys` and `/dev` have the files that runtimes and tools such as `ps`, `free` and
+//!   `ss` read. `processors` and `memory_size` also show as limits of cgroup v2. Half of the memory
+//!   is reported as used, and 32 MiB for each process. `boot_id` changes after a power loss.
 
 mod files;
 mod lifecycle;

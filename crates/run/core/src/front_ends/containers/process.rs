@@ -1,4 +1,16 @@
 //! The arguments, the user and the environment of a container's commands.
+//!
+//! Users exist only in the simulation, so root in a container has no further rights on the host. A
+//! container has Docker's fourteen capabilities, adjusted by `cap_add` and `cap_drop`. Any user may
+//! listen on any port. Without `ulimits`, a process may open 16,384 files, and raise that to
+//! 1,048,576.
+//!
+//! The command is process 1, so a signal without a handler is dropped, and orphans stay zombies
+//! until it waits for them. With `init`, a simulated `docker-init` takes that place. When process 1
+//! exits, the container's other processes are killed, and its System V objects are removed.
+//!
+//! Health checks and hooks run as with `docker exec`: they are over when their first process exits,
+//! and what that has started keeps running.
 
 use std::path::Path;
 

@@ -1,4 +1,19 @@
 //! What is mounted in a container.
+//!
+//! A new volume gets the files, the owner and the mode that the image has at its path. If several
+//! containers share it, the first image with files there counts. Without an image it is writable
+//! for all. A bind mount of a missing path is an empty folder of root.
+//!
+//! Containers share files if they name one volume, or bind the same or nested paths. A disk error,
+//! a full disk or a slow disk still affects the calls of only one of them. A power loss never
+//! undoes what a running container may have seen, and a client counts as running between its
+//! commands. A container causes no loss on a volume that it mounts read-only.
+//!
+//! # Limits
+//!
+//! - Within a bound folder, the host's sockets refuse connections, and its `/proc`, `/sys` and
+//!   `/dev` are missing.
+//! - Renaming a folder with a mount below it fails with `EBUSY`.
 
 use std::collections::BTreeMap;
 use std::path::Path;

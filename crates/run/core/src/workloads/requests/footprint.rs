@@ -1,4 +1,7 @@
 //! What the reads show of one write, in terms that are the same for all writes of its kind.
+//!
+//! In HTML and other text, only the write's word and its id count. A field in `ignore` is left out
+//! with all fields within it, also in the answer to a write.
 
 use std::collections::{BTreeMap, BTreeSet};
 

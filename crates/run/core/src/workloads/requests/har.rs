@@ -2,6 +2,10 @@
 //!
 //! The recorded answers show which parts of a request have come from an earlier one. Those become
 //! placeholders, since a run has other tokens and ids.
+//!
+//! Only successful requests to the project's services by `http` count. One with a password is a
+//! login, a `GET` is a read, and a `POST` or a `PUT` is a write. One whose URL has the id of a
+//! write is an update or a deletion.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;

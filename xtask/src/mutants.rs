@@ -2,7 +2,45 @@
 //!
 //! [`mutation_operators`] finds them, and [`building`] makes one program with a switch for each. The
 //! [`baseline`] notes which runs reach which mutant, and [`simulation`] gives each mutant only those.
-//! `docs/internals/mutants.md` explains the method.
+//! `docs/internals/mutants.md` says how to use the command.
+//!
+//! # Why it is cheap
+//! A build and a campaign for each mutant would take weeks. This does far less:
+//!
+//! 1. There is one build. Each mutation is compiled in behind a switch, and `QUORATE_MUTANT`
+//!    chooses one at run time. The program has only the mutants of the last command; any other
+//!    number runs the original.
+//! 2. One pass without a mutant runs the schedules of `quorate sim --from 1`, and notes each one's
+//!    trace hash and how often it reaches each switch. For `<` against `<=`, it notes how often
+//!    both sides are equal.
+//! 3. A run is deterministic, so a mutant cannot change one that never reaches it. Of the other
+//!    runs, a mutant gets the most promising first, until the first report or the end of
+//!    `--seconds`. Drills get half of that time.
+//! 4. With `--tests`, a survivor gets the tests that reach it, the quickest first.
+//!
+//! # Halves, resuming and shards
+//! A hash of its description puts each mutant into one of two halves. Survivors of the `held-out`
+//! half are listed only with `--reveal`, or for a diff. The exit code is 1 if a mutant survives.
+//!
+//! Each result is saved at once, in a folder of `target/mutants/results` whose name is a hash of
+//! the core, the simulator and the scenarios. The same command resumes after an interruption, and
+//! with more `--seconds` it tests only the survivors again. For several machines, give each
+//! `--shard K/N`. Then copy their folders into one, and run the command without `--shard`.
+//!
+//! # Limits
+//! The rates leave out the following:
+//!
+//! - A mutant in common code gets a few dozen of the thousands of runs that reach it. A whole
+//!   campaign catches more.
+//! - Only the tests of the core's crates and of `backup` are run, and only the quick ones if many
+//!   reach a mutant. `cargo test --workspace` also has those of the simulator, the models and the
+//!   server.
+//! - A mutant also counts as caught if the program crashes, or if one run takes three seconds more
+//!   than ten times the original's time. A mutant that only keeps a campaign from reaching a
+//!   required coverage point counts as missed, although the campaign would fail.
+//! - Arithmetic wraps, as in a release build. In the campaign of `cargo test`, an overflow panics.
+//! - The campaigns are limited by processor time, so a few results differ between machines.
+//! - The rules leave out constants and macros, and make no design errors. Canaries cover those.
 
 mod baseline;
 mod building;

@@ -3,6 +3,10 @@
 //! `sound` means little at a size at which a known mistake would pass too. So a model's default
 //! searches find each of its own mistakes. If one size for all of them is too large, there are
 //! several. If even one of those is too large, it gets random walks, and the run is undecided.
+//!
+//! A caller that names some sizes gets one search, with the listed defaults for the other
+//! parameters. Walks and the Explorer get one size that includes all default searches. A mistake
+//! does not change the sizes.
 
 use crate::run_options::RunOptions;
 use crate::size_parameter::Sizes;

@@ -1,5 +1,9 @@
 //! A path through a model as the picture of a cluster shows it: the members and the messages in
 //! flight after each step.
+//!
+//! The models with atomic steps have no commit indexes, so an entry is shown as committed at each
+//! member that has it. A counterexample of liveness goes on with the cluster after each timeout of
+//! its fair run, and marks the last leaders and the members that lag behind them.
 
 mod blame;
 #[cfg(test)]

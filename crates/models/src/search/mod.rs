@@ -5,6 +5,8 @@
 //! breadth-first search does not merge states that differ only by a permutation of interchangeable
 //! servers, and it has no random walks that keep their first discovery. Tests compare the numbers
 //! of states that both searches find.
+//!
+//! States also count as one if they differ only by messages that nobody can use any more.
 
 mod breadth_first;
 mod random_walk;

@@ -4,6 +4,23 @@
 //! could lead there, and the text decides: it has to allow each step, and its state afterwards has to
 //! be the server's. So a wrong proposal can cause a false alarm, but cannot hide a wrong step. A run
 //! that the tie follows to its end is one of those that the proof is about.
+//!
+//! A vote or an acknowledgement that a server sends is a step too. The step for a damaged log is
+//! proposed only if a fault has damaged that disk. On the way, the tie evaluates the axioms, the
+//! invariant and the lemmas on the run's own logs and sets, which shows that the axioms do not
+//! contradict each other.
+//!
+//! `cargo test` follows each model for some thousand steps, and `.ci/run full-size` for more.
+//!
+//! # Limits
+//! The simulator's other invariants check what the tie does not see of the code:
+//!
+//! - Reads. The tie follows those of the specification. Of the code it sees only that a leader may
+//!   give a follower a read index, and not who has confirmed it.
+//! - Leases. No run takes the proof's steps of a lease; only one scripted test does. The tie sees
+//!   that a member which takes itself for bound to its leader stays so until its election timeout.
+//! - A sole voter, which stands as soon as it starts.
+//! - A run in which a new machine takes a removed member's id, from that moment on.
 
 mod execution;
 mod explanation;

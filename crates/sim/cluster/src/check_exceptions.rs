@@ -99,7 +99,7 @@ exceptions! {
     /// applied a snapshot or an entry that frees space, before which the store may have been full.
     StoreMayBeFull,
 
-    // The store could do better, at a price. `docs/limits/server.md` has each as a limit.
+    // The store could do better, at a price. `docs/operating/limits.md` has each as a limit.
 
     /// Liveness: damage has hit a quorum, and each member's log falls short of what the others have
     /// lost, or its store lacks a record that its group lacks too. Often the data is gone. But the logs

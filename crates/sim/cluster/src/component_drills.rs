@@ -1,4 +1,8 @@
 //! The drills of a single component, which come before a run's cluster and do not affect it.
+//!
+//! A repro file has a drill's seed, and not its steps. A replay of `repro.toml` shrinks the steps
+//! again, and one of `repro-full.toml` takes them all. The trace, the page and the history have the
+//! steps as notes. A component without a clock counts a millisecond for each step.
 
 use std::collections::BTreeMap;
 

@@ -2,6 +2,13 @@
 //!
 //! A check bounds an outcome: an answer, what is durable, bytes, messages, memory or time. It does not
 //! restate a branch, copy a constant or compare private state, since it would then reject any change.
+//!
+//! Configured limits, guarantees and formats are outcomes, and are checked exactly. Other bounds
+//! leave slack, and say why. For memory, the drills rely on the sizes that `Store::footprint`
+//! reports.
+//!
+//! If a check rejects a change that harms nobody, the check is wrong. Turn it into a bound, and
+//! keep the change as a control in `canaries/`.
 
 use std::fmt::{Debug, Display};
 

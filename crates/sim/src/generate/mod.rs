@@ -3,6 +3,8 @@
 //! Every draw comes from a stream keyed by its purpose and its entity, and every entity takes its
 //! draws whether it needs them or not. So a new field in a scenario, or one more fault of one kind,
 //! leaves all other entries of the schedule as they were. This module runs nothing.
+//!
+//! The scenario's name enters the draws, so one seed gives unrelated runs in different scenarios.
 
 mod holds;
 mod random_cluster_settings;

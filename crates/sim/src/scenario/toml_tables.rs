@@ -45,7 +45,7 @@ pub(crate) struct Spec {
     /// Makes most runs short. They keep the number of faults, which are then denser, and catch most
     /// bugs in a fraction of the time. Their `floors` are lower.
     pub(crate) short: Option<ShortSpec>,
-    /// The minimum of work that a run has to do. A run below any of these numbers is vacuous. Set
+    /// The least work that a run has to do. A run below any of these floors is vacuous. Set
     /// them so that you notice if the faults keep the cluster from doing anything.
     #[serde(default)]
     pub(crate) floors: crate::schedule::Floors,
@@ -98,8 +98,8 @@ pub(crate) struct Spec {
     /// Makes some faults wait for a trigger point, and injects them into the member that reaches
     /// it. Use it to hit windows that are too short for random timing.
     pub(crate) triggers: Option<TriggersSpec>,
-    /// Injects delays that [prolong a member's transient states](../internals/simulator.md), so
-    /// that requests and faults are likelier to meet them.
+    /// Adds [holds](../internals/simulator.md#holds), which keep a member in a transient state, so
+    /// that requests and faults are likelier to meet it there.
     pub(crate) holds: Option<HoldsSpec>,
     /// Enables only a random subset of the kinds of faults, and of most optional tables, in each
     /// run. Use it in a broad scenario, where one feature can mask the bugs of another.
@@ -319,7 +319,7 @@ impl<'de> Deserialize<'de> for Reachable {
 table! {
     /// `[holds]`
     HoldsSpec {
-        /// The share of runs with injected delays.
+        /// The share of runs with holds.
         ///
         /// Default: `"75%"`.
         share: Ppm = Ppm(750_000) => "single",

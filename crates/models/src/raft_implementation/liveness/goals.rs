@@ -2,6 +2,13 @@
 //!
 //! Terms and logs grow without bound, so no search can follow a run for ever. "Eventually, and from
 //! then on" therefore has two bounds: [`TIMEOUTS_TO_RECOVER`] and [`TIMEOUTS_TO_LAST`].
+//!
+//! | goal | a mistake that breaks it |
+//! | --- | --- |
+//! | LeaderIsElected | `only-voters-stand`, `skips-pre-vote` |
+//! | LeaderStays | `skips-pre-vote` |
+//! | EntryIsCommitted | `skips-check-quorum` |
+//! | JointGroupIsLeft | `drops-auto-leave` |
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -18,6 +18,10 @@
 //! A replaced machine gets its old id, where a server would draw a new one. So the simulator drops
 //! a peer's answer that the machine has run before, and delivers messages of an id that was added
 //! again.
+//!
+//! What these limits leave out is tested elsewhere. Recovery drills start from damaged copies of
+//! disks, the log's tests try every small damage, and `refuses_lost_disk` starts a copy of a member
+//! with an empty disk, which must refuse to take part.
 
 use quorate_engine::{Fault, FileKind, Nanos, NodeId};
 use quorate_oracle::consensus::Slot;

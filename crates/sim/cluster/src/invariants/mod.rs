@@ -3,7 +3,7 @@
 //! They see each member's protocol state, its messages, and what is really on its disk
 //! (`shadow_logs`). They look only at a step's changes; full scans come at the end of a run. Those
 //! that hold for any Raft are in [`consensus`](quorate_oracle::consensus). The number in a file's header is
-//! that of `docs/internals/specification.md`.
+//! that of the list in the documentation of `quorate-spec`.
 //!
 //! `reference_model` compares members with the model. `raft`, `membership`, `reads`, `store` and
 //! `disk` group the other invariants by subject. Those of leases, locks and watches lie in

@@ -3,6 +3,9 @@
 //!
 //! Each state is a moment for which [holds](crate::schedule::holds) and other faults can wait.
 //! During a hold, clients aim their requests at the member, and its steps are the moment [`HELD`].
+//!
+//! The idea is that of FoundationDB's BUGGIFY. An input that arrives in a state is counted as the
+//! coverage point `during:STATE:INPUT`.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

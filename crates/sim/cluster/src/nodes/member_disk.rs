@@ -1,6 +1,8 @@
 //! The part of the simulator's driver that stands between a member and its disk, like the server's
 //! threads for the log, the store and reads. It [delays](DiskDelays) each of them by itself, and
 //! plays a page cache that may lose anything at any time.
+//!
+//! A crash cuts the log's queue and the store's queue wherever they are.
 
 use std::cell::RefCell;
 

@@ -2,6 +2,8 @@
 //!
 //! A state is often dangerous only with one feature, as a new leader is with lease reads. If no
 //! scenario has both, a campaign reaches the state and the feature, and still cannot find the mistake.
+//!
+//! Each combination is the coverage point `during:STATE/ROLE:FEATURE`.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

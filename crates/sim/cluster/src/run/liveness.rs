@@ -7,6 +7,9 @@
 //!
 //! In some runs a member's disk hangs, mostly the leader's: all writes, the store's queue, or reads.
 //! It resumes only when the others have served every kind of request.
+//!
+//! A *prober* is a client that asks only one member, until it gets an answer. Each member has one.
+//! A short run ends as soon as the cluster has recovered.
 
 use quorate_engine::{Nanos, NodeId, World};
 use quorate_member::Member;

@@ -3,6 +3,9 @@
 //!
 //! Unlike a member that is down, such an outsider goes on sending. It may stand for election for
 //! ever, or lead a quorum that some members are not part of.
+//!
+//! After three election timeouts, the others have to serve their probers beside it. If it leads,
+//! only the members that it reaches have to.
 
 use quorate_engine::{Nanos, NodeId, World};
 use quorate_oracle::symptom::Symptom;

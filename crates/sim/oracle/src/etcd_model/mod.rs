@@ -3,6 +3,9 @@
 //! It shares the types of requests and responses with the members, and none of their logic. It
 //! forgets nothing, so it can answer as of any entry of the log: members apply the same entry at
 //! different times. [`quorate_mvcc_reference`] has its rules for keys and leases.
+//!
+//! A member's refusal needs a cause in the model too. A new kind of request does not compile until
+//! the model has a rule for it.
 
 mod auth;
 mod leases;

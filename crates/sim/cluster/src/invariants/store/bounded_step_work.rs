@@ -1,7 +1,7 @@
 //! BoundedSteps: the work of a step depends on its limit, not on the size of a store or a backlog.
 //!
 //! The work is what the store's meter has counted. Each kind of long work may use the limit, and
-//! exceed it by a record. The exceptions are those that `docs/limits/server.md` names.
+//! exceed it by a record. The exceptions are those that `docs/operating/limits.md` names.
 
 use prost::Message as _;
 use quorate_engine::NodeId;

@@ -2,6 +2,11 @@
 //!
 //! A store that leaks space still answers every request, so no other check notices. The sizes come
 //! from the files and from the readable history, not from the member's own accounting.
+//!
+//! # Limits
+//! An idle member must have removed every segment of its log that it no longer needs, so a harmless
+//! change that delays their removal is rejected. Allowing one such segment would miss the canary in
+//! which a crash leaves one behind. If you need that slack, allow it here and retire the canary.
 
 use quorate_engine::FileKind;
 use quorate_member::Member;
@@ -18,7 +23,7 @@ use crate::nodes::store_segment_bytes;
 const MAX_RECORD_OVERHEAD: usize = 64;
 /// A member may keep older snapshots in case the newest is damaged. etcd keeps this many.
 const MAX_SNAPSHOTS: usize = 5;
-/// The allowed ratio of the store's files to its live data (`docs/limits/server.md`).
+/// The allowed ratio of the store's files to its live data (`docs/operating/limits.md`).
 const MAX_AMPLIFICATION: u64 = 3;
 /// The number of newly opened segments, which do not count.
 const NEW_FILES: u64 = 2;

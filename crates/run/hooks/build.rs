@@ -2,6 +2,15 @@
 //!
 //! A library is a part of each run that loads it. So its flags are fixed: a failure that a debug
 //! build has found has to replay in a release build.
+//!
+//! Each simulated machine has the libraries in `/quorate`. `hooks.so` lets threads stall, and
+//! `coverage.so` is a variant that also measures coverage. A program named `java` loads one through
+//! `-agentpath`, and one named like `python3.12` through `/etc/ld.so.preload`.
+//!
+//! Under `quorate test` a JVM also loads `java-tests.so`. It defines the classes of the folder
+//! `java` in the JDK's own packages, where every class loader finds them. The compiled classes are
+//! committed, so that building quorate needs no JDK. `.ci/java-classes --write` compiles them, and
+//! the gate checks that they match their sources.
 #![expect(clippy::disallowed_methods, reason = "cargo talks to a build script by variables")]
 
 use std::env;

@@ -3,6 +3,8 @@
 //! Two readings in a row mostly show the same millisecond, and tests come to rely on that. Among
 //! hundreds, a run that aims at a few would miss the pair. So some runs make all of them late, as far
 //! as the margin allows, and the shrinker finds the ones that matter.
+//!
+//! Only readings of the date are made late. Those of the monotonic clock are not.
 
 use quorate_engine::{Nanos, SignedNanos, WorldTime};
 use quorate_linux::conditions::LateReadings;

@@ -1,4 +1,16 @@
 //! Runs a new build of a test under the choices of a stored failure, to see whether a fix holds.
+//!
+//! The first run has the stored choices and no stalls. If the cause is one of timing, the places
+//! that are most like the stored step then stall in turn, for just under the margin. Beyond the
+//! margin only the stored assertion counts, since any timeout may fire there. Most further runs
+//! keep the stored choices under other seeds and stalls.
+//!
+//! # Limits
+//!
+//! If the assertion's line was edited, or the output names none, failures are compared by their
+//! messages without values, which may confuse "still there" with "another one". The margin before
+//! the fix is known only for a failure that was shrunk and has a cause. A deleted test goes
+//! unnoticed in a program that names no tests.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,4 +1,10 @@
 //! The verdict on a whole campaign, and what a pass rules out.
+//!
+//! # Limits
+//!
+//! The records of shards do not say whether they had `--for`. So a merge of fewer than ten runs is
+//! undecided if they took a minute or more. The native run has the real day, whatever `--today`
+//! says.
 
 use std::collections::BTreeSet;
 

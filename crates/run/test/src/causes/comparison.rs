@@ -3,6 +3,10 @@
 //! One run of each proves little. Any change shifts the order of threads and the use of random bytes,
 //! so a race may vanish with another date. Both plans therefore run under the same series of other
 //! seeds.
+//!
+//! One failure without the choice refutes it. Fisher's exact test confirms it, after at least four
+//! pairs of runs. Where a start is costly, two pairs share one, so the evidence against the random
+//! bytes of the start is weaker.
 
 use quorate_run_core::plan::{Choice, Plan};
 

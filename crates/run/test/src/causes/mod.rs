@@ -1,10 +1,23 @@
-//! Finds the cause of a test's failure by experiment. `docs/internals/causes.md` has the design.
+//! Finds the cause of a test's failure by experiment.
 //!
 //! | module | job |
 //! | --- | --- |
 //! | `shrink` | resets the choices that one failing run does not need |
 //! | `comparison` | tells whether a choice matters under other seeds too |
 //! | `seeded` | tells random bytes from the order of threads |
+//!
+//! A run varies many choices at once, so a failing run does not say which of them matters. But runs
+//! are deterministic, so an experiment can change one choice and keep the others.
+//!
+//! Most choices have a *plain value*, such as punctual timers or a sorted listing. The shrinker
+//! resets as many as it can. A choice that stays is only a suspect, until a comparison confirms it.
+//! If none is confirmed, the seeds of threads and of random bytes are drawn again. If all other
+//! seeds fail too, the failure may need a plain value.
+//!
+//! # Limits
+//!
+//! The experiments explain one run. The same assertion may also fail for another reason, which
+//! shows only after the first is fixed.
 
 mod comparison;
 mod seeded;

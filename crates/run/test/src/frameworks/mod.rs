@@ -2,6 +2,15 @@
 //!
 //! Most get an adapter, which talks through the two files of `lifecycle/adapter_files.rs`. Variables
 //! switch it on, so it works below any wrapper. Go and Rust have flags instead: see [`Harness`].
+//!
+//! With flags, each order is a new start. The other frameworks take seconds to start, so their
+//! adapter reads the order just before the first test, and runs with different orders share one
+//! checkpoint. libtest's shuffle is unstable, so its binary sees a variable `RUSTC_BOOTSTRAP`, with
+//! a value that does not affect a compiler which a test starts.
+//!
+//! A plan holds copies of its adapters, and so replays after a release has changed them. The
+//! profile's first run decides which it needs. If that run uses none, or cannot run with them, the
+//! campaign goes on without.
 
 mod junit;
 mod node;

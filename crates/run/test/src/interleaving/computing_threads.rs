@@ -2,6 +2,11 @@
 //!
 //! A run can do so by itself. But where it has no proof that a loop is endless, that takes it all of
 //! `spin_limit`. The answer becomes a part of each plan, so no run depends on those before it.
+//!
+//! # Limits
+//!
+//! The suspicion rests on real time. For a computation of about a fifth of the limit it can go
+//! either way, so one seed may give different runs in two campaigns. Repro files still replay.
 
 use std::sync::Arc;
 

@@ -2,6 +2,9 @@
 //!
 //! Any timeout fires after some delay. So the stalls of counted runs stay below a threshold, and only
 //! further runs go beyond it. What fails there has a *margin*, which is reported and is no failure.
+//!
+//! Those runs enter no verdict and no rate. They only sample the places, so a test's margin may be
+//! missed, or may not be its smallest.
 
 use quorate_engine::Nanos;
 use quorate_linux::machine_settings::Stall;

@@ -1,4 +1,13 @@
 //! Learns from a few runs of a test which of its places touch memory that threads share.
+//!
+//! In those runs each load, store, atomic instruction and call in the project's own code has a
+//! breakpoint. The standard library, the test harness and installed libraries have none. A hit logs
+//! the thread or goroutine and the address; for a call, that is its first argument.
+//!
+//! # Limits
+//!
+//! A function that none of these runs reaches gets no stalls. A binary without symbols cannot be
+//! told from the libraries linked into it, so stalls are wasted on those.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,7 +1,20 @@
 //! Draws how the threads of one run of a test take turns, and where they stall.
 //!
 //! No strategy is best for all races, so each run has one of several. The weights were chosen by
-//! judgement; `docs/internals/interleavings.md` has the design.
+//! judgement, and none was measured by itself.
+//!
+//! A run chooses one class of places, one strategy, and one length of stall. Unlimited stalls would
+//! trip any timeout, so all stalls of a run share a budget, which refills while no thread stalls.
+//!
+//! # Readings of the clock
+//!
+//! A thread notices a pause by reading a clock twice, with perhaps no system call in between. So
+//! the profile logs the first 2,048 readings too, and some runs give their whole budget to one of
+//! them. Threads whose instructions are counted get no such stalls.
+//!
+//! Stalls begin at the plan's time zero. For a compiled program without a harness, that is its
+//! first reading at the latest. An interpreter reads the clock long before its imports, so its
+//! first reading counts only if the profile finds no other time zero.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;

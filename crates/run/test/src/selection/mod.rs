@@ -7,6 +7,13 @@
 //! | `changes` | asks git for the old and the new text of each changed file |
 //! | `source_lines`, `outline` | find the definitions in a text, and those that have changed |
 //! | `touched` | finds the tests of such a definition |
+//!
+//! # Limits
+//!
+//! A `TestMain` or an `autouse` fixture counts as a change only for the tests of its own file. With
+//! `--changed` no other tests run beside the chosen ones, so a new polluter passes. A hang, a
+//! failed hook or a failed import ends a run, whichever test it belongs to. If there is nothing to
+//! test, shards write no results, and a merge finds none.
 
 mod changes;
 mod junit_files;

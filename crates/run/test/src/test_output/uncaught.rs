@@ -1,4 +1,10 @@
 //! Finds the exceptions of threads and tasks, which runtimes print and then go on without.
+//!
+//! # Limits
+//!
+//! A task of tokio panics on its test's own thread, so the output does not tell that from a panic
+//! which the test catches, and both get a warning. An exception that is never printed gets none,
+//! and neither does any under `pytest -p no:warnings`.
 
 use quorate_frames::python::TRACEBACK;
 

@@ -1,4 +1,14 @@
 //! Linux dates files by a clock that advances only at the timer's tick.
+//!
+//! Two changes can thus get the same time, and a new file can look older than an earlier reading of
+//! the clock. Computing takes almost no simulated time, so a whole program could start and end
+//! within one tick. The kernel therefore also ticks as if each system call took 50 µs.
+//!
+//! # Limits
+//!
+//! After 200 system calls the clock has always ticked, although a fast machine makes thousands in
+//! one tick. `CLOCK_REALTIME_COARSE` stays exact, so a test that compares a file's time with it may
+//! fail.
 
 use quorate_engine::Nanos;
 use quorate_linux::observations::Observation;

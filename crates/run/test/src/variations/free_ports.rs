@@ -1,4 +1,7 @@
 //! Linux draws free ports at random, and may draw one again as soon as it is released.
+//!
+//! Released ports are favoured only once a program has released several. Those of a whole suite
+//! count together, so a failure that also needs other tests is rare natively.
 
 use quorate_linux::conditions;
 use quorate_linux::observations::Observation;

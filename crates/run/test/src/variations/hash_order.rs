@@ -1,5 +1,14 @@
 //! The order of Java's hash collections and of reflection's lists, which their specifications leave
 //! open. NonDex (Shi and others, 2016) varies the same.
+//!
+//! The first time that a collection is iterated, the JVM sends its stack to the supervisor, and
+//! gets a seed. The collection keeps that seed, so its order does not change when a run forks. An
+//! iterator copies the entries, and permutes them by the seed and their number. All views of a map
+//! therefore agree, and no code of a key runs. Two equal collections may differ.
+//!
+//! A collection keeps the JDK's order unless the stack has a frame of the project, and so does any
+//! after the first 4,096 of a test. That frame also names the iteration. To explain a failure,
+//! experiments give ever more iterations the JDK's order, until only the deciding ones are left.
 
 use std::collections::BTreeSet;
 

@@ -3,6 +3,11 @@
 //! Two readings may be a microsecond apart, and no two runs have the same timing. So a run lets a
 //! second begin a little after a reading is expected, and that reading then waits for it. The clock
 //! never jumps: a new start sets it, and a fork waits before the first test.
+//!
+//! # Limits
+//!
+//! A run aims at one of the first 20,000 readings of the date. A new minute or day can begin only
+//! in the command's first simulated second.
 
 use std::ops::Range;
 

@@ -1,5 +1,9 @@
 //! Starts another program of the same runner beside the test, so that both use a file or a port at
 //! the same time.
+//!
+//! Programs that the runner keeps apart never meet, as with `go test -p 1`. Neither do nextest's
+//! tests if they are in a test group, if the configuration has `threads-required` or comes from
+//! `--config-file`, or if nextest is too old to set `NEXTEST_TEST_THREADS`.
 
 use quorate_engine::{Nanos, NoiseSeed, Stream};
 use quorate_run_core::plan::{Choice, Plan};

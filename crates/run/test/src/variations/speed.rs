@@ -1,4 +1,7 @@
 //! A slow machine, on which system calls and instructions take simulated time.
+//!
+//! A process's instructions are counted from its first reading of a clock. Those of Java, Node and
+//! Python never are, since that would take too long.
 
 use quorate_linux::conditions::MAX_SLOW_WORK;
 use quorate_run_core::plan::{Choice, Plan};

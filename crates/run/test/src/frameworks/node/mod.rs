@@ -1,4 +1,19 @@
 //! Jest, Vitest and Mocha. One adapter serves all three, and `preload.cjs` is its entry.
+//!
+//! It gets into Node through `NODE_OPTIONS`, and removes itself from that variable before the test
+//! files load. Each run gets new values from `Math.random` and `crypto`. With several files, Jest
+//! and Vitest import each again in every run, so that their order can vary.
+//!
+//! # Limits
+//!
+//! - What Mocha's files, or a single file of Jest or Vitest, draw during their import differs only
+//!   between new starts. So do keys that `crypto` generates asynchronously.
+//! - A Jest test's file is found by its titles. If they are computed, as with `it.each`, a run of
+//!   that test still imports all files.
+//! - With colors, Vitest prints a project's name in another form than the adapter reports, so a
+//!   failure in a named project may not name the other test. `--env NO_COLOR=1` avoids that.
+//! - Vitest's concurrent tests keep their order in a block that also has other tests, since a new
+//!   order would change which of them overlap.
 
 use quorate_linux::NODE_PRELOAD_FILE;
 use quorate_run_core::plan::test_control::Adapter;

@@ -2,6 +2,10 @@
 //!
 //! `PYTEST_PLUGINS` would make it fail wherever a script sets its own `PYTHONPATH`. The folder's name
 //! tells the hooks that the plugin is a tool, and no code of the project.
+//!
+//! Most runs share the imports of an earlier run. So before the first test the plugin reseeds
+//! `random` and numpy's global generator, unless the project has seeded them. Hash seeds, the seed
+//! of pytest-randomly, and generators that a module creates differ only between new starts.
 
 use quorate_run_core::plan::test_control::Adapter;
 

@@ -3,6 +3,17 @@
 //! Code within that build notes each JVM as a call of our launcher, with the same options, class
 //! path, properties and tests. If the launcher could not run them as the tool does, it notes a
 //! refusal. `.ci/java-classes` compiles the folder `src` into `launcher.jar`.
+//!
+//! That code is a Java agent for Maven, and an init script for Gradle. Surefire's and Gradle's own
+//! launchers cannot be used, since they talk to their tools in protocols that change between
+//! versions.
+//!
+//! # Limits
+//!
+//! The tool itself is simulated for TestNG, Failsafe, a plugin that starts a server, Gradle's
+//! `forkEvery`, and Surefire's `forkCount=0`, `useSystemClassLoader=false` and `parallel`.
+//! Surefire's classes are then not shuffled. JaCoCo's agent is left out of a recorded JVM, and so
+//! measures nothing.
 
 use std::fs;
 use std::path::PathBuf;

@@ -10,6 +10,16 @@
 //! | `steps` | knows which commands are builds, and which are tests |
 //! | `recipe` | decides whether a list of commands can be split, and runs its native part |
 //! | `launcher`, `gotestsum`, `make`, `npm`, `script`, `tox` | one kind of wrapper each |
+//!
+//! # Limits
+//!
+//! A recipe is not split if it has a further script, a loop, a condition or a pipe, if a step after
+//! the tests may restore a file, or if a makefile's `SHELL` or `.SHELLFLAGS` can change what it
+//! does. Nothing is found below tox 3, Yarn 2 and later, or other task runners.
+//!
+//! Of a split recipe only the tests are judged, even one whose failure make would ignore. Each
+//! command of Go or Cargo gets the files of the build, without those that another test command
+//! writes.
 
 mod gotestsum;
 mod launcher;

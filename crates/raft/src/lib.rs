@@ -82,6 +82,14 @@
 //!    ([`Restored::doubtful`]): its leader sends the lost entries again, and until then the
 //!    member votes only for a log that has them.
 //!
+//! # Limits
+//! - Lease reads can be stale if a clock drifts more than the driver has stated, or stops during a
+//!   suspend. ReadIndex, the default, relies on no clock.
+//! - A follower may not catch up if the network reorders appends while clients write quickly. Use
+//!   an ordered transport, as the server does.
+//! - `Options::max_uncommitted_bytes` counts only payloads, so the driver has to limit empty
+//!   entries itself.
+//!
 //! Sources: Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm* (2014), of
 //! which section numbers are quoted as §5.2 and so on; Ongaro's dissertation (2014), quoted as
 //! *dissertation 6.4*.

@@ -9,6 +9,13 @@
 //! after the previous one is complete. The [witness](crate::witness) is never ahead of the log.
 //! Sector writes are atomic. Each batch ends with a seal, which counts the sectors that the batch
 //! itself fills with zeros.
+//!
+//! # Limits
+//! - A disk that zeroes a whole sector of the last batch after its sync, or the last few batches,
+//!   leaves the bytes of a crash. That shows only if the witness has changed since.
+//! - Where no intact seal follows, damage to a record with a sector of zeros looks like a torn
+//!   write.
+//! - Linux may end a write within a sector when it kills a process, which counts as a lost end.
 
 /// What the segment has after its sealed batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

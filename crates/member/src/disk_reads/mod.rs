@@ -12,6 +12,11 @@
 //! A result is dropped when the store's queue changes what it has read. The log's queue drops
 //! none: the log is read only where it is durable, and there it no longer changes. Its witness
 //! does, but is only checked for damage, and an earlier content serves for that.
+//!
+//! # Limits
+//! The reads of a start, and of the repair of a member without peers, still stop the member. A
+//! write that needs an old record delays all later entries, and keeps all that it has read until it
+//! is applied.
 
 mod attempt;
 mod shelf;

@@ -1,4 +1,9 @@
 //! Lets a driver give the log a queue of its own.
+//!
+//! # Limits
+//! The store's queue can still hold writes up. A large delete waits once it is 16 MiB ahead of the
+//! files. A follower's log waits for the files of a snapshot that it has received, and the first
+//! writes after a start wait for those of the store.
 
 use super::Member;
 use crate::api::inputs_and_outputs::{BatchId, DiskQueue};

@@ -1,4 +1,20 @@
 //! Lets a driver speed up or cancel the long work for which clients wait.
+//!
+//! # Limits
+//! Some work takes one step however large it is, and the member sends no heartbeats meanwhile:
+//! - the comparisons of a writing transaction, and each range in it;
+//! - one revision's events for a watcher that is behind, or that began during a large delete. Other
+//!   watchers collect them in steps, but hold them all in memory and get them at once;
+//! - listing all leases or a lease's keys, and checking the permissions for those keys;
+//! - computing the answer's size before a delete with `prev_kv` is proposed;
+//! - rebuilding a damaged keys file, and verifying the remains of an interrupted snapshot transfer;
+//! - writing a snapshot's manifest, which has all leases;
+//! - freeing the index of a store that a snapshot has replaced, until which both are in memory;
+//! - the start, which opens the store and applies the committed log. A large delete there takes
+//!   about 400 bytes of memory for each key.
+//!
+//! In the server, the TLS handshake with a dialled peer also runs on the member's thread, and
+//! checks whether the certificates' files have changed.
 
 use super::Member;
 use crate::api::request::RequestToken;

@@ -3,6 +3,10 @@
 //! It goes by the newest snapshot that the log names or whose file is intact, or else by the
 //! founders, and then applies the later changes in the log. The outgoing voters of a joint group
 //! are peers.
+//!
+//! # Limits
+//! In a cluster that grew from one member, that member does not start if it has lost all its
+//! records of the others.
 
 use std::collections::BTreeSet;
 

@@ -6,6 +6,10 @@
 //! operation, since the next start may succeed. If neither will do and the log does not reach back
 //! to its first entry, a member with peers starts over: empty, in doubt, and with its term and
 //! vote.
+//!
+//! # Limits
+//! A member that starts over fetches the whole store, even if most of its files are intact. A log
+//! counts only up to its first damage, so logs with different holes do not repair each other.
 
 use quorate_mvcc::{OpenError, Opened, Store};
 use quorate_proto::raftpb;

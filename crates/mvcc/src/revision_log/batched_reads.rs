@@ -3,6 +3,10 @@
 //!
 //! Keys that were written consecutively, as in an import, are adjacent in the log. A range of them
 //! takes one read for each 64 KiB instead of one for each key.
+//!
+//! # Limits
+//! Other records cost a system call each, unless they are in the store's cache. Memory-mapped files
+//! would be faster, but a read error would then kill the process.
 
 use bytes::Bytes;
 use quorate_vfs::Disk;

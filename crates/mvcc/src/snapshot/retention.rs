@@ -4,6 +4,9 @@
 //! newest manifest, or from an older one if the newest is damaged, and a member that is far behind
 //! may still be reading the files of another. The files that an arriving store shares with this one
 //! stay as well.
+//!
+//! So a file that a merge has replaced stays for two more snapshots. With up to half of the other
+//! files' contents dead, a store can take three times the space of its live data.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,6 +2,9 @@
 //!
 //! The member's thread reads the history twice, in steps: first to compute the database's size,
 //! which precedes its content, and then at the client's pace. So a backup needs no disk space.
+//!
+//! The file has etcd's storage version 3.6.0. A compaction waits five minutes for a backup, which
+//! then fails. A hash starts over in that case.
 
 use std::io::{self, Seek, Write};
 use std::time::Duration;

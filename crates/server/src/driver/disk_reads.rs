@@ -2,6 +2,12 @@
 //!
 //! The member's thread takes what the page cache has. Each batch of other reads gets a thread of
 //! tokio's pool, and the member limits how many there are.
+//!
+//! # Limits
+//! Only Linux's `RWF_NOWAIT` tells what is cached. On file systems without it, such as tmpfs and
+//! overlayfs, each read that misses the store's own cache passes through the pool. And although the
+//! log, the store and reads have separate threads, the file system or the device may still make one
+//! wait for another.
 
 use std::cell::OnceCell;
 use std::sync::Arc;

@@ -1,5 +1,9 @@
 //! Compression with gzip, the only encoding that etcd knows: of the messages of all gRPC services,
 //! and of the metrics. The services themselves see only plain messages.
+//!
+//! A call in gzip is answered in gzip, and other encodings are refused. An answer stays plain if
+//! the client does not list gzip in `grpc-accept-encoding`, or if it is too large for the free
+//! memory of lists. The metrics follow `Accept-Encoding`.
 
 use std::io::{Read as _, Write as _};
 use std::sync::Arc;

@@ -2,6 +2,11 @@
 //!
 //! tonic's own server would copy and wrap the services anew for each request, so hyper calls them
 //! directly.
+//!
+//! # Limits
+//! A stream's window is fixed, while etcd widens its own. So a put of 1.5 MiB takes about seven
+//! round trips where etcd needs one or two, and a client that sends a burst of small messages has
+//! to wait.
 
 use std::convert::Infallible;
 use std::pin::{Pin, pin};

@@ -9,6 +9,15 @@
 //! are refused when they go on. Uploads of which little has arrived have a pool of their own, so that
 //! a few large ones cannot displace them. So have the requests that wait in a stream, which
 //! [`read_ahead`](super::read_ahead) takes out of h2.
+//!
+//! The budget is 256 MiB by default, for gRPC, HTTP and WebSockets together. The pool of small
+//! uploads has an eighth of it, and so has that of waiting requests, which is room for two million
+//! renewals. A displaced client gets `ResourceExhausted` or HTTP 429, and keeps its connection.
+//!
+//! # Limits
+//! Some memory is outside the budget: the headers of a request on each connection, the unread
+//! answers and about 48 KiB of requests of each stream, and the window of a paused stream. An
+//! HTTP/2 connection also keeps the memory of its largest burst of small messages until it closes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

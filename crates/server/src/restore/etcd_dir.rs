@@ -3,6 +3,11 @@
 //! etcd acknowledges a write once its log has it, and commits its database later. So the database
 //! is a complete backup only if the log has no request after the applied index. Only a log that
 //! reaches that index can show this: an operator who moves etcd's log may leave an old copy behind.
+//!
+//! # Limits
+//! Without `--wal-dir`, an old copy of the log passes for the real one if etcd has not written its
+//! database since the copy was made. Nor does a directory show that its member stopped before the
+//! others, and lacks their later writes.
 
 use std::fs::File;
 use std::io;

@@ -2,6 +2,10 @@
 //!
 //! Such a log has neither seals nor a witness. So each record counts by itself, and there is no
 //! reading past damage: the log is whole, has a torn tail, or is refused. Changes nothing.
+//!
+//! # Limits
+//! Like etcd, this recognizes a torn write by a sector of zeros. So if the last write had a value
+//! with such zeros, damage to it looks like a torn write.
 
 use crate::batch_reader::{HEADER, Item, Scan};
 use crate::disk::{DiskError, DiskPath, ReadDisk};

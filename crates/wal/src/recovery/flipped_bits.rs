@@ -4,6 +4,11 @@
 //! Owns the search for such bits. A member with peers gets the lost entries from them, which is
 //! certain. A single member has only the corrected bytes, which are wrong with the small
 //! probability that the module [`bit_flip`] states.
+//!
+//! # Limits
+//! If the witness and all headers are damaged, two flipped bits that cancel in a checksum can
+//! change the ids in the metadata. The server takes its ids from there, so nothing tells it that
+//! they are wrong.
 
 use std::ops::Range;
 

@@ -8,7 +8,7 @@ use quorate_mvcc::Error as StoreError;
 use super::requests;
 use crate::harness::{Cluster, SECOND, compact, grant, put};
 
-/// How long reads may delay a compaction (`docs/limits/server.md`).
+/// How long reads may delay a compaction (`docs/operating/limits.md`).
 const MAX_COMPACTION_DELAY: u64 = 300 * SECOND;
 
 /// The largest put that a member takes fills the configured limit.

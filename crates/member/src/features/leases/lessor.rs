@@ -8,6 +8,11 @@
 //! jumps of the clock do not count. Neither does a gap of more than a second between two inputs:
 //! either the member was paused, so that no holder could renew, or its clock was set forward by an
 //! unknown amount.
+//!
+//! # Limits
+//! A forward jump of less than a second passes for time, and shortens leases by that much. With a
+//! million leases, a new leader needs about 20 s, by calculation, to set their deadlines, and none
+//! expires before it has one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

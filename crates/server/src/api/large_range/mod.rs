@@ -2,6 +2,11 @@
 //! the member step by step, at its client's pace, within the server's [budget](ListBudget).
 //!
 //! The member keeps no state for a list, so dropping one ends all its work.
+//!
+//! A read of more than about 64 KiB is a list. In one message it may have 4 GiB, or
+//! `--max-answer-bytes` if that is set, while `RangeStream` has no limit. Answers to writes, and
+//! answers over a WebSocket, are not streamed: `--max-answer-bytes` bounds them, and encoding takes
+//! at least twice their size.
 
 mod memory_budget;
 

@@ -3,6 +3,11 @@
 //! It turns a request into a gRPC call of the same services, so it decides nothing about
 //! permissions. [`requests`] splits a body into JSON objects, [`json_to_protobuf`] encodes each,
 //! and [`protobuf_to_json`] turns the service's messages and its status back into JSON.
+//!
+//! A token comes in `Authorization`, with or without `Bearer`, or in `Grpc-Metadata-Token`, and
+//! `Grpc-Timeout` sets a deadline. All clients of the gateway share one allowance of
+//! `--max-concurrent-streams` calls. Unlike etcd, it also serves HTTP/2 without TLS, and an error
+//! in the JSON names the field and what that takes.
 
 mod json_to_protobuf;
 mod large_range_json;

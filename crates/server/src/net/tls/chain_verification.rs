@@ -3,6 +3,10 @@
 //! webpki builds the chain and checks its signatures and name constraints. Where its rules differ
 //! from Go's, this module applies Go's: to the form of the leaf certificate, and to the root's
 //! validity period and constraints, which webpki ignores.
+//!
+//! # Limits
+//! There is no ECDSA on P-521 or with SHA-512, and an intermediate authority needs a certificate of
+//! version 3. RSA keys of up to 8,192 bits are verified, but a member's own may have only 4,096.
 
 use std::cell::Cell;
 use std::path::Path;

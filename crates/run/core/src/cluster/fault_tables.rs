@@ -58,8 +58,8 @@ pub struct FaultTables {
     sync_error: Option<DiskErrorSpec>,
     /// Fills a node's disk for a while. This tests how the node handles `ENOSPC`.
     disk_full: Option<DiskFullSpec>,
-    /// Resets a connection just before a [request](../guides/requests.md) arrives. This finds a
-    /// caller that takes a failed request for done.
+    /// Resets a connection just before a [request](../guides/faults.md#make-requests-fail) arrives.
+    /// This finds a caller that takes a failed request for done.
     lost_request: Option<ResetSpec>,
     /// Resets a connection just before an answer arrives. This finds a retry that does the work
     /// twice.

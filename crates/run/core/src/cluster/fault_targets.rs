@@ -1,5 +1,8 @@
 //! Draws the faults that a file names among the machines that can get them. A fault that was drawn
 //! for a spared node would be lost, and the run would have fewer than the file asks for.
+//!
+//! If only one node is left, a `partition`, `one_way` or `slow_link` comes between it and its
+//! clients.
 
 use quorate_engine::nemesis::{FaultKind, Nemesis, PartitionShape, WorldPlan};
 use quorate_engine::quantity::{Choices, Ppm};

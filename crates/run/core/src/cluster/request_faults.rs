@@ -2,6 +2,25 @@
 //!
 //! Most follow from the faults that the file allows anyway, since they are those faults at a chosen
 //! moment. So they ask nothing new of the system under test.
+//!
+//! A campaign begins with the lost answers of requests that change something. A file can also list
+//! `lost_request`, `lost_answer` and `late_answer` without the faults that they follow from.
+//!
+//! # Limits
+//!
+//! - The machines of a service count as one caller or callee, and so do all clients.
+//! - A listed fault waits for one of the first requests after a random time, and may find none.
+//! - A fault affects a whole write, so a small pipeline is never cut in the middle. A reset or a
+//!   delay also affects the other calls on its connection.
+//! - Without a decoder, a request is the first write of a turn, so a stream in one direction is a
+//!   single request. That also holds for Redis if its first command is inline, and for a connection
+//!   whose first write is too short to recognize.
+//! - An HTTP request whose head takes several writes gets no error answer. An answer that ends only
+//!   with its connection gets no `callee_crash_after`. A stream has faults only at its beginning
+//!   and its end, and in HTTP/2 `100 Continue` counts as the beginning of the answer. Faults at
+//!   random times still reach all of these.
+//! - The summary's table of calls counts only these faults, and not one at a random time that
+//!   happens to hit a call.
 
 use std::collections::BTreeMap;
 

@@ -44,8 +44,9 @@ pub struct TriggeredSpec {
     /// Counts only the operations on files whose path ends with these names, such as `"wal/*.log"`.
     /// A `*` stands for any part of one name. A rename counts under its new name.
     pub(crate) path: Option<String>,
-    /// Instead of `on`: the [request](../guides/requests.md) at which the fault is injected, by its
-    /// shape, such as `"POST /charges"` or `"INSERT orders"`. A `*` stands for any text.
+    /// Instead of `on`: the [request](../guides/faults.md#make-requests-fail) at which the fault is
+    /// injected, by its shape, such as `"POST /charges"` or `"INSERT orders"`. A `*` stands for any
+    /// text.
     pub(crate) request: Option<String>,
     /// Counts only the requests from the group or service with this name.
     pub(crate) caller: Option<String>,

@@ -1,4 +1,13 @@
 //! The messages of Antithesis' SDKs: assertions, the end of the setup, and events.
+//!
+//! The SDKs reach quorate through its own `/usr/lib/libvoidstar.so`, which every simulated machine
+//! has. An error within an SDK only causes a warning in the summary. In JSON, `must_hit` defaults
+//! to true, except for a `reachability` assertion whose `condition` is false.
+//!
+//! # Limits
+//!
+//! The library's functions for coverage and logging do nothing, so Antithesis' instrumentation does
+//! not guide the search, and only makes a program slower.
 
 use quorate_engine::campaign::{Case, FeatureKind, MarkKind};
 use quorate_engine::trace::{Entity, Kind};

@@ -4,6 +4,12 @@
 //! It has no faults, so that the workload is sure to have written something. The nodes start again as
 //! they did at first, with `prepare` and their jobs. Otherwise they would fail for the lack of a schema,
 //! and the check would never be asked.
+//!
+//! # Limits
+//!
+//! The control leaves some data alone: volumes that a client mounts too, the files of a cluster
+//! file's nodes outside `{data}`, and nodes that only generate load. It tries only those commands
+//! of a template that the first seed draws.
 
 use quorate_engine::campaign::{FailureKind, Mark, MarkKind, Outcome};
 use quorate_engine::{Cancellation, Nanos};

@@ -76,8 +76,8 @@ pub(crate) struct ClusterFile {
     #[serde(default, deserialize_with = "given")]
     pub(super) command_timeout: Option<Nanos>,
     /// How much real processor time a thread may use without a system call. After that, quorate
-    /// assumes that it would compute forever, and [preempts](../internals/preemption.md) it. Raise
-    /// it for a program with long computations that do end.
+    /// assumes that it would compute forever, and preempts it. Raise it for a program with long
+    /// computations that do end.
     ///
     /// Default: `"10s"`.
     #[serde(default, deserialize_with = "given")]
@@ -117,8 +117,9 @@ pub(crate) struct ClusterFile {
     /// Default: `"warn"`.
     #[serde(default)]
     pub(super) control: ControlSetting,
-    /// The names of [known failures](../guides/known-failures.md), which are counted but do not
-    /// fail the campaign. Use it so that a frequent bug does not hide the others.
+    /// The names of [known failures](../guides/reading-a-failure.md#set-known-failures-aside),
+    /// which are counted but do not fail the campaign. Use it so that a frequent bug does not hide
+    /// the others.
     #[serde(default)]
     pub(super) known_failures: Vec<String>,
     /// How long the recovered cluster is left alone before the final reads and `check`. Set it if
@@ -142,7 +143,7 @@ pub(crate) struct ClusterFile {
     pub(super) leave_out: Vec<String>,
     /// Lets some requests of HTTP and gRPC get the answer "unavailable" or "too many requests",
     /// without reaching their server. All other faults stay as they are. Set it if callers have to
-    /// survive [such answers](../guides/requests.md#error-answers).
+    /// survive [such answers](../guides/faults.md#error-answers).
     ///
     /// Default: `false`.
     #[serde(default)]
@@ -171,8 +172,8 @@ pub(crate) struct ClusterFile {
     #[serde(default)]
     #[cfg_attr(test, schemars(with = "BTreeMap<String, NodeOverride>"))]
     pub(super) node: BTreeMap<NodeNumber, NodeOverride>,
-    /// The [clients](../guides/clients.md) that put load on the nodes. Each has a machine of its
-    /// own.
+    /// The [clients](../guides/cluster.md#write-a-client) that put load on the nodes. Each has a
+    /// machine of its own.
     ///
     /// With a `model` or a `workload`, quorate records their operations and checks that history.
     /// Otherwise it judges them by their exit codes and [assertions](../guides/assertions.md).
@@ -321,11 +322,11 @@ pub(super) struct NodesTable {
     /// do not inherit it.
     #[serde(default)]
     pub(super) interrupt_start: bool,
-    /// Whether [Java and Python threads](../guides/java-and-python.md) also stall within their own
-    /// code. Turn it on to look for data races in those languages.
+    /// Whether [Java and Python threads](../guides/flaky-causes.md#java-and-python) also stall
+    /// within their own code. Turn it on to look for data races in those languages.
     #[serde(default)]
     pub(super) hooks: bool,
-    /// Whether to measure [which lines of your programs run](../guides/coverage.md).
+    /// Whether to measure [which lines of your programs run](../guides/campaigns.md#coverage).
     ///
     /// Default: `true`.
     pub(super) coverage: Option<bool>,

@@ -2,6 +2,9 @@
 //!
 //! At Antithesis a container has to keep running, so its entrypoint often ends in `sleep infinity`,
 //! and another container calls `setup_complete`. The test must not wait for such a command.
+//!
+//! The test begins when each of these commands has exited, called `setup_complete`, or become idle.
+//! If a node has called `setup_complete`, it begins after `start_timeout` at the latest.
 
 use quorate_engine::Nanos;
 use quorate_linux::kernel::Execution;

@@ -3,6 +3,15 @@
 //! A server that exits with 0 has failed too. But helpers and the parents of daemons exit like that
 //! all the time, so such an end counts only if what the process has offered is missed: the node
 //! offers nothing in its place, somebody goes on asking for it, or the node was ready by its word.
+//!
+//! A local listener does not replace one that other machines could reach. A process that ends
+//! before the line `ready` belongs to the start.
+//!
+//! # Limits
+//!
+//! An exit with 0 goes unnoticed if the server listened only on a port that the kernel chose. It
+//! also does if another program of the node still listens, the server did not print the line
+//! `ready`, and nobody connects to it again.
 
 use std::sync::Arc;
 

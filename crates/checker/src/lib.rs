@@ -23,6 +23,14 @@
 //! | `generate` | valid histories |
 //! | `operation_intervals`, `window_buffer` | events paired into operations, in memory or streamed |
 //! | `budget`, `delta_debugging`, `hash_table` | shared tools |
+//!
+//! Finding an order that explains a history is NP-complete. But answers usually reveal most of it:
+//! a read of 5 comes after the write of 5. So each check first infers what it can, and searches
+//! only for the rest. A search that reaches its limit gives `unknown`, never `valid`.
+//!
+//! The tests compare the verdicts on small random histories with those of a brute-force search, at
+//! every consistency level. The independent verifier has to accept the certificates, and errors
+//! that are injected into valid histories have to be found.
 
 mod anomaly_class;
 mod budget;

@@ -1,4 +1,7 @@
 //! Pairs the events of a history into operations, each with its interval and outcome.
+//!
+//! An interval is closed, so two operations that merely touch are concurrent, also those of one
+//! client. An operation of unknown outcome may take effect at any later time, or never.
 
 use quorate_history::{
     ClientId, Data, EtcdOp, Event, EventKind, History, KvOp, Op, OpResult, OperationId, Step, Time,

@@ -1,4 +1,6 @@
 //! Judges a large file in our own format without keeping it in memory.
+//!
+//! That is a file of 16 MiB or more. A loaded history needs 600 to 1,500 bytes for each operation.
 
 use std::cell::RefCell;
 use std::path::Path;

@@ -1,5 +1,12 @@
 //! All clients of a workload in one process, in real time, against a cluster that others may use
 //! too.
+//!
+//! # Limits
+//!
+//! This is no load generator: the clients share one thread, and the history is kept in memory. If
+//! anyone compacts during a recording, "compacted" errors, watches that a compaction cancels, and
+//! events without a previous value are not checked. An unanswered write may take effect after the
+//! cleanup, and leave a key behind.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, mpsc};

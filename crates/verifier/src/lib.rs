@@ -5,6 +5,11 @@
 //! order on its own models (`models`), or confirms the contradiction (`refutation`); `isolation`
 //! does both for consistency levels. The verifier works on the JSON of operations and answers, and
 //! is short enough to audit in one reading.
+//!
+//! # Limits
+//!
+//! An etcd certificate covers writes, reads, watch events and the ends of leases, but no refusals,
+//! compactions or permissions. Verifying 30,000 such operations takes about 100 MB.
 
 mod isolation;
 mod memory_estimates;

@@ -4,6 +4,10 @@
 //! An order that explains a history also explains each prefix, where pending operations have no
 //! answer to explain. So a single event turns the history invalid, and a binary search finds it.
 //! Usually it is the last answer that the violation names, which two checks confirm.
+//!
+//! # Limits
+//!
+//! A report lacks the prefix if finding it takes over a million steps.
 
 use std::borrow::Cow;
 

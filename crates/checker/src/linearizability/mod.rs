@@ -8,6 +8,8 @@
 //! | transactions on texts | `multi_key`, with `state_interning` | [`crate::transactions`] |
 //!
 //! `witness` returns the order itself, and `streaming` checks a history while it is read.
+//!
+//! Linearizability is local, so each key is checked by itself unless transactions span several.
 
 mod append_order;
 mod counter_bounds;

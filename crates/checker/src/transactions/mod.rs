@@ -7,6 +7,17 @@
 //! | find a shortest cycle of each kind | `cycles` |
 //! | order the other writes, or prove that none fits | `commit_order_search`, `cdcl_order_solver`, `topological_order` |
 //! | put a cycle or a refutation into words | `explain`, `precedence_edges` |
+//!
+//! As in Elle, `read-committed` allows a transaction to miss its own writes. Unlike Elle's,
+//! `read-uncommitted` forbids reads that disagree on the order of committed elements.
+//! `repeatable-read` is Adya's, which differs from `serializable` only in reads by predicates. From
+//! `read-atomic` on, a transaction also has to see its predecessors in session order or in real
+//! time, if the level has those.
+//!
+//! # Limits
+//!
+//! With thousands of transactions on cycles, an explanation may lack one kind of cycle. The verdict
+//! still holds.
 
 mod accesses_by_key;
 mod anomaly;

@@ -3,6 +3,9 @@
 //! A command runs alike on all of them until the power fails, so the failure's trigger strikes the
 //! same operation on each. A run that shows the same mistake is a proof. Runs that do not are none,
 //! since their number is bounded.
+//!
+//! The states of the failure's own point come first, and then those of the nearest other points.
+//! The replay of an archive leaves this out, since it may lack the files for other runs.
 
 use std::sync::Arc;
 

@@ -1,5 +1,16 @@
 //! Pairs each sampled point with the faults that can matter there. Each way in which a fault can turn
 //! out has a pair of its own, so that no verdict depends on a draw.
+//!
+//! So a write of more than a page is also stopped halfway, by a kill and by a full disk. A failed
+//! sync writes nothing, while the cache still shows the data. It therefore has a second pair, in
+//! which the power fails after the command's end and takes only those pages.
+//!
+//! # Limits
+//!
+//! `syncfs` counts as a `sync`, which cannot report an error, so neither fails. A store into a
+//! mapped file is no point, and only a power loss at the next point can tear it. A recovery is
+//! interrupted only by the kind of fault that it follows, and a second power loss leaves one fixed
+//! state.
 
 use std::collections::BTreeSet;
 

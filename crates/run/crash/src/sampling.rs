@@ -4,6 +4,9 @@
 //! for all. Their names need not look alike. What makes them siblings is where they lie, their
 //! extension, and what the whole run does to them. So the number of points depends on what a
 //! command does, and not on how often.
+//!
+//! New files can be siblings even with different extensions. But a new file never stands for one
+//! that existed, nor one in a subfolder for one in the caller's folder itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;

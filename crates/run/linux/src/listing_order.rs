@@ -1,4 +1,9 @@
 //! The order in which directories are listed. POSIX promises none.
+//!
+//! ext4 lists by a hash whose seed differs between disks. But no real file system reorders a
+//! directory that nobody has changed. So a directory keeps the order of its first listing, and one
+//! that was listed before a checkpoint varies only at a new start. `/proc`, `/sys` and `/dev` are
+//! always sorted.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,14 @@
 //! Classifies operations: whether one made a revision, and whether its answer may be stale.
+//!
+//! The revision in an answer's header does not always date the operation. It is read as etcd fills
+//! it in:
+//!
+//! | answer | its revision |
+//! | --- | --- |
+//! | put, delete, transaction, range, grant, revocation | that at which it took effect |
+//! | lock, unlock | that of its last read or write |
+//! | compaction, alarm | one that was current between its effect and its answer |
+//! | serializable range, renewal, time to live | the member's own, which may lag |
 
 use quorate_history::{EtcdOp, EtcdResponse, Txn, TxnResponse};
 

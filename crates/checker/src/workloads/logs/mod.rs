@@ -1,6 +1,12 @@
 //! Logs like Kafka's: the anomalies of `jepsen.tests.kafka`, by its names. The offsets in the
 //! answers give the order of each log, so nothing is searched. Offsets may be sparse: one exists
 //! only if an answer shows it.
+//!
+//! # Limits
+//!
+//! What failed or indeterminate operations have polled is ignored. Logs are named by strings, as
+//! the accounts of a bank are, because JSON quotes the keys of a map. So `1` and `"1"` are the
+//! same.
 
 mod contents;
 mod cycles;

@@ -2,6 +2,9 @@
 //!
 //! No experiment tells a cache that gathers entries from a database that starts anew when it is
 //! damaged. Only the user knows which one matters, and names are how programs tell their users.
+//!
+//! Such a file is spared only if the command works without it, and not if it is an argument of its
+//! own that follows no option.
 
 use std::path::Path;
 

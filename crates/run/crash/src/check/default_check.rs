@@ -1,5 +1,25 @@
 //! The user's data must not be lost: a file that existed is as before or as after, or a second run puts
 //! it right. A command that exits with 0 has done its work. And after any fault it works again.
+//!
+//! An unfinished append counts if the command then refuses the file. A backup or a temporary file
+//! is no excuse if the second run overwrites it, or goes on without its data.
+//!
+//! # Limits
+//!
+//! The check prefers a miss to a false alarm, and always accepts the old state.
+//!
+//! - A file that is updated in place is reported only if it is plainly torn, or if the command no
+//!   longer works.
+//! - Whole files that do not fit each other are only a warning, and none if a second run makes up
+//!   for it.
+//! - A new file that a power loss leaves incomplete is only named as not judged, if the second run
+//!   does not mind it.
+//! - Text that is replaced by other text counts only if the command also changes the file without a
+//!   fault, and if words are gone that it would have kept. It passes once another file has new
+//!   contents, since version control puts text aside in that way.
+//! - A damaged file is only named as not judged if its data may have moved: it loses most of its
+//!   words also without a fault, and another file has new contents. So is one that has the length
+//!   of an earlier save, or that the command would have moved away later.
 
 use std::cell::LazyCell;
 use std::collections::VecDeque;

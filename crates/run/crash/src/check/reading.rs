@@ -1,6 +1,9 @@
 //! What the command of `--read` has to show after a fault, as learnt from runs without one.
 //!
 //! It knows no format. A line is a record, and a word that only one line has is that record's key.
+//!
+//! Lines that vary with the time do not count. If the command prints a key several times, the last
+//! one acknowledges the change.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,7 @@
 //! What a user tries if a program fails after a crash: waiting a while, and removing its locks.
+//!
+//! A lock is a leftover that is named like one, or that never holds more than a process id. One
+//! that had to be removed is a warning, and no failure.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,13 @@
 //! What a second run of the command shows of files whose bytes prove nothing.
+//!
+//! It has to exit with 0, or as the command does when it runs twice without a fault. It must not
+//! destroy what the fault has spared, nor take half a new file for the finished one.
+//!
+//! # Limits
+//!
+//! A failure tells nothing if the command ends in the same way when it runs twice. It is only a
+//! warning if such a command has changed no old file, if a binary file that it syncs may be between
+//! two transactions, or if an old file has only moved to where it belongs.
 
 use std::path::{Path, PathBuf};
 

@@ -3,6 +3,8 @@
 //!
 //! Programs rightly ignore errors when they tidy up or copy a mode. So only a path that the user has
 //! named counts, and only if it is still as it was.
+//!
+//! The mode of a new file never counts, nor one that a save fails to preserve.
 
 use std::path::Path;
 

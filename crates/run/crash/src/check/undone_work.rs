@@ -2,6 +2,19 @@
 //!
 //! Programs rightly ignore errors on what they write on the side, and on upkeep that can wait. So the
 //! task is to tell the work from those.
+//!
+//! # Limits
+//!
+//! These ignored errors pass:
+//!
+//! - One on a file that is hidden or outside of the caller's folder, unless the arguments name it.
+//! - If the command prints or writes anything else, one on a file that is only appended to, is
+//!   written only when it is missing or stale, or is tiny and differs in each run.
+//! - Any, once the command has synced and completed another file.
+//! - One after which the command writes a file that it otherwise leaves alone, since that may be a
+//!   fallback.
+//! - One on a sync, unless that is the first sync of a file's new data, and the command does not
+//!   write the file again. Sound programs ignore errors when they sync a folder or close a store.
 
 use std::collections::BTreeSet;
 use std::path::Path;

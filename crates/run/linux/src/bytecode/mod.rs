@@ -1,7 +1,8 @@
 //! Inserts calls of the hooks into Java's class files.
 //!
 //! A class that cannot be read stays as it is, so that the JVM reports it. So does a method that
-//! would exceed a limit of the format.
+//! would exceed a limit of the format: 64 KiB of code, or 32 KiB for a jump. Static initializers
+//! get no hooks.
 
 mod accesses;
 mod adapters;

@@ -1,4 +1,13 @@
 //! Which of the host's files programs see, and where.
+//!
+//! In a cluster, the folder of the cluster file appears at `/quorate/host/_/_/_/_/_/_`, where each
+//! `_` lets relative paths go up one level. The host's `/tmp` is hidden, since its changing
+//! contents would make runs differ. An entry of it is visible if it contains the cluster file, a
+//! path that this file names, or the target of a symbolic link or of a `#!` line.
+//!
+//! In a test, an entry becomes visible if a variable names it, or once the test uses the path of an
+//! existing file below it. In a sweep, `/tmp` and `/var/tmp` are the host's, but a listing shows
+//! only the entries that the command has used, unless it runs there.
 
 use std::path::PathBuf;
 

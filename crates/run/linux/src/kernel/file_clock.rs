@@ -1,5 +1,8 @@
 //! The clock that dates files. Linux advances it only at the timer's tick, so it lags behind
 //! `clock_gettime`, and changes in quick succession get the same time.
+//!
+//! A new file can thus look older than an earlier reading of the clock. Linux 6.13 made equal times
+//! rarer. A run has exact times, or ticks of 1, 4 or 10 ms.
 
 use quorate_world::{Nanos, NodeId};
 

@@ -7,6 +7,10 @@
 //! - It rounds the timeout of a poll down to milliseconds, and polls again for the rest.
 //! - It watches a thread that is held up in short sleeps, and does nothing about it.
 //! - It alternates between short sleeps and timed waits for a futex, as a runtime's monitor does.
+//!
+//! The first gets an extra millisecond, and the last oversleeps by up to a twelfth of `time_unit`.
+//! Seven of eight runs of a cluster do this, and no run of a test or of Maelstrom's workloads.
+//! Apart from that, a sleep of less than a millisecond may overrun by a hundredth of `time_unit`.
 
 use quorate_world::Nanos;
 

@@ -3,6 +3,12 @@
 //! A thread uses [`STEP_TIME`](super::scheduler::STEP_TIME) from one stop to the next. The pauses
 //! of a thread that computes, spins or polls count too. In older plans they do so only while a timer
 //! or a limit waits for its time.
+//!
+//! Timers of processor time and `RLIMIT_CPU` expire at whole milliseconds.
+//!
+//! # Limits
+//!
+//! After `exec`, the clock of the process counts the calling thread's earlier time twice.
 
 use nix::libc;
 use quorate_world::Nanos;

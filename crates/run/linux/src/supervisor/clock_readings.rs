@@ -1,4 +1,10 @@
 //! Lets time pass for a thread that reads clocks again and again.
+//!
+//! Such a thread pauses for up to 1 ms at each stop, which counts as its processor time. So a busy
+//! wait of a second takes at most a few thousand stops, even on `rdtsc` or `getrusage`.
+//!
+//! A calibration that doubles its work until that takes a microsecond ends at once. One that wants
+//! to see more time pass reaches `spin_limit`, and is then counted from its first reading on.
 
 use nix::libc;
 use quorate_world::NodeId;

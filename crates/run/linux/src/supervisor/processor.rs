@@ -1,5 +1,15 @@
 //! Carries out the instructions that would tell of the real processor. Programs see an AMD one of
 //! the level x86-64-v3 with AES, less the features that the plan names as missing.
+//!
+//! A library chooses its code by the processor's features, so a failure replays on another machine
+//! only if those are hidden. `/proc/cpuinfo` and `arch_prctl` agree with what `cpuid` says here.
+//!
+//! # Limits
+//!
+//! A JVM asks for the features in generated code, and a program built with `-march=native` does not
+//! ask at all. Some results are up to the processor's maker: approximations such as `rcpps` and
+//! `rsqrtps`, the x87's `fsin` and its kind, and flags that an instruction leaves undefined, which
+//! also appear in a signal's frame.
 
 use nix::libc::{self, user_regs_struct};
 use quorate_world::NodeId;

@@ -4,6 +4,28 @@
 //! of those registers, and the only one of a trap's details. So Linux builds its frame in scratch
 //! memory, and the program's stack gets one that is made from that. The return goes the other way.
 //! Neither takes a further stop.
+//!
+//! rr records the frame that Linux has built, which needs a recording. gVisor builds each frame
+//! itself, but leaves out a trap's number and error code. This module combines the two:
+//!
+//! 1. It points the stack pointer to scratch memory, and lets Linux deliver the signal there.
+//! 2. It clears what depends on the host: further sets of registers, the last x87 instruction,
+//!    `MXCSR_MASK`, and whether a page was present.
+//! 3. It writes the result to the program's stack or signal stack, by Linux's rules. A stack that
+//!    has to grow costs a stop, and one without room gives the thread `SIGSEGV`.
+//! 4. At `rt_sigreturn` it copies the frame back, with the handler's changes, for Linux to restore.
+//!
+//! Nothing about a frame is remembered, so a handler may nest, fork, jump away or switch contexts.
+//!
+//! # Limits
+//!
+//! Generated code can use registers that the simulated processor lacks. If one of those is not
+//! zero, the frame keeps the host's whole area. The program then runs correctly, but its trace
+//! depends on the host.
+//!
+//! A kernel with `strict_sas_size` refuses a signal stack that is too small for its own frame.
+//! Kernels also differ on whether a nested handler can replace the signal stack by editing
+//! `uc_stack`.
 
 use std::mem::offset_of;
 

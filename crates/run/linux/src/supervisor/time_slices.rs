@@ -8,6 +8,24 @@
 //! share their loops, and so does a program that starts again. A thread runs natively again once it
 //! has stayed away from those loops for a while. All of that follows from counts, so it repeats.
 //!
+//! A *turn* lasts until the thread's next system call. One that never ends has to be interrupted at
+//! the same instruction in every replay. Most virtual machines have no hardware counters for that,
+//! and counting in software is slow. So there are three kinds of turn:
+//!
+//! | the turn | how it runs | simulated time |
+//! | --- | --- | --- |
+//! | ends by itself | natively | 2 µs |
+//! | spins, and changes nothing | natively, to a point that the seed chooses | 0.5 ms, doubling |
+//! | never ends, and changes something | in counted slices | 64 µs a slice, growing |
+//!
+//! `tracee::watchdog` interrupts a long turn, `tracee::spin_loops` follows one round of its loop,
+//! and `tracee::data_flow` tries to prove it endless. Loops that allocate, check for overflow or
+//! run in an interpreter have no such proof, and are taken to be endless after `spin_limit`. In Go,
+//! all threads of the program are then counted.
+//!
+//! Since slices grow, a sleep of 10 ms beside such a loop costs about 80 of them, and one of 5 s
+//! about 800. A plan's `computing_threads` are counted without that wait for `spin_limit`.
+//!
 //! [endless one]: super::endless_turns
 
 use std::collections::{BTreeMap, BTreeSet};

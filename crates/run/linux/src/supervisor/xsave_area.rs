@@ -3,6 +3,10 @@
 //! The area consists of *components*. The simulated processor has at most those of the x87, SSE and
 //! AVX, which lie at the same offsets on all real ones. Chapter 13 of the first volume of Intel's
 //! manual has the layout, and Linux's `asm/sigcontext.h` what a frame adds to it.
+//!
+//! The three components take 832 bytes. The size matters because it moves the stack pointer in each
+//! signal handler, and whenever the loader binds a symbol. Checkpoints and gdb get the real
+//! registers, by `fxsave` where there is no `xsave`.
 
 use std::ops::Range;
 

@@ -1,5 +1,13 @@
 //! Notices a fault in code that a thread runs for the tracer. No program can handle it, and the
 //! instruction would fault again for ever. So it ends the process, and with that the run.
+//!
+//! Such code makes system calls, saves registers or counts instructions. If the fault comes while a
+//! checkpoint is restored, the checkpoint is dropped, and the run begins at its start.
+//!
+//! # Limits
+//!
+//! A thread makes the tracer's calls at the instruction of its own last system call. A program that
+//! calls from generated code, and then unmaps that code, causes such a fault.
 
 use std::fmt;
 

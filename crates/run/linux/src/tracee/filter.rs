@@ -1,4 +1,16 @@
 //! The seccomp filter, which stops a thread at each system call that the tracer has to see.
+//!
+//! Clock readings and most changes to a program's own memory need no stop. Every other call costs
+//! four system calls of the host and two switches of process. Rewriting call sites, as rr does,
+//! could answer a few more within the process: `getpid`, `gettid`, a poll without a timeout, and a
+//! futex's wake-up. But those are at most about a fifth of the stops in etcd and Java, and stops
+//! take less than half of the time. The gain would be a tenth at best, while gdb, `--strace` and
+//! the counting of instructions would all have to hide the patches.
+//!
+//! # Limits
+//!
+//! Recent kernels answer `uprobe` and `uretprobe` (335 and 336) without asking any filter. Only a
+//! program that tries every number notices.
 
 use std::collections::BTreeMap;
 

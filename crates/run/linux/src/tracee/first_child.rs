@@ -3,6 +3,10 @@
 //! A child that prepares itself between `fork` and `exec` would take unsafe code. So the child runs a
 //! program that only waits, and the tracer makes it carry out the preparing calls. That program is
 //! our own: a host may have no shell, and the running executable may not be quorate's.
+//!
+//! If the host executes no file in memory, `/bin/sh` does the waiting. The child drops what it has
+//! inherited from quorate's caller, such as descriptors, soft limits and the personality. Its
+//! umask, priority and ignored signals do not matter, because programs see only simulated ones.
 
 use std::io::{self, Write as _};
 use std::os::fd::AsRawFd as _;

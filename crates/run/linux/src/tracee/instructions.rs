@@ -6,6 +6,19 @@
 //!
 //! If the host is hidden, `xgetbv`, `xsave` and `xrstor` are replaced too. A program sizes the area
 //! for those by the simulated processor, and the real one may have more registers to write there.
+//!
+//! The mask of `xsave` and `xrstor` is therefore narrowed. glibc's loader has a constant one, which
+//! is rewritten in its code, so that lazy binding costs no stop. Any other gets a breakpoint, and
+//! is stepped over with the narrower mask.
+//!
+//! # Limits
+//!
+//! Instructions are replaced when a program or a library is loaded. Those in generated code, and in
+//! functions without unwind tables, are missed.
+//!
+//! `xsave` and `fxsave` store a few bytes that depend on the model, and the loader leaves them on
+//! the stack when it binds a symbol. Only a program that reads uninitialized memory notices, and
+//! linking with `-z now` avoids it.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -9,6 +9,21 @@
 //! | below `0x7fff_ffff_f000` | the stack, and room for it to grow |
 //! | below `0x7fff_f7ff_f000` | the loader, the vDSO, and then [all mappings](super::placement) |
 //! | from `0x5555_5555_4000` | the program, unless it has an address of its own, and then its heap |
+//!
+//! Addresses decide the order of a hash table, the path through `memcpy`, and when `malloc` asks
+//! for memory. Choosing them lets a failure replay on another kernel. It also spares us turning
+//! random addresses off, which a default container forbids.
+//!
+//! Linux still loads the program, so `/proc/PID/exe` and the errors of a bad file are the real
+//! ones. Then the thread makes about 20 calls with one stop:
+//!
+//! 1. It unmaps the stack and the vDSO that Linux gave it.
+//! 2. It moves the program and its loader with `mremap`.
+//! 3. It maps our vDSO and a new stack, which the tracer fills afterwards.
+//! 4. It tells Linux of its new heap, arguments and auxiliary vector with `prctl(PR_SET_MM_MAP)`.
+//!    That needs no privilege, and keeps `brk` and `/proc/PID/cmdline` working.
+//!
+//! A plan without `machines.hides_host` gets `host_layout` instead.
 
 use std::ops::Range;
 use std::os::unix::ffi::OsStrExt as _;

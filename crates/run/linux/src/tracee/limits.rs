@@ -1,6 +1,11 @@
 //! The limits that Linux enforces for the simulation: those of memory and of descriptors.
 //!
 //! Only the soft ones follow a program's wishes. So the tracer can always lift them again.
+//!
+//! # Limits
+//!
+//! Programs see the host's hard limits. Under `ulimit -Hv`, `ulimit -Hd`, or a hard limit of the
+//! stack below 8 MiB, a replay from another machine may diverge.
 
 use nix::errno::Errno;
 use nix::libc;

@@ -6,6 +6,11 @@
 //!
 //! Under a profile a second filter of ours therefore traps the calls that Linux never has to carry
 //! out. The tracer turns each `SIGSYS` into the usual stop, and nothing above it can tell.
+//!
+//! Nothing outranks a kill, so a profile that kills a program aborts the run. Hooks send their
+//! messages as calls of `getpid`, which every profile allows, and under a profile each command
+//! first sends a trial message. The libraries of older plans use numbers that Linux lacks, which
+//! the trap catches.
 
 use std::io;
 

@@ -5,6 +5,19 @@
 //! need not know them all. If the best gap by its knowledge is really free, then it is really the
 //! best. If not, Linux refuses the mapping, and the tracer asks. So an address never depends on what
 //! was remembered, and a child or a checkpoint needs none of it.
+//!
+//! The tracer asks for its gap with `MAP_FIXED_NOREPLACE`, so mappings at fixed addresses need no
+//! stop. No mapping is aligned for huge pages. The stops for `mmap`, `mremap` and `munmap` are no
+//! steps: threads do not switch at an anonymous mapping, and no simulated time passes. Their real
+//! time does count towards `spin_limit`.
+//!
+//! # Limits
+//!
+//! An anonymous mapping of up to 256 GiB succeeds on every host. But with `MAP_FIXED`, `brk` or
+//! `mremap`, Linux refuses more than the host's memory at once, unless `vm.overcommit_memory` is 1.
+//! `vm.max_map_count` is the host's, and kernels differ on whether one `mremap` can move several
+//! mappings. Memory that is mapped with only `PROT_EXEC` may be unreadable if the processor has
+//! protection keys.
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

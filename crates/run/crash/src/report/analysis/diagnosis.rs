@@ -1,5 +1,10 @@
 //! Finds the operation that has harmed a file. A rule names a mistake only if the log shows it, and
 //! the file's state is one that it causes.
+//!
+//! # Limits
+//!
+//! The first rule that fits wins, so the name is a guess. A new log that is never synced is called
+//! `create-in-place` if the command does not go on after the lost write.
 
 use nix::errno::Errno;
 use quorate_linux::fault_points::OperationKind::{

@@ -1,4 +1,8 @@
 //! Finds the files that may have failed a check, a reader or a second run, which itself only says that something is wrong.
+//!
+//! The suspects are the files that the fault has left lost or half done. Existing files that the
+//! check never looked up are left out, and those that its output names are preferred. If the rest
+//! point to different mistakes, the report lists them and blames none.
 
 use std::collections::BTreeSet;
 use std::path::Path;

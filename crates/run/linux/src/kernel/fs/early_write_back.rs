@@ -4,6 +4,11 @@
 //! default `dioread_nolock`, records the new length at once, with blocks that read as zeros. Only when
 //! the device has answered do the data, and on XFS the length, enter the journal. Here that is at the
 //! next full second, or when a call waits for these pages.
+//!
+//! # Limits
+//!
+//! When Linux writes an old file back by itself, a commit at that very moment can leave an append
+//! as zeros too. The model has that only for the write-backs that a program begins.
 
 use std::mem;
 use std::ops::Range;

@@ -3,6 +3,11 @@
 //!
 //! A file of the host begins without any. The real ones, such as the labels of SELinux, would differ
 //! between hosts.
+//!
+//! # Limits
+//!
+//! Attributes are only stored, so `security.capability` grants nothing. A file can have 128 KiB of
+//! them, far more than on ext4, and they do not count towards `disk_size`.
 
 use std::sync::Arc;
 

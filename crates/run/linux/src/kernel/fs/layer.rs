@@ -6,6 +6,15 @@
 //!
 //! No file is imported twice. That does the work of overlayfs' whiteouts: a name that was removed
 //! stays away. A directory finds its lower entries wherever it moves, and a new one has none.
+//!
+//! In a sweep the host's files count as synced at the start, and a rename or a link between two of
+//! the host's devices fails with `EXDEV`.
+//!
+//! # Limits
+//!
+//! All files of a sweep share one journal, so it misses a loss that needs two disks to commit at
+//! different times. A rename between two bind mounts of one device succeeds, though Linux refuses
+//! it.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;

@@ -3,6 +3,22 @@
 //! All subsets of the unsynced changes would be far too many. As in ALICE (Pillai et al., OSDI 2014),
 //! a state is a prefix of them, or has one thing out of order. That choice is made once for metadata,
 //! and once for data.
+//!
+//! A cluster draws what a power loss takes. A sweep has to end and to say what it has covered, so
+//! it tries the states in this order:
+//!
+//! 1. All names and lengths survive, but no data that could wait. This leaves the well-known empty
+//!    files.
+//! 2. Nothing survives that was not synced.
+//! 3. On `posix`, files have their new lengths, and hold zeros.
+//! 4. Everything survives, and then only the data.
+//! 5. Single choices take turns, beginning with the latest change. The journal ends there, or on
+//!    `posix` only that change is lost. One file or one page is lost, or is the only one written.
+//!    The writes end there, or an overwrite is torn in its middle.
+//! 6. Each choice for metadata is paired with each one for data.
+//!
+//! The file system has the last word. Before ext4 renames a file over another, it begins to write
+//! it and records its length. So no state has that file empty, but one has it full of zeros.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

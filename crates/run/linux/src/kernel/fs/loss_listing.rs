@@ -2,6 +2,14 @@
 //!
 //! Each candidate strikes a copy of the changed inodes, by the code of a real loss. So a list takes
 //! time in proportion to its bound and to what the run has written, and changes nothing.
+//!
+//! A candidate is listed only if the digest of its names, modes and bytes is new. Digests ignore
+//! times and the files that were only read, so a sweep can also skip the states that an earlier
+//! point has had. Only sampled points ask for a list.
+//!
+//! Unlike a drawn loss, a listed one takes back unsynced modes and times too. Even on `posix`, a
+//! sync that covers the move of a folder covers the earlier such moves here, so that no two folders
+//! end up within each other.
 
 use std::collections::BTreeSet;
 

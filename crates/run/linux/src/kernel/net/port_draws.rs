@@ -2,6 +2,9 @@
 //!
 //! For TCP, `bind` draws an odd port and `connect` counts through the even ones. So no connection takes
 //! the port that a program has found by binding to 0, and has released for its server.
+//!
+//! Another `bind` to port 0 can take it. Once a test has taken and released `MIN_RELEASED` ports,
+//! half of the runs favour those.
 
 use quorate_world::{NodeId, NoiseSeed, Stream};
 

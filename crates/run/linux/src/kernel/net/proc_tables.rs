@@ -1,4 +1,8 @@
 //! The tables of `/proc/net`, which `netstat`, `ss` and many health checks read.
+//!
+//! # Limits
+//!
+//! The counters of traffic are 0, and every socket belongs to root.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 

@@ -1,5 +1,11 @@
 //! Pseudo-terminals as data. `terminal_files` and `job_control` carry their effects to files and
 //! processes.
+//!
+//! # Limits
+//!
+//! A terminal holds 64 KiB in each direction, where Linux mostly holds less. `ECHOPRT`, `EXTPROC`,
+//! `PARMRK`, `IUCLC` and `OLCUC` have no effect, nor has a lock on a terminal. A terminal cannot be
+//! the source of `splice`.
 
 mod input;
 mod line_discipline;

@@ -1,6 +1,11 @@
 //! Finds the program that `execve` has to load. Linux cannot see simulated files, so their scripts
 //! are taken apart here, and their programs are copied. Nor does it know the root of an image, so
 //! there the loader is looked up here too.
+//!
+//! # Limits
+//!
+//! Outside of images, a file that is neither a script nor a program for x86-64 may start through
+//! `binfmt_misc` on one host, and fail on another.
 
 use std::ffi::OsStr;
 use std::fs::File;

@@ -1,5 +1,20 @@
 //! The handlers of system calls. Each takes typed arguments, and `table` says which answers which
 //! call.
+//!
+//! # Calls that reach the host
+//!
+//! Memory, and the reading of unmodified files, are left to the real kernel. A failure replays on
+//! another machine only if that work shows nothing of the host. So with `machines.hides_host`:
+//!
+//! - The filter answers `MADV_FREE`, `MADV_WILLNEED` and the hints for huge pages with 0. Advice
+//!   that every kernel takes alike, such as `MADV_DONTNEED`, passes without a stop.
+//! - `memory_advice` answers rare advice, `mincore`, `membarrier` and `pkey_mprotect`.
+//! - `close_range`, which older kernels lack, closes the descriptors one by one.
+//! - A file of the host has no holes. The simulated kernel reads it if the program uses `O_DIRECT`,
+//!   `O_NOATIME`, flags of `preadv2` or a huge offset, which depend on the file system.
+//!
+//! When the host runs out of processes or descriptors, or kills a program, the run is aborted.
+//! Handing that error to the program would report a bug that it does not have.
 
 mod ancillary;
 mod arch_prctl;

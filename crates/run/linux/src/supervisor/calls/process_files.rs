@@ -1,4 +1,9 @@
 //! The folders of processes and threads in `/proc`.
+//!
+//! # Limits
+//!
+//! Real figures would differ between runs. So the use of memory never changes, `smaps` shows one
+//! mapping, and the counters of I/O, page faults and context switches are 0.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};

@@ -3,6 +3,13 @@
 //!
 //! A copy of a loop device's image has all that the device has received, as after a loss of power
 //! that spares the device's cache. `xtask ext4` runs this as root, with mounts of its own.
+//!
+//! For each way to save a file, the test forces a commit after each call, with each combination of
+//! write-backs. For random sequences the list may lack one image in a hundred, since several things
+//! can be out of order at once.
+//!
+//! An image cannot show what a device's cache reorders or tears. Those states rest on the
+//! assumption that only a sector of 512 bytes is written atomically.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};

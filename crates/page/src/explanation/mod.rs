@@ -8,6 +8,17 @@
 //! | `observation`, `tokens` | make events comparable |
 //! | `differences` | compares the run with its twin |
 //! | `selection` | chooses the steps |
+//!
+//! It knows nothing about the tested system, and works as a person would: it compares the failing
+//! run with a similar one that passes, and asks a few standard questions. `docs/evidence.md` says
+//! how often the chosen steps reveal the cause.
+//!
+//! # Limits
+//!
+//! - Some operations on files enter the trace only if they fail: reads of `/proc`, `/sys`, `/etc`
+//!   and `.so` files, and all that touch the caches of Python, pytest and the JVM.
+//! - A stack trace with a log's prefix on each line is recognised only for Python.
+//! - A report keeps room for six steps even after a long message, so it can exceed 40 lines.
 
 pub(crate) mod causal_links;
 mod describe_disk;

@@ -1,6 +1,9 @@
 //! Turns the bytes of a write to a file into one line, by which a reader can recognise it.
 //!
 //! A file has no protocol that says where its credentials are, so more is hidden than in a request.
+//!
+//! `quorate test` and `quorate crash` quote no writes, since their commands work with the user's
+//! own files and variables.
 
 use std::sync::Arc;
 

@@ -16,6 +16,20 @@
 //! | `reader` | takes numbers and strings from bytes |
 //! | `file_writes` | gives the writes to files a line of text too |
 //! | `text`, `secrets` | make one short line without passwords |
+//!
+//! A request and an answer are each cut to 200 characters. HTTP shows only the headers that change
+//! what a request does, and SQL the first three rows of a result. Connection attempts, logins and
+//! pings appear only if they fail. Only traced runs capture packets, which changes no run.
+//!
+//! # Limits
+//!
+//! - TLS, Brotli and MySQL's compression are not decoded, nor is a compressed WebSocket from its
+//!   first message of 1 MiB on.
+//! - MySQL's binary log is an unknown protocol, and the server push of HTTP/2 is left out.
+//! - Without a schema, a `sint64` appears zigzag-encoded, and a packed list as bytes.
+//! - After 128 MiB a run keeps only the first KiB of each packet, and a connection with a larger
+//!   one goes on as an unknown protocol.
+//! - An aborted run has no requests if its trace is so long that the middle is cut.
 #![doc(hidden)]
 
 mod conversation;

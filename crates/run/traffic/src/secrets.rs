@@ -1,4 +1,9 @@
 //! Hides passwords and other credentials, which it knows by the names before them.
+//!
+//! # Limits
+//!
+//! It misses a password that SQL gives as a number, that an error message repeats, or that a write
+//! to a file has without its name. The report of a hang also shows a program's first argument.
 
 use std::ops::Range;
 

@@ -1,5 +1,10 @@
 //! The part of a summary about the failures that were set aside, the SDKs' errors, and the lists
 //! of marks.
+//!
+//! # Limits
+//!
+//! A run keeps the first 64 unknown hosts and refused calls, and a campaign the first 200 of each
+//! in alphabetical order. Others appear once the listed ones have been dealt with.
 
 use std::collections::BTreeMap;
 

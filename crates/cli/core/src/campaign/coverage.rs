@@ -1,5 +1,15 @@
 //! Puts what a campaign has covered into words: the project's own files first, then the programs
 //! whose sources are unknown, and the libraries last.
+//!
+//! A line is reached if any run began to execute it, even if only during the start. With `--pool`,
+//! compiled lines that the other campaign reached in the same build count too. Standard libraries,
+//! dependencies and clients that record a history are left out. Code that was built elsewhere is
+//! matched to the project's files: scripts by their contents, and compiled code by the names of its
+//! files and functions.
+//!
+//! # Limits
+//!
+//! A run measures at most 262,144 lines of Java, and an implicit constructor counts as a function.
 
 use std::cmp::Reverse;
 use std::fmt;

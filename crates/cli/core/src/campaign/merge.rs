@@ -1,4 +1,15 @@
 //! `--merge`: reads several campaigns, lets the engine merge them, and prints the result.
+//!
+//! The exit code is the first of these that applies:
+//!
+//! | code | meaning |
+//! | --- | --- |
+//! | 2 | a shard hit an error or refused to continue, none started, or the tests cannot run here |
+//! | 1 | a shard found a violation |
+//! | 4 | a shard found a cluster that does not recover |
+//! | 3 | a shard is missing or unfinished, or the campaign tested too little |
+//!
+//! Of campaigns whose seeds overlap, only the largest one's runs count, but no failure is dropped.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

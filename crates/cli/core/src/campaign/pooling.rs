@@ -4,6 +4,15 @@
 //! adds what its peers published one round earlier. So what it learns does not depend on which
 //! machine is faster, and it has to wait only for a peer that is a whole round behind. If that takes
 //! too long it goes on, which costs nothing but the repeatability of the campaign.
+//!
+//! A shard that starts late finds all rounds of its peers, and the last round of one that has ended
+//! stays in use. A round that is damaged, or is of other files, is skipped with a warning.
+//!
+//! # Limits
+//!
+//! Shards share no checkpoints, so each first repeats a run that it takes over. That run can
+//! diverge if the shards' programs or variables differ, and then guides little, but verdicts stay
+//! correct. How much sooner pooling finds a bug has not been measured.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

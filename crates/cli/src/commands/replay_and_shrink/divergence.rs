@@ -1,5 +1,11 @@
 //! A replay of programs that has taken another course than the stored run: says why, and searches
 //! near the stored schedule for its failure.
+//!
+//! # Limits
+//!
+//! Saying why needs the record of the host, which the repro files in `others` and those of 0.4.0
+//! lack. Of the files that a run only looked for, the record has 128 that existed and 128 that did
+//! not, the project's first, without sizes or times.
 
 use std::time::Duration;
 

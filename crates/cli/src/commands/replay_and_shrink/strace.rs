@@ -1,4 +1,14 @@
 //! `quorate replay --strace`: prints the system calls of a run of `quorate run`.
+//!
+//! The notation is that of `strace -f`. If a closed pipe or `--until` stops the run early, there is
+//! no verdict, and the exit code is 0.
+//!
+//! # Limits
+//!
+//! The structures of `getdents64`, `uname`, `statfs`, `waitid` and `sendmmsg` appear as addresses,
+//! and most refused calls as six numbers. Control messages, `SIGSTOP` and the address of a
+//! `SIGSEGV` are left out. An interrupted sleep or poll shows the `EINTR` that the program gets. A
+//! container's process 1 is labeled with its ID in the whole run.
 
 use std::ops::ControlFlow;
 

@@ -1,4 +1,7 @@
 //! The twin of a failing run: the nearest run that passes. Its schedule lacks one entry.
+//!
+//! The manual calls it the passing run. A subject with checkpoints runs it from one that the traced
+//! failing run has left just before that entry. Any other runs it from the start.
 
 use std::sync::Arc;
 

@@ -3,6 +3,18 @@
 //!
 //! A signature is the name of the violated rule and a [`Case`]. The code that finds a failure sets
 //! its case, so no message of ours has a part in it.
+//!
+//! | failure | grouped by |
+//! | --- | --- |
+//! | an invalid history | the kind of anomaly |
+//! | an assertion | its message |
+//! | a program that exits | the program, the signal, and the words of its error |
+//! | a panic in a program | its words |
+//! | a panic in simulated Rust code | its source location |
+//! | a user's invariant or judge in Rust | its message, without the values |
+//! | an invariant of `quorate sim` | the condition that did not hold |
+//!
+//! Signatures may change between versions.
 
 use std::fmt;
 

@@ -2,8 +2,12 @@
 //!
 //! A large program has thousands of rare blocks of code, and perhaps two rare states of its files.
 //! In one common pool the files would never get a run. So each kind has a budget of its own, and
-//! the next run goes to the kind that has used the least of it. `docs/internals/search.md` has the
-//! whole design. The numbers here were chosen by judgement, and none was measured by itself.
+//! the next run goes to the kind that has used the least of it.
+//!
+//! A kind's use is the sum of `cost × penalty` over its runs, divided by its share. A kind without
+//! any branch point has the full penalty, and its runs branch off where the system has started.
+//! About seven unguided runs come before the first one that a rare feature guides. The numbers
+//! here were chosen by judgement, and none was measured by itself.
 
 use std::collections::BTreeMap;
 

@@ -2,9 +2,24 @@
 //! schedule that chooses among their branch points.
 //!
 //! The rarer a feature is, the more runs begin where it appeared.
-//! `docs/internals/search.md` has the whole design, and the reasons for it. The numbers here were
-//! chosen by judgement, and none was measured by itself. Campaign records store these types, so a
-//! field that has been renamed keeps its old name there.
+//! Rarity is measured in *hits*: the number of runs that had the feature. A fork that merely
+//! inherits it is not a hit, or choosing a branch point would make its own features common. An
+//! entry leaves the corpus when all its features have become common.
+//!
+//! A branch point is drawn in proportion to its energy:
+//!
+//! ```text
+//!       (1 + min(depth, 7))² × soak bonus
+//! ─────────────────────────────────────────────
+//! hits² × (forks + 1) × (4 if it is superseded)
+//! ```
+//!
+//! For example, a new point two forks deep has the energy 9. After eight forks that found nothing
+//! it has 1, like a new point of an unguided run. If two unguided runs hit its feature meanwhile,
+//! it has 1/9.
+//!
+//! The numbers here were chosen by judgement, and none was measured by itself. Campaign records
+//! store these types, so a field that has been renamed keeps its old name there.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -13,9 +13,58 @@
 //! A run is planned from the results of the runs that lie [some distance](self::window) before it,
 //! whichever have ended meanwhile. So the runs do not depend on the number of threads.
 //!
-//! `docs/internals/search.md` has the whole design, and the reasons for it. The numbers here were
-//! chosen by judgement, and none was measured by itself. Campaign records store these types, so a
-//! field that has been renamed keeps its old name there.
+//! This part knows nothing of Linux. It works for any subject that reports features and has a
+//! `Guide`, which forks its schedules. That of `quorate run` is in
+//! `crates/run/core/src/cluster/fork_plan.rs`. `docs/concepts/search.md` says what a user sees.
+//!
+//! # The idea
+//!
+//! Suppose that a bug needs four steps, and random faults take each one time in twenty. A run from
+//! a fresh start then takes all four one time in 160,000. A campaign that notices each step, and
+//! goes on from there, needs about 80 runs. It can do so because a run is deterministic: repeating
+//! its schedule up to some time restores its exact state.
+//!
+//! | in a fuzzer | here |
+//! | --- | --- |
+//! | an input | a *lineage*: a seed, and the forks that have led on from its run |
+//! | an edge of coverage | a *feature*, such as a block of code or a state of a file |
+//! | an entry of the corpus | a run with the *branch point* at which it had a rare feature |
+//! | a mutation | a *fork*, which goes on from a branch point with another seed |
+//! | a random input | an *unguided run*, which shares at most the start of the system |
+//!
+//! A *soak run* is a fork without faults, whose clients are busy or idle for long.
+//!
+//! # Rules that hold throughout
+//!
+//! - A campaign is deterministic. Costs are steps, never seconds, and no decision uses floating
+//!   point. So a first seed gives the same runs with any number of jobs, and after a resume.
+//! - A checkpoint is only a shortcut. The search does not know which checkpoints exist.
+//! - The state is plain data. A campaign's record stores lineages, not schedules, so a change of a
+//!   subject's draws changes what a stored corpus means. Repro files are not affected. A field that
+//!   has been renamed keeps its old name in records.
+//!
+//! # Starts
+//!
+//! An unguided run boots the system afresh only if the budget for starts can pay for it. Otherwise
+//! it reuses the latest compatible start, which is the likeliest to have a checkpoint. For
+//! `quorate run`, a start is compatible if it has the same commands of a test template, and the
+//! cluster file does not use `{seed}`. The run takes over that start's variables and numbers of
+//! processors. Only the first few runs, planned before the cost of a start is known, need the same
+//! variables.
+//!
+//! # How to judge a change
+//!
+//! No constant of the search has a measurement of its own. They were chosen by judgement, and the
+//! whole was tuned with two planted bugs: one behind five rare steps, and one after 5,000 writes.
+//!
+//! Judge a change by the time to a first report, not by the number of runs or features. Luck
+//! dominates one campaign, so compare several first seeds. Easy bugs must not get slower.
+//!
+//! - `campaign/tests/searches.rs` searches a chain of rare steps without any process.
+//! - `crates/run/tests/programs/search.rs` searches small C programs.
+//! - `benches/compare_builds.py` compares two builds.
+//!
+//! A change that is meant to keep the behaviour must leave `searches` in a record as it was.
 
 mod budget;
 pub(super) mod corpus;
@@ -44,7 +93,9 @@ use crate::{Nanos, NoiseSeed, Seed, Stream};
 /// [`Search::can_afford_new_start`].
 const STEPS_PER_START_STEP: u64 = 8;
 /// Each of the first `RUNS_WITH_START_CREDIT` runs allows them `START_CREDIT_STEPS` more. Python
-/// takes about as many to start, and all of the credit is used up within some seconds.
+/// takes about as many to start, and all of the credit is used up within some seconds. That gives
+/// it about a hundred starts, enough for a bug that one start in twenty has. The credit comes run
+/// by run, so that a large program does not begin by booting again and again.
 const START_CREDIT_STEPS: u64 = 500;
 const RUNS_WITH_START_CREDIT: u64 = 200;
 /// A run looks for a start that suits it among this many, since each try builds a schedule.

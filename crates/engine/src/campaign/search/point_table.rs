@@ -2,6 +2,11 @@
 //!
 //! A fault at a random time seldom falls between two calls that are microseconds apart. So the table
 //! keeps one run for each point, and a fork of that run has its fault exactly there.
+//!
+//! Fault points are not rare, so they have this table beside the corpus. A run reports one random
+//! occurrence of each point that it passes. Occurrences differ, so after an attempt the next run
+//! that passes the point replaces the kept one. A pair of a point and a fault counts as tried only
+//! when a run reports that its fault was injected.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,6 +6,23 @@
 //! get through the narrow beginning in a minute, and a short campaign of one job never leaves it.
 //!
 //! The numbers were tuned with a model of 64 jobs for ten minutes; see docs/evidence.md.
+//!
+//! Three rules keep jobs busy. The window grows with the campaign, long runs are postponed, and
+//! some runs are independent of all others. With only a window of `2√n` after `n` runs, 4 to 6 of
+//! the 64 jobs were busy. The rules have a price on deep bugs, which the ignored test
+//! `median_runs_until_a_deep_bug` measures. These are its medians of 61 campaigns, and the first
+//! row needs the code of 0.6.0:
+//!
+//! | runs to find a bug of depth | 3 | 5 | 7 | 9 |
+//! | --- | ---: | ---: | ---: | ---: |
+//! | a window of `2√n` alone | 49 | 128 | 223 | 324 |
+//! | all three rules | 49 | 136 | 236 | 475 |
+//!
+//! # Limits
+//!
+//! Long runs, which are mostly soak runs and their forks, are postponed even with one job. A bug
+//! that needs several in a row then takes longer to find, and a campaign may end before its last
+//! ones are counted.
 
 use std::ops::RangeInclusive;
 

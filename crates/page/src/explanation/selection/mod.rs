@@ -14,6 +14,9 @@
 //! | `writes` | Which write brought the wrong value, and what became of the right one? |
 //! | `anomalies` | What happened neither in the twin nor before the faults? What twice, or rarely? |
 //! | `omissions` | What did only the twin do? |
+//!
+//! The steps in which the failure shows come first, followed by two deciding writes. The priorities
+//! of the other lists were chosen by hand.
 
 mod anomalies;
 mod causal_past;

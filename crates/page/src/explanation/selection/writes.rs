@@ -3,6 +3,17 @@
 //!
 //! A write is whatever carries a value to where it may stay: to a file, or in a request to a
 //! service. It is recognised by its text, so nothing has to be known of the format or the protocol.
+//!
+//! The deciding write need not be near a fault, and the twin may have it too. Of the wrong value it
+//! is the last to arrive at each destination, such as a late retry or a replica's old copy. Of any
+//! other value it is one that failed, was cut short, was undone or never arrived, or else two equal
+//! ones, or else the last.
+//!
+//! # Limits
+//!
+//! It misses a value in the middle of a long write, a row whose fields touch, as SQLite's do, and a
+//! snapshot that is wrong only by what it lacks. A traced run keeps the first 16 KiB of each write
+//! to a file, and the last 8 MiB of those.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,9 +7,20 @@
 //! - A soak run has no faults, and keeps the clients busy or idle for long.
 //! - Any other guided run has its first fault soon after the branch point, and may be short.
 //!
-//! `docs/internals/search.md` has the whole design, and the reasons for it. The numbers here were
-//! chosen by judgement, and none was measured by itself. The order of the draws is part of every
-//! stored campaign, which saves only seeds and branch points.
+//! The first fork of a point lasts as long as an ordinary run. A large program has more branch
+//! points than runs, so most get only one fork, and a short future would save little beside the
+//! recovery. Later forks are shorter, so that the same steps pay for more tries. Busy clients make
+//! more changes than usual, since only changes add to a system's state.
+//!
+//! A run that interrupts a start has no other fault, its clients work only briefly, and no run
+//! goes on from it: a start is costly, and its damage shows at once. Its trigger counts from the
+//! first instruction, since shrinking and new builds change the times of a start, but seldom its
+//! order. It begins at the latest checkpoint that lacks its point, so a database that starts first
+//! starts only once.
+//!
+//! The engine's `campaign/search/mod.rs` has the whole design. The numbers here were chosen by
+//! judgement, and none was measured by itself. The order of the draws is part of every stored
+//! campaign, which saves only seeds and branch points.
 
 use quorate_engine::campaign::{FeatureKind, Fork};
 use quorate_engine::{Nanos, NoiseSeed, ScheduledFault, Seed, Stream, WorldTime};

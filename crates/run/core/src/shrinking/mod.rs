@@ -1,4 +1,21 @@
-//! The smaller plans that the shrinker tries. `docs/internals/shrinking.md` explains their order.
+//! The smaller plans that the shrinker tries.
+//!
+//! A *candidate* is the best plan so far with one change. Its run is identical up to that change,
+//! so it can begin at a checkpoint. Ending the faults earlier costs only a recovery, removing the
+//! first fault nearly a whole run, and removing a client also a new start. That decides the order:
+//!
+//! 1. Pin each trigger to the request that it has found, and try the first few alone.
+//! 2. Cut the end: stop the faults at the first wrong answer, and bisect for the last needed entry.
+//! 3. Try the last few entries alone, soon after the start, so that all later runs are short.
+//! 4. Remove stalls, faults and actions by delta debugging.
+//! 5. Shorten the time before the first fault.
+//! 6. Simplify the setup to one client, one key, and perfect clocks and networks.
+//! 7. Shorten each fault.
+//!
+//! Real time decides which checkpoints exist, but never which candidates are tried, so the result
+//! is the same on every machine. A candidate stops once it has passed the phase in which the
+//! original failed, but one that fails runs to its real end. The reruns on the model of ext4 differ
+//! only from the first power loss on, so they share a checkpoint before it.
 
 pub mod attempts;
 mod requests;

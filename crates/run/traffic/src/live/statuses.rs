@@ -1,4 +1,10 @@
 //! Whether an answer is a success, in the terms of each protocol.
+//!
+//! | protocol | an error is | a server error is |
+//! | --- | --- | --- |
+//! | HTTP | a status from 400 on | a status from 500 on |
+//! | gRPC | any status but `OK`, unless a message came first | one that gateways turn into 5xx |
+//! | SQL, Redis | an error reply | none |
 
 use std::sync::Arc;
 

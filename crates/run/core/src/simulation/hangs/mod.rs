@@ -8,6 +8,31 @@
 //! | `threads` | the links of one thread, with `channels`, `retries` and `transactions` |
 //! | `link` | one wait in words, and the causes that end a chain |
 //! | `scene` | all that is known of the run's end |
+//!
+//! | a thread that | leads to |
+//! | --- | --- |
+//! | reads, writes or connects | whoever has the other end, or the fault that took that end |
+//! | waits for a file lock or a mutex | its holder |
+//! | waits for a child or a thread to end | that one |
+//! | repeats a call on a file, with the same result | its holder, or the crash that left it |
+//! | repeats a request, with the same answer | the last such request that got another answer |
+//! | owes the answer to a statement of SQL | the idle sessions that have an open transaction |
+//! | waits for anything else | its process's waiting threads, children and last requests |
+//!
+//! A thread that only waits for work is left out, unless somebody waits for that very thread. If a
+//! check gives up after its last request got no answer, or always the same, the chain begins there.
+//! No wait leads from a check that polls to the worker that should deliver the result. So a chain
+//! without a cause is followed by the waits of the other services.
+//!
+//! # Limits
+//!
+//! - The chain needs a trace, which `replay --strace` and the search among variants do not keep.
+//! - A loop needs four attempts with the same result, over a second or more. Loops on files in
+//!   `/etc`, `/proc` or folders of programs are not recognised.
+//! - Successes between the failures of `fcntl` locks, reads and writes go unnoticed.
+//! - A wait of Python inside C code, such as `SimpleQueue.get`, looks like one for a lock.
+//! - Nothing says on behalf of which request an event loop waits.
+//! - Open transactions cannot be read under TLS.
 
 mod chain;
 mod channels;

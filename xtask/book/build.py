@@ -15,6 +15,8 @@ import tempfile
 from pathlib import Path
 
 SUMMARY = Path("docs/SUMMARY.md")
+# Each line has a page that is gone, a tab, and the page or the source file that has its contents.
+REDIRECTS = Path("docs/redirects.tsv")
 # The path of a relative link, without its anchor.
 LINK = re.compile(r"(?<=\]\()[^\s():#]+(?=[)#])")
 LIBRARY = re.compile(r"crates/(\w+)/src/lib\.rs")
@@ -27,6 +29,8 @@ def build(site: Path, rustdoc: Path | None) -> None:
     chapters = [Path(path) for path in LINK.findall(summary)]
     linked = {resolve(page, link) for page in chapters for link in LINK.findall(page.read_text())}
     linked = {path for path in linked if path.exists()}  # The link checker reports the others, with their page.
+    redirects = dict(line.split("\t") for line in REDIRECTS.read_text().splitlines())
+    linked |= {Path(target.partition("#")[0]) for target in redirects.values()}
     pages = {path for path in linked.union(files_in(Path("docs"))) if path.suffix == ".md"}
     if missing := pages - {SUMMARY, *chapters}:
         sys.exit(f"add these pages to {SUMMARY}: {', '.join(sorted(map(str, missing)))}")
@@ -39,7 +43,9 @@ def build(site: Path, rustdoc: Path | None) -> None:
         subprocess.run(["mdbook", "build", book, "--dest-dir", site.absolute()], check=True)
 
     # mdBook puts a copy of the first chapter here, where its relative links lead nowhere.
-    write(site / "index.html", '<!doctype html><meta http-equiv="refresh" content="0; url=docs/README.html">')
+    write_redirect(site, Path("index.md"), "docs/README.md")
+    for page, target in redirects.items():
+        write_redirect(site, Path(page), target)
     for path in linked.union(files_in(Path("docs/schemas"))) - pages:
         if path.is_dir():
             carry_folder(path, site)
@@ -75,7 +81,19 @@ def with_site_links(page: Path, rustdoc: Path | None) -> str:
     return LINK.sub(replace, page.read_text())
 
 
+def write_redirect(site: Path, page: Path, target: str) -> None:
+    """Also writes a link, for the link checker and for browsers that do not follow."""
+    if page.exists():
+        sys.exit(f"{page} exists, so remove it from {REDIRECTS}")
+    path, separator, anchor = target.partition("#")
+    url = os.path.relpath(address_of(Path(path)), page.parent) + separator + anchor
+    head = f'<!doctype html><meta http-equiv="refresh" content="0; url={url}">'
+    write(site / address_of(page), f'{head}<a href="{url}">This page has moved.</a>')
+
+
 def address_of(path: Path) -> Path:
+    if path.suffix == ".md":
+        return path.with_suffix(".html")
     if path.is_dir():
         return path / "index.html"
     return path if path.suffix in SHOWN_AS_THEY_ARE else Path(f"{path}.html")

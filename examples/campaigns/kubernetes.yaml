@@ -5,6 +5,8 @@
 #     kubectl logs --follow job/quorate-merge
 #
 # Set the image (the Dockerfile beside this file makes one), COMMAND and its args.
+# The volume has to be ReadWriteMany. 'run' and 'test' need x86-64 hosts with kernel.yama.ptrace_scope at most 1,
+# but neither root nor CAP_SYS_PTRACE. A test runner that builds, as cargo does, needs readOnlyRootFilesystem: false.
 # Shards whose pods are lost go on where they were. To go on with a
 # campaign whose Jobs have ended, delete these, and not the volume, add --continue to the args, and apply
 # the file in the same way. For a new campaign, as after a rebuild, delete the volume too.

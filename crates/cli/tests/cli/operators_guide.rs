@@ -66,7 +66,8 @@ const PAGES: [(&str, &str); 7] = [
 ];
 
 /// The folder's other pages, whose commands are not run.
-const REFERENCE_PAGES: &[&str] = &["README.md", "etcd-compatibility.md", "recovery.md"];
+const REFERENCE_PAGES: &[&str] =
+    &["README.md", "etcd-compatibility.md", "limits.md", "recovery.md"];
 
 const PRELUDE: &str = r#"
 set -euxo pipefail

@@ -90,9 +90,9 @@ pub(crate) struct Spec {
     pub(crate) quota: Option<QuotaSpec>,
     /// The faults to inject, with one table for each kind. A kind without a table never occurs.
     ///
-    /// A member whose disk fails stops, and is restarted 100 ms later. Bit rot and misdirected
-    /// writes are injected only if
-    /// [the other members can repair the damage](../internals/simulator.md).
+    /// A member whose disk fails stops, and is restarted 100 ms later. In six runs of ten, bit
+    /// rot and misdirected writes are injected only if
+    /// [the other members can repair the damage](../internals/simulator.md#the-fault-model).
     #[serde(default)]
     pub(crate) faults: FaultsSpec,
     /// Makes some faults wait for a trigger point, and injects them into the member that reaches
@@ -384,8 +384,9 @@ table! {
         /// The number of steps after which a run fails as a runaway run. Raise it for long runs or
         /// large clusters.
         event_budget: u64 = 1_000_000,
-        /// How many [drills](../internals/drills.md) of a single component a run has, and at most
-        /// how many drills of recovery. Drills reach states that a whole cluster rarely does.
+        /// How many [drills](../internals/simulator.md#drills) of a single component a run has,
+        /// and at most how many drills of recovery. Drills reach states that a whole cluster rarely
+        /// does.
         drills: u32 = 0,
         /// The share of runs in which some members stay down or half connected at first after the
         /// faults, so that a quorum has to recover without them.

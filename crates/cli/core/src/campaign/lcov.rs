@@ -30,7 +30,7 @@ pub(super) fn clear(path: &Path) -> Result<(), Error> {
 pub(super) fn write(path: &Path, covered: &Covered, output: &Output) -> Result<(), Error> {
     if covered.files.is_empty() {
         output.warning(format_args!(
-            "{} is empty, since no source file was measured; docs/guides/coverage.md says what that needs",
+            "{} is empty, since no source file was measured; docs/guides/campaigns.md#coverage says what that needs",
             path.display()
         ));
     }

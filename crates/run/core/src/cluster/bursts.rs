@@ -3,6 +3,9 @@
 //! A partition or a slow disk lasts, and so meets hundreds of operations. A crash or an error of the
 //! disk meets one. The mixture has about one of each in a run, and a campaign of a large program
 //! has only dozens of runs, so most of the code that handles them would never be tried.
+//!
+//! So half of the plans get a burst, with one fault for every one or two `time_unit`s. Bursts were
+//! tuned with the bugs planted in the server.
 
 use quorate_engine::nemesis::{Extent, FaultKind, FaultsSpec};
 use quorate_engine::quantity::{Choices, Within};

@@ -2,6 +2,12 @@
 //!
 //! Heartbeats make settling cost as much as the rest of a run, and few bugs need it. So most runs of a
 //! campaign do without. Where that could cause a false alarm, it is only a first try.
+//!
+//! That *abridged* attempt waits an eighth of `settle`, or not at all if the clients' answers show
+//! a recovery. If it fails, the run resumes from its last checkpoint and settles fully, and that
+//! verdict counts, except that a node's crash is always reported. A run that starts the cluster is
+//! abridged too, rather than given a shorter plan, so that its seed alone still gives a full run.
+//! The first run of a campaign always settles.
 
 use quorate_engine::{Nanos, NoiseSeed, Stream};
 

@@ -6,6 +6,11 @@
 //!
 //! All runs of a tracer thread use the same copy, one after the other. A needless breakpoint changes
 //! nothing, and each run sets all that it needs, so no run depends on those before it.
+//!
+//! A run begins with breakpoints on exactly the blocks that are not common. A hit removes one from
+//! the copy only if no other process can need it. Pages that a process has changed, which `pagemap`
+//! tells, get their breakpoints directly. The copy's name holds the original's path, for stack
+//! traces and `/proc/self/maps`. Replays watch no blocks, so gdb and core files never meet a copy.
 
 use std::cell::{Cell, RefCell};
 use std::fs::File;

@@ -99,7 +99,10 @@ fn lcov_of(record: &Record, file: &Path) -> Result<String, Error> {
     let covered = Covered::of(record.searches.values());
     if covered.files.is_empty() {
         let what = format!("{}: this campaign has measured no source file", file.display());
-        return Err(Error::with_remedy(what, "docs/guides/coverage.md says what that needs"));
+        return Err(Error::with_remedy(
+            what,
+            "docs/guides/campaigns.md#coverage says what that needs",
+        ));
     }
     Ok(lcov::format(&covered))
 }

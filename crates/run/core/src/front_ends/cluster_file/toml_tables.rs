@@ -120,6 +120,15 @@ pub(crate) struct ClusterFile {
     /// The names of [known failures](../guides/reading-a-failure.md#set-known-failures-aside),
     /// which are counted but do not fail the campaign. Use it so that a frequent bug does not hide
     /// the others.
+    ///
+    /// Each report prints the name to use. It is an assertion's message, a whole line of output,
+    /// how a program ended (`db: exit code 2: panic: no log`), a request that an upgrade breaks
+    /// (`api/GET /cart gets 500`), an anomaly such as `G1c`, or a kind such as `NoRecovery`. Write
+    /// `\*` for a literal asterisk. `Nondeterminism` and `Hang` cannot be set aside.
+    ///
+    /// A node is restarted 0.5 s after a known exit. The run ends instead during `setup`, a
+    /// `first_` command, the final reads or `check`, in a Maelstrom test, and after twenty such
+    /// exits.
     #[serde(default)]
     pub(super) known_failures: Vec<String>,
     /// How long the recovered cluster is left alone before the final reads and `check`. Set it if

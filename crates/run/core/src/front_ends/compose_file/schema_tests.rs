@@ -17,7 +17,7 @@ const TOP_LEVEL: &str = "#/properties/x-quorate";
 
 const JOB_DESCRIPTION: &str = "Whether the service is a job, such as a migration: it is ready once \
     it has exited with 0, and runs again only in an upgrade. Set it if quorate does not \
-    [recognize the job](../guides/compose.md) by itself.";
+    [recognize the job](containers.md#jobs) by itself.";
 const FAULTS_DESCRIPTION: &str = "The faults to inject, with [one entry for each \
     kind](cluster-file.md#faults). They replace the default mixture, so `{}` means none. Set it to \
     test failing disks or wrong clocks, as in `faults: { disk_full: { count: 1, lasts: 2s } }`.";

@@ -15,8 +15,8 @@ const CPU: &str = if cfg!(target_arch = "x86_64") { "x86-64-v3" } else { "generi
 /// The campaign that is counted: all shipped scenarios, and more of the main one. Hunts and measurements use
 /// lower seeds.
 const TRAINING: [&[&str]; 2] = [
-    &["sim", "--from", "900000000", "--seeds", "8"],
-    &["sim", "swarm", "--from", "900000008", "--seeds", "60"],
+    &["sim", "--from", "900000000", "--runs-per-scenario", "8"],
+    &["sim", "swarm", "--from", "900000008", "--runs", "60"],
 ];
 
 #[derive(Args)]

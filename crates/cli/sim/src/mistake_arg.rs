@@ -1,8 +1,9 @@
 //! The option `--mistake` of `sim` and `replay`.
 
 use clap::Args;
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use quorate_history::Error;
+use clap::builder::{PossibleValue, TypedValueParser};
+use quorate_cli_core::flag_value_parsers::one_of;
+use quorate_history::{Error, with_underscores};
 use quorate_sim::schedule::Mistake;
 
 #[derive(Debug, Args)]
@@ -40,7 +41,8 @@ impl MistakeArg {
 }
 
 fn parser() -> impl TypedValueParser<Value = Mistake> {
-    let values = Mistake::ALL.iter().map(|it| PossibleValue::new(it.name()).help(it.about()));
-    PossibleValuesParser::new(values)
-        .map(|name| Mistake::named(&name).expect("clap has checked it"))
+    one_of(Mistake::ALL.iter().map(|mistake| {
+        let value = PossibleValue::new(mistake.name()).alias(with_underscores(mistake.name()));
+        (*mistake, value.help(mistake.about()))
+    }))
 }

@@ -25,7 +25,7 @@ const EXAMPLES: &str = "\
 Examples:
   quorate sim                                      1,000 runs of the shipped scenarios
   quorate sim --mistake stale-read                 plant a bug, and see it caught
-  quorate sim swarm --runs 10000 --from 1          these seeds of one scenario
+  quorate sim swarm --runs 10000 --from 1          10,000 runs of one scenario
   quorate sim swarm --from 1 --for 8h --shard 1/4  as many as fit, on one machine of four
   quorate sim smoke --verbose                      with statistics on faults and coverage
   quorate sim --resume                             resume the last campaign after ^C

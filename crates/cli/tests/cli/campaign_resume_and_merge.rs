@@ -234,7 +234,7 @@ fn an_impossible_resume_is_refused_with_a_reason_and_a_remedy() {
     $ quorate sim --resume
     --- stderr
     error: storm.toml: the scenario has changed since out/campaign.json was written
-    help:  restore the file, give flags such as --upgrade-to again, or begin a new campaign
+    help:  restore the file, give the campaign's options again, or begin a new campaign
     --- exit code 2
     ");
     workdir.write("storm.toml", &scenario);

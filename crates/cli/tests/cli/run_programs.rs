@@ -277,7 +277,7 @@ fn a_placeholder_can_be_set_for_a_campaign() {
     $ quorate run --resume
     --- stderr
     error: cluster.toml: the scenario has changed since out/campaign.json was written
-    help:  restore the file, give flags such as --upgrade-to again, or begin a new campaign
+    help:  restore the file, give the campaign's options again, or begin a new campaign
     --- exit code 2
 
     $ quorate run cluster.toml --from 1 --max-failures 1 --no-shrink --set words=farewell

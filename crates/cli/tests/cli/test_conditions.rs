@@ -190,7 +190,10 @@ fn a_cluster_gets_another_order_of_listings_unless_it_leaves_that_out() {
     let folder = Workdir::with("cluster.toml", file);
     let run = folder.run("run cluster.toml --seed 4").expect_code(1);
     assert!(run.stdout.contains("listing_order: ") && !run.stdout.contains("file_tick"), "{run}");
-    folder.write("cluster.toml", &format!("leave_out = ['listing-order']\n{file}"));
+    folder.write(
+        "cluster.toml",
+        &format!("leave_out = ['listing_order', 'file-tick', 'stalls']\n{file}"),
+    );
     folder.run("run cluster.toml --seed 4").expect_code(0);
 }
 

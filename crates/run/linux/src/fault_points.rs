@@ -200,12 +200,18 @@ impl OperationKind {
     }
 }
 
+impl std::fmt::Display for PointFault {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&quorate_base::spelling::with_underscores(self.name()))
+    }
+}
+
 impl PointFault {
     /// Those for an operation on a file, in the order in which a sweep tries them.
     pub const AT_FILES: &[PointFault] =
         &[Self::Kill, Self::Interrupt, Self::PowerLoss, Self::DiskFull, Self::IoError];
 
-    /// As in flags, reports and repro files.
+    /// As in JSON and repro files. Flags and reports have its `Display`.
     pub fn name(self) -> &'static str {
         match self {
             PointFault::Kill => "kill",

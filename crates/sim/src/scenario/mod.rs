@@ -146,7 +146,9 @@ impl Scenario {
         if name == LONG {
             return Scenario::long();
         }
-        if let Some((name, text)) = SHIPPED.iter().find(|(shipped, _)| *shipped == name) {
+        // Some are named after a fault, which has an underscore.
+        let hyphenated = name.replace('_', "-");
+        if let Some((name, text)) = SHIPPED.iter().find(|(shipped, _)| *shipped == hyphenated) {
             return Scenario::read(&format!("sim-scenarios/{name}.toml"), text);
         }
         if name.contains(std::path::is_separator) || name.ends_with(".toml") {

@@ -266,7 +266,7 @@ impl<'a, S: Subject> Observer<'a, S> {
                     marks => (&scenario.name, format!("to reach {}", marks.join(", "))),
                 };
                 self.progress.suspend(|| {
-                    self.output.message(format_args!("{name}: more seeds, {why}"));
+                    self.output.message(format_args!("{name}: more runs, {why}"));
                 });
             }
         }

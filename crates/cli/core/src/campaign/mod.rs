@@ -548,7 +548,7 @@ fn resume<S: Subject>(
         let what = format!("{scenario}: the scenario has changed since {name} was written");
         return Err(Error::with_remedy(
             what,
-            "restore the file, give flags such as --upgrade-to again, or begin a new campaign",
+            "restore the file, give the campaign's options again, or begin a new campaign",
         ));
     }
     Ok(Campaign {

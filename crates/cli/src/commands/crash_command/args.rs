@@ -11,8 +11,8 @@ use quorate_cli_core::flag_value_parsers::{one_of, parse_count, parse_duration};
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Record;
+use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
-use quorate_history::{Error, with_underscores};
 use quorate_run_crash::{FileSystem, PointFault, RESULTS_SUBFOLDER, Settings, Sweep, Today};
 
 use super::output_folder;
@@ -175,9 +175,7 @@ impl CrashArgs {
     /// What `--resume` needs again, each word after a space.
     pub(super) fn repeated(&self) -> String {
         let mut text = self.known_failures.repeated();
-        text.extend(
-            self.faults.iter().map(|it| format!(" --faults {}", with_underscores(it.name()))),
-        );
+        text.extend(self.faults.iter().map(|it| format!(" --faults {it}")));
         text.extend(self.check.iter().map(|it| format!(" --check={}", shell_word(it))));
         text.extend(self.read.iter().map(|it| format!(" --read={}", shell_word(it))));
         text.extend(self.file_system.map(|it| format!(" --file-system {}", it.name())));
@@ -232,10 +230,14 @@ fn fault_parser() -> impl TypedValueParser<Value = PointFault> {
         (PointFault::Interrupt, &["interrupt"], "Its foreground processes get SIGINT"),
         (PointFault::PowerLoss, &[], "The disk may lose what was not synced"),
         (PointFault::DiskFull, &[], "The disk has no space until the command has ended"),
-        (PointFault::IoError, &["write_error", "sync_error"], "One call fails with EIO"),
+        (
+            PointFault::IoError,
+            &["write_error", "write-error", "sync_error", "sync-error"],
+            "One call fails with EIO",
+        ),
     ];
     one_of(faults.map(|(fault, other_names, help)| {
-        let value = PossibleValue::new(with_underscores(fault.name())).alias(fault.name());
+        let value = PossibleValue::new(fault.to_string()).alias(fault.name());
         (fault, value.aliases(other_names.iter().copied()).help(help))
     }))
 }

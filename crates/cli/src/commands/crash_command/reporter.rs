@@ -158,7 +158,7 @@ fn failure_lines(conclusion: &Conclusion<'_>, report: &Report) -> Vec<String> {
     for (number, finding) in (1..).zip(&report.failures) {
         let points = plural(conclusion.points_with(RunResult::Failed(number)), "point");
         let faults = conclusion.faults_with(RunResult::Failed(number));
-        let faults = Vec::from_iter(faults.into_iter().map(PointFault::name)).join(", ");
+        let faults = Vec::from_iter(faults.iter().map(PointFault::to_string)).join(", ");
         lines.push(format!("{number}. {}", printable(&finding.failure().headline())));
         lines.push(format!("   at {points}, with {faults}"));
         let files = conclusion.findings.harmed_files(&finding.signature);

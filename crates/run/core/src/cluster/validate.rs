@@ -323,7 +323,7 @@ impl Description {
 }
 
 fn check_before(field: &str, spec: &TriggeredSpec) -> Checked {
-    let Some(name) = &spec.before else { return Ok(()) };
+    let Some(name) = &spec.operation_name() else { return Ok(()) };
     require(
         spec.on.is_none(),
         field,

@@ -11,7 +11,6 @@ use quorate_cli_core::flag_value_parsers::{count, first_of, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::{Assurance, Ended, Report, Standing};
 use quorate_history::user_text::{printable, shell_path};
-use quorate_history::with_underscores;
 use quorate_run_crash::{Pair, PairResult, PointFault, Settings, Sweep, SweepFindings};
 use serde_json::{Value, json};
 
@@ -150,8 +149,7 @@ impl<'a> Conclusion<'a> {
         let refusals = self.sweep.refusals(&self.findings);
         let (pair, reason) = refusals.first()?;
         let runs = plural(refusals.len() as u64, "run");
-        let fault = with_underscores(pair.fault.name());
-        let first = format!("{fault} at '{}'", self.sweep.points()[pair.point]);
+        let first = format!("{} at '{}'", pair.fault, self.sweep.points()[pair.point]);
         Some(printable(&format!("{runs} got no verdict, first {first}: {reason}")).into_owned())
     }
 

@@ -8,7 +8,6 @@ use quorate_cli_core::flag_value_parsers::{count, plural};
 use quorate_engine::campaign::Assurance;
 use quorate_engine::campaign::Condition::{Control, Judged, Work};
 use quorate_engine::campaign::Standing::{Caveat, Missing, Shown};
-use quorate_history::with_underscores;
 use quorate_run_crash::{Demands, Noticed};
 
 use super::{Conclusion, listed_files};
@@ -23,9 +22,7 @@ pub(super) fn assurance_of(conclusion: &Conclusion<'_>) -> Assurance {
 }
 
 fn add_work(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
-    let injected = conclusion
-        .injected()
-        .map(|(fault, runs)| format!("{} {}", with_underscores(fault.name()), count(runs)));
+    let injected = conclusion.injected().map(|(fault, runs)| format!("{fault} {}", count(runs)));
     let injected = Vec::from_iter(injected).join(", ");
     if !injected.is_empty() {
         assurance.add(Work, Shown, format!("faults that had an effect: {injected}"));

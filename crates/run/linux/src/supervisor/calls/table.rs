@@ -291,7 +291,7 @@ table! { c:
     /// The name and all flags except `MFD_CLOEXEC` are ignored, so the file cannot be sealed.
     #[status(Partial)]
     memfd_create(_name: u64, flags) => open::memfd_create(c, flags),
-    /// Entries are sorted by name, unless the run varies `listing-order`.
+    /// Entries are sorted by name, unless the run varies `listing_order`.
     getdents64(fd, entries, len) => listing::getdents(c, fd, entries, len),
     /// A host file that the run has not modified has no holes.
     lseek(fd, offset, from) => files::seek(c, fd, offset, from),

@@ -109,6 +109,13 @@ fn the_creation_of_a_file_is_blamed_only_until_it_has_synced_contents() {
 }
 
 #[test]
+fn a_failed_sync_does_not_blame_the_creation_of_a_log() {
+    let script = "printf a > log; sync log || { printf b >> log; exit 1; }; printf c >> log";
+    let flags = ["--faults", "io_error", "--check", "! grep -qs b log"];
+    assert_eq!(names(&require!(project(script)), &flags), ["unexplained"]);
+}
+
+#[test]
 fn two_mistakes_are_two_failures() {
     let folder = require!(project("echo new > data; echo k > key"));
     let flags = ["--faults", "kill", "--check", "test -s data && test ! -e key -o -s key"];

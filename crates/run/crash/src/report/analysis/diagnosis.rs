@@ -235,9 +235,11 @@ impl<'a> Harm<'a, '_> {
     }
 
     /// A log or a database is never complete. Once the program has synced some contents of a file,
-    /// later writes are changes of it, and no part of its creation.
+    /// later writes are changes of it, and no part of its creation. It may go on after a failed sync.
     fn was_in_use(&self, inode: u64, before: usize) -> bool {
-        let mut earlier = self.evidence.operations.iter().take(before).filter(|it| has_run(it));
+        let mut earlier = self.evidence.operations.iter().filter(|it| {
+            it.number < before && has_run(it) || it.kind.is_sync() && has_met_fault(it)
+        });
         let fills = |it: &FileOperation| matches!(it.kind, Allocate | Truncate | Write);
         earlier.any(|it| it.inode == inode && fills(it) && !discards(it))
             && earlier.any(|it| it.kind == SyncAll || it.kind.is_sync() && it.inode == inode)

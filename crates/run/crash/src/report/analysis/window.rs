@@ -102,7 +102,10 @@ fn merge_writes(first: &mut WindowEntry, next: &WindowEntry) -> bool {
         && !next.is_mistake;
     if is_repeat {
         first.calls += 1;
-        first.bytes = first.bytes.zip(next.bytes).map(|(sum, more)| sum + more);
+        // The call after a failed one usually has the same bytes.
+        if first.error.is_none() {
+            first.bytes = first.bytes.zip(next.bytes).map(|(sum, more)| sum + more);
+        }
     }
     is_repeat
 }

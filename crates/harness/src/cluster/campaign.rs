@@ -114,7 +114,7 @@ impl Campaign<'_> {
         let repro = self.files.path("saved.toml");
         self.files.write(&repro, &text.replace(SCRIPT, &self.script))?;
         match self.find_again(&repro) {
-            Ok(None) => print_summary(&format!("the saved failure {name} is gone")),
+            Ok(None) => print_summary(&format!("the saved failure {name} passes now")),
             Ok(Some(report)) => return Err(format!("{report}this is the saved failure {name}")),
             // It may need another processor, which is no fault of the tested code.
             Err(error) => self.files.warn(&format!("{name} cannot be tried: {}", error.trim())),

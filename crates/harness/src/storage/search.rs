@@ -79,7 +79,7 @@ impl<M: Model> Search<'_, M> {
             return Ok(());
         };
         match self.try_case(&case, &self.settings.faults)? {
-            Outcome::Passed(_) => print_summary(&format!("the saved failure {name} is gone")),
+            Outcome::Passed(_) => print_summary(&format!("the saved failure {name} passes now")),
             Outcome::Undecided => {
                 self.files.warn(&format!("{name} leaves no data that a fault could take"));
             }

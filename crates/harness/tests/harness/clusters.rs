@@ -265,7 +265,9 @@ fn a_failure_is_replayed_and_saved_and_tried_first_until_it_is_fixed() {
     package.shell(&again.replay_command()).assert_fails_with(&["trace    the same"]);
 
     package.rebuild_with("sync");
-    package.test("store").assert_passes_with(&[".toml is gone", "in 2 runs, starting at seed 1"]);
+    package
+        .test("store")
+        .assert_passes_with(&[".toml passes now", "in 2 runs, starting at seed 1"]);
     package.rebuild_with("keys");
     package.test("store").assert_passes_with(&["is not tried: the test had other settings"]);
     assert_eq!(package.saved_failures(), 1);

@@ -176,7 +176,7 @@ fn a_lost_operation_is_shrunk_and_replayed_and_saved_until_it_is_fixed() {
     package.rebuild_with("comment");
     package.test("synced_log").assert_fails_with(&["this is the saved failure"]);
     fs::remove_file(package.path().join("no_sync")).unwrap();
-    package.test("synced_log").assert_passes_with(&[".txt is gone", "no failure in 1 case"]);
+    package.test("synced_log").assert_passes_with(&[".txt passes now", "no failure in 1 case"]);
     package.rebuild_with("strategy");
     package.rebuild_with("spared");
     package.test("synced_log").assert_passes_with(&["strategy gives other operations by now"]);

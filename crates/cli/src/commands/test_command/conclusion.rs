@@ -151,8 +151,11 @@ impl<'a> Conclusion<'a> {
         }
         self.report.failures.is_empty().then(|| match self.exit() {
             Exit::Success => {
+                let known =
+                    self.report.total().marks_of(MarkKind::KnownFailure).into_values().sum::<u64>();
+                let new = if known > 0 { "new " } else { "" };
                 format!(
-                    "{}: no failure in {runs}",
+                    "{}: no {new}failure in {runs}",
                     qualified_pass("passed", &self.assurance(), paint)
                 )
             }

@@ -44,8 +44,8 @@ def build(site: Path, rustdoc: Path | None) -> None:
 
     # mdBook puts a copy of the first chapter here, where its relative links lead nowhere.
     write_redirect(site, Path("index.md"), "docs/README.md")
-    for page, target in redirects.items():
-        write_redirect(site, Path(page), target)
+    for removed, target in redirects.items():
+        write_redirect(site, Path(removed), target)
     for path in linked.union(files_in(Path("docs/schemas"))) - pages:
         if path.is_dir():
             carry_folder(path, site)

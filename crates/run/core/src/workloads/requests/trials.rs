@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_engine::WorldTime;
+use serde_json::Value;
 
 use super::document::{Fields, child, is_within, last_name, parse, parse_sent, scalars, text_of};
 use super::footprint::{Counts, Footprints, Sign, Trace, is_status};
@@ -204,19 +205,48 @@ fn sent_values(request: &Request) -> Vec<(String, String)> {
     fields.chain([(String::new(), body.trim().to_owned())]).collect()
 }
 
-/// The status of an answer, where it leads, and its outer fields with their flags.
+/// The status of an answer, where it leads, and its fields with their flags.
 fn traits_of(answer: &Answer, ignored: &BTreeSet<String>) -> BTreeSet<String> {
-    let mut traits = BTreeSet::from([answer.status.to_string()]);
-    let location = answer.header("location").unwrap_or_default();
-    traits.insert(format!("to {}", location.split(['?', '#']).next().unwrap_or_default()));
-    traits
-        .insert(format!("to a login: {}", location.contains("login") || location.contains("sign")));
+    let mut traits = traits_of_location(answer.header("location").unwrap_or_default(), ignored);
+    traits.insert(answer.status.to_string());
     for (path, value) in scalars(&parse(&answer.body)) {
         let Some(text) = text_of(value).filter(|_| !is_within(&path, ignored)) else { continue };
-        traits.extend((is_status(&text) && !path.contains('.')).then(|| format!("{path}={text}")));
+        let is_flag = is_status(&text) && !path.contains('.') || may_say_success(&path, value);
+        traits.extend(is_flag.then(|| format!("{path}={text}")));
         traits.insert(format!("{path}="));
     }
     traits
+}
+
+/// Each part is a trait of its own, so that the others remain if one differs between the trials.
+fn traits_of_location(location: &str, ignored: &BTreeSet<String>) -> BTreeSet<String> {
+    let url = location.split('#').next().unwrap_or_default();
+    let (path, query) = url.split_once('?').unwrap_or((url, ""));
+    let pairs = query.split('&').map(|it| it.split_once('=').unwrap_or((it, "")));
+    let pairs = pairs.filter(|(name, _)| !name.is_empty() && !is_within(name, ignored));
+    let names = BTreeSet::from_iter(pairs.clone().map(|(name, _)| without_id(name)));
+    let shape = Vec::from_iter(path.split('/').map(without_id));
+    let mut traits = BTreeSet::from([
+        format!("to {path}"),
+        format!("to a path like {}", shape.join("/")),
+        format!("to a query with {}", Vec::from_iter(names).join("&")),
+        format!("to a login: {}", location.contains("login") || location.contains("sign")),
+    ]);
+    let flags = pairs.filter(|(_, value)| is_status(value));
+    traits.extend(flags.map(|(name, value)| format!("to a query where {name}={value}")));
+    traits
+}
+
+fn without_id(part: &str) -> &str {
+    if part.contains(|it: char| it.is_ascii_digit()) { "*" } else { part }
+}
+
+/// Whether a field at any depth is like `ok: true` or `error: false`. Another false one, such as
+/// `cart.is_full`, often turns true for good as the data grows, and no later write would be confirmed.
+fn may_say_success(path: &str, value: &Value) -> bool {
+    let name = last_name(path).to_ascii_lowercase();
+    let is_of_failure = name.contains("error") || name.contains("fail");
+    !path.contains("[]") && value.as_bool() == Some(!is_of_failure)
 }
 
 /// Finds where the trials have their ids, and returns those. It prefers one that a list shows.
@@ -293,4 +323,50 @@ fn agreed(observed: &BTreeMap<State, Vec<Counts>>, requests: &Requests) -> BTree
         Counts::from_iter(traces.iter().map(|it| ((*it).clone(), count(state, it).unwrap_or(0))))
     };
     observed.keys().map(|state| (*state, footprint(state))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WRITE: (usize, State) = (0, State::Written);
+
+    fn lessons_of(answers: [Answer; 2]) -> Lessons {
+        let mut lessons = Lessons::default();
+        answers.iter().for_each(|it| lessons.note_answer(WRITE, it));
+        lessons
+    }
+
+    fn redirect(location: &str) -> Answer {
+        let headers = vec![("location".to_owned(), location.to_owned())];
+        Answer { status: 303, headers, body: String::new() }
+    }
+
+    #[test]
+    fn a_redirect_confirms_only_with_the_shape_of_its_trials() {
+        for (trials, sound, refusal) in [
+            (["/notes/1", "/notes/2"], "/notes/70", "/notes/new"),
+            (["/notes", "/notes"], "/notes#70", "/notes?error=x"),
+            (["/notes/milk", "/notes/tea"], "/notes/rice", "/notes/new?error=database"),
+            (["/?id=1&is=ok", "/?id=2&is=ok"], "/?is=ok&id=70", "/?id=70&is=lost"),
+        ] {
+            let lessons = lessons_of(trials.map(redirect));
+            assert!(lessons.confirms(WRITE, &redirect(sound)), "{sound}");
+            assert!(!lessons.confirms(WRITE, &redirect(refusal)), "{refusal}");
+        }
+    }
+
+    #[test]
+    fn a_nested_flag_of_success_has_to_be_as_in_the_trials() {
+        let answer = |ok: bool, error: bool, other: bool| {
+            let data =
+                serde_json::json!({"ok": ok, "error": error, "full": other, "all": [!other]});
+            let body = serde_json::json!({"data": data}).to_string();
+            Answer { status: 200, headers: Vec::new(), body }
+        };
+        let lessons = lessons_of([answer(true, false, false), answer(true, false, false)]);
+        assert!(lessons.confirms(WRITE, &answer(true, false, true)));
+        assert!(!lessons.confirms(WRITE, &answer(false, false, false)));
+        assert!(!lessons.confirms(WRITE, &answer(true, true, false)));
+    }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::http::{Answer, decoded};
-use super::placeholders::words_in;
+use super::placeholders::{UNIQUE, word, words_in};
 
 /// The field that has the last part of the header `Location`.
 const LOCATION: &str = "(location)";
@@ -86,24 +86,43 @@ pub(super) fn scalars(record: &Value) -> Vec<(String, &Value)> {
     all
 }
 
-/// The entries of the longest list in a document. Those of a text are its words, if it has any.
-pub(super) fn entries(document: &Value) -> Vec<String> {
-    let (own, inner) = match document {
-        Value::Array(items) if items.iter().all(Value::is_string) => {
+/// The entries of the list that a page is about. A longer one may stand beside it, such as the columns
+/// of a table, so it prefers one that shows writes, and one that differs on a neighbouring page.
+pub(super) fn entries(page: &Value, neighbour: Option<&Value>) -> Vec<String> {
+    let others = neighbour.map(|it| lists("", it)).unwrap_or_default();
+    let best = lists("", page).into_iter().max_by_key(|(path, own)| {
+        let other = others.get(path).map(Vec::as_slice).unwrap_or_default();
+        let shows_writes = own.iter().chain(other).any(|it| !words_in(it).is_empty());
+        let differs = neighbour.is_some() && own.as_slice() != other;
+        (shows_writes && differs, shows_writes || differs, own.len())
+    });
+    best.map(|(_, own)| own).unwrap_or_default()
+}
+
+/// The entries of each outermost list, by its path. Those of markup are the writes that it shows.
+fn lists(path: &str, value: &Value) -> BTreeMap<String, Vec<String>> {
+    let mut all = BTreeMap::new();
+    let own: Vec<String> = match value {
+        Value::Array(items) if is_markup(items) => {
             let words = items.iter().filter_map(Value::as_str).flat_map(words_in);
-            let numbers = BTreeSet::from_iter(words.map(|word| word.item));
-            let is_markup = items.iter().filter_map(Value::as_str).any(|it| it.starts_with('<'));
-            return match is_markup {
-                true => numbers.iter().map(usize::to_string).collect(),
-                false => items.iter().map(Value::to_string).collect(),
-            };
+            let numbers = BTreeSet::from_iter(words.map(|it| it.item));
+            numbers.into_iter().filter_map(|number| word(UNIQUE, number)).collect()
         }
-        Value::Array(items) => return items.iter().map(Value::to_string).collect(),
-        Value::Object(fields) => (fields.keys().filter(|it| is_key_of_entry(it)), fields.values()),
-        _ => return Vec::new(),
+        Value::Array(items) => items.iter().map(Value::to_string).collect(),
+        Value::Object(fields) => {
+            all.extend(fields.iter().flat_map(|(key, it)| lists(&child(path, key), it)));
+            let keyed = fields.iter().filter(|(key, _)| is_key_of_entry(key));
+            keyed.map(|(key, it)| format!("{key}:{it}")).collect()
+        }
+        _ => return all,
     };
-    let all = inner.map(entries).chain([own.cloned().collect()]);
-    all.max_by_key(Vec::len).unwrap_or_default()
+    all.insert(path.to_owned(), own);
+    all
+}
+
+fn is_markup(lines: &[Value]) -> bool {
+    lines.iter().all(Value::is_string)
+        && lines.iter().filter_map(Value::as_str).any(|it| it.starts_with('<'))
 }
 
 /// The values that later requests can name, by paths such as `user.id` or `items.0.id`.
@@ -169,5 +188,30 @@ impl Fields {
         let mut ranked = Vec::from_iter(ranked);
         ranked.sort_by_key(|(rank, path)| (*rank, path.matches('.').count()));
         ranked.into_iter().map(|(_, path)| path).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn page(items: &[&str]) -> Value {
+        serde_json::json!({"items": items, "columns": ["a", "b", "c"]})
+    }
+
+    #[test]
+    fn the_entries_of_a_page_are_its_writes_and_not_a_longer_list_beside_them() {
+        let first = page(&["uniq0001", "uniq0002"]);
+        assert_eq!(entries(&first, None).len(), 2);
+        assert_eq!(entries(&first, Some(&first)).len(), 2);
+        assert_eq!(entries(&page(&["uniq0003"]), Some(&first)).len(), 1);
+        assert!(entries(&page(&[]), Some(&first)).is_empty());
+    }
+
+    #[test]
+    fn without_words_the_entries_are_those_that_differ_between_pages() {
+        let first = page(&["milk", "tea"]);
+        assert_eq!(entries(&page(&["rice"]), Some(&first)).len(), 1);
+        assert!(entries(&page(&[]), Some(&first)).is_empty());
     }
 }

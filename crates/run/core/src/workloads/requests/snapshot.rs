@@ -153,7 +153,9 @@ impl<'a> Record<'a> {
 /// How many entries the pages of a list have together.
 pub(super) fn length_of(pages: &[Page], read: usize) -> usize {
     let own = pages.iter().filter(|it| it.read == read && it.item.is_none());
-    own.map(|page| entries(&page.document).len()).sum()
+    let own = Vec::from_iter(own.map(|it| &*it.document));
+    let before = std::iter::once(None).chain(own.iter().copied().map(Some));
+    own.iter().zip(before).map(|(page, before)| entries(page, before).len()).sum()
 }
 
 /// The parts of a text that have a digit, each after the characters before it.

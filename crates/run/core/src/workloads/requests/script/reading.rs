@@ -85,7 +85,7 @@ impl Script {
         let is_paged =
             self.requests.read[read].placeholders().any(|it| [PAGE, OFFSET].contains(&it));
         let last = self.lanes[lane].pages.last().filter(|it| it.read == read && item.is_none());
-        let last = last.map(|it| entries(&it.document));
+        let last = last.map(|it| Arc::clone(&it.document));
         let document = match answer.status {
             200..300 if item.is_some() => parse(&answer.body),
             200..300 => parse_list(&answer.body),
@@ -98,9 +98,9 @@ impl Script {
         let link = next_link(answer, &document).map(|it| sent.call.url.join(it));
         let pages = &mut self.lanes[lane].pages;
         if item.is_none() && (is_paged || link.is_some() || last.is_some()) {
-            let own = entries(&document);
+            let own = entries(&document, last.as_deref());
             // Some servers give their last page for any later one.
-            if last.is_some_and(|last| own.is_empty() || own == last) {
+            if last.is_some_and(|last| own.is_empty() || own == entries(&last, Some(&document))) {
                 return true;
             }
             let may_have_more = pages.iter().filter(|it| it.read == read).count() < MAX_PAGES;

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::document::{Fields, parse_sent};
 use super::http::{self, Answer, FORM, Url};
-use super::placeholders::{BRACE, escape};
+use super::placeholders::{BRACE, escape, is_of_write};
 use super::session::values_of;
 use super::{Request, Requests, common_prefix};
 
@@ -211,6 +211,8 @@ fn pass_on_secrets(source: &Request, answer: &Answer, later: &mut [(Request, Ans
         if !is_secret {
             continue;
         }
+        // `{uuid}` would be that of a write, but a field is found in any case.
+        let path = if is_of_write(&path) { path.to_ascii_uppercase() } else { path };
         let placeholder = format!("{{{}}}", if path.is_empty() { "token" } else { &path });
         let encoded = utf8_percent_encode(&value, FORM).to_string();
         for (request, _) in later.iter_mut() {

@@ -61,6 +61,11 @@ pub(super) fn escape(text: &str) -> String {
     escaped
 }
 
+/// Whether a placeholder stands for one write, whatever fields a login has.
+pub(super) fn is_of_write(placeholder: &str) -> bool {
+    placeholder == ID || PREFIXES.iter().any(|(name, _)| *name == placeholder)
+}
+
 /// The value of a placeholder for the write with this number, if that is a word.
 pub(super) fn word(placeholder: &str, item: usize) -> Option<String> {
     let (_, prefix) = PREFIXES.iter().find(|(name, _)| *name == placeholder)?;

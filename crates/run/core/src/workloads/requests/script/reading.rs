@@ -10,7 +10,7 @@ use crate::workloads::requests::Request;
 use crate::workloads::requests::document::{entries, parse, parse_list};
 use crate::workloads::requests::http::Answer;
 use crate::workloads::requests::ledger::{Outcome, State};
-use crate::workloads::requests::placeholders::{self, ID, OFFSET, PAGE};
+use crate::workloads::requests::placeholders::{self, OFFSET, PAGE};
 use crate::workloads::requests::session::TOKEN;
 use crate::workloads::requests::snapshot::{Page, Snapshot};
 
@@ -27,8 +27,9 @@ impl Script {
 
     /// The placeholders of a read that stand for one write. Without any, it is a list.
     fn names_of_item<'a>(&self, read: &'a Request) -> Vec<&'a str> {
+        // A login may answer with an `id` or a `uuid` too, but those names belong to the writes.
         let is_of_item = |name: &&str| {
-            *name == ID
+            placeholders::is_of_write(name)
                 || ![PAGE, OFFSET, TOKEN].contains(name) && self.session.value(name).is_none()
         };
         read.placeholders().filter(is_of_item).collect()
@@ -135,4 +136,23 @@ fn next_link<'a>(answer: &'a Answer, document: &'a Value) -> Option<&'a str> {
     });
     let mut of_body = NEXT_PAGE.iter().filter_map(|it| document.pointer(it)?.as_str());
     of_header.or_else(|| of_body.find(|it| it.starts_with(['/', '?']) || it.starts_with("http")))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_engine::Nanos;
+
+    use super::*;
+    use crate::workloads::requests::http::Url;
+
+    #[test]
+    fn a_field_of_the_login_does_not_hide_the_placeholder_of_a_write() {
+        let mut script = Script::new(Arc::default(), Nanos::ZERO);
+        let body = r#"{"user":{"uuid":"ann"}}"#.to_owned();
+        let answer = Answer { status: 200, headers: Vec::new(), body };
+        script.session.take_values(&Url::split("notes/login"), &answer);
+        let url = "notes/{user.uuid}/{UUID}/{uuid}".to_owned();
+        let read = Request { url, ..Request::default() };
+        assert_eq!(script.names_of_item(&read), ["uuid"]);
+    }
 }

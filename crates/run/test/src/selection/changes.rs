@@ -27,6 +27,7 @@ pub(super) struct SourceFile {
     pub(super) language: Language,
     /// It is empty for a new file.
     pub(super) old_text: String,
+    /// It is empty for a deleted file.
     pub(super) text: String,
 }
 
@@ -77,6 +78,18 @@ fn changed_files(root: &Path, ancestor: &str) -> Result<Changes, String> {
     let mut files = Vec::new();
     let mut has_other_tests = false;
     for (old_path, path) in paths {
+        // The fixtures of the folders above take the place of those that are gone.
+        if let Some(old) = old_path
+            && Path::new(old).ends_with("conftest.py")
+            && !root.join(old).exists()
+        {
+            files.push(SourceFile {
+                path: root.join(old),
+                language: Language::Python,
+                old_text: text_of(&old_contents(root, ancestor, old)?),
+                text: String::new(),
+            });
+        }
         let Some(file) = own_file(root, path) else { continue };
         let Some(language) = Language::of(&file) else {
             has_other_tests |= is_named_for_tests(Path::new(path));

@@ -97,6 +97,7 @@ static IMPORT: LazyLock<Regex> = LazyLock::new(|| {
         r"^(?:(?:pub\S* )?(?:use|import|from|package) [^=]|(?:const|let|var) \{[^=]*= *require\()",
     )
 });
+static SUBCLASS: LazyLock<Regex> = LazyLock::new(|| regex(r"\bclass \w+(?:\(| : |.* extends )"));
 static FIXTURE: LazyLock<Regex> = LazyLock::new(|| regex(r"(?m)^@(?:\w+\.)*fixture\b"));
 static NAME_OF_FIXTURE: LazyLock<Regex> =
     LazyLock::new(|| regex(r#"\bfixture\([^@]*?\bname *= *["'](\w+)["'][^@]*\bdef "#));
@@ -157,17 +158,25 @@ impl Outline {
         definition.code.push('\n');
     }
 
-    /// The definitions that are new or differ, those that name such a helper or one of `changed_elsewhere`,
-    /// and all within such a group. `is_test_code` tells the helpers of tests from the product.
+    /// The definitions that are new or differ, those that name such a helper, a deleted one or one of
+    /// `changed_elsewhere`, and all within such a group. `is_test_code` tells the helpers of tests from
+    /// the product.
     pub(super) fn changes_since(
         &self,
         old: &Outline,
         changed_elsewhere: &BTreeSet<String>,
         is_test_code: impl Fn(&Names) -> bool,
     ) -> BTreeSet<&Names> {
+        let mut deleted = self.deleted_since(old);
+        deleted.retain(|names| is_test_code(names));
+        let mut changed_words = changed_elsewhere.clone();
+        changed_words.extend(deleted.iter().filter_map(|names| names.last().cloned()));
+        // A base in another file may call a method that its subclass no longer overrides.
+        let owners = BTreeSet::from_iter(deleted.iter().map(|it| it[..it.len() - 1].to_vec()));
         let differs = |(names, new): &(&Names, &Definition)| {
             old.0.get(*names).is_none_or(|it| it.code != new.code)
-                || new.words().any(|word| changed_elsewhere.contains(word))
+                || new.words().any(|word| changed_words.contains(word))
+                || owners.contains(*names) && SUBCLASS.is_match(&new.code)
         };
         let mut changed =
             BTreeSet::from_iter(self.0.iter().filter(differs).map(|(names, _)| names));
@@ -183,6 +192,21 @@ impl Outline {
             (0..=names.len()).any(|length| changed.contains(&names[..length].to_vec()))
         };
         self.0.keys().filter(is_within_changed).collect()
+    }
+
+    /// The helpers and classes that are gone from a group that is still there. Code that names one now
+    /// gets another, such as an inherited method or a fixture of `conftest.py`.
+    pub(super) fn deleted_since<'a>(&self, old: &'a Outline) -> Vec<&'a Names> {
+        let mut deleted = Vec::new();
+        for (names, definition) in &old.0 {
+            let Some((own, group)) = names.split_last() else { continue };
+            let is_class = definition.kind == Kind::Group && own.starts_with(char::is_uppercase);
+            let is_gone = !self.0.contains_key(names) && self.0.contains_key(group);
+            if is_gone && (is_class || definition.kind == Kind::Helper) {
+                deleted.push(names);
+            }
+        }
+        deleted
     }
 
     /// Those that name a helper or its class. A class of tests is used only by its subclasses.

@@ -85,7 +85,10 @@ impl<'a> Comparison<'a> {
         let is_old_helper = |names: &&Names| {
             names.len() == 1 && self.old.0.get(*names).is_some_and(|it| it.kind == Kind::Helper)
         };
-        self.changes().into_iter().filter(is_old_helper).map(|names| names[0].clone()).collect()
+        let mut helpers = self.new.deleted_since(&self.old);
+        helpers.retain(|names| names.len() == 1);
+        helpers.extend(self.changes().into_iter().filter(is_old_helper));
+        helpers.into_iter().map(|names| names[0].clone()).collect()
     }
 
     fn touched(&self) -> Vec<Touched> {
@@ -216,5 +219,37 @@ impl Touched {
             (Regex::new(&whole).ok()?, Likeness::Same),
             (Regex::new(&last).ok()?, Likeness::SameTitle),
         ])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(name: &str, old_text: &str, text: &str) -> SourceFile {
+        let path = PathBuf::from("/shop").join(name);
+        let language = Language::of(&path).unwrap();
+        SourceFile { path, language, old_text: old_text.to_owned(), text: text.to_owned() }
+    }
+
+    fn touched_tests(files: &[SourceFile]) -> Vec<String> {
+        all_in(files).iter().filter(|it| it.is_test).map(|it| it.names.join(" > ")).collect()
+    }
+
+    #[test]
+    fn a_deleted_fixture_touches_its_users() {
+        let fixture = "@pytest.fixture\ndef db():\n    return 2\n";
+        let tests = "def test_a(db): pass\ndef test_b(): pass\n";
+        let own = [file("test_a.py", &format!("{fixture}{tests}"), tests)];
+        assert_eq!(touched_tests(&own), ["test_a"]);
+        let shared = [file("conftest.py", fixture, ""), file("test_a.py", tests, tests)];
+        assert_eq!(touched_tests(&shared), ["test_a"]);
+    }
+
+    #[test]
+    fn a_deleted_override_touches_the_tests_of_its_class() {
+        let new = "def test_b(): pass\nclass TestA(Base):\n    def test_a(self): self.check()\n";
+        let old = format!("{new}    def value(self): return 2\n");
+        assert_eq!(touched_tests(&[file("test_a.py", &old, new)]), ["TestA > test_a"]);
     }
 }

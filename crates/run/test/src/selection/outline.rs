@@ -128,11 +128,12 @@ impl Outline {
             while open.pop_if(|it| !continues(line, it.indentation)).is_some() {}
             let mut names = open.last().map(|it| it.names.clone()).unwrap_or_default();
             if open.last().is_some_and(|it| !it.is_group) {
-                outline.append(names, Kind::Helper, &line.code);
+                outline.append(names, Kind::Helper, &compared_code(line, language));
                 continue;
             }
             attributes.push(line);
-            let header = Vec::from_iter(attributes.iter().map(|it| it.code.as_str())).join("\n");
+            let header = attributes.iter().map(|it| compared_code(it, language));
+            let header = Vec::from_iter(header).join("\n");
             match definition_in(&lines[at..], &header, language).filter(|_| !line.is_in_string) {
                 Some((kind, name)) => {
                     names.extend((kind != Kind::Setup).then_some(name));
@@ -234,6 +235,13 @@ impl Definition {
         let words = self.code.split(|it: char| !it.is_alphanumeric() && it != '_');
         words.filter(|word| !["", "_"].contains(word))
     }
+}
+
+/// In Python the indentation says to which block a line belongs. It comes last here, because patterns
+/// look at how a line begins.
+fn compared_code(line: &Line, language: Language) -> String {
+    let indentation = if language == Language::Python { line.indentation } else { 0 };
+    format!("{}{}", line.code, " ".repeat(indentation))
 }
 
 /// A script may fill a table or loop over cases outside all definitions, and any of its tests may depend

@@ -252,4 +252,15 @@ mod tests {
         let old = format!("{new}    def value(self): return 2\n");
         assert_eq!(touched_tests(&[file("test_a.py", &old, new)]), ["TestA > test_a"]);
     }
+
+    #[test]
+    fn a_line_that_leaves_its_block_is_a_change_in_python() {
+        for old in [
+            "def test_a():\n    with lock:\n        read()\n        write()\n",
+            "for size in SIZES:\n    read()\n    write()\ndef test_a(): pass\n",
+        ] {
+            let new = old.replace("    write", "write");
+            assert_eq!(touched_tests(&[file("test_a.py", old, &new)]), ["test_a"]);
+        }
+    }
 }

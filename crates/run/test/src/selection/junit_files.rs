@@ -22,7 +22,7 @@ const ASSURANCE_CLASS: &str = "assurance";
 pub(super) struct ReportedCase {
     pub(super) classname: String,
     pub(super) name: String,
-    has_failed: bool,
+    pub(super) has_failed: bool,
 }
 
 impl ReportedCase {

@@ -41,7 +41,7 @@ impl Listing {
         listing
     }
 
-    fn new(mut tests: Vec<ListedTest>, is_partial: bool) -> Listing {
+    pub(super) fn new(mut tests: Vec<ListedTest>, is_partial: bool) -> Listing {
         // Each worker of a framework lists all tests.
         let mut seen = BTreeSet::new();
         tests.retain(|test| seen.insert(test.clone()));

@@ -32,10 +32,13 @@ pub(super) fn surest_matches(
     target: &Target,
     listing: &Listing,
 ) -> Vec<usize> {
-    match may_be_in(case, target) {
-        true => best_of(matches_of_name(case, target, listing)),
-        false => Vec::new(),
+    if !may_be_in(case, target) {
+        return Vec::new();
     }
+    let mut found = matches_of_name(case, target, listing);
+    // Crates often have tests of the same name, and the flake of one must not excuse another's.
+    found.retain(|(_, likeness)| target.package.is_none() || *likeness > Likeness::SameTitle);
+    best_of(found)
 }
 
 /// What unittest, GoogleTest and Surefire call the case in their output.
@@ -86,4 +89,28 @@ fn matches_of_group(case: &ReportedCase, listing: &Listing) -> Matches {
 
 fn have_same_ending(one: &[String], other: &[String]) -> bool {
     one.ends_with(other) || other.ends_with(one)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::findings::ListedTest;
+
+    #[test]
+    fn a_case_stands_surely_only_for_the_test_of_its_own_crate() {
+        let name = "tests::it_works";
+        let listing = Listing::new(vec![ListedTest::named(name)], false);
+        let is_match = |classname: &str, package: &str| {
+            let classname = classname.to_owned();
+            let case = ReportedCase { classname, name: name.to_owned(), has_failed: true };
+            let target = Target { package: Some(package.to_owned()), ..Target::default() };
+            !surest_matches(&case, &target, &listing).is_empty()
+        };
+        // Both nextest and quorate give a case the id of its program as its class.
+        for id in ["shop", "shop::orders", "shop::bin/till"] {
+            assert!(is_match(id, id), "{id}");
+            assert!(!is_match("bank", id), "{id}");
+        }
+        assert!(!is_match("shop::orders", "shop"));
+    }
 }

@@ -14,6 +14,8 @@ use super::source_lines::Language;
 
 /// Projects forget to ignore these, and they have thousands of tests.
 const FOLDERS_OF_LIBRARIES: [&str; 2] = ["node_modules", "site-packages"];
+/// Such a line decides whether a file of Go or Rust is compiled at all.
+const BUILD_CONDITIONS: [&str; 3] = ["//go:build", "// +build", "#![cfg("];
 
 pub(super) struct Changes {
     /// The changed ones, and then those that may use their helpers.
@@ -25,7 +27,7 @@ pub(super) struct Changes {
 pub(super) struct SourceFile {
     pub(super) path: PathBuf,
     pub(super) language: Language,
-    /// It is empty for a new file.
+    /// It is empty for a new file, and for one whose tests may not have run before.
     pub(super) old_text: String,
     /// It is empty for a deleted file.
     pub(super) text: String,
@@ -95,12 +97,34 @@ fn changed_files(root: &Path, ancestor: &str) -> Result<Changes, String> {
             has_other_tests |= is_named_for_tests(Path::new(path));
             continue;
         };
+        let old_path = old_path.filter(|it| is_named_alike(Path::new(it), Path::new(path)));
         let old_bytes = old_path.map(|it| old_contents(root, ancestor, it)).transpose()?;
-        let old_text = text_of(&old_bytes.unwrap_or_default());
-        files.push(SourceFile { text: read(&file)?, path: file, language, old_text });
+        let text = read(&file)?;
+        let old_text = old_bytes.map(|it| text_of(&it)).filter(|it| is_built_alike(it, &text));
+        let old_text = old_text.unwrap_or_default();
+        files.push(SourceFile { path: file, language, old_text, text });
     }
     files.extend(users_of_helpers(root, &files)?);
     Ok(Changes { files, has_other_tests })
+}
+
+/// Runners find tests by these marks, so a new name with other marks may switch a file's tests on.
+fn is_named_alike(old: &Path, new: &Path) -> bool {
+    let marks = |file: &Path| {
+        let stem = file.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
+        let has_suffix = ["test", "tests", "spec"].iter().any(|it| stem.ends_with(*it));
+        let is_hidden = stem.starts_with(['_', '.']);
+        [stem.starts_with("test"), has_suffix, is_hidden, is_in_folder_of_tests(file)]
+    };
+    Language::of(old) == Language::of(new)
+        && is_named_for_tests(old) == is_named_for_tests(new)
+        && marks(old) == marks(new)
+}
+
+/// Another condition may switch a file's tests on, though an outline does not show it.
+fn is_built_alike(old: &str, new: &str) -> bool {
+    let is_condition = |line: &&str| BUILD_CONDITIONS.iter().any(|it| line.starts_with(*it));
+    old.lines().filter(is_condition).eq(new.lines().filter(is_condition))
 }
 
 /// The unchanged files of tests that may use a helper of the `changed` ones.
@@ -138,9 +162,13 @@ impl SourceFile {
 
 /// By its own name, or by that of one of the two folders above it.
 pub(super) fn is_named_for_tests(file: &Path) -> bool {
-    let mut names = file.iter().rev().take(3).map(|it| it.to_string_lossy().to_lowercase());
-    names.next().is_some_and(|name| name.contains("test") || name.contains("spec"))
-        || names.any(|folder| ["test", "tests", "__tests__", "spec"].contains(&folder.as_str()))
+    let name = file.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+    name.contains("test") || name.contains("spec") || is_in_folder_of_tests(file)
+}
+
+fn is_in_folder_of_tests(file: &Path) -> bool {
+    let mut names = file.iter().rev().skip(1).take(2).map(|it| it.to_string_lossy().to_lowercase());
+    names.any(|folder| ["test", "tests", "__tests__", "spec"].contains(&folder.as_str()))
 }
 
 /// `None` if the file is gone, or belongs to a library.
@@ -175,5 +203,33 @@ fn git(folder: &Path, words: &[impl AsRef<OsStr>]) -> Result<Vec<u8>, String> {
     match output.status.success() {
         true => Ok(output.stdout),
         false => Err(text_of(&output.stderr).lines().next().unwrap_or_default().to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_that_may_switch_tests_on_makes_a_file_new() {
+        for (old, new) in [
+            ("a_wip.py", "test_a.py"),
+            ("tests/wip_test_a.py", "tests/test_a.py"),
+            ("test_a.py.off", "test_a.py"),
+            ("_a_test.go", "a_test.go"),
+            ("later/a.test.js", "test/a.test.js"),
+        ] {
+            assert!(!is_named_alike(Path::new(old), Path::new(new)), "{old}");
+        }
+        for (old, new) in [("test_a.py", "test_b.py"), ("src/a.rs", "src/b.rs")] {
+            assert!(is_named_alike(Path::new(old), Path::new(new)), "{old}");
+        }
+    }
+
+    #[test]
+    fn another_build_condition_makes_a_file_new() {
+        assert!(!is_built_alike("//go:build ignore\n\npackage a\n", "package a\n"));
+        assert!(!is_built_alike("#![cfg(windows)]\n", "#![cfg(unix)]\n"));
+        assert!(is_built_alike("//go:build unix\n// Old.\n", "//go:build unix\n// New.\n"));
     }
 }

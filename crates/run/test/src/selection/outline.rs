@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
-use super::source_lines::{Language, Line, lines_of};
+use super::source_lines::{Language, Line, is_misread, lines_of};
 
 /// It stands for the computed part of a title.
 pub(super) const ANY_TEXT: char = '…';
@@ -116,7 +116,9 @@ impl Outline {
     pub(super) fn of(text: &str, language: Language) -> Outline {
         let lines = lines_of(text, language);
         let mut outline = Outline(BTreeMap::new());
-        outline.append(Names::new(), Kind::Group, "");
+        // If the definitions cannot be trusted, any change is one of the whole file.
+        let unread = if is_misread(text, language) { text } else { "" };
+        outline.append(Names::new(), Kind::Group, unread);
         let mut open: Vec<Open> = Vec::new();
         // The attributes and decorators of the next definition.
         let mut attributes: Vec<&Line> = Vec::new();

@@ -63,6 +63,16 @@ pub(super) fn lines_of(text: &str, language: Language) -> Vec<Line> {
     lines
 }
 
+/// Whether a text seems to end within a comment or a string, which may then hide any of its tests.
+pub(super) fn is_misread(text: &str, language: Language) -> bool {
+    let mut open: Option<Open> = None;
+    for line in text.lines() {
+        without_comments(line, &mut open, language);
+        open.take_if(|it| !it.spans_lines);
+    }
+    open.is_some()
+}
+
 fn without_comments(mut rest: &str, open: &mut Option<Open>, language: Language) -> String {
     let mut code = String::new();
     while !rest.is_empty() {
@@ -76,6 +86,10 @@ fn without_comments(mut rest: &str, open: &mut Option<Open>, language: Language)
         } else if open.is_none() {
             if let Some(literal) = rust_character(rest).filter(|_| language == Language::Rust) {
                 length = literal.len();
+            } else if language == Language::JavaScript
+                && let Some(literal) = length_of_regex(rest, &code)
+            {
+                length = literal;
             } else if let Some((opening, begun)) = opening(rest, language) {
                 length = opening;
                 *open = Some(begun);
@@ -93,6 +107,32 @@ fn without_comments(mut rest: &str, open: &mut Option<Open>, language: Language)
 /// Rust's apostrophe also begins a lifetime. Only these two characters could be misread.
 fn rust_character(text: &str) -> Option<&'static str> {
     [r#"'"'"#, r#"'\"'"#].into_iter().find(|literal| text.starts_with(literal))
+}
+
+/// That of the regular expression with which a text of JavaScript begins. After a value, a slash divides.
+fn length_of_regex(text: &str, before: &str) -> Option<usize> {
+    let body = text.strip_prefix('/').filter(|it| !it.starts_with(['/', '*']))?;
+    let before = before.trim_end();
+    let expects_value = before.is_empty()
+        || before.ends_with(['(', '[', '{', ',', ';', ':', '=', '!', '&', '|', '?'])
+        || before.ends_with("=>")
+        || before.ends_with("return");
+    if !expects_value {
+        return None;
+    }
+    let mut is_in_class = false;
+    let mut is_escaped = false;
+    for (at, character) in body.char_indices() {
+        match character {
+            _ if is_escaped => is_escaped = false,
+            '\\' => is_escaped = true,
+            '[' => is_in_class = true,
+            ']' => is_in_class = false,
+            '/' if !is_in_class => return Some(at + 2),
+            _ => {}
+        }
+    }
+    None
 }
 
 /// The comment or string with which a text begins, and the length of its opening.

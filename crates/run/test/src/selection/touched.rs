@@ -9,7 +9,7 @@ use regex_lite::{Regex, escape};
 use super::changes::{SourceFile, is_named_for_tests};
 use super::listing::{Listing, words_of};
 use super::outline::{ANY_TEXT, Kind, Names, Outline};
-use super::source_lines::Language;
+use super::source_lines::{Language, is_misread};
 use super::{Likeness, Matches};
 use crate::findings::ListedTest;
 use crate::target::Target;
@@ -23,6 +23,7 @@ pub(super) struct Touched {
     language: Language,
     /// That of a class of Java, with its last dot.
     package: String,
+    /// There are none for a whole file of JavaScript.
     names: Names,
     /// Otherwise it may have tests that its source does not show, such as inherited ones.
     pub(super) is_test: bool,
@@ -106,7 +107,10 @@ impl<'a> Comparison<'a> {
                 Language::Python => self.is_test_file || definition.code.contains(">>> "),
                 _ => definition.kind == Kind::Group && self.is_test_file,
             };
-            if !names.is_empty() && (is_test || may_have_tests) {
+            // The file itself stands for the tests that its outline has missed.
+            let is_wanted = !names.is_empty()
+                || *language == Language::JavaScript && is_misread(text, *language);
+            if is_wanted && (is_test || may_have_tests) {
                 touched.push(Touched {
                     file: path.canonicalize().unwrap_or_else(|_| path.clone()),
                     language: *language,
@@ -160,6 +164,9 @@ impl Touched {
                 let name = test.name.split(['(', '[']).next().unwrap_or_default();
                 let own = words_of(&format!("{}{}", self.package, self.names.join(".")));
                 words_of(name).starts_with(&own).then_some(Likeness::Same)
+            }
+            Language::JavaScript if self.names.is_empty() => {
+                self.is_file_of(test).then_some(Likeness::Same)
             }
             Language::JavaScript => {
                 let patterns = titles.iter().flatten().filter(|_| self.is_file_of(test));
@@ -262,5 +269,27 @@ mod tests {
             let new = old.replace("    write", "write");
             assert_eq!(touched_tests(&[file("test_a.py", old, &new)]), ["test_a"]);
         }
+    }
+
+    #[test]
+    fn a_regular_expression_opens_no_comment_and_no_string() {
+        for regex in ["/[/*]/", "/`/g", r"/\/*$/"] {
+            let old = format!("test('a', () => {{\n  'a'.split({regex});\n}});\n");
+            let new = format!("{old}test('b', () => {{}});\n/* The `end`. */\n");
+            assert_eq!(touched_tests(&[file("a.test.js", &old, &new)]), ["b"], "{regex}");
+        }
+    }
+
+    #[test]
+    fn a_change_of_a_misread_file_touches_all_its_tests() {
+        let old = "test('a', () => {\n  render(<p>src/*</p>);\n});\n";
+        let new = format!("{old}test('b', () => {{}});\n");
+        assert!(all_in(&[file("a.test.jsx", old, old)]).is_empty());
+        let touched = all_in(&[file("a.test.jsx", old, &new)]);
+        let listed = ["/shop/a.test.jsx", "/shop/other.test.jsx"]
+            .map(|path| ListedTest { name: "b".to_owned(), file: Some(PathBuf::from(path)) });
+        let listing = Listing::new(listed.to_vec(), false);
+        let found = touched.iter().flat_map(|it| it.matches(&Target::default(), &listing));
+        assert_eq!(Vec::from_iter(found), [(0, Likeness::Same)]);
     }
 }

@@ -152,7 +152,8 @@ function assignNames(task, name) {
  * @param {Task} task
  */
 function mentionsSequential({ filepath }) {
-  return filepath !== undefined && /\.sequential\b|\bsequential: true/.test(readFileSync(filepath, "utf8"));
+  const mark = /\.sequential\b|\bsequential["']?\s*:\s*true/;
+  return filepath !== undefined && mark.test(readFileSync(filepath, "utf8"));
 }
 
 function reportEndedTests() {

@@ -73,7 +73,9 @@ fn without_time_stamp(line: &str) -> &str {
         }
         rest = after.trim_start();
         if has_time_of_day(word) {
-            return rest.strip_prefix("UTC ").unwrap_or(rest);
+            let message = rest.strip_prefix("UTC ").unwrap_or(rest);
+            // Without a word after it, the date is what the line has to say.
+            return if message.contains(char::is_alphabetic) { message } else { line };
         }
     }
     line
@@ -96,6 +98,7 @@ mod tests {
             ("2030-01-01 00:00:07.123 UTC [41] LOG:  redo done", "[41] LOG:  redo done"),
             ("7:M 01 Jan 2030 00:00:07.123 * Ready", "* Ready"),
             ("2030-01-01T00:00:07Z\tWARN slow", "WARN slow"),
+            ("Tue Jan  1 00:06:49 UTC 2030", "Tue Jan  1 00:06:49 UTC 2030"),
             ("[ERROR][00:00:07] slow", "[ERROR][00:00:07] slow"),
             ("the lease ends at 00:00:07 today", "the lease ends at 00:00:07 today"),
             (r#"{"ts":7,"level":"warn","msg":"slow","took":"2s"}"#, "warn: slow took=2s"),

@@ -69,7 +69,7 @@ impl Errors {
         let others = sum(&counts.other_errors);
         if under_faults == 0 && others == 0 {
             None
-        } else if counts.is_provoked {
+        } else if counts.is_provoked && !counts.has_server_error {
             Some(Errors::Expected)
         } else if counts.successes == 0 && (others > 0 || under_faults >= MIN_ERRORS_UNDER_FAULTS) {
             Some(Errors::NeverSucceeded)
@@ -96,4 +96,22 @@ fn entry(shape: &str, counts: &ReplyCounts, kind: Errors) -> (u64, String) {
 
 fn sum(errors: &BTreeMap<String, u64>) -> u64 {
     errors.values().copied().fold(0, u64::saturating_add)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tests_that_provoke_a_refusal_do_not_explain_a_server_error() {
+        let mut counts = ReplyCounts {
+            successes: 1,
+            other_errors: BTreeMap::from([("400".to_owned(), 2)]),
+            is_provoked: true,
+            ..ReplyCounts::default()
+        };
+        assert!(Errors::of(&counts) == Some(Errors::Expected));
+        counts.has_server_error = true;
+        assert!(Errors::of(&counts) == Some(Errors::Unexplained));
+    }
 }

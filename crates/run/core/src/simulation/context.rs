@@ -60,6 +60,8 @@ pub struct Checks {
     pub(super) disks_at_start: Option<DiskVersions>,
     /// After one, a start that fails is a bug of the system, and no mistake in its description.
     pub(super) interruption: Option<Interruption>,
+    /// When the control has sent the nodes through a second recovery.
+    pub(super) second_recovery: Option<WorldTime>,
 }
 
 /// The fault that has interrupted a first start.
@@ -79,6 +81,7 @@ impl Checks {
         Checks {
             fails_on: plan.criteria.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
             interruption: None,
+            second_recovery: None,
             findings: ClusterFindings::default(),
             uncaught: PendingErrors::default(),
             crashes: BTreeSet::new(),

@@ -130,6 +130,7 @@ fn destroy_data(Dispatcher { mut cx, parts, phases }: Dispatcher<'_>) -> RunResu
     // Unlike a client with a history, a command would not wait for the nodes.
     if cx.phase() == Phase::Settling && !parts.clients.are_recorded() {
         *cx.phase = Phase::Recovery;
+        cx.checks.second_recovery = Some(cx.now());
     }
     let targets = targets(&cx);
     parts.nodes.start_without_data(&mut cx, &mut *parts.clients, &targets)?;

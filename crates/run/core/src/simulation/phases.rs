@@ -342,7 +342,7 @@ fn has_failed_already(cx: &Context<'_>) -> bool {
 
 /// How much longer a phase may take whose usual time is over. A template's commands have a time of
 /// their own, but nodes and procedures do not get more by it. After a known failure of a node, and
-/// with each step of an upgrade, the usual time begins anew.
+/// with each step of an upgrade, the usual time begins anew. So it does after the control's loss.
 fn extension(cx: &Context<'_>, parts: &Parts, ended: Phase) -> Option<Nanos> {
     let Parts { nodes, clients, .. } = parts;
     let usual = match ended {
@@ -360,7 +360,10 @@ fn extension(cx: &Context<'_>, parts: &Parts, ended: Phase) -> Option<Nanos> {
         parts.actions.last_progress_of_rollout().map(|time| time.saturating_add(usual));
     let interruption = cx.checks.interruption.as_ref().filter(|_| ended == Phase::Starting);
     let after_interruption = interruption.map(|it| it.ends.saturating_add(start_timeout(cx)));
-    let end = for_commands.max(after_restart).max(after_step).max(after_interruption)?;
+    let second_recovery = cx.checks.second_recovery.filter(|_| ended == Phase::Recovery);
+    let after_loss = second_recovery.map(|time| time.saturating_add(usual));
+    let end =
+        for_commands.max(after_restart).max(after_step).max(after_interruption).max(after_loss)?;
     (end > cx.now()).then(|| end.since(cx.now()).min(usual))
 }
 

@@ -186,7 +186,7 @@ impl EventLogger {
                 ),
                 AlarmKind::Corrupt => warn!(
                     "the alarm CORRUPT is active for {whose}: its store differs from the others', \
-                     and the cluster serves nobody until the alarm is ended"
+                     and the cluster refuses requests for keys and leases until the alarm is ended"
                 ),
             }
         }

@@ -109,8 +109,8 @@ pub struct CampaignArgs {
     pub out: PathBuf,
     /// Resume the campaign in DIR that ended early [default: out]
     ///
-    /// The campaign keeps its options. --for gives it more time, and --max-failures allows more
-    /// failures.
+    /// The campaign keeps its seeds and limits. --for gives it more time, and --max-failures allows
+    /// more failures.
     #[arg(
         long,
         value_name = "DIR",

@@ -1,6 +1,6 @@
 //! Runs in which leaders read by their lease although clocks jump.
 //!
-//! A jump voids the lease's promise (`docs/operating/limits.md`), but seldom does harm: the leader
+//! A jump voids the lease's promise (`crates/raft/src/lib.rs`), but seldom does harm: the leader
 //! has to be deposed at just that time. So such runs are judged like all others, and end if it
 //! happens.
 

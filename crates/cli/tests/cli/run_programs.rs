@@ -203,8 +203,8 @@ fn a_pass_that_says_little_is_no_plain_pass() {
     $ quorate run cluster.toml --seed 1
     ran          1 run of cluster: [N] steps, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
-    warning      tested too little: cluster: 1 of 1 run tested too little (floors not reached: nothing was
-                 checked in 1); at most 2 % may
+    warning      tested too little: cluster: 1 of 1 run tested too little (floors not reached: nothing
+                 was checked in 1); at most 2 % may
     judged       no exception and no error answer was left unjudged
     next         add assertions, clients, `check` or `fails_on`; --verbose prints statistics
                  for the programs' output: quorate replay cluster.toml --seed 1 --out first-run

@@ -50,7 +50,7 @@ fn assert_cause_of(folder: &Workdir, args: &str, choice: &str, words: &str) {
     let repro = text(&failure, "repro");
     let shrunk = folder.run(&format!("shrink {repro}"));
     let mut causes =
-        shrunk.stdout.lines().filter(|it| it.starts_with(&format!("cause    {choice}")));
+        shrunk.stdout.lines().filter(|it| it.starts_with(&format!("cause    {choice}: ")));
     assert!(causes.any(|it| it.contains(words)), "{shrunk}");
     assert_same_run(folder.run(&format!("replay {repro}")));
 }
@@ -85,7 +85,7 @@ fn dates_vary_only_within_the_life_of_a_certificate() {
 
 #[test]
 fn the_hours_after_midnight_are_named() {
-    assert_cause(&require!(program()), "two_hours_ago", "time-of-day", "00:00 to 01:59 UTC");
+    assert_cause(&require!(program()), "two_hours_ago", "time_of_day", "00:00 to 01:59 UTC");
 }
 
 #[test]
@@ -94,24 +94,24 @@ fn a_millisecond_a_second_and_a_day_begin_between_two_readings_in_a_row() {
     assert_cause(
         &folder,
         "same_millisecond",
-        "second-phase",
+        "second_phase",
         "fails when a new millisecond begins",
     );
-    assert_cause(&folder, "same_second", "second-phase", "fails when a new second begins");
-    assert_cause(&folder, "same_day", "time-of-day", "passes 00:00 UTC");
+    assert_cause(&folder, "same_second", "second_phase", "fails when a new second begins");
+    assert_cause(&folder, "same_day", "time_of_day", "passes 00:00 UTC");
 }
 
 #[test]
 fn one_late_reading_among_a_thousand_is_found_in_a_few_runs() {
     let folder = require!(program());
     let args = "--seeds 24 -- ./tests amid_a_log";
-    assert_cause_of(&folder, args, "second-phase", "fails when a new millisecond begins");
+    assert_cause_of(&folder, args, "second_phase", "fails when a new millisecond begins");
 }
 
 #[test]
 fn a_lone_thread_stalls_between_two_readings() {
     let folder = require!(program());
-    assert_cause_of(&folder, "--seeds 24 -- ./tests fresh", "stalls", "over 3");
+    assert_cause_of(&folder, "--seeds 24 -- ./tests fresh", "stall", "over 3");
     assert_passes(&folder, "--margin 300ms -- ./tests fresh");
 
     require!(need_programs(&["/usr/bin/python3"]));
@@ -128,7 +128,7 @@ fn a_generator_that_is_seeded_with_the_clock_varies() {
 #[test]
 fn the_side_of_utc_is_named_and_the_users_zone_stays() {
     let folder = require!(program_and_zones());
-    assert_cause(&folder, "year_of_epoch", "time-zone", "fails west of UTC");
+    assert_cause(&folder, "year_of_epoch", "time_zone", "fails west of UTC");
     assert_passes(&folder, "--env TZ=UTC -- ./tests year_of_epoch");
 }
 

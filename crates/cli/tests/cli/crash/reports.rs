@@ -111,7 +111,7 @@ fn the_creation_of_a_file_is_blamed_only_until_it_has_synced_contents() {
 #[test]
 fn a_failed_sync_does_not_blame_the_creation_of_a_log() {
     let script = "printf a > log; sync log || { printf b >> log; exit 1; }; printf c >> log";
-    let flags = ["--faults", "io_error", "--check", "! grep -qs b log"];
+    let flags = ["--faults", "io_error", "--check", "! grep -qs ab log"];
     assert_eq!(names(&require!(project(script)), &flags), ["unexplained"]);
 }
 

@@ -152,7 +152,7 @@ fn mistakes() -> Vec<Description> {
     ]
 }
 
-/// Linux looks at a slash behind a name before it sees that one name lies within the other.
+/// One name lies within the other, which random paths seldom do.
 fn nested_renames() -> Vec<Description> {
     let inner = || ["d/f", "d/f/", "d/e", "d/e/"];
     let outer = || ["d", "d/"];

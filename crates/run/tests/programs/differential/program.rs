@@ -86,6 +86,16 @@ pub(super) struct Call {
 }
 
 impl Call {
+    /// A rename may have a slash behind a file, and one name within the other too. Versions of Linux
+    /// differ in which of the two they report.
+    fn has_either_error(&self, errno: i32) -> bool {
+        let has_slash =
+            |it: &Argument| matches!(it, Argument::Bytes(path, _) if path.ends_with(b"/\0"));
+        matches!(self.name, Sysno::rename | Sysno::renameat | Sysno::renameat2)
+            && self.arguments.iter().any(has_slash)
+            && [libc::ENOTDIR, libc::ENOTEMPTY, libc::EINVAL].contains(&errno)
+    }
+
     pub(super) fn new(name: Sysno, arguments: Vec<Argument>) -> Call {
         Call { name, arguments, varies: false, saves: None, waits: false }
     }
@@ -196,6 +206,9 @@ impl Program {
         let [record, result, signals] = words.map(i64::from_le_bytes);
         let (call, compared) = &self.records[&(record as u32)];
         let mut text = match result {
+            -4095..0 if call.has_either_error(-result as i32) => {
+                format!("{call:?} = ENOTDIR, or an error of nested names")
+            }
             -4095..0 => format!("{call:?} = {:?}", Errno::from_raw(-result as i32)),
             _ if call.varies => format!("{call:?} = ok"),
             _ => format!("{call:?} = {result}"),

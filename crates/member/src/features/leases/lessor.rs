@@ -35,8 +35,8 @@ pub(crate) struct Lessor {
     checkpoint_ns: u64,
     /// How many leases [`Lessor::adopt`] and [`Lessor::checkpoints`] look at in one call.
     leases_per_step: usize,
-    /// How many entries about leases may be in the log without being applied.
-    max_pending_entries: usize,
+    /// How many leases may have an entry in the log that is not applied.
+    max_in_flight: usize,
     /// `Some` while this member leads.
     leader: Option<LeaderState>,
 }
@@ -79,7 +79,7 @@ impl Lessor {
             drift_ppm: config.clock_drift_ppm,
             checkpoint_ns: config.lease_checkpoint_ns,
             leases_per_step: config.leases_a_step,
-            max_pending_entries: config.max_ending_leases,
+            max_in_flight: config.max_ending_leases,
             leader: None,
         }
     }
@@ -187,7 +187,7 @@ impl Lessor {
         let leader = self.leader.as_ref()?;
         let (deadline, id) = leader.queue.first()?;
         let is_due =
-            *deadline <= leader.applied_as_of && leader.entries.len() < self.max_pending_entries;
+            *deadline <= leader.applied_as_of && leader.in_flight.len() < self.max_in_flight;
         is_due.then_some(*id)
     }
 
@@ -223,7 +223,7 @@ impl Lessor {
     /// interval below the replicated one.
     pub(crate) fn checkpoints(&mut self, leases: &Leases) -> Vec<LeaseCheckpoint> {
         let Some(leader) = &self.leader else { return Vec::new() };
-        let capacity = self.max_pending_entries.saturating_sub(leader.entries.len());
+        let capacity = self.max_in_flight.saturating_sub(leader.in_flight.len());
         let cursor = match leader.checkpoints {
             Ok(cursor) => cursor,
             Err(next) if next <= self.clock.now => None,
@@ -290,5 +290,30 @@ impl LeaderState {
             self.queue.remove(&(before, id));
         }
         self.queue.insert((deadline, id));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_raft::NodeId;
+
+    use super::*;
+
+    #[test]
+    fn repeated_checkpoints_of_one_lease_do_not_keep_another_from_expiring() {
+        let id = |number| LeaseId::from_wire(number).expect("it is not zero");
+        let mut config = Config::new(NodeId(1), 1, None, 0);
+        config.max_ending_leases = 2;
+        let mut lessor = Lessor::new(&config);
+        lessor.begin(Term(1));
+        lessor.renew(id(2), Ttl(1));
+        for second in 1..=2 {
+            lessor.advance_clock(Time(second * SECOND));
+            lessor.wait_for(id(1), LogIndex(second));
+        }
+        lessor.follow_commit(LogIndex::ZERO, LogIndex::ZERO);
+        assert_eq!(lessor.due(), Some(id(2)));
+        lessor.wait_for(id(3), LogIndex(3));
+        assert_eq!(lessor.due(), None);
     }
 }

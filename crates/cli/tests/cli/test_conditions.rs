@@ -50,7 +50,7 @@ fn assert_cause_of(folder: &Workdir, args: &str, choice: &str, words: &str) {
     let repro = text(&failure, "repro");
     let shrunk = folder.run(&format!("shrink {repro}"));
     let mut causes =
-        shrunk.stdout.lines().filter(|it| it.starts_with(&format!("cause    {choice}: ")));
+        shrunk.stdout.lines().filter(|it| it.starts_with(&format!("cause    {choice}")));
     assert!(causes.any(|it| it.contains(words)), "{shrunk}");
     assert_same_run(folder.run(&format!("replay {repro}")));
 }

@@ -1,7 +1,7 @@
 //! Leases in a group of members: guarantees 25 to 29 of `docs/guarantees.md`.
 
 use quorate_mvcc::{Error as StoreError, LeaseId, LeaseRevokeRequest, PutRequest, Ttl};
-use quorate_raft::{NodeId, Role};
+use quorate_raft::{LogIndex, NodeId, Role};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
 use quorate_member::{
@@ -221,6 +221,39 @@ fn guarantee_28_new_leaders_do_not_compound_the_margin_for_drift() {
     assert!(is_there(&group, 1, None), "the margin is kept");
     pass(&mut group, 9 * SECOND, None);
     assert!(!is_there(&group, 1, None), "each leader adds two intervals at most");
+}
+
+#[test]
+fn without_drift_a_lease_ends_in_the_first_moment_after_its_time() {
+    let mut group = Group::with(3, |config| config.clock_drift_ppm = 0);
+    group.campaign(0);
+    group.settle();
+    group.write([grant(1, 5)]);
+    pass(&mut group, 5 * SECOND, None);
+    assert!(is_there(&group, 1, None));
+    group.now = Time(group.now.0 + 1);
+    group.fire(0, Timer::Upkeep);
+    group.settle();
+    assert!(!is_there(&group, 1, None));
+}
+
+#[test]
+fn a_leader_that_commits_nothing_checkpoints_no_more_leases_than_its_limit() {
+    let mut group = Group::with(3, |config| {
+        config.lease_checkpoint_ns = 2 * SECOND;
+        config.max_ending_leases = 2;
+    });
+    group.campaign(0);
+    group.settle();
+    group.write([1, 2, 3, 4, 5].map(|number| grant(number, 100)));
+    pass(&mut group, 6 * SECOND, Some(0));
+    let leader = &group.members[0];
+    let unapplied = leader.applied().0 + 1..=leader.view().log.last_index().0;
+    let checkpointed = unapplied.map(|index| match leader.entry(LogIndex(index))?.request()? {
+        Request::Lease(LeaseRequest::Checkpoint(checkpoint)) => Some(checkpoint.leases().len()),
+        _ => None,
+    });
+    assert_eq!(checkpointed.flatten().sum::<usize>(), 2);
 }
 
 #[test]

@@ -257,8 +257,10 @@ fn on_linux(command: &str, data: &Path, setting: Setting) -> Vec<String> {
 fn do_other_threads_rest(process: u32) -> bool {
     let threads = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
     threads.filter(|thread| thread.file_name() != *process.to_string()).all(|thread| {
-        let status = fs::read_to_string(thread.path().join("status"));
-        status.ok().is_none_or(|status| status.contains("State:\tS"))
+        let read = |name| fs::read_to_string(thread.path().join(name)).ok();
+        // A thread that is preempted on its way to sleep has that state already, but still runs.
+        read("status").is_none_or(|status| status.contains("State:\tS"))
+            && read("syscall").is_none_or(|call| !call.starts_with("running"))
     })
 }
 

@@ -121,7 +121,10 @@ impl ShadowCluster {
         let met = !damage.needs_start && !damage.needs_scrub;
         let whole =
             met && node.member.is_caught_up() && !node.member.view().abstains && !damage.is_known;
-        if whole && doubtful(disk) == LogIndex::ZERO {
+        // Rot in files that a merge has replaced still harms a start, until the next snapshot is
+        // on the disk. A slow or full disk can put that off beyond any number of scrubs.
+        let is_repairing = || node.member.is_writing() && disk.rotten_bytes().next().is_some();
+        if whole && doubtful(disk) == LogIndex::ZERO && !is_repairing() {
             replica.damage = None;
             replica.lost.clear();
             update_checks::check_log_repaired(member, disk)?;

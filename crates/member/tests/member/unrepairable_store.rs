@@ -7,7 +7,9 @@ use quorate_mvcc::{RangeRequest, Revision};
 use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
-use quorate_member::{Config, HaltReason, Member, RecoveryError, Request, Timer};
+use quorate_member::{
+    Config, HaltReason, Member, PeerMessage, RecoveryError, Request, StoreMessage, Timer,
+};
 
 /// Small files, so that the log and the older snapshot soon drop the first write.
 fn forgetful(config: &mut Config) {
@@ -70,6 +72,40 @@ fn a_single_member_restores_rotten_records_from_its_log() {
     assert_eq!(group.members[0].store().revision(), Revision(62));
     assert_eq!(look_after(&mut group, 4), None);
     assert_eq!(group.members[0].health().found, 0);
+}
+
+#[test]
+fn a_record_that_only_the_cache_still_has_is_restored_from_there() {
+    for size in [1, 3] {
+        let mut group = aged(size, forgetful);
+        group.ask(0, get("first"));
+        group.settle();
+        group.rot(0, &[".data"]);
+        for _ in 0..4 {
+            group.now.0 += SECOND;
+            group.fire(0, Timer::Upkeep);
+            // The peers answer as if they were far behind.
+            while group.sync_or_deliver() {
+                for message in &mut group.messages {
+                    if let PeerMessage::Store {
+                        message: StoreMessage::Record { record, .. }, ..
+                    } = message
+                    {
+                        *record = None;
+                    }
+                }
+            }
+        }
+        assert_eq!(group.halted, [], "{size}");
+        group.power_loss(0);
+        group.campaign(0);
+        group.settle();
+        let read = group.ask(0, get("first"));
+        group.settle();
+        let found = value(group.answer(read));
+        assert_eq!(found.as_deref(), Some(&b"a value that is nowhere else"[..]), "{size}");
+        assert_eq!(group.members[0].health().found, 0, "{size}");
+    }
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Repairs damaged records of a store without peers, from other copies on the same disk.
+//! Repairs damaged records of a store without peers, from other copies in its cache or on its disk.
 //!
 //! The keys file has each record's checksum, so any bytes that match it are as good as a peer's
 //! copy. The member itself searches its Raft log for the value.
@@ -30,8 +30,10 @@ impl Repairer<'_> {
         disk: &dyn Disk,
     ) -> bool {
         let Some(entry) = self.damaged_entry(damage, disk) else { return false };
-        let body = self.copy_elsewhere(damage.segment, &entry, manifests, disk);
-        if let Some(body) = body.or_else(|| self.own_bytes(damage.segment, &entry, disk))
+        let body = (self.keyspace.log().cached_body(damage))
+            .or_else(|| self.copy_elsewhere(damage.segment, &entry, manifests, disk))
+            .or_else(|| self.own_bytes(damage.segment, &entry, disk));
+        if let Some(body) = body
             && self.repair(damage, &body, disk).is_ok()
         {
             return true;

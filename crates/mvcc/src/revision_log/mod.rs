@@ -222,6 +222,12 @@ impl RevisionLog {
         Some(Record::decode_body(&body).expect("a cached record was decoded before"))
     }
 
+    /// The body of a damaged record, if the cache has kept it from before the damage.
+    pub(crate) fn cached_body(&self, damage: &Damage) -> Option<Bytes> {
+        let DamagedPart::Record { offset, .. } = damage.part else { return None };
+        self.cache.borrow_mut().get((damage.segment, offset))
+    }
+
     /// The record at a location on the disk.
     fn read(&self, location: Location, disk: &dyn Disk) -> Result<Record, Damage> {
         let (segment, offset) = (self.segment(location.slot()), location.offset());

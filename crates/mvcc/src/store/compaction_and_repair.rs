@@ -125,6 +125,12 @@ impl Store {
         self.repairer().repair(damage, record, disk)
     }
 
+    /// A copy of a damaged record for [`repair`](Self::repair), if the store still has it in memory.
+    #[must_use]
+    pub fn cached_copy(&self, damage: &Damage) -> Option<Bytes> {
+        self.keyspace.log().cached_body(damage)
+    }
+
     /// Reads a damaged record once more, and returns whether it is intact: the disk may have
     /// misdirected the first read.
     pub fn recheck_record(&mut self, segment: SegmentId, offset: u32, disk: &dyn Disk) -> bool {
@@ -147,9 +153,9 @@ impl Store {
         log.slot_of(segment).is_some_and(|slot| log.segment(slot).must_rewrite)
     }
 
-    /// Repairs a damaged record from the local disk, and returns whether that succeeded. It tries,
-    /// in order: merged segments that `manifests` still name; the record's own bytes, if one bit
-    /// has flipped; the keys file, if the value is empty; and the key's previous value.
+    /// Repairs a damaged record without a peer, and returns whether that succeeded. It tries, in
+    /// order: the cache; merged segments that `manifests` still name; the record's own bytes, if one
+    /// bit has flipped; the keys file, if the value is empty; and the key's previous value.
     pub fn salvage(&mut self, damage: &Damage, manifests: &[&Manifest], disk: &dyn Disk) -> bool {
         self.repairer().salvage(damage, manifests, disk)
     }

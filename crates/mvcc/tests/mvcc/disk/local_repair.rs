@@ -1,11 +1,18 @@
 //! Damaged records of a store without peers, and their repair from other copies on its disk.
 
 use bytes::Bytes;
-use quorate_mvcc::{Damage, DamagedPart, DeleteRangeRequest, PutRequest, Revision, Scrubber};
+use quorate_mvcc::{
+    Damage, DamagedPart, DeleteRangeRequest, PutRequest, Revision, Scrubber, StoreOptions,
+};
 use quorate_mvcc_drills::harness::{Request, StoreHarness};
 use quorate_vfs::{Disk, ReadDisk};
 
-use super::support::{Draws, Shorthands, aged, dir, empty, harness_of};
+use super::support::{Draws, OPTIONS, Shorthands, age, dir, harness_of};
+
+/// A cache would have the records that a test has read, and make the copies on the disk needless.
+fn uncached() -> StoreHarness {
+    StoreHarness::empty(StoreOptions { cache_bytes: 0, ..OPTIONS })
+}
 
 fn scrub(machine: &StoreHarness) -> Vec<Damage> {
     let (mut scrubber, mut found) = (Scrubber::default(), Vec::new());
@@ -27,7 +34,7 @@ fn spoil(machine: &mut StoreHarness, damage_at: (&Damage, u64), bits: u8) {
 
 #[test]
 fn any_single_flipped_bit_of_a_record_is_corrected() {
-    let (mut whole, mut draws) = (empty(), Draws::new(5));
+    let (mut whole, mut draws) = (uncached(), Draws::new(5));
     for _ in 0..12 {
         whole.submit(&Request::Put(draws.put()));
     }
@@ -55,7 +62,7 @@ fn any_single_flipped_bit_of_a_record_is_corrected() {
 
 #[test]
 fn a_damaged_record_is_copied_from_a_merged_segment_that_is_still_there() {
-    let mut machine = aged(3, 150);
+    let mut machine = age(uncached(), 3, 150);
     let older = machine.checkpoint();
     machine.submit(&Request::Compact(Revision(machine.store.revision().0 - 5)));
     machine.settle().expect("no damage blocks it");
@@ -84,7 +91,7 @@ fn a_damaged_record_is_copied_from_a_merged_segment_that_is_still_there() {
 
 #[test]
 fn a_value_repairs_only_the_record_that_had_it() {
-    let mut machine = empty();
+    let mut machine = uncached();
     let put = |value: &'static str| {
         Request::Put(PutRequest { key: "k".into(), value: value.into(), ..PutRequest::default() })
     };
@@ -133,7 +140,7 @@ fn a_record_without_a_value_is_repaired_from_the_keys_file_though_nothing_came_b
     };
     let delete = DeleteRangeRequest { key: "k".into(), ..DeleteRangeRequest::default() };
     for last in [Request::DeleteRange(delete), put("new", "")] {
-        let mut machine = empty();
+        let mut machine = uncached();
         machine.submit(&put("k", "one"));
         machine.checkpoint();
         let before = machine.store.segments()[0];

@@ -111,7 +111,10 @@ pub(crate) fn empty() -> StoreHarness {
 
 /// A store that has applied random requests.
 pub(crate) fn aged(seed: u64, requests: usize) -> StoreHarness {
-    let mut harness = empty();
+    age(empty(), seed, requests)
+}
+
+pub(crate) fn age(mut harness: StoreHarness, seed: u64, requests: usize) -> StoreHarness {
     let mut draws = Draws::new(seed);
     for _ in 0..requests {
         harness.submit(&draws.request(harness.store.revision()));

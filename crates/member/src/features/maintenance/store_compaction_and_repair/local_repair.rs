@@ -5,9 +5,9 @@
 //! would lose any further writes. It first writes a marker file, so that the next start finds the
 //! loss without reading the whole store.
 //!
-//! It tries the merged segments, the record's own bytes with a new header or one bit flipped, the
-//! keys file for a record without a value, the key's earlier value, and the log. Any copy with the
-//! checksum of the keys file is the record.
+//! It tries the cache, the merged segments, the record's own bytes with a new header or one bit
+//! flipped, the keys file for a record without a value, the key's earlier value, and the log. Any
+//! copy with the checksum of the keys file is the record.
 
 use bytes::Bytes;
 use quorate_mvcc::{Damage, DamagedPart, RequestOp, SegmentId, Store, TxnRequest};

@@ -34,8 +34,12 @@ impl KnownDamage {
         store: &mut Store,
         disk: &dyn Disk,
     ) -> Result<(), RepairError> {
-        if let PeerAnswer::Copy(record) = answer {
-            return store.repair(&self.damage, record, disk);
+        let copy = match answer {
+            PeerAnswer::Copy(record) => Some(record.clone()),
+            PeerAnswer::HasNone => store.cached_copy(&self.damage),
+        };
+        if let Some(record) = copy {
+            return store.repair(&self.damage, &record, disk);
         }
         // The peer may have compacted the record away. A read that pins it would then wait for a
         // copy, while its pin keeps the compaction from dropping the record here. That may be a

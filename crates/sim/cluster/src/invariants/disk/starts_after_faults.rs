@@ -62,9 +62,8 @@ pub(crate) fn check(
             || format!("n{member} does not start, though its id and vote are intact\n  {reason}"),
         );
     }
-    let mut groups = shadow.groups_after(&shadow.members[member].durable, LogIndex::ZERO);
     ensure(
-        damage.may_be_alone && groups.any(|group| group.is_only(member)),
+        is_damaged_and_may_be_alone(shadow, member),
         NAME,
         "refuses-undamaged",
         &[&member, &reason.to_string()],
@@ -82,6 +81,16 @@ pub(crate) fn check(
             )
         },
     )
+}
+
+/// Whether a damaged member may know of no peer. It may have lost its last one after the damage. If
+/// its log is damaged, it may go back to any earlier group.
+fn is_damaged_and_may_be_alone(shadow: &ShadowCluster, member: usize) -> bool {
+    let replica = &shadow.members[member];
+    replica.damage.is_some_and(|damage| {
+        let kept = if damage.may_hide_peers { LogIndex::ZERO } else { replica.durable_hard.commit };
+        shadow.groups_after(&replica.durable, kept).any(|group| group.is_only(member))
+    })
 }
 
 /// Whether another member was in every group, so that no loss of entries can hide it.

@@ -19,8 +19,8 @@ pub(crate) struct Damage {
     pub(crate) in_last_seal: bool,
     /// The damage to the log has spared the entries up to this one, as far as it was located.
     pub(crate) spared: Option<LogIndex>,
-    /// The member may know of no peer: it has none, or the entries that name them may be lost.
-    pub(crate) may_be_alone: bool,
+    /// The entries that name the member's peers may be lost.
+    pub(crate) may_hide_peers: bool,
     /// The member has to start again, since it reads log and snapshots only then.
     pub(crate) needs_start: bool,
     /// The scrubber has to pass over the whole store, since a start does not read the store's
@@ -61,18 +61,15 @@ impl Damage {
 impl ShadowCluster {
     /// Notes that a fault has destroyed durable data in a member's files.
     pub(crate) fn damage(&mut self, member: usize, files: FileKind) {
-        let (log, hard) = (&self.members[member].durable, self.members[member].durable_hard);
-        let is_alone = self.groups_after(log, hard.commit).any(|group| group.is_only(member));
+        let is_log = matches!(files, FileKind::Log | FileKind::LogEnd | FileKind::LogSeal);
         self.members[member].was_damaged = true;
         self.members[member].had_damaged_snapshots |= files == FileKind::Snapshot;
         self.members[member].had_damaged_store |= files == FileKind::Store;
-        self.members[member].had_damaged_log |=
-            matches!(files, FileKind::Log | FileKind::LogEnd | FileKind::LogSeal);
+        self.members[member].had_damaged_log |= is_log;
         let damage = self.members[member].damage.get_or_insert_default();
         damage.in_log |= files == FileKind::Log;
         damage.in_last_seal |= files == FileKind::LogSeal;
-        damage.may_be_alone |=
-            is_alone || matches!(files, FileKind::Log | FileKind::LogEnd | FileKind::LogSeal);
+        damage.may_hide_peers |= is_log;
         match files {
             FileKind::Log | FileKind::LogEnd | FileKind::LogSeal | FileKind::Snapshot => {
                 damage.needs_start = true;

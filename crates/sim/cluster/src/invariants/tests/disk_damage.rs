@@ -200,6 +200,19 @@ fn no_damage_lets_a_member_with_peers_refuse_to_start() {
 }
 
 #[test]
+fn a_damaged_member_may_refuse_once_its_last_peer_is_removed() {
+    let mut shadow = shadow(&[&[], &[]]);
+    let check = |shadow: &_| starts_after_faults::check(shadow, 0, "it is alone", &MemDisk::new());
+    change_group(&mut shadow, 0, 1, &voters(&[0, 1]));
+    shadow.damage(0, FileKind::Store);
+    assert_reports(check(&shadow), starts_after_faults::NAME, "nothing has damaged its log");
+    change_group(&mut shadow, 0, 1, &voters(&[0]));
+    assert_eq!(check(&shadow), Ok(()));
+    shadow.members[0].damage = None;
+    assert_reports(check(&shadow), starts_after_faults::NAME, "nothing has damaged its log");
+}
+
+#[test]
 fn a_member_that_was_alone_may_refuse_only_if_it_has_lost_the_entry_that_adds_another() {
     let mut shadow = shadow(&[&[], &[]]);
     change_group(&mut shadow, 0, 1, &voters(&[0]));

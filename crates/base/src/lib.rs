@@ -4,13 +4,14 @@
 //! | --- | --- |
 //! | `error` | [`Error`]: what is wrong, where, and what to do |
 //! | [`spelling`] | the name that a user may have meant |
-//! | [`units`] | durations and sizes as text |
+//! | [`units`], [`counts`] | durations, sizes and numbers of things as text |
 //! | [`user_text`], [`program_name`] | the commands that a message names |
 //! | [`files`], [`encoding`] | text files as editors save them |
 //! | [`stopwatch`], `cancellation`, [`cgroup`] | the real time and the memory that work may take |
 
 mod cancellation;
 pub mod cgroup;
+pub mod counts;
 pub mod encoding;
 mod error;
 pub mod files;

@@ -8,15 +8,21 @@ pub fn with_underscores(name: &str) -> String {
     name.replace('-', "_")
 }
 
-/// The name that differs from `text` only by `-` for `_` or the reverse, unless `text` is one itself.
+/// The other spelling that [`with_underscores`] accepts.
 #[doc(hidden)]
 #[must_use]
-pub fn respelt<'a>(text: &str, names: &[&'a str]) -> Option<&'a str> {
-    if names.contains(&text) {
-        return None;
-    }
-    let text = with_underscores(text);
-    names.iter().copied().find(|name| with_underscores(name) == text)
+pub fn with_hyphens(name: &str) -> String {
+    name.replace('_', "-")
+}
+
+/// The name that `text` spells: itself, or else one with `-` for `_` or the reverse.
+#[doc(hidden)]
+#[must_use]
+pub fn meant<'a>(text: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let unify = |letter| if letter == '-' { '_' } else { letter };
+    let alike =
+        names.into_iter().filter(|name| name.chars().map(unify).eq(text.chars().map(unify)));
+    alike.min_by_key(|name| *name != text)
 }
 
 /// The name that `text` is most likely a misspelling of, if one is close enough.
@@ -59,6 +65,14 @@ fn edit_distance(one: &str, other: &str) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn hyphens_stand_for_underscores_unless_both_spellings_are_names() {
+        assert_eq!(meant("a-b_c", ["a", "a_b_c"]), Some("a_b_c"));
+        assert_eq!(meant("a_b", ["a-b"]), Some("a-b"));
+        assert_eq!(meant("a_b", ["a-b", "a_b"]), Some("a_b"));
+        assert_eq!(meant("ab", ["a-b", "a_b"]), None);
+    }
 
     #[test]
     fn distances_are_counted_in_single_edits() {

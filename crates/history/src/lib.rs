@@ -30,10 +30,10 @@ pub use history::{EventLocation, Header, History};
 pub use import::{FileFormat, ReportError, ReportFile};
 pub use jepsen_workload_names::WorkloadKind;
 #[doc(hidden)]
-pub use quorate_base::spelling::{closest, with_underscores};
+pub use quorate_base::spelling::{closest, meant, with_hyphens, with_underscores};
 pub use quorate_base::{Error, ErrorKind, Location, units};
 #[doc(hidden)]
-pub use quorate_base::{program_name, user_text};
+pub use quorate_base::{counts, program_name, user_text};
 pub use quorate_history_events::{
     AlarmAction, AlarmKind, Allows, AuthChange, ClientId, Compare, CompareTarget, Data,
     DeleteRange, DeleteRangeResponse, EtcdOp, EtcdResponse, EtcdResult, Event, EventKind, KeyValue,

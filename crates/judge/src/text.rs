@@ -2,6 +2,10 @@
 
 use std::fmt;
 
+#[doc(hidden)]
+pub use quorate_base::counts::first_of;
+pub use quorate_base::counts::{count, plural};
+
 /// Puts text in color, or leaves it alone.
 #[derive(Clone, Copy, Debug)]
 pub struct Paint(bool);
@@ -44,36 +48,6 @@ impl Paint {
     /// The text in bold red.
     pub fn bold_red(self, text: impl fmt::Display) -> String {
         self.with("1;31", text)
-    }
-}
-
-/// A count with thousands separators: `1,234,567`.
-pub fn count(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::with_capacity(digits.len() + digits.len() / 3);
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
-}
-
-/// A count with its noun: `1 operation`, `1,204 operations`.
-pub fn plural(number: u64, noun: &str) -> String {
-    let ending = if number == 1 { "" } else { "s" };
-    format!("{} {noun}{ending}", count(number))
-}
-
-/// The first `shown` items, and the number of the others: `a, b and 5 more`.
-#[doc(hidden)]
-pub fn first_of(shown: usize, items: impl IntoIterator<Item = impl fmt::Display>) -> String {
-    let mut items = items.into_iter();
-    let first = Vec::from_iter(items.by_ref().take(shown).map(|it| it.to_string())).join(", ");
-    match items.count() {
-        0 => first,
-        more => format!("{first} and {} more", count(more as u64)),
     }
 }
 

@@ -9,6 +9,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use quorate_engine::{Seed, SeedError};
 pub use quorate_history::units::RoundedNanos;
 use quorate_history::units::{self, Syntax};
+use quorate_history::{with_hyphens, with_underscores};
 pub use quorate_judge::text::{count, first_of, plural};
 
 /// Reads a positive duration whose nanoseconds fit a `u64`.
@@ -73,11 +74,17 @@ fn parse_from<T: FromStr>(min: u8, text: &str) -> Result<T, String> {
     })
 }
 
-/// Parses one of some names, each with its value, its aliases and its help.
+/// Parses one of some names, each with its value, its aliases and its help. In a name, `-` and
+/// `_` stand for each other.
 pub fn one_of<T: Copy + Send + Sync + 'static>(
     values: impl IntoIterator<Item = (T, PossibleValue)>,
 ) -> impl TypedValueParser<Value = T> {
-    let values = Vec::from_iter(values);
+    let values = Vec::from_iter(values.into_iter().map(|(meaning, value)| {
+        let names = value.get_name_and_aliases();
+        let spellings =
+            Vec::from_iter(names.flat_map(|it| [with_hyphens(it), with_underscores(it)]));
+        (meaning, value.aliases(spellings))
+    }));
     PossibleValuesParser::new(values.iter().map(|(_, value)| value.clone())).map(move |name| {
         let found = values.iter().find(|(_, value)| value.matches(&name, false));
         found.expect("it is a possible value").0

@@ -3,7 +3,7 @@
 use clap::Args;
 use clap::builder::{PossibleValue, TypedValueParser};
 use quorate_cli_core::flag_value_parsers::one_of;
-use quorate_history::{Error, with_underscores};
+use quorate_history::Error;
 use quorate_sim::schedule::Mistake;
 
 #[derive(Debug, Args)]
@@ -41,8 +41,5 @@ impl MistakeArg {
 }
 
 fn parser() -> impl TypedValueParser<Value = Mistake> {
-    one_of(Mistake::ALL.iter().map(|mistake| {
-        let value = PossibleValue::new(mistake.name()).alias(with_underscores(mistake.name()));
-        (*mistake, value.help(mistake.about()))
-    }))
+    one_of(Mistake::ALL.iter().map(|it| (*it, PossibleValue::new(it.name()).help(it.about()))))
 }

@@ -10,7 +10,7 @@ use std::fmt::{self, Display};
 use std::ops::Range;
 use std::vec;
 
-use quorate_base::spelling::{closest, respelt};
+use quorate_base::spelling::{closest, meant};
 use serde::de::value::{MapAccessDeserializer, StrDeserializer};
 use serde::de::{self, DeserializeSeed, Error as _, Expected, Unexpected, Visitor};
 use toml::Spanned;
@@ -244,7 +244,7 @@ impl Value {
             Kind::Text(text) | Kind::Name(Cow::Owned(text)) => text,
             _ => return,
         };
-        if let Some(name) = respelt(text, names) {
+        if let Some(name) = meant(text, names.iter().copied()) {
             name.clone_into(text);
         }
     }

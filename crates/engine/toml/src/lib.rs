@@ -10,6 +10,7 @@ mod refusal;
 mod syntax_errors;
 
 use quorate_base::encoding::normalized;
+use quorate_base::spelling::{closest, meant};
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
@@ -116,9 +117,8 @@ fn offset_of(text: &str, path: &str) -> usize {
         let name = first_name(value, rest);
         rest = rest.get(name.len() + 1..).unwrap_or_default();
         let (start, inner) = match value {
-            DeValue::Table(table) => match table
-                .get_key_value(name)
-                .or_else(|| table.get_key_value(name.replace('_', "-").as_str()))
+            DeValue::Table(table) => match meant(name, table.keys().map(|key| &**key.get_ref()))
+                .and_then(|written| table.get_key_value(written))
             {
                 Some((key, inner)) if inner.get_ref().is_table() => (key.span().start, inner),
                 Some((_, inner)) => (inner.span().start, inner),
@@ -151,7 +151,7 @@ fn first_name<'a>(value: &DeValue<'_>, path: &'a str) -> &'a str {
 #[doc(hidden)]
 pub fn remedy_for_unknown(unknown: &str, known: &[&str]) -> String {
     let list = known.join(", ");
-    match quorate_base::spelling::closest(unknown, known.iter().copied()) {
+    match closest(unknown, known.iter().copied()) {
         Some(name) => format!("did you mean '{name}'? (known here: {list})"),
         None if known.is_empty() => "remove it: nothing is known here".to_owned(),
         None => format!("remove it, or use one that is known here: {list}"),

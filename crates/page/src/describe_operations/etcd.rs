@@ -1,5 +1,6 @@
 //! Describes etcd's requests, with all their options, and its responses.
 
+use quorate_history::counts::first_of;
 use quorate_history::{
     AuthChange, Compare, CompareTarget, Data, EtcdOp, EtcdResponse, EtcdResult, KeyValue, Range,
     Relation, Txn, WatchEventKind, WatchResponse,
@@ -150,7 +151,7 @@ fn response(answer: &EtcdResponse) -> String {
             _ => "ok".to_owned(),
         },
         EtcdResponse::Range(range) => match (range.kvs.as_deref(), range.count) {
-            (Some(kvs @ [_, ..]), _) => listed(kvs, pair),
+            (Some(kvs @ [_, ..]), _) => first_of(MAX_LISTED, kvs.iter().map(pair)),
             (_, Some(count @ 1..)) => format!("count {count}"),
             _ => "no key".to_owned(),
         },
@@ -159,7 +160,8 @@ fn response(answer: &EtcdResponse) -> String {
         }
         EtcdResponse::Txn(txn) => {
             let branch = if txn.succeeded == Some(false) { "else" } else { "then" };
-            format!("{branch} {{{}}}", listed(txn.responses.as_deref().unwrap_or(&[]), response))
+            let responses = txn.responses.iter().flatten().map(response);
+            format!("{branch} {{{}}}", first_of(MAX_LISTED, responses))
         }
         EtcdResponse::Lease(lease) => match lease.id.zip(lease.ttl) {
             Some((id, ttl)) => format!("lease {id} has {ttl} s"),
@@ -173,13 +175,14 @@ fn response(answer: &EtcdResponse) -> String {
 }
 
 pub(crate) fn watch_response(response: &WatchResponse) -> String {
-    let events = listed(&response.events, |event| {
+    let events = response.events.iter().map(|event| {
         let at = event.kv.modified.map_or_else(String::new, |at| format!(" at revision {at}"));
         match event.kind {
             WatchEventKind::Put => format!("put {}{at}", pair(&event.kv)),
             WatchEventKind::Delete => format!("delete {}{at}", data(&event.kv.key)),
         }
     });
+    let events = first_of(MAX_LISTED, events);
     match (response.compact_revision, response.revision) {
         (Some(compacted), _) => format!("compacted at revision {compacted}"),
         (None, Some(revision)) if events.is_empty() => {
@@ -192,14 +195,6 @@ pub(crate) fn watch_response(response: &WatchResponse) -> String {
 fn pair(kv: &KeyValue) -> String {
     let key = data(&kv.key);
     kv.value.as_ref().map_or(key.clone(), |value| format!("{key} = {}", data(value)))
-}
-
-fn listed<T>(all: &[T], describe: impl Fn(&T) -> String) -> String {
-    let text = all.iter().take(MAX_LISTED).map(describe).collect::<Vec<_>>().join(", ");
-    match all.len().saturating_sub(MAX_LISTED) {
-        0 => text,
-        more => format!("{text} and {more} more"),
-    }
 }
 
 /// Describes one key, or a half-open range.

@@ -172,6 +172,8 @@ impl OperationKind {
     }
 
     pub fn named(name: &str) -> Option<OperationKind> {
+        let name =
+            quorate_base::spelling::meant(name, OperationKind::ALL.map(OperationKind::name))?;
         OperationKind::ALL.into_iter().find(|kind| kind.name() == name)
     }
 

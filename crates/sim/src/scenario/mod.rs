@@ -146,9 +146,8 @@ impl Scenario {
         if name == LONG {
             return Scenario::long();
         }
-        // Some are named after a fault, which has an underscore.
-        let hyphenated = name.replace('_', "-");
-        if let Some((name, text)) = SHIPPED.iter().find(|(shipped, _)| *shipped == hyphenated) {
+        let shipped = quorate_history::meant(name, SHIPPED.iter().map(|(name, _)| *name));
+        if let Some((name, text)) = SHIPPED.iter().find(|(name, _)| Some(*name) == shipped) {
             return Scenario::read(&format!("sim-scenarios/{name}.toml"), text);
         }
         if name.contains(std::path::is_separator) || name.ends_with(".toml") {

@@ -303,8 +303,7 @@ impl<'de> Deserialize<'de> for Reachable {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Reachable, D::Error> {
         let name = String::deserialize(deserializer)?;
         let known = Reachable::names();
-        let spelt = quorate_history::with_underscores(&name);
-        if let Some(name) = known.clone().find(|known| *known == name || *known == spelt) {
+        if let Some(name) = quorate_history::meant(&name, known.clone()) {
             return Ok(Reachable(name.to_owned()));
         }
         let hint = match quorate_history::closest(&name, known.clone()) {

@@ -230,14 +230,10 @@ fn fault_parser() -> impl TypedValueParser<Value = PointFault> {
         (PointFault::Interrupt, &["interrupt"], "Its foreground processes get SIGINT"),
         (PointFault::PowerLoss, &[], "The disk may lose what was not synced"),
         (PointFault::DiskFull, &[], "The disk has no space until the command has ended"),
-        (
-            PointFault::IoError,
-            &["write_error", "write-error", "sync_error", "sync-error"],
-            "One call fails with EIO",
-        ),
+        (PointFault::IoError, &["write_error", "sync_error"], "One call fails with EIO"),
     ];
     one_of(faults.map(|(fault, other_names, help)| {
-        let value = PossibleValue::new(fault.to_string()).alias(fault.name());
+        let value = PossibleValue::new(fault.to_string());
         (fault, value.aliases(other_names.iter().copied()).help(help))
     }))
 }

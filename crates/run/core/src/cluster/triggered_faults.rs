@@ -149,11 +149,6 @@ impl TriggeredKind {
 }
 
 impl TriggeredSpec {
-    /// The value of `before`, in which `_` may stand for `-`.
-    pub(crate) fn operation_name(&self) -> Option<String> {
-        self.before.as_ref().map(|name| name.replace('_', "-"))
-    }
-
     /// By default one that every server reaches, even one without files.
     pub(super) fn moment(&self) -> &str {
         self.on.as_deref().unwrap_or("send")
@@ -201,7 +196,7 @@ impl TriggeredSpec {
 
     /// `None` unless it has `before`.
     pub(super) fn draw_trigger(&self, unit: Nanos, stream: &mut Stream) -> Option<FaultTrigger> {
-        let operation = OperationKind::named(&self.operation_name()?)?;
+        let operation = OperationKind::named(self.before.as_ref()?)?;
         let fault = self.fault.before(operation)?;
         let lasts = self.lasts.map_or(unit, |lasts| lasts.draw(stream));
         Some(FaultTrigger {

@@ -323,16 +323,23 @@ impl Description {
 }
 
 fn check_before(field: &str, spec: &TriggeredSpec) -> Checked {
-    let Some(name) = &spec.operation_name() else { return Ok(()) };
+    let Some(name) = &spec.before else { return Ok(()) };
     require(
         spec.on.is_none(),
         field,
         "a fault cannot have both `on` and `before`",
         "remove one of the two",
     )?;
-    require_known(field, "operation", name, &OperationKind::ALL.map(OperationKind::name))?;
+    let Some(operation) = OperationKind::named(name) else {
+        return require_known(
+            field,
+            "operation",
+            name,
+            &OperationKind::ALL.map(OperationKind::name),
+        );
+    };
     require(
-        OperationKind::named(name).is_some_and(|kind| spec.fault.before(kind).is_some()),
+        spec.fault.before(operation).is_some(),
         field,
         format!("this fault cannot be injected before '{name}'"),
         "use sync_error for a sync, write_error for any other operation, and `on` for pause and slow_disk",

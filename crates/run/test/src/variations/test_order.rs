@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Stream, minimize};
+use quorate_history::counts::first_of;
 use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::failures::early_exit::quote;
 use quorate_run_core::plan::test_control::TestOrder;
@@ -149,9 +150,10 @@ pub(crate) fn subset(all: &[String], others: &[String], test: &str) -> Vec<Strin
 }
 
 fn listed(tests: &[String]) -> String {
-    let named = Vec::from_iter(tests.iter().take(MAX_NAMED_TESTS).map(|it| quote(it)));
-    match tests.len() - named.len() {
-        0 => named.join(" and "),
-        more => format!("{} and {more} more", named.join(", ")),
+    let quoted = Vec::from_iter(tests.iter().map(|it| quote(it)));
+    if quoted.len() <= MAX_NAMED_TESTS {
+        quoted.join(" and ")
+    } else {
+        first_of(MAX_NAMED_TESTS, quoted)
     }
 }

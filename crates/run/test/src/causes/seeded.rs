@@ -1,7 +1,7 @@
 //! Tells random bytes from the order of threads. Neither has a plain value under which a test should
 //! pass, so each is drawn again while the other stays.
 
-use quorate_run_core::plan::{Choice, Plan};
+use quorate_run_core::plan::Choice;
 
 use crate::experiments::Experiments;
 use crate::variations::{random, thread_order};
@@ -37,7 +37,7 @@ pub(super) fn needed_choices(
     match count_passes(experiments, rounds_to_first_pass) {
         Passes { threads: 0, random: 0 } => {
             let is_last_try = rounds_to_first_pass == MAX_ROUNDS;
-            Vec::from_iter((is_last_try && passes_with_short_turns(experiments)).then_some(threads))
+            Vec::from_iter((is_last_try && passes_after_new_start(experiments)).then_some(threads))
         }
         Passes { random: 0, .. } => vec![threads],
         Passes { threads: 0, .. } => vec![Choice::Random],
@@ -59,16 +59,11 @@ fn needs_later_random_bytes(experiments: &mut Experiments) -> bool {
             .all(|seed| experiments.fails(|plan| thread_order::reseed(plan, seed)) == Some(true))
 }
 
-/// With long turns a thread runs until it waits, so it can win a race under each seed.
-fn passes_with_short_turns(experiments: &mut Experiments) -> bool {
+fn passes_after_new_start(experiments: &mut Experiments) -> bool {
     experiments.renew_budget();
-    (1..=ORDERS_THAT_FAIL).any(|seed| {
-        let shorten = |plan: &mut Plan| {
-            thread_order::reseed(plan, seed);
-            plan.change_scheduling(|it| it.slice = 1);
-        };
-        experiments.fails(shorten) == Some(false)
-    })
+    thread_order::NEW_STARTS
+        .map(|seed| experiments.fails(|plan| thread_order::reseed_start(plan, seed)))
+        .any(|fails| fails == Some(false))
 }
 
 fn count_passes(experiments: &mut Experiments, rounds_to_first_pass: u64) -> Passes {

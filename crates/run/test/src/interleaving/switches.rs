@@ -11,6 +11,7 @@ use quorate_run_core::plan::Plan;
 use quorate_run_core::simulation::drop_checkpoints;
 
 use crate::interleaving::reruns::{reseed, run_with_log};
+use crate::variations::thread_order;
 
 /// What a stall has put off is taken to be among so many of its thread's next accesses.
 const DELAYED_ACCESSES: usize = 24;
@@ -18,8 +19,6 @@ const DELAYED_ACCESSES: usize = 24;
 const PASSING_RUNS: usize = 6;
 const MAX_SEEDS: u64 = 16;
 const ENOUGH_ENTRIES: usize = 60_000;
-/// A new start can take seconds. These have turns of one to eight steps.
-const MAX_NEW_STARTS: u64 = 4;
 /// An access is paired with those of so many places that have touched its memory last.
 const RECENT_PLACES: usize = 8;
 
@@ -213,11 +212,9 @@ fn passing_logs(original: &Plan) -> Vec<Vec<LoggedHit>> {
     if !passing.is_empty() {
         return passing;
     }
-    // Forks share all that comes before time zero, which may be a whole test that never waits.
-    logs_of_passes((0..MAX_NEW_STARTS).map(Seed).map(|seed| {
-        let mut plan = with_other_order(original, seed);
-        plan.world.noise_seed = seed;
-        plan.threads.scheduling = plan.branches[0].scheduling;
+    logs_of_passes(thread_order::NEW_STARTS.map(|seed| {
+        let mut plan = with_other_order(original, Seed(seed));
+        thread_order::reseed_start(&mut plan, seed);
         plan
     }))
 }

@@ -89,18 +89,32 @@ pub(super) fn scalars(record: &Value) -> Vec<(String, &Value)> {
 /// The entries of the list that a page is about. A longer one may stand beside it, such as the columns
 /// of a table, so it prefers one that shows writes, and one that differs on a neighbouring page.
 pub(super) fn entries(page: &Value, neighbour: Option<&Value>) -> Vec<String> {
-    let others = neighbour.map(|it| lists("", it)).unwrap_or_default();
-    let best = lists("", page).into_iter().max_by_key(|(path, own)| {
-        let other = others.get(path).map(Vec::as_slice).unwrap_or_default();
+    main_list(&lists("", page), neighbour.map(|it| lists("", it)).as_ref()).to_vec()
+}
+
+/// Whether a page has entries, and not those of the page before it. Some servers give their last
+/// page for any later one.
+pub(super) fn has_new_entries(page: &Value, before: Option<&Value>) -> bool {
+    let page = lists("", page);
+    let before = before.map(|it| lists("", it));
+    let own = main_list(&page, before.as_ref());
+    !own.is_empty() && before.is_none_or(|before| own != main_list(&before, Some(&page)))
+}
+
+fn main_list<'a>(page: &'a Lists, neighbour: Option<&Lists>) -> &'a [String] {
+    let best = page.iter().max_by_key(|(path, own)| {
+        let other = neighbour.and_then(|it| it.get(*path)).map(Vec::as_slice).unwrap_or_default();
         let shows_writes = own.iter().chain(other).any(|it| !words_in(it).is_empty());
         let differs = neighbour.is_some() && own.as_slice() != other;
         (shows_writes && differs, shows_writes || differs, own.len())
     });
-    best.map(|(_, own)| own).unwrap_or_default()
+    best.map_or(&[], |(_, own)| own)
 }
 
 /// The entries of each outermost list, by its path. Those of markup are the writes that it shows.
-fn lists(path: &str, value: &Value) -> BTreeMap<String, Vec<String>> {
+type Lists = BTreeMap<String, Vec<String>>;
+
+fn lists(path: &str, value: &Value) -> Lists {
     let mut all = BTreeMap::new();
     let own: Vec<String> = match value {
         Value::Array(items) if is_markup(items) => {

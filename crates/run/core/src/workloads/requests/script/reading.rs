@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::calls::{Sent, is_transient};
 use super::{Errand, Scope, Script, Stage, Step};
 use crate::workloads::requests::Request;
-use crate::workloads::requests::document::{entries, parse, parse_list};
+use crate::workloads::requests::document::{has_new_entries, parse, parse_list};
 use crate::workloads::requests::http::Answer;
 use crate::workloads::requests::ledger::{Outcome, State};
 use crate::workloads::requests::placeholders::{self, OFFSET, PAGE};
@@ -99,13 +99,12 @@ impl Script {
         let link = next_link(answer, &document).map(|it| sent.call.url.join(it));
         let pages = &mut self.lanes[lane].pages;
         if item.is_none() && (is_paged || link.is_some() || last.is_some()) {
-            let own = entries(&document, last.as_deref());
-            // Some servers give their last page for any later one.
-            if last.is_some_and(|last| own.is_empty() || own == entries(&last, Some(&document))) {
+            let is_new = has_new_entries(&document, last.as_deref());
+            if last.is_some() && !is_new {
                 return true;
             }
             let may_have_more = pages.iter().filter(|it| it.read == read).count() < MAX_PAGES;
-            if !own.is_empty() && (is_paged || link.is_some()) && may_have_more {
+            if is_new && (is_paged || link.is_some()) && may_have_more {
                 let next = Errand::List { read, link: link.filter(|_| !is_paged) };
                 self.do_first(lane, [Step::Send(next)]);
             }

@@ -39,6 +39,7 @@ use quorate_engine::campaign::{
     self, Assurance, Batch, CampaignOptions, Ended, Plan, Record, Report, Searches, Shard,
     ShardError,
 };
+use quorate_engine::stopwatch::Stopwatch;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 
@@ -360,11 +361,16 @@ pub fn run_with<S: Subject + 'static>(
             campaign::save_aborted_run(error, &report, searches, options, out, &program)
         })
     });
+    let mut completion_time = Duration::ZERO;
     if ran.is_ok() && report.failures.is_empty() && report.ended != Ended::Stopped {
+        let watch = Stopwatch::start();
         interrupt.cancelling(|| (extras.complete)(&report));
+        completion_time = watch.elapsed();
     }
     let repeated = report_flags(args.junit.as_deref(), lcov_file) + repeated;
     let (written, resume) = observer.finish(&mut report, ran.as_ref().err(), &repeated);
+    // The user has waited for this too. It is not saved, or a later start would take it off `--for`.
+    report.wall_ns = report.wall_ns.saturating_add(nanos(completion_time));
     // The summary's last lines say the same, but Ctrl-C may have ended the reader of a pipe.
     let is_summary_seen = io::stdout().is_terminal() || !interrupt.is_raised();
     let is_repeated = ran.is_ok() && !output.is_json() && (reporter.is_some() || is_summary_seen);

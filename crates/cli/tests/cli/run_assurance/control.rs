@@ -2,6 +2,7 @@
 
 use insta::assert_snapshot;
 use quorate_testing::{NotRun, need_programs, require};
+use serde_json::Value;
 
 use super::{add_http_scripts, assert_claim, assurance};
 use crate::common::Workdir;
@@ -77,6 +78,17 @@ fn the_control_is_no_run_and_survives_shards_merges_and_resuming() {
         let summary = run.json_lines().pop().unwrap();
         assert_eq!([&summary["seeds"], &summary["failures"]], [runs, 0]);
     }
+}
+
+#[test]
+fn the_summary_has_the_time_of_the_control_but_a_time_limit_does_not_count_it() {
+    let folder = require!(folder(&checked_by(HAS, "")));
+    let run = folder.run("run cluster.toml --from 1 --seeds 2 --format json").expect_code(0);
+    let shown_ns = run.json_lines().pop().unwrap()["wall_ns"].as_u64().unwrap();
+    let record: Value = serde_json::from_str(&folder.read("out/campaign.json")).unwrap();
+    let counted_ns = record["report"]["wall_ns"].as_u64().unwrap();
+    // No machine starts the control's programs within a millisecond.
+    assert!(shown_ns > counted_ns + 1_000_000, "{counted_ns} ns are saved after\n{run}");
 }
 
 #[test]

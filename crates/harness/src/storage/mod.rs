@@ -10,6 +10,7 @@ mod roles;
 mod search;
 mod settings;
 mod shrink;
+mod wording;
 
 use std::fmt;
 use std::marker::PhantomData;

@@ -9,6 +9,7 @@ use super::case::Case;
 use super::roles::is_empty;
 use super::settings::{Settings, StorageFault};
 use super::shrink::shrink;
+use super::wording::with_methods;
 use crate::model::Model;
 use crate::options::Options;
 use crate::program::{Exit, Finished, Program, QUIET_TIME, plain_command};
@@ -119,7 +120,7 @@ impl<M: Model> Search<'_, M> {
         }
         if passed == 0 {
             let case = Case::generate(first_seed, self.settings.length.clone());
-            let first = self.sweep(&case, &self.settings.faults, "text")?.report();
+            let first = self.sweep_for_report(&case, &self.settings.faults)?;
             return Err(format!(
                 "undecided: none of {tried} cases has shown anything\n\
                  the engine has to keep its files in the folder that `open` gets, and `contents` has to \
@@ -162,7 +163,7 @@ impl<M: Model> Search<'_, M> {
         Ok(match failure {
             Failure::Undisturbed(output) => format!("{UNDISTURBED_HEADLINE}\n{output}"),
             // This also leaves the files that the report names.
-            Failure::Fault(fault) => self.sweep(case, &[*fault], "text")?.report(),
+            Failure::Fault(fault) => self.sweep_for_report(case, &[*fault])?,
         })
     }
 
@@ -181,7 +182,10 @@ impl<M: Model> Search<'_, M> {
             }
             (Exit::Undecided, _) => Ok(Outcome::Undecided),
             (Exit::Failed, Some(fault)) => Ok(Outcome::Failed(Failure::Fault(*fault))),
-            _ => Err(format!("{}\nThe operations:\n{}", finished.text(), case.listing::<M>())),
+            _ => {
+                let printed = with_methods(&finished.text());
+                Err(format!("{printed}\nThe operations:\n{}", case.listing::<M>()))
+            }
         }
     }
 
@@ -204,6 +208,10 @@ impl<M: Model> Search<'_, M> {
             ));
         }
         Ok(Some(printed))
+    }
+
+    fn sweep_for_report(&self, case: &Case, faults: &[StorageFault]) -> Result<String, String> {
+        Ok(with_methods(&self.sweep(case, faults, "text")?.report()))
     }
 
     fn sweep(

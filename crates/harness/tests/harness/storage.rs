@@ -183,6 +183,19 @@ fn a_lost_operation_is_shrunk_and_replayed_and_saved_until_it_is_fixed() {
 }
 
 #[test]
+fn a_report_names_the_methods_of_the_test_and_no_flags() {
+    let mut package = require!(Package::new());
+    package.rebuild_with("no_sync");
+    let found = package.test("synced_log");
+    found.assert_fails_with(&[
+        "ignore   Storage::known_failure no-file-sync:sample",
+        "at each point (Storage::disk_states)",
+    ]);
+    let has_flag = found.text.split("--").skip(1).any(|rest| rest.starts_with(char::is_alphabetic));
+    assert!(!has_flag, "{}", found.text);
+}
+
+#[test]
 fn each_kind_of_flaw_fails_with_its_reason() {
     for (flaw, reason) in [
         ("miscounts", "even without a fault"),

@@ -106,6 +106,16 @@ fn nodes_that_do_not_start_without_their_data_leave_the_check_untried() {
 }
 
 #[test]
+fn nodes_have_the_whole_timeout_for_their_start_without_data() {
+    // The client's end and the node's start each fit into the timeout, but not both together.
+    let settings = format!("check = '{HAS}'\nstart_timeout = '10s'\nrecovery_timeout = '10s'");
+    let slow = cluster(&settings, &format!("command = '{PUT}; read finish; sleep 7'"));
+    let run = require!(folder(&slow.replace("exec perl", "sleep 7; exec perl"))).run(RUN);
+    let noticed = "shown: with the nodes' data destroyed, a run fails (CheckFailed)";
+    assert_claim(&run.expect_code(0), "control", noticed);
+}
+
+#[test]
 fn each_kind_of_workload_gets_its_chance_to_notice() {
     let folder = require!(folder(""));
     let control = |clients: &str| {

@@ -309,3 +309,30 @@ fn name_write(request: &mut Request, written: &Written) -> bool {
     }
     true
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_uuid_of_a_login_is_not_taken_for_that_of_a_write() {
+        let uuid = "3f2b8c1e-7a4d-4e9b-9c55-0d6e1f2a3b4c";
+        let post = |path: &str, body: Value, answer: Value| {
+            let url = format!("http://notes/{path}");
+            json!({
+                "request": { "method": "POST", "url": url, "postData": { "text": body.to_string() } },
+                "response": { "status": 200, "content": { "text": answer.to_string() } },
+            })
+        };
+        let entries = [
+            post("login", json!({ "password": "sesame" }), json!({ "uuid": uuid })),
+            post("notes", json!({ "owner": uuid }), json!({})),
+        ];
+        let recording = json!({ "log": { "entries": entries } }).to_string();
+        let mut requests = Requests::default();
+        add_to(&mut requests, &recording, "visit.har", &|_| true).unwrap();
+        assert_eq!(requests.write[0].body.as_deref(), Some(r#"{"owner":"{UUID}"}"#));
+    }
+}

@@ -94,6 +94,21 @@ fn a_flaky_test_is_named_with_its_rate_at_any_number_of_jobs_and_can_be_set_asid
 }
 
 #[test]
+fn a_pass_says_no_new_failure_only_if_a_known_one_has_occurred() {
+    let folder = require!(script(COIN));
+    let last_line = || {
+        let mut command = folder.command("test --from 1 --seeds 8 --known-failure");
+        let run = finish(command.args(["coin <&>", "--", "sh", "test.sh"]), "").expect_code(0);
+        run.stdout.lines().last().unwrap().to_owned()
+    };
+    let flaky = last_line();
+    assert!(flaky.ends_with(": no new failure in 8 runs"), "{flaky}");
+    folder.write("test.sh", "echo 'TAP version 13'; echo 'ok 1 - coin <&>'");
+    let fixed = last_line();
+    assert!(fixed.ends_with(": no failure in 8 runs"), "{fixed}");
+}
+
+#[test]
 fn a_replay_speaks_of_a_test_and_says_how_to_test_a_fix() {
     let folder = require!(script("exit 3"));
     folder.run("test --seed 1 --no-shrink -- sh test.sh").expect_code(1);

@@ -88,6 +88,20 @@ fn vitest_shows_a_polluter_and_passes_its_twin() {
 
 #[test]
 #[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
+fn vitest_keeps_the_order_of_a_sequential_block_however_that_is_spelled() {
+    let steps = r#"let done = 0;
+describe("steps", OPTIONS, () => {
+  for (const step of [0, 1, 2, 3, 4]) it(`step ${step}`, () => expect(done++).toBe(step));
+});"#;
+    let folder = require!(project(&["vitest"], &[PACKAGE]));
+    folder.write("tight.test.js", &steps.replace("OPTIONS", "{sequential:true}"));
+    folder.write("quoted.test.js", &steps.replace("OPTIONS", r#"{ "sequential": true }"#));
+    let passed = folder.run(&format!("test --from 1 --seeds 6 -- {VITEST}")).expect_code(0);
+    assert!(passed.stdout.contains("test_order"), "{passed}");
+}
+
+#[test]
+#[ignore = "its runner is a download; `.ci/run test-runners` runs it"]
 fn mocha_shows_a_polluter_and_passes_its_twin() {
     check_order(MOCHA, "");
 }

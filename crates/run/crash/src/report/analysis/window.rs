@@ -123,3 +123,39 @@ fn nearest(entries: Vec<WindowEntry>) -> Vec<WindowEntry> {
     ranked.sort_by_key(|(at, _)| *at);
     ranked.into_iter().map(|(_, entry)| entry).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn write_of_five_bytes(result: Effect, error: Option<&str>) -> WindowEntry {
+        WindowEntry {
+            number: 1,
+            program: "sh".to_owned(),
+            operation: OperationKind::Write,
+            path: "data".to_owned(),
+            from: None,
+            bytes: Some(5),
+            calls: 1,
+            result,
+            error: error.map(str::to_owned),
+            at_fault: false,
+            in_recovery: false,
+            is_mistake: false,
+            source: None,
+            time_ns: 0,
+            thread: 1,
+        }
+    }
+
+    #[test]
+    fn writes_in_a_row_add_up_but_a_retry_has_its_bytes_counted_once() {
+        for (result, error, bytes) in
+            [(Effect::Done, None, 10), (Effect::Failed, Some("ENOSPC"), 5)]
+        {
+            let mut first = write_of_five_bytes(result, error);
+            assert!(merge_writes(&mut first, &write_of_five_bytes(result, error)));
+            assert_eq!((first.calls, first.bytes), (2, Some(bytes)), "{result:?}");
+        }
+    }
+}

@@ -102,6 +102,7 @@ mod results;
 mod role;
 mod storage;
 mod test_files;
+mod wording;
 
 #[doc(hidden)]
 pub use assertions::{AssertionKind, AssertionSite};

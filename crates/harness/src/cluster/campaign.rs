@@ -10,6 +10,7 @@ use crate::options::{Options, variable};
 use crate::program::{Exit, Program};
 use crate::results::{Evidence, MAX_ROUNDS, Record, print_summary};
 use crate::test_files::{TestFiles, checksum, shell_word};
+use crate::wording;
 
 /// Stands for the path of the script in a saved failure, and so lets it move to another machine.
 pub(super) const SCRIPT: &str = "QUORATE_HARNESS_SCRIPT";
@@ -84,14 +85,14 @@ impl Campaign<'_> {
         let finished = self.quorate.run(words.into_iter().chain(self.options.flags()))?;
         match finished.exit {
             Exit::Passed => {
-                print_summary(&finished.text());
+                print_summary(&wording::CLUSTER.apply(&finished.text()));
                 Record::read(self.files, &out)
             }
             Exit::Failed => {
                 let saved = self.save(&out).unwrap_or_else(|error| error);
-                Err(format!("{}{saved}", finished.stdout))
+                Err(wording::CLUSTER.apply(&finished.stdout) + &saved)
             }
-            Exit::Undecided | Exit::Error => Err(finished.text()),
+            Exit::Undecided | Exit::Error => Err(wording::CLUSTER.apply(&finished.text())),
         }
     }
 
@@ -141,7 +142,8 @@ impl Campaign<'_> {
         let repro = format!("{again}/repro.toml");
         let out = self.files.path("out");
         let shrunk = self.quorate.run(["shrink", &repro, SHRINK_RUNS_OF_SAVED, "--out", &out])?;
-        Ok(Some(if shrunk.exit == Exit::Failed { shrunk.stdout } else { shrunk.text() }))
+        let report = if shrunk.exit == Exit::Failed { shrunk.stdout } else { shrunk.text() };
+        Ok(Some(wording::CLUSTER.apply(&report)))
     }
 
     fn replay(&self, repro: &str, flags: &[&str]) -> Result<Value, String> {

@@ -10,7 +10,6 @@ mod roles;
 mod search;
 mod settings;
 mod shrink;
-mod wording;
 
 use std::fmt;
 use std::marker::PhantomData;

@@ -9,12 +9,12 @@ use super::case::Case;
 use super::roles::is_empty;
 use super::settings::{Settings, StorageFault};
 use super::shrink::shrink;
-use super::wording::with_methods;
 use crate::model::Model;
 use crate::options::Options;
 use crate::program::{Exit, Finished, Program, QUIET_TIME, plain_command};
 use crate::results::{Evidence, MAX_ROUNDS, Record, plural, print_summary};
 use crate::test_files::{TestFiles, shell_word};
+use crate::wording;
 
 pub(super) const WRITE_ROLE: &str = "write";
 pub(super) const CHECK_ROLE: &str = "check";
@@ -183,7 +183,7 @@ impl<M: Model> Search<'_, M> {
             (Exit::Undecided, _) => Ok(Outcome::Undecided),
             (Exit::Failed, Some(fault)) => Ok(Outcome::Failed(Failure::Fault(*fault))),
             _ => {
-                let printed = with_methods(&finished.text());
+                let printed = wording::STORAGE.apply(&finished.text());
                 Err(format!("{printed}\nThe operations:\n{}", case.listing::<M>()))
             }
         }
@@ -211,7 +211,7 @@ impl<M: Model> Search<'_, M> {
     }
 
     fn sweep_for_report(&self, case: &Case, faults: &[StorageFault]) -> Result<String, String> {
-        Ok(with_methods(&self.sweep(case, faults, "text")?.report()))
+        Ok(wording::STORAGE.apply(&self.sweep(case, faults, "text")?.report()))
     }
 
     fn sweep(

@@ -274,6 +274,21 @@ fn a_failure_is_replayed_and_saved_and_tried_first_until_it_is_fixed() {
 }
 
 #[test]
+fn a_report_names_the_methods_and_variables_of_the_test_and_no_flags_of_a_campaign() {
+    let mut package = require!(Package::new());
+    let failed = package.test("store");
+    failed.assert_fails_with(&["Cluster::known_failure "]);
+    package.rebuild_with("sync");
+    let passed = package.test("store");
+    passed.assert_passes_with(&["with QUORATE_FOR=1h"]);
+    let lines = failed.text.lines().chain(passed.text.lines());
+    let has_flag =
+        |line: &&str| line.split(" --").skip(1).any(|it| it.starts_with(char::is_alphabetic));
+    let with_flags = lines.filter(has_flag).filter(|it| !it.contains("quorate replay "));
+    assert_eq!(Vec::from_iter(with_flags), [""; 0]);
+}
+
+#[test]
 fn a_model_of_ones_own_judges_the_answers_even_if_a_client_hangs() {
     let mut package = require!(Package::new());
     package.rebuild_with("sync");

@@ -143,7 +143,7 @@ mod tests {
     use crate::record;
     use RecordType::{Entry, Snapshot, State};
 
-    /// Whether a later save follows an entry of `len` bytes whose frame is damaged at `byte`.
+    /// Whether a later save follows an entry of `len` bytes, if the frames are damaged at `byte`.
     fn has_later_save(len: usize, byte: usize, later: &[RecordType]) -> bool {
         let mut frames = BytesMut::new();
         let mut chain = 0;
@@ -170,6 +170,11 @@ mod tests {
                 assert!(!has_later_save(100, byte, later), "{later:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_later_entry_with_a_wrong_checksum_proves_nothing() {
+        assert!(!has_later_save(100, 240, &[State, Entry]), "its frame begins at byte 200");
     }
 
     #[test]

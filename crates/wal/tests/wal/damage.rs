@@ -343,8 +343,9 @@ fn a_log_whose_only_header_is_lost_is_no_empty_log() {
 
 #[test]
 fn damage_in_the_first_header_is_reported_as_such() {
-    let (mut disk, file, _) = with_batches(3, 10);
+    let (mut disk, file, starts) = with_batches(3, 10);
     remove_witness(&mut disk);
+    overwrite(&mut disk, &file, starts[1] + 20, b"later rot");
     let rotten = content(&disk, &file)[20..28].iter().map(|byte| byte ^ 0x5a).collect::<Vec<_>>();
     overwrite(&mut disk, &file, 20, &rotten);
     let (offset, found) = corruption(&mut disk);
@@ -381,7 +382,6 @@ fn only_the_witness_tells_a_vote_that_is_cut_off_from_a_torn_write() {
 
 #[test]
 fn a_damaged_frame_with_a_wrong_length_is_no_torn_tail_even_if_no_later_seal_is_intact() {
-    const SEAL_BYTES: usize = 80;
     let (mut whole, file, starts) = with_batches(2, 60);
     remove_witness(&mut whole);
     let seals = Vec::from_iter(starts.iter().map(|end| end - SEAL_BYTES));
@@ -410,4 +410,75 @@ fn a_lost_sector_before_a_torn_batch_is_damage() {
     overwrite(&mut disk, &file, 512, &[0; 512]);
     disk.set_len(&file, starts[2] as u64 - 8).expect("a segment");
     assert_eq!(corruption(&mut disk).0 as usize, starts[0]);
+}
+
+#[test]
+fn either_end_of_a_torn_batch_proves_that_the_one_before_it_was_durable() {
+    // The witness has seen only the first batch.
+    let (mut whole, file, starts) = with_batches(3, 1200);
+    overwrite(&mut whole, &file, starts[1].next_multiple_of(512), &[0; 512]);
+    for lost in [starts[2], starts[3] - SEAL_BYTES] {
+        let mut disk = whole.clone();
+        overwrite(&mut disk, &file, lost, &[0; SEAL_BYTES]);
+        assert_eq!(corruption(&mut disk).0 as usize, starts[1]);
+    }
+}
+
+#[test]
+fn a_torn_tail_is_reported_with_the_bytes_that_are_cut_off() {
+    let (ours, file, _) = with_batches(2, 1200);
+    let of_etcd = quorate_wal_drills::as_etcd_writes_it(&ours).expect("a valid log");
+    for mut disk in [ours, of_etcd] {
+        overwrite(&mut disk, &file, 2048, &[0; 1024]);
+        let torn = open(&mut disk).expect("a torn log").repaired.expect("it was torn");
+        assert_eq!(torn.offset + torn.bytes, 2048);
+    }
+}
+
+/// The file, the end and the kind of each damage.
+fn damage(disk: &MemDisk) -> Vec<(DiskPath, usize, Corruption)> {
+    let log = read(disk);
+    log.damage().iter().map(|it| (it.segment.clone(), it.end as usize, it.found.clone())).collect()
+}
+
+#[test]
+fn a_lost_end_is_reported_as_such_up_to_the_end_of_its_file() {
+    let (mut disk, file, starts) = with_batches(3, 40);
+    let len = starts[2] + 4;
+    overwrite(&mut disk, &file, starts[2], &[0; 4]);
+    disk.set_len(&file, len as u64).expect("a segment");
+    let lost_end = (file.clone(), len, Corruption::LostEnd);
+    assert_eq!(damage(&disk), std::slice::from_ref(&lost_end));
+    // Also if reading resumes just there.
+    overwrite(&mut disk, &file, starts[1] + 30, b"rot");
+    assert_eq!(damage(&disk)[1..], [lost_end]);
+}
+
+#[test]
+fn an_earlier_segment_is_reported_with_the_way_in_which_it_has_lost_its_end() {
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
+    let batch = wal.end().offset as usize;
+    save(&mut disk, &mut wal, None, &[entry(1, 1, "lost")]);
+    let end = wal.end().offset as usize;
+    wal.renew();
+    save(&mut disk, &mut wal, None, &[entry(2, 1, "in the next segment")]);
+    let file = segments(&disk).remove(0);
+    // The batch loses its seal, then its first length field, then all the rest.
+    for (zeros, found) in [
+        (end - SEAL_BYTES..end, Corruption::EndBeforeNextSegment),
+        (batch..batch + 8, Corruption::Length { field: 0 }),
+        (batch..end, Corruption::EndBeforeNextSegment),
+    ] {
+        overwrite(&mut disk, &file, zeros.start, &vec![0; zeros.len()]);
+        assert_eq!(damage(&disk), [(file.clone(), end, found)]);
+    }
+}
+
+#[test]
+fn damage_across_segments_is_reported_in_each_of_them() {
+    let (mut disk, files) = with_segments();
+    let lens = [1, 2].map(|place| content(&disk, &files[place]).len());
+    overwrite(&mut disk, &files[1], lens[0] - SEAL_BYTES, &[0xa5; SEAL_BYTES]);
+    overwrite(&mut disk, &files[2], 0, &vec![0xa5; lens[1]]);
+    assert_eq!(damage(&disk)[1..], [(files[2].clone(), lens[1], Corruption::NoSeal)]);
 }

@@ -26,6 +26,8 @@ use quorate_wal_drills::{COMPONENT, DIR, segments, witness};
 
 /// Small segments, so that a test sees many of them.
 const SMALL_SEGMENTS: WalOptions = WalOptions { segment_bytes: 2048 };
+/// The frame that ends each batch.
+const SEAL_BYTES: usize = 80;
 
 /// Random appends, snapshots and releases, with crashes and damage at any point.
 #[test]

@@ -14,13 +14,28 @@ fn voted() -> (MemDisk, Wal) {
     (disk, wal)
 }
 
+fn start_over(disk: &mut MemDisk) -> Recovered {
+    read(disk).start_over(disk, None, SMALL_SEGMENTS).expect("a healthy disk")
+}
+
+/// Logs of one sealed header: created, reopened, restarted empty, and taken over from etcd.
+fn empty_logs() -> [(MemDisk, Wal); 4] {
+    let (disk, wal) = created(SMALL_SEGMENTS);
+    let [mut reopened, mut restarted] = [disk.clone(), disk.clone()];
+    let mut of_etcd = quorate_wal_drills::as_etcd_writes_it(&disk).expect("a valid log");
+    let wal_reopened = open(&mut reopened).expect("a whole log").wal;
+    let wal_restarted = start_over(&mut restarted).wal;
+    let wal_of_etcd = open(&mut of_etcd).expect("a whole log").wal;
+    [(disk, wal), (reopened, wal_reopened), (restarted, wal_restarted), (of_etcd, wal_of_etcd)]
+}
+
 #[test]
 fn a_log_that_has_lost_all_segments_keeps_its_owner_and_its_vote() {
     let (mut disk, _) = voted();
     disk.remove(&segments(&disk)[0]).expect("a segment");
     assert_eq!(Wal::exists(&disk, &dir()), Ok(true));
-    let recovered =
-        read(&disk).start_over(&mut disk, None, SMALL_SEGMENTS).expect("a healthy disk");
+    assert_eq!(read(&disk).snapshots(), [], "nothing is left to open it from");
+    let recovered = start_over(&mut disk);
     assert_eq!((recovered.hard_state, &recovered.metadata[..]), (state(4, 3, 0), &b"member"[..]));
     assert_eq!((recovered.wal.doubtful_term(), recovered.doubtful_up_to), (2, UNKNOWN_LAST_INDEX));
 }
@@ -95,5 +110,86 @@ fn a_single_wrong_read_of_the_witness_is_not_reported_as_damage() {
         let seen = if was_noticed { &disk } else { &misread };
         assert_eq!(scrubber.step(&wal, wal.end(), seen, 1 << 20), None);
     }
-    assert!(was_noticed);
+    assert!(was_noticed && !scrubber.is_in_doubt());
+}
+
+#[test]
+fn a_vote_costs_two_syncs_and_no_new_file() {
+    for (_, mut wal) in empty_logs() {
+        wal.append::<Entry>(Some(state(1, 1, 0)), []);
+        let mut operations = wal.take_ops();
+        operations.retain(|operation| !matches!(operation, DiskOp::Write { .. }));
+        assert!(matches!(operations[..], [DiskOp::Sync { .. }, DiskOp::Sync { .. }]));
+    }
+}
+
+#[test]
+fn a_first_segment_that_has_lost_its_only_seal_does_not_pass_for_one_of_etcds() {
+    for (mut disk, mut wal) in empty_logs() {
+        let seal = wal.end().offset - SEAL_BYTES as u64;
+        wal.renew();
+        save(&mut disk, &mut wal, None, &[entry(1, 1, "in the next segment")]);
+        disk.set_len(&segments(&disk)[0], seal).expect("a segment");
+        assert_eq!(read(&disk).damage().len(), 1);
+    }
+}
+
+#[test]
+fn the_newer_copy_of_the_witness_counts() {
+    for stale in [0, 4096] {
+        let (mut disk, mut wal) = voted();
+        let old = content(&disk, &witness());
+        save(&mut disk, &mut wal, Some(state(5, 2, 2)), &[]);
+        overwrite(&mut disk, &witness(), stale, &old[..512]);
+        disk.remove(&segments(&disk)[0]).expect("a segment");
+        assert_eq!(start_over(&mut disk).hard_state, state(5, 2, 0));
+    }
+}
+
+#[test]
+fn the_witness_keeps_metadata_that_fits_into_its_sector() {
+    for (len, fits) in [(445, true), (446, false)] {
+        let mut disk = MemDisk::new();
+        let metadata = Bytes::from(vec![7; len]);
+        Wal::create(&mut disk, &dir(), metadata.clone(), SMALL_SEGMENTS).expect("an empty disk");
+        disk.remove(&segments(&disk)[0]).expect("a segment");
+        let kept = Wal::read(&disk, &dir()).ok().map(|log| log.metadata().clone());
+        assert_eq!(kept, fits.then_some(metadata));
+    }
+}
+
+#[test]
+fn the_term_in_doubt_covers_the_entries_of_a_batch_that_the_witness_has_missed() {
+    let (mut disk, mut wal) = voted();
+    let batch = wal.end().offset as usize;
+    save_unacknowledged(&mut disk, &mut wal, Some(state(6, 0, 2)), &[entry(4, 5, "value")]);
+    assert_eq!(start_over(&mut disk.clone()).wal.doubtful_term(), 5);
+    // Now only the seal's term limits that of the entry.
+    let file = segments(&disk).remove(0);
+    overwrite(&mut disk, &file, batch + 20, b"rot");
+    assert_eq!(start_over(&mut disk).wal.doubtful_term(), 6);
+}
+
+#[test]
+fn a_newer_segment_without_its_header_does_not_overrule_the_witness() {
+    let (mut disk, mut wal) = voted();
+    let before_vote = wal.end().offset;
+    save(&mut disk, &mut wal, Some(state(5, 2, 2)), &[]);
+    wal.renew();
+    save_unacknowledged(&mut disk, &mut wal, None, &[entry(4, 2, "value")]);
+    for (file, len) in segments(&disk).iter().zip([before_vote, 0]) {
+        disk.set_len(file, len).expect("a segment");
+    }
+    assert_eq!(start_over(&mut disk).hard_state, state(5, 2, 0));
+}
+
+#[test]
+fn a_term_that_opening_took_from_a_snapshot_outlives_a_lost_end() {
+    let (mut disk, mut wal) = voted();
+    wal.append_snapshot(&quorate_proto::walpb::Snapshot { index: 9, term: 6, conf_state: None });
+    save(&mut disk, &mut wal, None, &[]);
+    let start = SnapshotId { index: 9, term: 6 };
+    read(&disk).open(&mut disk, start, SMALL_SEGMENTS).expect("it was recorded");
+    disk.set_len(&segments(&disk)[0], wal.end().offset).expect("a segment");
+    assert_eq!(start_over(&mut disk).hard_state, state(6, 0, 0));
 }

@@ -174,3 +174,11 @@ fn a_log_of_real_etcd_may_be_torn_at_any_byte_after_its_header() {
         assert!(!contents.is_sealed() && contents.damage().is_empty(), "cut at {len}");
     }
 }
+
+#[test]
+fn starting_over_removes_a_segment_that_etcd_was_creating() {
+    let mut disk = image();
+    disk.create(&dir().join("0000000000000001-0000000000000012.wal")).expect("a free name");
+    read(&disk).start_over(&mut disk, None, SMALL_SEGMENTS).expect("a healthy disk");
+    assert_eq!(segments(&disk).len(), 1);
+}

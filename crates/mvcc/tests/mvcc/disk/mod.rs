@@ -7,6 +7,7 @@ mod format_stability;
 mod interrupted_merges;
 mod local_repair;
 mod resource_bounds;
+mod slow_reads;
 mod snapshot_scrubber;
 mod snapshot_transfer;
 mod support;

@@ -235,6 +235,13 @@ mod tests {
     }
 
     #[test]
+    fn a_burst_of_reads_that_wait_for_one_index_adds_one_group_to_each_step() {
+        let mut reads = Reads::new(0);
+        (0..100).for_each(|_| reads.push_confirmed(LogIndex(1), Read::CatchUp));
+        assert_eq!((reads.len(), reads.confirmed.len()), (100, 1));
+    }
+
+    #[test]
     fn only_the_last_request_is_repeated_when_it_is_dropped() {
         let mut reads = Reads::new(0);
         reads.push(Read::CatchUp);

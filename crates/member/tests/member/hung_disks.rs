@@ -1,9 +1,11 @@
 //! A member whose disk hangs harms nobody, and disks that are merely slow cause few elections.
 
 use bytes::Bytes;
-use quorate_member::{Error, LeaseRequest, Request, RequestToken, Time, Timer};
+use quorate_member::{
+    DiskQueue, Error, LeaseRequest, PeerMessage, Request, RequestToken, Time, Timer,
+};
 use quorate_mvcc::PutRequest;
-use quorate_raft::{Change, MembershipChange, NodeId, Role};
+use quorate_raft::{Body, Change, MembershipChange, NodeId, Role};
 
 use super::cluster_harness::{Group, SECOND, put};
 use super::leases::{grant, id};
@@ -212,4 +214,72 @@ fn the_oldest_answer_is_lost_when_too_many_wait_for_a_hung_disk() {
     assert!(group.messages.is_empty(), "only the older entry is durable");
     group.sync(1);
     assert_eq!(group.messages.len(), MAX_HELD_MESSAGES);
+}
+
+/// Whom the leader asks to take over next, while these members' disks hang. That message is lost.
+fn failed_handover(group: &mut Group, hung: &[usize]) -> NodeId {
+    for _ in 0..100 {
+        group.now.0 += TICK;
+        group.fire(0, Timer::Heartbeat);
+        while let Some(message) = group.messages.pop_front() {
+            let to = message.to().0 as usize - 1;
+            if !matches!(&message, PeerMessage::Raft { message, .. } if message.body == Body::TimeoutNow)
+            {
+                group.deliver(message);
+            }
+            while !hung.contains(&to) && group.sync_queue(to, DiskQueue::Log) {}
+        }
+        if let Some(successor) = group.members[0].view().transfer {
+            group.fire(0, Timer::Election);
+            if group.members[0].view().transfer.is_none() {
+                return successor;
+            }
+        }
+    }
+    panic!("the leader does not hand over");
+}
+
+#[test]
+fn a_leader_never_hands_over_to_a_follower_that_has_written_no_more_than_itself() {
+    let mut group = Group::led(3);
+    group.ask(0, put("key", "value"));
+    assert_eq!([(); 2].map(|()| failed_handover(&mut group, &[0, 2])), [NodeId(2); 2]);
+}
+
+#[test]
+fn in_each_stall_a_leader_tries_its_best_successor_first() {
+    let mut group = Group::led(3);
+    for _ in 0..2 {
+        group.ask(0, put("key", "value"));
+        assert_eq!(Some(failed_handover(&mut group, &[0])), group.members[0].successor());
+        group.settle();
+    }
+}
+
+#[test]
+fn a_full_queue_of_the_store_is_stalled_eight_timeouts_after_its_last_batch() {
+    let mut group = Group::with(1, |config| {
+        config.store.flush_bytes = 1;
+        config.max_unwritten_bytes = 4_000;
+    });
+    group.members[0].separate_disk_queues();
+    group.settle();
+    for bytes in [10, 5_000] {
+        let value = vec![b'v'; bytes].into();
+        group.ask(0, Request::Put(PutRequest { key: "key".into(), value, ..Default::default() }));
+        while group.sync_queue(0, DiskQueue::Log) {}
+    }
+    assert!(!is_stalled_after(&mut group, 7));
+    assert!(group.sync_queue(0, DiskQueue::Store));
+    assert!(!is_stalled_after(&mut group, 7));
+    assert!(is_stalled_after(&mut group, 1));
+}
+
+/// Whether the first member's disk counts as stalled after so many seconds in which it does nothing.
+pub(super) fn is_stalled_after(group: &mut Group, seconds: u64) -> bool {
+    for _ in 0..seconds {
+        group.now.0 += SECOND;
+        group.fire(0, Timer::Heartbeat);
+    }
+    group.members[0].is_disk_stalled()
 }

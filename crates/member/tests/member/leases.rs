@@ -27,7 +27,7 @@ fn keep_alive(number: i64) -> Request {
     Request::Lease(LeaseRequest::KeepAlive(id(number)))
 }
 
-fn attach(key: &'static str, lease: i64) -> Request {
+pub(super) fn attach(key: &'static str, lease: i64) -> Request {
     match put(key, "leased") {
         Request::Put(put) => Request::Put(PutRequest { lease: Some(id(lease)), ..put }),
         other => other,
@@ -392,4 +392,45 @@ fn a_renewal_that_meets_an_alarm_adds_no_entries_and_succeeds_after_it() {
     group.fire(1, Timer::Housekeeping);
     group.settle();
     assert!(matches!(of_lease(group.answer(renewal)), LeaseResponse::KeptAlive { .. }));
+}
+
+#[test]
+fn a_forwarded_question_is_repeated_and_times_out_as_soon_as_its_time_has_come() {
+    let mut group = Group::led(3);
+    let asked_at = group.now.0;
+    let renewal = group.ask(1, keep_alive(1));
+    let mut sent_after = |time| {
+        group.messages.clear();
+        group.now = Time(asked_at + time);
+        group.fire(1, Timer::Housekeeping);
+        group.messages.len()
+    };
+    assert_eq!([SECOND / 2 - 1, SECOND / 2, 7 * SECOND].map(&mut sent_after), [0, 1, 0]);
+    assert_eq!(group.answer(renewal), Err(Error::TimedOut));
+}
+
+#[test]
+fn the_questions_of_peers_do_not_take_a_leader_beyond_its_limit_of_waiting_requests() {
+    let mut group = Group::with(3, |config| config.max_waiting_requests = 2);
+    group.campaign(0);
+    group.settle();
+    for follower in [1, 1, 2] {
+        group.ask(follower, Request::Lease(LeaseRequest::TimeToLive { id: id(1), keys: false }));
+        let question = group.messages.pop_back().expect("the follower asks its leader");
+        group.deliver(question);
+    }
+    assert_eq!(group.members[0].waiting(), 2);
+}
+
+#[test]
+fn a_renewal_that_needs_an_entry_is_refused_at_once_during_a_handover() {
+    let mut group = Group::with(3, |config| config.lease_checkpoint_ns = 2 * SECOND);
+    group.campaign(0);
+    group.settle();
+    group.write([grant(1, 20)]);
+    pass(&mut group, 5 * SECOND, None);
+    group.ask(0, Request::TransferLeadership(NodeId(3)));
+    let renewal = group.ask(0, keep_alive(1));
+    settle_without(&mut group, Some(2));
+    assert_eq!(group.answer(renewal), Err(Error::NoLeader));
 }

@@ -34,5 +34,6 @@ mod restore_from_backup;
 mod scrubbing;
 mod snapshots;
 mod unrepairable_store;
+mod waiting_for_reads;
 mod watches;
 mod writes;

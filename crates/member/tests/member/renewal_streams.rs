@@ -1,11 +1,15 @@
 //! Streams of renewals: many share one confirmation, and wait for no disk that they do not need.
 
-use quorate_member::{Error, PeerMessage, RenewalRequest, Time, Timer};
+use quorate_auth::{Error as AuthError, Request as AuthRequest, Response as AuthResponse};
+use quorate_member::{
+    Error, Input, PeerMessage, RenewalRequest, Request, ResponseBody, Time, Timer,
+};
 use quorate_mvcc::{LeaseId, StreamId};
-use quorate_raft::Body;
+use quorate_raft::{Body, Role};
+use quorate_vfs::{DiskError, DiskPath};
 
 use super::cluster_harness::{Group, SECOND, put};
-use super::leases::{grant, revoke};
+use super::leases::{attach, grant, revoke};
 
 const STREAM: StreamId = StreamId(1);
 const TTL: u64 = 60;
@@ -13,7 +17,10 @@ const GONE: u64 = 0;
 
 fn renew(group: &mut Group, index: usize, stream: StreamId, ids: impl IntoIterator<Item = i64>) {
     let leases = ids.into_iter().map(LeaseId::from_wire).collect();
-    let request = RenewalRequest::Renew { credential: None, leases };
+    send(group, index, stream, RenewalRequest::Renew { credential: None, leases });
+}
+
+fn send(group: &mut Group, index: usize, stream: StreamId, request: RenewalRequest) {
     group.members[index].handle_renewals(group.now, stream, request, &group.disks[index]);
     group.collect(index);
 }
@@ -123,4 +130,100 @@ fn a_driver_that_reads_too_far_ahead_has_its_stream_ended() {
     let mut answers = answers(&mut group, 0);
     assert_eq!(answers.pop(), Some(Err(Error::TooManyRequests)));
     assert_eq!(answers, Vec::from_iter((1..=limit as i64).map(|id| Ok((id, GONE)))));
+}
+
+#[test]
+fn a_leader_with_a_long_log_renews_without_its_disk_too() {
+    let mut group = Group::led(3);
+    group.members.iter_mut().for_each(|member| member.set_step_limit(u64::MAX));
+    for _ in 0..2_100 {
+        group.ask(0, put("a", "1"));
+    }
+    group.write([grant(1, TTL)]);
+    group.ask(0, put("a", "2"));
+    settle_without_disk(&mut group, 0);
+    renew(&mut group, 0, STREAM, [1]);
+    settle_without_disk(&mut group, 0);
+    assert_eq!(answers(&mut group, 0), [Ok((1, TTL))]);
+}
+
+#[test]
+fn a_new_leader_confirms_a_renewal_once_and_then_waits_for_its_first_entry() {
+    let mut group = Group::led(3);
+    group.write([grant(1, TTL)]);
+    group.ask(0, Request::TransferLeadership(group.members[1].view().id));
+    while group.members[1].view().role != Role::Leader {
+        assert!(group.sync_or_deliver());
+    }
+    settle_without_disk(&mut group, 1);
+    renew(&mut group, 1, STREAM, [1]);
+    // A heartbeat to each follower, and its answer.
+    for _ in 0..4 {
+        let message = group.messages.pop_front().expect("the round goes on");
+        group.deliver(message);
+    }
+    assert_eq!((group.messages.len(), answers(&mut group, 1)), (0, vec![]));
+    group.settle();
+    assert_eq!(answers(&mut group, 1), [Ok((1, TTL))]);
+}
+
+#[test]
+fn with_authentication_a_renewal_waits_for_a_put_that_may_forbid_it() {
+    let mut group = Group::led(3);
+    let mut ask = |request| {
+        let token = group.ask(0, Request::Auth(request));
+        group.settle();
+        match group.answer(token).expect("it is permitted").body {
+            ResponseBody::Auth { response, .. } => response,
+            other => panic!("{other:?}"),
+        }
+    };
+    let name = || "root".to_owned();
+    ask(AuthRequest::UserAdd { name: name(), password: Some("#".into()) });
+    ask(AuthRequest::UserGrantRole { name: name(), role: name() });
+    ask(AuthRequest::Enable);
+    let AuthResponse::Password { revision, .. } = ask(AuthRequest::Password { name: name() })
+    else {
+        panic!("root has a password")
+    };
+    let login = AuthRequest::Authenticate { name: name(), checked: revision, nonce: name() };
+    let AuthResponse::Token(root) = ask(login) else { panic!("root gets a token") };
+    group.ask_as(0, Some(&root), grant(1, TTL));
+    group.settle();
+
+    group.ask_as(0, Some(&root), attach("secret", 1));
+    settle_without_disk(&mut group, 0);
+    renew(&mut group, 0, STREAM, [1]);
+    settle_without_disk(&mut group, 0);
+    assert_eq!(answers(&mut group, 0), []);
+    group.settle();
+    assert_eq!(answers(&mut group, 0), [Err(Error::Auth(AuthError::UserEmpty))]);
+}
+
+#[test]
+fn a_follower_relays_an_answer_only_once_it_has_applied_the_entry_of_the_clients_token() {
+    for (ahead, expected) in [(0, vec![Ok((1, TTL))]), (1, vec![])] {
+        let mut group = Group::led(3);
+        group.write([grant(1, TTL)]);
+        group.beat(0);
+        group.ask(0, put("a", "1"));
+        settle_without_disk(&mut group, 1);
+        let credential = Some(format!("token.{}", group.members[1].applied().0 + ahead));
+        let leases = vec![LeaseId::from_wire(1)];
+        send(&mut group, 1, STREAM, RenewalRequest::Renew { credential, leases });
+        settle_without_disk(&mut group, 1);
+        assert_eq!(answers(&mut group, 1), expected, "{ahead} ahead");
+    }
+}
+
+#[test]
+fn a_member_that_has_halted_forwards_and_answers_no_renewal() {
+    let mut group = Group::led(3);
+    group.ask(0, put("a", "1"));
+    settle_without_disk(&mut group, 1);
+    let (batch, _) = group.batches[1].pop_front().expect("the entry waits for the disk");
+    let error = DiskError::NoSpace { path: DiskPath::root() };
+    group.input(1, Input::Disk { batch, result: Err(error) });
+    renew(&mut group, 1, STREAM, [0, 1]);
+    assert_eq!((group.messages.len(), answers(&mut group, 1)), (0, vec![]));
 }

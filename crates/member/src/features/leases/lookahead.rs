@@ -62,3 +62,6 @@ impl Lookahead {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -206,3 +206,6 @@ impl Stream {
         Some(Ok(RenewalResponse { member: core.config.id, term, revision, lease, ttl }))
     }
 }
+
+#[cfg(test)]
+mod tests;

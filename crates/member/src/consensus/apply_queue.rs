@@ -145,6 +145,16 @@ mod tests {
     }
 
     #[test]
+    fn a_wait_for_a_read_keeps_only_the_block_of_the_same_entry() {
+        for (first, since) in [(3, Some(Time(10))), (4, None)] {
+            let mut queue = blocked();
+            queue.take_next();
+            queue.wait_for_read(range(first, 5));
+            assert_eq!(queue.blocked_since(), since);
+        }
+    }
+
+    #[test]
     fn a_peers_snapshot_leaves_just_the_later_entries() {
         for (index, left) in [
             (4, vec![range(5, 5), range(6, 8)]),

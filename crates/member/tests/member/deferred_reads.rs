@@ -5,14 +5,15 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use quorate_member::{
-    Config, Error, Health, Input, ReadBatch, Reader, Request, ResponseBody, StreamRequest, Time,
-    Timer,
+    Config, Error, Health, Input, ReadBatch, Reader, Request, RequestToken, ResponseBody,
+    StreamRequest, Time, Timer,
 };
 use quorate_mvcc::{
-    DeleteRangeRequest, PutRequest, RangeRequest, Revision, StreamId, WatchNews, WatchRequest,
+    DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, Revision, StreamId, TxnRequest,
+    WatchNews, WatchRequest,
 };
-use quorate_raft::Role;
-use quorate_vfs::MemDisk;
+use quorate_raft::{NodeId, Role};
+use quorate_vfs::{DiskError, MemDisk};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
 
@@ -24,13 +25,23 @@ fn cold(config: &mut Config) {
     config.snapshot_every = 200;
 }
 
-/// A group whose leader has `KEYS` small keys on its disk, too far apart to share a read.
-fn scattered() -> Group {
-    let mut group = Group::with(3, cold);
+fn cold_with_snapshots(config: &mut Config) {
+    cold(config);
+    super::snapshots::often(config);
+}
+
+fn deferring(adjust: fn(&mut Config)) -> Group {
+    let mut group = Group::with(3, adjust);
     group.members[0].separate_disk_queues();
     group.members[0].defer_reads();
     group.campaign(0);
     group.settle();
+    group
+}
+
+/// A group whose leader has `KEYS` small keys on its disk, too far apart to share a read.
+fn scattered() -> Group {
+    let mut group = deferring(cold);
     let write = |key: String, value: Bytes| {
         Request::Put(PutRequest { key: key.into(), value, ..PutRequest::default() })
     };
@@ -61,11 +72,28 @@ fn finish_reads(group: &mut Group, mut batches: Vec<ReadBatch>) -> usize {
         }
         rounds += 1;
         for batch in std::mem::take(&mut batches) {
-            let results = batch.execute(&group.disks[0]);
-            group.members[0].handle_reads(group.now, results, &group.disks[0]);
-            group.collect(0);
+            carry_out(group, 0, batch);
         }
     }
+}
+
+fn carry_out(group: &mut Group, index: usize, batch: ReadBatch) {
+    let results = batch.execute(&group.disks[index]);
+    group.members[index].handle_reads(group.now, results, &group.disks[index]);
+    group.collect(index);
+}
+
+/// A group whose leader has begun a get, and the reads for which that waits.
+fn getting() -> (Group, RequestToken, Vec<ReadBatch>) {
+    let mut group = deferring(cold_with_snapshots);
+    group.write([put("a", "up")]);
+    // These fill its sector and bring a snapshot, so that the record is durable and can rot.
+    group.write((0..5).map(|_| put("b", "x".repeat(600).leak())));
+    let token = group.ask(0, get("a"));
+    group.settle();
+    let reads = take_reads(&mut group);
+    assert!(!reads.is_empty());
+    (group, token, reads)
 }
 
 fn list() -> Request {
@@ -209,4 +237,117 @@ fn a_leader_hands_over_only_if_an_entry_waits_for_a_read_that_hangs() {
     group.settle();
     assert_eq!(pass(&mut group, 7), Role::Leader);
     assert_eq!(pass(&mut group, 2), Role::Follower);
+}
+
+#[test]
+fn a_member_that_has_halted_answers_no_read_whose_result_comes_later() {
+    let (mut group, token, reads) = getting();
+    group.ask(0, put("b", "up"));
+    let (batch, operations) = group.batches[0].pop_front().expect("the put is written");
+    let error = DiskError::NoSpace { path: operations[0].path().clone() };
+    group.input(0, Input::Disk { batch, result: Err(error) });
+    reads.into_iter().for_each(|batch| carry_out(&mut group, 0, batch));
+    assert!(!group.replies.contains_key(&token));
+}
+
+#[test]
+fn the_result_of_a_read_tells_the_time_like_any_other_input() {
+    let (mut group, _, reads) = getting();
+    group.ask(0, put("b", "up"));
+    group.now.0 += SECOND;
+    group.fire(0, Timer::Housekeeping);
+    assert!(!group.members[0].is_disk_stalled());
+    group.now.0 += SECOND;
+    reads.into_iter().for_each(|batch| carry_out(&mut group, 0, batch));
+    assert!(group.members[0].is_disk_stalled(), "the log has waited for two seconds");
+}
+
+#[test]
+fn a_get_whose_read_shows_damage_waits_for_the_repair() {
+    let (mut group, token, reads) = getting();
+    group.rot(0, &[".data"]);
+    finish_reads(&mut group, reads);
+    assert_eq!(group.members[0].waiting(), 1);
+    for timer in [Timer::Upkeep, Timer::Housekeeping] {
+        group.fire(0, timer);
+        finish_reads(&mut group, Vec::new());
+    }
+    assert_eq!(value(group.answer(token)), Some("up".into()));
+}
+
+#[test]
+fn a_list_takes_its_further_steps_after_a_read() {
+    let mut group = deferring(cold);
+    let large = &*"x".repeat(5_000).leak();
+    group.write(["a/1", "a/2", "a/3"].map(|key| put(key, large)));
+    group.members[0].set_step_limit(1);
+    let token = group.ask(0, list());
+    finish_reads(&mut group, Vec::new());
+    let body = group.answer(token).expect("it is answered").body;
+    assert!(matches!(body, ResponseBody::Range(range) if range.kvs.len() == 3));
+}
+
+#[test]
+fn an_answer_that_has_waited_for_a_read_is_limited_like_any_other() {
+    let mut group = deferring(|config| {
+        cold(config);
+        config.max_answer_bytes = 3_000;
+    });
+    group.write([put("a", "x".repeat(2_000).leak())]);
+    let range = RequestOp::Range(RangeRequest { key: "a".into(), ..RangeRequest::default() });
+    let twice = TxnRequest { success: vec![range; 2], ..TxnRequest::default() };
+    let token = group.ask(0, Request::Txn(twice));
+    assert!(finish_reads(&mut group, Vec::new()) > 0);
+    assert_eq!(group.answer(token).err(), Some(Error::AnswerTooLarge { took_effect: false }));
+}
+
+#[test]
+fn the_disk_is_spared_the_reads_that_the_driver_gives_up() {
+    let mut group = deferring(cold);
+    let disk = &group.disks[0];
+    let file = disk.files().next().expect("there is a log");
+    let (_, has_lacked) = group.members[0].attempt(7, disk, |_, disk| disk.len(file));
+    group.members[0].abandon_reads(7);
+    assert!(has_lacked && take_reads(&mut group).is_empty());
+}
+
+#[test]
+fn a_disk_that_reads_for_the_transfer_of_a_snapshot_is_not_stalled() {
+    let mut group = deferring(cold_with_snapshots);
+    group.members[2].separate_disk_queues();
+    group.members[2].defer_reads();
+    // An entry waits for a read that hangs, at the follower and later at the leader too.
+    let touch = || {
+        Request::Put(PutRequest { key: "a".into(), ignore_value: true, ..PutRequest::default() })
+    };
+    group.write([put("a", "up")]);
+    group.ask(0, touch());
+    finish_reads(&mut group, Vec::new());
+    for _ in 0..12 {
+        group.ask(0, put("a", "down"));
+        group.settle_without(&[NodeId(3)]);
+    }
+    group.ask(0, touch());
+    group.beat(0);
+
+    let mut unseen = vec![Reader::Chunk(NodeId(3)), Reader::Load];
+    while !unseen.is_empty() {
+        group.settle();
+        let mut polled = [0, 2].into_iter();
+        let next = polled.find_map(|index| Some((index, group.members[index].poll_reads()?)));
+        let (index, batch) = next.expect("the transfer goes on");
+        if batch.reader == Reader::Apply {
+            continue;
+        }
+        if batch.reader == unseen[0] {
+            unseen.remove(0);
+            for _ in 0..8 {
+                group.now.0 += SECOND;
+                group.fire(index, Timer::Housekeeping);
+            }
+            assert!(group.members[index].is_disk_stalled());
+        }
+        carry_out(&mut group, index, batch);
+        assert!(!group.members[index].is_disk_stalled(), "{unseen:?}");
+    }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use quorate_member::{Config, DiskQueue, Error, Member, Request, Time, Timer};
-use quorate_mvcc::PutRequest;
+use quorate_mvcc::{DeleteRangeRequest, PutRequest};
 use quorate_raft::{Change, LogIndex, MembershipChange, NodeId, Role};
 use quorate_vfs::DiskOp;
 
@@ -137,4 +137,45 @@ fn a_new_member_catches_up_from_an_older_snapshot_while_the_stores_queue_hangs()
     group.ask(0, Request::ChangeMembers(change));
     assert_eq!(role_after(&mut group, 30), Role::Leader);
     assert_eq!(group.members[3].applied(), group.members[0].applied());
+}
+
+#[test]
+fn a_backlog_that_is_just_large_enough_to_refuse_writes_counts_as_a_stall() {
+    const LIMIT: u64 = 4_000;
+    let mut group = Group::with(1, |config| {
+        config.store.flush_bytes = 1;
+        config.max_unwritten_bytes = LIMIT;
+    });
+    group.members[0].separate_disk_queues();
+    group.settle();
+    let mut write = |len: u64| {
+        let value = vec![0; len as usize].into();
+        group.ask(0, Request::Put(PutRequest { key: "k".into(), value, ..PutRequest::default() }));
+        settle_without_store(&mut group);
+        group.members[0].unwritten_bytes()
+    };
+    let first = write(1_000);
+    let second = write(1_000);
+    let overhead = second - first - 1_000;
+    assert_eq!(write(LIMIT - second - overhead), LIMIT);
+    let token = group.ask(0, put(0));
+    assert_eq!(group.answer(token).err(), Some(Error::TooManyRequests));
+    role_after(&mut group, 9);
+    assert!(group.members[0].is_disk_stalled());
+}
+
+#[test]
+fn a_large_delete_fills_only_a_small_part_of_the_backlog_while_the_stores_queue_hangs() {
+    let mut group = led_with_two_queues(1);
+    let put = |key| Request::Put(PutRequest { key, ..PutRequest::default() });
+    group.write((0..40).map(numbered).map(put));
+    group.members[0].set_step_limit(1);
+    let all = DeleteRangeRequest { key: "0".into(), range_end: "1".into(), prev_kv: false };
+    group.ask(0, Request::DeleteRange(all));
+    for _ in 0..100 {
+        settle_without_store(&mut group);
+        group.fire(0, Timer::Compaction);
+    }
+    let unwritten = group.members[0].unwritten_bytes();
+    assert!((1 << 10..2 << 10).contains(&unwritten), "{unwritten}");
 }

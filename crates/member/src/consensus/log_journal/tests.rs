@@ -135,3 +135,16 @@ fn the_log_waits_for_the_files_of_a_leaders_snapshot_and_records_the_members_own
     assert!(next.is_none() && journal.is_snapshot_durable());
     assert!(Wal::read(&disk, journal.directory()).unwrap().continues(leaders.id()));
 }
+
+#[test]
+fn a_snapshot_from_before_the_queues_were_separated_gets_its_file_before_its_record() {
+    let (mut journal, mut store, _) = started(&[1; 3]);
+    journal.write_snapshot(&snapshot_at(2, &mut store));
+    journal.separate_queues();
+    for queue in [DiskQueue::Store, DiskQueue::Log] {
+        let (batch, _) = journal.submit(&mut store).unwrap();
+        assert_eq!((journal.queue_of(batch), journal.submit(&mut store)), (queue, None));
+        assert!(journal.is_writing());
+        journal.completed(batch, &mut store);
+    }
+}

@@ -425,3 +425,83 @@ fn an_entry_of_a_later_leader_ends_doubt_beyond_its_log() {
     group.power_loss(0);
     assert!(!group.members[0].view().abstains, "its log knows that it has caught up");
 }
+
+#[test]
+fn a_member_in_doubt_does_not_count_a_term_in_which_it_has_only_voted() {
+    let mut group = Group::led(3);
+    write(&mut group, 9);
+    let term = group.members[2].view().term;
+    group.campaign(1);
+    while group.members[2].view().durable.term == term {
+        assert!(group.sync_or_deliver());
+    }
+    let log = files(&group.disks[2], "member/wal", ".wal").pop().expect("a segment");
+    let end = group.disks[2].data_end(&log).expect("a segment");
+    assert!(group.disks[2].flip_bit(&log, end / 2 * 8));
+    group.power_loss(2);
+    assert!(group.members[2].view().term > term);
+    assert_eq!(group.members[2].doubt().map(|(term, _)| term), Some(term));
+}
+
+#[test]
+fn a_single_member_takes_a_snapshot_at_its_start_only_if_it_has_no_other_to_fall_back_on() {
+    for has_older in [true, false] {
+        let mut group = led(1);
+        write(&mut group, 60);
+        write_until_snapshot(&mut group);
+        if !has_older {
+            let older = files(&group.disks[0], "member/snap", ".snap").remove(0);
+            damage(&mut group.disks[0], &older, 30);
+        }
+        let newest = group.power_loss(0).snapshot;
+        group.settle();
+        assert_eq!(Some(group.members[0].view().snapshot.index) == newest, has_older);
+    }
+}
+
+#[test]
+fn a_member_that_has_started_over_needs_no_snapshot_but_its_leaders() {
+    let mut group = shortened();
+    damage_snapshots(&mut group.disks[2]);
+    group.power_loss(2);
+    group.beat(0);
+    group.fire(2, Timer::Upkeep);
+    group.beat(0);
+    assert_eq!(files(&group.disks[2], "member/snap", ".snap").len(), 1);
+}
+
+/// Members whose logs have several segments, and whose stores' files are ahead of their snapshot.
+fn with_long_logs(size: usize) -> Group {
+    let mut group = Group::with(size, |config| {
+        config.wal.segment_bytes = 1 << 10;
+        config.store.flush_bytes = 1;
+        config.snapshot_every = 20;
+    });
+    group.campaign(0);
+    group.settle();
+    write(&mut group, 30);
+    group
+}
+
+#[test]
+fn a_single_member_that_lacks_a_file_of_its_log_asks_for_it_and_keeps_its_store() {
+    let mut group = with_long_logs(1);
+    let log = files(&group.disks[0], "member/wal", ".wal");
+    damage(&mut group.disks[0], &log[0], 500);
+    group.disks[0].remove(log.last().expect("a segment")).expect("it is there");
+    let before = image(&group.disks[0]);
+    let error = Member::start(group.next_life(0), &mut group.disks[0], Time(0)).expect_err("alone");
+    assert!(error.to_string().contains("put the file back"), "{error}");
+    assert_eq!(image(&group.disks[0]), before);
+}
+
+#[test]
+fn the_first_header_names_the_owner_even_if_the_end_of_the_log_is_another_members() {
+    let mut group = with_long_logs(2);
+    let [own, foreign] = [0, 1].map(|index| files(&group.disks[index], "member/wal", ""));
+    for (to, from) in own.iter().rev().zip(foreign.iter().rev()).take(2) {
+        let bytes = content(&group.disks[1], from);
+        group.disks[0].write(to, 0, &bytes).expect("room");
+    }
+    assert_eq!(Member::owner_of(&group.disks[0]), Some((7, NodeId(1))));
+}

@@ -5,13 +5,14 @@ use quorate_raft::{Body, LogIndex, NodeId, Role};
 use quorate_vfs::{DiskPath, ReadDisk};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
+use super::slow_store;
 use quorate_member::{Error, Member, PeerMessage, Request, RequestToken, StoreMessage, Timer};
 
 /// The member whose store is damaged.
 const BLOCKED_MEMBER: usize = 2;
 
 /// A put that keeps the key's value, so that applying it has to read that value.
-fn keep_value(key: &'static str) -> Request {
+pub(super) fn keep_value(key: &'static str) -> Request {
     let Request::Put(put) = put(key, "") else { unreachable!("it is a put") };
     Request::Put(PutRequest { ignore_value: true, ..put })
 }
@@ -305,6 +306,45 @@ fn an_offer_whose_sender_falls_silent_is_given_up() {
     assert!(!is_held_up(&group));
     assert_whole(&group, 0);
     assert_eq!(group.members[BLOCKED_MEMBER].health().fetched, 1);
+}
+
+/// Runs the cluster until the blocked member takes an offer.
+fn begin_fetching(group: &mut Group) {
+    for _ in 0..40 {
+        slow_store::pass(group, BLOCKED_MEMBER, 1);
+        while group.sync_or_deliver() {
+            if group.members[BLOCKED_MEMBER].is_receiving_snapshot() {
+                return;
+            }
+        }
+    }
+    panic!("it takes no offer");
+}
+
+#[test]
+fn a_member_is_stalled_if_the_files_of_a_snapshot_that_it_has_fetched_hang() {
+    let (mut group, _) = held_up(often);
+    group.members[BLOCKED_MEMBER].separate_disk_queues();
+    begin_fetching(&mut group);
+    while group.members[BLOCKED_MEMBER].is_receiving_snapshot() {
+        assert!(group.sync_or_deliver());
+    }
+    let is_stalled = [7, 1].map(|seconds| {
+        slow_store::pass(&mut group, BLOCKED_MEMBER, seconds);
+        group.members[BLOCKED_MEMBER].is_disk_stalled()
+    });
+    assert_eq!(is_stalled, [false, true]);
+}
+
+#[test]
+fn an_offer_is_not_given_up_because_the_members_own_disk_is_slow() {
+    let (mut group, _) = held_up(often);
+    slow_store::defer(&mut group, BLOCKED_MEMBER);
+    begin_fetching(&mut group);
+    for _ in 0..20 {
+        slow_store::pass(&mut group, BLOCKED_MEMBER, 1);
+        assert!(group.members[BLOCKED_MEMBER].is_receiving_snapshot());
+    }
 }
 
 /// Another member, which is held up behind an entry, asks for a snapshot.

@@ -8,7 +8,8 @@ use quorate_vfs::{DiskOp, DiskPath, ReadDisk};
 use quorate_wal::inspect::{self, ItemKind};
 
 use super::cluster_harness::{Group, get, put, value};
-use quorate_member::{Config, Member, PeerMessage, Request, StoreMessage, Time, Timer};
+use super::slow_store;
+use quorate_member::{Config, DiskQueue, Member, PeerMessage, Request, StoreMessage, Time, Timer};
 
 pub(super) fn often(config: &mut Config) {
     config.snapshot_every = 5;
@@ -251,6 +252,23 @@ fn a_leader_takes_another_snapshot_if_the_last_one_cannot_be_sent_whole() {
         vec![ChunkId { len, ..*chunk }, ChunkId { offset: chunk.offset + u64::from(len), ..*chunk }]
     });
     assert!(after > before, "{before}");
+}
+
+#[test]
+fn a_slow_store_does_not_stall_a_leader_that_has_replaced_a_refused_snapshot() {
+    let mut group = led(3);
+    let (index, chunk) = begin_transfer(&mut group);
+    for _ in 0..10 {
+        group.deliver(fetch(index, chunk));
+    }
+    group.settle();
+    write(&mut group, 1);
+    group.members[0].separate_disk_queues();
+    group.members[0].replace_snapshot();
+    group.fire(0, Timer::Upkeep);
+    while group.sync_queue(0, DiskQueue::Log) {}
+    slow_store::pass(&mut group, 0, 10);
+    assert!(group.members[0].is_writing() && !group.members[0].is_disk_stalled());
 }
 
 #[test]

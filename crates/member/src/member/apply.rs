@@ -75,10 +75,7 @@ impl Member {
                 self.maintenance.note_damage(damage);
             }
             Delay::Disk => queue.put_back(ApplyItem::Entries(rest)),
-            Delay::Read => {
-                queue.wait_for_read(rest);
-                self.leases.delay_expiries(self.core.consensus.raft.view().commit);
-            }
+            Delay::Read => queue.wait_for_read(rest),
             Delay::NextStep => {
                 queue.put_back(ApplyItem::Entries(rest));
                 self.pause_applying();
@@ -235,7 +232,6 @@ impl Member {
         disk: &dyn Disk,
     ) -> Result<Result<ResponseBody, Error>, Delay> {
         let Member { core, requests, .. } = self;
-        self.leases.delay_expiries(core.consensus.raft.view().commit);
         if core.is_ahead_of_disk() {
             return Err(Delay::Disk);
         }

@@ -5,7 +5,7 @@ use quorate_member::{
     Error, Input, PeerMessage, RenewalRequest, Request, ResponseBody, Time, Timer,
 };
 use quorate_mvcc::{LeaseId, StreamId};
-use quorate_raft::{Body, Role};
+use quorate_raft::{Body, NodeId, Role};
 use quorate_vfs::{DiskError, DiskPath};
 
 use super::cluster_harness::{Group, SECOND, put};
@@ -226,4 +226,32 @@ fn a_member_that_has_halted_forwards_and_answers_no_renewal() {
     group.input(1, Input::Disk { batch, result: Err(error) });
     renew(&mut group, 1, STREAM, [0, 1]);
     assert_eq!((group.messages.len(), answers(&mut group, 1)), (0, vec![]));
+}
+
+#[test]
+fn a_renewal_that_needs_an_entry_outlasts_a_handover() {
+    let mut group = Group::with(3, |config| config.lease_checkpoint_ns = 2 * SECOND);
+    group.campaign(0);
+    group.settle();
+    group.write([grant(1, TTL)]);
+    for _ in 0..5 {
+        group.now.0 += SECOND;
+        group.fire(0, Timer::Upkeep);
+        group.settle();
+    }
+    let lease = group.members[0].store().leases().get(LeaseId::from_wire(1).expect("it is an id"));
+    assert!(lease.expect("it lives").remaining.is_some(), "it has a checkpoint to clear");
+    group.ask(0, Request::TransferLeadership(NodeId(3)));
+    renew(&mut group, 0, STREAM, [1]);
+    group.settle_without(&[NodeId(3)]);
+    assert_eq!(answers(&mut group, 0), []);
+    // The leader gives the handover up.
+    (0..2).for_each(|_| {
+        group.beat(0);
+        group.fire(0, Timer::Election);
+    });
+    group.now.0 += SECOND;
+    group.fire(0, Timer::Housekeeping);
+    group.settle();
+    assert_eq!(answers(&mut group, 0), [Ok((1, TTL))]);
 }

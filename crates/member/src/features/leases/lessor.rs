@@ -172,7 +172,8 @@ impl Lessor {
         }
     }
 
-    /// Advances the time up to which leases may expire, as far as applying has kept up.
+    /// Advances the time up to which leases may expire, as far as applying has kept up. Renewals
+    /// may wait behind a long write or a read, and their holders must not lose their leases for that.
     pub(crate) fn follow_commit(&mut self, applied: LogIndex, commit: LogIndex) {
         let (now, Some(leader)) = (self.clock.now, &mut self.leader) else { return };
         let (then, awaited) = leader.awaited;

@@ -55,8 +55,6 @@ const MAX_BULK_RENEWALS: usize = 16_384;
 #[derive(Debug)]
 pub(crate) struct Leases {
     lessor: Lessor,
-    /// No lease expires before this entry is applied.
-    expiries_from: LogIndex,
     queries: ForwardedQueries,
     lookahead: Lookahead,
 }
@@ -83,7 +81,6 @@ impl Leases {
     pub(crate) fn new(lessor: Lessor, first_query: u64) -> Leases {
         Leases {
             lessor,
-            expiries_from: LogIndex::ZERO,
             queries: ForwardedQueries::new(first_query),
             lookahead: Lookahead::default(),
         }
@@ -235,8 +232,19 @@ impl Leases {
             // The lessor tries again later.
             (OnAppend::Expires(_) | OnAppend::DelaysRenewals(_), Err(_)) => {}
             (OnAppend::AnswersRenewal(query), Err(reason)) => {
-                reply(&query, Err(reason.into()), core, actions);
+                self.refuse(query, reason.into(), core, actions);
             }
+        }
+    }
+
+    /// Refuses a query that a later attempt may get through. A refusal would end a stream, so a
+    /// renewal on one is repeated as if it were lost.
+    fn refuse(&mut self, query: LeaseQuery, error: Error, core: &Core, actions: &mut Actions) {
+        if let Requester::Stream(..) = query.requester {
+            let number = self.queries.next_number();
+            self.queries.wait(number, query, core.now);
+        } else {
+            reply(&query, Err(error), core, actions);
         }
     }
 
@@ -248,12 +256,7 @@ impl Leases {
                 let number = self.queries.next_number();
                 self.send_query(leader, number, query, core, actions);
             }
-            // A refusal would end the stream, so the renewal is repeated as if it were lost.
-            (Requester::Stream(..), None) => {
-                let number = self.queries.next_number();
-                self.queries.wait(number, query, core.now);
-            }
-            (Requester::Client(..), None) => reply(&query, Err(Error::NoLeader), core, actions),
+            (_, None) => self.refuse(query, Error::NoLeader, core, actions),
         }
     }
 
@@ -329,17 +332,8 @@ impl Leases {
         }
     }
 
-    /// Lets no lease expire until an entry is applied. Renewals wait behind a long write like other
-    /// reads, and their holders must not lose their leases for that.
-    pub(crate) fn delay_expiries(&mut self, until: LogIndex) {
-        self.expiries_from = until;
-    }
-
     /// The revocation of the lease whose deadline passed first, if this member leads.
     pub(crate) fn next_expiry(&mut self, core: &Core) -> Option<Proposal> {
-        if core.state.applied < self.expiries_from {
-            return None;
-        }
         let id = self.lessor.due()?;
         let lease = core.state.store.leases().get(id).expect("a lease with a deadline exists");
         let revoke = LeaseRevokeRequest { id, grant: Some(lease.grant) };

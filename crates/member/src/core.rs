@@ -55,15 +55,13 @@ impl Core {
         self.state.store.is_ahead_of_disk() && !has_room
     }
 
-    /// Whether the member cannot take or apply writes, or send a snapshot, until the disk has done
-    /// something other than write the log.
-    pub(crate) fn is_blocked_by_disk(&self) -> bool {
+    /// Whether the member cannot take or apply writes until the store's queue has done something.
+    pub(crate) fn is_blocked_by_store(&self) -> bool {
         let journal = &self.consensus.journal;
-        let waits_for_store = journal.has_separate_queues()
+        journal.has_separate_queues()
             && journal.is_writing_store()
             && (self.unwritten_bytes() >= self.config.max_unwritten_bytes
-                || self.state.store.is_in_long_write() && self.is_ahead_of_disk());
-        waits_for_store || self.disk_reads.is_blocking()
+                || self.state.store.is_in_long_write() && self.is_ahead_of_disk())
     }
 
     /// The bytes that wait for the disk, not counting the store's write buffer.

@@ -112,12 +112,12 @@ impl DiskReads {
 
     /// Whether applying entries, loading a peer's snapshot, or a follower waits for a read.
     pub(crate) fn is_blocking(&self) -> bool {
-        let blocks = self.with(|all| {
-            let mut chunks = all.batches.range(Reader::FIRST_CHUNK..=Reader::LAST_CHUNK);
-            chunks.any(|(_, batch)| batch.is_awaited)
-        });
-        let own = [Reader::Apply, Reader::Load, Reader::Replace];
-        blocks == Some(true) || own.into_iter().any(|reader| self.is_waiting(reader))
+        self.with(|all| all.batches_that_may_block().any(|batch| batch.is_awaited)) == Some(true)
+    }
+
+    /// Whether such work has reads that are not done, even if it has gone on without them.
+    pub(crate) fn may_block(&self) -> bool {
+        self.with(|all| all.batches_that_may_block().next().is_some()) == Some(true)
     }
 
     /// Lets a reader try again before its reads are done, in case it no longer needs them.
@@ -189,6 +189,12 @@ impl DiskReads {
 }
 
 impl Deferred {
+    fn batches_that_may_block(&self) -> impl Iterator<Item = &Batch> {
+        let own = [Reader::Apply, Reader::Load, Reader::Replace].into_iter();
+        let chunks = self.batches.range(Reader::FIRST_CHUNK..=Reader::LAST_CHUNK);
+        own.filter_map(|reader| self.batches.get(&reader)).chain(chunks.map(|(_, batch)| batch))
+    }
+
     fn wait(&mut self, reader: Reader, mut shelf: Shelf, lacking: BTreeSet<DiskRead>) {
         // These repeat their work from its beginning, and so need all of their results again.
         if !matches!(reader, Reader::Apply | Reader::Watches(_) | Reader::Repair) {

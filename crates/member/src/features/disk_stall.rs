@@ -7,8 +7,8 @@
 //! has written the same entry several times as fast, and a disk that was slow lately gets more time.
 //!
 //! That is about the log. The store's queue and reads may take as long as they like, unless they
-//! [block](Core::is_blocked_by_disk) the member. Followers do not report on theirs, so a blocked
-//! leader waits for the longest time that a batch of the log may take, and then hands over anyway.
+//! block the member. Followers do not report on theirs, so a blocked leader waits for the longest
+//! time that a batch of the log may take, and then hands over anyway.
 
 use std::collections::VecDeque;
 
@@ -38,10 +38,13 @@ pub(crate) struct DiskStall {
     /// The duration of the slowest recent batch, and when it completed.
     slowest: (u64, u64),
     is_stalled: bool,
-    /// Since when the member is blocked, without any progress of the disk.
+    /// Since when the member has waited for the store's queue, without any progress of that.
+    store_since: Option<u64>,
+    /// The same for reads. An entry may get by without its read, for example once its client has
+    /// left. That is no progress, since the next one that needs a read waits for the same batch.
+    reads_since: Option<u64>,
+    /// The earliest of these that blocks the member now.
     blocked_since: Option<u64>,
-    /// Only the store's queue can end the block, so reads are no progress.
-    needs_store: bool,
     leads_since: Option<u64>,
     /// As a leader: its appends that are not durable here, in order.
     appends: VecDeque<Append>,
@@ -70,7 +73,7 @@ impl DiskStall {
 
     pub(crate) fn batch_completed(&mut self, queue: DiskQueue) {
         if queue == DiskQueue::Store {
-            self.blocked_since = None;
+            self.store_since = None;
             return;
         }
         let took = self.submitted_at.take().map_or(0, |since| self.now - since);
@@ -84,9 +87,7 @@ impl DiskStall {
 
     /// Notes that the disk has done a read that may have blocked the member.
     pub(crate) fn note_progress(&mut self) {
-        if !self.needs_store {
-            self.blocked_since = None;
-        }
+        self.reads_since = None;
     }
 
     fn slowest_recently(&self) -> u64 {
@@ -101,15 +102,12 @@ impl DiskStall {
 
     /// Follows the disk and the followers after a step.
     pub(crate) fn update(&mut self, core: &Core, snapshots: &Snapshots) {
-        self.needs_store =
-            snapshots.is_replacement_blocked(core) || snapshots.is_installation_blocked(core);
-        let is_blocked = self.needs_store || core.is_blocked_by_disk();
         let timeout = core.config.election_timeout_ns;
         let limit = (2 * self.slowest_recently())
             .clamp(timeout.saturating_mul(MIN_TIMEOUTS), timeout.saturating_mul(MAX_TIMEOUTS));
         self.is_stalled = core.consensus.journal.is_writing_log()
             && self.now - *self.submitted_at.get_or_insert(self.now) >= limit;
-        self.blocked_since = is_blocked.then(|| self.blocked_since.unwrap_or(self.now));
+        self.follow_blocks(core, snapshots);
         self.is_stalled |= self.is_overdue(self.blocked_since, core);
         self.leads_since = core.consensus.leads().then(|| self.leads_since.unwrap_or(self.now));
         if !core.consensus.leads() {
@@ -127,6 +125,17 @@ impl DiskStall {
         for append in self.appends.range_mut(first..).take_while(|it| it.last <= matched) {
             append.follower_latency = Some(self.now - append.at);
         }
+    }
+
+    fn follow_blocks(&mut self, core: &Core, snapshots: &Snapshots) {
+        let waits_for_store = core.is_blocked_by_store()
+            || snapshots.is_replacement_blocked(core)
+            || snapshots.is_installation_blocked(core);
+        self.store_since = waits_for_store.then(|| self.store_since.unwrap_or(self.now));
+        let reads = &core.disk_reads;
+        self.reads_since = reads.may_block().then(|| self.reads_since.unwrap_or(self.now));
+        let blocking_reads = self.reads_since.filter(|_| reads.is_blocking());
+        self.blocked_since = self.store_since.into_iter().chain(blocking_reads).min();
     }
 
     /// Begins a handover, if this member leads and only its disk is stalled.

@@ -220,11 +220,7 @@ impl Member {
             }
             Input::Timer(timer) => self.handle_timer(timer, disk),
             Input::Disk { batch, result: Ok(()) } => {
-                let queue = self.queue_of(batch);
-                // The store's writes are no progress for a member that a read blocks.
-                if queue == DiskQueue::Log || !self.core.disk_reads.is_blocking() {
-                    self.disk_stall.batch_completed(queue);
-                }
+                self.disk_stall.batch_completed(self.queue_of(batch));
                 self.handle_durable(batch, disk);
             }
             Input::Disk { result: Err(error), .. } => {

@@ -5,6 +5,7 @@ use quorate_mvcc::{PutRequest, Revision, StreamId, WatchId, WatchRequest};
 
 use super::cluster_harness::{Group, SECOND, get, put};
 use super::hung_disks::is_stalled_after;
+use super::leases::{grant, id};
 
 /// A member that has only on its disk what these requests have written.
 fn cold(requests: impl IntoIterator<Item = Request>) -> Group {
@@ -104,4 +105,42 @@ fn a_disk_whose_reads_delay_entries_is_stalled_eight_timeouts_after_the_last_one
     assert_eq!(read(&mut group), Some(Reader::Apply));
     assert!(!is_stalled_after(&mut group, 7));
     assert!(is_stalled_after(&mut group, 1));
+}
+
+/// Asks for a write whose answer needs a read.
+fn overwrite(group: &mut Group, key: &'static str) {
+    let put = PutRequest { key: key.into(), prev_kv: true, ..PutRequest::default() };
+    group.ask(0, Request::Put(put));
+    group.settle();
+}
+
+#[test]
+fn an_entry_that_gets_by_without_its_read_is_no_progress_of_the_disk() {
+    let mut group = cold([put("a", "1"), put("b", "1")]);
+    overwrite(&mut group, "a");
+    while group.members[0].poll_reads().is_some() {}
+    assert!(!is_stalled_after(&mut group, 7));
+    // The client's time is up, so nobody needs the old value.
+    group.fire(0, Timer::Housekeeping);
+    group.fire(0, Timer::Upkeep);
+    group.settle();
+    assert!(!is_stalled_after(&mut group, 2), "nothing waits for the read");
+    overwrite(&mut group, "b");
+    assert!(group.members[0].is_disk_stalled());
+}
+
+#[test]
+fn a_lease_expires_while_some_entry_always_waits_for_a_read() {
+    let keys = ["a", "b", "c", "d", "e", "f", "g", "h"];
+    let mut group = cold(keys.map(|key| put(key, "1")).into_iter().chain([grant(1, 2)]));
+    overwrite(&mut group, keys[0]);
+    for key in &keys[1..] {
+        overwrite(&mut group, key);
+        group.now.0 += SECOND;
+        group.fire(0, Timer::Upkeep);
+        while read(&mut group).expect("an entry waits") != Reader::Apply {}
+        group.settle();
+        assert!(group.members[0].applied() < group.members[0].view().commit);
+    }
+    assert!(group.members[0].store().leases().get(id(1)).is_none());
 }

@@ -1,26 +1,37 @@
 //! Words what `quorate` prints for the author of a test, who has methods and variables, not flags.
+//!
+//! This is the one place that looks into the text of our own messages. Only what the reader sees
+//! depends on it, and a test of each kind of report fails if a flag gets through.
 
 /// What a command's text says, and what a test says in its place.
-pub(crate) struct Wording(&'static [(&'static str, &'static str)]);
+pub(crate) struct Wording {
+    /// The type whose methods the test calls.
+    builder: &'static str,
+    replacements: &'static [(&'static str, &'static str)],
+}
 
 /// For `quorate crash`.
-pub(crate) const STORAGE: Wording = Wording(&[
-    ("--disk-states", "Storage::disk_states"),
-    ("--faults", "Storage::faults"),
-    ("--file-system", "Storage::file_system"),
-    ("--interrupt-recovery", "Storage::interrupt_recovery"),
-    ("--known-failure", "Storage::known_failure"),
-    ("--samples", "Storage::samples"),
-]);
+pub(crate) const STORAGE: Wording = Wording {
+    builder: "Storage",
+    replacements: &[
+        ("--disk-states", "Storage::disk_states"),
+        ("--faults", "Storage::faults"),
+        ("--file-system", "Storage::file_system"),
+        ("--interrupt-recovery", "Storage::interrupt_recovery"),
+        ("--samples", "Storage::samples"),
+    ],
+};
 
 /// For `quorate run`.
-pub(crate) const CLUSTER: Wording = Wording(&[
-    ("--known-failure", "Cluster::known_failure"),
-    ("with --for ", "with QUORATE_FOR="),
-    (", until --max-failures was reached", ""),
-    ("; --verbose prints statistics", ""),
-    (" (--verbose has all)", ""),
-]);
+pub(crate) const CLUSTER: Wording = Wording {
+    builder: "Cluster",
+    replacements: &[
+        ("with --for ", "with QUORATE_FOR="),
+        (", until --max-failures was reached", ""),
+        ("; --verbose prints statistics", ""),
+        (" (--verbose has all)", ""),
+    ],
+};
 
 /// A test always ends at its first failure and begins anew, so lines with this advice are of no use.
 const NEEDLESS_ADVICE: [&str; 3] =
@@ -36,7 +47,42 @@ impl Wording {
         if line.trim_start().starts_with('|') {
             return Some(line.to_owned());
         }
-        let line = self.0.iter().fold(line.to_owned(), |line, (old, new)| line.replace(old, new));
-        NEEDLESS_ADVICE.iter().all(|advice| !line.contains(advice)).then_some(line)
+        if NEEDLESS_ADVICE.iter().any(|advice| line.contains(advice)) {
+            return None;
+        }
+        if let Some((before, value)) = line.split_once("--known-failure") {
+            let word = value.trim_end_matches('\n');
+            let name = unquoted(word.strip_prefix([' ', '=']).unwrap_or(word));
+            let end = &value[word.len()..];
+            return Some(format!("{before}{}::known_failure({name:?}){end}", self.builder));
+        }
+        let replace = |line: String, (old, new): &(&str, &str)| line.replace(old, new);
+        Some(self.replacements.iter().fold(line.to_owned(), replace))
+    }
+}
+
+/// The text of a word that is quoted for a shell.
+fn unquoted(word: &str) -> String {
+    match word.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\'')) {
+        Some(text) => text.replace(r"'\''", "'"),
+        None => word.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_known_failure_becomes_a_string_of_rust() {
+        for (value, argument) in [
+            (" NotReady", r#""NotReady""#),
+            ("=-1", r#""-1""#),
+            (r#" 'key "a" isn'\''t there'"#, r#""key \"a\" isn't there""#),
+        ] {
+            let printed = format!("To set it aside: --known-failure{value}\nnext");
+            let expected = format!("To set it aside: Cluster::known_failure({argument})\nnext");
+            assert_eq!(CLUSTER.apply(&printed), expected);
+        }
     }
 }

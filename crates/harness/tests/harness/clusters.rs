@@ -277,7 +277,7 @@ fn a_failure_is_replayed_and_saved_and_tried_first_until_it_is_fixed() {
 fn a_report_names_the_methods_and_variables_of_the_test_and_no_flags_of_a_campaign() {
     let mut package = require!(Package::new());
     let failed = package.test("store");
-    failed.assert_fails_with(&["Cluster::known_failure "]);
+    failed.assert_fails_with(&["Cluster::known_failure(\""]);
     package.rebuild_with("sync");
     let passed = package.test("store");
     passed.assert_passes_with(&["with QUORATE_FOR=1h"]);

@@ -188,7 +188,7 @@ fn a_report_names_the_methods_of_the_test_and_no_flags() {
     package.rebuild_with("no_sync");
     let found = package.test("synced_log");
     found.assert_fails_with(&[
-        "ignore   Storage::known_failure no-file-sync:sample",
+        "ignore   Storage::known_failure(\"no-file-sync:sample",
         "at each point (Storage::disk_states)",
     ]);
     let has_flag = found.text.split("--").skip(1).any(|rest| rest.starts_with(char::is_alphabetic));

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use quorate_mvcc::{RangeRequest, Revision};
+use quorate_raft::NodeId;
 use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
@@ -76,7 +77,7 @@ fn a_single_member_restores_rotten_records_from_its_log() {
 
 #[test]
 fn a_record_that_only_the_cache_still_has_is_restored_from_there() {
-    for size in [1, 3] {
+    for (size, peers_answer) in [(1, false), (3, true), (3, false)] {
         let mut group = aged(size, forgetful);
         group.ask(0, get("first"));
         group.settle();
@@ -84,6 +85,9 @@ fn a_record_that_only_the_cache_still_has_is_restored_from_there() {
         for _ in 0..4 {
             group.now.0 += SECOND;
             group.fire(0, Timer::Upkeep);
+            if !peers_answer {
+                group.settle_without(&[NodeId(2), NodeId(3)]);
+            }
             // The peers answer as if they were far behind.
             while group.sync_or_deliver() {
                 for message in &mut group.messages {

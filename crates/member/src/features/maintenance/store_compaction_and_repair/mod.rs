@@ -4,8 +4,8 @@
 //! Then:
 //! - It rebuilds a keys file from the data. After a few failures the member halts, and restarts
 //!   from an older snapshot.
-//! - It [requests a record](repair_from_peers) from all peers, until one sends a copy. If a peer
-//!   has none, the store's cache may still have it.
+//! - It [requests a record](repair_from_peers) from all peers, until one sends a copy. If none
+//!   does, the store's cache may still have it.
 //! - If no peer has a record that blocks an entry, the member fetches [a peer's
 //!   snapshot](crate::features::snapshots).
 //! - A member without peers searches [its own disk](local_repair) for the record, or halts.

@@ -34,12 +34,8 @@ impl KnownDamage {
         store: &mut Store,
         disk: &dyn Disk,
     ) -> Result<(), RepairError> {
-        let copy = match answer {
-            PeerAnswer::Copy(record) => Some(record.clone()),
-            PeerAnswer::HasNone => store.cached_copy(&self.damage),
-        };
-        if let Some(record) = copy {
-            return store.repair(&self.damage, &record, disk);
+        if let PeerAnswer::Copy(record) = answer {
+            return store.repair(&self.damage, record, disk);
         }
         // The peer may have compacted the record away. A read that pins it would then wait for a
         // copy, while its pin keeps the compaction from dropping the record here. That may be a
@@ -82,6 +78,9 @@ impl StoreMaintenance {
                 if disk.0.has_lacked_a_read() {
                     return true;
                 }
+            } else if let Some(record) = store.cached_copy(&known.damage) {
+                // The peers are down or have no copy, so the cache answers for them.
+                known.answer = Some(PeerAnswer::Copy(record));
             }
             known.requested_at = Some(now);
             in_flight += 1;

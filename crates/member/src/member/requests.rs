@@ -355,6 +355,7 @@ impl Member {
         self.housekeeping = false;
         let now = self.core.now;
         let mut expired = self.requests.proposals.expire(now);
+        self.leases.extend_for_overdue_renewals(&self.core, &mut self.requests);
         let mut reads = self.requests.reads.expire(now);
         reads.extend(self.requests.scans.expire(now));
         self.resume_scans();

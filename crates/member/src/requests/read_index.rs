@@ -9,7 +9,7 @@ use quorate_raft::{LogIndex, ReadId};
 
 use crate::api::leases::LeaseState;
 use crate::api::request::{Request, RequestToken};
-use crate::requests::lease_queries::LeaseQuery;
+use crate::requests::lease_queries::{LeaseQuery, QueryKind};
 use crate::time::Time;
 
 /// A request that waits for a read index.
@@ -184,6 +184,16 @@ impl Reads {
         let ready = Vec::from_iter(ready.flat_map(|(_, reads)| reads));
         self.bulk_renewals -= ready.iter().filter(|read| read.is_bulk_renewal()).count();
         ready
+    }
+
+    /// The confirmed renewals whose deadline has passed.
+    pub(crate) fn overdue_renewals(&self, now: Time) -> impl Iterator<Item = &LeaseQuery> {
+        let reads = self.confirmed.iter().flat_map(|(_, reads)| reads);
+        let queries = reads.filter_map(|read| match read {
+            Read::Lease(query) => Some(query),
+            _ => None,
+        });
+        queries.filter(move |query| query.kind == QueryKind::Renewal && query.deadline <= now)
     }
 
     /// Removes the reads whose deadline has passed, and returns their tokens.

@@ -49,6 +49,18 @@ fn log_in(group: &mut Group, name: &str) -> String {
     }
 }
 
+/// Turns authentication on, and returns the token of `root`.
+pub(super) fn enable_with_root(group: &mut Group) -> String {
+    let name = || "root".to_owned();
+    let requests = [
+        AuthRequest::UserAdd { name: name(), password: Some("#".into()) },
+        AuthRequest::UserGrantRole { name: name(), role: name() },
+        AuthRequest::Enable,
+    ];
+    group.write(requests.map(Request::Auth));
+    log_in(group, "root")
+}
+
 /// A group with authentication, and the tokens of `root` and of `alice`, who may read and write
 /// what begins with `a`, read `shared` and write `drop`.
 fn guarded(size: usize) -> (Group, String, String) {

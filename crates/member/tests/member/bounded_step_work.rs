@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_member::{
-    Input, LeaseRequest, LeaseResponse, Request, ResponseBody, StreamRequest, Timer,
+    Error, Input, LeaseRequest, LeaseResponse, Request, ResponseBody, StreamRequest, Timer,
 };
 use quorate_mvcc::{
     DeleteRangeRequest, LeaseId, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, StreamId,
@@ -10,7 +10,8 @@ use quorate_mvcc::{
 };
 use quorate_raft::NodeId;
 
-use super::cluster_harness::{Group, SECOND, get_serializable, value};
+use super::auth::enable_with_root;
+use super::cluster_harness::{Group, SECOND, get_serializable, put, value};
 
 const KEYS: usize = 60;
 /// Enough for two or three changes.
@@ -158,14 +159,82 @@ fn a_lease_whose_renewal_waits_behind_a_deletion_does_not_expire() {
     group.write([grant(2, 5)]);
     group.ask(0, delete);
     work(&mut group, 0, 2);
-    let renewal = group.ask(0, Request::Lease(LeaseRequest::KeepAlive(lease(2))));
-    for _ in 0..65 {
-        group.now.0 += SECOND / 10;
-        group.beat(0);
-    }
+    let renewal = group.ask(0, keep_alive(2));
+    pass(&mut group, 6);
     work(&mut group, 0, usize::MAX);
     let body = group.answer(renewal).expect("the lease lives").body;
     assert!(matches!(body, ResponseBody::Lease(LeaseResponse::KeptAlive { .. })));
+}
+
+fn keep_alive(id: i64) -> Request {
+    Request::Lease(LeaseRequest::KeepAlive(lease(id)))
+}
+
+fn delete(key: &'static str, range_end: &'static str) -> Request {
+    let (key, range_end) = (key.into(), range_end.into());
+    Request::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv: false })
+}
+
+/// Lets time pass, in which the leader takes no step of long work.
+fn pass(group: &mut Group, seconds: u64) {
+    for _ in 0..seconds {
+        group.beat(0);
+        group.now.0 += SECOND;
+        group.fire(0, Timer::Housekeeping);
+    }
+}
+
+fn finish_long_write(group: &mut Group) {
+    assert!(group.members[0].store().is_in_long_write());
+    while group.members[0].store().is_in_long_write() {
+        work(group, 0, 1);
+    }
+}
+
+#[test]
+fn a_lease_outlasts_a_deletion_that_begins_just_when_its_renewal_is_due() {
+    let mut group = filled(STEP_LIMIT);
+    group.write([grant(2, 5)]);
+    let root = enable_with_root(&mut group);
+    group.ask_as(0, Some(&root), delete("k", "k30"));
+    group.ask_as(0, Some(&root), grant(3, 1_000));
+    work(&mut group, 0, 1);
+    let renewal = group.ask_as(0, Some(&root), keep_alive(2));
+    pass(&mut group, 6);
+    finish_long_write(&mut group);
+    group.ask_as(0, Some(&root), delete("k30", "k60"));
+    work(&mut group, 0, usize::MAX);
+    group.answer(renewal).expect("the lease lives");
+}
+
+#[test]
+fn only_a_permitted_renewal_that_times_out_behind_deletions_extends_its_lease() {
+    let time_to_live = Request::Lease(LeaseRequest::TimeToLive { id: lease(2), keys: false });
+    let cases =
+        [(keep_alive(2), true, true), (keep_alive(2), false, false), (time_to_live, true, false)];
+    for (request, is_root, lives) in cases {
+        let mut group = filled(STEP_LIMIT);
+        let leased = PutRequest { key: "a".into(), lease: Some(lease(2)), ..PutRequest::default() };
+        group.write([grant(2, 5), Request::Put(leased)]);
+        let root = enable_with_root(&mut group);
+        group.ask_as(0, Some(&root), delete("k", "k30"));
+        group.ask_as(0, Some(&root), delete("k30", "k60"));
+        work(&mut group, 0, 1);
+        let first = group.ask_as(0, is_root.then_some(&root), request);
+        pass(&mut group, 6);
+        finish_long_write(&mut group);
+        work(&mut group, 0, 1);
+        pass(&mut group, 1);
+        assert_eq!(group.answer(first), Err(Error::TimedOut));
+        // The lease's whole time counts from the timeout.
+        pass(&mut group, 5);
+        group.ask_as(0, Some(&root), put("b", "1"));
+        finish_long_write(&mut group);
+        work(&mut group, 0, usize::MAX);
+        let second = group.ask_as(0, Some(&root), keep_alive(2));
+        group.settle();
+        assert_eq!(group.answer(second).is_ok(), lives, "is_root: {is_root}");
+    }
 }
 
 #[test]

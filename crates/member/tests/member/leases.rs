@@ -423,7 +423,7 @@ fn the_questions_of_peers_do_not_take_a_leader_beyond_its_limit_of_waiting_reque
 }
 
 #[test]
-fn a_renewal_that_needs_an_entry_is_refused_at_once_during_a_handover() {
+fn a_single_renewal_that_needs_an_entry_is_refused_at_once_during_a_handover() {
     let mut group = Group::with(3, |config| config.lease_checkpoint_ns = 2 * SECOND);
     group.campaign(0);
     group.settle();

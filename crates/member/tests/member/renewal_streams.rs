@@ -1,13 +1,12 @@
 //! Streams of renewals: many share one confirmation, and wait for no disk that they do not need.
 
-use quorate_auth::{Error as AuthError, Request as AuthRequest, Response as AuthResponse};
-use quorate_member::{
-    Error, Input, PeerMessage, RenewalRequest, Request, ResponseBody, Time, Timer,
-};
+use quorate_auth::Error as AuthError;
+use quorate_member::{Error, Input, PeerMessage, RenewalRequest, Request, Time, Timer};
 use quorate_mvcc::{LeaseId, StreamId};
 use quorate_raft::{Body, NodeId, Role};
 use quorate_vfs::{DiskError, DiskPath};
 
+use super::auth::enable_with_root;
 use super::cluster_harness::{Group, SECOND, put};
 use super::leases::{attach, grant, revoke};
 
@@ -170,24 +169,7 @@ fn a_new_leader_confirms_a_renewal_once_and_then_waits_for_its_first_entry() {
 #[test]
 fn with_authentication_a_renewal_waits_for_a_put_that_may_forbid_it() {
     let mut group = Group::led(3);
-    let mut ask = |request| {
-        let token = group.ask(0, Request::Auth(request));
-        group.settle();
-        match group.answer(token).expect("it is permitted").body {
-            ResponseBody::Auth { response, .. } => response,
-            other => panic!("{other:?}"),
-        }
-    };
-    let name = || "root".to_owned();
-    ask(AuthRequest::UserAdd { name: name(), password: Some("#".into()) });
-    ask(AuthRequest::UserGrantRole { name: name(), role: name() });
-    ask(AuthRequest::Enable);
-    let AuthResponse::Password { revision, .. } = ask(AuthRequest::Password { name: name() })
-    else {
-        panic!("root has a password")
-    };
-    let login = AuthRequest::Authenticate { name: name(), checked: revision, nonce: name() };
-    let AuthResponse::Token(root) = ask(login) else { panic!("root gets a token") };
+    let root = enable_with_root(&mut group);
     group.ask_as(0, Some(&root), grant(1, TTL));
     group.settle();
 
@@ -229,7 +211,7 @@ fn a_member_that_has_halted_forwards_and_answers_no_renewal() {
 }
 
 #[test]
-fn a_renewal_that_needs_an_entry_outlasts_a_handover() {
+fn a_streams_renewal_that_needs_an_entry_outlasts_a_handover() {
     let mut group = Group::with(3, |config| config.lease_checkpoint_ns = 2 * SECOND);
     group.campaign(0);
     group.settle();

@@ -22,7 +22,8 @@
 //!
 //! A renewal may have to wait until the entries before it are applied, which a slow disk or damage
 //! may delay. So a lease expires only after the leader has applied all that was committed at its
-//! deadline, and has thereby served the renewals that came in time.
+//! deadline, and has thereby served the renewals that came in time. One that times out during that
+//! wait still extends its lease.
 
 pub(crate) mod lessor;
 mod lookahead;
@@ -318,6 +319,22 @@ impl Leases {
         }
     }
 
+    /// Extends the leases whose renewals time out behind unapplied entries. The holder's next attempt
+    /// waits for later entries than the lease's expiry does, so it would come too late.
+    pub(crate) fn extend_for_overdue_renewals(
+        &mut self,
+        core: &Core,
+        requests: &mut PendingRequests,
+    ) {
+        for query in requests.reads.overdue_renewals(core.now) {
+            if let Some(lease) = core.state.store.leases().get(query.id)
+                && check_permission(query, core, &mut requests.tokens).is_ok()
+            {
+                self.lessor.renew(query.id, lease.ttl);
+            }
+        }
+    }
+
     /// Removes the queries whose deadline has passed, and returns their tokens.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
         self.queries.expire(now)
@@ -361,7 +378,10 @@ impl Leases {
         let (term, leads) = (raft.term(), core.consensus.leads());
         if leads && self.lessor.counts_in(term) {
             self.lessor.applied(applied);
-            self.lessor.follow_commit(applied, raft.commit());
+            // A renewal whose entries are applied may still wait for the end of a long write.
+            if !core.state.store.is_in_long_write() {
+                self.lessor.follow_commit(applied, raft.commit());
+            }
             return;
         }
         self.lessor.stop();
@@ -462,19 +482,21 @@ fn reply(
     }
 }
 
-/// Checks a client's query against the applied state, and replies with the error if it is refused.
-/// A peer has checked its own clients.
+/// Checks a query, and replies with the error if it is refused.
 fn permits(query: &LeaseQuery, core: &Core, tokens: &mut Tokens, actions: &mut Actions) -> bool {
-    let (Requester::Client(_, credential) | Requester::Stream(_, credential)) = &query.requester
-    else {
-        return true;
-    };
-    let identity = identify(tokens, credential.as_deref(), core).map_err(Error::from);
-    let checked =
-        identity.and_then(|identity| core.state.check_request(identity.as_ref(), &query.request()));
-    let Err(refused) = checked else { return true };
+    let Err(refused) = check_permission(query, core, tokens) else { return true };
     reply(query, Err(refused), core, actions);
     false
+}
+
+/// Checks a client's query against the applied state. A peer has checked its own clients.
+fn check_permission(query: &LeaseQuery, core: &Core, tokens: &mut Tokens) -> Result<(), Error> {
+    let (Requester::Client(_, credential) | Requester::Stream(_, credential)) = &query.requester
+    else {
+        return Ok(());
+    };
+    let identity = identify(tokens, credential.as_deref(), core)?;
+    core.state.check_request(identity.as_ref(), &query.request())
 }
 
 fn send(to: NodeId, query: u64, message: LeaseMessage, core: &Core, actions: &mut Actions) {

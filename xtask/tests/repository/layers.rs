@@ -203,14 +203,16 @@ fn only_the_server_embed_record_and_the_simulation_of_tokio_use_tokio() {
 }
 
 #[test]
-fn the_checker_reaches_only_the_history_among_ours() {
+fn the_checker_and_its_verifier_reach_only_the_history_among_ours() {
     let graph = Graph::load();
-    let ours: Vec<_> = graph
-        .reached_from("quorate-checker")
-        .into_iter()
-        .filter(|package| package.starts_with("quorate-"))
-        .collect();
-    assert_eq!(ours, ["quorate-base", "quorate-history", "quorate-history-events"]);
+    for judge in ["quorate-checker", "quorate-verifier"] {
+        let ours: Vec<_> = graph
+            .reached_from(judge)
+            .into_iter()
+            .filter(|package| package.starts_with("quorate-"))
+            .collect();
+        assert_eq!(ours, ["quorate-base", "quorate-history", "quorate-history-events"], "{judge}");
+    }
 }
 
 #[test]

@@ -37,6 +37,9 @@ pub(crate) const CLUSTER: Wording = Wording {
 const NEEDLESS_ADVICE: [&str; 3] =
     ["--max-failures has ended the sweep", " crash --resume ", " run --resume "];
 
+/// Where a report ends a line with the name of its failure. Elsewhere the flag is part of a command.
+const BEFORE_KNOWN_FAILURE: [&str; 2] = [" aside: ", "ignore   "];
+
 impl Wording {
     pub(crate) fn apply(&self, printed: &str) -> String {
         printed.split_inclusive('\n').filter_map(|line| self.reword(line)).collect()
@@ -50,7 +53,9 @@ impl Wording {
         if NEEDLESS_ADVICE.iter().any(|advice| line.contains(advice)) {
             return None;
         }
-        if let Some((before, value)) = line.split_once("--known-failure") {
+        if let Some((before, value)) = line.split_once("--known-failure")
+            && BEFORE_KNOWN_FAILURE.iter().any(|words| before.ends_with(words))
+        {
             let word = value.trim_end_matches('\n');
             let name = unquoted(word.strip_prefix([' ', '=']).unwrap_or(word));
             let end = &value[word.len()..];
@@ -63,10 +68,21 @@ impl Wording {
 
 /// The text of a word that is quoted for a shell.
 fn unquoted(word: &str) -> String {
-    match word.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\'')) {
-        Some(text) => text.replace(r"'\''", "'"),
-        None => word.to_owned(),
+    let between = |start, end| word.strip_prefix(start)?.strip_suffix(end);
+    if let Some(format) = between("\"$(printf '", "')\"") {
+        return from_octal_escapes(format);
     }
+    between("'", "'").map_or_else(|| word.to_owned(), |text| text.replace(r"'\''", "'"))
+}
+
+fn from_octal_escapes(format: &str) -> String {
+    let mut parts = format.split('\\');
+    let mut bytes = Vec::from(parts.next().unwrap_or_default());
+    for (digits, rest) in parts.filter_map(|part| part.split_at_checked(3)) {
+        bytes.extend(u8::from_str_radix(digits, 8));
+        bytes.extend(rest.bytes());
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 #[cfg(test)]
@@ -78,11 +94,18 @@ mod tests {
         for (value, argument) in [
             (" NotReady", r#""NotReady""#),
             ("=-1", r#""-1""#),
+            (r#" "$(printf 'a\011b\040\303\244')""#, r#""a\tb ä""#),
             (r#" 'key "a" isn'\''t there'"#, r#""key \"a\" isn't there""#),
         ] {
             let printed = format!("To set it aside: --known-failure{value}\nnext");
             let expected = format!("To set it aside: Cluster::known_failure({argument})\nnext");
             assert_eq!(CLUSTER.apply(&printed), expected);
         }
+    }
+
+    #[test]
+    fn a_command_to_copy_keeps_its_flags() {
+        let command = "quorate replay cluster.toml --known-failure=NotReady --seed 1\n";
+        assert_eq!(CLUSTER.apply(command), command);
     }
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_mvcc::{RangeRequest, Revision};
+use quorate_mvcc::{DamagedPart, RangeRequest, Revision};
 use quorate_raft::NodeId;
 use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
 
@@ -110,6 +110,30 @@ fn a_record_that_only_the_cache_still_has_is_restored_from_there() {
         assert_eq!(found.as_deref(), Some(&b"a value that is nowhere else"[..]), "{size}");
         assert_eq!(group.members[0].health().found, 0, "{size}");
     }
+}
+
+#[test]
+fn while_the_peers_are_down_a_cached_record_does_not_wait_behind_those_that_need_them() {
+    let mut group = aged(3, forgetful);
+    group.power_loss(0);
+    group.campaign(0);
+    group.settle();
+    let revision = Some(Revision(50));
+    let late = RangeRequest { key: "other".into(), revision, ..RangeRequest::default() };
+    group.ask(0, Request::Range(late));
+    group.settle();
+    group.rot(0, &[".data"]);
+    for _ in 0..4 {
+        group.now.0 += SECOND;
+        group.fire(0, Timer::Upkeep);
+        group.settle_without(&[NodeId(2), NodeId(3)]);
+    }
+    let damaged = Vec::from_iter(group.members[0].damage().filter_map(|it| match &it.part {
+        DamagedPart::Record { change, .. } => Some(change.as_ref()?.revision.0),
+        DamagedPart::Keys => None,
+    }));
+    assert!((2..40).all(|revision| damaged.contains(&revision)), "{damaged:?}");
+    assert!(!damaged.contains(&50));
 }
 
 #[test]

@@ -22,8 +22,8 @@
 //!
 //! A renewal may have to wait until the entries before it are applied, which a slow disk or damage
 //! may delay. So a lease expires only after the leader has applied all that was committed at its
-//! deadline, and has thereby served the renewals that came in time. One that times out during that
-//! wait still extends its lease.
+//! deadline, and has thereby served the renewals that were confirmed in time. One that times out
+//! during that wait still extends its lease.
 
 pub(crate) mod lessor;
 mod lookahead;
@@ -320,7 +320,8 @@ impl Leases {
     }
 
     /// Extends the leases whose renewals time out behind unapplied entries. The holder's next attempt
-    /// waits for later entries than the lease's expiry does, so it would come too late.
+    /// waits for later entries than the lease's expiry does, so it would come too late. The applied
+    /// permissions may be stale, but the client is promised nothing.
     pub(crate) fn extend_for_overdue_renewals(
         &mut self,
         core: &Core,

@@ -56,6 +56,7 @@ impl StoreMaintenance {
         actions: &mut Actions,
         disk: &Attempt<'_>,
     ) {
+        self.answer_from_cache(core);
         let others = core.consensus.others();
         let now = core.now;
         let retry_ns = core.config.read_retry_ns;
@@ -78,9 +79,6 @@ impl StoreMaintenance {
                 if disk.0.has_lacked_a_read() {
                     return true;
                 }
-            } else if let Some(record) = store.cached_copy(&known.damage) {
-                // The peers are down or have no copy, so the cache answers for them.
-                known.answer = Some(PeerAnswer::Copy(record));
             }
             known.requested_at = Some(now);
             in_flight += 1;
@@ -92,6 +90,15 @@ impl StoreMaintenance {
             for to in &others {
                 let change = change.clone();
                 actions.send_to_store(core, *to, StoreMessage::WantRecord { change });
+            }
+        }
+    }
+
+    /// Notes the cache's copies like answers of peers, which may be down or have none.
+    fn answer_from_cache(&mut self, core: &Core) {
+        for known in &mut self.damaged {
+            if let Some(record) = core.state.store.cached_copy(&known.damage) {
+                known.answer = Some(PeerAnswer::Copy(record));
             }
         }
     }

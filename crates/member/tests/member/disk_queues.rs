@@ -36,7 +36,7 @@ fn put(number: u64) -> Request {
 }
 
 /// Carries out all but the batches of the first member's store.
-fn settle_without_store(group: &mut Group) {
+pub(super) fn settle_without_store(group: &mut Group) {
     loop {
         if let Some(message) = group.messages.pop_front() {
             group.deliver(message);

@@ -2,8 +2,11 @@
 
 use quorate_member::{Config, Error, Reader, Request, Timer};
 use quorate_mvcc::{CompactRequest, PutRequest};
+use quorate_raft::NodeId;
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
+use super::disk_queues::settle_without_store;
+use super::hung_disks::is_stalled_after;
 use super::leases::grant;
 use super::repair_from_peer::keep_value;
 use super::snapshots::{often, write, write_without};
@@ -119,6 +122,44 @@ fn no_lease_expires_and_the_log_goes_on_while_an_entry_waits_for_a_read() {
     assert_eq!(group.members[0].view().log.last_index(), last, "renewals would wait too");
     group.ask(0, put("d", "2"));
     assert!(!group.members[0].is_disk_stalled(), "the log's last batch took no time");
+}
+
+#[test]
+fn a_follower_that_waits_for_a_chunk_blocks_its_leader_beside_a_read_that_nobody_needs() {
+    let mut group = stored(|config| {
+        cold(config);
+        often(config);
+    });
+    write_without(&mut group, 2);
+    defer(&mut group, 0);
+    let put = PutRequest { key: "b".into(), prev_kv: true, ..PutRequest::default() };
+    group.ask(0, Request::Put(put));
+    for _ in 0..9 {
+        group.settle_without(&[NodeId(3)]);
+        while group.members[0].poll_reads().is_some() {}
+        pass(&mut group, 0, 1);
+    }
+    assert!(!group.members[0].is_disk_stalled(), "the put's client has left");
+    group.beat(0);
+    let read = group.members[0].poll_reads().expect("the follower needs a snapshot");
+    assert_eq!(read.reader, Reader::Chunk(NodeId(3)));
+    assert!(group.members[0].is_disk_stalled());
+}
+
+#[test]
+fn a_stall_counts_from_the_first_block_if_both_a_read_and_the_stores_queue_hang() {
+    let mut group = stored(|config| {
+        cold(config);
+        config.max_unwritten_bytes = 4_000;
+    });
+    defer(&mut group, 0);
+    group.ask(0, put("d", "1"));
+    group.ask(0, keep_value("a"));
+    settle_without_store(&mut group);
+    assert!(!is_stalled_after(&mut group, 7));
+    let large = PutRequest { key: "e".into(), value: vec![0; 4_000].into(), ..Default::default() };
+    group.ask(0, Request::Put(large));
+    assert!(is_stalled_after(&mut group, 1));
 }
 
 #[test]

@@ -32,9 +32,9 @@
 //!
 //! - A mutant in common code gets a few dozen of the thousands of runs that reach it. A whole
 //!   campaign catches more.
-//! - Only the tests of the core's crates and of `backup` are run, and only the quick ones if many
-//!   reach a mutant. `cargo test --workspace` also has those of the simulator, the models and the
-//!   server.
+//! - Only the tests of the core's crates and of `backup` are run, and without `--in-diff` only the
+//!   quick ones if many reach a mutant. `cargo test --workspace` also has those of the simulator,
+//!   the models and the server.
 //! - A mutant also counts as caught if the program crashes, or if one run takes three seconds more
 //!   than ten times the original's time. A mutant that only keeps a campaign from reaching a
 //!   required coverage point counts as missed, although the campaign would fail.
@@ -63,6 +63,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use crate::hunt::Limits;
 use crate::results::Results;
 use crate::source_tree_copy::{self, Files};
 use crate::{Error, root, scenarios};
@@ -154,6 +155,9 @@ fn hunt(
         let results = results.join(format!("tests-{digest:016x}"));
         let programs = building::tests(&root(), work, &TESTED)?;
         let tests = Tests::measure(programs, limits.jobs, &results.join("baseline"))?;
+        // The times of tests depend on the machine's load, and the verdict on a change must not.
+        let seconds = if options.in_diff.is_some() { u32::MAX } else { limits.seconds };
+        let limits = Limits { seconds, ..limits };
         passes::test(&tests, &mut judged, limits, &results.join("hunts"), shard)?;
     }
     Ok(judged)

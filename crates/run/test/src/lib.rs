@@ -34,6 +34,7 @@ mod neighbour;
 mod new_starts;
 mod planner;
 mod renaming;
+mod reseeding;
 mod runners;
 mod selection;
 mod survey;

@@ -12,8 +12,9 @@ use quorate_run_core::shrinking::attempts::Attempts;
 
 use super::interleaving;
 use super::variations::test_order::{failed_test, has_passed, subset, without};
-use super::variations::{random, resettable_in, thread_order};
+use super::variations::{random, resettable_in};
 use crate::interleaving::reruns::run_quickly;
+use crate::reseeding;
 use crate::test_plan::leaves_out;
 
 /// The runs that look for the failure in its test alone. Each costs a small part of the suite's run.
@@ -141,7 +142,7 @@ fn fails_alike(attempts: &Attempts<'_>, plan: &Plan) -> bool {
 
 fn reseeded(plan: &Plan, by: u64) -> Plan {
     let mut plan = plan.clone();
-    thread_order::reseed(&mut plan, by);
+    reseeding::from_time_zero(&mut plan, by);
     random::reseed_branches(&mut plan, by);
     plan
 }

@@ -31,9 +31,10 @@ use super::interleaving::{self, Profile};
 use super::neighbour::Neighbour;
 use super::planner::TestPlanner;
 use super::test_plan::TestPlan;
-use super::variations::{random, test_order, thread_order};
+use super::variations::{random, test_order};
 use crate::findings::{Obstacle, TestFindings};
 use crate::planner::redrawn;
+use crate::reseeding;
 use crate::test_plan::{leaves_out, margin_of};
 
 /// A longer sleep can hide a failure with one of these causes.
@@ -196,7 +197,7 @@ impl Verification {
         let mut plan = self.base.clone();
         plan.origin.seed = seed;
         self.reorder(&mut plan.tests, seed);
-        thread_order::reseed(&mut plan, seed.0);
+        reseeding::from_time_zero(&mut plan, seed.0);
         if self.aim.causes.contains(&Choice::Random) {
             random::reseed(&mut plan, seed.0);
         }

@@ -11,7 +11,8 @@
 use quorate_run_core::plan::{Choice, Plan};
 
 use crate::experiments::Experiments;
-use crate::variations::{random, thread_order};
+use crate::reseeding;
+use crate::variations::random;
 
 /// A difference that does nothing is confirmed at most once in this many comparisons. Four failures
 /// in four runs, against none, are just enough.
@@ -79,7 +80,7 @@ fn fails_at_other_hits(experiments: &mut Experiments, plan: &Plan) -> bool {
 /// Where a start is costly, two runs share one, and the first two have that of the plan.
 fn fails_with_seed(experiments: &mut Experiments, plan: &Plan, seed: u64) -> Option<bool> {
     let mut plan = plan.clone();
-    thread_order::reseed(&mut plan, seed);
+    reseeding::from_time_zero(&mut plan, seed);
     let start = if experiments.has_costly_start() { (seed - 1) / 2 } else { seed };
     random::reseed_start(&mut plan, start);
     random::reseed_branches(&mut plan, seed);

@@ -4,7 +4,8 @@
 use quorate_run_core::plan::Choice;
 
 use crate::experiments::Experiments;
-use crate::variations::{random, thread_order};
+use crate::reseeding;
+use crate::variations::random;
 
 /// A failure of three runs in four gets through these without a pass once in a hundred times.
 pub(super) const MAX_ROUNDS: u64 = 16;
@@ -55,14 +56,15 @@ pub(super) fn needed_choices(
 fn needs_later_random_bytes(experiments: &mut Experiments) -> bool {
     experiments.renew_budget();
     random::passing_seed_after_start(experiments).is_some()
-        && (1..=ORDERS_THAT_FAIL)
-            .all(|seed| experiments.fails(|plan| thread_order::reseed(plan, seed)) == Some(true))
+        && (1..=ORDERS_THAT_FAIL).all(|seed| {
+            experiments.fails(|plan| reseeding::from_time_zero(plan, seed)) == Some(true)
+        })
 }
 
 fn passes_after_new_start(experiments: &mut Experiments) -> bool {
     experiments.renew_budget();
-    thread_order::NEW_STARTS
-        .map(|seed| experiments.fails(|plan| thread_order::reseed_start(plan, seed)))
+    reseeding::NEW_STARTS
+        .map(|seed| experiments.fails(|plan| reseeding::from_start(plan, seed)))
         .any(|fails| fails == Some(false))
 }
 
@@ -70,7 +72,7 @@ fn count_passes(experiments: &mut Experiments, rounds_to_first_pass: u64) -> Pas
     experiments.renew_budget();
     let mut passes = Passes::default();
     for seed in 1..=MAX_ROUNDS {
-        let with_other_order = experiments.fails(|plan| thread_order::reseed(plan, seed));
+        let with_other_order = experiments.fails(|plan| reseeding::from_time_zero(plan, seed));
         let with_other_bytes = experiments.fails(|plan| random::reseed(plan, seed));
         let Some((order_fails, bytes_fail)) = with_other_order.zip(with_other_bytes) else { break };
         passes.threads += u32::from(!order_fails);

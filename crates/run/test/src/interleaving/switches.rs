@@ -11,7 +11,7 @@ use quorate_run_core::plan::Plan;
 use quorate_run_core::simulation::drop_checkpoints;
 
 use crate::interleaving::reruns::{reseed, run_with_log};
-use crate::variations::thread_order;
+use crate::reseeding;
 
 /// What a stall has put off is taken to be among so many of its thread's next accesses.
 const DELAYED_ACCESSES: usize = 24;
@@ -212,9 +212,9 @@ fn passing_logs(original: &Plan) -> Vec<Vec<LoggedHit>> {
     if !passing.is_empty() {
         return passing;
     }
-    logs_of_passes(thread_order::NEW_STARTS.map(|seed| {
+    logs_of_passes(reseeding::NEW_STARTS.map(|seed| {
         let mut plan = with_other_order(original, Seed(seed));
-        thread_order::reseed_start(&mut plan, seed);
+        reseeding::from_start(&mut plan, seed);
         plan
     }))
 }

@@ -15,7 +15,7 @@ mod speed;
 mod stalls;
 mod start_time;
 pub(super) mod test_order;
-pub(super) mod thread_order;
+mod thread_order;
 mod time_of_day;
 mod time_zone;
 

@@ -91,7 +91,8 @@ async fn blocked_streams_beyond_the_budget_end_alone() {
         ("/etcdserverpb.Watch/Watch", "application/grpc", Bytes::from(in_protobuf)),
         ("/v3/watch", "application/json", Bytes::from(in_json)),
     ];
-    let mut sent = FuturesUnordered::new();
+    let sent = FuturesUnordered::new();
+    let responses = FuturesUnordered::new();
     for (path, kind, message) in std::iter::repeat_n(kinds, STREAMS_OF_EACH_KIND).flatten() {
         let (ends, ended) = oneshot::channel();
         let end = stream::once(async { ends.send(()) }).flat_map(|_| stream::pending());
@@ -99,13 +100,16 @@ async fn blocked_streams_beyond_the_budget_end_alone() {
         let body = StreamBody::new(frames.map(Ok::<_, Status>).boxed());
         let request = Request::post(format!("http://test{path}")).header("content-type", kind);
         let response = client.send_request(request.body(body).expect("it is a request"));
-        sent.push(async { ended.await.map(|()| response) });
+        sent.push(ended);
+        responses.push(async { response.await.expect("it is answered").collect().await });
     }
-    let emptied = sent.by_ref().take(2 * STREAMS_OF_EACH_KIND - PAUSED_STREAMS).collect::<Vec<_>>();
-    for response in timeout(TEST_TIMEOUT, emptied).await.expect("the server reads them") {
-        let response = response.expect("the stream stays").await.expect("it is answered");
-        let answers = timeout(TEST_TIMEOUT, response.into_body().collect()).await;
-        let answers = answers.expect("the stream ends").expect("the connection stays");
+    let emptied = 2 * STREAMS_OF_EACH_KIND - PAUSED_STREAMS;
+    // On a busy machine a service may see its refusal before its answers block it. It then drops the
+    // stream's requests, and the client cannot send the rest.
+    let _ = timeout(TEST_TIMEOUT, sent.take(emptied).count()).await;
+    let ended = responses.take(emptied).collect::<Vec<_>>();
+    for answers in timeout(TEST_TIMEOUT, ended).await.expect("the streams end") {
+        let answers = answers.expect("the connection stays");
         let status = answers.trailers().and_then(Status::from_header_map);
         let said = format!("{status:?} {:?}", answers.to_bytes());
         assert!(said.contains("others needed their memory"), "{said}");

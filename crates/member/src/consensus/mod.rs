@@ -7,11 +7,12 @@ pub(crate) mod apply_queue;
 pub(crate) mod log_journal;
 pub(crate) mod read_lease;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use quorate_raft::{
-    Body, EntryRange, HardState, IoId, LogIndex, Message, NodeId, Raft, Role, Snapshot, Term,
+    Body, Configuration, EntryRange, HardState, IoId, LogIndex, Message, NodeId, Raft, Role,
+    Snapshot, Term,
 };
 
 use crate::api::inputs_and_outputs::PeerMessage;
@@ -52,12 +53,20 @@ impl Consensus {
         self.leads() && self.raft.term() == term
     }
 
-    /// The ids of this member's peers.
+    /// The ids of this member's peers in the latest configuration.
     pub(crate) fn others(&self) -> Vec<NodeId> {
         let view = self.raft.view();
         let mut members = view.configuration.members();
         members.retain(|member| *member != view.id);
         members
+    }
+
+    /// The peers that a repair can ask. One counts until its removal is committed: it may have the
+    /// only copy of a record without which the others cannot commit that removal.
+    pub(crate) fn repair_peers(&self) -> BTreeSet<NodeId> {
+        let view = self.raft.view();
+        let members = view.membership.since(view.commit).flat_map(Configuration::members);
+        members.filter(|member| *member != view.id).collect()
     }
 
     /// Writes entries to the log. `payloads` are those of the entries from `first` on.

@@ -1,7 +1,7 @@
 //! A member takes a peer's snapshot when a record that no peer has blocks it.
 
 use quorate_mvcc::{CompactRequest, PutRequest};
-use quorate_raft::{Body, LogIndex, NodeId, Role};
+use quorate_raft::{Body, Change, LogIndex, MembershipChange, NodeId, Role};
 use quorate_vfs::{DiskPath, ReadDisk};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
@@ -345,6 +345,20 @@ fn an_offer_is_not_given_up_because_the_members_own_disk_is_slow() {
         slow_store::pass(&mut group, BLOCKED_MEMBER, 1);
         assert!(group.members[BLOCKED_MEMBER].is_receiving_snapshot());
     }
+}
+
+#[test]
+fn a_peer_is_asked_for_its_store_until_its_removal_is_committed() {
+    let (mut group, _) = held_up(often);
+    group.ask(0, Request::ChangeMembers(MembershipChange::single(Change::Remove(NodeId(1)))));
+    group.settle_without(&[NodeId(1)]);
+    assert!(!group.members[BLOCKED_MEMBER].view().configuration.contains(NodeId(1)));
+    for _ in 0..20 {
+        group.now.0 += SECOND;
+        group.fire(BLOCKED_MEMBER, Timer::Upkeep);
+        group.settle_without(&[NodeId(2)]);
+    }
+    assert!(!is_held_up(&group));
 }
 
 /// Another member, which is held up behind an entry, asks for a snapshot.

@@ -2,7 +2,7 @@
 
 use quorate_member::{PeerMessage, Request, StoreMessage, Timer};
 use quorate_mvcc::{ChangeId, CompactRequest, DamagedPart, Revision};
-use quorate_raft::NodeId;
+use quorate_raft::{Change, MembershipChange, NodeId};
 
 use super::cluster_harness::{Group, SECOND, get, put};
 use super::slow_store::{cold, defer, finish_reads, stored};
@@ -68,6 +68,22 @@ fn a_peers_request_for_a_damaged_record_starts_its_repair_here() {
     group.rot(0, &[".data"]);
     from_peer(&mut group, StoreMessage::WantRecord { change: change_of_b() });
     assert_eq!(requests_after(&mut group, 0), [change_of_b()]);
+}
+
+#[test]
+fn a_peer_is_asked_until_its_removal_is_committed() {
+    let mut group = stored(cold);
+    group.rot(0, &[".data"]);
+    from_peer(&mut group, StoreMessage::WantRecord { change: change_of_b() });
+    group.ask(0, Request::ChangeMembers(MembershipChange::single(Change::Remove(NodeId(2)))));
+    group.settle_without(&[NodeId(3)]);
+    assert!(!group.members[0].view().configuration.contains(NodeId(2)));
+    assert_eq!(requests_after(&mut group, 0), [change_of_b()]);
+    group.messages.clear();
+    group.beat(0);
+    assert_eq!(requests_after(&mut group, RETRY_NS), []);
+    group.settle();
+    assert!(group.members[0].health().repaired > 0, "the third member is asked");
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use quorate_mvcc::{DamagedPart, RangeRequest, Revision};
-use quorate_raft::NodeId;
+use quorate_raft::{Change, MembershipChange, NodeId};
 use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
@@ -73,6 +73,21 @@ fn a_single_member_restores_rotten_records_from_its_log() {
     assert_eq!(group.members[0].store().revision(), Revision(62));
     assert_eq!(look_after(&mut group, 4), None);
     assert_eq!(group.members[0].health().found, 0);
+}
+
+#[test]
+fn a_member_asks_its_last_peer_for_a_record_while_the_removal_is_not_committed() {
+    let mut group = aged(2, forgetful);
+    // The restart empties the cache.
+    group.power_loss(1);
+    group.beat(0);
+    group.ask(0, Request::ChangeMembers(MembershipChange::single(Change::Remove(NodeId(1)))));
+    group.settle_without(&[NodeId(1)]);
+    assert_eq!(group.members[1].view().configuration.members(), [NodeId(2)]);
+    group.rot(1, &[".data"]);
+    assert_eq!(look_after(&mut group, 8), None);
+    let health = group.members[1].health();
+    assert!(health.found > 0 && health.repaired == health.found, "{health:?}");
 }
 
 #[test]

@@ -350,7 +350,7 @@ fn places(count: u64) -> String {
 
 fn repair_source(member: &Member) -> &'static str {
     let view = member.view();
-    if view.configuration.members() == [view.id] {
+    if view.membership.since(view.commit).all(|group| group.members() == [view.id]) {
         "searches the log and the older snapshot for a copy"
     } else {
         "requests a copy from the other members"

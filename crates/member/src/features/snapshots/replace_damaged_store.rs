@@ -44,7 +44,7 @@ impl Snapshots {
         if is_in_flight || since.after(retry_ns) > core.now {
             return;
         }
-        let others = core.consensus.others();
+        let others = Vec::from_iter(core.consensus.repair_peers());
         self.offer_requests.sent_at = Some(core.now);
         self.offer_requests.count += 1;
         // A member without peers needs an operator.

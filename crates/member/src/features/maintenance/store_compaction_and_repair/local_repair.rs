@@ -163,6 +163,7 @@ impl StoreMaintenance {
         let damage = parse_marker(&text).and_then(|(id, offset)| store.damage_at(id, offset, disk));
         if let Some(damage) = damage {
             self.note_damage(damage);
+            // The disk may lack the commit index that had left this member alone.
             if core.consensus.others().is_empty() {
                 self.salvage(core, snapshots, actions, disk);
             }

@@ -209,7 +209,7 @@ impl StoreMaintenance {
         if self.damaged.is_empty() {
             return core.disk_reads.abandon(Reader::Repair);
         }
-        if core.consensus.others().is_empty() {
+        if core.consensus.repair_peers().is_empty() {
             return self.salvage(core, snapshots, actions, disk);
         }
         // A disk may take many seconds to give up on a bad sector.

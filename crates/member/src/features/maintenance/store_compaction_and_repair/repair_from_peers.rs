@@ -57,7 +57,7 @@ impl StoreMaintenance {
         disk: &Attempt<'_>,
     ) {
         self.answer_from_cache(core);
-        let others = core.consensus.others();
+        let others = core.consensus.repair_peers();
         let now = core.now;
         let retry_ns = core.config.read_retry_ns;
         let waiting = self.damaged.iter().filter(|known| known.waits(now, retry_ns));

@@ -7,6 +7,7 @@ use quorate_engine::{NodeId, World};
 use quorate_member::Member;
 use quorate_mvcc::DamagedPart;
 use quorate_oracle::consensus::quorum::Members;
+use quorate_raft::LogIndex;
 
 use super::engine_adapter::Cluster;
 use super::member_progress::running;
@@ -40,12 +41,18 @@ fn is_electable(world: &World<Cluster>, node: NodeId, candidate: &Member) -> boo
     trusts(candidate) && group.electorate().contains(node.index()) && group.has_quorum(votes)
 }
 
-/// Whether a member knows of a damaged record of which nobody in its group has a copy. A removed
-/// member may still run here, but a server refuses it, and it stops.
+/// Whether a member knows of a damaged record of which no peer has a copy. A peer counts until its
+/// removal is committed. It may still run here after that, but a server refuses it, and it stops.
 fn has_lost_a_record(world: &World<Cluster>, node: NodeId, member: &Member) -> bool {
-    let group = world.system().shadow().group(node.index());
+    let shadow = world.system().shadow();
+    let log = shadow.members[node.index()].current_log();
+    let commit = LogIndex(shadow.committed.len() as u64);
+    let is_peer = |other: NodeId| {
+        let mut groups = shadow.groups_after(log, commit).chain([shadow.group(node.index())]);
+        groups.any(|group| group.contains(other.index()))
+    };
     let has_copy = |change| {
-        running(world).filter(|(peer, _)| group.contains(peer.index())).any(|(node, peer)| {
+        running(world).filter(|(other, _)| is_peer(*other)).any(|(node, peer)| {
             let disk = world.view().disk(node).expect("a member has a disk");
             matches!(peer.store().reader(disk).record_at(change), Ok(Some(_)))
         })

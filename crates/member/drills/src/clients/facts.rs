@@ -4,7 +4,7 @@ use prost::Message as _;
 use quorate_auth::{AuthRevision, Identity};
 use quorate_drill_kit::Checked;
 use quorate_drill_kit::verdict::require;
-use quorate_member::{EntryKind, Error, Input, Member, Request, Timer};
+use quorate_member::{EntryKind, Error, Member, Request};
 use quorate_oracle::etcd_model::{Model, Outcome};
 use quorate_proto::etcdserverpb::InternalRaftRequest;
 use quorate_raft::{LogIndex, NodeId};
@@ -48,9 +48,7 @@ impl Step<'_> {
     }
 
     pub(super) fn continues_long_write(&self) -> bool {
-        matches!(self.input, Some(Input::Timer(Timer::Compaction)))
-            && self.before.is_in_long_write
-            && self.after.applied < self.after.commit
+        self.before.is_in_long_write && self.after.is_in_long_write
     }
 
     /// The requests that the step has applied, or skipped by a snapshot.

@@ -37,6 +37,8 @@ pub(super) struct LeaseTimes {
     in_flight: BTreeMap<LeaseId, LogIndex>,
     /// The leader's next chance to propose comes once it has reached this time and this entry.
     next_chance: (u64, LogIndex),
+    /// The time and the applied entry of the last step in which no long write kept renewals waiting.
+    last_served: (u64, LogIndex),
 }
 
 /// A renewal that may still wait at this member.
@@ -73,6 +75,9 @@ impl LeaseTimes {
             self.leases.values_mut().for_each(|it| it.latest = it.latest.saturating_add(gap));
         }
         self.may_relay = self.leads_since.is_none() || self.may_relay && step.before.waiting > 0;
+        if !step.continues_long_write() {
+            self.last_served = (self.clock, step.after.applied);
+        }
         self.follow_leases(step);
         self.follow_renewals(step);
         self.check_entries(step)?;
@@ -177,12 +182,12 @@ impl LeaseTimes {
 
     /// Renewals wait behind committed entries and long writes, and must not come too late for that.
     fn check_expiry(&self, id: LeaseId, step: &Step<'_>) -> Checked {
-        let is_over = self.leases.get(&id).is_some_and(|lifetime| {
-            self.clock >= lifetime.earliest && step.after.applied >= lifetime.committed_alive
-        });
-        step.require(is_over && !step.continues_long_write(), "early-expiry", || {
-            self.describe("ends a lease too early", id)
-        })?;
+        let (time, entry) = self.last_served;
+        let is_over = self
+            .leases
+            .get(&id)
+            .is_some_and(|lifetime| time >= lifetime.earliest && entry >= lifetime.committed_alive);
+        step.require(is_over, "early-expiry", || self.describe("ends a lease too early", id))?;
         step.require(self.in_flight.len() <= step.config.max_ending_leases, "mass-expiry", || {
             "ends more leases at once than its limit allows".to_owned()
         })

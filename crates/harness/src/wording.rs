@@ -45,7 +45,8 @@ impl Wording {
         printed.split_inclusive('\n').filter_map(|line| self.reword(line)).collect()
     }
 
-    fn reword(&self, line: &str) -> Option<String> {
+    /// Returns `None` for a line that is of no use in a test.
+    pub(crate) fn reword(&self, line: &str) -> Option<String> {
         // A report quotes the tested code's own output in this way, and that has to stay as it is.
         if line.trim_start().starts_with('|') {
             return Some(line.to_owned());

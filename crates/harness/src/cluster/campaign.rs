@@ -42,7 +42,7 @@ pub(super) fn run(number: u32, mut file: ClusterFile, options: &Options) -> Resu
     let settings = format!("{}{:?}", file.to_toml(), options.known_failures);
     let campaign = Campaign {
         files,
-        quorate: Program::find(files)?,
+        quorate: Program::find(files, &wording::CLUSTER)?,
         options,
         script: script[1..script.len() - 1].to_owned(),
         stamp: format!("# quorate-harness, with the settings {}\n", checksum(&settings)),

@@ -62,7 +62,7 @@ pub(super) fn run<M: Model>(
         return Err("a storage test needs at least one fault".to_owned());
     }
     let files = &TestFiles::new(number, &options.variables)?;
-    let quorate = Program::find(files)?;
+    let quorate = Program::find(files, &wording::STORAGE)?;
     let search = Search::<M> { files, quorate, settings, options, model: PhantomData };
     files.saved_failures("txt").iter().try_for_each(|saved| search.try_saved(saved))?;
     search.try_new_cases()

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # What the scripts of this folder and of tests/ share. They read it from the repository's root.
 
-# The last release: 0.6.0.
-release=64834efc
+# The last release: 0.7.0.
+release=839594cf
 
 # The seed of the steps that run campaigns comes from the last commit of code, so a run can be repeated and each such
 # commit explores other schedules. `cargo test` has its own from the sources. QUORATE_SEED sets both.

@@ -18,10 +18,8 @@ Json = Any
 # A crate's name, and an id in its file.
 Key = tuple[str, int]
 
-# What these re-export from other crates is promised with them.
+# The crates and modules that the manual shows. What they re-export is promised with them.
 PROMISED = [f"quorate_{name}" for name in Path(__file__).with_name("promised.txt").read_text().split()]
-# Old names of `member`, which were hidden only after a release had shown them.
-ONCE_VISIBLE = {"Contest", "for_leader"}
 # Programs on stable Rust cannot name these.
 UNSTABLE_TRAITS = {"Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone"}
 # These keys of the JSON say nothing that their value does not.
@@ -34,7 +32,11 @@ def kind_and_body(item: Json) -> tuple[str, Json]:
 
 
 def is_hidden(item: Json) -> bool:
-    return "doc(hidden)" in str(item["attrs"]) and item["name"] not in ONCE_VISIBLE
+    return "doc(hidden)" in str(item["attrs"])
+
+
+def is_promised(path: str) -> bool:
+    return any(f"{path}::".startswith(f"{promised}::") for promised in PROMISED)
 
 
 class Api:
@@ -51,8 +53,9 @@ class Api:
         }
         self.offers: set[str] = set()
         self.demands: dict[str, set[str]] = {}
-        roots = [(name, self.crates[name]["root"]) for name in PROMISED if name in self.crates]
-        self.paths = [found for root in roots for found in self.walk(root[0], root, ())]
+        roots = [(name, crate["root"]) for name, crate in self.crates.items()]
+        public = [found for root in roots for found in self.walk(root[0], root, ())]
+        self.paths = [(path, key) for path, key in public if is_promised(path)]
         # Both sides call a type by the first of its released paths.
         known = {path for path, _ in (released or self).paths}
         self.names: dict[Key, str] = {}
@@ -209,5 +212,5 @@ if __name__ == "__main__":
     old = Api(sys.argv[1])
     found = list(breaks(old, Api(sys.argv[2], old)))
     if found:
-        sys.exit("\n".join([*found, "Keep what was released, mark it deprecated, and add the new form beside it."]))
-    print(f"{len(PROMISED)} crates keep their {len(old.offers)} offers, and demand no more than the release")
+        sys.exit("\n".join([*found, "Keep what the manual of the last release shows."]))
+    print(f"{len(PROMISED)} libraries and modules keep their {len(old.offers)} offers, and demand no more than the release")

@@ -26,6 +26,11 @@ impl Mistake {
             edit: ("step vote", "!behind(", "!shorter("),
         },
         Mistake {
+            name: "ignores-peers",
+            about: "A server that may have forgotten votes for a log without a commit that a peer has reported",
+            edit: ("step vote", "require !behind(b, expected(n))", ""),
+        },
+        Mistake {
             name: "votes-twice",
             about: "Voters vote more than once in a term",
             edit: ("step vote", "require forall M. !chose(term(n), n, M)", ""),

@@ -19,6 +19,7 @@
 //!   give a follower a read index, and not who has confirmed it.
 //! - Leases. No run takes the proof's steps of a lease; only one scripted test does. The tie sees
 //!   that a member which takes itself for bound to its leader stays so until its election timeout.
+//! - What a starting member has heard from its peers. Tests of the member check that.
 //! - A sole voter, which stands as soon as it starts.
 //! - A run in which a new machine takes a removed member's id, from that moment on.
 

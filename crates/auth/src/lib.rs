@@ -25,5 +25,5 @@ mod user_permissions;
 pub use error::Error;
 pub use request::{AuthRevision, Identity, Permission, PermissionKind, Request, Response};
 pub use store::AuthStore;
-pub use tokens::{Tokens, vouched};
+pub use tokens::{Tokens, is_vouched, vouched};
 pub use user_permissions::Access;

@@ -2,7 +2,7 @@
 //!
 //! Every member learns a token when it applies the entry that made it, and forgets it when no
 //! client has used it here for a while. So tokens are no replicated state: a member that restarts,
-//! or installs a snapshot, knows only those in the part of the log that it applies, and its clients
+//! or has to catch up, lacks the earlier ones, and its clients
 //! log in again. The [`AuthStore`] decides whether a token is still valid for its user: a new
 //! password needs no change here, and also voids the tokens of a member that learned of it from a
 //! snapshot.
@@ -27,6 +27,12 @@ const VOUCHED_MARKER: char = '\0';
 pub fn vouched(user: &str, given: Option<AuthRevision>) -> String {
     let given = given.map_or_else(String::new, |revision| revision.0.to_string());
     format!("{VOUCHED_MARKER}{given}{VOUCHED_MARKER}{user}")
+}
+
+/// Whether a driver has made this token with [`vouched`].
+#[must_use]
+pub fn is_vouched(token: &str) -> bool {
+    token.starts_with(VOUCHED_MARKER)
 }
 
 fn identify_vouched(claim: &str, store: &AuthStore) -> Result<Identity, Error> {
@@ -116,7 +122,7 @@ impl Tokens {
     /// token yet. `None` for any other text.
     #[must_use]
     pub fn made_at(token: &str) -> Option<u64> {
-        let (_, index) = token.rsplit_once('.').filter(|_| !token.starts_with(VOUCHED_MARKER))?;
+        let (_, index) = token.rsplit_once('.').filter(|_| !is_vouched(token))?;
         index.parse().ok()
     }
 }

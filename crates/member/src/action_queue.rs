@@ -81,7 +81,7 @@ impl Actions {
         token: RequestToken,
         result: Result<ResponseBody, Error>,
     ) {
-        let result = result.map(|body| core.response(body));
+        let result = result.and_then(|body| core.response(body));
         self.output(Output::Reply { token, result });
     }
 

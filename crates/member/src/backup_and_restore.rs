@@ -38,10 +38,10 @@ impl Member {
     /// is dropped, for five minutes at most.
     ///
     /// # Errors
-    /// If that user is no administrator.
+    /// If the member has not caught up, or that user is no administrator.
     pub fn begin_backup(&mut self, credential: Option<&str>) -> Result<BackupStart, Error> {
         let identity = identify(&mut self.requests.tokens, credential, &self.core)?;
-        self.core.state.cluster.auth.administrate(identity.as_ref())?;
+        self.core.state.caught_up()?.cluster().auth.administrate(identity.as_ref())?;
         let history = HistoryReader::pinned(&mut self.core.state.store);
         Ok(BackupStart { history, ..self.backup() })
     }

@@ -2,6 +2,7 @@
 
 use quorate_mvcc::Budget;
 
+use crate::api::error::Error;
 use crate::api::request::{Response, ResponseBody};
 use crate::config::Config;
 use crate::consensus::Consensus;
@@ -36,10 +37,12 @@ impl Core {
         self.state.store.budget(self.step_limit)
     }
 
-    /// Adds this member's id and durable term to a response body.
-    pub(crate) fn response(&self, body: ResponseBody) -> Response {
+    /// Adds this member's id and durable term to a response body. Each body has a revision, and so
+    /// has to pass the gate.
+    pub(crate) fn response(&self, body: ResponseBody) -> Result<Response, Error> {
+        self.state.caught_up()?;
         let term = self.consensus.raft.view().durable.term;
-        Response { member: self.config.id, term, body }
+        Ok(Response { member: self.config.id, term, body })
     }
 
     /// Whether the store exceeds its quota.

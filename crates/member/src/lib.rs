@@ -17,7 +17,7 @@
 //! | [`layout`] | the paths in a data directory |
 //! | `codec` | conversions to and from etcd's protobuf messages |
 //! | `consensus` | Raft, its log on the way to the disk, the queue of committed entries |
-//! | `state` | the applied state: store, alarms, members, permissions |
+//! | `state` | the applied state: store, alarms, members, permissions; its gate |
 //! | `disk_reads` | the reads that a step does not wait for, and their results |
 //! | `core`, `action_queue` | the state that features share, and the actions that they request |
 //! | `requests` | pending requests: proposals, reads, scans, lease queries |
@@ -70,11 +70,12 @@ pub use api::inputs_and_outputs::{
     BatchId, HaltReason, Input, Output, PeerMessage, StreamRequest, StreamResponse, Ticket, Timer,
 };
 pub use api::leases::{LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
+pub use api::log_comparison::{LogAnswer, LogMessage, LogQuestion};
 pub use api::members::{Attributes, KnownMember, MembersRequest, Version};
 pub use api::peer_store_messages::StoreMessage;
 #[doc(hidden)]
 pub use api::renewals::{RenewalRequest, RenewalResponse};
-pub use api::request::{Request, RequestToken, Response, ResponseBody};
+pub use api::request::{Privilege, Request, RequestToken, Response, ResponseBody};
 pub use api::work_counters::Activity;
 pub use backup_and_restore::{BackupStart, write_out};
 #[doc(hidden)]

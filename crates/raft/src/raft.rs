@@ -38,6 +38,8 @@ pub struct Raft {
     /// The member is in doubt until it knows that this index is committed, or until its
     /// log has an entry of a later term than this one.
     pub(crate) doubtful: (LogIndex, Term),
+    /// The end of the least log that the member would elect for the sake of a peer's entries.
+    pub(crate) expected_log: (Term, LogIndex),
     /// The member has heard no leader for an election timeout. Until then a follower votes for
     /// nobody, in any term: its leader may hold a lease that rests on that.
     pub(crate) leader_silent: bool,
@@ -109,6 +111,7 @@ impl Raft {
             applying: snapshot.index,
             io: PendingWrites::restored(hard_state, log.last_index()),
             doubtful: (doubtful, hard_state.term.max(log.last_term())),
+            expected_log: (Term(0), LogIndex::ZERO),
             membership,
             snapshot,
             leader_silent: fresh,
@@ -134,7 +137,7 @@ impl Raft {
     ///
     /// # Panics
     /// If an invariant is broken (two leaders in a term, a follower that acknowledged entries it
-    /// was never sent, a commit index past the end of the log), or if the driver breaks its
+    /// was never sent, a commit index past the end of the log), which a driver can [foresee](Raft::contradiction), or if the driver breaks its
     /// contract: it delivers a message for another member, completes a write that was never issued,
     /// reports a snapshot of entries that were not handed out to be applied, or compacts while
     /// effects wait.

@@ -14,14 +14,14 @@ pub(crate) struct MemberStatus {
     pub(crate) member: NodeId,
     /// The latest durable term.
     pub(crate) term: Term,
-    pub(crate) revision: Revision,
+    /// `None` until the member has caught up since its start.
+    pub(crate) revision: Option<Revision>,
     pub(crate) leader: Option<NodeId>,
+    pub(crate) last_index: LogIndex,
     pub(crate) commit: LogIndex,
     pub(crate) applied: LogIndex,
     pub(crate) is_learner: bool,
     pub(crate) role: Role,
-    /// Whether it has caught up with a leader since its start, and so answers reads.
-    pub(crate) is_caught_up: bool,
     /// See [`Member::is_disk_stalled`].
     pub(crate) is_disk_stalled: bool,
     /// Whether authentication is enabled.
@@ -69,13 +69,13 @@ impl MemberStatus {
         MemberStatus {
             member: view.id,
             term: view.durable.term,
-            revision: member.store().revision(),
+            revision: member.revision(),
             leader: view.leader,
+            last_index: view.log.last_index(),
             commit: view.commit,
             applied: member.applied(),
             is_learner: !view.configuration.is_voter(view.id),
             role: view.role,
-            is_caught_up: member.is_caught_up(),
             is_disk_stalled: member.is_disk_stalled(),
             has_auth: member.cluster_state().auth().is_enabled(),
             proposals: member.proposals(),

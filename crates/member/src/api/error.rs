@@ -27,6 +27,8 @@ pub enum Error {
     },
     /// The member knows no leader.
     NoLeader,
+    /// The member has not caught up since its start, so its state may be of any age.
+    NotCaughtUp,
     /// Only the leader can serve the request.
     NotLeader,
     /// Raft refuses the membership change.
@@ -69,6 +71,7 @@ impl Error {
             | Error::Corrupt
             | Error::TooManyRequests
             | Error::NoLeader
+            | Error::NotCaughtUp
             | Error::NotLeader
             | Error::Change(_)
             | Error::MemberExists
@@ -128,6 +131,10 @@ impl fmt::Display for Error {
                 f.write_str(if *took_effect { " (what the request writes is written)" } else { "" })
             }
             Error::NoLeader => f.write_str("etcdserver: no leader"),
+            Error::NotCaughtUp => f.write_str(
+                "etcdserver: the member has not caught up since its start; ask another, or start \
+                 those that are down",
+            ),
             Error::NotLeader => f.write_str("etcdserver: not leader"),
             Error::Change(error) => write!(f, "etcdserver: unhealthy cluster: {error}"),
             Error::MemberExists => f.write_str("etcdserver: member ID already exist"),

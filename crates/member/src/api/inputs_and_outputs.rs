@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_mvcc::{Damage, StreamId, WatchId, WatchRequest, WatchResponse};
-use quorate_raft::{Message, NodeId, Term};
+use quorate_raft::{LogIndex, Message, NodeId, Term};
 use quorate_vfs::{DiskError, DiskOp};
 
 use crate::api::error::Error;
@@ -156,7 +156,8 @@ pub enum PeerMessage {
         message: LeaseMessage,
     },
     /// A follower forwards a membership change or a leadership transfer. In term 0, which has no
-    /// leader, this is a [`FirstStartMessage`](crate::FirstStartMessage).
+    /// leader, this is a [`FirstStartMessage`](crate::FirstStartMessage) or a
+    /// [`LogMessage`](crate::LogMessage).
     Ask {
         /// The follower.
         from: NodeId,
@@ -246,6 +247,20 @@ pub enum HaltReason {
         .0.0
     )]
     AlreadyStarted(NodeId),
+    /// This member and a peer have different histories.
+    #[error(
+        "the log of member {:x} contradicts this member's at entry {}: members have started from \
+         old copies of their directories or from empty ones, and have gone on without writes that \
+         were acknowledged",
+        .peer.0,
+        .index.0
+    )]
+    Diverged {
+        /// The peer.
+        peer: NodeId,
+        /// An entry about which the two differ.
+        index: LogIndex,
+    },
 }
 
 /// The timers that a driver keeps for a member. Setting a timer again replaces it, even if it has

@@ -51,6 +51,18 @@ pub enum Request {
     TransferLeadership(NodeId),
 }
 
+/// What a request that a driver answers itself needs of its caller, if authentication is on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Privilege {
+    /// A login, for what describes the member and its peers: it is shown before the member has caught
+    /// up, too.
+    Diagnosis,
+    /// A login.
+    Login,
+    /// The role root.
+    Root,
+}
+
 /// A member's answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Response {

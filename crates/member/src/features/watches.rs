@@ -101,7 +101,7 @@ impl WatchStreams {
     /// Whether a stream has to wait: for the member to catch up, or to learn whose token it has
     /// brought.
     fn must_wait(&self, stream: StreamId, core: &Core) -> bool {
-        !core.state.is_caught_up || self.known_at(stream, core) > core.state.applied
+        !core.state.is_caught_up() || self.known_at(stream, core) > core.state.applied
     }
 
     /// The index that has to be applied before a stream's user is known: the client may have logged
@@ -201,7 +201,7 @@ impl WatchStreams {
         stream: StreamId,
         core: &Core,
         tokens: &mut Tokens,
-    ) -> Result<Option<Identity>, AuthError> {
+    ) -> Result<Option<Identity>, Error> {
         let Some(user) = self.users.get_mut(&stream) else { return Ok(None) };
         let identity = identify(tokens, Some(&user.token), core)?;
         if identity.is_some() {
@@ -216,7 +216,7 @@ impl WatchStreams {
         stream: StreamId,
         core: &Core,
         tokens: &mut Tokens,
-    ) -> Result<Option<Identity>, AuthError> {
+    ) -> Result<Option<Identity>, Error> {
         let auth = &core.state.cluster.auth;
         match self.users.get(&stream).and_then(|user| user.identity.as_ref()) {
             Some(known) if auth.is_unchanged_since(&known.user, known.revision) => {
@@ -347,7 +347,7 @@ impl WatchStreams {
     /// After each input: serves the streams that had to wait and no longer do, and sends the
     /// responses that are ready.
     pub(crate) fn finish(&mut self, core: &Core, tokens: &mut Tokens, actions: &mut Actions) {
-        let is_due = core.state.is_caught_up && core.state.applied >= self.ready_at;
+        let is_due = core.state.is_caught_up() && core.state.applied >= self.ready_at;
         if is_due && !self.deferred.is_empty() {
             self.serve_deferred(core, tokens, actions);
         }
@@ -361,7 +361,7 @@ impl WatchStreams {
 
 /// Checks that a user may read the watched keys.
 fn permit(
-    identity: Result<Option<Identity>, AuthError>,
+    identity: Result<Option<Identity>, Error>,
     watch: &WatchRequest,
     core: &Core,
 ) -> Result<(), Error> {
@@ -370,7 +370,7 @@ fn permit(
     let key = if watch.key.is_empty() { first } else { watch.key.clone() };
     let range_end = watch.range_end.clone();
     let read = RangeRequest { key, range_end, ..RangeRequest::default() };
-    core.state.check_request(identity?.as_ref(), &Request::Range(read))
+    core.state.caught_up()?.check_request(identity?.as_ref(), &Request::Range(read))
 }
 
 fn refusal(error: AuthError) -> CancelReason {

@@ -127,10 +127,17 @@ impl Member {
         self.leases.time_left(&self.core, id)
     }
 
-    /// Whether the member answers serializable reads from its own state (see [`Member`]).
+    /// Whether the member serves clients from its own state (see [`Member`]).
     #[must_use]
     pub fn is_caught_up(&self) -> bool {
-        self.core.state.is_caught_up
+        self.core.state.is_caught_up()
+    }
+
+    /// Whether the member learns the tokens of the logins that it applies. It does not while they may
+    /// be old.
+    #[must_use]
+    pub fn learns_tokens(&self) -> bool {
+        self.requests.token_freshness.learns_tokens()
     }
 
     /// The bytes that wait for the disk, not counting the store's write buffer.

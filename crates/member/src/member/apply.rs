@@ -189,12 +189,13 @@ impl Member {
         let is_awaited =
             header.requester == core.config.id && requests.proposals.is_awaited(header.id);
         let identity = header.identity.as_ref();
-        if let Err(refused) = core.state.check_request(identity, request) {
+        if let Err(refused) = core.state.check_entry(header, request) {
             return Ok(Err(refused));
         }
         match request {
             Request::Auth(auth) => {
-                let logins = (&mut requests.tokens, core.now);
+                let is_recent = is_awaited || requests.token_freshness.learns_tokens();
+                let logins = (is_recent.then_some(&mut requests.tokens), core.now);
                 Ok(core.state.apply_auth(identity, auth, index, logins).map_err(Error::from))
             }
             Request::Members(members) => {

@@ -42,7 +42,7 @@ impl Member {
             _ => ResponseBody::Range(RangeResponse { revision, ..Default::default() }),
         };
         self.activity.count(&client.request, &Ok(body.clone()), true);
-        Some((self.core.response(body), scan))
+        Some((self.core.response(body).expect("a scan has passed the gate"), scan))
     }
 
     /// Takes a step of a scan, and adds the keys that it finds to `parts`. Returns false if the

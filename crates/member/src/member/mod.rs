@@ -5,6 +5,7 @@
 
 mod accessors;
 mod apply;
+mod authorization;
 mod deferred_reads;
 mod disk_queues;
 mod large_reads;
@@ -28,6 +29,7 @@ use crate::api::disk_reads::Reader;
 use crate::api::inputs_and_outputs::{
     BatchId, DiskQueue, HaltReason, Input, Output, PeerMessage, Timer,
 };
+use crate::api::log_comparison::LogMessage;
 use crate::api::members::KnownMember;
 use crate::api::peer_store_messages::StoreMessage;
 use crate::api::request::{Request, ResponseBody};
@@ -50,6 +52,7 @@ use crate::features::maintenance::store_compaction_and_repair::StoreMaintenance;
 use crate::features::membership::admission::Admission;
 use crate::features::membership::announce_attributes::Announcements;
 use crate::features::membership::first_start_check::{FirstStart, FirstStartMessage};
+use crate::features::membership::peer_logs::PeerLogs;
 use crate::features::membership::strict_reconfiguration::FollowerHealth;
 use crate::features::snapshots::load_received::SnapshotLoader;
 use crate::features::snapshots::{Offer, Snapshots};
@@ -58,13 +61,14 @@ use crate::requests::PendingRequests;
 use crate::requests::read_index::{ClientRequest, Read};
 use crate::state::AppliedState;
 use crate::state::cluster_metadata::ClusterState;
+use crate::state::gate::Gate;
 use crate::time::{Elapsed, Time};
 
 /// One member of a cluster.
 ///
 /// After a start it does not know how much it had applied, and shown to clients, before. It
-/// therefore confirms one read index of its own before it answers even serializable reads: at one
-/// member, the revision never goes back (etcd's guarantee 11).
+/// therefore confirms one read index of its own before it judges or answers any client: at one
+/// member, neither the revision nor the permissions ever go back (guarantees 11 and 37).
 #[derive(Debug)]
 pub struct Member {
     pub(crate) core: Core,
@@ -84,6 +88,7 @@ pub struct Member {
     announcements: Announcements,
     activity: Activity,
     first_start: FirstStart,
+    peer_logs: PeerLogs,
     admission: Admission,
     /// The members that this one knew at its first start.
     initial_members: Vec<KnownMember>,
@@ -142,6 +147,7 @@ impl Member {
             announcements: Announcements::default(),
             activity: Activity::default(),
             first_start: FirstStart::default(),
+            peer_logs: PeerLogs::default(),
             admission: Admission::default(),
             initial_members: Vec::new(),
             is_told_of_removal: false,
@@ -158,7 +164,7 @@ impl Member {
                     store,
                     cluster: cluster.unwrap_or_default(),
                     applied,
-                    is_caught_up: false,
+                    gate: Gate::default(),
                 },
                 disk_reads: DiskReads::default(),
             },
@@ -172,10 +178,14 @@ impl Member {
         member.outputs.push_back(Output::SetTimer(Timer::Upkeep));
         member.carry_out_effects(LogIndex::ZERO, &[], None);
         member.requests.reads.push(Read::CatchUp);
-        if member.core.consensus.raft.may_stand_at_start() {
+        // A learner may know of entries that this member has forgotten.
+        let consensus = &member.core.consensus;
+        if consensus.raft.may_stand_at_start() && consensus.repair_peers().is_empty() {
             member.step(Event::Timer(TimerKind::Election));
             member.step(Event::Timer(TimerKind::Jitter));
         }
+        member.peer_logs.survey(&mut member.core, &mut member.actions);
+        member.carry_out_actions();
         member.finish(disk);
         member.set_step_limit(Member::DEFAULT_STEP_LIMIT);
         member
@@ -197,19 +207,13 @@ impl Member {
             // The message is for an earlier member at this address.
             Input::Peer(message) if message.to() != self.core.config.id => {}
             Input::Peer(message) if !self.has_room_for(&message) => {}
-            Input::Peer(PeerMessage::Raft { message, .. })
-                if !self.first_start.admits(&message, &self.core, &mut self.actions) => {}
-            Input::Peer(message) => match FirstStartMessage::of(&message) {
-                Some(first_start) => {
-                    self.first_start.handle(
-                        message.from(),
-                        first_start,
-                        &self.core,
-                        &mut self.actions,
-                    );
+            Input::Peer(mut message) => {
+                let is_admitted = self.compare_logs(&mut message);
+                self.carry_out_actions();
+                if is_admitted {
+                    self.handle_peer(message, disk);
                 }
-                None => self.handle_peer(message, disk),
-            },
+            }
             Input::Request { token, credential, request } => {
                 let deadline = self.core.now.after(self.core.config.request_timeout_ns);
                 self.handle_request(ClientRequest { token, credential, request, deadline });
@@ -300,7 +304,25 @@ impl Member {
             }
         };
         self.leases.advance_clock(self.core.now);
+        self.requests.token_freshness.advance_clock(&self.core, &mut self.requests.reads);
         self.disk_stall.advance_clock(&self.core);
+    }
+
+    /// Serves the checks against members that have forgotten. Returns whether the message goes on.
+    fn compare_logs(&mut self, message: &mut PeerMessage) -> bool {
+        let Member { core, actions, first_start, peer_logs, .. } = self;
+        if let PeerMessage::Raft { message, .. } = message {
+            return first_start.admits(message, core, actions)
+                && peer_logs.admits(message, core, actions);
+        }
+        if let Some(about_start) = FirstStartMessage::of(message) {
+            first_start.handle(message.from(), about_start, core, actions);
+        } else if let Some(about_logs) = LogMessage::of(message) {
+            peer_logs.handle(message.from(), about_logs, core, actions);
+        } else {
+            return true;
+        }
+        false
     }
 
     fn handle_peer(&mut self, message: PeerMessage, disk: &dyn Disk) {
@@ -437,6 +459,7 @@ impl Member {
         self.maintenance.run_periodic_tasks(core, snapshots, actions, disk);
         self.carry_out_actions();
         let Member { core, actions, snapshots, .. } = self;
+        self.peer_logs.survey(core, actions);
         self.log_repair.scrub_log(core, snapshots, disk);
         snapshots.release_old(core);
         snapshots.remove_unfinished(core, disk);
@@ -502,6 +525,7 @@ impl Member {
         }
         self.disk_stall.update(&self.core, &self.snapshots);
         self.admission.update(&self.core);
+        self.requests.token_freshness.update(&self.core);
     }
 
     fn apply_and_answer(&mut self, disk: &dyn Disk) {

@@ -24,28 +24,6 @@ use crate::state::AppliedState;
 use crate::time::Time;
 
 impl Member {
-    /// Checks by the applied state that the holder of a token is logged in, and has the role root
-    /// if that is needed. It is for requests that a driver answers itself, also without a quorum.
-    /// `None`: the entry that made the token is not applied yet.
-    pub fn authorize(
-        &mut self,
-        token: Option<&str>,
-        needs_root: bool,
-    ) -> Option<Result<(), Error>> {
-        let state = &self.core.state;
-        if issued_at(token) > state.applied && state.cluster.auth.is_enabled() {
-            return None;
-        }
-        let auth = &state.cluster.auth;
-        let checked = identify(&mut self.requests.tokens, token, &self.core).and_then(|identity| {
-            match needs_root {
-                true => auth.administrate(identity.as_ref()),
-                false => auth.access(identity.as_ref()).map(drop),
-            }
-        });
-        Some(checked.map_err(Error::from))
-    }
-
     pub(super) fn handle_request(&mut self, client: ClientRequest) {
         let token = client.token;
         if let Err(error) = self.accept(client) {
@@ -72,7 +50,7 @@ impl Member {
         if request.is_read_only() {
             // A read's permissions are checked later, against the state that it reads.
             let is_unknown = is_early && state.cluster.auth.is_enabled();
-            if request.is_serializable() && state.is_caught_up && !is_unknown {
+            if request.is_serializable() && state.is_caught_up() && !is_unknown {
                 self.requests.reads.push_confirmed(state.applied, Read::Client(client));
             } else {
                 self.requests.reads.push(Read::Client(client));
@@ -82,6 +60,11 @@ impl Member {
         if is_early {
             // Even if authentication is off here: it may have been enabled before that entry.
             self.requests.reads.push(Read::Client(client));
+            return Ok(());
+        }
+        if !state.is_caught_up() {
+            self.core.consensus.raft.leader().ok_or(Error::NoLeader)?;
+            self.requests.reads.hold(Read::Client(client));
             return Ok(());
         }
         self.write(client)
@@ -94,16 +77,16 @@ impl Member {
         if let Request::Members(members) = &request
             && let Err(taken) = self.check_founders_urls(members)
         {
-            self.core.state.permit(identity.as_ref(), &request)?;
+            self.core.state.caught_up()?.permit(identity.as_ref(), &request)?;
             return Err(taken);
         }
         match &request {
             Request::Members(_) | Request::ChangeMembers(_) if request.changes_membership() => {
-                self.core.state.permit(identity.as_ref(), &request)?;
+                self.core.state.caught_up()?.permit(identity.as_ref(), &request)?;
                 return self.change_members(token, &request, deadline);
             }
             Request::TransferLeadership(to) => {
-                self.core.state.permit(identity.as_ref(), &request)?;
+                self.core.state.caught_up()?.permit(identity.as_ref(), &request)?;
                 return self.transfer_leadership(token, *to, deadline);
             }
             _ => {}
@@ -115,7 +98,7 @@ impl Member {
         if let Request::DeleteRange(delete) = &request
             && core.state.store.prev_kvs_exceed(delete, core.config.max_answer_bytes)
         {
-            core.state.permit(identity.as_ref(), &request)?;
+            core.state.caught_up()?.permit(identity.as_ref(), &request)?;
             return Err(Error::AnswerTooLarge { took_effect: false });
         }
         if core.unwritten_bytes() >= core.config.max_unwritten_bytes {
@@ -241,8 +224,10 @@ impl Member {
 
     pub(super) fn answer_confirmed_reads(&mut self, disk: &dyn Disk) {
         let (budget, mut blocked) = (self.core.budget(), Vec::new());
-        for read in self.requests.reads.ready(self.core.state.applied) {
+        for read in self.take_ready_reads() {
             match read {
+                Read::CatchUp => {}
+                read if !self.core.state.is_caught_up() => self.requests.reads.hold(read),
                 read if waits_for_long_write(&read, &self.core.state) => {
                     self.requests.reads.push_confirmed(self.core.state.applied.next(), read);
                 }
@@ -287,12 +272,6 @@ impl Member {
                     leases::answer_client(&query, state, &self.core, tokens, actions);
                     self.carry_out_actions();
                 }
-                Read::CatchUp => {
-                    self.core.state.is_caught_up = true;
-                    let (tokens, actions) = (&mut self.requests.tokens, &mut self.actions);
-                    self.watches.serve_deferred(&self.core, tokens, actions);
-                    self.carry_out_actions();
-                }
             }
         }
         // Blocked reads queue behind the others, until their records are repaired or they time out.
@@ -301,15 +280,30 @@ impl Member {
         }
     }
 
+    /// The reads whose index is applied. If the member's own is among them, it has caught up.
+    fn take_ready_reads(&mut self) -> Vec<Read> {
+        let Member { core, requests, actions, .. } = self;
+        let mut ready = requests.reads.ready(core.state.applied);
+        if ready.iter().any(|read| matches!(read, Read::CatchUp)) {
+            core.state.gate.open();
+            requests.token_freshness.caught_up(core.now);
+            self.peer_logs.update_expectation(core);
+            requests.reads.release_held();
+            ready.extend(requests.reads.ready(core.state.applied));
+            self.watches.serve_deferred(core, &mut requests.tokens, actions);
+            self.carry_out_actions();
+        }
+        ready
+    }
+
     /// Answers a read, or returns the damage that blocks it.
     fn answer_read(&mut self, client: &ClientRequest, disk: &dyn Disk) -> Result<(), Damage> {
         let Member { core, requests, .. } = self;
         let (request, max_bytes) = (&client.request, core.config.max_answer_bytes);
         let too_large = Error::AnswerTooLarge { took_effect: false };
         let identity = identify(&mut requests.tokens, client.credential.as_deref(), core);
-        let state = &mut core.state;
-        let checked = identity.map_err(Error::from).and_then(|identity| {
-            state.check_request(identity.as_ref(), request).map(|()| identity)
+        let checked = identity.and_then(|identity| {
+            core.state.caught_up()?.check_request(identity.as_ref(), request).map(|()| identity)
         });
         if checked.is_ok() && self.begin_scan(client) {
             return Ok(());
@@ -319,7 +313,7 @@ impl Member {
         let result = match (checked, request) {
             (Err(refused), _) => Err(refused),
             (Ok(identity), Request::Auth(auth)) => {
-                state.read_auth(identity.as_ref(), auth).map_err(Error::from)
+                state.caught_up().and_then(|state| state.read_auth(identity.as_ref(), auth))
             }
             (Ok(_), Request::Range(range)) => {
                 let reader = state.store.reader(disk).answering_within(max_bytes);
@@ -385,7 +379,7 @@ impl Member {
         if let Ok(ResponseBody::Members { members, .. }) = &mut result {
             self.fill_in_founders(members);
         }
-        let result = result.map(|body| self.core.response(body));
+        let result = result.and_then(|body| self.core.response(body));
         self.outputs.push_back(Output::Reply { token, result });
     }
 }

@@ -1,8 +1,9 @@
 //! Identifies the user behind a request.
 
-use quorate_auth::{AuthRevision, Error, Identity, Tokens};
+use quorate_auth::{AuthRevision, Identity, Tokens};
 use quorate_raft::LogIndex;
 
+use crate::api::error::Error;
 use crate::core::Core;
 
 /// The user of a token. While authentication is off there is none.
@@ -11,10 +12,10 @@ pub(crate) fn identify(
     credential: Option<&str>,
     core: &Core,
 ) -> Result<Option<Identity>, Error> {
-    let auth = &core.state.cluster.auth;
+    let auth = &core.state.caught_up()?.cluster().auth;
     let Some(token) = credential.filter(|_| auth.is_enabled()) else { return Ok(None) };
     let ttl = core.config.auth_token_ttl_ns;
-    tokens.identify(token, auth, core.now.0, ttl).map(Some)
+    Ok(Some(tokens.identify(token, auth, core.now.0, ttl)?))
 }
 
 /// The index of the entry that issued a token. The token's user is unknown until that entry is

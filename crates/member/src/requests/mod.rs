@@ -7,6 +7,7 @@ pub(crate) mod leader_transfers;
 pub(crate) mod lease_queries;
 pub(crate) mod proposals;
 pub(crate) mod read_index;
+pub(crate) mod token_freshness;
 
 use quorate_auth::Tokens;
 
@@ -15,6 +16,7 @@ use crate::requests::large_reads::Scans;
 use crate::requests::leader_transfers::Transfers;
 use crate::requests::proposals::Proposals;
 use crate::requests::read_index::Reads;
+use crate::requests::token_freshness::TokenFreshness;
 
 #[derive(Debug)]
 pub(crate) struct PendingRequests {
@@ -30,6 +32,7 @@ pub(crate) struct PendingRequests {
     pub(crate) accepted_tickets: AcceptedTickets,
     /// The users who are logged in.
     pub(crate) tokens: Tokens,
+    pub(crate) token_freshness: TokenFreshness,
 }
 
 impl PendingRequests {
@@ -41,6 +44,7 @@ impl PendingRequests {
             transfers: Transfers::default(),
             accepted_tickets: AcceptedTickets::default(),
             tokens: Tokens::default(),
+            token_freshness: TokenFreshness::default(),
         }
     }
 

@@ -21,7 +21,7 @@ pub(crate) enum Read {
     Lease(LeaseQuery),
     /// A client's lease query, with the leader's answer.
     LeaseAnswered(LeaseQuery, Option<LeaseState>),
-    /// The member itself, once after each start (see [`crate::Member`]).
+    /// The member itself, after its start and after a long time out of step.
     CatchUp,
 }
 
@@ -43,6 +43,9 @@ pub(crate) struct ClientRequest {
 
 /// Beyond this many unanswered requests the oldest is dropped, and its reads move to the next.
 const MAX_READ_INDEX_REQUESTS: usize = 64;
+
+/// The index of the reads that wait for the member to catch up. No log reaches it.
+const HELD: LogIndex = LogIndex(u64::MAX);
 
 #[derive(Debug)]
 struct ReadIndexRequest {
@@ -104,6 +107,17 @@ impl Reads {
             Some((last, reads)) if *last == index => reads.push(read),
             _ => self.confirmed.push((index, vec![read])),
         }
+    }
+
+    /// Queues a read that needs no further confirmation, until the member has caught up.
+    pub(crate) fn hold(&mut self, read: Read) {
+        self.push_confirmed(HELD, read);
+    }
+
+    /// Makes the held reads ready.
+    pub(crate) fn release_held(&mut self) {
+        let held = self.confirmed.iter_mut().filter(|(index, _)| *index == HELD);
+        held.for_each(|(index, _)| *index = LogIndex::ZERO);
     }
 
     /// Begins a ReadIndex request if reads wait and none is in flight.

@@ -2,6 +2,7 @@
 
 pub(crate) mod alarms;
 pub(crate) mod cluster_metadata;
+pub(crate) mod gate;
 pub(crate) mod members;
 mod permission_checks;
 
@@ -10,6 +11,7 @@ use quorate_raft::{Configuration, LogIndex};
 
 use crate::api::request::ResponseBody;
 use crate::state::cluster_metadata::ClusterState;
+use crate::state::gate::Gate;
 
 /// What a lease takes in etcd's database at the least: 16 bytes of its page's table, its id as the
 /// key, and 4 for a small id and TTL.
@@ -23,8 +25,7 @@ pub(crate) struct AppliedState {
     pub(crate) cluster: ClusterState,
     /// The last entry that `store` and `cluster` reflect.
     pub(crate) applied: LogIndex,
-    /// The member has applied the read index that it requested when it started.
-    pub(crate) is_caught_up: bool,
+    pub(crate) gate: Gate,
 }
 
 impl AppliedState {

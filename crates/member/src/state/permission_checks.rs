@@ -16,13 +16,23 @@ use crate::api::error::Error as RequestError;
 use crate::api::leases::LeaseRequest;
 use crate::api::members::MembersRequest;
 use crate::api::request::{Request, ResponseBody};
+use crate::codec::Header;
 use crate::state::AppliedState;
 use crate::time::Time;
 
 impl AppliedState {
+    /// Checks an entry that is applied next. Clients' requests go through the [gate](super::gate).
+    pub(crate) fn check_entry(
+        &self,
+        header: &Header,
+        request: &Request,
+    ) -> Result<(), RequestError> {
+        self.check_request(header.identity.as_ref(), request)
+    }
+
     /// Checks permissions and then alarms, so that a user without permission does not learn of an
     /// alarm.
-    pub(crate) fn check_request(
+    pub(super) fn check_request(
         &self,
         identity: Option<&Identity>,
         request: &Request,
@@ -32,7 +42,7 @@ impl AppliedState {
     }
 
     /// Checks the user's permissions against the applied state.
-    pub(crate) fn permit(
+    pub(super) fn permit(
         &self,
         identity: Option<&Identity>,
         request: &Request,
@@ -61,27 +71,19 @@ impl AppliedState {
         }
     }
 
-    pub(crate) fn read_auth(
-        &self,
-        identity: Option<&Identity>,
-        request: &AuthRequest,
-    ) -> Result<ResponseBody, Error> {
-        let response = self.cluster.auth.read(identity, request)?;
-        Ok(ResponseBody::Auth { revision: self.store.revision(), response })
-    }
-
-    /// Applies a request of the Auth service. Every member records the token of a login.
+    /// Applies a request of the Auth service. The token of a login goes into `tokens`, if given.
     pub(crate) fn apply_auth(
         &mut self,
         identity: Option<&Identity>,
         request: &AuthRequest,
         index: LogIndex,
-        (tokens, now): (&mut Tokens, Time),
+        (tokens, now): (Option<&mut Tokens>, Time),
     ) -> Result<ResponseBody, Error> {
         let auth = &mut self.cluster.auth;
         let response = auth.apply(identity, request, index.0)?;
         if let (AuthRequest::Authenticate { name, .. }, Response::Token(token)) =
             (request, &response)
+            && let Some(tokens) = tokens
         {
             tokens.learn(token.clone(), name.clone(), auth.revision(), now.0);
         }

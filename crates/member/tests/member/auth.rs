@@ -33,7 +33,7 @@ fn does(group: &mut Group, by: Option<&str>, request: Request) -> Result<Respons
 }
 
 /// Asks for a token as a driver does.
-fn log_in(group: &mut Group, name: &str) -> String {
+pub(super) fn log_in(group: &mut Group, name: &str) -> String {
     let mut ask = |request| match does(group, None, Request::Auth(request)) {
         Ok(Response { body: ResponseBody::Auth { response, .. }, .. }) => response,
         other => panic!("{other:?}"),

@@ -124,6 +124,7 @@ fn a_member_that_cannot_be_repaired_takes_another_members_store() {
         group.now.0 += 60 * SECOND;
         group.fire(BLOCKED_MEMBER, Timer::Housekeeping);
         assert_eq!(group.answer(token), Err(Error::TimedOut));
+        group.beat(0);
         // The member keeps this state across a restart, and can lead.
         group.power_loss(BLOCKED_MEMBER);
         group.messages.clear();

@@ -82,7 +82,8 @@ impl Raft {
     /// since its log is more up to date than theirs. Then only this member can finish the change
     /// (dissertation 4.2.2). It does not count its own vote. Nor does a learner, which stands only
     /// if it [blocks a candidate](Self::blocks_as_learner).
-    fn may_stand(&self) -> bool {
+    #[must_use]
+    pub fn may_stand(&self) -> bool {
         let is_voter = |configuration: &Configuration| configuration.is_voter(self.id);
         let is_needed = self.blocks_candidate || self.membership.since(self.commit).any(is_voter);
         self.own_log_covers_doubt() && is_needed
@@ -110,9 +111,10 @@ impl Raft {
 
     /// Whether a log that ends at `last` is at least as up to date as any that this member has lost.
     /// Its intact log would then have allowed the vote too (§5.4.1). Refusing all candidates would
-    /// let two damaged members block a third that has everything.
+    /// let two damaged members block a third that has everything. The log also has to reach what
+    /// the member [may have lost unawares](Raft::expect_log).
     fn covers_doubt(&self, last: (Term, LogIndex)) -> bool {
-        self.doubt().is_none_or(|lost| last >= lost)
+        self.doubt().is_none_or(|lost| last >= lost) && last >= self.expected_log
     }
 
     /// A leader may have restored the log, and failed before it told the commit index.

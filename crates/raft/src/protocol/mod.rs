@@ -2,6 +2,7 @@
 
 mod conf_change;
 mod election;
+mod forgetting;
 mod leader_transfer;
 mod read;
 mod replication;

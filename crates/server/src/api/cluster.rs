@@ -77,7 +77,9 @@ impl Cluster for ClusterService {
         match request.get_ref().linearizable {
             true => drop(self.call(request.metadata(), MembersRequest::List).await?),
             false if *self.0.is_learner.borrow() => return Err(Refusal::Learner.into()),
-            false => self.0.authorize(&Caller::of(request.metadata()), Privilege::Login).await?,
+            false => {
+                self.0.authorize(&Caller::of(request.metadata()), Privilege::Diagnosis).await?
+            }
         }
         let (header, status) = self.0.member_status().await?;
         let members = status.members.into_iter().chain(status.newcomer).map(to_wire).collect();

@@ -42,6 +42,7 @@ fn code(error: Error) -> Code {
         }
         Error::Corrupt => Code::DataLoss,
         Error::NoLeader
+        | Error::NotCaughtUp
         | Error::Change(_)
         | Error::Unhealthy
         | Error::TransferTimedOut

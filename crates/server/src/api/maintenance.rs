@@ -11,6 +11,7 @@ use tonic::{Request, Response, Status};
 use super::{Api, Caller, Privilege, backup, error_codes, wrong_kind};
 use crate::ETCD_VERSION;
 use crate::member_channel::Cleanup;
+use crate::member_status::MemberStatus;
 use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
 
 #[derive(Clone, Debug)]
@@ -29,6 +30,7 @@ impl Maintenance for MaintenanceService {
         request: Request<pb::SnapshotRequest>,
     ) -> Result<Response<Self::SnapshotStream>, Status> {
         let caller = Caller::of(request.metadata());
+        self.api.authorize(&caller, Privilege::Root).await?;
         let start = self.api.member.begin_backup(caller.token).await?;
         let (mut header, _) = self.api.member_status().await?;
         header.revision = start.history.through().0;
@@ -68,8 +70,11 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::StatusRequest>,
     ) -> Result<Response<pb::StatusResponse>, Status> {
-        self.api.authorize(&Caller::of(request.metadata()), Privilege::Login).await?;
+        self.api.authorize(&Caller::of(request.metadata()), Privilege::Diagnosis).await?;
         let (header, status) = self.api.member_status().await?;
+        if status.revision.is_none() {
+            return Err(not_caught_up(&status));
+        }
         let mut errors: Vec<String> = status
             .alarms
             .iter()
@@ -151,6 +156,19 @@ impl Maintenance for MaintenanceService {
             self.api.call(&metadata, MemberRequest::TransferLeadership(target)).await?;
         Ok(Response::new(pb::MoveLeaderResponse { header: Some(header) }))
     }
+}
+
+/// A status has to have a revision, and clients would take 0 for one that has gone back. So what an
+/// operator wants to know of a starting member is in its refusal.
+fn not_caught_up(status: &MemberStatus) -> Status {
+    let MemberStatus { term, last_index, commit, applied, .. } = status;
+    let leader =
+        status.leader.map_or("no leader".to_owned(), |id| format!("the leader {:x}", id.0));
+    Status::unavailable(format!(
+        "{}. It has {leader} in term {term}, and entries up to {last_index}, of which {commit} are \
+         known to be committed and {applied} are applied",
+        Error::NotCaughtUp
+    ))
 }
 
 /// No store takes 2^63 bytes.

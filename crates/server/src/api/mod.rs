@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_auth::Error as AuthError;
-use quorate_member::{Error, Request, Response, ResponseBody};
+use quorate_member::{Error, Privilege, Request, Response, ResponseBody};
 use quorate_mvcc::RangeRequest;
 use quorate_proto::etcdserverpb::ResponseHeader;
 use tokio::sync::mpsc;
@@ -85,13 +85,6 @@ struct Caller {
     expires: Option<Instant>,
     /// etcd's `hasleader`: a member without a leader has to refuse the request.
     needs_leader: bool,
-}
-
-/// The privilege that a request requires, if authentication is on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Privilege {
-    Login,
-    Root,
 }
 
 impl Caller {
@@ -285,20 +278,23 @@ impl Api {
     }
 
     /// Checks the caller's privilege for a request that the server answers itself. Works without a
-    /// quorum.
+    /// quorum, once the member has caught up.
     async fn authorize(&self, caller: &Caller, needs: Privilege) -> Result<(), Refusal> {
         if caller.needs_leader && !*self.has_leader.borrow() {
             return Err(Refusal::Member(Error::NoLeader));
         }
         let check = || async {
-            let verdict =
-                self.member.authorize(caller.clone().into_token(), needs == Privilege::Root).await;
+            let verdict = self.member.authorize(caller.clone().into_token(), needs).await;
             verdict.map_err(|MemberStopped| Refusal::Stopped)
         };
         let mut verdict = check().await?;
-        if verdict.is_none() {
-            // This member has not applied the token's entry. If the entry exists, a linearizable
-            // read waits for it.
+        let is_starting = verdict == Some(Err(Error::NotCaughtUp));
+        if is_starting && needs != Privilege::Diagnosis {
+            // The verdict names the cause better than a timeout does.
+            let _ = self.wait_for_leader(caller, false).await;
+        }
+        if is_starting || verdict.is_none() {
+            // A linearizable read waits for the entries that this member lacks, such as the token's.
             let _ = self.can_read(false).await;
             verdict = check().await?;
         }
@@ -328,11 +324,12 @@ impl Api {
         }
     }
 
-    /// The member's state, with a header for answers that do not come from the member.
+    /// The member's state, with a header for answers that do not come from the member. Its
+    /// revision is 0, which no store has, until the member has caught up.
     pub(crate) async fn member_status(&self) -> Result<(ResponseHeader, MemberStatus), Refusal> {
         let status = self.member.status().await.map_err(|MemberStopped| Refusal::Stopped)?;
         let MemberStatus { member, term, revision, .. } = status;
-        Ok((self.header(member.0, term.0, revision.0), status))
+        Ok((self.header(member.0, term.0, revision.map_or(0, |revision| revision.0)), status))
     }
 
     const fn header(&self, member_id: u64, raft_term: u64, revision: i64) -> ResponseHeader {

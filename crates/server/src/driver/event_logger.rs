@@ -77,6 +77,11 @@ impl NotReadyReason {
     }
 }
 
+fn waits_for_peer(member: &Member) -> bool {
+    let log = member.view().log;
+    (log.last_term(), log.last_index()) < member.raft().least_electable_log()
+}
+
 /// Says why a member in doubt may keep its cluster from electing a leader, and what to do then.
 fn log_doubt(member: &Member) {
     let needed = match member.doubt() {
@@ -249,6 +254,11 @@ impl EventLogger {
         }
         match reason {
             NotReadyReason::Leader { .. } if member.doubt().is_some() => log_doubt(member),
+            NotReadyReason::Leader { .. } if waits_for_peer(member) => warn!(
+                "not ready: lacks entries that a peer has, up to entry {}, and votes only for a \
+                 member that has them",
+                member.raft().least_electable_log().1
+            ),
             NotReadyReason::Leader { quorum, voters } => info!(
                 "not ready: waits for a leader, for which {quorum} of {voters} voting members have \
                  to run and to reach each other"

@@ -275,8 +275,8 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 // The receiver may be gone.
                 let _ = answer.send(MemberStatus::of(&self.member));
             }
-            Event::Authorize(token, needs_root, answer) => {
-                let _ = answer.send(self.member.authorize(token.as_deref(), needs_root));
+            Event::Authorize(token, needs, answer) => {
+                let _ = answer.send(self.member.authorize(token.as_deref(), needs));
             }
             Event::CleanUp(cleanup, client) => {
                 self.waiting.cleanups.begin(cleanup, client, &mut self.member);

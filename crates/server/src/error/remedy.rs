@@ -136,6 +136,11 @@ fn of_halt(reason: &HaltReason) -> Option<&'static str> {
              remove'), add it anew ('etcdctl member add'), and start it with \
              --initial-cluster-state existing",
         ),
+        HaltReason::Diverged { .. } => Some(
+            "keep this directory, which may have the only copy of those writes: 'quorate restore \
+             DIR --data-dir NEW' founds a cluster with them. To go on with the other members' \
+             history instead, remove this member and add it anew",
+        ),
         // The other messages name the remedy themselves.
         _ => None,
     }

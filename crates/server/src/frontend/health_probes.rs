@@ -106,7 +106,7 @@ impl Check {
             _ if status.is_disk_stalled => Err("the disk does not answer".to_owned()),
             // Liveness probes run this check. A member that has started reads nothing until it has
             // heard of a leader, and another restart would not help it.
-            Check::SerializableRead if !status.is_caught_up => Ok(()),
+            Check::SerializableRead if status.revision.is_none() => Ok(()),
             Check::SerializableRead => api.can_read(true).await,
             Check::LinearizableRead => api.can_read(false).await,
         }

@@ -6,8 +6,8 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use quorate_member::{
-    BackupStart, Config, Error, Input, ReadResults, RenewalRequest, RenewalResponse, Request,
-    Response, StreamRequest,
+    BackupStart, Config, Error, Input, Privilege, ReadResults, RenewalRequest, RenewalResponse,
+    Request, Response, StreamRequest,
 };
 use quorate_mvcc::{HistoryPart, HistoryReader, Revision, Scan, ScanPart, StreamId};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
@@ -73,8 +73,8 @@ pub(crate) enum Event {
     Renewals(StreamId, RenewalRequest),
     /// A caller asks for the member's state.
     Status(oneshot::Sender<MemberStatus>),
-    /// Checks that the token is valid and, if the flag is set, that its user has the role root.
-    Authorize(Option<String>, bool, oneshot::Sender<Option<Result<(), Error>>>),
+    /// Checks that the token is valid, and that its user has the privilege.
+    Authorize(Option<String>, Privilege, oneshot::Sender<Option<Result<(), Error>>>),
     /// An operator wants the store's unused space freed.
     CleanUp(Cleanup, oneshot::Sender<()>),
     /// A list reads more of its keys. It holds one of the few places that lists have in the queue.
@@ -302,11 +302,11 @@ impl MemberHandle {
     pub(crate) async fn authorize(
         &self,
         token: Option<String>,
-        needs_root: bool,
+        needs: Privilege,
     ) -> Result<Option<Result<(), Error>>, MemberStopped> {
         let (answer, answered) = oneshot::channel();
         self.events
-            .send(Event::Authorize(token, needs_root, answer))
+            .send(Event::Authorize(token, needs, answer))
             .await
             .map_err(|_| MemberStopped)?;
         answered.await.map_err(|_| MemberStopped)

@@ -75,7 +75,8 @@ fn of_store(status: &MemberStatus, quota_bytes: Option<u64>, text: &mut Expositi
     let help = "Keys that exist at the newest revision.";
     text.gauge("etcd_debugging_mvcc_keys_total", help).value(statistics.keys);
     let help = "Newest revision that this member has applied.";
-    text.gauge("etcd_debugging_mvcc_current_revision", help).value(status.revision.0);
+    text.gauge("etcd_debugging_mvcc_current_revision", help)
+        .value(status.revision.map_or(0, |revision| revision.0));
     let help = "Oldest revision that clients can read; -1 before the first compaction.";
     text.gauge("etcd_debugging_mvcc_compact_revision", help).value(statistics.compact_revision.0);
     let help = "Revision of the users and roles.";

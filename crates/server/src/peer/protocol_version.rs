@@ -5,6 +5,7 @@
 //! | --- | --- |
 //! | 1 | the frames of `peer.proto`; members of this version do not send the header |
 //! | 2 | queries about a member's first start |
+//! | 3 | comparisons of logs, as in the member's `LogMessage` |
 
 use std::fmt;
 
@@ -22,7 +23,7 @@ pub(super) struct Versions {
 }
 
 impl Versions {
-    pub(super) const OURS: Versions = Versions { oldest: 1, newest: 2 };
+    pub(super) const OURS: Versions = Versions { oldest: 1, newest: 3 };
 
     /// Reads the versions from a call or a response.
     pub(super) fn of(metadata: &MetadataMap) -> Versions {
@@ -79,7 +80,7 @@ mod tests {
         Versions::add_ours(&mut metadata);
         assert_eq!(Versions::of(&metadata), Versions::OURS);
         assert!(Versions { oldest: 2, newest: 7 }.check().is_ok());
-        let refusal = Versions { oldest: 3, newest: 7 }.check().expect_err("it is too new");
-        assert!(refusal.message().contains("versions 3 to 7"), "{refusal}");
+        let refusal = Versions { oldest: 4, newest: 7 }.check().expect_err("it is too new");
+        assert!(refusal.message().contains("versions 4 to 7"), "{refusal}");
     }
 }

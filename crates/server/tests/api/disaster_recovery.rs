@@ -3,14 +3,15 @@
 use std::path::Path;
 
 use quorate_backup::Backup;
-use quorate_proto::etcdserverpb::MemberListRequest;
-use quorate_server::client::{self, ClusterClient};
+use quorate_proto::etcdserverpb::{MemberListRequest, SnapshotRequest, StatusRequest};
+use quorate_server::client::{self, ClusterClient, MaintenanceClient};
 use quorate_server::{InitialState, Options, RunError, Settings};
 use tempfile::TempDir;
+use tonic::Code;
 
 use crate::cluster::members;
 use crate::membership::{add, members_of};
-use crate::support::{Running, TEST_TIMEOUT, all, alone, put, until_ok};
+use crate::support::{Running, TEST_TIMEOUT, all, alone, put, refusal, until_ok};
 
 /// The backup of a store with one key.
 async fn backup_with(folder: &Path, value: &str) -> Backup {
@@ -148,4 +149,35 @@ async fn a_flag_that_stays_set_acts_at_each_loss_of_the_only_peer_and_not_while_
     let survivor = start_forced(&options[0]).await;
     assert_eq!(values(&survivor).await, ["1", "2"]);
     survivor.stop().await;
+}
+
+#[tokio::test]
+async fn a_member_that_starts_without_a_quorum_shows_itself_but_no_data() {
+    let folder = TempDir::new().expect("a folder");
+    let options = members(folder.path(), 3);
+    let servers = start_ready(&options).await;
+    write(&servers[0], "key", "value").await;
+    for server in servers {
+        server.stop().await;
+    }
+    let alone = Running::start(&options[0]).await;
+    let channel =
+        client::connect(&alone.client_url.to_string(), TEST_TIMEOUT).expect("a valid URL");
+    let mut maintenance = MaintenanceClient::new(channel.clone());
+    let (code, status) = refusal(maintenance.status(StatusRequest {}).await);
+    assert_eq!(code, Code::Unavailable);
+    assert!(
+        status.contains("has not caught up") && status.contains("no leader in term"),
+        "{status}"
+    );
+    let (code, backup) = refusal(maintenance.snapshot(SnapshotRequest {}).await);
+    assert!(code == Code::Unavailable && backup.contains("has not caught up"), "{backup}");
+    let mut cluster = ClusterClient::new(channel);
+    let listed = cluster.member_list(MemberListRequest::default()).await.expect("it knows them");
+    assert_eq!(listed.into_inner().members.len(), 3);
+
+    let second = Running::start(&options[1]).await;
+    until_ok(|| async { maintenance.clone().snapshot(SnapshotRequest {}).await }).await;
+    second.stop().await;
+    alone.stop().await;
 }

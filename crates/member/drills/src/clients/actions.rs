@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use quorate_auth::vouched;
 use quorate_drill_kit::verdict::same;
 use quorate_drill_kit::{Checked, Drill};
-use quorate_member::{Input, MembersRequest, Request, StreamRequest, Timer};
+use quorate_member::{Error, Input, MembersRequest, Privilege, Request, StreamRequest, Timer};
 use quorate_mvcc::{StreamId, WatchId};
 use quorate_vfs::{Disk, ReadDisk};
 
@@ -60,9 +61,16 @@ pub(super) struct Turn<'a> {
 
 impl Turn<'_> {
     pub(super) fn take(&mut self, action: Action) -> Checked {
-        let Turn { drill, judged, .. } = self;
+        let Turn { drill, judged, node } = self;
         let model = &judged.log.model;
         let mut credential = requests::credential(drill, model);
+        // The model's tokens are valid everywhere, but a member lacks those from before it caught up.
+        if let Some((made, login)) = credential.as_ref().and_then(|token| model.tokens.get(token))
+            && (*made <= judged.judges[*node].caught_up_at
+                || !judged.cluster.member(*node).is_caught_up())
+        {
+            credential = Some(vouched(&login.user, Some(login.revision)));
+        }
         if matches!(action, Action::ChangeAuth | Action::ToggleAlarm) {
             credential = requests::root();
         }
@@ -110,9 +118,13 @@ impl Turn<'_> {
         let like = if needs_root { Request::Hash } else { Request::Members(MembersRequest::List) };
         let at = cluster.member(self.node).applied();
         let is_known = !(log.has_auth(at) && is_issued_after(credential, at));
-        let expected = is_known.then(|| log.admit(at, credential, &like));
+        let expected = match cluster.member(self.node).is_caught_up() {
+            true => is_known.then(|| log.admit(at, credential, &like)),
+            false => Some(Err(Error::NotCaughtUp)),
+        };
+        let needs = if needs_root { Privilege::Root } else { Privilege::Login };
         let actual =
-            cluster.with_member(self.node, |member, _| member.authorize(credential, needs_root));
+            cluster.with_member(self.node, |member, _| member.authorize(credential, needs));
         same("authorization", actual, expected)
     }
 

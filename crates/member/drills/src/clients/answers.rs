@@ -55,7 +55,7 @@ impl Call {
             needs_read_index: match route {
                 Route::Linearizable => true,
                 Route::Serializable => !step.before.is_caught_up || has_auth && is_token_new,
-                Route::Log | Route::Consensus => is_token_new,
+                Route::Log | Route::Consensus => is_token_new || !step.before.is_caught_up,
                 Route::Lessor => has_auth && Kind::of(request) == Kind::LeaseKeepAlive,
             },
             request: request.clone(),

@@ -8,7 +8,7 @@ use quorate_drill_kit::verdict::require;
 use quorate_member::{LeaseMessage, LeaseRequest, PeerMessage, Request, Timer};
 use quorate_mvcc::LeaseId;
 use quorate_oracle::etcd_model::{Kind, Model, Route};
-use quorate_raft::Body;
+use quorate_raft::{Body, LogIndex};
 
 use super::answers::Call;
 use super::calls::Calls;
@@ -42,6 +42,8 @@ pub(super) struct Judges {
     pub(super) streams: Streams,
     leases: LeaseTimes,
     pub(super) state: State,
+    /// The member has caught up with this entry, and lacks the tokens up to it.
+    pub(super) caught_up_at: LogIndex,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -222,6 +224,9 @@ impl Judged for JudgedCluster {
         let step = Step::new(&self.cluster, record, &mut judges.state, facts);
         if calls_for_retry(&step) {
             self.disturbed_at = step.now;
+        }
+        if !step.before.is_caught_up {
+            judges.caught_up_at = step.after.applied;
         }
         judges.calls.check(&step)?;
         judges.leases.check(&step)?;

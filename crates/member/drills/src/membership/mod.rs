@@ -144,6 +144,13 @@ fn draw_cluster(drill: &mut Drill) -> Cluster {
 }
 
 fn ask(run: &mut JudgedCluster<'_>, node: usize, request: Request) -> Checked {
+    // A starting member holds a request until it has caught up, and this drill judges each decision by
+    // the step in which the request arrives.
+    let member = run.cluster.member(node);
+    if requests::is_for_leader(&request) && !member.is_caught_up() && member.view().leader.is_some()
+    {
+        return Ok(());
+    }
     run.drill.note(|| {
         let wish = match &request {
             Request::Put(_) => "a write".to_owned(),

@@ -151,7 +151,7 @@ impl Requests {
     }
 }
 
-fn is_for_leader(request: &Request) -> bool {
+pub(super) fn is_for_leader(request: &Request) -> bool {
     use MembersRequest::{Add, Promote, Remove};
     matches!(
         request,

@@ -410,7 +410,7 @@ pub(crate) fn enqueue_query(query: LeaseQuery, core: &Core, reads: &mut Reads) {
 fn can_relay_at_once(query: &LeaseQuery, state: Option<LeaseState>, core: &Core) -> bool {
     let Requester::Stream(_, credential) = &query.requester else { return false };
     let own = core.state.store.leases().get(query.id);
-    core.state.is_caught_up
+    core.state.is_caught_up()
         && issued_at(credential.as_deref()) <= core.state.applied
         && state.is_none_or(|state| own.is_some_and(|own| own.grant == state.grant))
 }
@@ -497,7 +497,7 @@ fn check_permission(query: &LeaseQuery, core: &Core, tokens: &mut Tokens) -> Res
         return Ok(());
     };
     let identity = identify(tokens, credential.as_deref(), core)?;
-    core.state.check_request(identity.as_ref(), &query.request())
+    core.state.caught_up()?.check_request(identity.as_ref(), &query.request())
 }
 
 fn send(to: NodeId, query: u64, message: LeaseMessage, core: &Core, actions: &mut Actions) {

@@ -253,7 +253,7 @@ impl Hashes {
         };
         let others = core.consensus.others();
         let has_leader = core.consensus.raft.leader().is_some();
-        if !core.state.is_caught_up || !is_due || others.is_empty() || !has_leader {
+        if !core.state.is_caught_up() || !is_due || others.is_empty() || !has_leader {
             return;
         }
         let store = &core.state.store;
@@ -281,7 +281,7 @@ impl Hashes {
         let requester = Requester::Member(to);
         let (is_known, store) =
             (self.jobs.iter().any(|job| job.requester == requester), &core.state.store);
-        if is_known || !core.state.is_caught_up || store.compact_revision() != compacted {
+        if is_known || !core.state.is_caught_up() || store.compact_revision() != compacted {
             return;
         }
         if let Ok(hashing) = Hashing::begin(store, Some(revision)) {

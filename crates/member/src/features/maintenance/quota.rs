@@ -53,7 +53,7 @@ impl Quota {
     /// Checks the quota after writes that need space were applied. Entries that are replayed after
     /// a start do not count, or a disarmed alarm would come back.
     pub(crate) fn writes_were_applied(&mut self, core: &mut Core, actions: &mut Actions) {
-        if core.state.is_caught_up && core.is_full() {
+        if core.state.is_caught_up() && core.is_full() {
             self.needs_alarm = true;
             self.raise_alarm_if_full(core, actions);
         }

@@ -21,7 +21,7 @@ impl Announcements {
     pub(crate) fn announce(&mut self, core: &Core, actions: &mut Actions) {
         let retry_ns = core.config.read_retry_ns;
         let waits = |last: Time| last.after(retry_ns) > core.now;
-        if !core.state.is_caught_up || self.last.is_some_and(waits) {
+        if !core.state.is_caught_up() || self.last.is_some_and(waits) {
             return;
         }
         let again = || {

@@ -4,4 +4,5 @@
 pub(crate) mod admission;
 pub(crate) mod announce_attributes;
 pub(crate) mod first_start_check;
+pub(crate) mod peer_logs;
 pub(crate) mod strict_reconfiguration;

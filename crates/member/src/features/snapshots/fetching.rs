@@ -341,7 +341,7 @@ impl Snapshots {
     /// then another transfer may resume from them.
     pub(crate) fn remove_unfinished(&mut self, core: &mut Core, disk: &dyn Disk) {
         let may_resume = self.incoming.is_some()
-            || !core.state.is_caught_up
+            || !core.state.is_caught_up()
             || core.consensus.apply_queue.blocked_since().is_some();
         if self.unfinished_removed || may_resume || waits_for_disk(self.last_arrival, core) {
             return;

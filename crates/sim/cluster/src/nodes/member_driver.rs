@@ -10,8 +10,9 @@ use quorate_engine::{
 };
 use quorate_member::{
     Alarm, AlarmKind, BatchId, DiskQueue, Error, HaltReason, Input as MemberInput, LeaseResponse,
-    Member, Output, PeerMessage, Reader, Recovery, RecoveryError, RenewalRequest, Request,
-    RequestToken, Response, ResponseBody, StreamRequest, StreamResponse, Ticket, Time, Timer,
+    Member, Output, PeerMessage, Privilege, Reader, Recovery, RecoveryError, RenewalRequest,
+    Request, RequestToken, Response, ResponseBody, StreamRequest, StreamResponse, Ticket, Time,
+    Timer,
 };
 use quorate_mvcc::{OpenError, Revision, StreamId, WatchResponse};
 use quorate_oracle::etcd_model::{Kind, Route};
@@ -177,6 +178,7 @@ pub(crate) struct Call {
     /// The last index acknowledged to any client.
     pub(crate) acknowledged: LogIndex,
     pub(crate) applied: LogIndex,
+    pub(crate) is_caught_up: bool,
     /// The member's clock, in nanoseconds.
     pub(crate) time: u64,
     pub(crate) world_time: WorldTime,
@@ -499,13 +501,15 @@ impl MemberNode {
         // Only a credential that a server vouches for can be looked up without renewing it.
         let vouched = credential.as_deref().filter(|it| it.starts_with('\0'));
         Arc::new(Call {
-            authorized: [false, true].map(|root| self.member.authorize(Some(vouched?), root)),
+            authorized: [Privilege::Login, Privilege::Root]
+                .map(|needs| self.member.authorize(Some(vouched?), needs)),
             request: request.clone(),
             route: Route::of(request),
             is_streamed: self.is_streamed(request),
             credential,
             acknowledged,
             applied: self.member.applied(),
+            is_caught_up: self.member.is_caught_up(),
             time: self.activity.now,
             world_time: WorldTime::from_nanos(io.recorded_at().0),
             waiting: self.member.waiting(),

@@ -7,9 +7,9 @@ use quorate_auth::Request as AuthRequest;
 use quorate_engine::NodeId;
 use quorate_history::{Op, OpResult};
 use quorate_member::{
-    EntryKind, Error, FirstStartMessage, LeaseMessage, LeaseRequest, LeaseResponse, Member,
-    MembersRequest, PeerMessage, Request, Response, ResponseBody, StoreMessage, StreamRequest,
-    StreamResponse,
+    EntryKind, Error, FirstStartMessage, LeaseMessage, LeaseRequest, LeaseResponse, LogMessage,
+    Member, MembersRequest, PeerMessage, Request, Response, ResponseBody, StoreMessage,
+    StreamRequest, StreamResponse,
 };
 use quorate_mvcc::{LeaseId, WatchNews, WatchRequest};
 use quorate_oracle::mention::{self, About};
@@ -67,6 +67,14 @@ pub(crate) fn of_message(message: &Message) -> Description {
         && let Some(first_start) = FirstStartMessage::of(message)
     {
         return of_first_start(first_start);
+    }
+    if let Message::Peer(message) = message
+        && let Some(about_logs) = LogMessage::of(message)
+    {
+        return match about_logs {
+            LogMessage::Question(_) => say("logs", &[], "what is in your log?"),
+            LogMessage::Answer(_) => say("logs", &[], "this is in my log"),
+        };
     }
     match message {
         Message::Peer(PeerMessage::Raft { message, .. }) => of_raft(&message.body, message.term),

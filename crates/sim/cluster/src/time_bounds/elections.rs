@@ -31,6 +31,7 @@ pub(super) struct Elections {
     may_restart: Instant,
     was_loyal: bool,
     was_receiving_snapshot: bool,
+    waited_for_peer: bool,
     /// How often the member has asked for pre-votes since it was last a follower.
     campaigns: u32,
     /// The first answer of each voter in this campaign.
@@ -60,7 +61,8 @@ impl Elections {
         let own_log = || (view.log.last_term(), view.log.last_index());
         let is_voter = || voters(view.configuration).any(|id| id == view.id);
         let is_free = view.leader_silent && view.role != Role::Leader;
-        let may_vote = |log| term >= view.term && log >= own_log() && Some(log) >= member.doubt();
+        let least = member.raft().least_electable_log();
+        let may_vote = |log| term >= view.term && log >= own_log() && log >= least;
         match *body {
             // Silence is as good as a refusal, unless the sender has to learn the term.
             Body::PreVote { .. } if !is_free && term >= view.term => {}
@@ -101,7 +103,7 @@ impl Elections {
             Body::AppendReply(_) | Body::HeartbeatReply { .. } if view.role == Role::Leader => {
                 self.replies.entry(from).and_modify(|replied| *replied = now);
             }
-            Body::TimeoutNow if listens && is_voter() && Some(own_log()) >= member.doubt() => {
+            Body::TimeoutNow if listens && is_voter() && own_log() >= least => {
                 expect_at_voters(member, Kind::RequestVote, messages);
             }
             _ => {}
@@ -150,10 +152,16 @@ impl Elections {
         if was_loyal && view.role == Role::Follower {
             clock.check_not_early(Promise::ForgetLeader, self.must_restart);
         }
-        // Only a leader's message can make a member eligible, and that restarts the timeout.
+        // A starting member lets a peer with a longer log go first. Otherwise only a leader's message
+        // can make a member eligible, and that restarts the timeout.
+        let own_log = (view.log.last_term(), view.log.last_index());
+        let waits_for_peer =
+            !member.is_caught_up() && own_log < member.raft().least_electable_log();
+        if std::mem::replace(&mut self.waited_for_peer, waits_for_peer) || waits_for_peer {
+            self.may_restart = now;
+        }
         let mut electorate = view.membership.since(view.commit).flat_map(voters);
-        let is_whole = Some((view.log.last_term(), view.log.last_index())) >= member.doubt();
-        if electorate.any(|id| id == view.id) && is_whole {
+        if electorate.any(|id| id == view.id) && Some(own_log) >= member.doubt() {
             clock.check_not_late(Promise::Campaign, self.may_restart);
         }
         let grants = |id| id == view.id || self.votes.get(&id) == Some(&true);

@@ -53,7 +53,9 @@ impl Replication {
                 if matches!(body, Body::Heartbeat { .. }) {
                     messages.expect(from, Kind::HeartbeatReply);
                 }
-                if term >= view.term && commit <= last && !view.abstains {
+                // A starting member may have other entries than those that it has acknowledged.
+                let knows_its_log = member.is_caught_up() || view.log.last_term() == term;
+                if term >= view.term && commit <= last && !view.abstains && knows_its_log {
                     self.commit = self.commit.max(commit);
                 }
             }

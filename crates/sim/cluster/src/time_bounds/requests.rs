@@ -42,8 +42,11 @@ impl Requests {
                     | Request::Lease(
                         LeaseRequest::KeepAlive(_) | LeaseRequest::TimeToLive { .. },
                     ) => Kind::Read,
-                    // A write with a token may have to wait for a read index first.
-                    Request::Put(_) | Request::DeleteRange(_) if credential.is_none() => {
+                    // A write with a token may have to wait for a read index first, and so does any
+                    // write at a starting member.
+                    Request::Put(_) | Request::DeleteRange(_)
+                        if credential.is_none() && member.is_caught_up() =>
+                    {
                         Kind::Write(member.view().term)
                     }
                     _ => Kind::Other,

@@ -25,6 +25,8 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
         // A peer that missed the member's removal may report that the replaced member has run
         // before.
         HaltReason::AlreadyStarted(_) => shadow.members[member].was_replaced,
+        // No member of a run forgets without knowing it.
+        HaltReason::Diverged { .. } => false,
         _ => {
             // A running member can write its log and its snapshots' files anew.
             let replica = &shadow.members[member];

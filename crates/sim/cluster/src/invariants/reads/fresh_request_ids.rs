@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use quorate_member::{LeaseMessage, PeerMessage};
+use quorate_raft::Term;
 use quorate_spec::trace::Detail;
 
 use crate::invariants::shadow_logs::{Change, ShadowCluster};
@@ -47,7 +48,7 @@ impl Invariant for FreshIds {
             }
             // An empty proposal asks for any entry, and gets no answer.
             PeerMessage::Propose { ticket, payload, .. }
-            | PeerMessage::Ask { ticket, payload, .. }
+            | PeerMessage::Ask { term: Term(1..), ticket, payload, .. }
                 if !payload.is_empty() =>
             {
                 self.note(member, MessageKind::of(message), ticket.number)

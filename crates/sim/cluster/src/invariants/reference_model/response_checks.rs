@@ -101,7 +101,7 @@ impl AsDocumented {
         {
             return Err(Symptom::new(
                 "expired-token",
-                format!("accepts the token {token}, which has expired"),
+                format!("accepts the token {token}, which has expired or is of unknown age"),
             ));
         }
         Ok(())
@@ -114,6 +114,7 @@ impl AsDocumented {
         }
         let user = self.model.identify(call.applied, call.credential.as_deref());
         let admit = |like| self.model.admit(call.applied, user.clone()?.as_ref(), &like);
+        let admit = |like| if call.is_caught_up { admit(like) } else { Err(Error::NotCaughtUp) };
         let expected = [Request::Members(MembersRequest::List), Request::Hash].map(admit).map(Some);
         expect(
             "authorization",
@@ -153,7 +154,11 @@ impl AsDocumented {
             return Err(Error::TooManyRequests);
         }
         // The member checks a token first, and the store may have free space again by then.
-        if call.is_full && call.credential.is_none() && needs_space(&call.request) {
+        if call.is_full
+            && call.credential.is_none()
+            && call.is_caught_up
+            && needs_space(&call.request)
+        {
             return Err(Error::NoSpace);
         }
         Ok(())
@@ -273,8 +278,8 @@ impl AsDocumented {
                 call.route == Route::Log && encoded_bytes(&call.request) > config.max_request_bytes
             }
             Error::NoSpace => {
-                let has_waited =
-                    call.credential.is_some() && !(by.at_once && by.applied == call.applied);
+                let has_waited = (call.credential.is_some() || !call.is_caught_up)
+                    && !(by.at_once && by.applied == call.applied);
                 needs_space(&call.request)
                     && (call.is_full
                         || has_waited && load.is_over_quota

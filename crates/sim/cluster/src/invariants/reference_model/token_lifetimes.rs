@@ -1,12 +1,15 @@
 //! A member accepts an auth token until it has been unused for its TTL, and no longer.
 //!
-//! Each member counts that time by its own clock. After a restart or a snapshot it may have
-//! forgotten a token, so the check says nothing of older ones.
+//! Each member counts that time by its own clock. It must not accept a token that was issued before
+//! it caught up, whose age it cannot know. After a snapshot, or a long time out of step, it may lack
+//! a token.
 
 use std::collections::BTreeMap;
 
+use quorate_auth::Tokens;
 use quorate_member::StreamRequest;
 use quorate_oracle::etcd_model::Model;
+use quorate_raft::LogIndex;
 
 use crate::invariants::Change;
 use crate::nodes::Activity;
@@ -23,20 +26,31 @@ struct LastUse {
 pub(super) struct TokenLifetimes {
     ttl: u64,
     known: BTreeMap<String, LastUse>,
+    /// The last entry that the member has applied between its start and catching up.
+    replayed_to: LogIndex,
     /// How many open requests and streams carry each token. They may renew it at any time.
     open: BTreeMap<String, u32>,
 }
 
 impl TokenLifetimes {
     pub(super) fn new(ttl: u64) -> TokenLifetimes {
-        TokenLifetimes { ttl, known: BTreeMap::new(), open: BTreeMap::new() }
+        TokenLifetimes {
+            ttl,
+            known: BTreeMap::new(),
+            replayed_to: LogIndex::ZERO,
+            open: BTreeMap::new(),
+        }
     }
 
     /// A member learns a token when it applies the entry that issues it.
     pub(super) fn follow(&mut self, model: &Model, change: &Change<'_>) {
+        if change.booted || !change.after.is_caught_up {
+            self.replayed_to = change.after.applied;
+        }
+        let learns = change.before.learns_tokens && change.after.learns_tokens;
         if change.booted || change.restored() {
             return self.known.clear();
-        } else if model.last_login <= change.before.applied {
+        } else if model.last_login <= change.before.applied || !learns {
             return;
         }
         let (applied, now) =
@@ -72,7 +86,9 @@ impl TokenLifetimes {
             *open -= 1;
             *open > 0
         });
-        let Some(used) = self.known.get_mut(token) else { return false };
+        let Some(used) = self.known.get_mut(token) else {
+            return is_served && Tokens::made_at(token).is_some_and(|at| at <= self.replayed_to.0);
+        };
         let has_expired = asked.saturating_sub(used.latest) >= self.ttl && !is_shown_by_others;
         used.latest = now;
         if is_served {

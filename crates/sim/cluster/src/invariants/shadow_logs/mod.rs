@@ -91,6 +91,8 @@ pub(crate) struct State {
     pub(crate) snapshot: LogIndex,
     /// The member is in doubt, since its disk may have lost acknowledged entries.
     pub(crate) abstains: bool,
+    pub(crate) is_caught_up: bool,
+    pub(crate) learns_tokens: bool,
     /// How often the member has fetched a peer's store since it started.
     pub(crate) fetched: u64,
 }
@@ -180,6 +182,8 @@ impl Default for State {
             last_index: LogIndex::ZERO,
             snapshot: LogIndex::ZERO,
             abstains: false,
+            is_caught_up: false,
+            learns_tokens: false,
             fetched: 0,
         }
     }
@@ -198,6 +202,8 @@ impl State {
             last_index: view.log.last_index(),
             snapshot: view.snapshot.index,
             abstains: view.abstains,
+            is_caught_up: member.is_caught_up(),
+            learns_tokens: member.learns_tokens(),
             fetched: member.health().fetched,
         }
     }

@@ -1,0 +1,224 @@
+//! Keeps members that have forgotten from outvoting one that knows.
+//!
+//! A member may have started from an old copy of its directory, or from an empty one, and cannot
+//! tell. Until it has caught up, it therefore asks its peers about their logs, and votes for none
+//! that lacks:
+//!
+//! - an entry that a peer knows to be committed. No rightful leader lacks one, so this holds for good.
+//! - the last entry of a peer that can stand. A log's commit index lags, so that entry may have been
+//!   acknowledged. But the peer may also be unable to win, so this holds only while it answers, and
+//!   until it has had a few elections.
+//!
+//! A quorum that lacks an acknowledged write has a member that has forgotten it, so no other member
+//! needs this rule, and it delays no failover of a cluster that has been running.
+//!
+//! If the peer that knows is away, the others may begin a second history. So a member also compares
+//! its log with that of each new leader, and halts if the two cannot both be right.
+
+use std::collections::BTreeMap;
+
+use quorate_raft::{Body, LogIndex, Message, NodeId, Term};
+
+use crate::action_queue::Actions;
+use crate::api::inputs_and_outputs::{HaltReason, Output};
+use crate::api::log_comparison::{EntryId, LogAnswer, LogMessage, LogQuestion, Sample};
+use crate::codec;
+use crate::consensus::log_journal::EntryKind;
+use crate::core::Core;
+use crate::time::Time;
+
+/// How many of its own election timeouts a peer with a longer log gets, in which it stands at least
+/// three times.
+const TIMEOUTS_TO_WIN: u64 = 6;
+/// How far back a sample is sought. Only elections and changes of the group add other entries.
+const MAX_SAMPLE_DISTANCE: usize = 64;
+
+#[derive(Debug, Default)]
+pub(crate) struct PeerLogs {
+    /// The latest entry that a peer has reported as committed.
+    committed: (Term, LogIndex),
+    /// The peers that answer, and can stand.
+    candidates: BTreeMap<NodeId, Candidate>,
+    /// The last leader that has answered, and its term.
+    compared_with: Option<(NodeId, Term)>,
+    /// The leader that was asked since the last upkeep, and its term.
+    asked: Option<(NodeId, Term)>,
+}
+
+#[derive(Debug)]
+struct Candidate {
+    last: (Term, LogIndex),
+    /// When it has had its chance.
+    deadline: Time,
+    /// When the first question since its last answer was sent.
+    unanswered_since: Option<Time>,
+}
+
+impl PeerLogs {
+    /// Asks all peers, while the member has not caught up and has no leader. It is called at the
+    /// start and at each upkeep.
+    pub(crate) fn survey(&mut self, core: &mut Core, actions: &mut Actions) {
+        self.asked = None;
+        self.candidates.retain(|_, candidate| {
+            let timeout_ns = core.config.election_timeout_ns;
+            candidate.unanswered_since.is_none_or(|since| core.now < since.after(timeout_ns))
+        });
+        self.update_expectation(core);
+        if core.state.is_caught_up() || core.consensus.raft.leader().is_some() {
+            return;
+        }
+        for peer in core.consensus.repair_peers() {
+            ask(peer, core, actions);
+        }
+        for candidate in self.candidates.values_mut() {
+            candidate.unanswered_since.get_or_insert(core.now);
+        }
+    }
+
+    /// Tells Raft which log the member waits for.
+    pub(crate) fn update_expectation(&mut self, core: &mut Core) {
+        if core.state.is_caught_up() {
+            self.committed = Default::default();
+            self.candidates.clear();
+        }
+        let in_time = self.candidates.values().filter(|candidate| core.now < candidate.deadline);
+        let end = in_time.map(|candidate| candidate.last).fold(self.committed, Ord::max);
+        core.consensus.raft.expect_log(end);
+    }
+
+    /// Whether Raft may see a message. It may take an unproven commit index out of it.
+    pub(crate) fn admits(
+        &mut self,
+        message: &mut Message,
+        core: &Core,
+        actions: &mut Actions,
+    ) -> bool {
+        let raft = &core.consensus.raft;
+        if let Some(index) = raft.contradiction(message) {
+            actions.halt(HaltReason::Diverged { peer: message.from, index });
+            return false;
+        }
+        let sender = Some((message.from, message.term));
+        let is_of_leader = message.term >= raft.term()
+            && matches!(
+                message.body,
+                Body::Append { .. } | Body::Heartbeat { .. } | Body::Snapshot(_)
+            );
+        // The question leaves before any request for a read index, so its answer comes first.
+        if is_of_leader && self.compared_with != sender && self.asked != sender {
+            self.asked = sender;
+            ask(message.from, core, actions);
+        }
+        if let Body::Heartbeat { commit, .. } | Body::Commit { commit } = &mut message.body
+            && !trusts_commit_index(*commit, message.term, core)
+        {
+            *commit = LogIndex::ZERO;
+        }
+        // That follower halts when it has this leader's answer.
+        !raft.acknowledges_too_much(message)
+    }
+
+    pub(crate) fn handle(
+        &mut self,
+        from: NodeId,
+        message: LogMessage,
+        core: &mut Core,
+        actions: &mut Actions,
+    ) {
+        match message {
+            LogMessage::Question(question) => {
+                let answer = LogMessage::Answer(answer(from, question, core));
+                actions.output(Output::Send(answer.between(core.config.id, from)));
+            }
+            LogMessage::Answer(answer) => match contradiction(answer, core) {
+                Some(index) => actions.halt(HaltReason::Diverged { peer: from, index }),
+                None => self.take_answer(from, answer, core),
+            },
+        }
+    }
+
+    fn take_answer(&mut self, from: NodeId, answer: LogAnswer, core: &mut Core) {
+        let raft = &mut core.consensus.raft;
+        if raft.leader() == Some(from) && raft.term() == Term(answer.term) {
+            self.compared_with = Some((from, raft.term()));
+            if let Some(entry) = answer.acknowledged {
+                raft.note_acknowledged(entry.get());
+            }
+        }
+        self.committed = self.committed.max(answer.committed.get());
+        let known = self.candidates.remove(&from);
+        if let Some(last) = answer.stands_with {
+            let chance_ns = answer.election_timeout_ns.saturating_mul(TIMEOUTS_TO_WIN);
+            let deadline = known.map_or(core.now.after(chance_ns), |known| known.deadline);
+            self.candidates
+                .insert(from, Candidate { last: last.get(), deadline, unanswered_since: None });
+        }
+        self.update_expectation(core);
+    }
+}
+
+/// Whether a heartbeat's commit index, which rests on what the member has acknowledged, is about the
+/// entries in its log. An old copy may have others in their place, unless it has an entry of the
+/// leader's term. Until then appends bring the index. Raft deals with a loss that it can see.
+fn trusts_commit_index(commit: LogIndex, term: Term, core: &Core) -> bool {
+    let view = core.consensus.raft.view();
+    core.state.is_caught_up()
+        || view.log.last_term() >= term
+        || view.abstains
+        || commit > view.log.last_index()
+}
+
+fn ask(peer: NodeId, core: &Core, actions: &mut Actions) {
+    let raft = &core.consensus.raft;
+    let committed = EntryId::new(raft.committed());
+    let question = LogQuestion { term: raft.term().0, committed, last: last_entry(core) };
+    actions.output(Output::Send(LogMessage::Question(question).between(core.config.id, peer)));
+}
+
+fn answer(to: NodeId, question: LogQuestion, core: &Core) -> LogAnswer {
+    let raft = &core.consensus.raft;
+    let (last_term, last_index) = question.last.get();
+    let (agreement, _) = raft.log().last_not_above(last_index, last_term);
+    let earlier = (1..=agreement.0).rev().take(MAX_SAMPLE_DISTANCE);
+    let follower = raft.view().progress.iter().find(|follower| follower.id == to);
+    // A leader has all entries that were committed up to its term.
+    let (term, index) = question.committed.get();
+    let is_missing = core.consensus.leads()
+        && raft.term().0 >= question.term
+        && (index > raft.log().last_index()
+            || raft.log().term(index).is_some_and(|own| own != term));
+    LogAnswer {
+        term: raft.term().0,
+        committed: EntryId::new(raft.committed()),
+        stands_with: raft.may_stand().then(|| last_entry(core)),
+        election_timeout_ns: core.config.election_timeout_ns,
+        sample: earlier.map(LogIndex).find_map(|index| sample_at(index, core)),
+        acknowledged: follower.and_then(|follower| {
+            Some(EntryId::new((raft.log().term(follower.matched)?, follower.matched)))
+        }),
+        lacks: is_missing.then_some(question.committed),
+    }
+}
+
+/// The entry at which an answer shows that the peer has another history.
+fn contradiction(answer: LogAnswer, core: &Core) -> Option<LogIndex> {
+    let excluded = Some(answer.committed).filter(|it| core.consensus.raft.excludes(it.get()));
+    let replaced = answer.sample.filter(|sample| {
+        let (_, index) = sample.entry.get();
+        sample_at(index, core).is_some_and(|own| own.entry == sample.entry && own != *sample)
+    });
+    let entry = answer.lacks.or(excluded).or(replaced.map(|sample| sample.entry));
+    entry.map(|entry| entry.get().1)
+}
+
+fn last_entry(core: &Core) -> EntryId {
+    let log = core.consensus.raft.log();
+    EntryId::new((log.last_term(), log.last_index()))
+}
+
+/// The entry at `index`, if the log has it and it is a request.
+fn sample_at(index: LogIndex, core: &Core) -> Option<Sample> {
+    let entry = core.consensus.journal.get(index).filter(|it| it.kind == EntryKind::Request)?;
+    let (header, _) = codec::decode(&entry.payload).ok()?;
+    Some(Sample { entry: EntryId::new((entry.term, index)), request: header.id.0 })
+}

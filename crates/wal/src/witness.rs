@@ -15,7 +15,8 @@
 //! ```
 //!
 //! All numbers are little-endian. The file has this sector twice. A crash leaves each copy old or
-//! new, and either will do: the new one was not acknowledged yet.
+//! new, and either will do: the new one was not acknowledged yet. For the same reason one copy is
+//! enough if the disk cannot read the other.
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 
@@ -62,8 +63,11 @@ impl Witness {
     /// The newer of the intact copies. `None` if the log is older than witnesses, or has lost both.
     pub(crate) fn read(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Option<Witness>, DiskError> {
         let copies = match read_copies(disk, dir) {
-            Err(DiskError::NotFound { .. }) => return Ok(None),
-            copies => copies?,
+            [Err(DiskError::NotFound { .. }), _] => return Ok(None),
+            [Ok(Some(intact)), Err(DiskError::Io { .. })]
+            | [Err(DiskError::Io { .. }), Ok(Some(intact))] => return Ok(Some(intact)),
+            // A failed read is no evidence of damage: the next one may find the only intact copy.
+            [first, second] => [first?, second?],
         };
         Ok(copies.into_iter().flatten().max_by_key(|copy| (copy.position(), copy.marks.term)))
     }
@@ -102,7 +106,12 @@ impl Witness {
     /// Writes the file, which need not exist. It is durable on return.
     pub(crate) fn save(&self, disk: &mut dyn Disk, dir: &DiskPath) -> Result<(), DiskError> {
         match disk.create(&path(dir)) {
-            Ok(()) | Err(DiskError::AlreadyExists { .. }) => {}
+            Ok(()) => {}
+            // To write a part of a page, the system has to read the rest.
+            Err(DiskError::AlreadyExists { .. }) if damaged_copy(disk, dir).is_err() => {
+                return DiskOp::execute_all(&self.replacement_ops(dir), disk);
+            }
+            Err(DiskError::AlreadyExists { .. }) => {}
             Err(error) => return Err(error),
         }
         DiskOp::execute_all(&self.write_ops(dir), disk)?;
@@ -160,17 +169,17 @@ pub(crate) fn path(dir: &DiskPath) -> DiskPath {
 #[doc(hidden)]
 #[must_use]
 pub fn unreadable_witness(disk: &dyn ReadDisk, dir: &DiskPath) -> Option<DiskPath> {
-    matches!(read_copies(disk, dir), Ok([None, None])).then(|| path(dir))
+    matches!(read_copies(disk, dir), [Ok(None), Ok(None)]).then(|| path(dir))
 }
 
 /// The offset of the first copy that is damaged, if one is.
 pub(crate) fn damaged_copy(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Option<u64>, DiskError> {
-    let mut copies = read_copies(disk, dir)?.into_iter().zip(COPIES_AT);
+    let [first, second] = read_copies(disk, dir);
+    let mut copies = [first?, second?].into_iter().zip(COPIES_AT);
     Ok(copies.find_map(|(copy, offset)| copy.is_none().then_some(offset)))
 }
 
-fn read_copies(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<[Option<Witness>; 2], DiskError> {
+fn read_copies(disk: &dyn ReadDisk, dir: &DiskPath) -> [Result<Option<Witness>, DiskError>; 2] {
     let file = path(dir);
-    let [first, second] = COPIES_AT.map(|offset| disk.read(&file, offset, SECTOR_BYTES as usize));
-    Ok([Witness::decode(&first?), Witness::decode(&second?)])
+    COPIES_AT.map(|offset| Ok(Witness::decode(&disk.read(&file, offset, SECTOR_BYTES as usize)?)))
 }

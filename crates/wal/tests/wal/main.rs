@@ -1,5 +1,6 @@
 //! The log through its public interface: its format, its recovery, its refusals.
 
+mod bad_sector_in_witness;
 mod bit_flips;
 mod crash;
 mod create_append_reopen;
